@@ -10,6 +10,11 @@
 /** JSON bodies nest to 64 (agent/http), what we wrap around them adds a few; a reader that recurses bears thousands. */
 export const plainDepthMax = 128;
 
+/** The fields of objects that are written without their names (`codec.ts`): 32 lists at most. */
+export type Structures = readonly (readonly string[])[];
+/** Where there are structures, heads from here up to 0x7f are their numbers, and no integers. */
+const firstStructure = 0x40;
+
 /** `undefined` as msgpackr writes it: the extension of type 0 with one byte. */
 const undefinedType = 0;
 
@@ -33,7 +38,7 @@ const holdsBytes = (head: number): boolean =>
 const waiting = new Float64Array(plainDepthMax + 1);
 
 /** What is wrong with the bytes from `start` on, or undefined. */
-export const plainFault = (bytes: Uint8Array, start = 0): string | undefined => {
+export const plainFault = (bytes: Uint8Array, start = 0, structures?: Structures): string | undefined => {
   const { length } = bytes;
   let at = start;
   let depth = 0;
@@ -47,8 +52,11 @@ export const plainFault = (bytes: Uint8Array, start = 0): string | undefined => 
     const head = bytes[at++];
     if (head === undefined) return 'it ends too early';
     let items = -1;
-    if (head < 0x80 || head >= 0xe0) continue;
-    if (head < 0x90) items = 2 * (head & 0x0f);
+    if (head < (structures ? firstStructure : 0x80) || head >= 0xe0) continue;
+    if (head < 0x80) {
+      items = structures?.[head - firstStructure]?.length ?? -1;
+      if (items < 0) return `0x${head.toString(16)} stands for no structure`;
+    } else if (head < 0x90) items = 2 * (head & 0x0f);
     else if (head < 0xa0) items = head & 0x0f;
     else if (head < 0xc0) at += head & 0x1f;
     else {

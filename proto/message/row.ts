@@ -60,6 +60,15 @@ export const RowState = Type.Union([
 ]);
 export type RowState = Static<typeof RowState>;
 
+/** Of a `RowState`, for `codec`. Rows on disk go by this list. */
+export const rowStructures = [
+  ['kind', 'stamp', 'weight', 'value'],
+  ['wallMs', 'count', 'host'],
+  ['kind', 'promised', 'accepted'],
+  ['ballot', 'value', 'lineage'],
+  ['round', 'host', 'run'],
+] as const;
+
 export const group = { table: Name, partitionKey: Name };
 export const NamedGroup = Type.Object(group);
 export type NamedGroup = Static<typeof NamedGroup>;

@@ -1,3 +1,5 @@
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import test from 'ava';
 import { Packr, pack } from 'msgpackr';
 import { codec } from '../../proto/codec.ts';
@@ -61,4 +63,38 @@ for (const [what, bytes] of Object.entries(foreign))
 test('codec: a version that nobody wrote is DAMAGED', (t) => {
   for (const version of [0, 2, 255])
     t.throws(() => anything.decode(Uint8Array.of(version, 0x90)), { code: 'DAMAGED' });
+});
+
+const points = () => codec<unknown>('point', [], [['x', 'y']]);
+
+test('codec: a structure is one byte and its values, and all else goes by its names', (t) => {
+  t.deepEqual([...points().encode({ x: 1, y: 64 })], [0x81, 0x40, 1, 0xcc, 64]);
+  const writer = points();
+  const values = [{ y: 1, x: 2 }, { x: 1 }, { x: 1, y: 2, z: 3 }, { x: { x: 127, y: {} }, y: [64] }];
+  // Twice: a writer that had learned from the first time would say what no reader knows.
+  for (const value of [...values, ...values]) t.deepEqual(points().decode(writer.encode(value)), value);
+});
+
+test('codec: what was written before there were structures is read, its integers as integers', (t) => {
+  t.deepEqual(points().decode(anything.encode({ x: 64, y: 127 })), { x: 64, y: 127 });
+});
+
+test('codec: a structure that is unknown, cut off or defined in the bytes is refused', (t) => {
+  for (const body of [[0x41], [0x40, 1], [0xd4, 0x72, 0x40, 0x91, 0xa1, 0x61, 1]])
+    t.throws(() => points().decode(Uint8Array.of(0x81, ...body)), { code: 'DAMAGED' });
+  t.throws(() => anything.decode(points().encode({ x: 1, y: 2 })), { code: 'DAMAGED' });
+});
+
+test('codec: fields that a peer makes up are not remembered', (t) => {
+  setFlagsFromString('--expose-gc');
+  const collect = runInNewContext('gc') as () => void;
+  const heapBytes = (): number => {
+    collect();
+    return process.memoryUsage().heapUsed;
+  };
+  const writer = points();
+  const before = heapBytes();
+  for (let n = 0; n < 40_000; n++) writer.encode({ [`field ${n}`.padEnd(500)]: 1 });
+  t.true(heapBytes() - before < 10e6, 'their names alone are 20 MB');
+  t.deepEqual([...writer.encode({ x: 1, y: 2 })], [0x81, 0x40, 1, 2]);
 });
