@@ -1,14 +1,11 @@
 /**
  * Changes that stand over a store which does not have them yet: what is read here has them, what is below has not.
  *
- *   a transaction ── over ── those before it in its group ── over ── what is on disk
- *
  * Most are asked by key alone, so they are put in order only when someone reads a range.
  */
-import { ShoalError } from '../../proto/error.ts';
-import { compareBytes, equalBytes } from '../base/bytes.ts';
+
+import { checkKey, compareKeys, hashOf } from './key.ts';
 import type { KeyRange, KeyValueReader, KeyValueWriter } from './key-value.ts';
-import { keyBytesMax } from './limits.ts';
 
 export interface Change {
   readonly key: Uint8Array;
@@ -16,64 +13,74 @@ export interface Change {
   readonly value: Uint8Array | undefined;
 }
 
-/** Throws BAD_REQUEST: before anything is written, for later it would be the others' failure too. */
-export const checkKey = (key: Uint8Array): Uint8Array => {
-  if (key.length === 0 || key.length > keyBytesMax)
-    throw new ShoalError(
-      'BAD_REQUEST',
-      `Cannot use a key of ${key.length} bytes: the store takes 1 to ${keyBytesMax}`,
-    );
-  return key;
-};
+export class Changes implements KeyValueWriter {
+  private readonly below: KeyValueReader;
+  /** By the hash of their key; where another key has that, by the next number that none has. */
+  private readonly slots = new Map<number, Change>();
+  /** What stood in each slot that the running attempt has written, in the order of writing. */
+  private replaced: { readonly slot: number; readonly change: Change | undefined }[] | undefined;
 
-/** A character a byte: names have the order of keys. */
-const nameOf = (key: Uint8Array): string =>
-  (Buffer.isBuffer(key) ? key : Buffer.from(key.buffer, key.byteOffset, key.length)).toString('latin1');
+  constructor(below: KeyValueReader) {
+    this.below = below;
+  }
 
-export interface Changes extends KeyValueWriter {
-  /** The last one of each key, by its name. */
-  readonly latest: ReadonlyMap<string, Change>;
-  /** Those of another, which came later. */
-  takeOver(later: Changes): void;
-  /** `get` for who may have the key's name already: a row that is written asks a dozen times, through two layers. */
-  find(key: Uint8Array, name: string | undefined): Uint8Array | undefined;
+  get(key: Uint8Array): Uint8Array | undefined {
+    const found = this.slots.get(this.slotOf(key));
+    return found ? found.value : this.below.get(key);
+  }
+
+  range(range: KeyRange): ReturnType<KeyValueReader['range']> {
+    const { from, to, reverse } = range;
+    const within = this.latest()
+      .filter(({ key }) => (!from || compareKeys(key, from) >= 0) && (!to || compareKeys(key, to) < 0))
+      .sort((a, b) => compareKeys(a.key, b.key));
+    if (within.length === 0) return this.below.range(range);
+    return merge(reverse ? within.reverse() : within, this.below, range);
+  }
+
+  put(key: Uint8Array, value: Uint8Array | undefined): void {
+    const slot = this.slotOf(checkKey(key));
+    this.replaced?.push({ slot, change: this.slots.get(slot) });
+    this.slots.set(slot, { key, value });
+  }
+
+  delete(key: Uint8Array): void {
+    this.put(key, undefined);
+  }
+
+  /** The last one of each key. */
+  latest(): Change[] {
+    return [...this.slots.values()];
+  }
+
+  /** Where `work` throws, what it has changed is taken back. */
+  attempt<T>(work: (writer: KeyValueWriter) => T): T {
+    this.replaced = [];
+    try {
+      return work(this);
+    } catch (thrown) {
+      for (const { slot, change } of this.replaced.reverse())
+        if (change) this.slots.set(slot, change);
+        else this.slots.delete(slot);
+      throw thrown;
+    } finally {
+      this.replaced = undefined;
+    }
+  }
+
+  private slotOf(key: Uint8Array): number {
+    for (let slot = hashOf(key); ; slot++) {
+      const found = this.slots.get(slot);
+      if (!found || compareKeys(found.key, key) === 0) return slot;
+    }
+  }
 }
-
-export const changesOver = (below: KeyValueReader & Partial<Pick<Changes, 'find'>>): Changes => {
-  const latest = new Map<string, Change>();
-  const within = ({ from, to, reverse }: KeyRange): readonly Change[] => {
-    const [start, end] = [from && nameOf(from), to && nameOf(to)];
-    const names = [...latest.keys()]
-      .filter((name) => (start === undefined || name >= start) && (end === undefined || name < end))
-      .sort();
-    return (reverse ? names.reverse() : names).map((name) => latest.get(name) as Change);
-  };
-  const change = (key: Uint8Array, value: Uint8Array | undefined): void =>
-    void latest.set(nameOf(checkKey(key)), { key, value });
-  const find: Changes['find'] = (key, known) => {
-    const name = latest.size === 0 ? known : (known ?? nameOf(key));
-    const found = name === undefined ? undefined : latest.get(name);
-    if (found) return found.value;
-    return below.find ? below.find(key, name) : below.get(key);
-  };
-
-  return {
-    latest,
-    find,
-    takeOver(later) {
-      for (const [name, each] of later.latest) latest.set(name, each);
-    },
-    get: (key) => find(key, undefined),
-    range: (range) => (latest.size === 0 ? below.range(range) : merge(within(range), below, range)),
-    put: change,
-    delete: (key) => change(key, undefined),
-  };
-};
 
 /** Changes, in the order of the range, among what is below them. */
 export function* merge(changes: Iterable<Change>, below: KeyValueReader, range: KeyRange) {
   const { limit = Infinity, ...whole } = range;
-  const isBefore = (a: Uint8Array, b: Uint8Array): boolean => compareBytes(a, b) === (range.reverse ? 1 : -1);
+  const isBefore = (a: Uint8Array, b: Uint8Array): boolean =>
+    Math.sign(compareKeys(a, b)) === (range.reverse ? 1 : -1);
   let left = limit;
   if (left <= 0) return;
   const own = changes[Symbol.iterator]();
@@ -85,7 +92,7 @@ export function* merge(changes: Iterable<Change>, below: KeyValueReader, range: 
       yield { key, value };
       if (--left === 0) return;
     }
-    if (next && equalBytes(next.key, entry.key)) continue;
+    if (next && compareKeys(next.key, entry.key) === 0) continue;
     yield entry;
     if (--left === 0) return;
   }

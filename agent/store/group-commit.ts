@@ -1,7 +1,7 @@
 /**
  * Many transactions, one fsync: what arrives while a commit is under way waits and goes into the next one. Keys that many of
  * them change (rows of one container share their sums and the upper nodes of their tree) are written once, and one that
- * throws is forgotten, with nothing to take back.
+ * throws is taken back before anybody has seen it.
  *
  *   transact ──┐
  *   transact ──┼─ queue ── group (one at a time) ── commit + fsync ── all of the group resolve
@@ -10,7 +10,7 @@
  * Under load the groups grow by themselves, without a timer: the slower the disk, the more share an fsync.
  */
 import { ShoalError } from '../../proto/error.ts';
-import { type Change, changesOver } from './changes.ts';
+import { type Change, Changes } from './changes.ts';
 import type { KeyValueReader, KeyValueWriter } from './key-value.ts';
 import { groupTransactionsMax, queuedTransactionsMax } from './limits.ts';
 
@@ -35,19 +35,17 @@ export const groupCommit = (
 
   const runGroup = async (group: readonly Waiting[]): Promise<void> => {
     const outcomes: (() => void)[] = [];
-    const together = changesOver(store);
+    const together = new Changes(store);
     for (const { work, resolve, reject } of group) {
-      const own = changesOver(together);
       try {
-        const result = work(own);
-        together.takeOver(own);
+        const result = together.attempt(work);
         outcomes.push(() => resolve(result));
       } catch (thrown) {
         outcomes.push(() => reject(thrown));
       }
     }
     try {
-      const changes = [...together.latest.values()];
+      const changes = together.latest();
       if (changes.length > 0) await commit(changes);
       for (const settle of outcomes) settle();
     } catch (thrown) {

@@ -29,3 +29,8 @@ export const queuedTransactionsMax = 16 * KiB;
 
 /** Less free than this when a write was cut short: the disk was full. A short write fills all but the last pages. */
 export const fullDiskBytes = MiB;
+
+/** Look-ups that are remembered: the rows of the requests in flight, and what all of them ask for. */
+export const cachedKeysMax = 256;
+/** Registers and sums are shorter; what is longer holds an object, which is seldom asked for twice in a moment. */
+export const cachedValueBytesMax = KiB;

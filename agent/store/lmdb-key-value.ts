@@ -16,10 +16,12 @@
 import { mkdirSync, statfsSync } from 'node:fs';
 import { open } from 'lmdb';
 import { ShoalError } from '../../proto/error.ts';
-import { type Change, changesOver, checkKey } from './changes.ts';
+import { type Change, Changes } from './changes.ts';
 import { groupCommit } from './group-commit.ts';
+import { checkKey } from './key.ts';
 import type { KeyRange, KeyValue, KeyValueReader } from './key-value.ts';
 import { fullDiskBytes, keyBytesMax, mapBytes, roomBytesMin } from './limits.ts';
+import { openReadCache } from './read-cache.ts';
 import { openLog, type WriteAheadLog } from './write-ahead-log.ts';
 
 export interface LocalStore extends KeyValue {
@@ -47,10 +49,15 @@ export const openKeyValue = (options: { readonly directory: string }): LocalStor
     if (isClosing) throw new ShoalError('BUSY', `The store in ${JSON.stringify(directory)} is closed`);
   };
 
+  const cache = openReadCache((key) => {
+    // In memory that lmdb uses again, and that says of itself that it is as long as the value.
+    const lent = database.getBinaryFast(checkKey(key));
+    return lent && Buffer.from(lent.subarray(0, lent.length));
+  });
   const tree: KeyValueReader = {
     get(key) {
       checkOpen();
-      return database.getBinary(checkKey(key));
+      return cache.get(key);
     },
     *range({ from, to = appliedKey, reverse = false, limit }: KeyRange) {
       checkOpen();
@@ -77,21 +84,23 @@ export const openKeyValue = (options: { readonly directory: string }): LocalStor
   })();
 
   /** Puts them into lmdb, which has all groups up to `last` then. */
-  const settle = async (changes: Iterable<Change>, last: number): Promise<void> => {
-    const mark = Buffer.alloc(8);
-    mark.writeDoubleLE(last);
-    try {
-      await database.transaction(() => {
-        for (const { key, value } of changes)
-          if (value) void database.put(key, value);
-          else void database.remove(key);
-        void database.put(appliedKey, mark);
-      });
-    } catch (thrown) {
-      throw await commitError(directory, thrown);
-    }
-    database.resetReadTxn();
-  };
+  const settle = (changes: Iterable<Change>, last: number): Promise<void> =>
+    cache.around(async () => {
+      const mark = Buffer.alloc(8);
+      mark.writeDoubleLE(last);
+      try {
+        await database.transaction(() => {
+          for (const { key, value } of changes)
+            if (value) void database.put(key, value);
+            else void database.remove(key);
+          void database.put(appliedKey, mark);
+        });
+      } catch (thrown) {
+        throw await commitError(directory, thrown);
+      } finally {
+        database.resetReadTxn();
+      }
+    });
   const hasRoom = (): boolean => {
     const { bavail, bsize } = statfsSync(directory);
     return bavail * bsize >= roomBytesMin;
@@ -114,12 +123,10 @@ export const openKeyValue = (options: { readonly directory: string }): LocalStor
       });
   };
   const settleAtOnce = async (changes: readonly Change[]): Promise<void> => {
-    const all = changesOver(tree);
-    for (const { key, value } of [...log.changes(), ...changes])
-      if (value) all.put(key, value);
-      else all.delete(key);
+    const all = new Changes(tree);
+    for (const { key, value } of [...log.changes(), ...changes]) all.put(key, value);
     const last = log.last + 1;
-    await settle(all.latest.values(), last);
+    await settle(all.latest(), last);
     log.restart(last);
     isRoomy = hasRoom();
   };

@@ -9,6 +9,7 @@
 import { randomBytes } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import type { Change } from './changes.ts';
+import { hashOf } from './key.ts';
 import type { KeyRange } from './key-value.ts';
 
 const headerBytes = 16;
@@ -21,16 +22,6 @@ const sizeOf = (changes: readonly Change[]): number => {
   let size = groupBytes;
   for (const { key, value } of changes) size += changeBytes + key.length + (value?.length ?? 0);
   return size;
-};
-
-/** Drawn anew by each agent: callers choose names, and must not know which fall together. */
-const hashSeed = randomBytes(4).readUInt32LE();
-
-/** FNV-1a from there: of a key, once for all segments where it is looked for. */
-export const hashOf = (bytes: Uint8Array, from = 0, to = bytes.length): number => {
-  let hash = hashSeed;
-  for (let at = from; at < to; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193);
-  return (hash ^ (hash >>> 15)) >>> 0;
 };
 
 export interface Segment {
@@ -86,14 +77,15 @@ const segmentIn = (bytes: Buffer): Segment => {
       if (bytes[own] !== key[other]) return (bytes[own] as number) - (key[other] as number);
     return end - own - (to - other);
   };
-  const changeAt = (at: number): Change => {
+  const valueAt = (at: number): Uint8Array | undefined => {
     const from = keyEnd(at);
     const size = bytes.readInt32LE(at + 2);
-    return {
-      key: bytes.subarray(at + changeBytes, from),
-      value: size === deleted ? undefined : bytes.subarray(from, from + size),
-    };
+    return size === deleted ? undefined : bytes.subarray(from, from + size);
   };
+  const changeAt = (at: number): Change => ({
+    key: bytes.subarray(at + changeBytes, keyEnd(at)),
+    value: valueAt(at),
+  });
   const nextOf = (at: number): number => keyEnd(at) + Math.max(0, bytes.readInt32LE(at + 2));
 
   /** The slot of that key, or the empty one where it belongs. */
@@ -193,7 +185,7 @@ const segmentIn = (bytes: Buffer): Segment => {
     },
     find(key, hash) {
       const at = slots[slotOf(key, 0, key.length, hash)] as number;
-      return at === 0 ? undefined : (changeAt(at).value ?? null);
+      return at === 0 ? undefined : (valueAt(at) ?? null);
     },
     within({ from, to, reverse }) {
       if (used === 0) return undefined;

@@ -10,9 +10,10 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { ShoalError } from '../../proto/error.ts';
 import { type Change, merge } from './changes.ts';
+import { hashOf } from './key.ts';
 import type { KeyValueReader } from './key-value.ts';
 import { logBytesMax } from './limits.ts';
-import { hashOf, newSegment, readSegment, type Segment } from './segment.ts';
+import { newSegment, readSegment, type Segment } from './segment.ts';
 
 const names = ['log.0', 'log.1'] as const;
 const writeAt = promisify(write);
@@ -153,7 +154,7 @@ export const openLog = (directory: string, tree: KeyValueReader, applied: number
       const hash = hashOf(key);
       for (let at = segments.length - 1; at >= 0; at--) {
         const found = (segments[at] as Segment).find(key, hash);
-        if (found !== undefined) return found ? new Uint8Array(found) : undefined;
+        if (found !== undefined) return found ? Buffer.from(found) : undefined;
       }
       return tree.get(key);
     },
