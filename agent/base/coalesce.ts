@@ -13,11 +13,10 @@ export const coalesce = <Key, Result>(
   const run = (key: Key): Promise<Result> => {
     waiting.delete(key);
     const started = work(key);
-    const ended = started
-      .catch(() => {})
-      .then(() => {
-        if (running.get(key) === ended) running.delete(key);
-      });
+    const end = (): void => {
+      if (running.get(key) === ended) running.delete(key);
+    };
+    const ended = started.then(end, end);
     running.set(key, ended);
     return started;
   };

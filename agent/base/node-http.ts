@@ -4,4 +4,4 @@
  */
 import { getBuiltinModule } from 'node:process';
 
-export const { createServer, STATUS_CODES } = getBuiltinModule('node:http');
+export const { createServer, request, STATUS_CODES } = getBuiltinModule('node:http');

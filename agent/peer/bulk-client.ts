@@ -2,26 +2,25 @@
  * The asking end of the bulk channel: a pool of connections for each host, each pinned to that host's key. Of undici
  * just the pool is loaded: all of it, with fetch, WebSockets and caches, takes 10 MB.
  */
-import { connect as tlsConnect } from 'node:tls';
+import type { Duplex } from 'node:stream';
 import request from 'undici/lib/api/api-request.js';
 import Pool from 'undici/lib/dispatcher/pool.js';
 import { type ErrorCode, errorTable, ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { noteGarbage } from '../base/young-garbage.ts';
 import type { AddressBook } from './address-book.ts';
-import { parseHostPort } from './address-book.ts';
 import { bulkErrorHeader, bulkErrors } from './bulk-server.ts';
-import { hostIdOfSocket } from './certificate.ts';
 import {
   bulkClientIdleMs,
   bulkConnectionsPerHost,
   bulkErrorBytesMax,
   bulkSliceBytes,
   bulkTimeoutMs,
-  dialTimeoutMs,
 } from './limits.ts';
+import { pinnedSocket } from './pinned-socket.ts';
 import type { Bulk, BulkOptions } from './port.ts';
 import type { Roster } from './roster.ts';
+import { askUpgrade } from './upgrade.ts';
 
 interface HostPool {
   readonly address: string;
@@ -30,6 +29,8 @@ interface HostPool {
 
 export interface BulkClient {
   readonly request: Bulk['request'];
+  /** A connection of the caller's own that speaks another protocol. Throws where the host is not reached, or does not know it. */
+  upgrade(to: HostId, protocol: string): Promise<Duplex>;
   stop(): Promise<void>;
 }
 
@@ -78,59 +79,32 @@ export const startBulkClient = (
   const { book, roster } = world;
   const pools = new Map<HostId, HostPool>();
 
-  const openPool = (to: HostId, address: string): Pool => {
-    const { host, port } = parseHostPort(address) ?? { host: '', port: 0 };
-    return new Pool(`https://${address}`, {
+  const openPool = (to: HostId, address: string): Pool =>
+    new Pool(`https://${address}`, {
       connections: bulkConnectionsPerHost,
       pipelining: 1,
       keepAliveTimeout: bulkClientIdleMs,
       keepAliveMaxTimeout: bulkClientIdleMs,
       connect(_options, callback) {
-        const socket = tlsConnect({
-          host,
-          port,
-          key: settings.key,
-          cert: settings.certificate,
-          minVersion: 'TLSv1.3',
-          // Checked below against the one key that this host may have.
-          rejectUnauthorized: false,
-        });
-        socket.setNoDelay(true);
-        const fail = (error: Error): void => {
-          clearTimeout(timer);
-          socket.destroy();
-          callback(error, null);
-        };
-        const timer = setTimeout(
-          () => fail(new Error(`no connection within ${dialTimeoutMs} ms`)),
-          dialTimeoutMs,
+        pinnedSocket(settings, to, address).then(
+          (socket) => callback(null, socket),
+          (error) => callback(error, null),
         );
-        socket.once('error', fail);
-        socket.once('secureConnect', () => {
-          socket.off('error', fail);
-          const found = hostIdOfSocket(socket);
-          if (found !== to)
-            return fail(
-              new ShoalError(
-                'NOT_ON_ROSTER',
-                `Cannot send to host ${to}: ${address} has the key of ${found ?? 'no host'}`,
-              ),
-            );
-          clearTimeout(timer);
-          callback(null, socket);
-        });
       },
     });
-  };
 
-  const poolOf = (to: HostId): Pool => {
+  const addressOf = (to: HostId): string => {
     if (!roster.has(to))
       throw new ShoalError('NOT_ON_ROSTER', `Cannot ask host ${to}: it is not on the roster`);
     const address = book.get(to)?.bulk;
+    if (address) return address;
+    throw new ShoalError('UNREACHABLE', `Cannot reach host ${to}: its bulk address is not known`);
+  };
+
+  const poolOf = (to: HostId): Pool => {
+    const address = addressOf(to);
     const known = pools.get(to);
-    if (known && known.address === address) return known.pool;
-    if (!address)
-      throw new ShoalError('UNREACHABLE', `Cannot reach host ${to}: its bulk address is not known`);
+    if (known?.address === address) return known.pool;
     // Requests under way on the old address end as they can.
     known?.pool.close().catch(() => {});
     const pool = openPool(to, address);
@@ -186,6 +160,7 @@ export const startBulkClient = (
         throw asBulkError(to, thrown, signal);
       }
     },
+    upgrade: async (to, protocol) => askUpgrade(await pinnedSocket(settings, to, addressOf(to)), protocol),
     async stop() {
       stopRoster();
       await Promise.all([...pools.values()].map(({ pool }) => pool.destroy().catch(() => {})));

@@ -7,6 +7,7 @@ import type { TLSSocket } from 'node:tls';
 import { codec } from '../../proto/codec.ts';
 import { asShoalError, ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
+import { copyBytes } from '../base/bytes.ts';
 import { written } from '../base/written.ts';
 import { noteGarbage } from '../base/young-garbage.ts';
 import type { Log } from '../runtime/ports.ts';
@@ -14,7 +15,10 @@ import { hostIdOfSocket } from './certificate.ts';
 import { bulkHeaderBytesMax, bulkServerIdleMs, bulkSocketsMax, bulkTimeoutMs } from './limits.ts';
 import type { BulkAnswer, BulkBody, BulkRequest } from './port.ts';
 import type { Roster } from './roster.ts';
+import { acceptUpgrade } from './upgrade.ts';
 
+/** The socket is the handler's from now on. It is closed when its host comes off the roster. */
+export type UpgradeHandler = (from: HostId, socket: TLSSocket) => void;
 export type BulkHandler = (request: BulkRequest) => Promise<BulkAnswer>;
 
 /** The body of an answer that is an error. */
@@ -83,7 +87,7 @@ const fillFrom = (request: IncomingMessage, buffer: Uint8Array): Promise<number>
     const take = (piece: Uint8Array): void => {
       noteGarbage(piece);
       const isTooLong = length + piece.length > buffer.length;
-      if (!isTooLong) buffer.set(piece, length);
+      if (!isTooLong) copyBytes(piece, buffer, length);
       length += piece.length;
       if (isTooLong) fail(tooLarge(buffer.length));
     };
@@ -122,6 +126,8 @@ export const startBulkServer = async (
     readonly log: Log;
     readonly roster: Roster;
     readonly find: (prefix: string) => BulkHandler | undefined;
+    /** By protocol. */
+    readonly upgrades: ReadonlyMap<string, UpgradeHandler>;
   },
   settings: {
     readonly host: string;
@@ -206,6 +212,14 @@ export const startBulkServer = async (
   server.on('secureConnection', (socket: TLSSocket) => {
     hosts.set(socket, hostIdOfSocket(socket));
     socket.once('close', () => hosts.delete(socket));
+  });
+  server.on('upgrade', (request, socket: TLSSocket) => {
+    const from = hosts.get(socket);
+    const protocol = request.headers.upgrade ?? '';
+    const handler = world.upgrades.get(protocol);
+    if (!from || !roster.has(from) || !handler) return void socket.destroy();
+    acceptUpgrade(socket, protocol);
+    handler(from, socket);
   });
   server.on('tlsClientError', (error) => log.debug('bulk handshake failed', { error }));
   const stopRoster = roster.onChange(() => {

@@ -5,15 +5,16 @@
 import type { HostId } from '../../proto/ids.ts';
 import type { Log } from '../runtime/ports.ts';
 import type { AddressBook } from './address-book.ts';
-import { startBulkClient } from './bulk-client.ts';
-import { type BulkHandler, notServed, startBulkServer } from './bulk-server.ts';
+import { type BulkClient, startBulkClient } from './bulk-client.ts';
+import { type BulkHandler, notServed, startBulkServer, type UpgradeHandler } from './bulk-server.ts';
 import { certificateOf } from './certificate.ts';
 import type { HostKey } from './host-key.ts';
 import type { Bulk, BulkAnswer } from './port.ts';
 import type { Roster } from './roster.ts';
 
-export interface BulkNode extends Bulk {
+export interface BulkNode extends Bulk, Pick<BulkClient, 'upgrade'> {
   readonly port: number;
+  serveUpgrade(protocol: string, handler: UpgradeHandler): void;
   stop(): Promise<void>;
 }
 
@@ -29,18 +30,21 @@ export const startBulk = async (
 ): Promise<BulkNode> => {
   const self: HostId = world.key.hostId;
   const handlers = new Map<string, BulkHandler>();
+  const upgrades = new Map<string, UpgradeHandler>();
   const identity = {
     key: world.key.privateKey.export({ format: 'pem', type: 'pkcs8' }).toString(),
     certificate: certificateOf(world.key),
   };
   const server = await startBulkServer(
-    { log: world.log, roster: world.roster, find: (prefix) => handlers.get(prefix) },
+    { log: world.log, roster: world.roster, find: (prefix) => handlers.get(prefix), upgrades },
     { ...settings, ...identity },
   );
   const client = startBulkClient(world, identity);
 
   return {
     port: server.port,
+    upgrade: client.upgrade,
+    serveUpgrade: (protocol, handler) => void upgrades.set(protocol, handler),
     async request(to, method, path, options = {}) {
       if (to !== self) return client.request(to, method, path, options);
       const [prefix = ''] = path.split('/', 1);

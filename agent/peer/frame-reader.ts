@@ -1,5 +1,4 @@
 /** Cuts a stream of bytes into length-prefixed frames. Pure: pieces in, whole frames out. */
-import { concatBytes } from '../base/bytes.ts';
 
 export const frameHeadBytes = 4;
 
@@ -17,7 +16,8 @@ export const frameReader = (frameBytesMax: number): FrameReader => {
   let neededBytes = frameHeadBytes;
 
   const lengthAt = (bytes: Uint8Array, at: number): number => {
-    const length = new DataView(bytes.buffer, bytes.byteOffset + at, frameHeadBytes).getUint32(0);
+    let length = 0;
+    for (let digit = 0; digit < frameHeadBytes; digit++) length = length * 256 + (bytes[at + digit] ?? 0);
     if (length === 0 || length > frameBytesMax)
       throw new RangeError(`frame of ${length} bytes, allowed are 1 to ${frameBytesMax}`);
     return length;
@@ -31,7 +31,7 @@ export const frameReader = (frameBytesMax: number): FrameReader => {
       pieces.push(piece);
       pendingBytes += piece.length;
       if (pendingBytes < neededBytes) return [];
-      const bytes = pieces.length === 1 ? piece : concatBytes(...pieces);
+      const bytes = pieces.length === 1 ? piece : Buffer.concat(pieces);
       const frames: Uint8Array[] = [];
       let at = 0;
       neededBytes = frameHeadBytes;

@@ -10,7 +10,7 @@ import { streamBufferBytesMax, writeBytesMax } from './limits.ts';
 export interface FrameStream {
   send(frame: Uint8Array): void;
   /** Bytes that wait for the other side to read. */
-  readonly queuedBytes: number;
+  queuedBytes(): number;
   /** Sends what is queued, then closes. */
   close(): void;
   /** Drops what is queued and resets the stream. */
@@ -22,6 +22,25 @@ export interface FrameStreamEvents {
   /** Once, whatever the end was. A cut-off frame and one beyond the bound end the stream with an error. */
   close(reason: Error | undefined): void;
 }
+
+/** Takes as many frames off the queue as fit one write: in one buffer, each behind its length. */
+export const takeFrames = (queue: Uint8Array[]): Uint8Array => {
+  let bytes = 0;
+  let count = 0;
+  for (const frame of queue) {
+    if (count > 0 && bytes + frameHeadBytes + frame.length > writeBytesMax) break;
+    bytes += frameHeadBytes + frame.length;
+    count++;
+  }
+  const out = Buffer.allocUnsafe(bytes);
+  let at = 0;
+  for (const frame of queue.splice(0, count)) {
+    at = out.writeUInt32BE(frame.length, at);
+    out.set(frame, at);
+    at += frame.length;
+  }
+  return out;
+};
 
 export const frameStream = (
   stream: Stream,
@@ -54,30 +73,11 @@ export const frameStream = (
     end(reason);
   };
 
-  /** As many queued frames as fit one write, in one buffer. */
-  const take = (): Uint8Array => {
-    let bytes = 0;
-    let count = 0;
-    for (const frame of queue) {
-      if (count > 0 && bytes + frameHeadBytes + frame.length > writeBytesMax) break;
-      bytes += frameHeadBytes + frame.length;
-      count++;
-    }
-    const out = Buffer.allocUnsafe(bytes);
-    let at = 0;
-    for (const frame of queue.splice(0, count)) {
-      at = out.writeUInt32BE(frame.length, at);
-      out.set(frame, at);
-      at += frame.length;
-    }
-    return out;
-  };
-
   const flush = (): void => {
     scheduled = false;
     try {
       while (!closed && !blocked && queue.length > 0) {
-        const bytes = take();
+        const bytes = takeFrames(queue);
         queuedBytes -= bytes.length;
         if (!stream.send(bytes)) blocked = true;
       }
@@ -121,9 +121,7 @@ export const frameStream = (
   else if (stream.status !== 'open') queueMicrotask(() => end(new Error(`the stream is ${stream.status}`)));
 
   return {
-    get queuedBytes() {
-      return queuedBytes + stream.writeBufferLength;
-    },
+    queuedBytes: () => queuedBytes + stream.writeBufferLength,
     send(frame) {
       if (closed || closing) return;
       queue.push(frame);

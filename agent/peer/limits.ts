@@ -25,6 +25,13 @@ export const linkPingMs = 2 * secondMs;
 /** ... and cut the connection after this long in silence: a host that lost power sends no reset. */
 export const linkSilenceMsMax = 8 * secondMs;
 
+/** Requests for rows are counted over this time. A link that failed is dialled once in each. */
+export const directPeriodMs = 30 * secondMs;
+/** So many to one host are worth the handshake of a direct link; hosts that only compare their rows stay below. */
+export const directRequestsMin = 32;
+/** Direct links that a host opens. Who spreads its requests over more asks each of them seldom. */
+export const directLinksMax = 64;
+
 /** TCP and noise on a loaded continent-wide link take below 1 s. */
 export const dialTimeoutMs = 3 * secondMs;
 /** A failed dial answers for all requests of this long, so a dead host costs one dial, not one per request. */

@@ -124,7 +124,7 @@ export const openPeer = async (
   });
   parts.defer(() => connections.stop());
   const rpc = await startRpc(
-    { runtime, libp2p, self, isAllowed, connect: connections.connect },
+    { runtime, libp2p, self, isAllowed, connect: connections.connect, bulk },
     { clusterId },
   );
   parts.defer(() => rpc.stop());

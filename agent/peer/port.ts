@@ -8,6 +8,8 @@ export interface RequestOptions {
   /** Bound on the whole exchange. Default `rpcTimeoutMs` in `peer/limits.ts`. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
+  /** One of a kind that may come by the thousand: it takes a direct link where there is one, and so may overtake others. */
+  readonly isFrequent?: boolean;
 }
 
 /** Plain data that msgpack carries: objects, arrays, strings, numbers, booleans, null, Uint8Array. */

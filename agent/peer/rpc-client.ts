@@ -2,12 +2,11 @@
  * The asking end of a stream: many requests in flight, answers in any order. When the stream ends, all that wait
  * fail at once with UNREACHABLE: the other process died or was cut off, and waiting would not help.
  */
-import type { Stream } from '@libp2p/interface';
 import { type ErrorCode, errorTable, ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
-import { decodeFrame, encodeFrame, frameKind, type PeerFrame } from '../../proto/message/peer-frame.ts';
+import { frameKind, type PeerFrame } from '../../proto/message/peer-frame.ts';
 import type { Runtime } from '../runtime/ports.ts';
-import { frameStream } from './frame-stream.ts';
+import type { Carrier } from './carrier.ts';
 import {
   frameBytesMax,
   linkPingMs,
@@ -41,7 +40,7 @@ const detailsOf = (details: unknown): Readonly<Record<string, unknown>> =>
 export const rpcClient = (
   world: {
     readonly runtime: Pick<Runtime, 'clock' | 'timers'>;
-    readonly stream: Stream;
+    readonly carrier: Carrier;
     readonly to: HostId;
   },
   hooks: {
@@ -52,6 +51,7 @@ export const rpcClient = (
     readonly closed: () => void;
   },
 ): RpcClient => {
+  const { carrier } = world;
   const { clock, timers } = world.runtime;
   const waiting = new Map<number, Waiting>();
   let nextId = 0;
@@ -95,9 +95,9 @@ export const rpcClient = (
     }
   };
 
-  const frames = frameStream(world.stream, frameBytesMax, {
+  const frames = carrier.open({
     frame(bytes) {
-      const frame = decodeFrame(bytes);
+      const frame = carrier.decode(bytes);
       if (frame) receive(frame);
       else frames.abort(new Error('a frame that cannot be read'));
     },
@@ -120,18 +120,18 @@ export const rpcClient = (
       hooks.silent();
       return;
     }
-    if (silentMs >= linkPingMs) frames.send(encodeFrame([frameKind.ping]));
+    if (silentMs >= linkPingMs) frames.send(carrier.encode([frameKind.ping]));
     stopWatch = timers.after(linkPingMs, watch);
   };
 
   const encode = (method: string, frame: PeerFrame): Uint8Array => {
-    const bytes = encodeFrame(frame);
+    const bytes = carrier.encode(frame);
     if (bytes.length > frameBytesMax)
       throw new ShoalError(
         'TOO_LARGE',
         `Cannot send ${method} to ${world.to}: ${bytes.length} bytes, a message has at most ${frameBytesMax}`,
       );
-    if (frames.queuedBytes > sendQueueBytesMax)
+    if (frames.queuedBytes() > sendQueueBytesMax)
       throw new ShoalError('BUSY', `Cannot send ${method} to ${world.to}: it does not read fast enough`);
     return bytes;
   };
@@ -162,7 +162,7 @@ export const rpcClient = (
         };
         const giveUp = (reason: unknown): void => {
           settle();
-          frames.send(encodeFrame([frameKind.cancel, id]));
+          frames.send(carrier.encode([frameKind.cancel, id]));
           reject(reason);
         };
         const abort = (): void => giveUp(signal?.reason);

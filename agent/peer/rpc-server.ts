@@ -1,34 +1,33 @@
 /** The answering end of a stream: runs handlers, many at once, and sends what they return or throw. */
-import type { Stream } from '@libp2p/interface';
 import { asShoalError, ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
-import { decodeFrame, encodeFrame, frameKind, type PeerFrame } from '../../proto/message/peer-frame.ts';
+import { frameKind, type PeerFrame } from '../../proto/message/peer-frame.ts';
 import type { Log, Runtime } from '../runtime/ports.ts';
-import { frameStream } from './frame-stream.ts';
+import type { Carrier } from './carrier.ts';
 import { frameBytesMax, requestsInFlightMax, rpcTimeoutMsMax, sendQueueBytesMax } from './limits.ts';
 import type { RpcHandler } from './port.ts';
 
-const errorFrame = (id: number, error: ShoalError): Uint8Array => {
+const errorFrame = (carrier: Carrier, id: number, error: ShoalError): Uint8Array => {
   const message = error.message.slice(0, 16_384);
   try {
-    const bytes = encodeFrame([frameKind.error, id, error.code, message, error.details]);
+    const bytes = carrier.encode([frameKind.error, id, error.code, message, error.details]);
     if (bytes.length <= frameBytesMax) return bytes;
   } catch {
     // Details that msgpack cannot carry stay at home.
   }
-  return encodeFrame([frameKind.error, id, error.code, message, {}]);
+  return carrier.encode([frameKind.error, id, error.code, message, {}]);
 };
 
 export const serveRpc = (world: {
   readonly runtime: Pick<Runtime, 'timers'>;
   readonly log: Log;
-  readonly stream: Stream;
+  readonly carrier: Carrier;
   readonly from: HostId;
   readonly handlers: ReadonlyMap<string, RpcHandler>;
   /** Still on the roster? Asked for each request. */
   readonly isAllowed: () => boolean;
 }): void => {
-  const { from, handlers, log } = world;
+  const { carrier, from, handlers, log } = world;
   const running = new Map<number, AbortController>();
   /** Handlers at work, those whose caller cancelled included: a peer that asks and cancels is bounded too. */
   let working = 0;
@@ -50,9 +49,9 @@ export const serveRpc = (world: {
   };
 
   const answer = async (id: number, method: string, timeoutMs: number, body: unknown): Promise<void> => {
-    if (working >= requestsInFlightMax || frames.queuedBytes > sendQueueBytesMax)
+    if (working >= requestsInFlightMax || frames.queuedBytes() > sendQueueBytesMax)
       return frames.send(
-        errorFrame(id, new ShoalError('BUSY', 'Cannot take more requests from this host now')),
+        errorFrame(carrier, id, new ShoalError('BUSY', 'Cannot take more requests from this host now')),
       );
     if (running.has(id)) return frames.abort(new Error(`request id ${id} is in use`));
     const stop = new AbortController();
@@ -64,14 +63,14 @@ export const serveRpc = (world: {
     );
     let reply: Uint8Array;
     try {
-      reply = encodeFrame([frameKind.answer, id, await call(method, body, stop.signal)]);
+      reply = carrier.encode([frameKind.answer, id, await call(method, body, stop.signal)]);
       if (reply.length > frameBytesMax)
         throw new ShoalError(
           'TOO_LARGE',
           `Cannot answer ${method}: ${reply.length} bytes, allowed ${frameBytesMax}`,
         );
     } catch (thrown) {
-      reply = errorFrame(id, asError(method, thrown));
+      reply = errorFrame(carrier, id, asError(method, thrown));
     }
     cancelTimer();
     working--;
@@ -101,17 +100,17 @@ export const serveRpc = (world: {
         return;
       }
       case frameKind.ping:
-        frames.send(encodeFrame([frameKind.alive]));
+        frames.send(carrier.encode([frameKind.alive]));
         return;
       default:
         frames.abort(new Error(`a frame of kind ${frame[0]} where requests are expected`));
     }
   };
 
-  const frames = frameStream(world.stream, frameBytesMax, {
+  const frames = carrier.open({
     frame(bytes) {
       if (!world.isAllowed()) return frames.abort(new Error('not on the roster'));
-      const frame = decodeFrame(bytes);
+      const frame = carrier.decode(bytes);
       if (frame) receive(frame);
       else frames.abort(new Error('a frame that cannot be read'));
     },
@@ -124,11 +123,11 @@ export const serveRpc = (world: {
 };
 
 /** Tell a host why it is not served, and close. */
-export const refuseStream = (stream: Stream, error: ShoalError): void => {
-  const frames = frameStream(stream, frameBytesMax, {
+export const refuseStream = (carrier: Carrier, error: ShoalError): void => {
+  const frames = carrier.open({
     frame: () => {},
     close: () => {},
   });
-  frames.send(encodeFrame([frameKind.refused, error.code, error.message]));
+  frames.send(carrier.encode([frameKind.refused, error.code, error.message]));
   frames.close();
 };

@@ -1,9 +1,17 @@
-/** Requests between hosts over libp2p: one long-lived stream for each direction of a pair, opened when needed. */
+/**
+ * Requests between hosts over libp2p: one long-lived stream for each direction of a pair, opened when needed. Beside it a
+ * busy pair has a direct link (`direct-links.ts`), which ends with the stream.
+ */
 import type { Connection } from '@libp2p/interface';
 import { ShoalError } from '../../proto/error.ts';
 import type { ClusterId, HostId } from '../../proto/ids.ts';
+import { directProtocol } from '../../proto/message/direct-frame.ts';
 import { deadline } from '../base/deadline.ts';
+import { orAbort } from '../base/or-abort.ts';
 import type { Runtime } from '../runtime/ports.ts';
+import type { BulkNode } from './bulk.ts';
+import { type Carrier, socketCarrier, streamCarrier } from './carrier.ts';
+import { directLinks } from './direct-links.ts';
 import { hostIdOfPeer, type IsAllowed } from './guard.ts';
 import type { ShoalLibp2p } from './libp2p.ts';
 import { dialMemoryMs, dialTimeoutMs, requestsInFlightMax, rpcTimeoutMs, rpcTimeoutMsMax } from './limits.ts';
@@ -23,10 +31,12 @@ export const startRpc = async (
     readonly isAllowed: IsAllowed;
     /** An open connection, or a new one. Throws UNREACHABLE. */
     readonly connect: (to: HostId, signal: AbortSignal) => Promise<Connection>;
+    /** Absent: no direct links. */
+    readonly bulk?: Pick<BulkNode, 'upgrade' | 'serveUpgrade'>;
   },
   settings: { readonly clusterId: ClusterId },
 ): Promise<RpcNode> => {
-  const { runtime, libp2p, self, isAllowed } = world;
+  const { runtime, libp2p, self, isAllowed, bulk } = world;
   const { clock, log } = runtime;
   const protocol = `/shoal/${settings.clusterId}/rpc/1`;
   const handlers = new Map<string, RpcHandler>();
@@ -34,17 +44,26 @@ export const startRpc = async (
   const opening = new Map<HostId, Promise<RpcClient>>();
   const failures = new Map<HostId, { readonly untilMs: number; readonly error: ShoalError }>();
 
+  const serve = (from: HostId, carrier: Carrier): void =>
+    serveRpc({ runtime, log, carrier, from, handlers, isAllowed: () => isAllowed(from) });
+  const direct = `${directProtocol}.${settings.clusterId}`;
+  const links =
+    bulk && directLinks({ runtime, dial: async (to) => socketCarrier(await bulk.upgrade(to, direct)) });
+  bulk?.serveUpgrade(direct, (from, socket) => serve(from, socketCarrier(socket)));
+
   await libp2p.handle(
     protocol,
     (stream, connection) => {
       const from = hostIdOfPeer(connection.remotePeer);
-      if (isAllowed(from))
-        return serveRpc({ runtime, log, stream, from, handlers, isAllowed: () => isAllowed(from) });
+      if (isAllowed(from)) return serve(from, streamCarrier(stream));
       log.warn('host refused: it is not on the roster', {
         host: from,
         address: connection.remoteAddr.toString(),
       });
-      refuseStream(stream, new ShoalError('NOT_ON_ROSTER', `Host ${from} is not on the roster of ${self}`));
+      refuseStream(
+        streamCarrier(stream),
+        new ShoalError('NOT_ON_ROSTER', `Host ${from} is not on the roster of ${self}`),
+      );
     },
     // The old stream of a peer that reconnects may end later than its new one begins.
     { maxInboundStreams: 4, maxOutboundStreams: 4 },
@@ -56,12 +75,14 @@ export const startRpc = async (
       const connection = await world.connect(to, limit.signal);
       const stream = await connection.newStream(protocol, { signal: limit.signal });
       const client: RpcClient = rpcClient(
-        { runtime, stream, to },
+        { runtime, carrier: streamCarrier(stream), to },
         {
           silent: () => connection.abort(new Error('it does not answer')),
           refused: (error) => log.warn('refused by host', { host: to, error }),
           closed: () => {
-            if (clients.get(to) === client) clients.delete(to);
+            if (clients.get(to) !== client) return;
+            clients.delete(to);
+            links?.cut(to);
           },
         },
       );
@@ -113,16 +134,6 @@ export const startRpc = async (
     return handler(self, body, signal);
   };
 
-  /** Settles with the work or with the signal's reason, whichever is first. */
-  const orAbort = <T>(work: Promise<T>, signal: AbortSignal): Promise<T> => {
-    if (signal.aborted) return Promise.reject(signal.reason);
-    return new Promise((resolve, reject) => {
-      const abort = (): void => reject(signal.reason);
-      signal.addEventListener('abort', abort, { once: true });
-      work.then(resolve, reject).finally(() => signal.removeEventListener('abort', abort));
-    });
-  };
-
   const rpc: RpcNode = {
     self,
     async request(to, method, body, options = {}) {
@@ -148,7 +159,8 @@ export const startRpc = async (
           waitingToOpen--;
         }
       }
-      return client.request(
+      const link = options.isFrequent ? links?.use(to) : undefined;
+      return (link ?? client).request(
         method,
         body,
         Math.max(1, Math.ceil(timeoutMs - (clock.monotonicMs() - startedMs))),
@@ -168,6 +180,7 @@ export const startRpc = async (
       handlers.set(method, handler);
     },
     async stop() {
+      links?.stop();
       for (const client of clients.values())
         client.abort(new ShoalError('UNREACHABLE', 'This agent is stopping'));
       await libp2p.unhandle(protocol);

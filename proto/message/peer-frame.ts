@@ -28,16 +28,16 @@ export type PeerFrame =
   | readonly [kind: 6]
   | readonly [kind: 7, code: string, message: string];
 
-const frames = codec<unknown>('peer frame');
+export const peerFrames = codec<unknown>('peer frame');
 
-export const encodeFrame = (frame: PeerFrame): Uint8Array => frames.encode(frame);
+export const encodeFrame = (frame: PeerFrame): Uint8Array => peerFrames.encode(frame);
 
 const isId = (value: unknown): value is number => Number.isSafeInteger(value) && Number(value) >= 0;
 const isText = (value: unknown, charsMax: number): value is string =>
   typeof value === 'string' && value.length <= charsMax;
 
 /** Undefined for bytes that are no frame; bodies are whatever msgpack holds and are the handler's to check. */
-export const decodeFrame = (bytes: Uint8Array): PeerFrame | undefined => {
+export const decodeFrame = (bytes: Uint8Array, frames = peerFrames): PeerFrame | undefined => {
   let value: unknown;
   try {
     value = frames.decode(bytes);

@@ -6,7 +6,9 @@ import type { ExecutionContext } from 'ava';
 import { createCluster, readClusterFile } from '../../agent/peer/cluster-file.ts';
 import { joinCluster } from '../../agent/peer/join.ts';
 import type { JoinHooks } from '../../agent/peer/join-host.ts';
+import { directRequestsMin } from '../../agent/peer/limits.ts';
 import { openPeer, type Peer, type PeerSettings } from '../../agent/peer/open-peer.ts';
+import type { Rpc } from '../../agent/peer/port.ts';
 import type { Log, Runtime } from '../../agent/runtime/ports.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 import { ShoalError } from '../../proto/error.ts';
@@ -161,4 +163,19 @@ export const startPair = async (t: ExecutionContext): Promise<readonly [TestHost
   const [a, b] = (await startCluster(t, 2)).hosts;
   if (!a || !b) throw new Error('two hosts were started');
   return [a, b];
+};
+
+/** Asks `to` as often as makes `from` dial a direct link, and waits for what comes of it. All requests of the result are frequent ones. */
+export const askOften = async (
+  from: TestHost,
+  to: TestHost,
+  outcome: 'direct link open' | 'no direct link' = 'direct link open',
+): Promise<Rpc> => {
+  const { rpc } = from.peer;
+  const request: Rpc['request'] = (host, method, body, options) =>
+    rpc.request(host, method, body, { ...options, isFrequent: true });
+  to.peer.rpc.handle('test.often', (_from, body) => body);
+  for (let n = 0; n < directRequestsMin; n++) await request(to.peer.self, 'test.often', n);
+  await until(outcome, () => from.lines.some(({ message }) => message === outcome));
+  return { ...rpc, request };
 };

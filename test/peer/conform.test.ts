@@ -3,11 +3,16 @@ import test from 'ava';
 import { conformBulk } from '../conform/bulk.ts';
 import { conformGossip } from '../conform/gossip.ts';
 import { conformRpc } from '../conform/rpc.ts';
-import { startCluster, startPair } from './cluster.ts';
+import { askOften, startCluster, startPair } from './cluster.ts';
 
 conformRpc(test, 'rpc', async (t) => {
   const [a, b] = await startPair(t);
   return { a: a.peer.rpc, b: b.peer.rpc };
+});
+
+conformRpc(test, 'rpc on a direct link', async (t) => {
+  const [a, b] = await startPair(t);
+  return { a: await askOften(a, b), b: await askOften(b, a) };
 });
 
 conformGossip(test, 'gossip', async (t) => (await startCluster(t, 3)).hosts.map((host) => host.peer));

@@ -19,6 +19,7 @@ import { decodeStep, rosterVotes } from '../../../agent/peer/roster-vote.ts';
 import { codec } from '../../../proto/codec.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { parseClusterId, parseHostId } from '../../../proto/ids.ts';
+import { directFrames, directStructures } from '../../../proto/message/direct-frame.ts';
 import {
   ClusterFacts,
   Hello,
@@ -221,6 +222,17 @@ const bookTarget = async (): Promise<Target> => {
 
 export const peerTargets = async (): Promise<readonly Target[]> => [
   packedTarget({ name: 'peer frame', refusals: [], run: decodeFrame }, frames),
+  bytesTarget(
+    { name: 'direct frame', refusals: [], run: (bytes) => decodeFrame(bytes, directFrames) },
+    [
+      ...frames,
+      [
+        frameKind.answer,
+        1,
+        directStructures.map((fields) => Object.fromEntries(fields.map((name) => [name, 70]))),
+      ],
+    ].map((frame) => directFrames.encode(frame)),
+  ),
   packedTarget({ name: 'codec', refusals: ['DAMAGED'], run: (bytes) => messages.decode(bytes) }, [
     ...frames,
     { a: [1, -1, 2 ** 40, 1.5], b: new Uint8Array(300), c: 'é'.repeat(40), d: null, e: { f: true } },
