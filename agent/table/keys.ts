@@ -15,13 +15,24 @@
  * A group is all rows of one table and partition key. It is named by 16 bytes of BLAKE3, so a partition key of
  * any length leaves the sort key its room; the group's record holds the full names and unmasks a collision.
  */
-import { blake3 } from '@napi-rs/blake-hash';
+import { blake3UrlSafeBase64 } from '@napi-rs/blake-hash';
 import { ShoalError } from '../../proto/error.ts';
 import type { Partition, Ring } from '../ring/port.ts';
-import { partitionKeyBytesMax, placesKeptMax, sortKeyBytesMax, tableNameCharsMax } from './limits.ts';
+import {
+  partitionKeyBytesMax,
+  placesKeptMax,
+  placesOfKeyMax,
+  sortKeyBytesMax,
+  tableNameCharsMax,
+} from './limits.ts';
 
 export const digestBytes = 16;
-export const digest = (bytes: Uint8Array): Uint8Array => blake3(bytes as Buffer).subarray(0, digestBytes);
+/** By way of text: a buffer that an addon makes has a finalizer, which costs more than the hash. */
+export const digest = (bytes: Uint8Array): Uint8Array => {
+  const first = Buffer.allocUnsafe(digestBytes);
+  first.write(blake3UrlSafeBase64(bytes as Buffer), 'base64url');
+  return first;
+};
 
 export interface Place {
   readonly table: string;
@@ -46,8 +57,19 @@ export const groupOf = ({
 }: Place): Pick<Place, 'table' | 'partitionKey' | 'expects'> =>
   expects ? { table, partitionKey, expects } : { table, partitionKey };
 
+/** The same place, for who expects that of it. */
+export const expecting = (
+  { table, partitionKey, partition, group }: Place,
+  expects: NonNullable<Place['expects']>,
+  aboveMs: number | undefined,
+): Place =>
+  aboveMs === undefined
+    ? { table, partitionKey, partition, group, expects }
+    : { table, partitionKey, partition, group, expects, aboveMs };
+
 /** Tables whose names agree up to a slash are one family: their rows with one partition key have the same owners. */
-export const familyOf = (table: string): string => table.split('/', 1)[0] ?? table;
+export const familyOf = (table: string): string =>
+  isSubTable(table) ? table.slice(0, table.indexOf('/')) : table;
 /** Of what is true of a whole partition: the partition's number is the partition key, so its owners decide it. */
 export const partitionTable = 'partition';
 /** Their rows may be brought along by rows of the family's first table, and bring none themselves. */
@@ -55,24 +77,26 @@ export const isSubTable = (table: string): boolean => table.includes('/');
 
 /** Throws BAD_REQUEST for names that cannot be kept. Remembers the newest. */
 export const placeFinder = (ring: Pick<Ring, 'partitionOf' | 'partitionCount'>) => {
-  const known = new Map<string, Place>();
+  /** By partition key, then by table: one text of both would have to be made, and hashed, for each look. */
+  const known = new Map<string, Place[]>();
+  let kept = 0;
   const partitionIn = (table: string, partitionKey: string): Partition =>
     table === partitionTable
       ? Number(partitionKey) % ring.partitionCount || 0
       : ring.partitionOf(`${familyOf(table)}\0${partitionKey}`);
   return (table: string, partitionKey: string): Place => {
-    const name = `${table}\0${partitionKey}`;
-    const found = known.get(name);
-    if (found) return found;
+    const sharing = known.get(partitionKey) ?? [];
+    for (const found of sharing) if (found.table === table) return found;
     if (table.length === 0 || table.length > tableNameCharsMax || table.includes('\0'))
       throw new ShoalError('BAD_REQUEST', `Cannot use ${table.length} characters as a table's name`);
     checkKey('partition key', partitionKey, partitionKeyBytesMax);
-    const place = {
-      ...{ table, partitionKey, partition: partitionIn(table, partitionKey) },
-      group: digest(Buffer.from(name)),
-    };
-    if (known.size >= placesKeptMax) known.delete(known.keys().next().value ?? name);
-    known.set(name, place);
+    const group = Uint8Array.from(digest(Buffer.from(`${table}\0${partitionKey}`)));
+    const place = { table, partitionKey, partition: partitionIn(table, partitionKey), group };
+    if (++kept > placesKeptMax) {
+      known.clear();
+      kept = 0;
+    }
+    known.set(partitionKey, [place, ...sharing.slice(0, placesOfKeyMax - 1)]);
     return place;
   };
 };
@@ -113,15 +137,13 @@ const kinds = {
   cutoff: 0x63,
 } as const;
 
-const keyOf = (kind: number, partition: Partition, ...parts: readonly Uint8Array[]): Uint8Array => {
-  const key = Buffer.allocUnsafe(3 + parts.reduce((sum, part) => sum + part.length, 0));
+const keyOf = (kind: number, partition: Partition, first?: Uint8Array, second?: Uint8Array): Uint8Array => {
+  const secondAt = 3 + (first?.length ?? 0);
+  const key = Buffer.allocUnsafe(secondAt + (second?.length ?? 0));
   key[0] = kind;
   key.writeUInt16BE(partition, 1);
-  let at = 3;
-  for (const part of parts) {
-    key.set(part, at);
-    at += part.length;
-  }
+  if (first) key.set(first, 3);
+  if (second) key.set(second, secondAt);
   return key;
 };
 

@@ -53,6 +53,8 @@ export const runnersAskedMax = 2;
 export const avoidMs = 5 * secondMs;
 /** A read asks the other owners as well after this long: twice what an owner takes under load. */
 export const hedgeMs = 30;
+/** Reads stay with the owner that they asked last until it is so many times slower than another: less is chance. */
+export const favouriteTimes = 3;
 /** What a failure counts as among the times of a host's answers: slower than any that answers. */
 export const failedMs = 1_000;
 
@@ -108,6 +110,8 @@ export const tallyPatienceMs = 2 * secondMs;
 
 /** Names whose place in the ring is remembered: two hashes spared. */
 export const placesKeptMax = 20_000;
+/** Of them with one partition key, which are looked through one by one: more than a project has tables. */
+export const placesOfKeyMax = 32;
 
 /** The pause between comparisons with one owner after the other. 4,096 roots are 64 KiB: below 1 % of a link. */
 export const compareEveryMs = 2 * secondMs;

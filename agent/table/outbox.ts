@@ -89,7 +89,7 @@ export const outbox = (world: {
   readonly soon?: (work: () => void) => void;
 }): Outbox => {
   const { rpc, clock, soon = setImmediate } = world;
-  const lanes = new Map<string, Lane>();
+  const [readLanes, writeLanes] = [new Map<HostId, Lane>(), new Map<HostId, Lane>()];
 
   /**
    * A timer that fires long after its time says that this process stood still (stopped, starved), and nothing about the
@@ -99,7 +99,7 @@ export const outbox = (world: {
     for (let sent = 1; ; sent++) {
       const startMs = clock.monotonicMs();
       try {
-        return await rpc.request(to, 'table.ask', body, { timeoutMs });
+        return await rpc.request(to, 'table.ask', body, { timeoutMs, isFrequent: true });
       } catch (thrown) {
         const lateMs = clock.monotonicMs() - startMs - timeoutMs;
         const isOurs = hasCode(thrown, 'TIMEOUT') && lateMs > timeoutLateMs;
@@ -163,9 +163,9 @@ export const outbox = (world: {
   };
 
   const enqueue = (to: HostId, waiting: Waiting): void => {
-    const key = `${isWrite(waiting.operation) ? 'write' : 'read'} ${to}`;
-    const lane = lanes.get(key) ?? { queue: [], underWay: 0, scheduled: false };
-    lanes.set(key, lane);
+    const lanes = isWrite(waiting.operation) ? writeLanes : readLanes;
+    const lane = lanes.get(to) ?? { queue: [], underWay: 0, scheduled: false };
+    lanes.set(to, lane);
     if (lane.queue.length >= queuedOperationsMax) {
       waiting.reject(
         new ShoalError('BUSY', `Cannot ask host ${to}: ${lane.queue.length} wait for it already`),

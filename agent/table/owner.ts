@@ -5,7 +5,7 @@
 
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
-import type { NamedRow } from '../../proto/message/row.ts';
+import type { Along, NamedRow } from '../../proto/message/row.ts';
 import type { AnswerOf, Operation } from '../../proto/message/table.ts';
 import type { Stamp } from '../../proto/stamp.ts';
 import { handleRequest } from '../register/acceptor.ts';
@@ -60,6 +60,11 @@ export const owner = (world: OwnerWorld): Owner => {
     return place;
   };
 
+  const placeRow = (partitionKey: string, { table, sortKey, state }: Along) => {
+    checkBytes(state.value);
+    return { sortKey, state, place: findPlace(table, partitionKey), key: encodeSortKey(sortKey) };
+  };
+
   const checkStamp = (
     writer: KeyValueReader,
     { table, partition }: Place,
@@ -102,46 +107,40 @@ export const owner = (world: OwnerWorld): Owner => {
       const collected = readCutoff(keyValue, place.partition);
       const { cutoff } = collected;
       const closed = closedMsOf(collected);
-      const head = {
-        wallMs: world.clock.wallMs(),
-        ...(cutoff > 0 && !isGrowing(keyValue, findPlace, place) && { cutoff }),
-        ...(closed > 0 && { closed }),
-      };
-      if (!stored) return { ...head, row: null };
+      const answer: AnswerOf<'get'> = { wallMs: world.clock.wallMs(), row: null };
+      if (cutoff > 0 && !isGrowing(keyValue, findPlace, place)) answer.cutoff = cutoff;
+      if (closed > 0) answer.closed = closed;
+      if (!stored) return answer;
       const { mark, state } = stored;
       if (state.kind !== 'lww') throw wrongKind(ask.table);
       const { stamp } = state;
-      if (!ask.value) return { ...head, row: { mark, stamp } };
-      if (!ask.companions || !state.brings) return { ...head, row: { mark, stamp, state } };
-      const along = companionsOf(findPlace, keyValue, ask.partitionKey, state);
-      return { ...head, row: { mark, stamp, state }, along };
+      answer.row = ask.value ? { mark, stamp, state } : { mark, stamp };
+      if (ask.value && ask.companions && state.brings)
+        answer.along = companionsOf(findPlace, keyValue, ask.partitionKey, state);
+      return answer;
     },
 
     put(ask, from) {
-      const { table, partitionKey, sortKey, stamp, weight, value, repair, along = [] } = ask;
-      const brings = along.map((companion) => ({ table: companion.table, sortKey: companion.sortKey }));
-      const state: LwwState = {
-        ...{ kind: 'lww', stamp, weight, value },
-        ...(brings.length > 0 && { brings }),
-      };
-      const placed = [...along, { table, sortKey, state }].map((row) => {
-        checkBytes(row.state.value);
-        return { ...row, place: findPlace(row.table, partitionKey), key: encodeSortKey(row.sortKey) };
-      });
-      const main = placed.at(-1)?.place;
+      const { table, partitionKey, sortKey, stamp, weight, value, repair, expects, along = [] } = ask;
+      const state: LwwState = { kind: 'lww', stamp, weight, value };
+      if (along.length > 0)
+        state.brings = along.map((each) => ({ table: each.table, sortKey: each.sortKey }));
+      const placed = along.map((each) => placeRow(partitionKey, each));
+      const main = placeRow(partitionKey, { table, sortKey, state });
       // A fence may be among what this host lost.
-      if (ask.expects && main) world.checkWhole(main.partition);
-      const expecting = main && { ...main, ...(ask.expects && { expects: ask.expects }) };
+      if (expects) world.checkWhole(main.place.partition);
       for (const each of placed)
-        if (expecting && each.place !== main) checkCompanion(expecting, sortKey, each.place, each.sortKey);
-      const how = ask.expects === 'unborn' ? 'moved' : repair ? 'repair' : 'put';
+        if (each.place !== main.place)
+          checkCompanion({ ...main.place, ...(expects && { expects }) }, sortKey, each.place, each.sortKey);
+      placed.push(main);
+      const how = expects === 'unborn' ? 'moved' : repair ? 'repair' : 'put';
       return keyValue.transact((writer) => {
         checkFence(writer, findPlace, ask);
         let answer: AnswerOf<'put'> = { kind: 'held' };
         // Companions are written whatever becomes of the row itself: what came later in its place does not bring them.
         for (const row of placed) {
           const old = readRow(writer, row.place, row.key);
-          if (old && old.state.kind !== 'lww') throw wrongKind(row.table);
+          if (old && old.state.kind !== 'lww') throw wrongKind(row.place.table);
           const held = old?.state as LwwState | undefined;
           const order = held ? compareLww(row.state, held) : 1;
           // Going above a stamp from the future is the cure for it, so only a stamp that leads is judged.

@@ -44,7 +44,9 @@ export const glance = async (
 ): Promise<PatientRead> => {
   try {
     const answers = await poller.poll({
-      ...{ action: () => 'read a register', sets, order: 'nearest' },
+      action: () => 'read a register',
+      sets,
+      order: 'nearest',
       async ask(host) {
         const reply = await ask(host);
         if (reply.kind === 'state') return reply.accepted;

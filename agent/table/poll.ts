@@ -15,8 +15,8 @@ import type { Members } from '../membership/port.ts';
 import { type CountLives, countLives } from '../register/lives.ts';
 import { hasQuorum, ownersOf, type QuorumSet } from '../register/quorum.ts';
 import type { Clock, Timers } from '../runtime/ports.ts';
-import { hedgeMs } from './limits.ts';
-import { slowness } from './slowness.ts';
+import { favouriteTimes, hedgeMs } from './limits.ts';
+import { type Question, type Slowness, slowness } from './slowness.ts';
 
 interface PollOptions<Answer> {
   /** For messages: `read row "a" of table "object"`. */
@@ -41,67 +41,117 @@ export const poller = (world: {
 }): Poller => {
   const slow = slowness(world.clock);
   const isHere = (host: HostId): boolean => host === world.self || world.members.isReachable(host);
+  /** The other host that the last read chose. Reads of one moment share a message only if they choose the same. */
+  let favourite: HostId | undefined;
   const distance = (host: HostId): number =>
-    host === world.self ? -1 : (isHere(host) ? 0 : 1e9) + slow.of(host);
-  const byDistance = (hosts: readonly HostId[]): readonly HostId[] =>
-    hosts
-      .map((host) => ({ host, far: distance(host) }))
-      .sort((a, b) => a.far - b.far)
-      .map(({ host }) => host);
+    host === world.self
+      ? -1
+      : (isHere(host) ? 0 : 1e9) + slow.of(host) / (host === favourite ? favouriteTimes : 1);
+  /** By insertion: they are three, as a rule. */
+  const byDistance = (hosts: readonly HostId[]): readonly HostId[] => {
+    const sorted: HostId[] = [];
+    const distances: number[] = [];
+    for (const host of hosts) {
+      const far = distance(host);
+      let at = sorted.length;
+      for (; at > 0 && (distances[at - 1] as number) > far; at--) {
+        sorted[at] = sorted[at - 1] as HostId;
+        distances[at] = distances[at - 1] as number;
+      }
+      sorted[at] = host;
+      distances[at] = far;
+    }
+    favourite = sorted[sorted[0] === world.self ? 1 : 0];
+    return sorted;
+  };
 
   return {
-    // Every read and write of a row comes through here, several for each call of an API: it makes few objects.
-    poll<Answer>({ action, sets, ask, order, counts = countLives() }: PollOptions<Answer>) {
-      const { promise, resolve, reject } = Promise.withResolvers<ReadonlyMap<HostId, Answer>>();
+    poll(options) {
+      const { sets, order } = options;
       const owners = order === 'all' ? ownersOf(sets) : byDistance(ownersOf(sets));
       const here = owners.every(isHere) ? owners : owners.filter(isHere);
-      const answers = new Map<HostId, Answer>();
-      const failures = new Map<HostId, unknown>();
-      const asked: HostId[] = [];
-      let cancelHedge: (() => void) | undefined;
-
-      const finish = (): void => {
-        cancelHedge?.();
-        if (hasQuorum(sets, answers)) resolve(answers);
-        else reject(missed(action(), sets, failures));
-      };
-      const start = (hosts: readonly HostId[]): void => {
-        for (const host of hosts) {
-          if (asked.includes(host)) continue;
-          asked.push(host);
-          const question = slow.ask(host);
-          ask(host, counts).then(
-            (answer) => {
-              slow.answered(question);
-              answers.set(host, answer);
-              if (hasQuorum(sets, answers)) finish();
-            },
-            (thrown) => {
-              slow.failed(question);
-              failures.set(host, thrown);
-              widen();
-            },
-          );
-        }
-      };
-      /** After a failure: everybody who is there, then, where they can't make a quorum any more, everybody. */
-      const widen = (): void => {
-        const possible = (hosts: readonly HostId[]) => ({
-          has: (host: HostId) => hosts.includes(host) && !failures.has(host),
-        });
-        start(here);
-        if (!hasQuorum(sets, possible(here))) start(owners);
-        if (!hasQuorum(sets, possible(owners))) finish();
-      };
-
-      if (here !== owners && !hasQuorum(sets, new Set(here))) start(owners);
-      else start(order === 'all' ? here : fewest(sets, here));
-      if (owners.length === 0) finish();
-      else if (asked.length < here.length) cancelHedge = world.timers.after(hedgeMs, () => start(here));
-      return promise;
+      return new Poll(slow, options, owners, here).begin(world.timers);
     },
   };
 };
+
+/** Every read and write of a row is one, several for each call of an API: it makes few objects. */
+class Poll<Answer> {
+  private readonly slow: Slowness;
+  private readonly options: PollOptions<Answer>;
+  private readonly counts: CountLives;
+  /** In the order of asking: all, and those that membership does not call dead. */
+  private readonly owners: readonly HostId[];
+  private readonly here: readonly HostId[];
+  private readonly asked: HostId[] = [];
+  private readonly answers = new Map<HostId, Answer>();
+  private readonly outcome = Promise.withResolvers<ReadonlyMap<HostId, Answer>>();
+  private failures: Map<HostId, unknown> | undefined;
+  private cancelHedge: (() => void) | undefined;
+  private isOver = false;
+
+  constructor(
+    slow: Slowness,
+    options: PollOptions<Answer>,
+    owners: readonly HostId[],
+    here: readonly HostId[],
+  ) {
+    this.slow = slow;
+    this.options = options;
+    this.counts = options.counts ?? countLives();
+    this.owners = owners;
+    this.here = here;
+  }
+
+  begin(timers: Pick<Timers, 'after'>): Promise<ReadonlyMap<HostId, Answer>> {
+    const { owners, here } = this;
+    const { sets, order } = this.options;
+    if (here !== owners && !hasQuorum(sets, new Set(here))) this.ask(owners);
+    else this.ask(order === 'all' ? here : fewest(sets, here));
+    if (owners.length === 0) this.finish();
+    else if (this.asked.length < here.length) this.cancelHedge = timers.after(hedgeMs, () => this.ask(here));
+    return this.outcome.promise;
+  }
+
+  private ask(hosts: readonly HostId[]): void {
+    for (const host of hosts) {
+      if (this.asked.includes(host)) continue;
+      this.asked.push(host);
+      const question = this.slow.ask(host);
+      this.options.ask(host, this.counts).then(
+        (answer) => this.answered(question, answer),
+        (thrown) => this.failed(question, thrown),
+      );
+    }
+  }
+
+  private answered(question: Question, answer: Answer): void {
+    this.slow.answered(question);
+    this.answers.set(question.host, answer);
+    if (hasQuorum(this.options.sets, this.answers)) this.finish();
+  }
+
+  /** Asks everybody who is there, then, where they can't make a quorum any more, everybody. */
+  private failed(question: Question, thrown: unknown): void {
+    this.slow.failed(question);
+    this.failures = (this.failures ?? new Map()).set(question.host, thrown);
+    const areEnough = (hosts: readonly HostId[]): boolean =>
+      hasQuorum(this.options.sets, { has: (host) => hosts.includes(host) && !this.failures?.has(host) });
+    this.ask(this.here);
+    if (!areEnough(this.here)) this.ask(this.owners);
+    if (!areEnough(this.owners)) this.finish();
+  }
+
+  private finish(): void {
+    // Node is told of each promise that is resolved a second time, as by the third owner of every write.
+    if (this.isOver) return;
+    this.isOver = true;
+    this.cancelHedge?.();
+    const { action, sets } = this.options;
+    if (hasQuorum(sets, this.answers)) this.outcome.resolve(this.answers);
+    else this.outcome.reject(missed(action(), sets, this.failures ?? new Map()));
+  }
+}
 
 /** The shortest beginning of the list that holds a quorum in each set, without those that add nothing to it. */
 const fewest = (sets: readonly QuorumSet[], hosts: readonly HostId[]): readonly HostId[] => {

@@ -7,7 +7,7 @@ import { hasCode, ShoalError } from '../../proto/error.ts';
 import { backoffMs } from '../base/backoff.ts';
 import { coalesce } from '../base/coalesce.ts';
 import type { Chance } from '../runtime/ports.ts';
-import { familyOf, type Place } from './keys.ts';
+import { expecting, familyOf, type Place } from './keys.ts';
 import {
   mapsKeptMax,
   movedHelpMs,
@@ -99,7 +99,8 @@ export const openRanges = (
   const findIn = (table: string, partitionKey: string, where: Where): Found => {
     if (partitionKey.includes('\0'))
       throw new ShoalError('BAD_REQUEST', `Cannot use a partition key with NUL in table "${table}"`);
-    return known.get(mapKey(table, partitionKey))?.find(where) ?? { key: partitionKey, ...everything };
+    const finder = known.size > 0 ? known.get(mapKey(table, partitionKey)) : undefined;
+    return finder?.find(where) ?? { key: partitionKey, from: everything.from, to: null };
   };
 
   return (table: string): Router => ({
@@ -107,10 +108,7 @@ export const openRanges = (
       for (let moves = 0; ; moves++) {
         const { key, from, to, aboveMs } = findIn(table, partitionKey, where);
         try {
-          return await work(
-            { ...world.findPlace(table, key), expects: 'open', ...(aboveMs !== undefined && { aboveMs }) },
-            { from, to },
-          );
+          return await work(expecting(world.findPlace(table, key), 'open', aboveMs), { from, to });
         } catch (thrown) {
           if (!hasCode(thrown, 'RANGE_MOVED') || moves === movesMax) throw thrown;
           await pass(table, partitionKey, key);

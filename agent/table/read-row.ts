@@ -4,7 +4,7 @@
  */
 import type { HostId } from '../../proto/ids.ts';
 import type { Along } from '../../proto/message/row.ts';
-import type { AnswerOf } from '../../proto/message/table.ts';
+import type { AnswerOf, Operation } from '../../proto/message/table.ts';
 import { compareStamps, type Stamp } from '../../proto/stamp.ts';
 import { compareBytes } from '../base/bytes.ts';
 import { countLives } from '../register/lives.ts';
@@ -54,6 +54,7 @@ export const askHeld = async (
   whole: 'nearest' | 'rows' | 'stamps',
   together = countLives(),
 ): Promise<Held> => {
+  const { table, partitionKey, expects } = place;
   let isFirst = true;
   const answers = await world.poller.poll({
     action: () => `read row ${JSON.stringify(sortKey)} of table "${place.table}"`,
@@ -64,7 +65,8 @@ export const askHeld = async (
       const value = whole === 'rows' || (whole === 'nearest' && isFirst);
       isFirst = false;
       const companions = whole === 'rows';
-      const get = { do: 'get', ...groupOf(place), sortKey, value, companions } as const;
+      const get: Operation<'get'> = { do: 'get', table, partitionKey, sortKey, value, companions };
+      if (expects) get.expects = expects;
       return world.outbox.ask<'get'>(host, layout, get, counts);
     },
   });

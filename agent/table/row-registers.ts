@@ -90,7 +90,10 @@ export const rowRegisters = (world: RowRegistersWorld): RowRegisters => {
     promises.delete(key);
     if (!promised) return;
     if (promises.size >= promisesKeptMax) promises.delete(promises.keys().next().value ?? key);
-    promises.set(key, promised);
+    // A copy: it may be a small part of a message, or of node's pool of buffers, and would keep all of that.
+    const { accepted } = promised;
+    const value = accepted.value && new Uint8Array(accepted.value);
+    promises.set(key, { ...promised, accepted: { ...accepted, value } });
   };
 
   /** The register core's world and access for one call, and whether that call can have changed anything. */
@@ -102,7 +105,10 @@ export const rowRegisters = (world: RowRegistersWorld): RowRegisters => {
     return {
       mayHaveChanged: () => acceptSent,
       world: {
-        ...{ ballots, timers: world.timers, clock: world.clock, chance: world.chance },
+        ballots,
+        timers: world.timers,
+        clock: world.clock,
+        chance: world.chance,
         ask: impatientAsk(world.timers, async (to, request) => {
           if (request.kind === 'accept') acceptSent = true;
           const counts = phases.get(request) ?? countLives();

@@ -51,7 +51,7 @@ export interface GroupRecord {
   /** Some of its rows could not be read when these sums were taken: they tell too little, until those are mended. */
   readonly isPartial?: true;
 }
-const groups = codec<GroupRecord>('table group');
+const groups = codec<GroupRecord>('table group', [], [['table', 'partitionKey', 'rows', 'weight', 'digest']]);
 
 export const readGroup = (reader: KeyValueReader, place: Place): GroupRecord => {
   const bytes = reader.get(groupKey(place.partition, place.group));
@@ -118,7 +118,7 @@ export const writeRow = (
     weight: sums.weight + weight,
     digest: xor(sums.digest, change),
   };
-  writer.put(groupKey(partition, group), groups.encode(next));
+  writer.put(groupKey(partition, group), groups.encode(next, Buffer.allocUnsafe));
 };
 
 /** Where a row without a value waits until it is collected (`collector.ts`), in the order of its stamp, or of its ballot's round. */
@@ -232,7 +232,9 @@ export const scanGroup = (reader: KeyValueReader, place: Place, options: ScanOpt
     }
     const sortKey = decodeSortKey(key.subarray(rowKeyHeadBytes));
     if (options.values) rows.push({ sortKey, ...decodeRow(value) });
-    else if (options.nameless) rows.push({ sortKey, mark: markOf(noMark, decodeRow(value).state) });
+    // A copy, for a mark lies in one piece of memory with what was hashed for it.
+    else if (options.nameless)
+      rows.push({ sortKey, mark: new Uint8Array(markOf(noMark, decodeRow(value).state)) });
     else rows.push({ sortKey, mark: markOfBytes(value) });
     bytes += key.length + (options.values ? value.length : digestBytes);
     if (present === presence.live) live++;

@@ -10,7 +10,7 @@
 import { crc32 } from 'node:zlib';
 import { codec } from '../../proto/codec.ts';
 import { ShoalError } from '../../proto/error.ts';
-import type { RowState } from '../../proto/message/row.ts';
+import { type RowState, rowStructures } from '../../proto/message/row.ts';
 import { compareStamps } from '../../proto/stamp.ts';
 import { compareBytes } from '../base/bytes.ts';
 import type { ChangeId } from '../register/lineage.ts';
@@ -24,21 +24,20 @@ export interface StoredRow {
   readonly mark: Uint8Array;
 }
 
-const states = codec<RowState>('table row');
+const states = codec<RowState>('table row', [], rowStructures);
 export const noMark: Uint8Array = new Uint8Array(digestBytes);
 
+const versionOf = (state: RowState): string | undefined => {
+  if (state.kind === 'lww') return `${state.stamp.wallMs} ${state.stamp.count} ${state.stamp.host}`;
+  const ballot = state.accepted?.ballot;
+  return ballot && `${ballot.round} ${ballot.host} ${ballot.run}`;
+};
+
 export const markOf = (keyDigest: Uint8Array, state: RowState): Uint8Array => {
-  const version =
-    state.kind === 'lww'
-      ? [state.stamp.wallMs, state.stamp.count, state.stamp.host]
-      : state.accepted && [
-          state.accepted.ballot.round,
-          state.accepted.ballot.host,
-          state.accepted.ballot.run,
-        ];
+  const version = versionOf(state);
   if (!version) return noMark;
   const value = state.kind === 'lww' ? state.value : (state.accepted?.value ?? null);
-  const head = Buffer.from(`${version.join(' ')} ${value ? 'value' : 'deleted'} `);
+  const head = Buffer.from(`${version} ${value ? 'value' : 'deleted'} `);
   return digest(Buffer.concat([keyDigest, head, value ?? noMark]));
 };
 
@@ -50,12 +49,14 @@ const sumOf = (head: Uint8Array, state: Uint8Array): number => crc32(state, crc3
 
 /** On disk: mark, one byte that tells what the row is to readers, checksum, state. A page of marks reads only the head. */
 export const encodeRow = ({ state, mark }: StoredRow): Uint8Array => {
-  const bytes = states.encode(state);
-  const row = Buffer.alloc(headBytes + sumBytes + bytes.length);
+  let row!: Buffer;
+  const bytes = states.encode(state, (length) => {
+    row = Buffer.allocUnsafe(headBytes + sumBytes + length);
+    return row.subarray(headBytes + sumBytes);
+  });
   row.set(mark);
   row[digestBytes] = presenceOf(state) | sealed;
   row.writeUInt32LE(sumOf(row.subarray(0, headBytes), bytes), headBytes);
-  row.set(bytes, headBytes + sumBytes);
   return row;
 };
 /** Throws DAMAGED, also where a bit of it is another one than was written. */
@@ -64,9 +65,9 @@ export const decodeRow = (bytes: Uint8Array): StoredRow => {
   const isSealed = ((bytes[digestBytes] ?? 0) & sealed) !== 0;
   const state = bytes.subarray(headBytes + (isSealed ? sumBytes : 0));
   if (isSealed) {
-    const { buffer, byteOffset, length } = bytes;
-    const sum =
-      length < headBytes + sumBytes ? undefined : new DataView(buffer, byteOffset).getUint32(headBytes, true);
+    let sum = 0;
+    for (let digit = sumBytes - 1; digit >= 0; digit--)
+      sum = sum * 256 + (bytes[headBytes + digit] ?? Number.NaN);
     if (sum !== sumOf(head, state))
       throw new ShoalError('DAMAGED', 'Cannot read a row: its bytes on disk are not those that were written');
   }

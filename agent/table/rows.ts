@@ -22,9 +22,10 @@ import { codec } from '../../proto/codec.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { alongMax } from '../../proto/message/row.ts';
+import type { Operation } from '../../proto/message/table.ts';
 import { nextStamp, type Stamp } from '../../proto/stamp.ts';
 import { checkCompanion } from './companions.ts';
-import { encodeSortKey, groupOf, type Place } from './keys.ts';
+import { encodeSortKey, type Place } from './keys.ts';
 import { clockSetBackMsMin, rowBytesMax } from './limits.ts';
 import { readPage } from './pages.ts';
 import type { Companion, Page, RowForPut, RowSchema, Rows, TableRange } from './port.ts';
@@ -74,11 +75,8 @@ export const openRows = <Row>(
   const watch = openWatch(schema.name, fences, world.clock);
   const rows = codec<Row>(schema.name);
   /** Where one row is, and where it has gone meanwhile. */
-  const at = async <T>(
-    partitionKey: string,
-    sortKey: string,
-    work: (place: Place) => Promise<T>,
-  ): Promise<T> => router.at(partitionKey, { key: encodeSortKey(sortKey) }, work);
+  const at = <T>(partitionKey: string, sortKey: string, work: (place: Place) => Promise<T>): Promise<T> =>
+    router.at(partitionKey, { key: encodeSortKey(sortKey) }, work);
 
   const putIn = async (
     place: Place,
@@ -95,19 +93,24 @@ export const openRows = <Row>(
       const state = { kind: 'lww' as const, stamp, weight: each.weight, value: each.value };
       return { table: each.table, sortKey: each.sortKey, state };
     });
-    const bytes = [value, ...companions.map((each) => each.value)].reduce(
-      (sum, one) => sum + (one?.length ?? 0),
-      0,
-    );
+    const bytes = companions.reduce((sum, each) => sum + (each.value?.length ?? 0), value?.length ?? 0);
     if (bytes > rowBytesMax || along.length > alongMax)
       throw new ShoalError(
         'TOO_LARGE',
         `Cannot ${action()}: ${bytes} bytes in ${1 + along.length} rows, at most ${rowBytesMax} in ${1 + alongMax}`,
       );
-    const ask = {
-      ...({ do: 'put', ...groupOf(place), sortKey, stamp, weight, value, repair: false } as const),
-      ...(along.length > 0 && { along }),
+    const ask: Operation<'put'> = {
+      do: 'put',
+      table,
+      partitionKey,
+      sortKey,
+      stamp,
+      weight,
+      value,
+      repair: false,
     };
+    if (place.expects) ask.expects = place.expects;
+    if (along.length > 0) ask.along = along;
     if (place.aboveMs !== undefined && stamp.wallMs <= place.aboveMs)
       throw new ShoalError(
         'BUSY',
@@ -200,10 +203,10 @@ export const openRows = <Row>(
       const [value, weight] = row === undefined ? [null, 0] : [rows.encode(row), weigh(row)];
       await put(partitionKey, sortKey, stamp, value, weight, along);
     },
-    putUnwatched: (partitionKey, sortKey, row, stamp) =>
+    putUnwatched: async (partitionKey, sortKey, row, stamp) =>
       at(partitionKey, sortKey, (place) =>
         watch.putUnwatched(place, (unwatched) =>
-          putIn(unwatched, sortKey, stamp, rows.encode(row), weigh(row)),
+          putIn(unwatched, sortKey, stamp, rows.encode(row, Buffer.allocUnsafe), weigh(row)),
         ),
       ),
     watched: {

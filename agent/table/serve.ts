@@ -42,8 +42,9 @@ export const serveTables = (
         return failure(world.log)(thrown);
       }
     });
+    const all = answers.some((one) => one instanceof Promise) ? await Promise.all(answers) : answers;
     // Last: whatever was answered after a life was noted goes with it.
-    return { answers: await Promise.all(answers), lives: livesTold(world.rpc.self, before, lives()) };
+    return { answers: all, lives: livesTold(world.rpc.self, before, lives()) };
   });
 };
 

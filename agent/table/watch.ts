@@ -14,7 +14,7 @@
  */
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { Clock } from '../runtime/ports.ts';
-import { isHeir, type Place } from './keys.ts';
+import { expecting, isHeir, type Place } from './keys.ts';
 import { watchedKeptMax, watchedKeptMs } from './limits.ts';
 import type { Rows } from './port.ts';
 
@@ -43,7 +43,7 @@ export const openWatch = (
       const { partitionKey } = place;
       if (isHeir(partitionKey) || (known.get(partitionKey) ?? 0) > clock.monotonicMs()) return false;
       try {
-        await putIn({ ...place, expects: 'unwatched' });
+        await putIn(expecting(place, 'unwatched', place.aboveMs));
         return true;
       } catch (thrown) {
         if (!hasCode(thrown, 'CONFLICT')) throw thrown;

@@ -196,6 +196,25 @@ test('poll: a host that has just fallen silent costs the reads that asked it, no
   t.false(next.includes(second));
 });
 
+test('poll: reads stay with one of two owners that are about as quick', async (t) => {
+  let nowMs = 0;
+  const { poll } = poller({ ...world([a, b, c]), clock: { monotonicMs: () => nowMs } });
+  const asked: string[] = [];
+  const run = (order: 'all' | 'nearest', tookMs: number) => {
+    const done = poll({ action: () => 'ask', sets, order, ask: async (host) => asked.push(host) });
+    nowMs += tookMs;
+    return done;
+  };
+  await run('all', 10);
+  asked.length = 0;
+  for (const tookMs of [15, 15, 1_000, 10]) await run('nearest', tookMs);
+  const [first, ...later] = asked.filter((host) => host !== world([]).self);
+  t.deepEqual(
+    later.map((host) => host === first),
+    [true, true, false],
+  );
+});
+
 test('poll: each live owner set needs a quorum of its own', async (t) => {
   const joint = [...sets, { owners: [b, c, d], quorum: 2 }];
   const poll = (dead: readonly string[]) =>

@@ -36,3 +36,14 @@ test('row: one of an earlier build, without a checksum, is read', (t) => {
   const { state: found } = decodeRow(bare);
   t.true(found.kind === 'lww' && found.value !== null && Buffer.compare(found.value, value) === 0);
 });
+
+test('row: one that an earlier build wrote with the names of its fields is read, and has the same mark today', (t) => {
+  const old = decodeRow(
+    Buffer.from(
+      'H4RVb7MNEKpnqTV+neiLNYJd4iOuAd4ABKRraW5ko2x3d6VzdGFtcN4AA6Z3YWxsTXNkpWNvdW50QKRob3N0oWimd2VpZ2h0A6V2YWx1ZcQDYWJj',
+      'base64',
+    ),
+  );
+  t.like(old.state, { stamp: { wallMs: 100, count: 64, host: 'h' }, value });
+  t.deepEqual(markOf(digest(Buffer.from('key')), old.state), old.mark);
+});
