@@ -28,6 +28,7 @@ export const askOver =
     const method = methodOf(of, name);
     const body = await rpc.request(to, method, request, {
       timeoutMs: askTimeoutMs,
+      isFrequent: name === 'have' || name === 'keep',
       ...(signal ? { signal } : {}),
     });
     return parseMessage(`answer to ${method}`, answer, body) as never;

@@ -12,6 +12,7 @@ import { readChunksMax, readChunksProven, readCutsInFlightMax } from './limits.t
 import { unpack } from './pack.ts';
 import { isPlain, type Part, partsOf, unsealed } from './part.ts';
 import { type ContentStore, contentLength, type Judge, type Piece } from './port.ts';
+import { sharedChunks } from './shared-chunks.ts';
 import { writeShort } from './short-content.ts';
 import { contentWriter } from './write-content.ts';
 
@@ -52,20 +53,24 @@ export const contentStore = ({
   const letGo = (user: string): void => {
     for (const { debts } of kinds) debts.letGo(user);
   };
+  const shared = sharedChunks(buffers);
   const readChunks = chunkReader<Part>(
     {
       ...{ places: gate(readChunksMax), provenPlaces: readChunksProven, cuts: gate(readCutsInFlightMax) },
-      ...{ buffers, clock, timers },
+      ...{ buffers: shared, clock, timers },
     },
     {
       async whole(part, signal) {
-        const kept = await keptAs(part).get.anywhere(part.id, signal, buffers);
+        const name = `${part.isStripe ? 'stripe' : 'copy'} ${part.id}`;
+        const kept = await shared.take(name, signal, (all) =>
+          keptAs(part).get.anywhere(part.id, all, buffers),
+        );
         let bytes: Uint8Array | undefined;
         try {
           bytes = await unpack(part, unsealed(part, kept, part.vault));
           return bytes;
         } finally {
-          if (bytes?.buffer !== kept.buffer) buffers.give(kept);
+          if (bytes !== kept) shared.give(kept);
         }
       },
       slice: async (part, at, into, signal) => isPlain(part) && copies.get.part(part.id, at, into, signal),

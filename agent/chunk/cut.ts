@@ -7,6 +7,7 @@
  * An abort ends it even while the source hangs; the source's iterator is then returned, not awaited.
  */
 import { ShoalError } from '../../proto/error.ts';
+import { copyBytes } from '../base/bytes.ts';
 import type { Clock, Timers } from '../runtime/ports.ts';
 import { fillMsMax, impatientBytesMax, quickBytesPerSecond, quickMs } from './limits.ts';
 import type { UploadBuffers } from './upload-buffers.ts';
@@ -104,7 +105,7 @@ export async function* cut(
           buffer = longer;
         }
         const length = Math.min(buffer.length - filled, next.value.length - at);
-        buffer.set(next.value.subarray(at, at + length), filled);
+        copyBytes(next.value.subarray(at, at + length), buffer, filled);
         at += length;
         filled += length;
         const piece = filled === sizeBytes ? take() : undefined;

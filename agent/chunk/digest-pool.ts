@@ -38,7 +38,7 @@ export const digestPool = (): DigestPool => {
 
   const hire = (): Hand => {
     const idle = hands.toSorted((a, b) => a.streams.size - b.streams.size)[0];
-    const size = Math.min(digestWorkersMax, availableParallelism());
+    const size = Math.min(digestWorkersMax, availableParallelism() - 1);
     if (idle && (idle.streams.size === 0 || hands.length >= size)) return idle;
     const worker = new Worker(new URL('./digest-worker.ts', import.meta.url));
     const hand: Hand = { worker, streams: new Map() };

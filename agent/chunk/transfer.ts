@@ -2,6 +2,7 @@
 import { ShoalError } from '../../proto/error.ts';
 import type { ChunkId, HostId } from '../../proto/ids.ts';
 import { layoutHeader, partHeader } from '../../proto/message/chunk.ts';
+import { copyBytes } from '../base/bytes.ts';
 import type { Bulk, BulkAnswer, BulkBody, BulkRequest } from '../peer/port.ts';
 import type { Ring } from '../ring/port.ts';
 import type { BufferPool } from './buffer-pool.ts';
@@ -28,7 +29,7 @@ const fill = async (shelf: Shelf, id: ChunkId, body: BulkBody, buffer: Uint8Arra
         'TOO_LARGE',
         `Cannot receive ${shelf.name} ${id}: more than ${buffer.length} bytes came`,
       );
-    buffer.set(piece, length);
+    copyBytes(piece, buffer, length);
     length += piece.length;
   }
   return buffer.subarray(0, length);
