@@ -77,7 +77,7 @@ export class RequestBody implements Body {
       if (piece) {
         noteGarbage(piece);
         yield piece;
-      } else if (raw.readableEnded) return;
+      } else if (raw.readableEnded || (raw.complete && !raw.destroyed)) return;
       else if (raw.destroyed || raw.errored) throw gone(raw);
       else await readable(timers, raw, Math.max(0, Math.min(bodyIdleMs, endMs - clock.monotonicMs())));
     }

@@ -10,8 +10,9 @@ import { asShoalError, ShoalError } from '../../proto/error.ts';
 import { newRequestId, newTransactionId, type RequestId } from '../../proto/ids.ts';
 import { type ApiName, apiPrefix } from '../../proto/rest/route.ts';
 import type { Runtime } from '../runtime/ports.ts';
-import { openAnswer, sendAnswer } from './answer.ts';
+import { type OpenAnswer, openAnswer, sendAnswer } from './answer.ts';
 import { type Body, drainBody, RequestBody } from './body.ts';
+import { Head } from './head.ts';
 import { retryAfterSeconds } from './limits.ts';
 import type { ApiAnswer, Authenticate, ErrorShape } from './port.ts';
 
@@ -131,12 +132,13 @@ class OpenExchange implements Exchange {
 }
 
 /** Headers that every answer of an OpenStack API has, besides its own. Swift's clients know the second. */
-const openstackHeaders: StandardHeaders = (api, requestId) => ({
-  'X-Openstack-Request-Id': requestId,
-  ...(api === 'object' ? { 'X-Trans-Id': requestId } : {}),
+const openstackHeaders: StandardHeaders = (api, requestId) => {
+  const headers: Record<string, string> = { 'X-Openstack-Request-Id': requestId };
+  if (api === 'object') headers['X-Trans-Id'] = requestId;
   // No cache on the way may take one caller's answer for another's.
-  ...(api === 'identity' ? { Vary: 'X-Auth-Token' } : {}),
-});
+  if (api === 'identity') headers.Vary = 'X-Auth-Token';
+  return headers;
+};
 
 /** An API may have a challenge of its own besides Keystone's. */
 const challenges = (ours: ApiAnswer['headers'], { headers: theirs }: ApiAnswer): ApiAnswer['headers'] => {
@@ -189,8 +191,8 @@ export const exchanger = (desk: Desk) => {
     const isHead = raw.method === 'HEAD';
     const standard = standardHeaders(api, exchange.requestId);
     const prepare = (answer: ApiAnswer, status: number) =>
-      openAnswer({ ...answer, headers: { ...standard, ...answer.headers } }, status, isHead);
-    let ready: Awaited<ReturnType<typeof openAnswer>>;
+      openAnswer(answer.body, status, new Head().setAll(standard).setAll(answer.headers), isHead);
+    let ready: OpenAnswer;
     try {
       admit();
       const { answer, status } = await work(exchange);
@@ -200,7 +202,7 @@ export const exchanger = (desk: Desk) => {
       ready = await prepare(answer, answer.status ?? 500);
     }
     // A client that was not told to go on may send its body or not: the connection cannot be used again.
-    if (body.expecting) ready.headers.connection = 'close';
+    if (body.expecting) ready.head.set('Connection', 'close');
     const { unread } = body;
     await sendAnswer(raw, reply, ready);
     if (unread) drainBody(raw);

@@ -200,7 +200,9 @@ export const authorize = async (
   caller: Caller,
   row?: ContainerRow,
 ): Promise<void> => {
-  await allow(context, use, target, caller, row);
+  // Only a policy, the key's or the bucket's, can refuse an owner.
+  const isBound = caller.limits !== undefined || row?.bucket?.policy !== undefined;
+  if (isBound || !isOwner(caller.principal, target.project)) await allow(context, use, target, caller, row);
   await context.rates.take(use, target);
 };
 
@@ -221,19 +223,17 @@ export const placeOf = (
   { project, container, object }: ObjectPath,
   { id, versions, isUnposted, isGuarded, closing, bucket }: ContainerRow,
   asker?: Asker,
-): Place => ({
-  project,
-  container,
-  id,
-  name: object,
-  ...(versions === undefined ? {} : { versions }),
-  ...(isUnposted ? { isUnposted } : {}),
-  ...(isGuarded ? { isGuarded } : {}),
-  ...(closing === null ? {} : { isClosing: true as const }),
-  ...(bucket?.lock ? { locking: bucket.lock } : {}),
-  ...(bucket?.events ? { rules: bucket.events } : {}),
-  ...(asker ? { asker } : {}),
-});
+): Place => {
+  const place: { -readonly [Field in keyof Place]: Place[Field] } = { project, container, id, name: object };
+  if (asker) place.asker = asker;
+  if (isUnposted) place.isUnposted = isUnposted;
+  if (versions !== undefined) place.versions = versions;
+  if (isGuarded) place.isGuarded = isGuarded;
+  if (closing !== null) place.isClosing = true;
+  if (bucket?.lock) place.locking = bucket.lock;
+  if (bucket?.events) place.rules = bucket.events;
+  return place;
+};
 
 /** Opens the container of an object. */
 export const openPlace = async (

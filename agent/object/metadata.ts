@@ -19,11 +19,14 @@ const refuse = (message: string): never => {
   throw new ShoalError('BAD_REQUEST', message);
 };
 
+const isAscii = (text: string): boolean => !/[\u0080-\uffff]/.test(text);
+
 /** The value of a header as the client meant it. Throws BAD_REQUEST on invalid UTF-8. */
 export const headerText = (headers: IncomingHttpHeaders, name: string): string | undefined => {
   const raw = headers[name];
   if (raw === undefined) return undefined;
   const value = Array.isArray(raw) ? raw.join(', ') : raw;
+  if (isAscii(value)) return value;
   const bytes = Buffer.from(value, 'latin1');
   const text = bytes.toString('utf8');
   if (text.includes('\uFFFD') && !bytes.equals(Buffer.from(text)))
@@ -32,18 +35,20 @@ export const headerText = (headers: IncomingHttpHeaders, name: string): string |
 };
 
 /** A stored text as a header's value. */
-export const headerValue = (text: string): string => Buffer.from(text).toString('latin1');
+export const headerValue = (text: string): string =>
+  isAscii(text) ? text : Buffer.from(text).toString('latin1');
 
 const titleCase = (name: string): string => name.replaceAll(/(^|-)[a-z]/g, (start) => start.toUpperCase());
 
+const headersOf = (prefix: string, metadata: Metadata): Record<string, string> => {
+  const headers: Record<string, string> = {};
+  for (const name in metadata) headers[titleCase(prefix + name)] = headerValue(metadata[name] ?? '');
+  return headers;
+};
+
 /** `X-Container-Meta-Colour: blue` for each. */
 export const metadataHeaders = (kind: MetadataKind, metadata: Metadata): Record<string, string> =>
-  Object.fromEntries(
-    Object.entries(metadata).map(([name, value]) => [
-      titleCase(`x-${kind}-meta-${name}`),
-      headerValue(value),
-    ]),
-  );
+  headersOf(`x-${kind}-meta-`, metadata);
 
 /** What is stored may not exceed Swift's limits; the message is Swift's. Throws BAD_REQUEST. */
 const checkMetadata = (metadata: Metadata): Metadata => {
@@ -63,6 +68,7 @@ const checkMetadata = (metadata: Metadata): Metadata => {
 
 /** What follows the prefix. Swift behind WSGI cannot tell `_` from `-`, and clients have come to rely on it. */
 const metadataName = (prefix: string, header: string): string | undefined => {
+  if (header.length < prefix.length) return undefined;
   const name = header.replaceAll('_', '-');
   return name.startsWith(prefix) ? name.slice(prefix.length) : undefined;
 };
@@ -124,5 +130,4 @@ export const readKeptHeaders = (headers: IncomingHttpHeaders): Metadata => {
   return kept;
 };
 
-export const keptHeaderValues = (kept: Metadata): Record<string, string> =>
-  Object.fromEntries(Object.entries(kept).map(([name, value]) => [titleCase(name), headerValue(value)]));
+export const keptHeaderValues = (kept: Metadata): Record<string, string> => headersOf('', kept);

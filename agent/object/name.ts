@@ -65,19 +65,19 @@ export const encodeWhole = (path: ObjectPath): string => `/v1/${accountOf(path.p
 
 type Params = Readonly<Record<string, string>>;
 
-/** Several ask for the path of one request. */
-const parsed = new WeakMap<Params, ObjectPath>();
-
 /** The parts of a request's path; container and object are '' where the path ends before them. */
 export const parsePath = (params: Params): ObjectPath => {
-  const before = parsed.get(params);
-  if (before) return before;
-  const path = parseParams(params);
-  parsed.set(params, path);
-  return path;
+  const { account = '', container = '', '*': object = '' } = params;
+  if (account.includes('/') || container.includes('/')) return cutAnew(params);
+  return {
+    container: checkText(container),
+    object: checkText(object),
+    project: projectOf(checkText(account)),
+  };
 };
 
-const parseParams = (params: Params): ObjectPath => {
+/** Where the router has taken a `%2F` for a part of a name. */
+const cutAnew = (params: Params): ObjectPath => {
   const whole = [params.account ?? '', params.container, params['*']]
     .filter((part) => part !== undefined)
     .join('/');

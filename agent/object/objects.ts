@@ -37,15 +37,15 @@ export interface Upload {
   readonly source: AsyncIterable<Uint8Array>;
   readonly facts: NewFacts;
   /** What the client said it would send. */
-  readonly bytes?: number;
+  readonly bytes?: number | undefined;
   /** MD5 that the client expects, lower-case hex. */
-  readonly md5?: string;
+  readonly md5?: string | undefined;
   readonly bytesMax?: number;
   readonly signal: AbortSignal;
   /** Looked at in the moment before the row is put. */
   readonly check?: Check;
   /** What makes it more than its bytes. */
-  readonly kind?: Pick<ObjectRow, 'large' | 'link' | 'lock'>;
+  readonly kind?: Pick<ObjectRow, 'large' | 'link' | 'lock'> | undefined;
   /** What those are told who hear of changes. Default `ObjectCreated:Put`. */
   readonly how?: Said['name'];
   readonly storageClass?: StorageClass | undefined;

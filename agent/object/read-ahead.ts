@@ -36,25 +36,24 @@ export const openReadAhead = ({
   readonly containers: Pick<Containers, 'lastIncarnation'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }) => {
-  /** The number of each object's last change, in their order. */
-  const last = new Map<string, number>();
+  /** The number of each object's last change: of late, and before that. The older half is forgotten at once. */
+  let [recent, older] = [new Map<string, number>(), new Map<string, number>()];
   let changes = 0;
-  /** No change up to here is remembered. */
-  let forgotten = 0;
+  /** No change up to here is remembered, and none up to there is recent. */
+  let [forgotten, aged] = [0, 0];
 
-  const isUnchanged = (ahead: Ahead): boolean =>
-    forgotten <= ahead.changes && (last.get(keyOf(ahead)) ?? 0) <= ahead.changes;
+  const isUnchanged = (ahead: Ahead): boolean => {
+    const key = keyOf(ahead);
+    return (recent.get(key) ?? older.get(key) ?? forgotten) <= ahead.changes;
+  };
 
   return {
     /** To be called when a change of the object has ended, well or not. */
     changed(place: Named): void {
-      const key = keyOf(place);
-      last.delete(key);
-      last.set(key, ++changes);
-      const [oldest] = last;
-      if (last.size <= recentChangesMax || !oldest) return;
-      last.delete(oldest[0]);
-      [, forgotten] = oldest;
+      recent.set(keyOf(place), ++changes);
+      if (recent.size < recentChangesMax / 2) return;
+      [recent, older] = [new Map(), recent];
+      [forgotten, aged] = [aged, changes];
     },
 
     /** Undefined: the container was not looked up here for a long time. */

@@ -29,7 +29,8 @@ export const openSeen = (
 
   /** The row with its post, expired or not, and all posts that stand under its name. */
   const withPosts = async (place: Place, reading: Promise<ObjectRow | undefined>): Promise<Seen> => {
-    const [row, said] = await Promise.all([reading, place.isUnposted ? [] : postsOf(place)]);
+    if (place.isUnposted) return { row: await reading, posts: [] };
+    const [row, said] = await Promise.all([reading, postsOf(place)]);
     let post = said.find((candidate) => candidate.upload === row?.upload);
     // Versions keep their posts, so there may be more than a page of them.
     if (!post && row && said.length === listingPageRows)

@@ -47,11 +47,11 @@ export const openTarget = async (
   bytes?: number,
 ): Promise<Target> => {
   const ahead = aheadOf(context, path, bytes);
-  const [opened, account] = await Promise.all([
+  const [{ place, container }, account] = await Promise.all([
     openPlace(context, 'writeObject', path, caller),
     context.records.accounts.get(path.project, accountKey),
   ]);
-  return { ...opened, account, ahead };
+  return { place, container, account, ahead };
 };
 
 /** Bytes that may come. Throws TOO_LARGE when a quota of the container or the account leaves no room. */
@@ -95,13 +95,12 @@ export const storeInto = async (context: Context, target: Target, store: Store):
   const { place, container, ahead } = target;
   const room = await roomFor(context, target, store.bytes);
   if (container.archive) await archiveObject(context, place, container.archive);
-  const { wish, ...upload } = store;
   return context.objects.put(place, {
-    ...upload,
+    ...store,
     ahead,
     // What a manifest or a link says is no content.
-    code: codeFor(container, upload.storageClass),
-    opener: store.kind?.large || store.kind?.link ? undefined : openerFor(context, target, wish),
+    code: codeFor(container, store.storageClass),
+    opener: store.kind?.large || store.kind?.link ? undefined : openerFor(context, target, store.wish),
     bytesMax: Math.min(room, store.bytesMax ?? objectBytesMax),
   });
 };

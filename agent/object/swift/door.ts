@@ -69,7 +69,7 @@ const handledNames = Object.keys(handlers) as HandledName[];
 const isHandled = (name: RouteName): name is HandledName => Object.hasOwn(handlers, name);
 
 /** How many parts a path has: account 1, container 2, object 3. */
-const partsOfRoute = (name: RouteName): number => objectRoutes[name].path.split('/').length - 2;
+const routeParts = new Map(handledNames.map((name) => [name, objectRoutes[name].path.split('/').length - 2]));
 const partsOfPath = ({ container, object: name }: ObjectPath): number =>
   container === '' ? 1 : name === '' ? 2 : 3;
 
@@ -78,9 +78,9 @@ const answering =
   (name: HandledName): Serve =>
   async (context, request) => {
     const answer = await handlers[name](context, request);
-    const { status = objectRoutes[name].status, headers } = answer;
+    const { status = objectRoutes[name].status, headers, body } = answer;
     return {
-      ...answer,
+      body,
       status,
       headers: status === 204 ? { ...headers, 'Content-Length': '0' } : (headers ?? {}),
     };
@@ -95,9 +95,9 @@ const handlerFor = (name: RouteName, request: ApiRequest): Serve => {
   // Whatever its path below the account.
   if (request.query.has('bulk-delete') && (method === 'POST' || method === 'DELETE')) return bulkDelete;
   const parts = partsOfPath(parsePath(request.params));
-  if (isHandled(name) && parts === partsOfRoute(name)) return answering(name);
+  if (isHandled(name) && parts === routeParts.get(name)) return answering(name);
   const other = handledNames.find(
-    (candidate) => objectRoutes[candidate].method === method && partsOfRoute(candidate) === parts,
+    (candidate) => objectRoutes[candidate].method === method && routeParts.get(candidate) === parts,
   );
   if (other) return answering(other);
   throw new ShoalError('METHOD_NOT_ALLOWED', `Cannot ${method} an account or a container`);

@@ -5,6 +5,7 @@ import type { Context } from '../context.ts';
 import { headerValueBytesMax } from '../limits.ts';
 import {
   headerText,
+  headerValue,
   keptHeaderValues,
   type Metadata,
   manifestHeader,
@@ -73,15 +74,18 @@ export const factsOfPut = (
 });
 
 /** Without a type, or told to look (`X-Detect-Content-Type`), the name's ending says it. */
-export const putFacts = async (
+export const putFacts = (
   { runtime }: Pick<Context, 'runtime'>,
   { headers }: Ask,
   name: string,
   contentType = typeOfName(name),
-): Promise<NewFacts> => {
-  const { 'content-type': given, ...others } = headers;
+): NewFacts => {
   const detects = isTrue(headerText(headers, 'x-detect-content-type'));
-  return factsOfPut(detects || !given ? others : headers, runtime.clock.wallMs(), contentType);
+  return factsOfPut(
+    detects ? { ...headers, 'content-type': undefined } : headers,
+    runtime.clock.wallMs(),
+    contentType,
+  );
 };
 
 /** All but the type is replaced by what the request says, even by nothing. */
@@ -113,17 +117,23 @@ export const factHeaders = (
     isLarge: false,
     changedAtMs: row.changedAtMs,
   },
-): Record<string, string> => ({
-  'Content-Type': Buffer.from(row.contentType).toString('latin1'),
-  ETag: isLarge || isJoined(row) ? `"${etag}"` : etag,
-  'Last-Modified': httpDate(changedAtMs),
-  'X-Timestamp': timestampText(row.changedAtMs),
-  'Accept-Ranges': 'bytes',
-  ...keptHeaderValues(row.kept),
-  ...metadataHeaders('object', row.metadata),
+): Record<string, string> => {
+  const headers: Record<string, string> = {
+    'Content-Type': headerValue(row.contentType),
+    ETag: isLarge || isJoined(row) ? `"${etag}"` : etag,
+    'Last-Modified': httpDate(changedAtMs),
+    'X-Timestamp': timestampText(row.changedAtMs),
+    'Accept-Ranges': 'bytes',
+    ...keptHeaderValues(row.kept),
+    ...metadataHeaders('object', row.metadata),
+  };
   // Not one of Swift's: said so that its clients take the ETag for no MD5.
-  ...(!isLarge && isJoined(row) ? { 'X-Static-Large-Object': 'False' } : {}),
-  ...(isLarge && row.large ? { 'X-Static-Large-Object': 'True', 'X-Manifest-Etag': row.md5 } : {}),
-  ...(row.versionId === undefined ? {} : { 'X-Object-Version-Id': shownVersionId(row) }),
-  ...(row.deleteAtSeconds === null ? {} : { 'X-Delete-At': String(row.deleteAtSeconds) }),
-});
+  if (!isLarge && isJoined(row)) headers['X-Static-Large-Object'] = 'False';
+  if (isLarge && row.large) {
+    headers['X-Static-Large-Object'] = 'True';
+    headers['X-Manifest-Etag'] = row.md5;
+  }
+  if (row.versionId !== undefined) headers['X-Object-Version-Id'] = shownVersionId(row);
+  if (row.deleteAtSeconds !== null) headers['X-Delete-At'] = String(row.deleteAtSeconds);
+  return headers;
+};

@@ -63,7 +63,7 @@ export const storeManifest = async (
 export const putLarge = async (context: Context, request: Ask): Promise<ApiAnswer> => {
   const { path, caller } = asked(request);
   const target = await openTarget(context, path, caller);
-  const facts = await putFacts(context, request, path.object);
+  const facts = putFacts(context, request, path.object);
   const wanted = parseWanted(await readText(request));
   const put = async (): Promise<ApiAnswer> => {
     const row = await storeManifest(context, request, { path, target, facts }, wanted);

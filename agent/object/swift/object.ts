@@ -88,19 +88,18 @@ const sentOf = async (context: Context, request: Ask): Promise<Sent> => {
   if (asManifest && row.large) return manifestSent(context, request, plain(reader, row));
   const thing =
     asManifest || row.link ? plain(reader, row) : await openReadable(reader, found.path.project, row);
+  const headers = factHeaders(row, thing);
+  if (row.link && !follow) Object.assign(headers, linkHeaders(row.link, path.project));
+  if (found.isLinked) headers['Content-Location'] = encodeWhole(found.path);
+  if (found.place.versions) Object.assign(headers, versionHeaders(found, versionAsked(request)));
   return {
     bytes: thing.bytes,
-    ...(thing.parts ? { parts: thing.parts } : {}),
     isDynamic: thing.isLarge && !thing.parts,
     etag: thing.etag,
     modifiedSeconds: httpSeconds(thing.changedAtMs),
-    headers: {
-      ...factHeaders(row, thing),
-      ...(row.link && !follow ? linkHeaders(row.link, path.project) : {}),
-      ...(found.isLinked ? { 'Content-Location': encodeWhole(found.path) } : {}),
-      ...(found.place.versions ? versionHeaders(found, versionAsked(request)) : {}),
-    },
+    headers,
     read: thing.read,
+    ...(thing.parts && { parts: thing.parts }),
   };
 };
 

@@ -125,16 +125,16 @@ export const putObject = async (context: Context, request: Ask): Promise<ApiAnsw
   const link = await linkAsked(readerOf(context, request, what), request, path);
   const bytes = announcedBytes(request);
   const md5 = expectedMd5(request);
-  const facts = await putFacts(context, request, path.object, link?.contentType);
+  const facts = putFacts(context, request, path.object, link?.contentType);
   const condition = await checkPutConditions(context, request, target.place);
   const row = await storeInto(context, target, {
-    ...condition,
     source: request.stream,
     facts,
     signal: request.signal,
-    ...(bytes === undefined ? {} : { bytes }),
-    ...(md5 === undefined ? {} : { md5 }),
-    ...(link ? { kind: { link: link.link } } : {}),
+    bytes,
+    md5,
+    kind: link && { link: link.link },
+    ...condition,
   });
   record(context, request, 'object.put', path, { bytes: row.bytes });
   return stored(row, link ? linkHeaders(link.link, path.project) : {});
