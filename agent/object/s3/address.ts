@@ -19,7 +19,9 @@ export interface Address {
 
 /** '' in path style. The longest domain counts, so that `s3.example.org` is not bucket `s3` of `example.org`. */
 export const hostBucketOf = (host: string | undefined, domains: readonly string[]): string => {
-  const name = (host ?? '').replace(/:\d+$/, '').toLowerCase();
+  // As most ask: by an address, and no domain ends in a number.
+  if (host === undefined || /^[\d.:]+$/.test(host)) return '';
+  const name = host.replace(/:\d+$/, '').toLowerCase();
   const [domain] = domains
     .filter((candidate) => name === candidate || name.endsWith(`.${candidate}`))
     .sort((a, b) => b.length - a.length);
@@ -30,7 +32,7 @@ export const hostBucketOf = (host: string | undefined, domains: readonly string[
 export const decodePath = (path: string): string => {
   let text: string;
   try {
-    text = decodeURIComponent(path);
+    text = path.includes('%') ? decodeURIComponent(path) : path;
   } catch (cause) {
     throw s3Error('InvalidURI', undefined, { cause });
   }

@@ -126,8 +126,8 @@ export const openS3 = (
         });
         told(signed);
         trail.principal = signed.principal;
-        const ask = { ...signed, ...address, ...asked, isVirtualHost: hostBucket !== '' };
-        return serve(context, { ...ask, caller: callerOf(ask) });
+        const ask = { isVirtualHost: hostBucket !== '', ...signed, ...address, ...asked };
+        return serve(context, Object.assign(ask, { caller: callerOf(ask) }));
       },
     );
   };
@@ -147,7 +147,9 @@ export const openS3 = (
     const remoteAddress = raw.socket.remoteAddress ?? '';
     const asked = { requestId, method, path, query, origin, signal, remoteAddress, trail };
     const log = openRequestLog(accessLog, parts.runtime.clock, {
-      ...{ exchange, address, trail },
+      exchange,
+      address,
+      trail,
       isWebsite: site !== '',
     });
     try {

@@ -117,7 +117,7 @@ export const objectHeaders = (
   row: ObjectRow,
   thing: Pick<Readable, 'etag' | 'changedAtMs'>,
 ): Record<string, string> => ({
-  'Content-Type': Buffer.from(row.contentType).toString('latin1'),
+  'Content-Type': headerValue(row.contentType),
   ETag: quoted(thing.etag),
   'Last-Modified': httpDate(thing.changedAtMs),
   'Accept-Ranges': 'bytes',

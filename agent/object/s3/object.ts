@@ -115,6 +115,7 @@ export const openObject = async (
 
 /** `response-content-type` and the like, for callers with a key. Throws InvalidRequest. */
 const overrides = ({ query, principal }: S3Ask): Record<string, string> => {
+  if (query.size === 0) return {};
   const names = [
     'Content-Type',
     'Content-Language',
@@ -198,16 +199,18 @@ export const getObject = async (context: S3Context, ask: S3Ask): Promise<ApiAnsw
     },
     { bucket: ask.bucket, key: ask.key, versionId },
   );
-  const headers = {
-    ...objectHeaders(row, thing),
-    ...versionHeader(bucket.row, row),
-    ...sealHeaders(row),
-    ...(ask.query.has('partNumber') ? partsCount(row) : {}),
-    ...(versionId === undefined
-      ? await expirationHeader(context, bucket.row, row, { name: ask.key, bytes: thing.bytes })
-      : {}),
-    ...more,
-  };
+  const headers = Object.assign(
+    objectHeaders(row, thing),
+    versionHeader(bucket.row, row),
+    sealHeaders(row),
+    more,
+  );
+  if (ask.query.has('partNumber')) Object.assign(headers, partsCount(row));
+  if (versionId === undefined)
+    Object.assign(
+      headers,
+      await expirationHeader(context, bucket.row, row, { name: ask.key, bytes: thing.bytes }),
+    );
   Object.assign(headers, lockHeaders(await context.objects.lockOf(placeIn(bucket, ask.key), row)));
   const verdict = checkConditions(ask.headers, {
     etag: thing.etag,
@@ -228,8 +231,6 @@ export const getObject = async (context: S3Context, ask: S3Ask): Promise<ApiAnsw
       },
       body,
     };
-  return {
-    headers: { ...headers, ...checksumAsked(ask, row), 'Content-Length': String(thing.bytes) },
-    body,
-  };
+  headers['Content-Length'] = String(thing.bytes);
+  return { headers: Object.assign(headers, checksumAsked(ask, row)), body };
 };

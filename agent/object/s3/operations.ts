@@ -149,7 +149,7 @@ const checkHeaders = ({ headers }: S3Ask): void => {
 
 /** '' where it has none. */
 export const subresourceOf = (query: URLSearchParams): string =>
-  subresources.find((candidate) => query.has(candidate)) ?? '';
+  query.size === 0 ? '' : (subresources.find((candidate) => query.has(candidate)) ?? '');
 
 const methodsOf = ({ bucket: name, key }: S3Ask): Methods =>
   name === '' ? ofAccount : key === '' ? ofBucket : ofObject;
@@ -165,7 +165,7 @@ const checkOne = (query: URLSearchParams): void => {
 export const callOf = (ask: S3Ask): Serve => {
   const calls = methodsOf(ask)[ask.method] ?? {};
   const name = subresourceOf(ask.query);
-  checkOne(ask.query);
+  if (name !== '') checkOne(ask.query);
   const serve = Object.hasOwn(calls, name) ? calls[name] : undefined;
   if (serve) {
     checkHeaders(ask);

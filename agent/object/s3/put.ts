@@ -71,7 +71,7 @@ export const putObject = async (context: S3Context, ask: S3Ask): Promise<ApiAnsw
   const target = await openTarget(context, ask, { name: 's3:PutObject', use: 'writeObject' }, ask.bytes);
   // Chunks of HTTP say where they end. Amazon's S3 refuses them; who streams what is not there yet has nothing else.
   const isStreamed = ask.bytes === undefined && ask.headers['transfer-encoding'] !== undefined;
-  const bytes = isStreamed ? {} : { bytes: announcedBytes(ask) };
+  const bytes = isStreamed ? undefined : announcedBytes(ask);
   const facts = { ...factsOfPut(ask.headers), ...ownerFacts(ask, target) };
   const check = writeCheck(ask);
   const lock = lockAsked(ask, target.container, context.runtime.clock.wallMs());
@@ -80,12 +80,12 @@ export const putObject = async (context: S3Context, ask: S3Ask): Promise<ApiAnsw
   const row: ObjectRow = await storeInto(context, target, {
     source: ask.body,
     facts,
-    ...bytes,
+    bytes,
     signal: ask.signal,
     checksum: () => ask.checksum,
     wish: sealAsked(ask.headers),
     storageClass,
-    ...(ask.md5 === undefined ? {} : { md5: ask.md5 }),
+    md5: ask.md5,
     ...(check && { check }),
     ...(lock && { kind: { lock } }),
   })

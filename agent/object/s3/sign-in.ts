@@ -78,13 +78,14 @@ export const openSignIn =
     const contentSha256 = contentHashOf(claim, headers);
     // Elsewhere it is a hash, whatever it says.
     if (claim?.version === 4 && claim.place === 'header') checkForm(contentSha256);
-    const facts = { headers, md5: md5Of(headers) };
+    const md5 = md5Of(headers);
     // Of a body that nobody reads S3 does not look at the hash, though it is signed.
     const isRead = method === 'GET' || method === 'HEAD';
     const bodyHash = isRead ? unsignedPayload : contentSha256;
     if (!claim)
       return {
-        ...facts,
+        headers,
+        md5,
         principal: undefined,
         access: undefined,
         region: undefined,
@@ -101,7 +102,8 @@ export const openSignIn =
     checkRules(found.principal, ask);
     const said = bodyHeaders(ask, headers);
     return {
-      ...facts,
+      headers,
+      md5,
       principal: found.principal,
       limits: found.limits,
       access,

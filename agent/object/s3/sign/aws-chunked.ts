@@ -27,7 +27,7 @@ export interface ChunkSeal {
   /** Of the request's head. */
   readonly signature: string;
   /** To whoever signed them otherwise: about the head. */
-  readonly told: S3Fields;
+  told(): S3Fields;
 }
 
 export interface ChunkedOptions {
@@ -72,7 +72,7 @@ const sealChain = ({ key, time, scope, signature: seed, told }: ChunkSeal) => {
     const expected = signText(key, toSign);
     if (!sameText(expected, signature))
       throw s3Error('SignatureDoesNotMatch', undefined, {
-        fields: { ...mismatchFields({ toSign, signature }), ...told },
+        fields: { ...mismatchFields({ toSign, signature }), ...told() },
       });
     last = expected;
   };

@@ -12,7 +12,7 @@
 import { s3Error } from '../s3-error.ts';
 import { expiresSecondsMax } from './limits.ts';
 import type { RawAsk } from './raw-ask.ts';
-import { parseSignedTime } from './signed-time.ts';
+import { parseSignedTime, signedTimeOf } from './signed-time.ts';
 
 /** What the key of a day is for: S3, and who makes temporary keys (`sts/`). */
 export type Service = 's3' | 'sts';
@@ -80,10 +80,9 @@ const claimV4 = (
   const { wanted } = given;
   if (service !== wanted)
     return refuse(`incorrect service ${JSON.stringify(service)}; this endpoint is "${wanted}"`);
-  const atMs = parseSignedTime(given.time);
-  if (atMs === undefined)
-    throw s3Error('AccessDenied', 'AWS authentication requires a valid Date or x-amz-date header');
-  const time = new Date(atMs).toISOString().replaceAll(/[-:]|\.\d+/g, '');
+  const signed = signedTimeOf(given.time);
+  if (!signed) throw s3Error('AccessDenied', 'AWS authentication requires a valid Date or x-amz-date header');
+  const { atMs, time } = signed;
   if (day !== time.slice(0, 8))
     return refuse(`invalid credential date ${JSON.stringify(day)}: it is not that of ${time}`);
   if (!/^[0-9a-f]{64}$/.test(given.signature)) return refuse('the Signature has 64 lower-case hex digits');

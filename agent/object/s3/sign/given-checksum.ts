@@ -26,9 +26,9 @@ const otherWords = ['algorithm', 'mode', 'type'].map((word) => `x-amz-checksum-$
 
 /** At most one may be given. */
 export const givenChecksum = (headers: Headers): GivenChecksum | undefined => {
-  const strange = Object.keys(headers).find(
-    (name) => name.startsWith('x-amz-checksum-') && !checksumOfHeader(name) && !otherWords.includes(name),
-  );
+  const said = Object.keys(headers).filter((name) => name.startsWith('x-amz-checksum-'));
+  if (said.length === 0) return undefined;
+  const strange = said.find((name) => !checksumOfHeader(name) && !otherWords.includes(name));
   if (strange !== undefined)
     throw s3Error('InvalidRequest', 'The algorithm type you specified in x-amz-checksum- header is invalid.');
   const given = checksumNames.flatMap((name) => {

@@ -10,7 +10,7 @@
  */
 import { hash, timingSafeEqual } from 'node:crypto';
 import type { ClaimV4 } from './claim.ts';
-import { hmacSha256 } from './hmac.ts';
+import { hmacSha256, hmacSha256Hex } from './hmac.ts';
 import { signingKeyCharsMax, signingKeysKeptMax } from './limits.ts';
 import type { RawAsk } from './raw-ask.ts';
 
@@ -43,30 +43,26 @@ const canonicalQuery = (query: string): string =>
     .map(([name, value]) => `${name}=${value}`)
     .join('&');
 
+const tight = (value: string): string => (/\s/.test(value) ? value.trim().replaceAll(/[ \t]+/g, ' ') : value);
+
 /** Values without space around them, runs of it as one; what came twice is joined. */
-const canonicalHeaders = ({ headers }: RawAsk, names: readonly string[]): string =>
-  names
-    .map((name) => {
-      const values = (headers.get(name) ?? []).map((value) => value.trim().replaceAll(/[ \t]+/g, ' '));
-      return `${name}:${values.join(',')}\n`;
-    })
-    .join('');
+const canonicalHeaders = ({ headers }: RawAsk, names: readonly string[]): string => {
+  let lines = '';
+  for (const name of names) lines += `${name}:${(headers.get(name) ?? []).map(tight).join(',')}\n`;
+  return lines;
+};
 
 /**
  * Most senders sign the path as they send it. AWS decodes it and encodes it anew before it compares, so a sender may
  * also leave `(` plain on the line and sign `%28`. Both name the same key.
  */
-export const canonicalRequests = (ask: RawAsk, claim: ClaimV4, payloadHash: string): readonly string[] =>
-  [...new Set([requote(ask.path, '/'), ask.path])].map((path) =>
-    [
-      ask.method,
-      path,
-      canonicalQuery(ask.query),
-      canonicalHeaders(ask, claim.signedHeaders),
-      claim.signedHeaders.join(';'),
-      payloadHash,
-    ].join('\n'),
-  );
+export const canonicalRequests = (ask: RawAsk, claim: ClaimV4, payloadHash: string): readonly string[] => {
+  const { method, path, query } = ask;
+  const names = claim.signedHeaders;
+  const rest = `${query && canonicalQuery(query)}\n${canonicalHeaders(ask, names)}\n${names.join(';')}\n${payloadHash}`;
+  const anew = /[^\w.~/-]/.test(path) ? requote(path, '/') : path;
+  return (anew === path ? [path] : [anew, path]).map((one) => `${method}\n${one}\n${rest}`);
+};
 
 type KeyScope = Pick<ClaimV4, 'day' | 'region'> & Partial<Pick<ClaimV4, 'service'>>;
 
@@ -91,10 +87,10 @@ export const signingKey = (secret: string, claim: KeyScope): Buffer => {
 };
 
 export const stringToSign = (claim: KeyScope & Pick<ClaimV4, 'time'>, canonical: string): string =>
-  ['AWS4-HMAC-SHA256', claim.time, scopeOf(claim), sha256(canonical)].join('\n');
+  `AWS4-HMAC-SHA256\n${claim.time}\n${scopeOf(claim)}\n${sha256(canonical)}`;
 
 /** Lower-case hex. */
-export const signText = (key: Uint8Array, text: string): string => hmacSha256(key, text).toString('hex');
+export const signText = (key: Uint8Array, text: string): string => hmacSha256Hex(key, text);
 
 /** In time that tells nothing about where they differ. */
 export const sameText = (a: string, b: string): boolean => {

@@ -6,3 +6,14 @@ export const parseSignedTime = (text: string): number | undefined => {
   const ms = Date.parse(basic ? `${basic.slice(1, 4).join('-')}T${basic.slice(4).join(':')}Z` : text);
   return ms >= 0 ? ms : undefined;
 };
+
+let last: { readonly text: string; readonly atMs: number; readonly time: string } | undefined;
+
+/** With `time` as version 4 signs it, `20261125T023743Z`. The requests of one second all say the same. */
+export const signedTimeOf = (text: string): { readonly atMs: number; readonly time: string } | undefined => {
+  if (last?.text === text) return last;
+  const atMs = parseSignedTime(text);
+  if (atMs === undefined) return undefined;
+  last = { text, atMs, time: new Date(atMs).toISOString().replaceAll(/[-:]|\.\d+/g, '') };
+  return last;
+};

@@ -72,8 +72,11 @@ export const checkV4 = (ask: RawAsk, claim: ClaimV4, secret: string, contentSha2
   if (!holds) mismatch(claim, stringToSign(claim, canonical), canonical);
   checkAllSigned(ask, claim);
   return {
-    ...{ key, time: claim.time, scope: scopeOf(claim), signature: claim.signature },
-    told: headFields(claim.access, canonical),
+    key,
+    time: claim.time,
+    scope: scopeOf(claim),
+    signature: claim.signature,
+    told: () => headFields(claim.access, canonical),
   };
 };
 
