@@ -1,6 +1,6 @@
 /**
- * How hosts talk. Small requests and gossip travel on libp2p; bulk bytes on HTTP over mutual TLS pinned to host
- * keys. Every message comes from a host on the roster: the peer layer drops all others before a handler runs.
+ * How hosts talk. Small requests and gossip travel on libp2p; bulk bytes, and frequent requests of a busy pair, on mutual TLS
+ * pinned to host keys. Every message comes from a host on the roster: the peer layer drops all others before a handler runs.
  */
 import type { HostId } from '../../proto/ids.ts';
 
