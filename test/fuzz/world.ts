@@ -68,7 +68,8 @@ const counted = (inner: KeyValue): { readonly keyValue: KeyValue; readonly count
         let wrote = false;
         const result = await inner.transact((writer) =>
           work({
-            ...writer,
+            get: (key) => writer.get(key),
+            range: (range) => writer.range(range),
             put(key, value) {
               wrote = true;
               writer.put(key, value);
