@@ -4,6 +4,7 @@ import { floorKey } from '../../../agent/table/keys.ts';
 import type { AnswerOf } from '../../../proto/message/table.ts';
 import type { Host } from '../node.ts';
 import { type ClusterParts, soundParts } from '../program/cluster-host.ts';
+import { boundWriter } from './bound-writer.ts';
 import { onTheWire } from './wire.ts';
 
 /** By host: the partition that it collects, from its first question to the last one before it decides. */
@@ -50,7 +51,7 @@ const unheldFloor: ClusterParts = {
     ...store,
     transact: (work) =>
       store.transact((writer) =>
-        work({ ...writer, get: (key) => (isFloor(key) ? undefined : writer.get(key)) }),
+        work({ ...boundWriter(writer), get: (key) => (isFloor(key) ? undefined : writer.get(key)) }),
       ),
   }),
 };

@@ -15,6 +15,7 @@ import { instead } from '../instead.ts';
 import { flush, simKeyValue } from '../key-value.ts';
 import { type ClusterParts, soundParts } from '../program/cluster-host.ts';
 import { shellRuntime } from '../shell-runtime.ts';
+import { boundWriter } from './bound-writer.ts';
 import { type Batch, onTheWire } from './wire.ts';
 
 const isRepair = (operation: Operation): boolean => operation.do === 'put' && operation.repair;
@@ -168,7 +169,7 @@ const ackBeforeFsync: ClusterParts = {
 };
 
 const forgetTombstones = (writer: KeyValueWriter): KeyValueWriter => ({
-  ...writer,
+  ...boundWriter(writer),
   put(key, value) {
     const isRow = key[0] === 'r'.charCodeAt(0);
     if (isRow && presenceOfBytes(value) === presence.tombstone) writer.delete(key);
@@ -219,7 +220,7 @@ const changedMeanwhile: ClusterParts = {
       store.transact((writer) => {
         let [isWriting, isDropping] = [false, false];
         return work({
-          ...writer,
+          ...boundWriter(writer),
           put(key, value) {
             isWriting = true;
             writer.put(key, value);
@@ -354,7 +355,7 @@ const ignoredDamage: ClusterParts = {
   ...soundParts,
   tableStore: (store): KeyValue => ({
     ...readableOnly(store),
-    transact: (work) => store.transact((writer) => work({ ...writer, ...readableOnly(writer) })),
+    transact: (work) => store.transact((writer) => work({ ...boundWriter(writer), ...readableOnly(writer) })),
     close: store.close,
   }),
 };

@@ -1,6 +1,7 @@
 /** Planted bugs of a host that runs sagas. */
 import { flush, simKeyValue } from '../key-value.ts';
 import { type FlowParts, soundParts } from '../program/flow-host.ts';
+import { boundWriter } from './bound-writer.ts';
 
 /** The store acknowledges while the disk still writes. */
 const ackBeforeFsync: FlowParts = {
@@ -22,7 +23,7 @@ const startedTwice: FlowParts = {
     const store = simKeyValue(host);
     return {
       ...store,
-      transact: (work) => store.transact((writer) => work({ ...writer, get: () => undefined })),
+      transact: (work) => store.transact((writer) => work({ ...boundWriter(writer), get: () => undefined })),
     };
   },
 };
