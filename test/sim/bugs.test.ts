@@ -108,7 +108,7 @@ const flow: Readonly<Record<keyof typeof flowBugs, number>> = {
 const names: Readonly<Record<keyof typeof clearingBugs, number>> = {
   'registers cleared where an owner still lacks a value': 6,
   'registers cleared before all owners have promised': 1,
-  'a change taken below what was promised for all registers': 16,
+  'a change taken below what was promised for all registers': 6,
   'a change that cannot tell that its register was cleared': 10,
   'a copy taken below what was cleared': 10,
 };
@@ -122,7 +122,7 @@ const split = {
   'a range that is collected while it is split': 6,
 } satisfies Partial<Record<keyof typeof clusterBugs, number>>;
 const watch = {
-  'a put that those who watch may miss': 26,
+  'a put that those who watch may miss': 10,
 } satisfies Partial<Record<keyof typeof clusterBugs, number>>;
 const cluster: Readonly<
   Record<
