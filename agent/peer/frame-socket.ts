@@ -3,6 +3,7 @@ import type { Duplex } from 'node:stream';
 import { departure } from './departure.ts';
 import { frameHeadBytes, frameReader } from './frame-reader.ts';
 import { type FrameStream, type FrameStreamEvents, takeFrames } from './frame-stream.ts';
+import { streamBufferBytesMax } from './limits.ts';
 
 export const frameSocket = (
   socket: Duplex,
@@ -26,6 +27,8 @@ export const frameSocket = (
   const flush = (): void => {
     while (queue.length > 0) socket.write(takeFrames(queue));
     queuedBytes = 0;
+    // BUSY is an answer too: who asks on and reads nothing would fill this host with them.
+    if (socket.writableLength > streamBufferBytesMax) end(new Error('the other side does not read'));
   };
 
   socket

@@ -17,7 +17,7 @@ export const writeBytesMax = 256 * KiB;
 export const owedBytesMax = 64 * KiB;
 /** ... and 300 of them, so that a stream of tiny frames costs no memory. */
 export const heldBytesMax = 4 * KiB;
-/** libp2p resets a stream whose unread or unsent bytes pass this; a frame of the largest size must fit twice. */
+/** A stream or a direct link is reset when its unread or unsent bytes pass this; a frame of the largest size must fit twice. */
 export const streamBufferBytesMax = sendQueueBytesMax + 2 * frameBytesMax;
 
 /** With requests in flight and nothing heard, ask the other side for a sign of life this often ... */
@@ -27,7 +27,7 @@ export const linkSilenceMsMax = 8 * secondMs;
 
 /** Requests for rows are counted over this time. A link that failed is dialled once in each. */
 export const directPeriodMs = 30 * secondMs;
-/** So many to one host are worth the handshake of a direct link; hosts that only compare their rows stay below. */
+/** So many to one host are worth the handshake of a direct link. */
 export const directRequestsMin = 32;
 /** Direct links that a host opens. Who spreads its requests over more asks each of them seldom. */
 export const directLinksMax = 64;

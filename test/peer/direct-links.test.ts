@@ -11,7 +11,7 @@ import { pinnedSocket } from '../../agent/peer/pinned-socket.ts';
 import { serveRpc } from '../../agent/peer/rpc-server.ts';
 import { askUpgrade } from '../../agent/peer/upgrade.ts';
 import type { HostId } from '../../proto/ids.ts';
-import { directProtocol } from '../../proto/message/direct-frame.ts';
+import { directFrames, directProtocol } from '../../proto/message/direct-frame.ts';
 import { askOften, recordingRuntime, startCluster, startPair, type TestHost } from './cluster.ts';
 
 const other = 'other' as HostId;
@@ -118,6 +118,26 @@ test('direct links: where the bulk port is closed, requests go by libp2p', async
   const rpc = await askOften(a, b, 'no direct link');
   t.is(await rpc.request(b.peer.self, 'test.often', 7), 7);
 });
+
+test.serial(
+  'direct links: frequent requests take one, others do not, and it ends with its host',
+  async (t) => {
+    const [a, b] = await startPair(t);
+    const often = await askOften(a, b);
+    const { encode } = directFrames;
+    t.teardown(() => void Object.assign(directFrames, { encode }));
+    const bodies: unknown[] = [];
+    directFrames.encode = (frame, allocate) => {
+      bodies.push((frame as unknown[]).at(-1));
+      return encode(frame, allocate);
+    };
+    await a.peer.rpc.request(b.peer.self, 'test.often', 'rare');
+    await often.request(b.peer.self, 'test.often', 'frequent');
+    t.deepEqual(bodies, ['frequent', 'frequent']);
+    b.peer.rpc.handle('test.die', () => b.peer.stop());
+    await t.throwsAsync(often.request(b.peer.self, 'test.die', null), { code: 'UNREACHABLE' });
+  },
+);
 
 const upgrade = async (
   key: HostKey,
