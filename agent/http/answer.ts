@@ -91,7 +91,7 @@ export const sendAnswer = async (
     await rest?.return?.();
     return;
   }
-  reply.writeHead(answer.status, answer.head.fields);
+  reply.writeHead(answer.status, answer.head.fields());
   if (!rest) {
     reply.end(answer.whole);
     return;

@@ -1,27 +1,19 @@
 /**
  * The headers of an answer. Names are one whatever their case, and leave as they were written last: scripts look for
- * `X-Subject-Token` as the documents have it. A list, for an answer has a dozen, and node takes it as it is.
+ * `X-Subject-Token` as the documents have it.
  */
 import type { ApiAnswer } from './port.ts';
 
-const isSame = (a: string, b: string): boolean =>
-  a.length === b.length && (a === b || a.toLowerCase() === b.toLowerCase());
-
 export class Head {
-  /** Names and values in turn. */
-  readonly fields: (string | string[])[] = [];
+  /** By the name in lower case. An object has as many as its uploader chose. */
+  private readonly byName = new Map<string, { readonly name: string; readonly value: string | string[] }>();
 
   has(name: string): boolean {
-    return this.placeOf(name) >= 0;
+    return this.byName.has(name.toLowerCase());
   }
 
-  set(name: string, given: string | readonly string[]): void {
-    const value = given as string | string[];
-    const at = this.placeOf(name);
-    if (at >= 0) this.fields.splice(at, 2, name, value);
-    // Node refuses one beyond ASCII behind a Content-Length.
-    else if (isSame(name, 'Content-Disposition')) this.fields.unshift(name, value);
-    else this.fields.push(name, value);
+  set(name: string, value: string | readonly string[]): void {
+    this.byName.set(name.toLowerCase(), { name, value: value as string | string[] });
   }
 
   setDefault(name: string, value: string): void {
@@ -33,8 +25,12 @@ export class Head {
     return this;
   }
 
-  private placeOf(name: string): number {
-    for (let at = 0; at < this.fields.length; at += 2) if (isSame(this.fields[at] as string, name)) return at;
-    return -1;
+  /** Names and values in turn, as node takes them. */
+  fields(): (string | string[])[] {
+    // Node refuses one beyond ASCII behind a Content-Length.
+    const first = this.byName.get('content-disposition');
+    const fields = first ? [first.name, first.value] : [];
+    for (const field of this.byName.values()) if (field !== first) fields.push(field.name, field.value);
+    return fields;
   }
 }
