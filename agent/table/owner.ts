@@ -130,8 +130,7 @@ export const owner = (world: OwnerWorld): Owner => {
       // A fence may be among what this host lost.
       if (expects) world.checkWhole(main.place.partition);
       for (const each of placed)
-        if (each.place !== main.place)
-          checkCompanion({ ...main.place, ...(expects && { expects }) }, sortKey, each.place, each.sortKey);
+        checkCompanion({ ...main.place, ...(expects && { expects }) }, sortKey, each.place, each.sortKey);
       placed.push(main);
       const how = expects === 'unborn' ? 'moved' : repair ? 'repair' : 'put';
       return keyValue.transact((writer) => {
