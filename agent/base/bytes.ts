@@ -45,8 +45,8 @@ export const concatBytes = (...parts: readonly Uint8Array[]): Uint8Array => {
 };
 
 /**
- * `target.set(source, at)` for memory that threads share. Into that V8 copies word by word, and byte by byte where `at` is odd, at
- * a sixth of the speed; a fill with a pattern that fits once is one `memcpy`. Throws RangeError where it does not fit.
+ * `target.set(source, at)` for memory that threads share. Into that V8 copies word by word, and byte by byte where `at` is odd;
+ * a fill with a pattern that fits once is one `memcpy`. Throws RangeError where it does not fit.
  */
 export const copyBytes = (source: Uint8Array, target: Uint8Array, at: number): void => {
   if (source.length > 0) view(target).fill(source, at, at + source.length);
