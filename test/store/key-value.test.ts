@@ -107,15 +107,15 @@ test('lmdb: a file of the log is written over only when lmdb has on disk what wa
   const events = await syncedOf(t, 'fdatasync:delay_exit=300000', 60, 200_000);
   if (!events) return;
   let begun = 0;
-  let steps: string[] = [];
+  const steps: string[] = [];
   for (const { what, isFirst } of events)
-    if (what === 'fdatasync' || what === 'data.mdb') steps.push(what);
-    else if (what.startsWith('log') && isFirst) {
-      // The third goes into the file of the first, whose rows lmdb gets while the second is written.
-      if (begun >= 2) t.regex(steps.join(), /fdatasync,data\.mdb/, `before file ${begun} was begun`);
+    if (what.startsWith('log') && isFirst) {
+      // The third goes into the file of the first, whose rows lmdb gets while the second is written. Commits are counted from the
+      // start: one begins together with a file, and its flush may end before that file's first write does.
+      const commits = steps.join().match(/fdatasync,data\.mdb/g)?.length ?? 0;
+      t.true(commits >= begun - 1, `${commits} commits before file ${begun} was begun`);
       begun++;
-      steps = [];
-    }
+    } else if (begun > 0 && (what === 'fdatasync' || what === 'data.mdb')) steps.push(what);
   t.true(begun >= 5, `${begun} files were begun`);
 });
 
