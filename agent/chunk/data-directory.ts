@@ -7,8 +7,8 @@
  *
  * A name under `chunk/` therefore always has whole content; a crash leaves at most a file in `temp/`, which
  * `open` removes, or a name whose folder was not synced, which `open` syncs before anyone can rely on it.
- * The 256 folders keep a directory of 10 million chunks at 40,000 names a folder; they exist from the start, so
- * that a write syncs one folder only. `v1` is the version of this shape.
+ * The 256 folders keep a directory of 10 million chunks at 40,000 names a folder. Each is made before its first file, so
+ * that a start syncs, and a walk reads, only those that are used. `v1` is the version of this shape.
  */
 import { existsSync } from 'node:fs';
 import { mkdir, rename as move, readdir, readFile, stat, statfs, unlink } from 'node:fs/promises';
@@ -25,7 +25,7 @@ import { fileCode, partOfFile, renameFile, wholeFile, wholeFileWriter } from './
 
 /** What an operator left among the chunks is passed over. */
 const namePattern = /^[0-9a-f]{64}(\.[0-9]{1,2})?$/;
-const prefixes = Array.from({ length: 256 }, (_, index) => index.toString(16).padStart(2, '0'));
+const prefixPattern = /^[0-9a-f]{2}$/;
 
 export interface DataDirectory {
   readonly path: string;
@@ -76,7 +76,7 @@ export interface DataDirectorySettings {
   readonly reserveBytes: number;
   /** Monotonic, ms. */
   readonly now: () => number;
-  /** The folder of its files. Default `chunk`; another is made, and its folders synced, before its first file. */
+  /** The folder of its files. Default `chunk`; another is made before its first file. */
   readonly shelf?: string;
   /** What it was when it was last used. If it is that no more its disk is not mounted: nothing may be written there. */
   readonly known?: DirectoryKind;
@@ -101,7 +101,7 @@ export const closedDirectory = (path: string, why: string): DataDirectory => ({
   freeBytes: async () => 0,
 });
 
-/** What a disk says that is no more to be relied on; ENOENT: the folders made at the start are gone. */
+/** What a disk says that is no more to be relied on; ENOENT: folders that were made are gone. */
 const retiringCodes: ReadonlySet<string> = new Set(['EIO', 'EROFS', 'ENXIO', 'ENOENT']);
 
 /** Makes what is missing, removes what a crash left in `temp/`, syncs all folders. */
@@ -116,15 +116,17 @@ export const openDataDirectory = async (
   const { shelf = 'chunk' } = settings;
   const temp = join(base, shelf === 'chunk' ? 'temp' : `temp-${shelf}`);
   const quarantine = join(base, 'quarantine');
-  const folderOf = (prefix: string): string => join(base, shelf, prefix);
+  const shelfFolder = join(base, shelf);
+  const folderOf = (prefix: string): string => join(shelfFolder, prefix);
   const pathOf = (id: ChunkId): string => join(folderOf(id.slice(0, 2)), id);
+  /** Of the folders whose own names are on disk. */
+  const prefixes = new Set<string>();
   const make = async (): Promise<void> => {
-    const folders = prefixes.map(folderOf);
-    await mapLimit([temp, quarantine, ...folders], openInFlightMax, (path) =>
-      mkdir(path, { recursive: true, mode: 0o700 }),
-    );
+    for (const path of [temp, quarantine, shelfFolder]) await mkdir(path, { recursive: true, mode: 0o700 });
     for (const name of await readdir(temp)) await unlink(join(temp, name));
-    await mapLimit([...folders, join(base, shelf), base, root], openInFlightMax, syncFolder);
+    const found = (await readdir(shelfFolder)).filter((name) => prefixPattern.test(name));
+    await mapLimit([...found.map(folderOf), shelfFolder, base, root], openInFlightMax, syncFolder);
+    for (const prefix of found) prefixes.add(prefix);
   };
   let making: Promise<void> | undefined;
   let isMade = false;
@@ -135,10 +137,19 @@ export const openDataDirectory = async (
     });
     isMade = true;
   };
-  if (shelf === 'chunk' || existsSync(join(base, shelf))) await ensureMade();
+  if (shelf === 'chunk' || existsSync(shelfFolder)) await ensureMade();
 
   const device = await deviceOf(root);
   const sync = sharedSync();
+  const makeFolder = async (prefix: string): Promise<void> => {
+    if (!isMade) await ensureMade();
+    // Not those above it: if they are gone, so is the disk. Who finds it made by another write syncs all the same.
+    await mkdir(folderOf(prefix), { mode: 0o700 }).catch((cause: unknown) => {
+      if (fileCode(cause) !== 'EEXIST') throw cause;
+    });
+    await sync(shelfFolder);
+    prefixes.add(prefix);
+  };
   const writers = gate(fileWritesInFlightMax);
   const writeWhole = wholeFileWriter();
   let tempCount = 0;
@@ -177,17 +188,18 @@ export const openDataDirectory = async (
     kind,
     async write(id, bytes, signal) {
       const temporary = join(temp, `${id}.${tempCount++}`);
+      const prefix = id.slice(0, 2);
       let isNamed = false;
       try {
         if (bytes.length > (await freeBytes())) throw full(id, bytes);
         space.freeBytes -= bytes.length;
-        if (!isMade) await ensureMade();
+        if (!prefixes.has(prefix)) await makeFolder(prefix);
         await writers.run(async () => {
           await writeWhole(temporary, bytes);
           await renameFile(temporary, pathOf(id));
           isNamed = true;
         }, signal);
-        await sync(folderOf(id.slice(0, 2)));
+        await sync(folderOf(prefix));
       } catch (cause) {
         // A name that was not synced must not be found "already there" by the next put.
         await unlink(isNamed ? pathOf(id) : temporary).catch(() => {});
@@ -224,10 +236,10 @@ export const openDataDirectory = async (
         await unlink(name).catch(() => {});
     },
     get folders() {
-      return isMade ? prefixes : [];
+      return [...prefixes].sort();
     },
     async list(prefix) {
-      if (!isMade) return [];
+      if (!prefixes.has(prefix)) return [];
       const names = await readdir(folderOf(prefix)).catch((cause: unknown) => {
         const code = fileCode(cause) ?? '';
         if (retiringCodes.has(code)) retired ??= `${code} while listing`;

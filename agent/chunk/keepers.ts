@@ -248,6 +248,7 @@ export const openKeepers = (
       compareAll();
     },
     start() {
+      const { firstTurnMs = limits.firstTurnMs } = settings;
       const grace = settings.collectGraceMs ?? limits.collectGraceMsDefault;
       keep('repair', limits.repairEveryMs, 0, async (signal) => {
         await tells.deliver(signal);
@@ -255,16 +256,16 @@ export const openKeepers = (
       });
       keep('orphans', settings.orphansEveryMs ?? limits.orphansEveryMs, ageMs, unnamed.walk);
       keep('orphans settled', Math.min(ageMs, limits.settleOrphansEveryMs), ageMs, unnamed.settle);
-      keep('debts', limits.settleDebtsEveryMs, limits.firstTurnMs, debts.settle);
-      keep('compare', compareEveryMs, limits.firstTurnMs, owners.turn);
+      keep('debts', limits.settleDebtsEveryMs, firstTurnMs, debts.settle);
+      keep('compare', compareEveryMs, firstTurnMs, owners.turn);
       keep('collect', settings.collectEveryMs ?? limits.collectEveryMs, grace, collect.walk);
       keep('sweep', grace, grace, collect.sweep);
-      keep('strays', limits.collectEveryMs, limits.firstTurnMs, async (signal) => {
+      keep('strays', limits.collectEveryMs, firstTurnMs, async (signal) => {
         const { kept } = await kind.dropStrays({ ask, tells }, signal);
         // Their owners are fetching them: look again soon.
         return kept > 0 ? limits.strayEveryMs : undefined;
       });
-      keep('scrub', limits.scrubEveryMs, limits.firstTurnMs, scrub.walk);
+      keep('scrub', limits.scrubEveryMs, firstTurnMs, scrub.walk);
       unsubscribe.push(
         ring.onChange(() => loops.strays?.poke()),
         members.onChange(({ hostId, state }) => {

@@ -6,6 +6,8 @@ export interface ChunkSettings {
   readonly collectGraceMs?: number;
   /** How old a life is when it asks what became of uploads of the last one. Default `claimAgeMs`. */
   readonly claimAgeMs?: number;
+  /** From the start to the first scrub and comparison. Default `firstTurnMs`. */
+  readonly firstTurnMs?: number;
   /** Pause between two walks over all references. Default `orphansEveryMs`. */
   readonly orphansEveryMs?: number;
   /** References that are looked at. Default `orphansPerSecondDefault`. */

@@ -110,10 +110,13 @@ test('chunk files: a list is in order and goes on after a position', async (t) =
   const files = await disk.open(0, 'second');
   const chunks = Array.from({ length: 40 }, () => some(10));
   await Promise.all(chunks.map(({ id, bytes }) => files.put(id, bytes)));
-  await writeFile(join(disk.path, 'v1', 'chunk', '00', 'notes.txt'), 'not a chunk');
+  const shelf = join(disk.path, 'v1', 'chunk');
+  for (const prefix of ['', ...(await readdir(shelf))])
+    await writeFile(join(shelf, prefix, 'notes.txt'), 'not a chunk');
   const ids = chunks.map(({ id }) => id).sort();
   t.deepEqual(await all(files.list()), ids);
   t.deepEqual(await all(files.list(ids[17])), ids.slice(18));
+  t.deepEqual(await all((await disk.open(0, 'second')).list()), ids, 'for the next process');
 });
 
 test('chunk files: two directories share the chunks, and either may be given first', async (t) => {

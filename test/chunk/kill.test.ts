@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -9,19 +9,18 @@ import { openChunkFiles } from '../../agent/chunk/chunk-files.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 import type { ChunkId } from '../../proto/ids.ts';
 
+const mortal = fileURLToPath(new URL('./mortal.ts', import.meta.url));
+const traced = spawnSync('strace', ['-V']).status === 0 ? test.serial : test.serial.skip;
+
 test('chunk files: kill -9 at any point loses no acknowledged chunk and leaves no half one', async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'shoal-kill-'));
   t.teardown(() => rm(directory, { recursive: true, force: true }));
   const runtime = systemRuntime({ level: 'error', destination: { write: () => {} } });
   const acknowledged = new Set<ChunkId>();
   for (let life = 0; life < 4; life++) {
-    const child = spawn(
-      process.execPath,
-      [fileURLToPath(new URL('./mortal.ts', import.meta.url)), directory],
-      {
-        stdio: ['ignore', 'pipe', 'inherit'],
-      },
-    );
+    const child = spawn(process.execPath, [mortal, directory], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
     let text = '';
     const ended = once(child, 'close');
     const target = acknowledged.size + 20 + life * 7;
@@ -41,3 +40,20 @@ test('chunk files: kill -9 at any point loses no acknowledged chunk and leaves n
   }
   t.true(acknowledged.size >= 100);
 });
+
+traced(
+  'chunk files: a new folder’s own name is on disk before its first chunk is acknowledged',
+  async (t) => {
+    const directory = await mkdtemp(join(tmpdir(), 'shoal-kill-'));
+    t.teardown(() => rm(directory, { recursive: true, force: true }));
+    const { stderr } = spawnSync(
+      'strace',
+      ['-f', '-y', '-e', 'trace=/^mkdir,fsync,write', process.execPath, mortal, directory, '1'],
+      { encoding: 'utf8' },
+    );
+    t.regex(
+      stderr,
+      /mkdir[^\n]*\/chunk\/\w\w".*fsync\(\d+<[^>]*\/chunk>.*fsync\(\d+<[^>]*\/chunk\/\w\w>.*write\(1</s,
+    );
+  },
+);

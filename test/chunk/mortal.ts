@@ -1,4 +1,4 @@
-/** A process that stores chunks until it is killed; it prints the id of each one that was acknowledged. */
+/** A process that stores chunks until it is killed, or has as many as it is told; it prints the id of each one that was acknowledged. */
 import { randomBytes } from 'node:crypto';
 import { writeSync } from 'node:fs';
 import { openChunkFiles } from '../../agent/chunk/chunk-files.ts';
@@ -9,8 +9,9 @@ const files = await openChunkFiles(systemRuntime({ level: 'error' }), {
   directories: [process.argv[2] ?? ''],
   reserveBytes: 0,
 });
+let left = Number(process.argv[3] ?? Infinity);
 const store = async (): Promise<void> => {
-  for (;;) {
+  while (left-- > 0) {
     const bytes = randomBytes(1 + Math.floor(Math.random() * 500_000));
     const id = chunkIdOf(bytes);
     await files.put(id, bytes);

@@ -5,7 +5,7 @@ import test from 'ava';
 import type { Content } from '../../agent/chunk/port.ts';
 import { hasCode } from '../../proto/error.ts';
 import type { ChunkId } from '../../proto/ids.ts';
-import { MiB } from '../../proto/units.ts';
+import { hourMs, MiB } from '../../proto/units.ts';
 import { collect, pieces } from '../conform/content.ts';
 import { until } from '../until.ts';
 import { startCluster, type TestCluster, type TestHost } from './cluster.ts';
@@ -27,6 +27,8 @@ const spoil = async (host: TestHost, id: ChunkId): Promise<void> => {
   bytes[99] = (bytes[99] ?? 0) ^ 1;
   await writeFile(host.path(id), bytes);
 };
+/** No scrub or comparison mends one copy while the test spoils the next. */
+const unkept = { settings: { firstTurnMs: hourMs } };
 const first = (ids: readonly ChunkId[]): ChunkId => ids[0] as ChunkId;
 
 test('read: a copy damaged here is passed over, set aside and mended', async (t) => {
@@ -91,7 +93,7 @@ test('read: bytes that change on the way are refused, and another owner is asked
 });
 
 test('read: when no good copy is left it says so, and serves no wrong byte', async (t) => {
-  await using cluster = await startCluster(3);
+  await using cluster = await startCluster(3, unkept);
   const { content, ids } = await stored(cluster, 9 * MiB);
   for (const host of cluster.hosts) await spoil(host, ids[1] as ChunkId);
   const got: Uint8Array[] = [];
@@ -115,7 +117,7 @@ test('read: with the only holders out of reach it is unreachable, not damaged', 
 });
 
 test('read: while an owner with the last copy is starting it is unreachable, not damaged', async (t) => {
-  await using cluster = await startCluster(3);
+  await using cluster = await startCluster(3, unkept);
   const { bytes, content, ids } = await stored(cluster, MiB);
   const [a, b, c] = cluster.hosts as [TestHost, TestHost, TestHost];
   for (const host of [a, b]) await rm(host.path(first(ids)));
