@@ -61,8 +61,13 @@ const put = async (host: string, path: string, body: Uint8Array): Promise<number
   await response.arrayBuffer();
   return response.status;
 };
-const get = async (host: string, path: string): Promise<{ status: number; body: Buffer }> => {
-  const { token, storageUrl } = await cloud.token(host);
+/** `login`: for who reads much, as each new one costs a password hash. */
+const get = async (
+  host: string,
+  path: string,
+  login = cloud.token(host),
+): Promise<{ status: number; body: Buffer }> => {
+  const { token, storageUrl } = await login;
   const response = await fetch(`${storageUrl}/${path}`, { headers: { 'x-auth-token': token } });
   return { status: response.status, body: Buffer.from(await response.arrayBuffer()) };
 };
@@ -285,13 +290,15 @@ test.serial(
     await Promise.all(Array.from({ length: 16 }, upload));
     await killed;
     t.true(acknowledged.size >= 150, `${acknowledged.size} acknowledged`);
+    const stayed = cloud.token('shoal-2');
     for (const [name, sum] of acknowledged)
-      t.is(md5((await get('shoal-2', `storm/${name}`)).body), sum, `storm/${name}`);
+      t.is(md5((await get('shoal-2', `storm/${name}`, stayed)).body), sum, `storm/${name}`);
     await cloud.shoalOk('dev', 'start', 'shoal-3');
     await eventually('healthy after', patienceMs, isGreen);
+    const returned = cloud.token('shoal-3');
     for (const [name, sum] of acknowledged)
       t.is(
-        md5((await get('shoal-3', `storm/${name}`)).body),
+        md5((await get('shoal-3', `storm/${name}`, returned)).body),
         sum,
         `storm/${name} through the host that was away`,
       );

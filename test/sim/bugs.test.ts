@@ -18,7 +18,7 @@ import { registerScenario } from './scenario/register.ts';
 import { ringScenario } from './scenario/ring.ts';
 import { splitScenario } from './scenario/split.ts';
 import { watchScenario } from './scenario/watch.ts';
-import { runSeed, type Scenario } from './scenario.ts';
+import { type Report, runSeed, type Scenario } from './scenario.ts';
 
 const seedsMax = 200;
 
@@ -146,8 +146,8 @@ const cluster: Readonly<
   'references of a host that never comes back that nobody looks for': 30,
   'a chunk deleted by a decision of before it was put again': 5,
   'an owner that is never told what it missed': 3,
-  'a row served without a look at its checksum': 4,
-  'a damaged row taken for none': 4,
+  'a row served without a look at its checksum': 24,
+  'a damaged row taken for none': 24,
   'a chunk served without a look at its content': 3,
 };
 
@@ -172,9 +172,22 @@ const firstViolation = async (
   seen: RegExp,
 ): Promise<number | undefined> => {
   const all = Array.from({ length: seedsMax }, (_, index) => index + 1);
-  for (const seed of new Set([likely, ...all]))
-    if (seen.test((await runSeed(scenario, seed)).violation ?? '')) return seed;
+  for (const seed of new Set([likely, ...all])) {
+    const { violation = '' } = await runSeed(scenario, seed);
+    // No checker's merit: the planted code does not fit the agent any more.
+    if (/^TypeError: .* is not a function/.test(violation)) throw new Error(violation);
+    if (seen.test(violation)) return seed;
+  }
   return undefined;
+};
+
+/** By scenario and seed: many bugs are caught by the same, and a run is the same each time. */
+const soundRuns = new Map<string, Report>();
+const soundRun = async (sound: Scenario, seed: number): Promise<Report> => {
+  const key = `${sound.name} ${seed}`;
+  const report = soundRuns.get(key) ?? (await runSeed(sound, seed));
+  soundRuns.set(key, report);
+  return report;
 };
 
 for (const [bug, { broken, sound, seed: likely, seen = /./ }] of Object.entries(planted))
@@ -183,5 +196,5 @@ for (const [bug, { broken, sound, seed: likely, seen = /./ }] of Object.entries(
     const seed = await firstViolation(broken, likely, seen);
     if (seed === undefined) return t.fail(`no violation in ${seedsMax} seeds`);
     if (seed !== likely) t.log(`it moved from seed ${likely} to ${seed}: write that here, a search is slow`);
-    t.is((await runSeed(sound, seed)).violation, undefined);
+    t.is((await soundRun(sound, seed)).violation, undefined);
   });
