@@ -40,9 +40,10 @@ test('row repair: an owner that stumbles over damaged rows has them from the oth
   const before = images(a);
   t.is(rot(a), 20);
   t.is((await table.get('p', 'row 7'))?.size, 7, 'the others have it');
-  // Two of three are asked, and not always A.
+  // D asks the two quickest, of which A may never be one. An owner always asks itself.
+  const own = tableOf(a);
   await until(async () => {
-    await table.get('p', 'row 7');
+    await own.get('p', 'row 7');
     return images(a).join() === before.join();
   });
   t.is(a.tables.status().damaged, 0);
