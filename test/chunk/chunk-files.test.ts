@@ -105,6 +105,20 @@ test('chunk files: a full disk refuses before it is full, and keeps nothing', as
   t.is((await files.space()).freeBytes, 0);
 });
 
+test('chunk files: writes that race for a new folder all stand; none is made where the others are gone', async (t) => {
+  await using disk = await folder();
+  const directory = await openDataDirectory(disk.path, { reserveBytes: 0, now: () => 0 });
+  // Known from now on, so that no write waits for it longer than another.
+  await directory.freeBytes();
+  const ids = [...'0123'].map((digit) => 'ab'.padEnd(64, digit) as ChunkId);
+  await Promise.all(ids.map((id) => directory.write(id, Uint8Array.of(1))));
+  t.deepEqual(directory.folders, ['ab']);
+  t.deepEqual(await directory.list('ab'), ids);
+  await rm(join(disk.path, 'v1', 'chunk'), { recursive: true });
+  await t.throwsAsync(directory.write('c'.repeat(64) as ChunkId, Uint8Array.of(1)), { code: 'INTERNAL' });
+  t.is(directory.retired, 'ENOENT while writing');
+});
+
 test('chunk files: a list is in order and goes on after a position', async (t) => {
   await using disk = await folder();
   const files = await disk.open(0, 'second');
