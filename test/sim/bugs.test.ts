@@ -28,7 +28,7 @@ interface Planted {
   /** Where it was met last time. A change of the simulator may move it: then it is searched for, and found again here. */
   readonly seed: number;
   /** What the violation must say: by what was served, where a host's own word would give it away as well. */
-  readonly seen?: RegExp;
+  readonly seen?: RegExp | undefined;
 }
 
 const inRegister = (bug: keyof typeof registerBugs, seed: number): Planted => ({
@@ -46,10 +46,16 @@ const inRing = (bug: keyof typeof ringBugs, seed: number): Planted => ({
   sound: ringScenario(),
   seed,
 });
+/** A cluster may come to no rest for many reasons. */
+const seenInCluster: Partial<Record<keyof typeof clusterBugs, RegExp>> = {
+  'a row served without a look at its checksum': /damaged rows/,
+  'a damaged row taken for none': /damaged rows/,
+};
 const inCluster = (bug: keyof typeof clusterBugs, seed: number): Planted => ({
   broken: clusterScenario(clusterBugs[bug]),
   sound: clusterScenario(),
   seed,
+  seen: seenInCluster[bug],
 });
 const inNames = (bug: keyof typeof clearingBugs, seed: number): Planted => ({
   broken: namesScenario(clearingBugs[bug]),
