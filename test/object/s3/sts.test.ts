@@ -1,13 +1,14 @@
 /** Temporary keys, from who asks for one to what it opens. Real clients: `test/e2e/object-clients.test.ts`. */
+
 import { hash } from 'node:crypto';
 import test, { type ExecutionContext } from 'ava';
 import type { Service } from '../../../agent/object/s3/sign/claim.ts';
+import { hmacSha256Hex } from '../../../agent/object/s3/sign/hmac.ts';
 import { rawAsk } from '../../../agent/object/s3/sign/raw-ask.ts';
 import {
   canonicalRequests,
   scopeOf,
   signingKey,
-  signText,
   stringToSign,
 } from '../../../agent/object/s3/sign/signature-v4.ts';
 import { openSessions } from '../../../agent/object/s3/sts/session.ts';
@@ -42,7 +43,7 @@ const cloud = async (t: ExecutionContext) => {
     };
     const ask = rawAsk(method, path, Object.entries(headers).flat());
     const [canonical = ''] = canonicalRequests(ask, claim, headers['x-amz-content-sha256']);
-    const signature = signText(signingKey(key.secret, claim), stringToSign(claim, canonical));
+    const signature = hmacSha256Hex(signingKey(key.secret, claim), stringToSign(claim, canonical));
     const { host: _host, ...sent } = headers;
     const authorization = `AWS4-HMAC-SHA256 Credential=${key.access}/${scopeOf(claim)}, SignedHeaders=${signedHeaders.join(';')}, Signature=${signature}`;
     return s3.call(method, path, { token: null, headers: { ...sent, authorization }, ...(body && { body }) });

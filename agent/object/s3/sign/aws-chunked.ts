@@ -12,12 +12,14 @@
  *
  * https://docs.aws.amazon.com/AmazonS3/latest/API/sigv4-streaming.html, sigv4-streaming-trailers.html
  */
+
 import { createHash } from 'node:crypto';
 import { type S3Fields, s3Error } from '../s3-error.ts';
 import { type ByteReader, byteReader } from './byte-reader.ts';
+import { hmacSha256Hex } from './hmac.ts';
 import { chunkLineBytesMax, signedChunkBytesMin, trailerLinesMax } from './limits.ts';
 import { mismatchFields } from './mismatch.ts';
-import { sameText, signText } from './signature-v4.ts';
+import { sameText } from './signature-v4.ts';
 
 /** What signs a chunk beside its bytes. */
 export interface ChunkSeal {
@@ -69,7 +71,7 @@ const sealChain = ({ key, time, scope, signature: seed, told }: ChunkSeal) => {
   let last = seed;
   const check = (lines: readonly string[], signature: string = incomplete()): void => {
     const toSign = [lines[0], time, scope, last, ...lines.slice(1)].join('\n');
-    const expected = signText(key, toSign);
+    const expected = hmacSha256Hex(key, toSign);
     if (!sameText(expected, signature))
       throw s3Error('SignatureDoesNotMatch', undefined, {
         fields: { ...mismatchFields({ toSign, signature }), ...told() },

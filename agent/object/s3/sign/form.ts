@@ -7,8 +7,9 @@
 import type { Principal } from '../../../http/port.ts';
 import { s3Error } from '../s3-error.ts';
 import type { SignInParts } from '../sign-in.ts';
+import { hmacSha256Hex } from './hmac.ts';
 import { signV2 } from './signature-v2.ts';
-import { sameText, signingKey, signText } from './signature-v4.ts';
+import { sameText, signingKey } from './signature-v4.ts';
 
 /** By lower-case name. */
 export type FormFields = ReadonlyMap<string, string>;
@@ -47,7 +48,7 @@ const claimOf = (fields: FormFields): FormClaim => {
   return {
     access: scope.join('/'),
     signature: wanted(fields, 'x-amz-signature'),
-    sign: (secret, policy) => signText(signingKey(secret, { day, region }), policy),
+    sign: (secret, policy) => hmacSha256Hex(signingKey(secret, { day, region }), policy),
   };
 };
 

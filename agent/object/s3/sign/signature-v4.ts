@@ -10,7 +10,7 @@
  */
 import { hash, timingSafeEqual } from 'node:crypto';
 import type { ClaimV4 } from './claim.ts';
-import { hmacSha256, hmacSha256Hex } from './hmac.ts';
+import { hmacSha256 } from './hmac.ts';
 import { signingKeyCharsMax, signingKeysKeptMax } from './limits.ts';
 import type { RawAsk } from './raw-ask.ts';
 
@@ -88,9 +88,6 @@ export const signingKey = (secret: string, claim: KeyScope): Buffer => {
 
 export const stringToSign = (claim: KeyScope & Pick<ClaimV4, 'time'>, canonical: string): string =>
   `AWS4-HMAC-SHA256\n${claim.time}\n${scopeOf(claim)}\n${sha256(canonical)}`;
-
-/** Lower-case hex. */
-export const signText = (key: Uint8Array, text: string): string => hmacSha256Hex(key, text);
 
 /** In time that tells nothing about where they differ. */
 export const sameText = (a: string, b: string): boolean => {

@@ -1,14 +1,16 @@
 /** Does the claim hold? Its time tells nothing of a key; whatever does comes after the signature. */
+
 import { matchesPath } from '../../../http/access-rule.ts';
 import type { Principal } from '../../../http/port.ts';
 import { s3Error } from '../s3-error.ts';
 import type { ChunkSeal } from './aws-chunked.ts';
 import type { Claim, ClaimV2, ClaimV4 } from './claim.ts';
+import { hmacSha256Hex } from './hmac.ts';
 import { clockSkewMs } from './limits.ts';
 import { headFields, mismatchFields } from './mismatch.ts';
 import type { RawAsk } from './raw-ask.ts';
 import { signV2, stringsToSignV2 } from './signature-v2.ts';
-import { canonicalRequests, sameText, scopeOf, signingKey, signText, stringToSign } from './signature-v4.ts';
+import { canonicalRequests, sameText, scopeOf, signingKey, stringToSign } from './signature-v4.ts';
 
 const mismatch = (claim: Claim, toSign: string, canonical?: string): never => {
   throw s3Error('SignatureDoesNotMatch', undefined, {
@@ -67,7 +69,9 @@ export const checkV2 = (ask: RawAsk, claim: ClaimV2, secret: string, bucket: str
 export const checkV4 = (ask: RawAsk, claim: ClaimV4, secret: string, contentSha256: string): ChunkSeal => {
   const key = signingKey(secret, claim);
   const candidates = canonicalRequests(ask, claim, contentSha256);
-  const holds = candidates.some((one) => sameText(signText(key, stringToSign(claim, one)), claim.signature));
+  const holds = candidates.some((one) =>
+    sameText(hmacSha256Hex(key, stringToSign(claim, one)), claim.signature),
+  );
   const [canonical = ''] = candidates;
   if (!holds) mismatch(claim, stringToSign(claim, canonical), canonical);
   checkAllSigned(ask, claim);
