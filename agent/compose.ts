@@ -18,6 +18,7 @@ import { openInviteBook } from './compose/invites.ts';
 import { profiles } from './compose/profiles.ts';
 import { retryUntilDone } from './compose/retry.ts';
 import { checkRows, openRows, setRowsAside } from './compose/rows-aside.ts';
+import { openS3Door } from './compose/s3-door.ts';
 import { stateOf } from './compose/state.ts';
 import { version } from './compose/version.ts';
 import { openWatermarks } from './compose/watermark.ts';
@@ -31,11 +32,6 @@ import { openMembers } from './membership/members.ts';
 import type { MemberCard } from './membership/port.ts';
 import { openAccessLog } from './object/access-log/open-access-log.ts';
 import { openObjects } from './object/open-objects.ts';
-import { openS3 } from './object/s3/door.ts';
-import { openSignForm } from './object/s3/sign/form.ts';
-import { openSignIn } from './object/s3/sign-in.ts';
-import { openSts } from './object/s3/sts/service.ts';
-import { openSessions } from './object/s3/sts/session.ts';
 import { openPanel } from './panel/serve.ts';
 import { readClusterFile } from './peer/cluster-file.ts';
 import { verifySignature } from './peer/host-key.ts';
@@ -203,22 +199,12 @@ export const startAgent = async (
     config,
   );
   closing('objects', () => objects.stop());
-  const { clock, chance } = runtime;
-  const sessions = openSessions({ clock, chance, secretOf: identity.ec2Secret }, sealSecret);
-  const keys = { clock, holderOf: sessions.holderOf };
   const accessLog = openAccessLog(objects, sub(keyValue, 'access-log'), {
     region: config.region,
     ...profile.accessLog,
   });
   closing('access log', () => accessLog.stop());
-  const s3 = openS3(
-    objects,
-    {
-      ...{ signIn: openSignIn(keys), signForm: openSignForm(keys), accessLog },
-      sts: openSts({ clock, journal, sessions }),
-    },
-    { listen: `${config.address}:${ports.s3}`, domains: config.s3Domains ?? [] },
-  );
+  const s3 = openS3Door({ objects, accessLog, secretOf: identity.ec2Secret }, config, sealSecret);
   const images = openImages({ runtime, tables, content, journal, http });
   const compute = await openCompute(
     {

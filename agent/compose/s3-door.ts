@@ -1,0 +1,33 @@
+/** S3's listener, with the three ways in which its callers show a key: a signed request, a signed form, a wish for a temporary key. */
+import type { Listener } from '../http/listener.ts';
+import type { AccessLog } from '../object/access-log/open-access-log.ts';
+import type { Context } from '../object/context.ts';
+import { openS3 } from '../object/s3/door.ts';
+import { openSignForm } from '../object/s3/sign/form.ts';
+import { openSignIn } from '../object/s3/sign-in.ts';
+import { openSts } from '../object/s3/sts/service.ts';
+import { openSessions } from '../object/s3/sts/session.ts';
+import { type HostConfig, portsOf } from './host-config.ts';
+
+interface S3DoorParts {
+  readonly objects: Context;
+  readonly accessLog: AccessLog;
+  readonly secretOf: Parameters<typeof openSessions>[0]['secretOf'];
+}
+
+/** It does not listen yet. `sealSecret` is the cluster's, so that any host takes the temporary keys of any other. */
+export const openS3Door = (
+  { objects, accessLog, secretOf }: S3DoorParts,
+  config: HostConfig,
+  sealSecret: Uint8Array,
+): Listener => {
+  const { clock, chance } = objects.runtime;
+  const sessions = openSessions({ clock, chance, secretOf }, sealSecret);
+  const keys = { clock, holderOf: sessions.holderOf };
+  const sts = openSts({ clock, journal: objects.journal, sessions });
+  return openS3(
+    objects,
+    { signIn: openSignIn(keys), signForm: openSignForm(keys), accessLog, sts },
+    { listen: `${config.address}:${portsOf(config).s3}`, domains: config.s3Domains ?? [] },
+  );
+};
