@@ -10,6 +10,7 @@
  */
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { ChunkId } from '../../proto/ids.ts';
+import { coalesce } from '../base/coalesce.ts';
 import { keyedSerial } from '../base/serial.ts';
 import type { Clock, Log } from '../runtime/ports.ts';
 import { type BufferPool, bufferPool } from './buffer-pool.ts';
@@ -39,7 +40,7 @@ export interface ChunkFiles {
   readPart(id: ChunkId, at: number, into: Uint8Array): Promise<boolean>;
   /** On a directory that is not retired; on disk to stay, for puts under way are waited for. */
   has(id: ChunkId): Promise<boolean>;
-  /** As `has`, of a copy that was read just now and found good. */
+  /** As `has`, of a copy that was read after this call began and found good. Who ask at the same time share a reading. */
   check(id: ChunkId): Promise<boolean>;
   /** As a put of it without the bytes: false when it is not here, else `onPut` is told. */
   keep(id: ChunkId): Promise<boolean>;
@@ -249,7 +250,7 @@ export const openChunkFiles = async (
       return false;
     },
     has: (id) => locks.run(id, async () => (await sizeOf(id)) !== undefined),
-    check: (id) => locks.run(id, () => isGoodLocked(id)),
+    check: coalesce((id) => locks.run(id, () => isGoodLocked(id))),
     keep: (id) =>
       locks.run(id, async () => {
         const isHere = (await sizeOf(id)) !== undefined;

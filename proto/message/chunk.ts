@@ -3,7 +3,7 @@
  * `fragment/ID.INDEX`, with the sender's layout version in `layoutHeader`; the small questions below travel as rpc.
  */
 import { type Static, type TSchema, Type } from 'typebox';
-import { Check } from 'typebox/value';
+import { Compile, type Validator } from 'typebox/compile';
 import { ShoalError } from '../error.ts';
 import type { ChunkId } from '../ids.ts';
 
@@ -56,8 +56,11 @@ export const chunkMethods = {
   uploads: { request: UploadsRequest, answer: UploadsAnswer },
 } as const;
 
+const validators = new WeakMap<TSchema, Validator>();
+
 /** Throws BAD_REQUEST for what is not of the schema. */
 export const parseMessage = <S extends TSchema>(what: string, schema: S, body: unknown): Static<S> => {
-  if (Check(schema, body)) return body as Static<S>;
+  if (!validators.has(schema)) validators.set(schema, Compile(schema));
+  if (validators.get(schema)?.Check(body)) return body as Static<S>;
   throw new ShoalError('BAD_REQUEST', `Cannot read a message as ${what}: it does not match its schema`);
 };

@@ -207,3 +207,33 @@ test('chunk files: a chunk is not here while its name may not be on disk yet', a
   await Promise.all([putting, asking]);
   t.true(answer);
 });
+
+test('chunk files: checks at the same time share a reading, but none that began before they did', async (t) => {
+  await using disk = await folder();
+  const { id, bytes } = some();
+  await (await disk.open()).put(id, bytes);
+  const [wasRead, goOn] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  let readings = 0;
+  const openDirectory: typeof openDataDirectory = async (...given) => {
+    const directory = await openDataDirectory(...given);
+    const read: typeof directory.read = async (...what) => {
+      readings++;
+      const found = await directory.read(...what);
+      wasRead.resolve();
+      await goOn.promise;
+      return found;
+    };
+    return { ...directory, read };
+  };
+  const files = await openChunkFiles(
+    { ...runtime, openDirectory },
+    { directories: [disk.path], reserveBytes: 0 },
+  );
+  const early = files.check(id);
+  await wasRead.promise;
+  await writeFile(pathOf(disk.path, id), 'rotten');
+  const late = [files.check(id), files.check(id), files.check(id)];
+  goOn.resolve();
+  t.deepEqual(await Promise.all([early, ...late]), [true, false, false, false]);
+  t.is(readings, 2);
+});
