@@ -2,6 +2,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { createServer, STATUS_CODES } from '../base/node-http.ts';
+import { turn } from '../base/turn.ts';
 import type { Timers } from '../runtime/ports.ts';
 import {
   connectionsMax,
@@ -73,7 +74,8 @@ export const httpServer = (
   const pending: Pending = new WeakMap();
   const take = (raw: IncomingMessage, reply: ServerResponse): void => {
     pending.set(raw.socket, reply);
-    serve(raw, reply);
+    // Side by side they pass each step while the processor has its code in the cache.
+    turn.requests(() => serve(raw, reply));
   };
   const server = createServer(
     {

@@ -1,3 +1,4 @@
+import { turn } from '../base/turn.ts';
 import { turnEnd } from '../base/turn-end.ts';
 
 /**
@@ -5,4 +6,4 @@ import { turnEnd } from '../base/turn-end.ts';
  * connection that these and others make. Were each to wait for a turn of its own, every message would take a turn longer on each side,
  * and an idle host would wake more often. One for the process, for it has one event loop.
  */
-export const departure = turnEnd(setImmediate);
+export const departure = turnEnd(turn.frames);

@@ -157,7 +157,7 @@ export const outbox = (world: {
       void send(to, batch, attemptTimeoutMs).then((again) => {
         lane.underWay--;
         lane.queue.unshift(...again);
-        flush(to, lane);
+        if (!lane.scheduled) flush(to, lane);
       });
     }
   };

@@ -1,16 +1,13 @@
 /** rpc `table.ask`: a batch from a peer, checked before anything is done, answered one by one. */
 import { Compile } from 'typebox/compile';
 import { asShoalError, ShoalError } from '../../proto/error.ts';
-import type { HostId } from '../../proto/ids.ts';
 import { Batch, type Operation } from '../../proto/message/table.ts';
 import type { Rpc } from '../peer/port.ts';
 import { type Lives, livesTold } from '../register/lives.ts';
 import type { Ring } from '../ring/port.ts';
 import type { Log } from '../runtime/ports.ts';
 import { answerBytesMax } from './limits.ts';
-
-/** Runs one operation for a peer. */
-export type Perform = (operation: Operation, from: HostId) => unknown | Promise<unknown>;
+import type { Perform } from './performer.ts';
 
 const checkBatch = Compile(Batch);
 

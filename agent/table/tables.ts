@@ -2,14 +2,13 @@
  * The replicated tables of this host, put together. Every host coordinates what is asked of it and owns its share:
  *
  *   rows, registers, pages, tally      coordinator: asks a quorum of owners   (poll, outbox)
- *   owner, row-store, tree             owner: rows on this host's disk        (serve)
+ *   owner, row-store, tree             owner: rows on this host's disk        (serve, performer)
  *   healer, anti-entropy, syncer       owners among themselves
  */
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { NamedRow } from '../../proto/message/row.ts';
-import type { Operation } from '../../proto/message/table.ts';
-import { coalesce } from '../base/coalesce.ts';
+import { turn } from '../base/turn.ts';
 import { turnEnd } from '../base/turn-end.ts';
 import type { Members } from '../membership/port.ts';
 import type { Rpc } from '../peer/port.ts';
@@ -32,6 +31,7 @@ import { stampReportMs } from './limits.ts';
 import { outbox } from './outbox.ts';
 import { type Overdue, overdueTombstones } from './overdue.ts';
 import { owner } from './owner.ts';
+import { type Perform, performer } from './performer.ts';
 import { poller } from './poll.ts';
 import type { LedKeys, RegisterSchema, Registers, RowSchema, Rows, Tables } from './port.ts';
 import type { RangeMap } from './range-map.ts';
@@ -44,7 +44,7 @@ import { rowRegisters } from './row-registers.ts';
 import { openRowRepair } from './row-repair.ts';
 import { readRow } from './row-store.ts';
 import { openRows, stampSource } from './rows.ts';
-import { type Perform, serveTables } from './serve.ts';
+import { serveTables } from './serve.ts';
 import { type SplitSettings, splitWatch } from './split-watch.ts';
 import { fenceSchema, splitter } from './splitter.ts';
 import { tableSyncer } from './syncer.ts';
@@ -78,7 +78,7 @@ export const openTables = (
     readonly members: Members;
     /** A namespace of its own. */
     readonly keyValue: KeyValue;
-    /** Runs the work after the I/O of this turn; default setImmediate. The simulator has turns of its own. */
+    /** Runs the work after the I/O of this turn. The simulator has turns of its own. */
     readonly soon?: (work: () => void) => void;
     /** Where the simulator plants a bug. */
     readonly openHolds?: typeof openHolds;
@@ -94,7 +94,7 @@ export const openTables = (
   const findPlace = placeFinder(ring);
   const stopping = new AbortController();
   // Readings that callers of the turn share begin first, and then what was asked of other hosts is sent, those readings among it.
-  const end = turnEnd(world.soon ?? setImmediate);
+  const end = turnEnd(world.soon ?? turn.questions);
 
   const whole = wholeness({ self, ring, keyValue, timers, log }, (life, signal) =>
     rebirth(
@@ -128,38 +128,6 @@ export const openTables = (
   };
   let collecting: Collector | undefined;
   const lives = (): Lives => readLives(keyValue);
-  const own = owner(ownerWorld);
-  /** 0 for `roots`, which are of many and read no row. */
-  const partitionOf = (operation: Operation): number =>
-    'table' in operation
-      ? findPlace(operation.table, operation.partitionKey).partition
-      : 'partition' in operation
-        ? operation.partition
-        : 0;
-  const perform: Perform = (operation, from) => {
-    // The store may be closed already; a late message is weather, not a bug.
-    if (stopping.signal.aborted) throw new ShoalError('BUSY', `Host ${self} is stopping`);
-    if (operation.do === 'change') return change(operation, from);
-    if (operation.do === 'reconcile') return reconcile(operation);
-    if (
-      (operation.do === 'push' || operation.do === 'recall' || operation.do === 'collect') &&
-      !ring.owners(operation.partition).includes(from)
-    ) {
-      log.warn('refused copies of rows from a host that does not own them', {
-        from,
-        partition: operation.partition,
-      });
-      // It may only know another layout than this host: whoever asked for its work may ask again.
-      throw new ShoalError(
-        'BUSY',
-        `Cannot take copies for partition ${operation.partition} from ${from}: it owns none`,
-      );
-    }
-    return repair.watch(
-      () => partitionOf(operation),
-      () => own[operation.do](operation as never, from),
-    );
-  };
   const out = outbox({
     ...{ rpc, clock, lives, soon: end.last },
     local(operation, layout) {
@@ -203,21 +171,10 @@ export const openTables = (
     settings,
   );
 
-  const change = ({ table, partitionKey, ...wish }: Operation<'change'>, from: HostId) =>
-    registers.run({ place: findPlace(table, partitionKey), ...wish, for: from });
-  const reconcileWith = coalesce(async (pair: string): Promise<void> => {
-    const [partition = '', host = ''] = pair.split(' ');
-    await heal.heal(host as HostId, Number(partition));
-  });
-  const reconcile = async ({ partition, with: hosts }: Operation<'reconcile'>): Promise<null> => {
-    const owners = ring.owners(partition);
-    // It would be told that all is even, by a host that has compared nothing.
-    if (![self, ...hosts].every((host) => owners.includes(host)))
-      throw new ShoalError('BUSY', `Cannot compare partition ${partition}: host ${self} knows other owners`);
-    const others = hosts.filter((host) => host !== self);
-    await Promise.all(others.map((host) => reconcileWith(`${partition} ${host}`)));
-    return null;
-  };
+  const perform: Perform = performer(
+    { self, ring, findPlace, log, own: owner(ownerWorld), registers, heal, repair },
+    stopping.signal,
+  );
 
   const entropy = antiEntropy({ self, ring, members, keyValue, healer: heal, clock, timers, log }, settings);
   serveTables({ rpc, ring, log }, perform, lives);

@@ -1,0 +1,29 @@
+/** Requests begin at the end of the turn in which they came. */
+import { connect } from 'node:net';
+import { text } from 'node:stream/consumers';
+import test, { type ExecutionContext } from 'ava';
+import { httpServer } from '../../agent/http/http-server.ts';
+import { refuseInJson } from '../../agent/http/shape.ts';
+import { fakeRuntime } from '../fake/http.ts';
+
+/** Sends them in one piece and closes its side, as `printf | nc` does. Resolves with all that was answered. */
+const ask = async (
+  t: ExecutionContext,
+  serve: Parameters<typeof httpServer>[1],
+  paths: readonly string[],
+): Promise<string> => {
+  const server = httpServer(fakeRuntime(), serve, refuseInJson);
+  const { port } = await server.start({ host: '127.0.0.1', port: 0 });
+  t.teardown(server.stop);
+  const requests = paths.map((path) => `GET ${path} HTTP/1.1\r\nHost: a\r\n\r\n`);
+  return text(connect(port, '127.0.0.1').end(requests.join('')));
+};
+
+test('a client that has closed its side gets the answers that need no waiting, in order', async (t) => {
+  const answers = await ask(t, (raw, reply) => reply.end(`<${raw.url}>`), ['/a', '/b', '/c']);
+  t.deepEqual(answers.match(/<.*?>/g), ['</a>', '</b>', '</c>']);
+});
+
+test('a request begins when all that came with it was read', async (t) => {
+  t.regex(await ask(t, (raw, reply) => reply.end(`complete: ${raw.complete}`), ['/']), /complete: true$/);
+});
