@@ -6,8 +6,8 @@
  */
 import { MiB } from '../../proto/units.ts';
 
-/** A quarter of what V8 takes for a reason to mark. */
-const bytesBetween = 16 * MiB;
+/** Far below what V8 takes for a reason to mark: malloc keeps the most that has ever waited. */
+const bytesBetween = 6 * MiB;
 let bytes = 0;
 
 export const noteGarbage = (piece: Uint8Array): void => {

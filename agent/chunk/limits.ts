@@ -27,10 +27,10 @@ export const uploadChunksInFlightMax = 3;
 /** The same over all uploads of this host: more on their way only queue at the disks, of which four files are written at once. */
 export const chunksInFlightMax = 12;
 /**
- * Long buffers of all uploads: 64 MiB, those that are cut, that wait, that are on their way and that an owner is late with. Of
+ * Long buffers of all uploads: 48 MiB, those that are cut, that wait, that are on their way and that an owner is late with. Of
  * the last there are at most `stragglersPerHostMax`, so an owner that hangs leaves the others more than half.
  */
-export const uploadBuffersMax = 16;
+export const uploadBuffersMax = 12;
 /** Longest that one chunk is filled in such a buffer; then it is cut as it is, or clients that hang would keep all of them. */
 export const fillMsMax = 10 * secondMs;
 /** A slow source without one gets short chunks, but not for ever: its list of chunks would grow too long for a row. */
@@ -48,8 +48,8 @@ export const offerBytesMin = 128 * KiB;
 export const putTimeoutMs = 20 * secondMs;
 /** After the quorum a slow owner may hold its copy in memory this long ... */
 export const stragglerMs = 10 * secondMs;
-/** ... and this many at once: 24 MiB a host. Beyond that it is cut off and told later what it missed, ... */
-export const stragglersPerHostMax = 6;
+/** ... and this many at once: 16 MiB a host. Beyond that it is cut off and told later what it missed, ... */
+export const stragglersPerHostMax = 4;
 /** ... after so long a wait for a place: three chunks per half second keep an upload at 24 MiB/s or more ... */
 export const stragglerPatienceMs = 500;
 /** ... and without any where nothing has come from the host for this long. */
@@ -101,10 +101,10 @@ export const sendSliceBytes = 256 * KiB;
 /** Copies here that a put or a question meets, read at once to see whether they are good: 8 MiB. */
 export const recheckInFlightMax = 2;
 /**
- * Buffers kept between bursts: what uploads (16), receiving (12) and readers (12) hold. What is let go
+ * Buffers kept between bursts: what uploads (12), receiving (12) and readers (12) hold. What is let go
  * instead stays in memory for long: V8 does not count shared memory, and the digest workers have seen it too.
  */
-export const bufferPoolBytesMax = 160 * MiB;
+export const bufferPoolBytesMax = 144 * MiB;
 /** ... and the shortest that is kept: a small object gets one of its own length. */
 export const bufferBytesMin = 64 * KiB;
 /** Files being written and synced at once in one directory; more only queue in libuv's pool (4 threads by default). */
