@@ -73,6 +73,11 @@ export const httpServer = (
 ): HttpServer => {
   const pending: Pending = new WeakMap();
   const take = (raw: IncomingMessage, reply: ServerResponse): void => {
+    // A connection that was reset tells no address, and a policy that denies by address would let it in. Node keeps one that was read.
+    if (raw.socket.remoteAddress === undefined) {
+      raw.socket.destroy();
+      return;
+    }
     pending.set(raw.socket, reply);
     // Side by side they pass each step while the processor has its code in the cache.
     turn.requests(() => serve(raw, reply));

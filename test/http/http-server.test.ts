@@ -1,4 +1,5 @@
 /** Requests begin at the end of the turn in which they came. */
+import { once } from 'node:events';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
@@ -26,4 +27,24 @@ test('a client that has closed its side gets the answers that need no waiting, i
 
 test('a request begins when all that came with it was read', async (t) => {
   t.regex(await ask(t, (raw, reply) => reply.end(`complete: ${raw.complete}`), ['/']), /complete: true$/);
+});
+
+test('a client cannot hide its address by a reset behind its request', async (t) => {
+  const addresses = new Set<string | undefined>();
+  const server = httpServer(
+    fakeRuntime(),
+    (raw, reply) => {
+      addresses.add(raw.socket.remoteAddress);
+      reply.end();
+    },
+    refuseInJson,
+  );
+  const { port, url } = await server.start({ host: '127.0.0.1', port: 0 });
+  t.teardown(server.stop);
+  const socket = connect(port, '127.0.0.1');
+  await once(socket, 'connect');
+  socket.write('DELETE / HTTP/1.1\r\nHost: a\r\n\r\n');
+  await once(socket.resetAndDestroy(), 'close');
+  await fetch(url);
+  t.deepEqual([...addresses], ['127.0.0.1']);
 });
