@@ -1,0 +1,31 @@
+/** This host's data plane, as Compute uses it. */
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { PortRef, PortSpec } from '../topology.ts';
+
+/** Guests reach DHCP, DNS and the metadata service here, on every network. */
+export const serviceAddress = '169.254.169.254';
+
+export type PortDevice =
+  /** A persistent tap device that the user `uid` may open by name. */
+  | { readonly kind: 'tap'; readonly uid: number }
+  /** A veth pair whose other end is `name` in the network namespace of process `pid`. */
+  | { readonly kind: 'veth'; readonly pid: number; readonly name: string };
+
+/** `port` is the caller's port; the data plane guarantees that no other guest can send from its address. */
+export type MetadataHandler = (port: PortSpec, request: IncomingMessage, response: ServerResponse) => void;
+
+export interface Fabric {
+  /**
+   * The path, for `nsenter --net=`, of the network namespace that holds the taps. It has no IP address. A machine
+   * runs in it to open its taps. The path may change, so ask before each start.
+   */
+  namespace(): Promise<string>;
+  /**
+   * Wires up a port that is bound to this host. When it resolves, its security groups are in force and DHCP
+   * answers. Idempotent, and remembered across restarts. Throws NOT_FOUND if the port is not bound here.
+   */
+  plug(port: PortRef, device: PortDevice): Promise<{ readonly linkName: string }>;
+  /** Idempotent. A port that is deleted or unbound is also unplugged without this call. */
+  unplug(portId: string): Promise<void>;
+  serveMetadata(handler: MetadataHandler): void;
+}

@@ -1,0 +1,139 @@
+/**
+ * What one host needs to know to build its data plane: the networks of its own ports, the routers on those
+ * networks, and the other networks of those routers. Addresses and CIDRs are in canonical text form, MAC addresses
+ * in lower case.
+ */
+import type { HostId } from '../../proto/ids.ts';
+
+export type Ipv6Mode = 'slaac' | 'dhcpv6-stateless' | 'dhcpv6-stateful';
+
+export interface StaticRoute {
+  readonly destination: string;
+  readonly nexthop: string;
+}
+
+export type Segment =
+  | { readonly type: 'vxlan'; readonly vni: number }
+  | { readonly type: 'flat'; readonly physicalNetwork: string }
+  | { readonly type: 'vlan'; readonly physicalNetwork: string; readonly vlanId: number };
+
+export interface SubnetSpec {
+  readonly id: string;
+  readonly ipVersion: 4 | 6;
+  readonly cidr: string;
+  readonly gatewayIp: string | null;
+  readonly enableDhcp: boolean;
+  readonly dnsNameservers: readonly string[];
+  readonly hostRoutes: readonly StaticRoute[];
+  readonly ipv6AddressMode: Ipv6Mode | null;
+  readonly ipv6RaMode: Ipv6Mode | null;
+}
+
+export interface FixedIp {
+  readonly subnetId: string;
+  readonly address: string;
+}
+
+export interface DhcpOption {
+  readonly name: string;
+  readonly value: string;
+  readonly ipVersion: 4 | 6;
+}
+
+export interface PortSpec {
+  readonly id: string;
+  readonly networkId: string;
+  readonly macAddress: string;
+  readonly fixedIps: readonly FixedIp[];
+  readonly adminStateUp: boolean;
+  /** The host that it is bound to. Null for unbound ports and for router ports. */
+  readonly hostId: HostId | null;
+  readonly deviceId: string;
+  /** The host name of its server; empty if it has none. */
+  readonly dnsName: string;
+  readonly portSecurity: boolean;
+  readonly securityGroupIds: readonly string[];
+  /** `address` is an IP address or a CIDR. */
+  readonly addressPairs: readonly { readonly address: string; readonly macAddress: string }[];
+  readonly dhcpOptions: readonly DhcpOption[];
+}
+
+export interface NetworkSpec {
+  readonly id: string;
+  readonly segment: Segment;
+  readonly mtu: number;
+  readonly adminStateUp: boolean;
+  readonly subnets: readonly SubnetSpec[];
+  /** Its ports that are bound to a host, on all hosts. */
+  readonly ports: readonly PortSpec[];
+}
+
+export interface FloatingIpSpec {
+  readonly address: string;
+  readonly portId: string;
+  readonly fixedAddress: string;
+}
+
+export interface RouterSpec {
+  readonly id: string;
+  readonly adminStateUp: boolean;
+  readonly interfaces: readonly PortSpec[];
+  readonly routes: readonly StaticRoute[];
+  readonly gateway: { readonly port: PortSpec; readonly enableSnat: boolean } | null;
+  /** Those associated through this router, on all hosts. */
+  readonly floatingIps: readonly FloatingIpSpec[];
+}
+
+export interface RuleSpec {
+  readonly direction: 'ingress' | 'egress';
+  readonly ipVersion: 4 | 6;
+  /** IP protocol number (58 for ICMP in an IPv6 rule). Null: any. */
+  readonly protocol: number | null;
+  /** A port range; for ICMP, the type and the code. */
+  readonly portMin: number | null;
+  readonly portMax: number | null;
+  readonly remoteCidr: string | null;
+  readonly remoteGroupId: string | null;
+}
+
+/** What a host publishes about its data plane. */
+export interface NetworkHost {
+  readonly hostId: HostId;
+  /** Null on a host that has only user-mode networking. */
+  readonly tunnel: { readonly address: string; readonly port: number } | null;
+  readonly physicalNetworks: readonly string[];
+  readonly supportsVlan: boolean;
+}
+
+export interface Topology {
+  /** Includes the external networks of the routers. */
+  readonly networks: readonly NetworkSpec[];
+  readonly routers: readonly RouterSpec[];
+  /** The rules of each security group that a local port uses, by group id. */
+  readonly rules: Readonly<Record<string, readonly RuleSpec[]>>;
+  /** The addresses and CIDRs (fixed IPs and address pairs) of each group that those rules name as remote. */
+  readonly groupAddresses: Readonly<Record<string, readonly string[]>>;
+}
+
+export interface PortRef {
+  readonly id: string;
+  readonly networkId: string;
+}
+
+/** The records, as a host's data plane uses them. Every call may throw QUORUM_MISSED. */
+export interface TopologySource {
+  /** The topology around one network on which `hostId` has ports. Empty if the network was deleted. */
+  read(networkId: string, hostId: HostId): Promise<Topology>;
+  /**
+   * Called on every host after a change, with the ids of the networks, routers and security groups that it affects.
+   * Best effort: the data plane also reads periodically. Returns its own cancellation.
+   */
+  onChange(listener: (ids: readonly string[]) => void): () => void;
+  /** Finds or creates the port, bound to the host, whose address the host uses for SNAT on an external network. */
+  ensureSnatPort(networkId: string, hostId: HostId): Promise<PortSpec>;
+  releaseSnatPort(networkId: string, hostId: HostId): Promise<void>;
+  /** Records whether the port is wired up. Does nothing unless the port is bound to that host. */
+  setPlugged(port: PortRef, hostId: HostId, isPlugged: boolean): Promise<void>;
+  publishHost(host: NetworkHost): Promise<void>;
+  hosts(): Promise<readonly NetworkHost[]>;
+}
