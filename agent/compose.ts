@@ -36,7 +36,7 @@ import { openPanel } from './panel/serve.ts';
 import { readClusterFile } from './peer/cluster-file.ts';
 import { verifySignature } from './peer/host-key.ts';
 import { openPeer } from './peer/open-peer.ts';
-import { forgetRosterVotes } from './peer/roster-file.ts';
+import { forgetRosterVotes } from './peer/roster/roster-file.ts';
 import { openRing } from './ring/open-ring.ts';
 import type { Runtime } from './runtime/ports.ts';
 import { sub } from './store/namespace.ts';

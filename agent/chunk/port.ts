@@ -4,7 +4,7 @@
  */
 import type { ChunkId } from '../../proto/ids.ts';
 import type { Code } from '../../proto/policy.ts';
-import type { Vault } from './vault.ts';
+import type { Vault } from './content/vault.ts';
 
 /** One chunk of a content. */
 export interface Piece {

@@ -1,8 +1,8 @@
 /** How the keepers of this host stand, for operators. */
 import { chunkBytesMax } from './limits.ts';
-import type { Repair } from './repair.ts';
-import type { Danger, RepairCause, RepairQueue } from './repair-queue.ts';
-import type { Pass, Scrub, ScrubStatus } from './scrub.ts';
+import type { Repair } from './repair/repair.ts';
+import type { Danger, RepairCause, RepairQueue } from './repair/repair-queue.ts';
+import type { Pass, Scrub, ScrubStatus } from './repair/scrub.ts';
 
 export interface RepairStatus extends Readonly<Record<RepairCause, number>> {
   /** The same chunks by the good copies that other owners have. */

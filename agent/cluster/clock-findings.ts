@@ -1,6 +1,6 @@
 /**
  * Whose clock is wrong? Nobody knows the time, but most hosts have it: the middle of all clocks as they were told
- * within the last second or two. Rows stand a wrong clock (`table/rows.ts`), tokens and people do not.
+ * within the last second or two. Rows stand a wrong clock (`table/rows/rows.ts`), tokens and people do not.
  */
 import type { HostId } from '../../proto/ids.ts';
 import type { HostStates } from './host-state.ts';

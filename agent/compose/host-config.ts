@@ -9,8 +9,8 @@ import { type Static, Type } from 'typebox';
 import { Value } from 'typebox/value';
 import { asShoalError, ShoalError } from '../../proto/error.ts';
 import { writeFileAtomic } from '../base/atomic-file.ts';
-import { parseHostPort } from '../peer/address-book.ts';
-import { parseSeed } from '../peer/seeds.ts';
+import { parseHostPort } from '../peer/discovery/address-book.ts';
+import { parseSeed } from '../peer/discovery/seeds.ts';
 import { profiles } from './profiles.ts';
 
 /** Disks of one server. Each read looks in all of them, and each holds a folder of 256. */

@@ -4,7 +4,7 @@ import { openQemu } from '../compute/hypervisor/qemu.ts';
 import { probeQemu } from '../compute/hypervisor/qemu-probe.ts';
 import { createCluster, readClusterFile } from '../peer/cluster-file.ts';
 import { openHostKey } from '../peer/host-key.ts';
-import { joinCluster } from '../peer/join.ts';
+import { joinCluster } from '../peer/join/join.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { writeCredentials } from './credentials.ts';
 import {

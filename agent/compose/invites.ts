@@ -1,8 +1,8 @@
 /** Invites are used once in the whole cluster: a register each, so that two hosts cannot let two strangers in. */
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
-import type { IssuedInvite } from '../peer/invites.ts';
-import type { JoinHooks } from '../peer/join-host.ts';
+import type { IssuedInvite } from '../peer/join/invites.ts';
+import type { JoinHooks } from '../peer/join/join-host.ts';
 import type { Clock } from '../runtime/ports.ts';
 import type { Tables } from '../table/port.ts';
 

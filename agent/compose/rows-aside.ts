@@ -10,7 +10,7 @@ import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { ClusterId } from '../../proto/ids.ts';
 import { MiB } from '../../proto/units.ts';
 import { syncFolder } from '../base/atomic-file.ts';
-import { readRoster } from '../peer/roster-file.ts';
+import { readRoster } from '../peer/roster/roster-file.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { type LocalStore, openKeyValue } from '../store/lmdb-key-value.ts';
 import { storeFault } from '../store/store-fault.ts';

@@ -22,7 +22,7 @@ import { toBase64Url } from '../base/bytes.ts';
 import { checker } from '../peer/check.ts';
 import { type HostKey, verifySignature } from '../peer/host-key.ts';
 import type { Rpc } from '../peer/port.ts';
-import type { Roster } from '../peer/roster.ts';
+import type { Roster } from '../peer/roster/roster.ts';
 import { rendezvousOrder, seedOf } from '../ring/rendezvous.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { LocalStore } from '../store/lmdb-key-value.ts';

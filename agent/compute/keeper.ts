@@ -11,7 +11,7 @@
 import { ShoalError } from '../../proto/error.ts';
 import { mapLimit } from '../base/map-limit.ts';
 import { startReconciler } from '../flow/reconciler.ts';
-import { walkRows } from '../table/walk-rows.ts';
+import { walkRows } from '../table/rows/walk-rows.ts';
 import { type KeeperParts, openKeeperSteps } from './keeper-steps.ts';
 import { keeperParallelMax, keeperPeriodMs, looksInARowMax, walkPageRows } from './limits.ts';
 import { indexPartition, type Server } from './records.ts';

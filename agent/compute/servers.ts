@@ -3,7 +3,7 @@ import { ShoalError } from '../../proto/error.ts';
 import { isAdmin, type Principal } from '../http/port.ts';
 import type { Members } from '../membership/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
-import { walkRows } from '../table/walk-rows.ts';
+import { walkRows } from '../table/rows/walk-rows.ts';
 import type { HostCalls } from './host-calls.ts';
 import { metadataItemsMax, serversPerProjectMax, walkPageRows } from './limits.ts';
 import { bootKey, indexPartition, indexPartitions, type Records, type Server } from './records.ts';

@@ -1,6 +1,6 @@
 /** Records that are few and read as a whole: regions, services, endpoints, policies. One register each, one partition. */
 import type { Registers, Tables } from '../table/port.ts';
-import { walkRows } from '../table/walk-rows.ts';
+import { walkRows } from '../table/rows/walk-rows.ts';
 import { notFound } from './error.ts';
 import { listRowsMax, pageRowsMax } from './limits.ts';
 

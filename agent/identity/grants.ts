@@ -15,7 +15,7 @@
 import { ShoalError } from '../../proto/error.ts';
 import { mapLimit } from '../base/map-limit.ts';
 import type { Rows, Tables } from '../table/port.ts';
-import { walkRows } from '../table/walk-rows.ts';
+import { walkRows } from '../table/rows/walk-rows.ts';
 import { holdingsMax, listRowsMax, pageRowsMax, readsMax } from './limits.ts';
 
 export type Target =

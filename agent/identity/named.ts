@@ -27,7 +27,7 @@
 import { ShoalError } from '../../proto/error.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { Registers, Tables } from '../table/port.ts';
-import { walkRows } from '../table/walk-rows.ts';
+import { walkRows } from '../table/rows/walk-rows.ts';
 import { notFound } from './error.ts';
 import { changeTriesMax, claimPatienceMs, listRowsMax, pageRowsMax } from './limits.ts';
 

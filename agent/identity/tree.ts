@@ -12,7 +12,7 @@
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import { mapLimit } from '../base/map-limit.ts';
 import type { Rows, Tables } from '../table/port.ts';
-import { walkRows } from '../table/walk-rows.ts';
+import { walkRows } from '../table/rows/walk-rows.ts';
 import { isDefined } from './effective.ts';
 import { badRequest } from './error.ts';
 import { listRowsMax, pageRowsMax, projectDepthMax, readsMax } from './limits.ts';

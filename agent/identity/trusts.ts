@@ -7,7 +7,7 @@ import { ShoalError } from '../../proto/error.ts';
 import { mapLimit } from '../base/map-limit.ts';
 import type { Clock } from '../runtime/ports.ts';
 import type { Registers, Rows, Tables } from '../table/port.ts';
-import { walkRows } from '../table/walk-rows.ts';
+import { walkRows } from '../table/rows/walk-rows.ts';
 import { isDefined } from './effective.ts';
 import { unauthorized } from './error.ts';
 import { listRowsMax, pageRowsMax, readsMax, trustsMax } from './limits.ts';

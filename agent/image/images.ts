@@ -4,7 +4,7 @@ import { newUuid, type Uuid } from '../../proto/ids.ts';
 import type { ContentStore } from '../chunk/port.ts';
 import type { Principal } from '../http/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
-import { walkRows } from '../table/walk-rows.ts';
+import { walkRows } from '../table/rows/walk-rows.ts';
 import { checkMayChange, checkMaySay, maySee, noImage, projectIdOf } from './access.ts';
 import { deletionGraceMs, deletionsFinishedMax, listPageRows, tagsMax } from './limits.ts';
 import type { Manifests } from './manifest.ts';

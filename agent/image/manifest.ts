@@ -2,7 +2,7 @@
 import { ShoalError } from '../../proto/error.ts';
 import type { Uuid } from '../../proto/ids.ts';
 import type { Content } from '../chunk/port.ts';
-import { walkRows } from '../table/walk-rows.ts';
+import { walkRows } from '../table/rows/walk-rows.ts';
 import { manifestChunksMax, manifestRowsMax } from './limits.ts';
 import type { Records } from './records.ts';
 

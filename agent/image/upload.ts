@@ -6,7 +6,7 @@
  */
 import { ShoalError } from '../../proto/error.ts';
 import { newUuid, type Uuid } from '../../proto/ids.ts';
-import { claimed } from '../chunk/claimed.ts';
+import { claimed } from '../chunk/gc/claimed.ts';
 import type { Content, ContentStore } from '../chunk/port.ts';
 import type { Principal } from '../http/port.ts';
 import type { Runtime } from '../runtime/ports.ts';

@@ -4,12 +4,12 @@
  */
 import type { Uuid } from '../../proto/ids.ts';
 import type { Content } from '../chunk/port.ts';
-import type { AclGrant } from './acl-grant.ts';
-import type { Lock } from './lock.ts';
-import type { LongParts } from './long-parts.ts';
+import type { AclGrant } from './access/acl-grant.ts';
+import type { StorageClass } from './container/policy.ts';
 import type { Metadata } from './metadata.ts';
-import type { StorageClass } from './policy.ts';
+import type { LongParts } from './multipart/long-parts.ts';
 import type { Seal } from './seal.ts';
+import type { Lock } from './version/lock.ts';
 
 /** A part of an object, and of its content: its chunks are used by `chunkUser(upload)` of its own. */
 export interface ObjectPart {

@@ -11,25 +11,25 @@
 import { ShoalError } from '../../proto/error.ts';
 import { newUuid, type Uuid } from '../../proto/ids.ts';
 import type { Code } from '../../proto/policy.ts';
-import { claimUpload } from './claim.ts';
+import type { StorageClass } from './container/policy.ts';
 import type { Said } from './events/tell.ts';
+import { claimUpload } from './gc/claim.ts';
+import { openObjectMoves } from './lifecycle/object-moves.ts';
 import { objectBytesMax, racesMax } from './limits.ts';
-import type { Lock } from './lock.ts';
-import { defaultLock } from './locks.ts';
-import { partsOf, readLong } from './long-parts.ts';
+import { partsOf, readLong } from './multipart/long-parts.ts';
 import type { ObjectPath } from './name.ts';
-import { openObjectMoves } from './object-moves.ts';
-import { openObjectPosts } from './object-posts.ts';
-import { openObjectRemovals } from './object-removals.ts';
 import { type Checksum, isExpired, type Link, type ObjectFacts, type ObjectRow } from './object-row.ts';
-import { type Check, type ObjectParts, openObjectTurns } from './object-turn.ts';
-import { noObject, openObjectVersions } from './object-versions.ts';
 import type { Place } from './place.ts';
-import type { StorageClass } from './policy.ts';
-import type { Ahead } from './read-ahead.ts';
 import { chunkUser } from './records.ts';
 import { type Opener, type Range, sealBytes, unsealBytes } from './seal.ts';
-import { versionIdOf } from './versions.ts';
+import type { Lock } from './version/lock.ts';
+import { defaultLock } from './version/locks.ts';
+import { noObject, openObjectVersions } from './version/object-versions.ts';
+import { versionIdOf } from './version/versions.ts';
+import { openObjectPosts } from './write/object-posts.ts';
+import { openObjectRemovals } from './write/object-removals.ts';
+import { type Check, type ObjectParts, openObjectTurns } from './write/object-turn.ts';
+import type { Ahead } from './write/read-ahead.ts';
 
 export type NewFacts = Omit<ObjectFacts, 'changedAtMs'>;
 

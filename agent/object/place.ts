@@ -1,5 +1,5 @@
 import type { Uuid } from '../../proto/ids.ts';
-import type { BucketSettings } from './bucket-settings.ts';
+import type { BucketSettings } from './container/bucket-settings.ts';
 import type { Asker } from './events/asker.ts';
 import type { EventRule } from './events/event-rule.ts';
 

@@ -25,16 +25,16 @@ import type { Code } from '../../proto/policy.ts';
 import type { Stamp } from '../../proto/stamp.ts';
 import type { Content } from '../chunk/port.ts';
 import type { Registers, Rows, Tables } from '../table/port.ts';
-import type { AccountList } from './account-list.ts';
-import type { BucketNameRow } from './bucket-names.ts';
-import type { BucketSettings } from './bucket-settings.ts';
+import type { AccountList } from './access/account-list.ts';
+import type { BucketNameRow } from './container/bucket-names.ts';
+import type { BucketSettings } from './container/bucket-settings.ts';
+import type { StorageClass } from './container/policy.ts';
 import type { EventQueueRow, EventRow } from './events/event-row.ts';
-import type { LifecycleRule } from './lifecycle.ts';
-import type { Lock } from './lock.ts';
+import type { LifecycleRule } from './lifecycle/lifecycle.ts';
 import type { Metadata } from './metadata.ts';
 import type { Checksum, ObjectFacts, ObjectRow, PostRow } from './object-row.ts';
-import type { StorageClass } from './policy.ts';
 import type { Seal } from './seal.ts';
+import type { Lock } from './version/lock.ts';
 
 export interface AccountRow {
   readonly createdAtMs: number;

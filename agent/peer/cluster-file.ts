@@ -19,8 +19,8 @@ import { toBase64Url } from '../base/bytes.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { checker } from './check.ts';
 import { openHostKey } from './host-key.ts';
-import { emptyRoster, signStep } from './roster-chain.ts';
-import { writeRoster } from './roster-file.ts';
+import { emptyRoster, signStep } from './roster/roster-chain.ts';
+import { writeRoster } from './roster/roster-file.ts';
 
 const checkFacts = checker('cluster file', ClusterFacts);
 export const checkHostName = checker('name', HostName);

@@ -16,7 +16,7 @@ export type Lives = Readonly<Record<string, number>>;
 
 /**
  * What goes with an answer: the lives that its sender has noted by the time it leaves, but its own as it was when the work began.
- * A life can end in the middle: one damaged row is reason enough (agent/table/row-recall.ts).
+ * A life can end in the middle: one damaged row is reason enough (agent/table/recovery/row-recall.ts).
  */
 export const livesTold = (self: HostId, before: Lives, now: Lives): Lives => {
   if (before[self] === now[self]) return now;

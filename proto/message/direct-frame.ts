@@ -1,5 +1,5 @@
 /**
- * Frames on a direct link (agent/peer/direct-links.ts): those of `peer-frame.ts`, without the names of the fields that every
+ * Frames on a direct link (agent/peer/rpc/direct-links.ts): those of `peer-frame.ts`, without the names of the fields that every
  * read and write of a row has (`table.ts`). Whatever has other fields, or these in another order, arrives all the same.
  */
 import { codec } from '../codec.ts';

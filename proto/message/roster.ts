@@ -1,6 +1,6 @@
 /**
  * The roster: which hosts are let in, as a chain of single changes. Each step names its predecessor by digest, is
- * signed by the host that was asked for it, and carries the votes that decided it (agent/peer/roster-chain.ts).
+ * signed by the host that was asked for it, and carries the votes that decided it (agent/peer/roster/roster-chain.ts).
  *
  *   1: add founder <--previous-- 2: add B <--previous-- 3: voter B <--previous-- 4: remove founder
  *

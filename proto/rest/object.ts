@@ -1,7 +1,7 @@
 /**
  * Object Storage v1 (OpenStack Swift). Paths are account / container / object; the object's name is the rest of
  * the path, slashes included. Every route is public to the HTTP layer: a container's access list may let in
- * callers without a token, so `agent/object/access.ts` decides each call.
+ * callers without a token, so `agent/object/access/access.ts` decides each call.
  */
 import type { Method, Route } from './route.ts';
 import { route } from './route.ts';

@@ -12,7 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { portsOf, readConfig } from '../../agent/compose/host-config.ts';
 import { readClusterFile, writeClusterFile } from '../../agent/peer/cluster-file.ts';
 import { openHostKey } from '../../agent/peer/host-key.ts';
-import { readRoster, writeRoster } from '../../agent/peer/roster-file.ts';
+import { readRoster, writeRoster } from '../../agent/peer/roster/roster-file.ts';
 import type { ClusterId, HostId } from '../../proto/ids.ts';
 import { MiB, minuteMs, secondMs } from '../../proto/units.ts';
 import { until } from '../until.ts';

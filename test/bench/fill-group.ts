@@ -1,8 +1,8 @@
 /** Rows of a group that are not there yet, written into the store of one host as if they had been put through the cluster long ago. */
 import type { Ring } from '../../agent/ring/port.ts';
 import type { KeyValue } from '../../agent/store/key-value.ts';
-import { encodeSortKey, placeFinder } from '../../agent/table/keys.ts';
-import { readRow, writeRow } from '../../agent/table/row-store.ts';
+import { encodeSortKey, placeFinder } from '../../agent/table/storage/keys.ts';
+import { readRow, writeRow } from '../../agent/table/storage/row-store.ts';
 import { codec } from '../../proto/codec.ts';
 import type { HostId } from '../../proto/ids.ts';
 

@@ -15,7 +15,7 @@ import { openJournal } from '../../agent/journal/open-journal.ts';
 import { openMembers } from '../../agent/membership/members.ts';
 import { createCluster, readClusterFile } from '../../agent/peer/cluster-file.ts';
 import { verifySignature } from '../../agent/peer/host-key.ts';
-import { joinCluster } from '../../agent/peer/join.ts';
+import { joinCluster } from '../../agent/peer/join/join.ts';
 import { openPeer } from '../../agent/peer/open-peer.ts';
 import { openRing } from '../../agent/ring/open-ring.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';

@@ -6,8 +6,8 @@
  * The ranges are made by real splits of few rows, spread over all names; then they are filled up on the disks of all hosts.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { encodeSortKey, placeFinder } from '../../agent/table/keys.ts';
-import { listGroups, scanGroup } from '../../agent/table/row-store.ts';
+import { encodeSortKey, placeFinder } from '../../agent/table/storage/keys.ts';
+import { listGroups, scanGroup } from '../../agent/table/storage/row-store.ts';
 import { type Filling, fillGroup, rowNameOf } from './fill-group.ts';
 import { type Ground, type GroundHost, groundSplitRows, splitTable, startGround } from './ground.ts';
 import type { BenchOptions } from './main.ts';

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { createServer } from 'node:tls';
-import { certificateOf } from '../../agent/peer/certificate.ts';
+import { certificateOf } from '../../agent/peer/bulk/certificate.ts';
 import { openHostKey } from '../../agent/peer/host-key.ts';
 
 const key = await openHostKey(process.argv[2] ?? '');

@@ -2,9 +2,9 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { census } from '../../agent/chunk/census.ts';
-import { openChunkFiles } from '../../agent/chunk/chunk-files.ts';
 import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
+import { census } from '../../agent/chunk/disk/census.ts';
+import { openChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
 import type { Ring } from '../../agent/ring/port.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 

@@ -1,9 +1,9 @@
 import test from 'ava';
-import { bufferPool } from '../../agent/chunk/buffer-pool.ts';
-import { chunkReader } from '../../agent/chunk/chunk-reader.ts';
-import { gate } from '../../agent/chunk/gate.ts';
 import { quickMs, readSliceBytes } from '../../agent/chunk/limits.ts';
-import { sliceReader } from '../../agent/chunk/slice-reader.ts';
+import { bufferPool } from '../../agent/chunk/pacing/buffer-pool.ts';
+import { gate } from '../../agent/chunk/pacing/gate.ts';
+import { chunkReader } from '../../agent/chunk/read/chunk-reader.ts';
+import { sliceReader } from '../../agent/chunk/read/slice-reader.ts';
 
 const slices = 3;
 const whole = slices * readSliceBytes;

@@ -1,6 +1,6 @@
 import test from 'ava';
-import { comparisons } from '../../agent/chunk/comparisons.ts';
 import { compareRetryMs } from '../../agent/chunk/limits.ts';
+import { comparisons } from '../../agent/chunk/repair/comparisons.ts';
 import type { Ring } from '../../agent/ring/port.ts';
 import type { HostId } from '../../proto/ids.ts';
 

@@ -2,12 +2,12 @@ import { createHash, randomBytes, randomFillSync } from 'node:crypto';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
-import { bufferPool } from '../../agent/chunk/buffer-pool.ts';
-import { cut as cutInto } from '../../agent/chunk/cut.ts';
-import { digestPool } from '../../agent/chunk/digest-pool.ts';
-import { gate } from '../../agent/chunk/gate.ts';
+import { cut as cutInto } from '../../agent/chunk/content/cut.ts';
+import { uploadBuffers } from '../../agent/chunk/content/upload-buffers.ts';
+import { digestPool } from '../../agent/chunk/digest/digest-pool.ts';
 import { chunkBytesMax, uploadBuffersMax } from '../../agent/chunk/limits.ts';
-import { uploadBuffers } from '../../agent/chunk/upload-buffers.ts';
+import { bufferPool } from '../../agent/chunk/pacing/buffer-pool.ts';
+import { gate } from '../../agent/chunk/pacing/gate.ts';
 import { hasCode } from '../../proto/error.ts';
 import { KiB, MiB } from '../../proto/units.ts';
 

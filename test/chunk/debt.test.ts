@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import test from 'ava';
-import { debts as openDebts } from '../../agent/chunk/debt.ts';
+import { debts as openDebts } from '../../agent/chunk/gc/debt.ts';
 import type { Judge } from '../../agent/chunk/port.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { getChunk } from '../../agent/chunk/get-chunk.ts';
+import { getChunk } from '../../agent/chunk/replica/get-chunk.ts';
 import { type ErrorCode, hasCode, ShoalError } from '../../proto/error.ts';
 import type { ChunkId, HostId } from '../../proto/ids.ts';
 import { steadyClock, steadyTimers } from '../fake/steady-time.ts';

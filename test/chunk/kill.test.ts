@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
-import { openChunkFiles } from '../../agent/chunk/chunk-files.ts';
+import { openChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 import type { ChunkId } from '../../proto/ids.ts';
 

@@ -1,6 +1,6 @@
 import test from 'ava';
-import { latency } from '../../agent/chunk/latency.ts';
 import { hedgeMsDefault, hedgeMsMax, hedgeMsMin, latencyHalfLifeMs } from '../../agent/chunk/limits.ts';
+import { latency } from '../../agent/chunk/replica/latency.ts';
 import type { HostId } from '../../proto/ids.ts';
 
 const [fast, slow] = ['fast', 'slow'] as unknown as [HostId, HostId];

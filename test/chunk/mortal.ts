@@ -1,8 +1,8 @@
 /** A process that stores chunks until it is killed, or has as many as it is told; it prints the id of each one that was acknowledged. */
 import { randomBytes } from 'node:crypto';
 import { writeSync } from 'node:fs';
-import { openChunkFiles } from '../../agent/chunk/chunk-files.ts';
 import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
+import { openChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 
 const files = await openChunkFiles(systemRuntime({ level: 'error' }), {

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import test from 'ava';
-import { pack, unpack } from '../../agent/chunk/pack.ts';
+import { pack, unpack } from '../../agent/chunk/content/pack.ts';
 import type { ChunkId } from '../../proto/ids.ts';
 import { KiB, MiB } from '../../proto/units.ts';
 import { pieces } from '../conform/content.ts';

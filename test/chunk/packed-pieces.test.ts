@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import test from 'ava';
-import { packPieces } from '../../agent/chunk/packed-pieces.ts';
-import { partsOf } from '../../agent/chunk/part.ts';
+import { packPieces } from '../../agent/chunk/content/packed-pieces.ts';
 import type { Piece } from '../../agent/chunk/port.ts';
+import { partsOf } from '../../agent/chunk/read/part.ts';
 import type { ChunkId } from '../../proto/ids.ts';
 import { MiB } from '../../proto/units.ts';
 

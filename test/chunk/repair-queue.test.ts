@@ -1,6 +1,6 @@
 import test from 'ava';
 import { repairLooksMax } from '../../agent/chunk/limits.ts';
-import { type Danger, repairQueue } from '../../agent/chunk/repair-queue.ts';
+import { type Danger, repairQueue } from '../../agent/chunk/repair/repair-queue.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import type { ChunkId } from '../../proto/ids.ts';
 

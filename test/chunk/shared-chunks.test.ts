@@ -1,5 +1,5 @@
 import test from 'ava';
-import { sharedChunks } from '../../agent/chunk/shared-chunks.ts';
+import { sharedChunks } from '../../agent/chunk/read/shared-chunks.ts';
 
 const bytes = Uint8Array.of(1, 2, 3);
 

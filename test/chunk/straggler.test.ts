@@ -5,7 +5,7 @@ import {
   stragglerSilentMs,
   stragglersPerHostMax,
 } from '../../agent/chunk/limits.ts';
-import { stragglers } from '../../agent/chunk/straggler.ts';
+import { stragglers } from '../../agent/chunk/replica/straggler.ts';
 import type { HostId } from '../../proto/ids.ts';
 
 const slow = 'slow' as HostId;

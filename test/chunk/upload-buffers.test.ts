@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import test from 'ava';
-import { bufferPool } from '../../agent/chunk/buffer-pool.ts';
-import { cut } from '../../agent/chunk/cut.ts';
-import { gate } from '../../agent/chunk/gate.ts';
+import { cut } from '../../agent/chunk/content/cut.ts';
+import { uploadBuffers } from '../../agent/chunk/content/upload-buffers.ts';
 import { bufferBytesMin, chunkBytesMax, fillMsMax, impatientBytesMax } from '../../agent/chunk/limits.ts';
-import { uploadBuffers } from '../../agent/chunk/upload-buffers.ts';
+import { bufferPool } from '../../agent/chunk/pacing/buffer-pool.ts';
+import { gate } from '../../agent/chunk/pacing/gate.ts';
 import { KiB, MiB } from '../../proto/units.ts';
 
 const idle = new AbortController().signal;

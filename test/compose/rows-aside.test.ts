@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { checkRows, openRows } from '../../agent/compose/rows-aside.ts';
 import { newHostKey } from '../../agent/peer/host-key.ts';
-import { writeRoster } from '../../agent/peer/roster-file.ts';
+import { writeRoster } from '../../agent/peer/roster/roster-file.ts';
 import { openKeyValue } from '../../agent/store/lmdb-key-value.ts';
 import { newClusterId } from '../../proto/ids.ts';
 import { recordingRuntime, tempDirectory } from '../peer/cluster.ts';

@@ -4,7 +4,7 @@ import test, { type ExecutionContext } from 'ava';
 import { openWatermarks } from '../../agent/compose/watermark.ts';
 import { type HostKey, newHostKey } from '../../agent/peer/host-key.ts';
 import type { Rpc, RpcHandler } from '../../agent/peer/port.ts';
-import type { Roster } from '../../agent/peer/roster.ts';
+import type { Roster } from '../../agent/peer/roster/roster.ts';
 import { openKeyValue } from '../../agent/store/lmdb-key-value.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';

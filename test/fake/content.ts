@@ -1,7 +1,7 @@
 /** Content kept in memory: cut, hashed and inlined as the real store does, without hosts. */
 import { createHash } from 'node:crypto';
 import { blake3 } from '@napi-rs/blake-hash';
-import { isPieceKeptAs } from '../../agent/chunk/kept-as.ts';
+import { isPieceKeptAs } from '../../agent/chunk/content/kept-as.ts';
 import { stripeBytesMin } from '../../agent/chunk/limits.ts';
 import type { Content, ContentStore, DigestName, Piece } from '../../agent/chunk/port.ts';
 import { stripeIdOf } from '../../agent/chunk/stripe/name.ts';

@@ -8,7 +8,7 @@ import {
   signRosterVote,
   signStep,
   snapshotOf,
-} from '../../agent/peer/roster-chain.ts';
+} from '../../agent/peer/roster/roster-chain.ts';
 import type { ClusterId } from '../../proto/ids.ts';
 import type { MemberFact } from '../../proto/message/membership.ts';
 import type { ClusterFacts } from '../../proto/message/peer.ts';

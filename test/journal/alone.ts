@@ -1,6 +1,6 @@
 /** What a journal needs of the peer layer when there is no other host. */
 import type { Rpc } from '../../agent/peer/port.ts';
-import type { Roster } from '../../agent/peer/roster.ts';
+import type { Roster } from '../../agent/peer/roster/roster.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { ClusterId, HostId } from '../../proto/ids.ts';
 

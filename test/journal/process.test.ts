@@ -8,7 +8,7 @@ import test, { type ExecutionContext } from 'ava';
 import { compareBytes } from '../../agent/base/bytes.ts';
 import { openJournal } from '../../agent/journal/open-journal.ts';
 import { openHostKey } from '../../agent/peer/host-key.ts';
-import { joinCluster } from '../../agent/peer/join.ts';
+import { joinCluster } from '../../agent/peer/join/join.ts';
 import type { ClusterId } from '../../proto/ids.ts';
 import { recordingRuntime, startCluster, tempDirectory } from '../peer/cluster.ts';
 import { takePorts } from '../ports.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { parseAccessList, principalAllowed } from '../../agent/object/access-list.ts';
+import { parseAccessList, principalAllowed } from '../../agent/object/access/access-list.ts';
 import { serveObjects } from './serve.ts';
 
 test('access: a stranger gets 401 without a token and 403 with a foreign one, for all that there is', async (t) => {

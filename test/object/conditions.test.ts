@@ -1,6 +1,6 @@
 import test from 'ava';
-import { multipartRanges, parseRange } from '../../agent/object/byte-range.ts';
-import { checkConditions, rangeCounts } from '../../agent/object/conditions.ts';
+import { multipartRanges, parseRange } from '../../agent/object/read/byte-range.ts';
+import { checkConditions, rangeCounts } from '../../agent/object/read/conditions.ts';
 
 const modified = Date.parse('2026-11-24T12:00:00Z') / 1000;
 const thing = { etag: 'abc', modifiedSeconds: modified };

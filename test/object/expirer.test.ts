@@ -1,5 +1,5 @@
 import test from 'ava';
-import { removeExpired } from '../../agent/object/expirer.ts';
+import { removeExpired } from '../../agent/object/lifecycle/expirer.ts';
 import { expiryShards } from '../../agent/object/records.ts';
 import { KiB } from '../../proto/units.ts';
 import { type Served, serveObjects } from './serve.ts';

@@ -1,10 +1,10 @@
 import test from 'ava';
-import { openGuard } from '../../agent/object/guard.ts';
-import { keptVersions } from '../../agent/object/kept-versions.ts';
 import type { ObjectRow } from '../../agent/object/object-row.ts';
-import { markerOf } from '../../agent/object/object-versions.ts';
 import { openRecords, type Records } from '../../agent/object/records.ts';
-import { versionKey } from '../../agent/object/versions.ts';
+import { keptVersions } from '../../agent/object/version/kept-versions.ts';
+import { markerOf } from '../../agent/object/version/object-versions.ts';
+import { versionKey } from '../../agent/object/version/versions.ts';
+import { openGuard } from '../../agent/object/write/guard.ts';
 import { newUuid } from '../../proto/ids.ts';
 import { hourMs } from '../../proto/units.ts';
 import { cluster, until } from '../table/cluster.ts';

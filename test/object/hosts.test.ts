@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
-import { removeExpired } from '../../agent/object/expirer.ts';
+import { removeExpired } from '../../agent/object/lifecycle/expirer.ts';
 import { KiB } from '../../proto/units.ts';
 import { fakeContent } from '../fake/content.ts';
 import { cluster } from '../table/cluster.ts';

@@ -1,11 +1,9 @@
 import test from 'ava';
-import { claimPart, claimUpload } from '../../agent/object/claim.ts';
-import { findStanding } from '../../agent/object/find-standing.ts';
-import { judgePart } from '../../agent/object/judge-part.ts';
-import { judgeUpload } from '../../agent/object/judge-upload.ts';
-import { keptVersions } from '../../agent/object/kept-versions.ts';
+import { claimPart, claimUpload } from '../../agent/object/gc/claim.ts';
+import { findStanding } from '../../agent/object/gc/find-standing.ts';
+import { judgePart } from '../../agent/object/gc/judge-part.ts';
+import { judgeUpload } from '../../agent/object/gc/judge-upload.ts';
 import type { ObjectRow } from '../../agent/object/object-row.ts';
-import { markerOf } from '../../agent/object/object-versions.ts';
 import {
   type ContainerRow,
   chunkUser,
@@ -14,7 +12,9 @@ import {
   partKey,
   type Records,
 } from '../../agent/object/records.ts';
-import { asVersion, versionKey } from '../../agent/object/versions.ts';
+import { keptVersions } from '../../agent/object/version/kept-versions.ts';
+import { markerOf } from '../../agent/object/version/object-versions.ts';
+import { asVersion, versionKey } from '../../agent/object/version/versions.ts';
 import { newUuid } from '../../proto/ids.ts';
 import { minuteMs } from '../../proto/units.ts';
 import { cluster } from '../table/cluster.ts';

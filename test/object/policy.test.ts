@@ -1,6 +1,6 @@
 /** Storage policies of containers, as Swift knows them. */
 import test, { type ExecutionContext } from 'ava';
-import { isKeptAs } from '../../agent/chunk/kept-as.ts';
+import { isKeptAs } from '../../agent/chunk/content/kept-as.ts';
 import type { Content } from '../../agent/chunk/port.ts';
 import { changesWaitingMax } from '../../agent/object/limits.ts';
 import { hasCode } from '../../proto/error.ts';

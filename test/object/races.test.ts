@@ -1,5 +1,5 @@
 import test from 'ava';
-import { removeExpired } from '../../agent/object/expirer.ts';
+import { removeExpired } from '../../agent/object/lifecycle/expirer.ts';
 import type { Registers, Rows, Tables } from '../../agent/table/port.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { KiB } from '../../proto/units.ts';

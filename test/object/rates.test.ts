@@ -1,6 +1,6 @@
 import test from 'ava';
+import { openRates, type RateLimits } from '../../agent/object/access/rates.ts';
 import { rateBufferMs, ratedMax, rateWaitMs } from '../../agent/object/limits.ts';
-import { openRates, type RateLimits } from '../../agent/object/rates.ts';
 import { hasCode } from '../../proto/error.ts';
 import { serveObjects } from './serve.ts';
 

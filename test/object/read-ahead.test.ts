@@ -1,7 +1,7 @@
 import test from 'ava';
 import { aheadMsMax, recentChangesMax } from '../../agent/object/limits.ts';
 import type { ObjectRow } from '../../agent/object/object-row.ts';
-import { openReadAhead } from '../../agent/object/read-ahead.ts';
+import { openReadAhead } from '../../agent/object/write/read-ahead.ts';
 import type { RowForPut, Rows } from '../../agent/table/port.ts';
 import { newUuid } from '../../proto/ids.ts';
 

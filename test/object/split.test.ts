@@ -2,7 +2,7 @@
 import test, { type ExecutionContext } from 'ava';
 import { mapLimit } from '../../agent/base/map-limit.ts';
 import { sub } from '../../agent/store/namespace.ts';
-import { listGroups } from '../../agent/table/row-store.ts';
+import { listGroups } from '../../agent/table/storage/row-store.ts';
 import { fakeContent } from '../fake/content.ts';
 import { type Cluster, cluster, until } from '../table/cluster.ts';
 import { type Served, serveObjects } from './serve.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { behindFolder, type WalkOptions, walk } from '../../agent/object/walk.ts';
+import { behindFolder, type WalkOptions, walk } from '../../agent/object/listing/walk.ts';
 import type { TableRange } from '../../agent/table/port.ts';
 import { fakeTables } from '../fake/tables.ts';
 

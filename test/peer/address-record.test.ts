@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import test from 'ava';
-import { openAddresses, sealAddresses } from '../../agent/peer/address-record.ts';
+import { openAddresses, sealAddresses } from '../../agent/peer/discovery/address-record.ts';
 import { newHostKey } from '../../agent/peer/host-key.ts';
 import { recordBytesMax } from '../../agent/peer/limits.ts';
 

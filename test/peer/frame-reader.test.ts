@@ -1,5 +1,5 @@
 import test from 'ava';
-import { frameReader } from '../../agent/peer/frame-reader.ts';
+import { frameReader } from '../../agent/peer/rpc/frame-reader.ts';
 import { decodeFrame, encodeFrame, frameKind } from '../../proto/message/peer-frame.ts';
 
 const framed = (...frames: readonly Uint8Array[]): Uint8Array =>

@@ -1,8 +1,8 @@
 import { Duplex } from 'node:stream';
 import { setImmediate as turn } from 'node:timers/promises';
 import test from 'ava';
-import { frameSocket } from '../../agent/peer/frame-socket.ts';
 import { frameBytesMax, sendQueueBytesMax, streamBufferBytesMax } from '../../agent/peer/limits.ts';
+import { frameSocket } from '../../agent/peer/rpc/frame-socket.ts';
 
 test('frame socket: a host that asks and never reads is cut off, though not before it was told BUSY', async (t) => {
   const deaf = new Duplex({ read() {}, write() {} });

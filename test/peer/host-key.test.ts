@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import { certificateOf, hostIdOfCertificate } from '../../agent/peer/certificate.ts';
+import { certificateOf, hostIdOfCertificate } from '../../agent/peer/bulk/certificate.ts';
 import {
   hostIdOfPublicKey,
   newHostKey,

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { defaultCrypto } from '@chainsafe/libp2p-noise/crypto';
 import test from 'ava';
-import { noiseCrypto } from '../../agent/peer/noise-crypto.ts';
+import { noiseCrypto } from '../../agent/peer/transport/noise-crypto.ts';
 
 const nonce = randomBytes(12);
 const also = randomBytes(8);

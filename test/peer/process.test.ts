@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import test, { type ExecutionContext } from 'ava';
-import { joinCluster } from '../../agent/peer/join.ts';
+import { joinCluster } from '../../agent/peer/join/join.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { steadyClock } from '../fake/steady-time.ts';

@@ -7,7 +7,7 @@ import { tcp } from '@libp2p/tcp';
 import { multiaddr } from '@multiformats/multiaddr';
 import test, { type ExecutionContext } from 'ava';
 import { createLibp2p } from 'libp2p';
-import { certificateOf } from '../../agent/peer/certificate.ts';
+import { certificateOf } from '../../agent/peer/bulk/certificate.ts';
 import { type HostKey, newHostKey, openHostKey } from '../../agent/peer/host-key.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { decodeFrame, encodeFrame, frameKind } from '../../proto/message/peer-frame.ts';

@@ -1,6 +1,6 @@
 import test from 'ava';
+import { swarmDials } from '../../agent/peer/discovery/swarm-dials.ts';
 import { swarmDialMs, swarmDialsMax, swarmRestMs } from '../../agent/peer/limits.ts';
-import { swarmDials } from '../../agent/peer/swarm-dials.ts';
 import type { HostId } from '../../proto/ids.ts';
 
 const hosts = Array.from({ length: 2 * swarmDialsMax + 1 }, (_, number) => `host ${number}` as HostId);

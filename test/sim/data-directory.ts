@@ -2,7 +2,7 @@
  * A data directory on a virtual disk, with the real one's order of steps: temporary file, sync, rename, sync. What
  * a crash leaves in `temp/` is removed when it is opened.
  */
-import type { openDataDirectory } from '../../agent/chunk/data-directory.ts';
+import type { openDataDirectory } from '../../agent/chunk/disk/data-directory.ts';
 import { fragmentShelf } from '../../agent/chunk/stripe/files.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { ChunkId } from '../../proto/ids.ts';

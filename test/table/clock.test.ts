@@ -1,7 +1,7 @@
 import test from 'ava';
 import { sub } from '../../agent/store/namespace.ts';
-import { readCutoff } from '../../agent/table/cutoff.ts';
-import { placeFinder } from '../../agent/table/keys.ts';
+import { readCutoff } from '../../agent/table/gc/cutoff.ts';
+import { placeFinder } from '../../agent/table/storage/keys.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { hourMs } from '../../proto/units.ts';

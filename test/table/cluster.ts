@@ -9,7 +9,7 @@ import type { KeyValue } from '../../agent/store/key-value.ts';
 import { openKeyValue } from '../../agent/store/lmdb-key-value.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import { sub } from '../../agent/store/namespace.ts';
-import type { CollectSettings } from '../../agent/table/collector.ts';
+import type { CollectSettings } from '../../agent/table/gc/collector.ts';
 import { type OpenTables, openTables } from '../../agent/table/tables.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { steadyClock, steadyTimers } from '../fake/steady-time.ts';

@@ -1,9 +1,9 @@
 import test from 'ava';
 import { sub } from '../../agent/store/namespace.ts';
-import { readCutoff } from '../../agent/table/cutoff.ts';
-import { encodeSortKey, placeFinder } from '../../agent/table/keys.ts';
-import { readRow } from '../../agent/table/row-store.ts';
-import { oldestTombstone } from '../../agent/table/tombstones.ts';
+import { readCutoff } from '../../agent/table/gc/cutoff.ts';
+import { oldestTombstone } from '../../agent/table/gc/tombstones.ts';
+import { encodeSortKey, placeFinder } from '../../agent/table/storage/keys.ts';
+import { readRow } from '../../agent/table/storage/row-store.ts';
 import { steadyTimers } from '../fake/steady-time.ts';
 import { type Cluster, cluster, hostId, type TestHost, until } from './cluster.ts';
 

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { combine } from '../../agent/table/combine.ts';
+import { combine } from '../../agent/table/registers/combine.ts';
 
 const tick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 

@@ -1,9 +1,9 @@
 import test from 'ava';
 import type { Accepted } from '../../agent/register/message.ts';
-import { digest, placeFinder } from '../../agent/table/keys.ts';
-import { openRegisters, type RegisterCoordinator } from '../../agent/table/registers.ts';
-import { wrapValue } from '../../agent/table/row.ts';
-import type { Run } from '../../agent/table/row-registers.ts';
+import { openRegisters, type RegisterCoordinator } from '../../agent/table/registers/registers.ts';
+import type { Run } from '../../agent/table/registers/row-registers.ts';
+import { digest, placeFinder } from '../../agent/table/storage/keys.ts';
+import { wrapValue } from '../../agent/table/storage/row.ts';
 import { codec } from '../../proto/codec.ts';
 import { hostId } from '../membership/fake-network.ts';
 import { layouts, testRing } from './network.ts';

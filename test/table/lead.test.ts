@@ -1,8 +1,8 @@
 import test from 'ava';
-import { type LeadWorld, openLead } from '../../agent/table/lead.ts';
 import { takeoverMs, takeoverMsMax } from '../../agent/table/limits.ts';
-import { wrapValue } from '../../agent/table/row.ts';
-import type { Run } from '../../agent/table/row-registers.ts';
+import { type LeadWorld, openLead } from '../../agent/table/registers/lead.ts';
+import type { Run } from '../../agent/table/registers/row-registers.ts';
+import { wrapValue } from '../../agent/table/storage/row.ts';
 import { type ErrorCode, ShoalError } from '../../proto/error.ts';
 import { hostId } from './cluster.ts';
 

@@ -1,7 +1,7 @@
 import test from 'ava';
 import type { Rpc } from '../../agent/peer/port.ts';
 import { attemptTimeoutMs, changeTimeoutMs } from '../../agent/table/limits.ts';
-import { outbox } from '../../agent/table/outbox.ts';
+import { outbox } from '../../agent/table/quorum/outbox.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { Operation } from '../../proto/message/table.ts';
 import { hostId } from './cluster.ts';

@@ -1,7 +1,7 @@
 import test from 'ava';
-import type { Outbox } from '../../agent/table/outbox.ts';
-import { readPage } from '../../agent/table/pages.ts';
-import type { Poller } from '../../agent/table/poll.ts';
+import type { Outbox } from '../../agent/table/quorum/outbox.ts';
+import type { Poller } from '../../agent/table/quorum/poll.ts';
+import { readPage } from '../../agent/table/rows/pages.ts';
 import { type ErrorCode, ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 

@@ -1,7 +1,7 @@
 import test from 'ava';
 import type { Reply } from '../../agent/register/message.ts';
-import { patientRead } from '../../agent/table/patient-read.ts';
-import { poller } from '../../agent/table/poll.ts';
+import { poller } from '../../agent/table/quorum/poll.ts';
+import { patientRead } from '../../agent/table/registers/patient-read.ts';
 import { steadyClock, steadyTimers } from '../fake/steady-time.ts';
 import { accepted, ballot, host, majority } from '../register/make.ts';
 

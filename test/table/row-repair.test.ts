@@ -1,6 +1,6 @@
 import test from 'ava';
 import { sub } from '../../agent/store/namespace.ts';
-import { rowsPrefix } from '../../agent/table/keys.ts';
+import { rowsPrefix } from '../../agent/table/storage/keys.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { cluster, type TestHost, until } from './cluster.ts';
 

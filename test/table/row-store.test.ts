@@ -1,7 +1,7 @@
 import test from 'ava';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
-import { encodeSortKey, placeFinder, rowKey } from '../../agent/table/keys.ts';
-import { scanGroup, writeRow } from '../../agent/table/row-store.ts';
+import { encodeSortKey, placeFinder, rowKey } from '../../agent/table/storage/keys.ts';
+import { scanGroup, writeRow } from '../../agent/table/storage/row-store.ts';
 import { hostId } from '../membership/fake-network.ts';
 import { layouts, testRing } from './network.ts';
 

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { digest } from '../../agent/table/keys.ts';
+import { digest } from '../../agent/table/storage/keys.ts';
 import {
   decodeRow,
   encodeRow,
@@ -7,7 +7,7 @@ import {
   markOf,
   presence,
   presenceOfBytes,
-} from '../../agent/table/row.ts';
+} from '../../agent/table/storage/row.ts';
 import { hostId } from './cluster.ts';
 
 const value = Buffer.from('abc');

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { sharedReads } from '../../agent/table/shared-read.ts';
+import { sharedReads } from '../../agent/table/registers/shared-read.ts';
 import { cluster } from './cluster.ts';
 
 interface Counter {

@@ -4,8 +4,8 @@ import { mapLimit } from '../../agent/base/map-limit.ts';
 import { sub } from '../../agent/store/namespace.ts';
 import { copyPageRows } from '../../agent/table/limits.ts';
 import type { TableRange } from '../../agent/table/port.ts';
-import { listGroups } from '../../agent/table/row-store.ts';
-import { walkRows } from '../../agent/table/walk-rows.ts';
+import { walkRows } from '../../agent/table/rows/walk-rows.ts';
+import { listGroups } from '../../agent/table/storage/row-store.ts';
 import { type ClusterOptions, cluster, until } from './cluster.ts';
 
 interface Thing {

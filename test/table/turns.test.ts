@@ -2,7 +2,7 @@ import test from 'ava';
 import { systemClock } from '../../agent/runtime/system/clock.ts';
 import { systemTimers } from '../../agent/runtime/system/timers.ts';
 import { turnHeldMsMin } from '../../agent/table/limits.ts';
-import { heldTurns } from '../../agent/table/turns.ts';
+import { heldTurns } from '../../agent/table/registers/turns.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { until } from './cluster.ts';
 

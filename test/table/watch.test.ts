@@ -1,7 +1,7 @@
 /** Readers who must see every row. What crashes and races do to them is the simulator's scenario `watch`. */
 import test from 'ava';
 import { sub } from '../../agent/store/namespace.ts';
-import { listGroups } from '../../agent/table/row-store.ts';
+import { listGroups } from '../../agent/table/storage/row-store.ts';
 import { cluster, until } from './cluster.ts';
 
 const open = async (...args: Parameters<typeof cluster>) => {

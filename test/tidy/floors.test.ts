@@ -9,7 +9,7 @@ test('floors: an import that points up or sideways is seen', (t) => {
   t.truthy(complaint({ from: 'agent/ring/layout.ts', to: 'agent/table/port.ts' }));
   t.truthy(complaint({ from: 'agent/store/lmdb.ts', to: 'agent/peer/port.ts' }));
   t.truthy(complaint({ from: 'cli/main.ts', to: 'agent/main.ts' }));
-  t.falsy(complaint({ from: 'agent/table/rows.ts', to: 'agent/ring/port.ts' }));
+  t.falsy(complaint({ from: 'agent/table/rows/rows.ts', to: 'agent/ring/port.ts' }));
 });
 
 test('floors: proto/ and the panel run in a browser, so they import nothing of node', (t) => {

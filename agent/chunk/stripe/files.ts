@@ -4,8 +4,8 @@
  */
 import type { ChunkId } from '../../../proto/ids.ts';
 import { type Code, fragmentCount } from '../../../proto/policy.ts';
-import type { ChunkFiles } from '../chunk-files.ts';
-import type { Shelf } from '../shelf.ts';
+import type { ChunkFiles } from '../disk/chunk-files.ts';
+import type { Shelf } from '../disk/shelf.ts';
 import { encodeFragments } from './code.ts';
 import { openFragment, sealFragment } from './fragment.ts';
 import { codeOf, fragmentName, knownCode, parseFragmentName } from './name.ts';

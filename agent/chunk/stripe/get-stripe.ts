@@ -11,10 +11,8 @@ import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
-import type { ChunkFiles } from '../chunk-files.ts';
-import { abortReason } from '../cut.ts';
-import { type GetChunk, nowhere } from '../get-chunk.ts';
-import { latency } from '../latency.ts';
+import { abortReason } from '../content/cut.ts';
+import type { ChunkFiles } from '../disk/chunk-files.ts';
 import {
   hintsMax,
   paritySlowdown,
@@ -22,7 +20,9 @@ import {
   staleLayoutWaitMs,
   strangersAskedMax,
 } from '../limits.ts';
-import type { Transfer } from '../transfer.ts';
+import { type GetChunk, nowhere } from '../replica/get-chunk.ts';
+import { latency } from '../replica/latency.ts';
+import type { Transfer } from '../replica/transfer.ts';
 import { decodeFragments } from './code.ts';
 import { fragmentFiles } from './files.ts';
 import { type Fragment, openFragment } from './fragment.ts';

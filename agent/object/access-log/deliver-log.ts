@@ -3,7 +3,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import { newHexId } from '../../../proto/ids.ts';
 import { type Context, placeOf } from '../context.ts';
 import { accountKey } from '../records.ts';
-import { storeInto } from '../store-object.ts';
+import { storeInto } from '../write/store-object.ts';
 import { logName } from './log-name.ts';
 import { mayDeliver } from './may-deliver.ts';
 import type { Log } from './spool.ts';

@@ -20,7 +20,7 @@ import type { Journal } from '../../journal/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { stampLastsMs } from '../../table/limits.ts';
 import type { Entry } from '../../table/port.ts';
-import { walkRows } from '../../table/walk-rows.ts';
+import { walkRows } from '../../table/rows/walk-rows.ts';
 import {
   eventHoldMs,
   eventLifeMs,

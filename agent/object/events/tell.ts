@@ -13,7 +13,7 @@ import { eventDropsToldMs, eventQueuesKnownMax, eventsQueuedMax, eventsWeighedMs
 import { etagShown, type ObjectRow } from '../object-row.ts';
 import type { Place } from '../place.ts';
 import type { Records } from '../records.ts';
-import { shownVersionId } from '../versions.ts';
+import { shownVersionId } from '../version/versions.ts';
 import { type EventRow, eventKey, eventQueueKey } from './event-row.ts';
 import { type EventName, type EventRule, ruleTells } from './event-rule.ts';
 

@@ -1,10 +1,10 @@
 /** A request to S3 whose sender is known, and how its change gets into the journal. */
 import type { RequestId } from '../../../proto/ids.ts';
 import { type ApiAnswer, actorOf } from '../../http/port.ts';
-import type { Caller } from '../access-list.ts';
-import type { BucketNames } from '../bucket-names.ts';
+import type { Caller } from '../access/access-list.ts';
+import type { BucketNames } from '../container/bucket-names.ts';
 import type { Context } from '../context.ts';
-import type { Reader } from '../readable.ts';
+import type { Reader } from '../read/readable.ts';
 import type { Address } from './address.ts';
 import type { FormFields, SignForm } from './sign/form.ts';
 import type { SignedIn } from './sign-in.ts';

@@ -1,6 +1,6 @@
 /** GetObjectAttributes: what HEAD tells and more, as XML, and only what is asked for. */
 import type { ApiAnswer } from '../../http/port.ts';
-import { partsOf } from '../long-parts.ts';
+import { partsOf } from '../multipart/long-parts.ts';
 import type { ObjectRow } from '../object-row.ts';
 import { httpDate } from '../time.ts';
 import type { S3Ask, S3Context } from './ask.ts';

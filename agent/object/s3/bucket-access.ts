@@ -3,14 +3,14 @@
  * All calls come through here, so what lets somebody in or keeps somebody out is decided in one place.
  */
 import { hasCode, ShoalError } from '../../../proto/error.ts';
-import type { Use } from '../access.ts';
-import { grantsAllow, type Permission } from '../acl-grant.ts';
-import type { BucketSettings } from '../bucket-settings.ts';
+import type { Use } from '../access/access.ts';
+import { grantsAllow, type Permission } from '../access/acl-grant.ts';
+import type { BucketSettings } from '../container/bucket-settings.ts';
 import { authorize, placeOf } from '../context.ts';
 import type { Asker } from '../events/asker.ts';
 import type { Place } from '../place.ts';
 import { accountKey, type ContainerRow } from '../records.ts';
-import { aheadOf, type Target } from '../store-object.ts';
+import { aheadOf, type Target } from '../write/store-object.ts';
 import { checkGrantees } from './acl-grantee.ts';
 import { checkGrants, grantsAsked } from './acl-request.ts';
 import type { Address } from './address.ts';

@@ -1,10 +1,10 @@
 /** CopyObject: an object's chunks get a second user, no byte moves. */
 import type { ApiAnswer } from '../../http/port.ts';
-import { checkConditions } from '../conditions.ts';
 import { objectBytesMax } from '../limits.ts';
 import type { ObjectRow } from '../object-row.ts';
-import { copyInto, storeInto } from '../store-object.ts';
+import { checkConditions } from '../read/conditions.ts';
 import { httpSeconds } from '../time.ts';
+import { copyInto, storeInto } from '../write/store-object.ts';
 import { addressOf } from './address.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { timeText, xmlAnswer } from './bucket.ts';

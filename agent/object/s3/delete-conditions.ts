@@ -3,9 +3,9 @@
  * time for directory buckets alone. Pure.
  */
 import type { ShoalError } from '../../../proto/error.ts';
-import type { Check } from '../object-turn.ts';
-import { noObject } from '../object-versions.ts';
 import { httpSeconds } from '../time.ts';
+import { noObject } from '../version/object-versions.ts';
+import type { Check } from '../write/object-turn.ts';
 import { writeCheck } from './put.ts';
 import { s3Error } from './s3-error.ts';
 import type { Headers } from './sign/headers.ts';

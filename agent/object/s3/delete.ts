@@ -2,10 +2,10 @@
 import { asShoalError, hasCode } from '../../../proto/error.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { ApiAnswer } from '../../http/port.ts';
-import { deleteArchived } from '../archive.ts';
 import { isExpired } from '../object-row.ts';
-import type { Check } from '../object-turn.ts';
 import type { Place } from '../place.ts';
+import { deleteArchived } from '../version/archive.ts';
+import type { Check } from '../write/object-turn.ts';
 import { checkKey } from './address.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { xmlAnswer } from './bucket.ts';

@@ -13,7 +13,7 @@ import type { Exchange, Work } from '../../http/exchange.ts';
 import { type Listener, openListener } from '../../http/listener.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import type { AccessLog } from '../access-log/open-access-log.ts';
-import { openBucketNames } from '../bucket-names.ts';
+import { openBucketNames } from '../container/bucket-names.ts';
 import type { Context } from '../context.ts';
 import { type Address, addressOf, hostBucketOf } from './address.ts';
 import type { S3Ask, S3Context } from './ask.ts';

@@ -11,10 +11,10 @@ import {
 } from '../metadata.ts';
 import { etagShown, type ObjectRow } from '../object-row.ts';
 import type { NewFacts } from '../objects.ts';
-import type { Readable } from '../readable.ts';
+import type { Readable } from '../read/readable.ts';
 import type { ContainerRow } from '../records.ts';
 import { httpDate } from '../time.ts';
-import { shownVersionId } from '../versions.ts';
+import { shownVersionId } from '../version/versions.ts';
 import { aclAsked } from './acl-request.ts';
 import { userMetadataBytesMax } from './limits.ts';
 import { s3Error } from './s3-error.ts';

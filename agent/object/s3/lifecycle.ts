@@ -1,4 +1,4 @@
-/** Reading and setting a bucket's lifecycle rules. They are obeyed in `../lifecycle-sweep.ts`. */
+/** Reading and setting a bucket's lifecycle rules. They are obeyed in `../lifecycle/lifecycle-sweep.ts`. */
 import type { ApiAnswer } from '../../http/port.ts';
 import { lifecycleGroup } from '../records.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';

@@ -1,10 +1,10 @@
 /** ListObjects and ListObjectsV2. */
 import type { ApiAnswer } from '../../http/port.ts';
-import { untilMsOf } from '../kept-listings.ts';
-import { walkObjects } from '../object-listing.ts';
+import { untilMsOf } from '../listing/kept-listings.ts';
+import { walkObjects } from '../listing/object-listing.ts';
+import type { Step } from '../listing/walk.ts';
 import type { ObjectRow } from '../object-row.ts';
 import type { ContainerRow } from '../records.ts';
-import type { Step } from '../walk.ts';
 import type { S3Ask, S3Context } from './ask.ts';
 import { ownerXml, timeText, xmlAnswer } from './bucket.ts';
 import { openBucket } from './bucket-access.ts';

@@ -1,17 +1,17 @@
 /** Uploads in parts over HTTP: create, put and copy a part, complete, abort. Their lists are in `part-listing.ts`. */
 import { hasCode, ShoalError } from '../../../proto/error.ts';
-import { isKeptAs } from '../../chunk/kept-as.ts';
+import { isKeptAs } from '../../chunk/content/kept-as.ts';
 import type { ApiAnswer } from '../../http/port.ts';
-import { archiveObject } from '../archive.ts';
-import { type ByteRange, parseRange } from '../byte-range.ts';
+import { codeFor } from '../container/policy.ts';
 import { objectBytesMax } from '../limits.ts';
-import type { NewPart } from '../multipart.ts';
+import type { NewPart } from '../multipart/multipart.ts';
+import { findPart, type Stored } from '../multipart/part-contents.ts';
 import type { ObjectRow } from '../object-row.ts';
-import { findPart, type Stored } from '../part-contents.ts';
-import { codeFor } from '../policy.ts';
+import { type ByteRange, parseRange } from '../read/byte-range.ts';
 import type { MultipartRow, PartRow } from '../records.ts';
 import { isOneVault, type Opener, type Seal } from '../seal.ts';
-import { openerFor, roomFor } from '../store-object.ts';
+import { archiveObject } from '../version/archive.ts';
+import { openerFor, roomFor } from '../write/store-object.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { timeText, xmlAnswer } from './bucket.ts';
 import { openTarget } from './bucket-access.ts';

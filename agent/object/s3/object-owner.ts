@@ -2,11 +2,11 @@
  * Whose an object is: the bucket's account, unless the bucket lets others own what they write. Whoever owns a bucket may read
  * and remove all that is in it, as with Swift; at Amazon a foreign owner can keep it from reading.
  */
-import type { AclGrant } from '../acl-grant.ts';
-import type { BucketSettings } from '../bucket-settings.ts';
+import type { AclGrant } from '../access/acl-grant.ts';
+import type { BucketSettings } from '../container/bucket-settings.ts';
 import type { ObjectFacts } from '../object-row.ts';
 import type { NewFacts } from '../objects.ts';
-import type { Target } from '../store-object.ts';
+import type { Target } from '../write/store-object.ts';
 import type { S3Ask } from './ask.ts';
 import { ownProject } from './bucket-access.ts';
 import type { Headers } from './sign/headers.ts';

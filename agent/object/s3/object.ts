@@ -1,15 +1,15 @@
 /** GetObject and HeadObject. */
 import { hasCode, type ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
-import { grantsAllow } from '../acl-grant.ts';
-import { type ByteRange, contentRange, parseRange } from '../byte-range.ts';
-import { checkConditions, rangeCounts } from '../conditions.ts';
-import { partsOf } from '../long-parts.ts';
+import { grantsAllow } from '../access/acl-grant.ts';
 import { headerValue } from '../metadata.ts';
+import { partsOf } from '../multipart/long-parts.ts';
 import { largeEtag, type ObjectRow } from '../object-row.ts';
-import { findObject, openReadable, type Readable } from '../readable.ts';
+import { type ByteRange, contentRange, parseRange } from '../read/byte-range.ts';
+import { checkConditions, rangeCounts } from '../read/conditions.ts';
+import { findObject, openReadable, type Readable } from '../read/readable.ts';
 import { httpDate, httpSeconds } from '../time.ts';
-import { shownVersionId } from '../versions.ts';
+import { shownVersionId } from '../version/versions.ts';
 import { readerOf, type S3Ask, type S3Context } from './ask.ts';
 import {
   type Action,

@@ -1,7 +1,7 @@
 /** ListParts and ListMultipartUploads. */
 import type { ApiAnswer } from '../../http/port.ts';
+import { walk } from '../listing/walk.ts';
 import { type MultipartRow, type PartRow, partPrefix } from '../records.ts';
-import { walk } from '../walk.ts';
 import type { S3Ask, S3Context } from './ask.ts';
 import { ownerXml, timeText, xmlAnswer } from './bucket.ts';
 import { openBucket, placeIn } from './bucket-access.ts';

@@ -4,11 +4,11 @@
  */
 import { hasCode } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
+import { type FormPart, formParts } from '../body/form.ts';
 import { requestTagFacts } from '../bucket-policy/facts.ts';
-import { type FormPart, formParts } from '../form.ts';
 import { objectBytesMax } from '../limits.ts';
 import type { Metadata } from '../metadata.ts';
-import { storeInto } from '../store-object.ts';
+import { storeInto } from '../write/store-object.ts';
 import { checkKey } from './address.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { openTarget } from './bucket-access.ts';

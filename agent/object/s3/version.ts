@@ -1,6 +1,6 @@
 /** `?versionId=`. */
 import { hasCode } from '../../../proto/error.ts';
-import { checkVersionId } from '../versions.ts';
+import { checkVersionId } from '../version/versions.ts';
 import type { S3Ask } from './ask.ts';
 import { s3Error } from './s3-error.ts';
 

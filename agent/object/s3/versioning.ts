@@ -1,6 +1,6 @@
 /** Whether a bucket keeps versions, and the list of all of them. */
 import type { ApiAnswer } from '../../http/port.ts';
-import { walkVersions } from '../version-listing.ts';
+import { walkVersions } from '../listing/version-listing.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { ownerXml, timeText, xmlAnswer } from './bucket.ts';
 import { openBucket } from './bucket-access.ts';

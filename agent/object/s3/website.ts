@@ -1,7 +1,7 @@
 /** A bucket's website: its settings, and its pages for whoever comes to `BUCKET.s3-website.DOMAIN`. */
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
-import { indexKey, redirectTo, ruleFor, type Website } from '../website.ts';
+import { indexKey, redirectTo, ruleFor, type Website } from '../container/website.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { xmlAnswer } from './bucket.ts';
 import { changeSettings, findBucket, openBucket } from './bucket-access.ts';

@@ -1,17 +1,17 @@
 /** Accounts: one for each project, there from the start. */
 import { ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
-import { isReseller } from '../access.ts';
-import { defaultDomain } from '../access-list.ts';
-import { parseAccountList } from '../account-list.ts';
-import { accountSums } from '../account-sums.ts';
-import type { NamedContainer } from '../containers.ts';
+import { isReseller } from '../access/access.ts';
+import { defaultDomain } from '../access/access-list.ts';
+import { parseAccountList } from '../access/account-list.ts';
+import { changeQuotas, checkQuotaValues, quotasAsked, quotasOf } from '../access/quota.ts';
+import { accountSums } from '../container/account-sums.ts';
+import type { NamedContainer } from '../container/containers.ts';
+import { policyNames, policyOf } from '../container/policy.ts';
 import { authorize, type Context, isTrusted } from '../context.ts';
 import { listingNamesMax } from '../limits.ts';
 import { headerText, headerValue, mergeMetadata, metadataHeaders } from '../metadata.ts';
 import { accountOf } from '../name.ts';
-import { policyNames, policyOf } from '../policy.ts';
-import { changeQuotas, checkQuotaValues, quotasAsked, quotasOf } from '../quota.ts';
 import { accountKey } from '../records.ts';
 import { listingTime, timestampText } from '../time.ts';
 import { type Ask, type Asked, asked, isTrue, queryText, readLimit, record } from './ask.ts';

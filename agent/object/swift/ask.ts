@@ -1,14 +1,14 @@
 /** How a request becomes a caller and a path, and how its change gets into the journal. */
 import { ShoalError } from '../../../proto/error.ts';
 import { type ApiRequest, actorOf } from '../../http/port.ts';
-import type { Caller, Grant } from '../access-list.ts';
+import type { Caller, Grant } from '../access/access-list.ts';
 import { factsOf } from '../bucket-policy/facts.ts';
 import type { Context } from '../context.ts';
 import { askerOf } from '../events/asker.ts';
 import { headerText } from '../metadata.ts';
 import { accountOf, checkPath, type ObjectPath, parsePath } from '../name.ts';
-import type { Reader } from '../readable.ts';
-import { checkVersionId } from '../versions.ts';
+import type { Reader } from '../read/readable.ts';
+import { checkVersionId } from '../version/versions.ts';
 
 export interface Asked {
   readonly path: ObjectPath;

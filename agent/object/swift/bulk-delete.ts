@@ -1,12 +1,12 @@
 /** `?bulk-delete`: a list of paths, one a line and percent-encoded, is deleted; containers only when empty. */
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
+import { linesOf } from '../body/lines.ts';
+import { removeContainer } from '../container/remove-container.ts';
 import { type Context, openContainer } from '../context.ts';
 import { bulkDeletesMax, bulkLineBytesMax } from '../limits.ts';
-import { linesOf } from '../lines.ts';
 import { checkPath, type ObjectPath, parsePath } from '../name.ts';
-import { removeContainer } from '../remove-container.ts';
-import { removeObject } from '../remove-object.ts';
+import { removeObject } from '../write/remove-object.ts';
 import { type Ask, asked, record } from './ask.ts';
 import {
   addFailure,

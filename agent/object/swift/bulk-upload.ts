@@ -1,10 +1,10 @@
 /** PUT with `?extract-archive=tar|tar.gz|tar.bz2`: each file of the archive becomes an object. */
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
+import { type ArchiveKind, archiveKinds, type PackedFile, unpack } from '../body/unpack.ts';
 import { authorize, type Context } from '../context.ts';
 import { checkPath, type ObjectPath, parsePath, projectOf } from '../name.ts';
-import { storeObject } from '../store-object.ts';
-import { type ArchiveKind, archiveKinds, type PackedFile, unpack } from '../unpack.ts';
+import { storeObject } from '../write/store-object.ts';
 import { type Ask, asked, record } from './ask.ts';
 import {
   addFailure,

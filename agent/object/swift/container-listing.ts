@@ -2,16 +2,16 @@
 import { ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { type Context, isTrusted, openContainer } from '../context.ts';
-import { type Listing, untilMsOf } from '../kept-listings.ts';
 import { listingNamesMax } from '../limits.ts';
+import { type Listing, untilMsOf } from '../listing/kept-listings.ts';
+import { walkObjects } from '../listing/object-listing.ts';
+import { walkVersions } from '../listing/version-listing.ts';
+import type { Step, WalkOptions } from '../listing/walk.ts';
 import { encodeWhole, type ObjectPath } from '../name.ts';
-import { walkObjects } from '../object-listing.ts';
 import type { ObjectRow } from '../object-row.ts';
 import type { ContainerRow } from '../records.ts';
 import { listingTime } from '../time.ts';
-import { walkVersions } from '../version-listing.ts';
-import { checkVersionId } from '../versions.ts';
-import type { Step, WalkOptions } from '../walk.ts';
+import { checkVersionId } from '../version/versions.ts';
 import { type Ask, asked, isTrue, queryText, readLimit } from './ask.ts';
 import { containerHeaders } from './container.ts';
 import {

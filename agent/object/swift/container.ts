@@ -1,15 +1,15 @@
 /** Containers over HTTP. */
 import { ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
-import { parseAccessList } from '../access-list.ts';
-import type { Permission } from '../acl-grant.ts';
+import { parseAccessList } from '../access/access-list.ts';
+import type { Permission } from '../access/acl-grant.ts';
+import { checkQuotaValues } from '../access/quota.ts';
+import { parsePolicy, policyDefault, policyOf } from '../container/policy.ts';
+import { removeContainer } from '../container/remove-container.ts';
 import { authorize, type Context, isTrusted, openContainer } from '../context.ts';
 import { headerText, headerValue, type Metadata, mergeMetadata, metadataHeaders } from '../metadata.ts';
 import { parseContainerName } from '../name.ts';
-import { parsePolicy, policyDefault, policyOf } from '../policy.ts';
-import { checkQuotaValues } from '../quota.ts';
 import type { ContainerRow } from '../records.ts';
-import { removeContainer } from '../remove-container.ts';
 import { httpDate, timestampText } from '../time.ts';
 import { type Ask, type Asked, asked, isTrue, record } from './ask.ts';
 import { archiveAsked, bulkUpload } from './bulk-upload.ts';

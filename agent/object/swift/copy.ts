@@ -1,17 +1,17 @@
 /** COPY, and PUT with X-Copy-From. */
 import { ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
-import { type ByteRange, parseRange } from '../byte-range.ts';
 import type { Context } from '../context.ts';
-import { parseWanted, rawManifest } from '../manifest.ts';
 import { headerText, manifestHeader, metadataHeaders } from '../metadata.ts';
+import { parseWanted, rawManifest } from '../multipart/manifest.ts';
 import { accountOf, encodePath, type ObjectPath, parseCopyPath, projectOf } from '../name.ts';
 import type { ObjectRow } from '../object-row.ts';
 import type { NewFacts } from '../objects.ts';
-import { type Found, findObject, manifestOf, openReadable, type Readable } from '../readable.ts';
-import { copyInto, openTarget, storeInto, type Target } from '../store-object.ts';
+import { type ByteRange, parseRange } from '../read/byte-range.ts';
+import { type Found, findObject, manifestOf, openReadable, type Readable } from '../read/readable.ts';
 import { httpDate } from '../time.ts';
-import { shownVersionId } from '../versions.ts';
+import { shownVersionId } from '../version/versions.ts';
+import { copyInto, openTarget, storeInto, type Target } from '../write/store-object.ts';
 import { type Ask, asked, readerOf, record, versionAsked } from './ask.ts';
 import { factsOfCopy } from './facts.ts';
 import { storeManifest } from './large-object.ts';

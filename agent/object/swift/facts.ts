@@ -16,9 +16,9 @@ import {
 import { parseManifest } from '../name.ts';
 import { isJoined, type ObjectRow } from '../object-row.ts';
 import type { NewFacts } from '../objects.ts';
-import type { Readable } from '../readable.ts';
+import type { Readable } from '../read/readable.ts';
 import { httpDate, timestampText } from '../time.ts';
-import { shownVersionId } from '../versions.ts';
+import { shownVersionId } from '../version/versions.ts';
 import { type Ask, isTrue } from './ask.ts';
 import { typeOfName } from './content-type.ts';
 

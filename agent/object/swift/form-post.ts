@@ -6,13 +6,13 @@
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import { apiPrefix } from '../../../proto/rest/route.ts';
 import type { ApiAnswer } from '../../http/port.ts';
-import type { Caller } from '../access-list.ts';
+import type { Caller } from '../access/access-list.ts';
+import { parseExpires, signedBy, signingKeys } from '../access/signature.ts';
+import { type FormPart, formParts } from '../body/form.ts';
 import type { Context } from '../context.ts';
-import { type FormPart, formParts } from '../form.ts';
 import { headerText } from '../metadata.ts';
 import { accountOf, checkPath, type ObjectPath, parsePath } from '../name.ts';
-import { parseExpires, signedBy, signingKeys } from '../signature.ts';
-import { storeObject } from '../store-object.ts';
+import { storeObject } from '../write/store-object.ts';
 import { type Ask, record } from './ask.ts';
 import { statusText } from './bulk-report.ts';
 import { typeOfName } from './content-type.ts';

@@ -5,8 +5,8 @@
 import { asShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import type { Context } from '../context.ts';
-import type { Fault } from '../large-object.ts';
 import { heartbeatMs } from '../limits.ts';
+import type { Fault } from '../multipart/large-object.ts';
 import { type Ask, isTrue } from './ask.ts';
 import { statusText } from './bulk-report.ts';
 import { type ListingFormat, listingFormat } from './listing-text.ts';

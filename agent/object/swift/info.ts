@@ -1,5 +1,8 @@
 /** `GET /info`: limits and features, for clients to ask before they use them. */
 import type { Code } from '../../../proto/policy.ts';
+import type { RateLimits } from '../access/rates.ts';
+import { digestNames } from '../access/signature.ts';
+import { policyDefault, policyNames } from '../container/policy.ts';
 import {
   bulkDeletesMax,
   bulkFailuresMax,
@@ -18,9 +21,6 @@ import {
   rateWaitMs,
   segmentsMax,
 } from '../limits.ts';
-import { policyDefault, policyNames } from '../policy.ts';
-import type { RateLimits } from '../rates.ts';
-import { digestNames } from '../signature.ts';
 import { tempUrlMethods } from './temp-url.ts';
 
 /** Of this host: what its operator bounds is told, the rest is not. */

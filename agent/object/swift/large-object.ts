@@ -2,13 +2,13 @@
 import { ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import type { Context } from '../context.ts';
-import { checkManifest, segmentPaths } from '../large-object.ts';
 import { manifestBytesMax } from '../limits.ts';
-import { parseWanted, type Wanted } from '../manifest.ts';
+import { checkManifest, segmentPaths } from '../multipart/large-object.ts';
+import { parseWanted, type Wanted } from '../multipart/manifest.ts';
 import type { ObjectPath } from '../name.ts';
 import type { ObjectRow } from '../object-row.ts';
 import type { NewFacts } from '../objects.ts';
-import { openTarget, storeInto, type Target } from '../store-object.ts';
+import { openTarget, storeInto, type Target } from '../write/store-object.ts';
 import { type Ask, asked, readerOf, record, versionAsked } from './ask.ts';
 import { deleteOne, newDeleteReport } from './bulk-delete.ts';
 import { answerReport, isTooMany, reportFormat, statusText } from './bulk-report.ts';

@@ -3,10 +3,10 @@ import { ShoalError } from '../../../proto/error.ts';
 import { apiPrefix } from '../../../proto/rest/route.ts';
 import { quoteUri } from '../../base/quote-uri.ts';
 import type { ApiAnswer } from '../../http/port.ts';
-import type { Grant } from '../access-list.ts';
+import type { Grant } from '../access/access-list.ts';
+import { isWithin, parseExpires, signedBy, signingKeys } from '../access/signature.ts';
 import type { Context } from '../context.ts';
 import { accountOf, type ObjectPath } from '../name.ts';
-import { isWithin, parseExpires, signedBy, signingKeys } from '../signature.ts';
 import type { Ask } from './ask.ts';
 
 /** A signature for one of these counts for the method too: who may read may look, as in Swift. */

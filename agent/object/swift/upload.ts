@@ -1,16 +1,16 @@
 /** PUT of an object. */
 import { ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
-import { checkConditions } from '../conditions.ts';
 import { authorize, type Context, openPlace } from '../context.ts';
 import { objectBytesMax } from '../limits.ts';
 import { headerText } from '../metadata.ts';
 import type { ObjectRow } from '../object-row.ts';
-import type { Check } from '../object-turn.ts';
 import type { Place } from '../place.ts';
-import { openTarget, storeInto } from '../store-object.ts';
+import { checkConditions } from '../read/conditions.ts';
 import { httpDate, httpSeconds } from '../time.ts';
-import { checkVersioned, nullVersion, shownVersionId } from '../versions.ts';
+import { checkVersioned, nullVersion, shownVersionId } from '../version/versions.ts';
+import type { Check } from '../write/object-turn.ts';
+import { openTarget, storeInto } from '../write/store-object.ts';
 import { type Ask, asked, readerOf, record, versionAsked } from './ask.ts';
 import { archiveAsked, bulkUpload } from './bulk-upload.ts';
 import { copyHere } from './copy.ts';
@@ -52,7 +52,7 @@ export const expectedMd5 = (request: Ask): string | undefined => {
 
 /**
  * Only `*` makes sense for a PUT: the object must not exist. Looked at before the body is taken and again when it is
- * decided, at one register for all hosts (`../guard.ts`).
+ * decided, at one register for all hosts (`../write/guard.ts`).
  */
 const putCheck = ({ headers }: Ask): Check | undefined => {
   const { 'if-none-match': noneMatch, 'if-match': match } = headers;

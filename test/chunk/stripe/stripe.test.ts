@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import test from 'ava';
-import { isKeptAs } from '../../../agent/chunk/kept-as.ts';
+import { isKeptAs } from '../../../agent/chunk/content/kept-as.ts';
 import { codeOf } from '../../../agent/chunk/stripe/name.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { MiB } from '../../../proto/units.ts';

@@ -146,7 +146,7 @@ test('what expires is told as S3’s lifecycle tells it', async (t) => {
   const headers = { 'x-auth-token': 'member:p1', 'x-delete-after': '1' };
   await fetch(`${swift}/reef/soon`, { method: 'PUT', headers, body: 'x' });
   await until('it is gone', async () => (await call('HEAD', '/reef/soon')).status === 404);
-  const { removeExpired } = await import('../../../agent/object/expirer.ts');
+  const { removeExpired } = await import('../../../agent/object/lifecycle/expirer.ts');
   await removeExpired(objects, new AbortController().signal);
   await until('the event', () => hook.told().length === 1);
   t.deepEqual(hook.told(), ['LifecycleExpiration:Delete soon']);

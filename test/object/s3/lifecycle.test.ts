@@ -1,6 +1,6 @@
 /** Lifecycle rules: read, written, and obeyed. */
 import test, { type ExecutionContext } from 'ava';
-import { sweepLifecycles } from '../../../agent/object/lifecycle-sweep.ts';
+import { sweepLifecycles } from '../../../agent/object/lifecycle/lifecycle-sweep.ts';
 import { serveS3, text, texts } from './serve.ts';
 
 const day = 86_400_000;

@@ -1,6 +1,6 @@
 /** S3's storage classes: what an object is kept as, and how lists tell it. */
 import test from 'ava';
-import { isKeptAs } from '../../../agent/chunk/kept-as.ts';
+import { isKeptAs } from '../../../agent/chunk/content/kept-as.ts';
 import { fakeContent } from '../../fake/content.ts';
 import { serveS3, texts } from './serve.ts';
 

@@ -1,7 +1,7 @@
 /** Lifecycle transitions: objects that move to another storage class by themselves. */
 import test, { type ExecutionContext } from 'ava';
-import { isKeptAs } from '../../../agent/chunk/kept-as.ts';
-import { sweepLifecycles } from '../../../agent/object/lifecycle-sweep.ts';
+import { isKeptAs } from '../../../agent/chunk/content/kept-as.ts';
+import { sweepLifecycles } from '../../../agent/object/lifecycle/lifecycle-sweep.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import { fakeContent } from '../../fake/content.ts';
 import { serveS3, texts } from './serve.ts';

@@ -3,12 +3,18 @@
  * takes the place of one part, as `ClusterParts` offers them, or sits on the wire between two.
  */
 
-import { openChunkFiles } from '../../../agent/chunk/chunk-files.ts';
+import { openChunkFiles } from '../../../agent/chunk/disk/chunk-files.ts';
 import type { Rpc } from '../../../agent/peer/port.ts';
 import type { KeyValue, KeyValueReader, KeyValueWriter } from '../../../agent/store/key-value.ts';
-import { stateKey } from '../../../agent/table/cutoff.ts';
-import { markerKey } from '../../../agent/table/keys.ts';
-import { decodeRow, encodeRow, presence, presenceOfBytes, readableRow } from '../../../agent/table/row.ts';
+import { stateKey } from '../../../agent/table/gc/cutoff.ts';
+import { markerKey } from '../../../agent/table/storage/keys.ts';
+import {
+  decodeRow,
+  encodeRow,
+  presence,
+  presenceOfBytes,
+  readableRow,
+} from '../../../agent/table/storage/row.ts';
 import type { AnswerOf, Operation } from '../../../proto/message/table.ts';
 import { chunkFile, simDataDirectory } from '../data-directory.ts';
 import { instead } from '../instead.ts';

@@ -1,7 +1,7 @@
 /** The host that alone holds what is newest of some row: what it has just acknowledged may still be on its way to the others. */
 import type { KeyValue } from '../../../agent/store/key-value.ts';
-import { afterPrefix, rowsPrefix } from '../../../agent/table/keys.ts';
-import { compareLww, decodeRow, type LwwState } from '../../../agent/table/row.ts';
+import { afterPrefix, rowsPrefix } from '../../../agent/table/storage/keys.ts';
+import { compareLww, decodeRow, type LwwState } from '../../../agent/table/storage/row.ts';
 import type { HostId } from '../../../proto/ids.ts';
 
 export const aheadOfAll = (

@@ -1,11 +1,22 @@
 /** What a cluster at rest must look like; each check gives what is not so yet, in words. */
 import type { Ring } from '../../../agent/ring/port.ts';
 import type { KeyValue } from '../../../agent/store/key-value.ts';
-import { roundsOf } from '../../../agent/table/empty-registers.ts';
-import { afterPrefix, partitionOfGroup, rowKeyHeadBytes, rowsPrefix } from '../../../agent/table/keys.ts';
-import { markOfBytes, noMark, presence, presenceOfBytes, readableRow } from '../../../agent/table/row.ts';
-import { oldestTombstone } from '../../../agent/table/tombstones.ts';
-import { rootOf, xor } from '../../../agent/table/tree.ts';
+import { roundsOf } from '../../../agent/table/gc/empty-registers.ts';
+import { oldestTombstone } from '../../../agent/table/gc/tombstones.ts';
+import {
+  afterPrefix,
+  partitionOfGroup,
+  rowKeyHeadBytes,
+  rowsPrefix,
+} from '../../../agent/table/storage/keys.ts';
+import {
+  markOfBytes,
+  noMark,
+  presence,
+  presenceOfBytes,
+  readableRow,
+} from '../../../agent/table/storage/row.ts';
+import { rootOf, xor } from '../../../agent/table/storage/tree.ts';
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
 import type { Disk } from '../disk.ts';
 import type { Node } from '../node.ts';

@@ -179,7 +179,7 @@ export const contents = (world: World, kinds: number, watch: ContentsWatch): Con
         if (!claimed.has(user) && !watch.isOff(host))
           world.fail(new Error(`${where} was at ${user} when its references were given back`));
       };
-      /** As `chunk/claimed.ts`: a caller that lives says that it is done. Half of those whose row stands never hear of that. */
+      /** As `chunk/gc/claimed.ts`: a caller that lives says that it is done. Half of those whose row stands never hear of that. */
       const over = async (isKnown: boolean): Promise<void> => {
         if (isKnown) await content.keep(user).catch(() => {});
         else content.end(user);

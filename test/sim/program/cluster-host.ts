@@ -2,8 +2,9 @@
  * A host with everything that holds data: members, ring, tables and chunks of the agent, put together as
  * `agent/compose.ts` does it. `ClusterParts` is where tests put a bug in the place of a part.
  */
-import { openChunkFiles } from '../../../agent/chunk/chunk-files.ts';
+
 import { type Chunks, openChunks } from '../../../agent/chunk/chunks.ts';
+import { openChunkFiles } from '../../../agent/chunk/disk/chunk-files.ts';
 import type { Judge } from '../../../agent/chunk/port.ts';
 import type { ChunkSettings } from '../../../agent/chunk/settings.ts';
 import { openMembers } from '../../../agent/membership/members.ts';
@@ -16,8 +17,8 @@ import type { Ring } from '../../../agent/ring/port.ts';
 import { type RingSettings, rehearsalSettings } from '../../../agent/ring/settings.ts';
 import type { KeyValue } from '../../../agent/store/key-value.ts';
 import { sub } from '../../../agent/store/namespace.ts';
-import type { CollectSettings } from '../../../agent/table/collector.ts';
-import type { openHolds } from '../../../agent/table/holds.ts';
+import type { CollectSettings } from '../../../agent/table/gc/collector.ts';
+import type { openHolds } from '../../../agent/table/gc/holds.ts';
 import type { LedKeys, Registers, Rows, Tables } from '../../../agent/table/port.ts';
 import { type OpenTables, openTables } from '../../../agent/table/tables.ts';
 import { hasCode } from '../../../proto/error.ts';

@@ -1,0 +1,60 @@
+/**
+ * With whom this host compares what it holds, and when: with every other owner once a period, and with one that came back as
+ * soon as it is there. Were everybody due whenever somebody comes, a restart of each of a thousand hosts would be a million
+ * walks through all chunks.
+ */
+import type { HostId } from '../../../proto/ids.ts';
+import type { Members } from '../../membership/port.ts';
+import type { Partition, Ring } from '../../ring/port.ts';
+import type { Clock } from '../../runtime/ports.ts';
+import { compareRetryMs } from '../limits.ts';
+import { sharedPartitions } from './compare.ts';
+
+export interface Comparisons {
+  cameBack(host: HostId): void;
+  /** Everybody is due at the next turn. */
+  hurry(): void;
+  /** Compares with whoever is due. Resolves with the ms until the next is. */
+  turn(signal: AbortSignal): Promise<number>;
+}
+
+export const comparisons = (
+  world: {
+    readonly clock: Pick<Clock, 'monotonicMs'>;
+    readonly ring: Ring;
+    readonly members: Pick<Members, 'isReachable'>;
+    /** Throws where the two could not be compared. */
+    compare(host: HostId, partitions: readonly Partition[], signal: AbortSignal): Promise<void>;
+    failed(host: HostId, thrown: unknown): void;
+  },
+  { everyMs }: { readonly everyMs: number },
+): Comparisons => {
+  const { clock, ring, members } = world;
+  let due = new Set<HostId>();
+  let isHurried = true;
+  let allDueAtMs = 0;
+  return {
+    cameBack: (host) => void due.add(host),
+    hurry() {
+      isHurried = true;
+    },
+    async turn(signal) {
+      const only = isHurried || clock.monotonicMs() >= allDueAtMs ? undefined : due;
+      due = new Set();
+      isHurried = false;
+      for (const [host, partitions] of sharedPartitions(ring)) {
+        if (only?.has(host) === false || !members.isReachable(host)) continue;
+        try {
+          await world.compare(host, partitions, signal);
+        } catch (thrown) {
+          world.failed(host, thrown);
+          due.add(host);
+        }
+      }
+      const endMs = clock.monotonicMs();
+      if (!only) allDueAtMs = endMs + everyMs;
+      const leftMs = Math.max(0, allDueAtMs - endMs);
+      return due.size > 0 && !signal.aborted ? Math.min(compareRetryMs, leftMs) : leftMs;
+    },
+  };
+};

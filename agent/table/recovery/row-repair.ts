@@ -1,0 +1,153 @@
+/**
+ * Finding rows that rotted on this disk, and having them mended by the other owners (`row-recall.ts`). Whoever stumbles over one says so, and
+ * all partitions are looked through in turn, for most rows are read rarely.
+ */
+
+import { hasCode, ShoalError } from '../../../proto/error.ts';
+import { backoffMs } from '../../base/backoff.ts';
+import { coalesce } from '../../base/coalesce.ts';
+import { openNap } from '../../base/nap.ts';
+import type { Partition, Ring } from '../../ring/port.ts';
+import type { Timers } from '../../runtime/ports.ts';
+import { mendTriesMax, scrubRowsEveryMs, syncBackoffCapMs } from '../limits.ts';
+import { isWeather } from '../split/ranges.ts';
+import type { RowName } from '../storage/keys.ts';
+import { findDamaged } from './damaged-rows.ts';
+import { type RecallWorld, rowRecall } from './row-recall.ts';
+
+interface RepairWorld extends RecallWorld {
+  readonly ring: Pick<Ring, 'partitionCount' | 'ownerSets' | 'owners' | 'newest' | 'life'>;
+  readonly timers: Timers;
+  isWhole(): boolean;
+}
+
+export interface RowRepair {
+  start(): void;
+  /** Runs `work` and throws what it throws. Where it cannot read a row, that partition is looked through and mended. */
+  watch<T>(partition: () => Partition, work: () => T): T;
+  /**
+   * Resolves when all rows of the partition can be read here, with those of them that others had to tell; or after a while, as what
+   * all have lost nobody can tell. Throws when the signal aborts.
+   */
+  mend(partition: Partition, signal: AbortSignal): Promise<void>;
+  /** Rows that are known to be damaged. */
+  readonly damaged: number;
+  stop(): Promise<void>;
+}
+
+export const openRowRepair = (
+  world: RepairWorld,
+  { scrubEveryMs = scrubRowsEveryMs }: { readonly scrubEveryMs?: number } = {},
+): RowRepair => {
+  const { self, ring, keyValue, log, timers } = world;
+  const recall = rowRecall(world);
+  const stopping = new AbortController();
+  const nap = openNap(timers);
+  const random = (): number => world.chance.random();
+  const patience = { baseMs: syncBackoffCapMs, capMs: scrubEveryMs };
+  const suspects = new Set<Partition>();
+  /** Rows known to be damaged, by partition. */
+  const damaged = new Map<Partition, number>();
+  let running: Promise<void> | undefined;
+
+  const look = async (partition: Partition): Promise<readonly RowName[]> => {
+    const all: RowName[] = [];
+    for (let from: Uint8Array | undefined; ; ) {
+      const { found, next } = findDamaged(keyValue, partition, from);
+      all.push(...found);
+      if (!next) return all;
+      from = next;
+      await timers.sleep(1, stopping.signal);
+    }
+  };
+
+  /** False: to be looked at again. */
+  const treat = coalesce(async (partition: Partition): Promise<boolean> => {
+    const { life } = ring;
+    if (!world.isWhole() || life === undefined) return false;
+    // What it no longer owns others do not tell it, and nobody counts on it.
+    const rows = ring.owners(partition).includes(self) ? await look(partition) : [];
+    if (rows.length > 0 && !damaged.has(partition))
+      log.error('rows on this disk are damaged', { partition, rows: rows.length });
+    if (rows.length > 0) damaged.set(partition, rows.length);
+    const left = rows.length > 0 ? await recall(partition, rows, life) : 0;
+    if (left > 0) damaged.set(partition, left);
+    else damaged.delete(partition);
+    return left === 0;
+  });
+
+  /** The next partition that this host owns. */
+  const nextOwned = (after: Partition): Partition | undefined => {
+    for (let step = 1; step <= ring.partitionCount; step++) {
+      const partition = (after + step) % ring.partitionCount;
+      if (ring.owners(partition).includes(self)) return partition;
+    }
+    return undefined;
+  };
+
+  const run = async (): Promise<void> => {
+    let [at, failures]: [Partition, number] = [-1, 0];
+    /** Looked at in vain: others are away. */
+    const stuck = new Set<Partition>();
+    while (!stopping.signal.aborted) {
+      const waitMs = stuck.size > 0 ? backoffMs(failures, { ...patience, random }) : scrubEveryMs;
+      if (suspects.size === 0) await nap.rest(waitMs);
+      at = nextOwned(at) ?? at;
+      const due = new Set([...suspects, ...stuck, ...(at < 0 ? [] : [at])]);
+      suspects.clear();
+      stuck.clear();
+      for (const partition of due) {
+        if (stopping.signal.aborted) return;
+        const isWell = await treat(partition).catch((thrown: unknown) => {
+          if (!stopping.signal.aborted) log.warn('cannot mend rows yet', { partition, error: thrown });
+          return false;
+        });
+        if (!isWell) stuck.add(partition);
+      }
+      failures = stuck.size > 0 ? failures + 1 : 0;
+    }
+  };
+
+  const suspect = (partition: Partition): void => {
+    if (damaged.has(partition)) return;
+    suspects.add(partition);
+    nap.wake();
+  };
+
+  return {
+    async mend(partition, signal) {
+      for (let failures = 0; failures < mendTriesMax; failures++) {
+        const isWell = await treat(partition).catch((thrown: unknown) => {
+          if (!isWeather(thrown)) throw thrown;
+          return false;
+        });
+        if (isWell) return;
+        await timers.sleep(backoffMs(failures, { ...patience, random }), signal);
+      }
+      log.error('rows on this disk stay damaged, and no other host will have them', { partition });
+    },
+    get damaged() {
+      return [...damaged.values()].reduce((sum, rows) => sum + rows, 0);
+    },
+    start() {
+      running = run();
+    },
+    watch<T>(partition: () => Partition, work: () => T): T {
+      const report = (thrown: unknown): never => {
+        if (hasCode(thrown, 'DAMAGED')) suspect(partition());
+        throw thrown;
+      };
+      try {
+        const answer = work();
+        return answer instanceof Promise ? (answer.catch(report) as T) : answer;
+      } catch (thrown) {
+        return report(thrown);
+      }
+    },
+    async stop() {
+      stopping.abort(new ShoalError('ABORTED', 'The agent is stopping'));
+      nap.wake();
+      await running;
+    },
+  };
+};
