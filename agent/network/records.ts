@@ -1,0 +1,96 @@
+/** The stored records of the Network service. Addresses and CIDRs are canonical, MAC addresses in lower case. */
+import type { PortSpec, RuleSpec, Segment, StaticRoute, SubnetSpec } from './topology.ts';
+
+export interface Resource {
+  readonly id: string;
+  /** Empty for the ports that the service makes on external networks. */
+  readonly projectId: string;
+  readonly description: string;
+  readonly tags: readonly string[];
+  readonly revision: number;
+  readonly createdAtMs: number;
+  readonly updatedAtMs: number;
+}
+
+export interface NetworkRecord extends Resource {
+  readonly name: string;
+  readonly adminStateUp: boolean;
+  readonly isShared: boolean;
+  readonly isExternal: boolean;
+  /** The external network of auto-allocated routers. */
+  readonly isDefault: boolean;
+  /** The default for new ports. */
+  readonly portSecurity: boolean;
+  readonly mtu: number;
+  readonly segment: Segment;
+  /** Oldest first. */
+  readonly subnetIds: readonly string[];
+}
+
+/** Both ends are included. */
+export interface AllocationPool {
+  readonly start: string;
+  readonly end: string;
+}
+
+export interface SubnetRecord extends Resource, SubnetSpec {
+  readonly name: string;
+  readonly networkId: string;
+  readonly allocationPools: readonly AllocationPool[];
+  readonly subnetPoolId: string | null;
+}
+
+export interface SubnetPoolRecord extends Resource {
+  readonly name: string;
+  readonly ipVersion: 4 | 6;
+  readonly prefixes: readonly string[];
+  readonly minPrefixLength: number;
+  readonly defaultPrefixLength: number;
+  readonly maxPrefixLength: number;
+  /** What one project may take: addresses for IPv4, /64 networks for IPv6. */
+  readonly defaultQuota: number | null;
+  readonly isShared: boolean;
+  readonly isDefault: boolean;
+}
+
+export interface PortRecord extends Resource, PortSpec {
+  readonly name: string;
+  readonly deviceOwner: string;
+  /** Its host has wired it up. */
+  readonly isPlugged: boolean;
+  /** Compute created it for its server, so releasing it deletes it. */
+  readonly deleteOnRelease: boolean;
+}
+
+export interface RouterRecord extends Resource {
+  readonly name: string;
+  readonly adminStateUp: boolean;
+  readonly routes: readonly StaticRoute[];
+  readonly gateway: {
+    readonly networkId: string;
+    readonly portId: string;
+    readonly enableSnat: boolean;
+  } | null;
+}
+
+export interface FloatingIpRecord extends Resource {
+  readonly networkId: string;
+  readonly address: string;
+  /** The port that holds the address on the external network. */
+  readonly externalPortId: string;
+  readonly association: {
+    readonly portId: string;
+    readonly fixedAddress: string;
+    readonly routerId: string;
+  } | null;
+}
+
+export interface SecurityGroupRecord extends Resource {
+  readonly name: string;
+}
+
+export interface RuleRecord extends Resource, RuleSpec {
+  readonly groupId: string;
+  /** The protocol as the user gave it: `tcp` or `6`. */
+  readonly protocolName: string | null;
+}
