@@ -71,6 +71,7 @@ const findingsOf = (
   for (const [hostId, state] of states) {
     if (!state) continue;
     const name = nameOf(hostId);
+    for (const text of state.findings ?? []) findings.push(`Host ${name}: ${text}`);
     for (const text of state.directoriesRetired)
       findings.push(`A data directory of ${name} takes no more writes: ${text}`);
     for (const text of state.disksFull ?? []) findings.push(`A disk of ${name} is full: ${text}`);

@@ -36,6 +36,8 @@ export interface HostState {
   readonly codesCrowded?: readonly string[];
   /** What stands still here. Absent: an agent that does not say. */
   readonly waits?: Waits;
+  /** What the health checks of its other modules report. Older agents send none. */
+  readonly findings?: readonly string[];
 }
 
 export interface Waits {
@@ -95,6 +97,7 @@ const isState = (value: unknown): value is HostState =>
   (value.rowsDamaged === undefined || Number.isFinite(value.rowsDamaged)) &&
   (value.disksFull === undefined || isTexts(value.disksFull)) &&
   (value.codesCrowded === undefined || isTexts(value.codesCrowded)) &&
+  (value.findings === undefined || isTexts(value.findings)) &&
   (value.waits === undefined || isWaits(value.waits)) &&
   (value.moving === null || hasNumbers(value.moving, ['rowsLeft', 'bytesLeft']));
 

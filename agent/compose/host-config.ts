@@ -5,70 +5,17 @@
 import { existsSync, readFileSync, statfsSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
-import { type Static, Type } from 'typebox';
 import { Value } from 'typebox/value';
 import { asShoalError, ShoalError } from '../../proto/error.ts';
 import { writeFileAtomic } from '../base/atomic-file.ts';
+import { chunkDirectoriesMax } from '../cluster/settings/host-schema.ts';
+import { HostConfig } from '../cluster/settings/schema.ts';
+import { parseSize } from '../cluster/settings/size.ts';
 import { parseHostPort } from '../peer/discovery/address-book.ts';
 import { parseSeed } from '../peer/discovery/seeds.ts';
 import { profiles } from './profiles.ts';
 
-/** Disks of one server. Each read looks in all of them, and each holds a folder of 256. */
-const chunkDirectoriesMax = 64;
-/** Names of one door, each with a wildcard in somebody's DNS. */
-const domainsMax = 16;
-/** Receivers of one cloud's events: each is a program that somebody runs. */
-const webhooksMax = 64;
-/** Any one that is alive is enough. */
-const meetingPointsMax = 64;
-
-const Rate = Type.Number({ exclusiveMinimum: 0 });
-
-const HostConfig = Type.Object({
-  version: Type.Literal(1),
-  hostId: Type.String(),
-  name: Type.String(),
-  zone: Type.String(),
-  /** Where other hosts and clients reach this one. */
-  address: Type.String(),
-  /** First of five: api, s3, peer, bulk, discovery. */
-  port: Type.Integer({ minimum: 1, maximum: 65_531 }),
-  capacityBytes: Type.Integer({ minimum: 0 }),
-  profile: Type.Union([Type.Literal('lan'), Type.Literal('rehearsal')]),
-  region: Type.String(),
-  /** Where chunks are kept, one or several, each on a disk of its own. Absent: `chunks` in the data directory. */
-  chunkDirectories: Type.Optional(Type.Array(Type.String(), { minItems: 1, maxItems: chunkDirectoriesMax })),
-  /** Other hosts, tried besides the addresses known from before: `/ip4/192.0.2.1/tcp/9702/p2p/HOSTID`. */
-  seeds: Type.Optional(Type.Array(Type.String(), { maxItems: meetingPointsMax })),
-  /** Nodes of a DHT to start from besides those of the other hosts, `host:port`. */
-  bootstrap: Type.Optional(Type.Array(Type.String(), { maxItems: meetingPointsMax })),
-  /** Host names below which a bucket of S3 may stand: `s3.example.org` for `photos.s3.example.org`. */
-  s3Domains: Type.Optional(Type.Array(Type.String(), { maxItems: domainsMax })),
-  /** Keep objects encrypted, whether or not their bucket or uploader asks for it. Default false. */
-  encryptAtRest: Type.Optional(Type.Boolean()),
-  /** Writes a second to the containers of one account, to the objects of one container. */
-  rateLimits: Type.Optional(
-    Type.Object(
-      { account: Type.Optional(Rate), container: Type.Optional(Rate) },
-      { additionalProperties: false },
-    ),
-  ),
-  /** Who may be told of changes of objects, by the names that buckets' rules use. The same on all hosts. Default nobody. */
-  webhooks: Type.Optional(
-    Type.Array(
-      Type.Object({
-        name: Type.String({ pattern: '^[\\w.-]{1,64}$' }),
-        url: Type.String({ pattern: '^https?://' }),
-        /** Sent as `Authorization: Bearer`. */
-        token: Type.Optional(Type.String({ minLength: 1 })),
-      }),
-      { maxItems: webhooksMax },
-    ),
-  ),
-  /** Also look for hosts in hyperswarm's public DHT. Default false: nothing leaves the cluster. */
-  publicDht: Type.Optional(Type.Boolean()),
-});
-export type HostConfig = Static<typeof HostConfig>;
+export type { HostConfig };
 
 /** What the command line says; each falls back to what fits this machine. */
 export interface HostOptions {
@@ -94,6 +41,15 @@ const wholeNumber = (option: string, text: string): number => {
   const value = Number(text);
   if (/^\d+$/.test(text) && Number.isSafeInteger(value)) return value;
   throw new ShoalError('BAD_REQUEST', `Cannot use --${option} ${text}: it takes a whole number`);
+};
+
+const capacityOf = (text: string): number => {
+  const bytes = parseSize(text);
+  if (bytes !== undefined) return bytes;
+  throw new ShoalError(
+    'BAD_REQUEST',
+    `Cannot use --capacity ${text}: it takes a whole number of bytes or a size such as 500G`,
+  );
 };
 
 /** Directories on one disk share its room. */
@@ -141,7 +97,7 @@ export const planConfig = (options: HostOptions): Omit<HostConfig, 'hostId'> => 
     capacityBytes:
       options.capacity === undefined
         ? freeShare(chunkDirectories ?? [options.data])
-        : wholeNumber('capacity', options.capacity),
+        : capacityOf(options.capacity),
     profile: profile as keyof typeof profiles,
     region: 'RegionOne',
     ...(chunkDirectories && { chunkDirectories }),

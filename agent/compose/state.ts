@@ -12,6 +12,7 @@ export const stateOf =
     chunks,
     clock,
     directories,
+    findings,
   }: {
     readonly ring: OwnRing;
     readonly tables: Pick<OpenTables, 'status'>;
@@ -19,6 +20,7 @@ export const stateOf =
     readonly clock: Pick<Clock, 'wallMs'>;
     /** All that the host keeps its data in. */
     readonly directories: readonly string[];
+    readonly findings: () => readonly string[];
   }) =>
   () => {
     const chunk = chunks.status();
@@ -39,6 +41,7 @@ export const stateOf =
       directoriesRetired: chunk.retired,
       disksFull: fullDisks(directories),
       codesCrowded: chunk.crowded,
+      findings: findings(),
       waits: {
         overdue: table.overdue,
         owed: chunk.owed,

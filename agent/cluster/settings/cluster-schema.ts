@@ -1,0 +1,57 @@
+/**
+ * Settings that must agree on all hosts. `shoal config set` changes them everywhere while the agents run; until
+ * then, each host uses the value in its own `config.json`.
+ *
+ * `description` and `default` are printed in docs/reference/configuration.md. The code that uses a setting applies
+ * its default. `writeOnly: true` marks a secret, which is never shown. `restart: true` marks a setting that is
+ * only read when the agent starts.
+ */
+import { Type } from 'typebox';
+
+/** Each needs a wildcard DNS record. */
+const domainsMax = 16;
+/** Each is a service that somebody runs. */
+const webhooksMax = 64;
+
+const Rate = (description: string) => Type.Optional(Type.Number({ exclusiveMinimum: 0, description }));
+
+export const ClusterSettings = Type.Object({
+  region: Type.String({
+    default: 'RegionOne',
+    restart: true,
+    description: 'Name of the region in the service catalog and in bucket events.',
+  }),
+  encryptAtRest: Type.Optional(
+    Type.Boolean({
+      default: false,
+      description: 'Encrypt all new objects, with a key per project. Existing objects stay as they are.',
+    }),
+  ),
+  s3Domains: Type.Optional(
+    Type.Array(Type.String(), {
+      maxItems: domainsMax,
+      description: 'Domains for virtual-hosted buckets: `s3.example.org` serves `photos.s3.example.org`.',
+    }),
+  ),
+  rateLimits: Type.Optional(
+    Type.Object(
+      {
+        account: Rate('Writes a second to the containers of one project.'),
+        container: Rate('Writes a second to the objects of one container.'),
+      },
+      { description: 'Limits on object storage writes. Each host counts its own requests.' },
+    ),
+  ),
+  webhooks: Type.Optional(
+    Type.Array(
+      Type.Object({
+        name: Type.String({ pattern: '^[\\w.-]{1,64}$', description: "Name that a bucket's rules use." }),
+        url: Type.String({ pattern: '^https?://', description: 'Where events are posted.' }),
+        token: Type.Optional(
+          Type.String({ minLength: 1, writeOnly: true, description: 'Sent as `Authorization: Bearer`.' }),
+        ),
+      }),
+      { maxItems: webhooksMax, description: 'Receivers that buckets may send notifications to.' },
+    ),
+  ),
+});

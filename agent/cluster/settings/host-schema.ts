@@ -1,0 +1,56 @@
+/**
+ * Settings of one host: they stand in its `config.json` and are read when the agent starts.
+ *
+ * `description` and `default` are printed in docs/reference/configuration.md. The code that uses a setting applies
+ * its default.
+ */
+import { Type } from 'typebox';
+import { Size } from './size.ts';
+
+/** Disks of one host. Every chunk read looks in all of them. */
+export const chunkDirectoriesMax = 64;
+/** One seed or bootstrap node that answers is enough. */
+const seedsMax = 64;
+
+export const HostSettings = Type.Object({
+  version: Type.Literal(1, { description: 'Format of this file.' }),
+  hostId: Type.String({ description: "The host's id, derived from its key. Do not change it." }),
+  name: Type.String({ description: "The host's name, given at `init` or `join`. Do not change it." }),
+  zone: Type.String({
+    description: 'Failure zone, from wide to narrow: `dc1/rack2`. Replicas go to different zones.',
+  }),
+  address: Type.String({
+    description: 'IP address that the agent listens on and advertises. `0.0.0.0` and `::` are refused.',
+  }),
+  port: Type.Integer({
+    minimum: 1,
+    maximum: 65_531,
+    description: 'First of five consecutive ports: API, S3, peer, bulk, discovery.',
+  }),
+  capacityBytes: Size({ description: "Storage that the host offers. It sets the host's share of the data." }),
+  profile: Type.Enum(['lan', 'rehearsal'], {
+    description: 'Timeouts: `lan` for real hosts, `rehearsal` for a dev cluster on one machine.',
+  }),
+  chunkDirectories: Type.Optional(
+    Type.Array(Type.String(), {
+      minItems: 1,
+      maxItems: chunkDirectoriesMax,
+      description: 'Directories for chunks, one per disk. Without it, `chunks/` in the data directory.',
+    }),
+  ),
+  seeds: Type.Optional(
+    Type.Array(Type.String(), {
+      maxItems: seedsMax,
+      description: 'Hosts to try besides the known addresses: `/ip4/192.0.2.1/tcp/9702/p2p/HOSTID`.',
+    }),
+  ),
+  bootstrap: Type.Optional(
+    Type.Array(Type.String(), {
+      maxItems: seedsMax,
+      description: "DHT nodes to start from, as `HOST:PORT`. Every host's discovery port is one.",
+    }),
+  ),
+  publicDht: Type.Optional(
+    Type.Boolean({ default: false, description: "Also announce and find hosts in hyperswarm's public DHT." }),
+  ),
+});

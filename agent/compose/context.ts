@@ -1,0 +1,43 @@
+/** What every step of the start-up gets: the data directory, its settings, and hooks for shutdown and health. */
+
+import type { Runtime } from '../runtime/ports.ts';
+import { type HostConfig, readConfig } from './host-config.ts';
+
+export interface AgentContext {
+  readonly runtime: Runtime;
+  readonly directory: string;
+  /** The settings as they were when the agent started. */
+  readonly config: HostConfig;
+  /** Aborts when the agent stops. */
+  readonly stopping: AbortSignal;
+  /** Registers how to close a part. The part that was opened last closes first. */
+  closing(part: string, close: () => unknown): void;
+  /**
+   * Adds a health check of this host. It returns one sentence per problem, without I/O. `shoal health` on any host
+   * shows each as "Host NAME: sentence" and is not green.
+   */
+  addHealthCheck(check: () => readonly string[]): void;
+  /** What the health checks report now. */
+  findings(): string[];
+}
+
+export const openContext = (
+  { runtime, directory, stopping }: Pick<AgentContext, 'runtime' | 'directory' | 'stopping'>,
+  parts: AsyncDisposableStack,
+): AgentContext => {
+  const checks: (() => readonly string[])[] = [];
+  return {
+    runtime,
+    directory,
+    stopping,
+    config: readConfig(directory),
+    closing: (part, close) =>
+      parts.defer(async () => {
+        const start = runtime.clock.monotonicMs();
+        await close();
+        runtime.log.debug('closed', { part, ms: Math.round(runtime.clock.monotonicMs() - start) });
+      }),
+    addHealthCheck: (check) => void checks.push(check),
+    findings: () => checks.flatMap((check) => check()),
+  };
+};

@@ -1,0 +1,100 @@
+/** The storage core that all services stand on: membership, ring, tables, chunks, journal and sagas. */
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { ClusterId } from '../../proto/ids.ts';
+import { type Chunks, openChunks } from '../chunk/chunks.ts';
+import type { Settings } from '../cluster/settings/schema.ts';
+import { openSagas, type RunningSagas } from '../flow/sagas.ts';
+import { type OpenJournal, openJournal } from '../journal/open-journal.ts';
+import { type OwnMembers, openMembers } from '../membership/members.ts';
+import type { MemberCard } from '../membership/port.ts';
+import { verifySignature } from '../peer/host-key.ts';
+import { type OwnRing, openRing } from '../ring/open-ring.ts';
+import { sub } from '../store/namespace.ts';
+import { type OpenTables, openTables } from '../table/tables.ts';
+import { openFirstLife } from './first-life.ts';
+import { apiUrlOf, s3UrlOf } from './host.ts';
+import type { Node } from './node.ts';
+import { profiles } from './profiles.ts';
+import { version } from './version.ts';
+
+export interface Core extends Node {
+  readonly settings: Settings;
+  readonly members: OwnMembers;
+  readonly ring: OwnRing;
+  readonly tables: OpenTables;
+  readonly chunks: Chunks;
+  readonly chunkDirectories: readonly string[];
+  readonly journal: OpenJournal;
+  readonly sagas: RunningSagas;
+}
+
+/** Ring, tables and chunks are not started yet: the services declare their tables first. */
+export const openCore = async (node: Node): Promise<Core> => {
+  const { runtime, directory, config, closing, cluster, keyValue, peer } = node;
+  const { rpc, gossip, bulk, roster, key } = peer;
+  const profile = profiles[config.profile];
+
+  const card: MemberCard = {
+    name: config.name,
+    zone: config.zone,
+    peerAddresses: peer.addresses().peer,
+    bulkAddress: peer.addresses().bulk,
+    apiUrl: apiUrlOf(config),
+    s3Url: s3UrlOf(config),
+    capacityBytes: config.capacityBytes,
+    version,
+  };
+  const hostSigner = { sign: key.sign, verify: verifySignature };
+  const members = await openMembers(
+    { runtime, rpc, gossip, roster, signer: hostSigner, keyValue: sub(keyValue, 'members') },
+    { card, swim: profile.swim },
+  );
+  closing('members', () => members.stop());
+  members.onChange(({ hostId, card: told }) => {
+    if (told && hostId !== members.self)
+      peer.setAddresses(hostId, { peer: told.peerAddresses, bulk: told.bulkAddress });
+  });
+  const settings: Settings = { current: () => config, onChange: () => {} };
+
+  const ring = openRing(
+    { runtime, rpc, gossip, roster, members, signer: hostSigner, keyValue: sub(keyValue, 'ring') },
+    {
+      ...profile.ring,
+      isFounder: cluster.founder === peer.self,
+      life: openFirstLife(directory),
+      draining: members.setDraining,
+    },
+  );
+  closing('ring', () => ring.stop());
+  roster.setNeeded((host, isLeft) => ring.needOf(host, isLeft) !== undefined);
+  const tables = openTables({ runtime, rpc, ring, members, keyValue: sub(keyValue, 'tables') });
+  closing('tables', () => tables.stop());
+  const ownChunks = join(directory, 'chunks');
+  await mkdir(ownChunks, { recursive: true, mode: 0o700 });
+  const chunkDirectories = config.chunkDirectories ?? [ownChunks];
+  const chunks = await openChunks({
+    ...{ runtime, rpc, bulk, ring, members, tables },
+    isOff: (host) => !roster.has(host),
+    keyValue: sub(keyValue, 'chunks'),
+    directories: chunkDirectories,
+  });
+  closing('chunks', () => chunks.stop());
+
+  const place = { directory, clusterId: cluster.clusterId as ClusterId };
+  const journal = await openJournal({ runtime, key, rpc, roster, discovery: peer.discovery }, place);
+  closing('journal', () => journal.stop());
+  // Each change once: by the host that signed it.
+  roster.onChange((fresh) => {
+    for (const { by, version, forced, change } of fresh)
+      if (by === peer.self)
+        journal.append({
+          ...{ requestId: null, actor: null, target: change.hostId, outcome: 'done' },
+          action: `roster.${change.kind}`,
+          detail: { version, forced, ...('name' in change && { name: change.name }) },
+        });
+  });
+  const sagas = openSagas({ runtime, keyValue: sub(keyValue, 'sagas') });
+  closing('sagas', () => sagas.stop());
+  return { ...node, settings, members, ring, tables, chunks, chunkDirectories, journal, sagas };
+};

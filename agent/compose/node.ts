@@ -1,0 +1,82 @@
+/** The first step of the start-up: lock the data directory, open the local store and connect to the other hosts. */
+import type { ClusterId } from '../../proto/ids.ts';
+import type { ClusterFacts } from '../../proto/message/peer.ts';
+import { readClusterFile } from '../peer/cluster-file.ts';
+import { openPeer, type Peer } from '../peer/open-peer.ts';
+import { forgetRosterVotes } from '../peer/roster/roster-file.ts';
+import type { KeyValue } from '../store/key-value.ts';
+import type { AgentContext } from './context.ts';
+import { lockData } from './data-lock.ts';
+import { portsOf } from './host-config.ts';
+import { profiles } from './profiles.ts';
+import { checkRows, openRows, setRowsAside } from './rows-aside.ts';
+import { openWatermarks } from './watermark.ts';
+
+export interface Node extends AgentContext {
+  readonly cluster: ClusterFacts;
+  readonly keyValue: KeyValue;
+  readonly peer: Peer;
+  /** Resolves if the store later turns out to be older than what this host has acknowledged. */
+  readonly outdated: Promise<void>;
+}
+
+/** The store is older than what this host has acknowledged, for example because a backup was restored. */
+interface OutdatedStore {
+  /** Call it once everything is closed, then start again. */
+  setAside(): Promise<void>;
+}
+
+export const openNode = async (context: AgentContext): Promise<Node | OutdatedStore> => {
+  const { runtime, directory, config, closing } = context;
+  const profile = profiles[config.profile];
+  const ports = portsOf(config);
+  const lock = lockData(directory);
+  closing('lock', lock.release);
+  const cluster = await readClusterFile(directory);
+  if (!cluster) throw new Error(`${directory} has a config but no cluster`);
+
+  const place = { directory, clusterId: cluster.clusterId as ClusterId };
+  await checkRows({ runtime }, place, lock.uncleanEnds);
+  const keyValue = await openRows({ runtime }, place);
+  closing('rows', () => keyValue.close());
+
+  let isSure = false;
+  const peer = await openPeer(
+    { runtime },
+    {
+      directory,
+      cluster,
+      listen: [`/${config.address.includes(':') ? 'ip6' : 'ip4'}/${config.address}/tcp/${ports.peer}`],
+      bulk: { host: config.address, port: ports.bulk },
+      mdns: profile.mdns,
+      seeds: config.seeds ?? [],
+      mayVote: () => isSure,
+      discovery: {
+        host: config.address,
+        port: ports.discovery,
+        bootstrap: config.bootstrap ?? [],
+        publicDht: config.publicDht ?? false,
+      },
+    },
+  );
+  closing('peer', () => peer.stop());
+  const { rpc, roster, key } = peer;
+  const watermarks = await openWatermarks({ runtime, rpc, key, roster, store: keyValue }, { directory });
+  closing('watermarks', () => watermarks.stop());
+  if (await watermarks.isOutdated(context.stopping))
+    return {
+      async setAside() {
+        // The rows go last: if the agent is killed in between, it finds them outdated again.
+        await forgetRosterVotes(directory, place.clusterId);
+        await setRowsAside(
+          { runtime },
+          place,
+          'they are older than what it did, as after a backup was put back',
+        );
+      },
+    };
+  isSure = true;
+  const outdated = Promise.withResolvers<void>();
+  watermarks.start(outdated.resolve);
+  return { ...context, cluster, keyValue, peer, outdated: outdated.promise };
+};

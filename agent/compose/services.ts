@@ -1,0 +1,85 @@
+/** The services that tenants use, and their listeners. Nothing listens yet. */
+import { fromBase64Url } from '../base/bytes.ts';
+import { type Compute, openCompute } from '../compute/open-compute.ts';
+import type { Listener } from '../http/listener.ts';
+import type { Http } from '../http/port.ts';
+import { openHttp } from '../http/server.ts';
+import { type Identity, openIdentity } from '../identity/open-identity.ts';
+import { openImages } from '../image/open-images.ts';
+import { openAccessLog } from '../object/access-log/open-access-log.ts';
+import { openObjects } from '../object/open-objects.ts';
+import { openPanel } from '../panel/serve.ts';
+import { verifySignature } from '../peer/host-key.ts';
+import { sub } from '../store/namespace.ts';
+import type { Core } from './core.ts';
+import { portsOf } from './host-config.ts';
+import { profiles } from './profiles.ts';
+import { openS3Door } from './s3-door.ts';
+
+export interface Services {
+  readonly http: Http;
+  readonly s3: Listener;
+  readonly identity: Identity;
+  readonly compute: Compute;
+}
+
+export const openServices = async (core: Core): Promise<Services> => {
+  const { runtime, directory, config, closing, cluster, keyValue, peer } = core;
+  const { members, tables, journal, sagas } = core;
+  const { rpc, gossip, roster, key } = peer;
+  const { content } = core.chunks;
+  const profile = profiles[config.profile];
+
+  const http = openHttp({ runtime }, { listen: `${config.address}:${portsOf(config).api}` });
+  const signer = {
+    hostId: peer.self,
+    sign: key.sign,
+    verify: verifySignature,
+    isHost: roster.has,
+  };
+  const identity = await openIdentity(
+    { runtime, tables, gossip, signer, journal, http },
+    {
+      ...profile.identity,
+      region: config.region,
+      services: ['identity', 'object-store', 'image', 'compute', 'shoal-cluster'],
+    },
+  );
+  const sealSecret = fromBase64Url(cluster.secret);
+  const objects = openObjects(
+    {
+      ...{ runtime, tables, content, journal, http, sealSecret },
+      domainOf: identity.domainOf,
+      signIn: identity.signIn,
+    },
+    config,
+  );
+  closing('objects', () => objects.stop());
+  const accessLog = openAccessLog(objects, sub(keyValue, 'access-log'), {
+    region: config.region,
+    ...profile.accessLog,
+  });
+  closing('access log', () => accessLog.stop());
+  const s3 = openS3Door({ objects, accessLog, secretOf: identity.ec2Secret }, config, sealSecret);
+  const images = openImages({ runtime, tables, content, journal, http });
+  const compute = await openCompute(
+    {
+      runtime,
+      tables,
+      rpc,
+      members,
+      images,
+      content,
+      sagas,
+      keyValue: sub(keyValue, 'compute'),
+      journal,
+      http,
+    },
+    { directory },
+  );
+  closing('compute', () => compute.stop());
+
+  const panel = openPanel();
+  http.serveRaw('/', async ({ path, headers }) => panel(path, headers['if-none-match']));
+  return { http, s3, identity, compute };
+};
