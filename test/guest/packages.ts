@@ -1,27 +1,8 @@
 /** The Debian packages that the guest is made of, and those that make it. */
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { installPackages, systemPackages } from '../../cli/system-packages.ts';
 import { run } from './run.ts';
-
-/** Tool packages, each with a file that tells whether it is there. */
-export const tools = [
-  'busybox-static',
-  'dropbear-bin',
-  'e2fsprogs',
-  'grub-pc-bin',
-  'grub-common',
-  'qemu-utils',
-  'cpio',
-  'fakeroot',
-  'binutils',
-  'fdisk',
-] as const;
-
-const isInstalled = (name: string): Promise<boolean> =>
-  run('dpkg-query', ['--status', name]).then(
-    (status) => /^Status: install ok installed/m.test(status),
-    () => false,
-  );
 
 const refreshLists = async (): Promise<void> => {
   const lists = await readdir('/var/lib/apt/lists').catch(() => []);
@@ -34,14 +15,9 @@ const refreshLists = async (): Promise<void> => {
 
 /** Installs missing ones as root; throws their names otherwise. */
 export const ensureTools = async (tell: (line: string) => void): Promise<void> => {
-  const found = await Promise.all(tools.map(isInstalled));
-  const missing = tools.filter((_, place) => !found[place]);
-  if (missing.length === 0) return;
-  if (process.getuid?.() !== 0)
+  const missing = installPackages(systemPackages.guest, tell);
+  if (missing.length > 0)
     throw new Error(`Cannot build the guest: install ${missing.join(' ')} first (apt-get install, as root)`);
-  tell(`installing ${missing.join(' ')}`);
-  await refreshLists();
-  await run('apt-get', ['-qq', 'install', '--no-install-recommends', '-y', ...missing]);
 };
 
 /** Downloads a package into the cache once, unpacks it beside it and gives that folder. Needs no root. */

@@ -1,0 +1,39 @@
+/**
+ * The Debian packages that shoal needs and npm cannot install. `system-packages.json` is the only list of them:
+ * `runtime` for a host, `guest` to build the test guest, `test` for the test suites.
+ */
+import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { delimiter, resolve } from 'node:path';
+import list from './system-packages.json' with { type: 'json' };
+
+/** Maps a package name to a program or an absolute path that exists once the package is installed. */
+export type Packages = Readonly<Record<string, string>>;
+
+export const systemPackages: Readonly<Record<'runtime' | 'guest' | 'test', Packages>> = list;
+
+/** On Debian the sbin folders are only on root's PATH. */
+const isPresent = (program: string): boolean =>
+  [...(process.env.PATH ?? '').split(delimiter), '/usr/sbin', '/sbin'].some((folder) =>
+    existsSync(resolve(folder, program)),
+  );
+
+export const missingPackages = (packages: Packages): string[] =>
+  Object.entries(packages).flatMap(([name, program]) => (isPresent(program) ? [] : [name]));
+
+const aptGet = (...args: string[]): void => {
+  spawnSync('apt-get', ['-qq', '-o', 'Acquire::Retries=3', '-o', 'DPkg::Lock::Timeout=300', ...args], {
+    stdio: ['ignore', 'ignore', 'inherit'],
+    env: { ...process.env, DEBIAN_FRONTEND: 'noninteractive' },
+  });
+};
+
+/** Installs the missing packages when run as root on a system with apt. Returns those that are still missing. */
+export const installPackages = (packages: Packages, say: (line: string) => void): string[] => {
+  const missing = missingPackages(packages);
+  if (missing.length === 0 || process.getuid?.() !== 0 || !isPresent('apt-get')) return missing;
+  say(`Installing with apt: ${missing.join(' ')} ...`);
+  aptGet('update');
+  aptGet('install', '-y', '--no-install-recommends', ...missing);
+  return missingPackages(packages);
+};

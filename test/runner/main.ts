@@ -1,0 +1,23 @@
+/**
+ * `npm test [-- FILE...]`: sets the machine up, then runs ava with each test file in its own network namespace.
+ * `*.slow.test.ts` files run only with `--full` or when named. Other arguments go to ava.
+ */
+import './set-up.ts';
+import { spawnSync } from 'node:child_process';
+import { globSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+
+const args = process.argv.splice(2);
+const isQuick = !args.some((arg) => arg === '--full' || arg.includes('test/'));
+const quickFiles = globSync('test/**/*.test.ts').filter((file) => !file.endsWith('.slow.test.ts'));
+process.argv.push(...(isQuick ? quickFiles : []), ...args.filter((arg) => arg !== '--full'));
+
+process.env.SHOAL_TEST_NODE = process.execPath;
+process.env.NODE_COMPILE_CACHE = resolve('node_modules/.cache/node');
+
+// ava forks `process.execPath` once per test file and has no option to fork another program.
+const isolatedNode = join(import.meta.dirname, 'isolated-node');
+if (spawnSync(isolatedNode, ['--version']).status === 0) process.execPath = isolatedNode;
+else console.error("Cannot create a network namespace here. The tests use this machine's network.");
+
+await import(resolve('node_modules/.bin/ava'));

@@ -1,0 +1,12 @@
+/** Installs the programs that the tests drive and builds the guest image. No later step needs the network. */
+import { installPackages, systemPackages } from '../../cli/system-packages.ts';
+import { guestImage } from '../guest/guest.ts';
+
+const { runtime, guest, test } = systemPackages;
+const missing = installPackages({ ...runtime, ...guest, ...test }, console.log);
+
+if (missing.length > 0) {
+  console.error(`Some tests cannot run. As root, run: apt-get install ${missing.join(' ')}`);
+  if (process.env.CI) process.exit(1);
+}
+if (!missing.some((name) => name in guest)) await guestImage((line) => console.log(`Guest image: ${line}`));
