@@ -6,6 +6,7 @@
 import type { HostId } from '../../proto/ids.ts';
 import type { Health } from '../../proto/rest/cluster/upkeep.ts';
 import { MiB } from '../../proto/units.ts';
+import { formatFindings } from '../membership/format-findings.ts';
 import type { Members } from '../membership/port.ts';
 import type { LayoutDescription } from '../ring/layout-report.ts';
 import { acceptorsMax } from '../ring/limits.ts';
@@ -67,6 +68,7 @@ const findingsOf = (
     findings.push(
       `There are too few hosts for ${code}: some hold several fragments of a stripe, and fewer hosts may go`,
     );
+  findings.push(...formatFindings(members.list()));
   findings.push(...clockFindings(states, nameOf), ...waitingFindings(states, nameOf));
   for (const [hostId, state] of states) {
     if (!state) continue;

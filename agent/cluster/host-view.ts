@@ -1,4 +1,6 @@
 /** A member as the operator API shows it. */
+
+import { parseHostVersion } from '../../proto/format.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { Host } from '../../proto/rest/cluster/host.ts';
 import type { Member } from '../membership/port.ts';
@@ -12,7 +14,7 @@ export const hostView = (member: Member, layout: LayoutDescription, self: HostId
     zone: card?.zone ?? '',
     state,
     incarnation,
-    version: card?.version ?? '',
+    version: parseHostVersion(card?.version ?? '').release,
     apiUrl: card?.apiUrl ?? '',
     s3Url: card?.s3Url ?? null,
     bulkAddress: card?.bulkAddress ?? '',

@@ -6,6 +6,7 @@ import { type Chunks, openChunks } from '../chunk/chunks.ts';
 import type { Settings } from '../cluster/settings/schema.ts';
 import { openSagas, type RunningSagas } from '../flow/sagas.ts';
 import { type OpenJournal, openJournal } from '../journal/open-journal.ts';
+import type { Formats } from '../membership/formats.ts';
 import { type OwnMembers, openMembers } from '../membership/members.ts';
 import type { MemberCard } from '../membership/port.ts';
 import { verifySignature } from '../peer/host-key.ts';
@@ -13,14 +14,15 @@ import { type OwnRing, openRing } from '../ring/open-ring.ts';
 import { sub } from '../store/namespace.ts';
 import { type OpenTables, openTables } from '../table/tables.ts';
 import { openFirstLife } from './first-life.ts';
+import { cardVersion, openHostFormats } from './formats.ts';
 import { apiUrlOf, s3UrlOf } from './host.ts';
 import type { Node } from './node.ts';
 import { profiles } from './profiles.ts';
-import { version } from './version.ts';
 
 export interface Core extends Node {
   readonly settings: Settings;
   readonly members: OwnMembers;
+  readonly formats: Formats;
   readonly ring: OwnRing;
   readonly tables: OpenTables;
   readonly chunks: Chunks;
@@ -32,7 +34,7 @@ export interface Core extends Node {
 /** Ring, tables and chunks are not started yet: the services declare their tables first. */
 export const openCore = async (node: Node): Promise<Core> => {
   const { runtime, directory, config, closing, cluster, keyValue, peer } = node;
-  const { rpc, gossip, bulk, roster, key } = peer;
+  const { gossip, bulk, roster, key } = peer;
   const profile = profiles[config.profile];
 
   const card: MemberCard = {
@@ -43,11 +45,11 @@ export const openCore = async (node: Node): Promise<Core> => {
     apiUrl: apiUrlOf(config),
     s3Url: s3UrlOf(config),
     capacityBytes: config.capacityBytes,
-    version,
+    version: cardVersion(cluster),
   };
   const hostSigner = { sign: key.sign, verify: verifySignature };
   const members = await openMembers(
-    { runtime, rpc, gossip, roster, signer: hostSigner, keyValue: sub(keyValue, 'members') },
+    { runtime, rpc: peer.rpc, gossip, roster, signer: hostSigner, keyValue: sub(keyValue, 'members') },
     { card, swim: profile.swim },
   );
   closing('members', () => members.stop());
@@ -55,6 +57,8 @@ export const openCore = async (node: Node): Promise<Core> => {
     if (told && hostId !== members.self)
       peer.setAddresses(hostId, { peer: told.peerAddresses, bulk: told.bulkAddress });
   });
+  const { formats, rpc } = await openHostFormats({ runtime, peer, members }, directory);
+  closing('formats', formats.stop);
   const settings: Settings = { current: () => config, onChange: () => {} };
 
   const ring = openRing(
@@ -68,7 +72,7 @@ export const openCore = async (node: Node): Promise<Core> => {
   );
   closing('ring', () => ring.stop());
   roster.setNeeded((host, isLeft) => ring.needOf(host, isLeft) !== undefined);
-  const tables = openTables({ runtime, rpc, ring, members, keyValue: sub(keyValue, 'tables') });
+  const tables = openTables({ runtime, rpc, ring, members, formats, keyValue: sub(keyValue, 'tables') });
   closing('tables', () => tables.stop());
   const ownChunks = join(directory, 'chunks');
   await mkdir(ownChunks, { recursive: true, mode: 0o700 });
@@ -96,5 +100,17 @@ export const openCore = async (node: Node): Promise<Core> => {
   });
   const sagas = openSagas({ runtime, keyValue: sub(keyValue, 'sagas') });
   closing('sagas', () => sagas.stop());
-  return { ...node, settings, members, ring, tables, chunks, chunkDirectories, journal, sagas };
+  return {
+    ...node,
+    peer: { ...peer, rpc },
+    formats,
+    settings,
+    members,
+    ring,
+    tables,
+    chunks,
+    chunkDirectories,
+    journal,
+    sagas,
+  };
 };

@@ -3,6 +3,7 @@
  * resumed or an undone saga. A reconciler compares wanted with actual; a poke only says "look now".
  */
 export interface SagaStep<State> {
+  /** Stored with the saga: unique within its kind, and kept by later releases. */
   readonly name: string;
   /** Idempotent. Returns what later steps and its undo need (plain data, stored). */
   act(state: State, signal: AbortSignal): Promise<State>;
@@ -13,12 +14,17 @@ export interface SagaStep<State> {
 export interface SagaKind<State> {
   readonly name: string;
   readonly steps: readonly SagaStep<State>[];
+  /** The step names of format 1, which stored an index, in their order. Needed once `steps` differs from them. */
+  readonly indexedSteps?: readonly string[];
   /** After all steps, or after all undos with the error that started them. */
   finished?(state: State, failure: Error | undefined): void | Promise<void>;
 }
 
 export interface Sagas {
-  /** Before `resume`. A kind's steps may grow at the end only. */
+  /**
+   * Before `resume`. A release may insert steps anywhere. A stored saga that is already past a new step skips its
+   * action, but runs its undo if it fails.
+   */
   define<State>(kind: SagaKind<State>): void;
   /** Stored before it resolves. All random choices (ids, names) are in `state` already. `id` twice runs once. */
   start<State>(kindName: string, id: string, state: State): Promise<void>;

@@ -6,6 +6,7 @@
  */
 import { codec } from '../../proto/codec.ts';
 import type { KeyValue } from '../store/key-value.ts';
+import type { StepPosition } from './step-position.ts';
 
 export interface StoredFailure {
   readonly code: string;
@@ -13,12 +14,11 @@ export interface StoredFailure {
   readonly details: Readonly<Record<string, unknown>>;
 }
 
-export interface SagaRecord {
+/** The position is the step to run next when acting, and the step to undo next when undoing. */
+export interface SagaRecord extends StepPosition {
   readonly kind: string;
   readonly state: unknown;
   readonly phase: 'acting' | 'undoing' | 'done';
-  /** Acting: the step to run next. Undoing: the step to undo next. */
-  readonly step: number;
   readonly failure?: StoredFailure;
   /** Wall time; 0 until done. */
   readonly finishedAtMs: number;

@@ -21,6 +21,7 @@ import {
 } from './limits.ts';
 import type { SagaKind, Sagas } from './port.ts';
 import { openSagaStore, type SagaRecord, type StoredFailure } from './saga-store.ts';
+import { indexAt, positionAt } from './step-position.ts';
 
 type AnyKind = SagaKind<unknown>;
 
@@ -74,7 +75,8 @@ export const openSagas = (parts: {
     !asShoalError(thrown).retryable || failures >= actionAttemptsMax;
 
   const act = async (id: string, kind: AnyKind, record: SagaRecord): Promise<SagaRecord> => {
-    const step = kind.steps[record.step];
+    const index = indexAt(kind, record);
+    const step = kind.steps[index];
     if (!step) return { ...record, phase: 'done' };
     try {
       const state = await insist(
@@ -82,7 +84,7 @@ export const openSagas = (parts: {
         (signal) => step.act(record.state, signal),
         hopeless,
       );
-      return { ...record, state, step: record.step + 1 };
+      return { ...record, state, ...positionAt(kind, index + 1) };
     } catch (thrown) {
       stopping.signal.throwIfAborted();
       log.warn(`${kind.name} ${id}: ${step.name} failed, undoing`, { error: String(thrown) });
@@ -91,14 +93,15 @@ export const openSagas = (parts: {
   };
 
   const undo = async (id: string, kind: AnyKind, record: SagaRecord): Promise<SagaRecord> => {
-    const step = kind.steps[record.step];
+    const index = indexAt(kind, record);
+    const step = kind.steps[index];
     if (step?.undo)
       await insist(
         `${kind.name} ${id}: undo ${step.name}`,
         async (signal) => step.undo?.(record.state, signal),
         never,
       );
-    return record.step > 0 ? { ...record, step: record.step - 1 } : { ...record, phase: 'done' };
+    return index > 0 ? { ...record, ...positionAt(kind, index - 1) } : { ...record, phase: 'done' };
   };
 
   const run = async (id: string, kind: AnyKind, first: SagaRecord): Promise<void> => {
@@ -142,10 +145,15 @@ export const openSagas = (parts: {
 
   let startsUntilPrune = 0;
   return {
-    define: (kind) => void kinds.set(kind.name, kind as unknown as AnyKind),
+    define(kind) {
+      const names = new Set(kind.steps.map(({ name }) => name));
+      if (names.size < kind.steps.length) throw new Error(`saga kind ${kind.name} repeats a step name`);
+      kinds.set(kind.name, kind as unknown as AnyKind);
+    },
 
     async start(kindName, id, state) {
-      if (!kinds.has(kindName)) throw new Error(`saga kind ${kindName} was never defined`);
+      const kind = kinds.get(kindName);
+      if (!kind) throw new Error(`saga kind ${kindName} was never defined`);
       if (running.size >= sagasOpenMax)
         throw new ShoalError(
           'BUSY',
@@ -156,7 +164,13 @@ export const openSagas = (parts: {
         startsUntilPrune = finishedKeptMax / 4;
         await prune();
       }
-      const record: SagaRecord = { kind: kindName, state, phase: 'acting', step: 0, finishedAtMs: 0 };
+      const record: SagaRecord = {
+        kind: kindName,
+        state,
+        phase: 'acting',
+        ...positionAt(kind, 0),
+        finishedAtMs: 0,
+      };
       if ((await store.create(id, record)) && !stopping.signal.aborted) launch(id, record);
     },
 

@@ -3,6 +3,7 @@
  * and loads, and remembers over restarts what the next life needs.
  */
 import { asShoalError } from '../../proto/error.ts';
+import { parseHostVersion } from '../../proto/format.ts';
 import type { HostId } from '../../proto/ids.ts';
 import {
   type CardRecord,
@@ -76,13 +77,13 @@ export const openMembers = async (world: MembersWorld, settings: MembersSettings
   const { runtime, rpc, gossip, roster, signer } = world;
   const { self } = rpc;
   const log = runtime.log.with({ part: 'membership' });
-  const store = memberStore(world.keyValue, log);
+  let ownCard = settings.card;
+  const store = memberStore(world.keyValue, log, () => parseHostVersion(ownCard.version).writes);
   const incarnation = await store.beginLife();
   const loads = new Map<HostId, VitalsRecord>();
   const listeners = new Set<(member: Member) => void>();
   /** As the roster has them. */
   let names: ReadonlyMap<HostId, string | undefined> = new Map();
-  let ownCard = settings.card;
 
   const core = swim({
     self,

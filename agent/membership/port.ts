@@ -17,6 +17,7 @@ export interface MemberCard {
   readonly s3Url: string | null;
   /** Weight in the ring: bytes that its data directories may hold. 0 for a witness. */
   readonly capacityBytes: number;
+  /** Release and format levels: see `parseHostVersion`. */
   readonly version: string;
 }
 

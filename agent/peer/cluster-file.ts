@@ -10,7 +10,8 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { codec } from '../../proto/codec.ts';
-import { ShoalError } from '../../proto/error.ts';
+import { hasCode, ShoalError } from '../../proto/error.ts';
+import { newestFormat } from '../../proto/format.ts';
 import { type ClusterId, type HostId, newClusterId } from '../../proto/ids.ts';
 import { ClusterFacts } from '../../proto/message/peer.ts';
 import { HostName } from '../../proto/message/roster.ts';
@@ -26,14 +27,23 @@ const checkFacts = checker('cluster file', ClusterFacts);
 export const checkHostName = checker('name', HostName);
 const welcomes = codec<unknown>('welcome');
 
-/** Undefined: this directory belongs to no cluster yet. Throws DAMAGED. */
+/** Undefined: this directory belongs to no cluster yet. Throws DAMAGED, or CONFLICT on data of a newer format. */
 export const readClusterFile = async (directory: string): Promise<ClusterFacts | undefined> => {
   const path = join(directory, 'cluster.json');
   const stored = await readFileIfExists(path);
   if (!stored) return undefined;
   try {
-    return checkFacts(JSON.parse(Buffer.from(stored).toString()));
+    const facts = JSON.parse(Buffer.from(stored).toString());
+    // Before the schema is checked, because a newer format may have changed this file too.
+    if (facts.format > newestFormat)
+      throw new ShoalError(
+        'CONFLICT',
+        `Cannot use ${JSON.stringify(directory)}: its data has format ${facts.format}, and this release reads ` +
+          `formats up to ${newestFormat}. Install a newer release`,
+      );
+    return checkFacts(facts);
   } catch (cause) {
+    if (hasCode(cause, 'CONFLICT')) throw cause;
     throw new ShoalError('DAMAGED', `Cannot read ${JSON.stringify(path)}: copy it from another host`, {
       cause,
     });
@@ -80,6 +90,7 @@ export const createCluster = async (
     founder: key.hostId,
     secret: toBase64Url(chance.bytes(32)),
     topic: toBase64Url(chance.bytes(32)),
+    format: newestFormat,
   };
   const clusterId = cluster.clusterId as ClusterId;
   const first = signStep(key, clusterId, {

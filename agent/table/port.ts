@@ -10,6 +10,7 @@
  * Every call may throw QUORUM_MISSED; after it a change may or may not have happened.
  */
 import type { Stamp } from '../../proto/stamp.ts';
+import type { RecordSchema } from '../membership/migrations.ts';
 
 export interface TableRange {
   /** Sort keys after this one (in the direction of the walk), excluded. */
@@ -41,8 +42,7 @@ export interface Tally {
   readonly weight: number;
 }
 
-export interface RowSchema<Row> {
-  readonly name: string;
+export interface RowSchema<Row> extends RecordSchema {
   /** What a row adds to `Tally.weight`, e.g. an object's bytes. Default 0. */
   weight?(row: Row): number;
   /**
@@ -114,9 +114,7 @@ export interface Rows<Row> {
   digest(partitionKey: string): Promise<string | undefined>;
 }
 
-export interface RegisterSchema {
-  readonly name: string;
-}
+export type RegisterSchema = RecordSchema;
 
 export interface Registers<Row> {
   get(partitionKey: string, sortKey: string): Promise<Row | undefined>;

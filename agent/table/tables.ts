@@ -10,6 +10,7 @@ import type { HostId } from '../../proto/ids.ts';
 import type { NamedRow } from '../../proto/message/row.ts';
 import { turn } from '../base/turn.ts';
 import { turnEnd } from '../base/turn-end.ts';
+import { type Formats, fixedFormats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
 import type { Rpc } from '../peer/port.ts';
 import type { Lives } from '../register/lives.ts';
@@ -76,6 +77,8 @@ export const openTables = (
     readonly rpc: Rpc;
     readonly ring: Ring;
     readonly members: Members;
+    /** Default: the newest level. */
+    readonly formats?: Formats;
     /** A namespace of its own. */
     readonly keyValue: KeyValue;
     /** Runs the work after the I/O of this turn. The simulator has turns of its own. */
@@ -86,7 +89,7 @@ export const openTables = (
   settings: CollectSettings &
     SplitSettings & { readonly compareEveryMs?: number; readonly scrubEveryMs?: number } = {},
 ): OpenTables => {
-  const { rpc, ring, members, runtime } = world;
+  const { rpc, ring, members, runtime, formats = fixedFormats() } = world;
   const keyValue = countWrites(world.keyValue);
   const { clock, timers, chance } = runtime;
   const log = runtime.log.with({ part: 'table' });
@@ -187,16 +190,16 @@ export const openTables = (
     }),
   );
 
-  const coordinator = { self, ring, findPlace, outbox: out, poller: poll, clock, timers };
+  const coordinator = { self, ring, findPlace, outbox: out, poller: poll, clock, timers, formats };
   const nextStampAt = stampSource(self);
   const names = new Set<string>();
   const claim = (name: string): void => {
     if (names.has(name)) throw new Error(`table "${name}" is opened twice`);
     names.add(name);
   };
-  const register = <Row>({ name }: RegisterSchema): Registers<Row> => {
-    claim(name);
-    return openRegisters({ ...coordinator, chance, registers, lead, soon: end.first }, { name });
+  const register = <Row>(schema: RegisterSchema): Registers<Row> => {
+    claim(schema.name);
+    return openRegisters({ ...coordinator, chance, registers, lead, soon: end.first }, schema);
   };
   const overdue = overdueTombstones({ ring, members, keyValue, clock }, settings);
   const states = register<CollectState>({ name: partitionTable });

@@ -12,6 +12,8 @@ const Signature = Type.String({ pattern: '^[A-Za-z0-9_-]{86}$' });
 /** 32 random or hashed bytes. */
 const Bytes32 = Type.String({ pattern: '^[A-Za-z0-9_-]{43}$' });
 const TimeMs = Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER });
+/** Absent: format 1. */
+const FormatLevel = Type.Optional(Type.Integer({ minimum: 1 }));
 
 /** Where a host listens. */
 export const HostAddresses = Type.Object({
@@ -68,6 +70,8 @@ export const JoinRequest = Type.Object({
   signature: Signature,
   name: HostName,
   nonce: Bytes32,
+  /** The newest level that the newcomer reads. */
+  format: FormatLevel,
 });
 export type JoinRequest = Static<typeof JoinRequest>;
 
@@ -85,6 +89,8 @@ export const ClusterFacts = Type.Object({
   /** Known to rostered hosts only; invites' secrets are derived from it. */
   secret: Bytes32,
   topic: Bytes32,
+  /** The level that the cluster writes. */
+  format: FormatLevel,
 });
 export type ClusterFacts = Static<typeof ClusterFacts>;
 

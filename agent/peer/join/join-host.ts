@@ -4,6 +4,7 @@
  * is welcomed again, anybody else finds the invite used.
  */
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
+import { firstFormat } from '../../../proto/format.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import {
   type ClusterFacts,
@@ -78,6 +79,11 @@ export const serveJoin = async (
     if (!inviteIsSigned(body, request.signature)) refuse('its signature is wrong');
     if (body.expiresAtMs <= clock.wallMs())
       refuse(`it expired at ${new Date(body.expiresAtMs).toISOString()}`);
+    if ((request.format ?? firstFormat) < (cluster.format ?? firstFormat))
+      throw new ShoalError(
+        'CONFLICT',
+        `Cannot join: the cluster uses format ${cluster.format}, which this release cannot read. Upgrade shoal first`,
+      );
     const namesake = roster
       .list()
       .find((member) => member.name === name && member.hostId !== newcomer.hostId);

@@ -12,6 +12,7 @@ import { tcp } from '@libp2p/tcp';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { type ErrorCode, errorTable, hasCode, ShoalError } from '../../../proto/error.ts';
+import { newestFormat } from '../../../proto/format.ts';
 import type { ClusterId, HostId } from '../../../proto/ids.ts';
 import { type ClusterFacts, JoinChallenge, JoinWelcome, Refusal } from '../../../proto/message/peer.ts';
 import { toBase64Url } from '../../base/bytes.ts';
@@ -77,7 +78,13 @@ const joinAt = async (joining: Joining, address: Multiaddr): Promise<JoinWelcome
       });
     const channel = joinChannel(stream, joinFrameBytesMax);
     const newcomerNonce = toBase64Url(joining.runtime.chance.bytes(32));
-    channel.send({ body: invite.body, signature: invite.signature, name, nonce: newcomerNonce });
+    channel.send({
+      body: invite.body,
+      signature: invite.signature,
+      name,
+      nonce: newcomerNonce,
+      format: newestFormat,
+    });
     const challenge = orRefusal(checkChallenge, await channel.receive(limit.signal));
     const parties = { newcomer: key.hostId, host, newcomerNonce, hostNonce: challenge.nonce };
     if (!proofIsRight(joinProof(invite.secret, 'cluster', parties), challenge.proof))

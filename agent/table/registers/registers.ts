@@ -2,8 +2,8 @@
  * Registers: compare-and-set per row by CASPaxos. A change is decided here, where `next` lives (`joint-change.ts`), and
  * made by the host that runs the register's changes (`lead.ts`).
  */
-import { codec } from '../../../proto/codec.ts';
 import { ShoalError } from '../../../proto/error.ts';
+import { migratingCodec } from '../../membership/migrations.ts';
 import type { Chance } from '../../runtime/ports.ts';
 import { combinedChangesMax, rowBytesMax, rowWaitersMax } from '../limits.ts';
 import type { RegisterSchema, Registers } from '../port.ts';
@@ -32,7 +32,7 @@ interface Waiting<Row> extends Caller<Row> {
 }
 
 export const openRegisters = <Row>(world: RegisterCoordinator, schema: RegisterSchema): Registers<Row> => {
-  const rows = codec<Row>(schema.name);
+  const rows = migratingCodec<Row>(schema, world.formats);
 
   /** Where owners do not agree the host that runs the changes settles it: it knows whether one is on its way. */
   const read = async (place: Place, sortKey: string): Promise<Seen> => {

@@ -7,6 +7,7 @@ import type { Along } from '../../../proto/message/row.ts';
 import type { AnswerOf, Operation } from '../../../proto/message/table.ts';
 import { compareStamps, type Stamp } from '../../../proto/stamp.ts';
 import { compareBytes } from '../../base/bytes.ts';
+import type { Formats } from '../../membership/formats.ts';
 import { countLives } from '../../register/lives.ts';
 import { hasQuorum } from '../../register/quorum.ts';
 import type { Clock, Timers } from '../../runtime/ports.ts';
@@ -24,6 +25,7 @@ export interface Coordinator {
   readonly poller: Poller;
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly formats?: Formats;
 }
 
 /** What a quorum holds of a row. */

@@ -18,12 +18,12 @@
  * the row would show its value, that of a later put, and its value again. An owner that holds a newer stamp when the
  * put comes has met one that ran beside it: as if it came a moment later, and so this one counts as done.
  */
-import { codec } from '../../../proto/codec.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { alongMax } from '../../../proto/message/row.ts';
 import type { Operation } from '../../../proto/message/table.ts';
 import { nextStamp, type Stamp } from '../../../proto/stamp.ts';
+import { migratingCodec } from '../../membership/migrations.ts';
 import { clockSetBackMsMin, rowBytesMax } from '../limits.ts';
 import type { Companion, Page, RowForPut, RowSchema, Rows, TableRange } from '../port.ts';
 import { withView } from '../quorum/view.ts';
@@ -73,7 +73,7 @@ export const openRows = <Row>(
   fences?: Rows<true>,
 ): Rows<Row> => {
   const watch = openWatch(schema.name, fences, world.clock);
-  const rows = codec<Row>(schema.name);
+  const rows = migratingCodec<Row>(schema, world.formats);
   /** Where one row is, and where it has gone meanwhile. */
   const at = <T>(partitionKey: string, sortKey: string, work: (place: Place) => Promise<T>): Promise<T> =>
     router.at(partitionKey, { key: encodeSortKey(sortKey) }, work);

@@ -217,7 +217,11 @@ export const diskTargets = async (): Promise<readonly Target[]> => {
       [{ table: 'thing', partitionKey: 'p', rows: 1, weight: 1, digest: new Uint8Array(16) }],
     ),
     packedTarget(
-      { name: 'member card', refusals: ['DAMAGED'], run: (bytes) => memberStore(always(bytes), log).cards() },
+      {
+        name: 'member card',
+        refusals: ['DAMAGED'],
+        run: (bytes) => memberStore(always(bytes), log, () => 1).cards(),
+      },
       [{ host: other.hostId, incarnation: 2, card }],
     ),
     packedTarget(

@@ -1,0 +1,32 @@
+/** Ties the cluster's format level to `cluster.json`, the member card and the rpc. */
+import { firstFormat, formatHostVersion, newestFormat } from '../../proto/format.ts';
+import type { ClusterFacts } from '../../proto/message/peer.ts';
+import { fenceOldHosts } from '../membership/format-fence.ts';
+import { type Formats, openFormats } from '../membership/formats.ts';
+import type { OwnMembers } from '../membership/members.ts';
+import { writeClusterFile } from '../peer/cluster-file.ts';
+import type { Peer } from '../peer/open-peer.ts';
+import type { Rpc } from '../peer/port.ts';
+import type { Runtime } from '../runtime/ports.ts';
+import { version } from './version.ts';
+
+export const cardVersion = (cluster: ClusterFacts): string =>
+  formatHostVersion({ release: version, reads: newestFormat, writes: cluster.format ?? firstFormat });
+
+/** The returned rpc is for every layer above membership. */
+export const openHostFormats = async (
+  {
+    runtime,
+    peer,
+    members,
+  }: { readonly runtime: Runtime; readonly peer: Peer; readonly members: OwnMembers },
+  directory: string,
+): Promise<{ readonly formats: Formats & { stop(): void }; readonly rpc: Rpc }> => {
+  const save = async (format: number): Promise<void> => {
+    await writeClusterFile(directory, { ...peer.cluster, format });
+    // Joining hosts are checked against these facts and receive a copy of them.
+    peer.cluster.format = format;
+  };
+  const formats = await openFormats({ runtime, members, save });
+  return { formats, rpc: fenceOldHosts(peer.rpc, members, formats) };
+};
