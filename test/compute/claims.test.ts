@@ -1,5 +1,5 @@
 import test from 'ava';
-import { openClaims } from '../../agent/compute/claims.ts';
+import { openClaims } from '../../agent/compute/host/claims.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 
 const one = { vcpus: 1, memoryMiB: 128, diskGiB: 1, zone: null };

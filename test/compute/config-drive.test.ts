@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { metaDataOf } from '../../agent/compute/config-drive.ts';
 import { buildIso } from '../../agent/compute/hypervisor/iso9660.ts';
+import { metaDataOf } from '../../agent/compute/metadata/config-drive.ts';
 import { aServer } from './samples.ts';
 
 /** A reader of its own: finds files by walking the Joliet tree. */

@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { type BootImage, openImageFiles } from '../../agent/compute/image-files.ts';
+import { type BootImage, openImageFiles } from '../../agent/compute/host/image-files.ts';
 import { hasCode } from '../../proto/error.ts';
 import { fakeRuntime } from '../fake/http.ts';
 

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { openClaims } from '../../agent/compute/claims.ts';
+import { openClaims } from '../../agent/compute/host/claims.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import { sub } from '../../agent/store/namespace.ts';
 import { proveHypervisor } from '../conform/hypervisor.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { compilePattern } from '../../agent/compute/pattern.ts';
+import { compilePattern } from '../../agent/compute/api/pattern.ts';
 import { cpuMs } from '../cpu-time.ts';
 
 test('pattern: a hostile one ends in no time, a wrong one is refused', (t) => {

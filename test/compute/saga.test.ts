@@ -1,9 +1,9 @@
 import test from 'ava';
-import { type Claims, openClaims } from '../../agent/compute/claims.ts';
-import { type CreateState, createSaga } from '../../agent/compute/create-saga.ts';
-import type { HostCalls } from '../../agent/compute/host-calls.ts';
+import { type Claims, openClaims } from '../../agent/compute/host/claims.ts';
+import type { HostCalls } from '../../agent/compute/host/host-calls.ts';
 import { openPromises } from '../../agent/compute/place/promises.ts';
 import { bootKey, indexPartition, openRecords } from '../../agent/compute/records.ts';
+import { type CreateState, createSaga } from '../../agent/compute/server/create-saga.ts';
 import type { Members } from '../../agent/membership/port.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import { ShoalError } from '../../proto/error.ts';

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { generateKey, type KeyAlgorithm, parsePublicKey } from '../../agent/compute/ssh-key.ts';
+import { generateKey, type KeyAlgorithm, parsePublicKey } from '../../agent/compute/key-pair/ssh-key.ts';
 
 /** Of Debian's openssh-client. */
 const openSsh = 'ssh-keygen';

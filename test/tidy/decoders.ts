@@ -22,7 +22,7 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/cluster/events.ts': 'a cursor: JSON of whole numbers, refused in one place',
   'agent/cluster/upkeep.ts': 'one schema over the answer of a host',
   'agent/compose/watermark.ts': 'targets "watermark" and "watermark book"',
-  'agent/compute/claims.ts': 'own store only',
+  'agent/compute/host/claims.ts': 'own store only',
   'agent/compute/hypervisor/console-log.ts': 'gives bytes as they are',
   'agent/compute/hypervisor/qemu.ts': 'its answers come through qmp.ts',
   'agent/http/body.ts': 'target "json body" and the routes behind it',

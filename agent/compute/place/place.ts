@@ -3,7 +3,7 @@
  * gossip tells may be seconds old, so this is advice; the claim at the host decides.
  */
 import type { Member } from '../../membership/port.ts';
-import type { Room } from '../claims.ts';
+import type { Room } from '../host/claims.ts';
 
 export interface Placement extends Room {
   /** Only hosts of this zone. Null: any. */

@@ -1,7 +1,7 @@
 /** Room that this agent has just placed servers in, kept until the host's own vitals tell of it. */
 import type { Members } from '../../membership/port.ts';
 import type { Clock } from '../../runtime/ports.ts';
-import type { Room } from '../claims.ts';
+import type { Room } from '../host/claims.ts';
 import type { Promised } from './place.ts';
 
 /** Vitals go out at least every 30 s: after that they have told of it, or the host is gone. */

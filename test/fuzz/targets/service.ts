@@ -1,8 +1,8 @@
 /** What clients send: tokens, JSON bodies of all routes, headers, object paths, listings' queries, images, keys. */
 
-import { readMicroversion } from '../../../agent/compute/microversion.ts';
-import { compilePattern } from '../../../agent/compute/pattern.ts';
-import { parsePublicKey } from '../../../agent/compute/ssh-key.ts';
+import { readMicroversion } from '../../../agent/compute/api/microversion.ts';
+import { compilePattern } from '../../../agent/compute/api/pattern.ts';
+import { parsePublicKey } from '../../../agent/compute/key-pair/ssh-key.ts';
 import { compileCheck } from '../../../agent/http/validate.ts';
 import { parseEnd } from '../../../agent/identity/api/end.ts';
 import { issueToken, readToken } from '../../../agent/identity/token.ts';

@@ -2,8 +2,8 @@
  * What a guest learns of itself, as OpenStack writes it: a disk labelled config-2 with openstack/latest/*.
  * https://docs.openstack.org/nova/latest/user/metadata.html
  */
-import { buildIso } from './hypervisor/iso9660.ts';
-import type { Server, ServerBoot } from './records.ts';
+import { buildIso } from '../hypervisor/iso9660.ts';
+import type { Server, ServerBoot } from '../records.ts';
 
 const json = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value));
 

@@ -2,14 +2,11 @@
  * The steps of a keeper: each does one thing to one machine and writes what came of it into the server's record,
  * unless the record has moved on meanwhile; then the next look decides anew.
  */
-import { asShoalError } from '../../proto/error.ts';
-import { GiB } from '../../proto/units.ts';
-import type { Journal } from '../journal/port.ts';
-import type { Runtime } from '../runtime/ports.ts';
-import type { Claims, Room } from './claims.ts';
-import { buildConfigDrive } from './config-drive.ts';
-import type { Hypervisor } from './hypervisor/port.ts';
-import type { ImageFiles } from './image-files.ts';
+import { asShoalError } from '../../../proto/error.ts';
+import { GiB } from '../../../proto/units.ts';
+import type { Journal } from '../../journal/port.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import type { Hypervisor } from '../hypervisor/port.ts';
 import {
   buildAttemptsMax,
   claimGraceMs,
@@ -17,10 +14,13 @@ import {
   restartsMax,
   restartWindowMs,
   shutdownGraceMs,
-} from './limits.ts';
-import { bootKey, indexPartition, type Records, type Server } from './records.ts';
+} from '../limits.ts';
+import { buildConfigDrive } from '../metadata/config-drive.ts';
+import { bootKey, indexPartition, type Records, type Server } from '../records.ts';
+import { failed } from '../server/server-state.ts';
+import type { Claims, Room } from './claims.ts';
+import type { ImageFiles } from './image-files.ts';
 import type { Step } from './server-plan.ts';
-import { failed } from './server-state.ts';
 
 export interface KeeperParts {
   readonly runtime: Runtime;

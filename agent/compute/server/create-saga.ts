@@ -15,16 +15,16 @@
  * An undo leaves the server that clients know of in ERROR (rejected: removing it; a server that vanishes explains
  * nothing), unless it was never recorded.
  */
-import { hasCode, ShoalError } from '../../proto/error.ts';
-import type { SagaKind } from '../flow/port.ts';
-import type { Members } from '../membership/port.ts';
-import type { Runtime } from '../runtime/ports.ts';
-import type { HostCalls } from './host-calls.ts';
-import { roomOf } from './keeper-steps.ts';
-import { candidatesMax } from './limits.ts';
-import { rankHosts } from './place/place.ts';
-import type { Promises } from './place/promises.ts';
-import { bootKey, indexPartition, type Records, type Server, type ServerBoot } from './records.ts';
+import { hasCode, ShoalError } from '../../../proto/error.ts';
+import type { SagaKind } from '../../flow/port.ts';
+import type { Members } from '../../membership/port.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import type { HostCalls } from '../host/host-calls.ts';
+import { roomOf } from '../host/keeper-steps.ts';
+import { candidatesMax } from '../limits.ts';
+import { rankHosts } from '../place/place.ts';
+import type { Promises } from '../place/promises.ts';
+import { bootKey, indexPartition, type Records, type Server, type ServerBoot } from '../records.ts';
 import { failed } from './server-state.ts';
 
 export interface CreateState {

@@ -2,8 +2,8 @@
  * What a keeper does next for one server: wanted and actual in, one step out. Pure. After the step it looks again,
  * so a step needs only to lead nearer.
  */
-import type { Power } from './hypervisor/port.ts';
-import type { Server, VmState } from './records.ts';
+import type { Power } from '../hypervisor/port.ts';
+import type { Server, VmState } from '../records.ts';
 
 export type Step =
   | { readonly do: 'nothing' }

@@ -1,12 +1,12 @@
 /** The cloud around the servers over HTTP: limits, zones, hosts. */
 import { createHash } from 'node:crypto';
-import { ShoalError } from '../../proto/error.ts';
-import { isAdmin, principalOf } from '../http/port.ts';
-import type { Member } from '../membership/port.ts';
+import { ShoalError } from '../../../proto/error.ts';
+import { isAdmin, principalOf } from '../../http/port.ts';
+import type { Member } from '../../membership/port.ts';
+import { keyPairsPerUserMax, metadataItemsMax, serversPerProjectMax } from '../limits.ts';
+import { projectOf } from '../server/servers.ts';
 import { type Context, param, type Serve } from './context.ts';
-import { keyPairsPerUserMax, metadataItemsMax, serversPerProjectMax } from './limits.ts';
 import { longTimeText } from './server-view.ts';
-import { projectOf } from './servers.ts';
 
 /** Nova's word for no bound. */
 const unlimited = -1;

@@ -1,12 +1,12 @@
 /** Servers as their users change them: every request is one change of the record, then a poke to its host. */
-import { ShoalError } from '../../proto/error.ts';
-import { isAdmin, type Principal } from '../http/port.ts';
-import type { Members } from '../membership/port.ts';
-import type { Runtime } from '../runtime/ports.ts';
-import { walkRows } from '../table/rows/walk-rows.ts';
-import type { HostCalls } from './host-calls.ts';
-import { metadataItemsMax, serversPerProjectMax, walkPageRows } from './limits.ts';
-import { bootKey, indexPartition, indexPartitions, type Records, type Server } from './records.ts';
+import { ShoalError } from '../../../proto/error.ts';
+import { isAdmin, type Principal } from '../../http/port.ts';
+import type { Members } from '../../membership/port.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { walkRows } from '../../table/rows/walk-rows.ts';
+import type { HostCalls } from '../host/host-calls.ts';
+import { metadataItemsMax, serversPerProjectMax, walkPageRows } from '../limits.ts';
+import { bootKey, indexPartition, indexPartitions, type Records, type Server } from '../records.ts';
 import { applyDelete, applyRequest, type RequestName } from './server-state.ts';
 
 export type Metadata = Readonly<Record<string, string>>;

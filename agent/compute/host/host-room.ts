@@ -1,8 +1,8 @@
 /** What this host has to give away, and what of it is given: for claims and for the vitals that others place by. */
 import { statfsSync } from 'node:fs';
 import { availableParallelism, loadavg, totalmem } from 'node:os';
-import { GiB, MiB } from '../../proto/units.ts';
-import type { Vitals } from '../membership/port.ts';
+import { GiB, MiB } from '../../../proto/units.ts';
+import type { Vitals } from '../../membership/port.ts';
 import type { Claims, Room } from './claims.ts';
 
 export interface RoomSettings {

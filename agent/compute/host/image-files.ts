@@ -8,13 +8,13 @@
 import { createHash } from 'node:crypto';
 import { mkdir, open, readdir, rename, rm, stat, statfs, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ShoalError } from '../../proto/error.ts';
-import { syncFolder } from '../base/atomic-file.ts';
-import { serial } from '../base/serial.ts';
-import type { Content, ContentStore } from '../chunk/port.ts';
-import type { Principal } from '../http/port.ts';
-import type { Runtime } from '../runtime/ports.ts';
-import { imageFetchesMax, imageIdleMs, imageReserveBytes } from './limits.ts';
+import { ShoalError } from '../../../proto/error.ts';
+import { syncFolder } from '../../base/atomic-file.ts';
+import { serial } from '../../base/serial.ts';
+import type { Content, ContentStore } from '../../chunk/port.ts';
+import type { Principal } from '../../http/port.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { imageFetchesMax, imageIdleMs, imageReserveBytes } from '../limits.ts';
 
 /** What compute sees of an image. */
 export interface BootImage {

@@ -1,10 +1,10 @@
 /** `POST /servers/ID/action`: one key names what to do. */
-import { ShoalError } from '../../proto/error.ts';
-import type { computeRoutes } from '../../proto/rest/compute.ts';
-import { textOf } from '../base/text.ts';
-import { type ApiAnswer, type ApiRequest, principalOf } from '../http/port.ts';
+import { ShoalError } from '../../../proto/error.ts';
+import type { computeRoutes } from '../../../proto/rest/compute.ts';
+import { textOf } from '../../base/text.ts';
+import { type ApiAnswer, type ApiRequest, principalOf } from '../../http/port.ts';
+import type { RequestName } from '../server/server-state.ts';
 import { type Context, param, record, type Serve } from './context.ts';
-import type { RequestName } from './server-state.ts';
 
 type Act = (context: Context, request: ApiRequest, value: unknown) => Promise<ApiAnswer>;
 

@@ -1,9 +1,9 @@
 /** Which servers a listing shows, in which order, and where it goes on: pure, but for reading the query. */
-import { ShoalError } from '../../proto/error.ts';
-import { listingMax } from './limits.ts';
+import { ShoalError } from '../../../proto/error.ts';
+import { listingMax } from '../limits.ts';
+import type { Server } from '../records.ts';
+import { powerStateOf, statusOf } from '../server/server-state.ts';
 import { compilePattern } from './pattern.ts';
-import type { Server } from './records.ts';
-import { powerStateOf, statusOf } from './server-state.ts';
 import { addressesOf } from './server-view.ts';
 
 type Test = (server: Server) => boolean;

@@ -8,13 +8,13 @@
  * its disk; the machines lead to what nobody wants any more. A record that cannot be read is left for the next look:
  * nothing is ever ended on a guess.
  */
-import { ShoalError } from '../../proto/error.ts';
-import { mapLimit } from '../base/map-limit.ts';
-import { startReconciler } from '../flow/reconciler.ts';
-import { walkRows } from '../table/rows/walk-rows.ts';
+import { ShoalError } from '../../../proto/error.ts';
+import { mapLimit } from '../../base/map-limit.ts';
+import { startReconciler } from '../../flow/reconciler.ts';
+import { walkRows } from '../../table/rows/walk-rows.ts';
+import { keeperParallelMax, keeperPeriodMs, looksInARowMax, walkPageRows } from '../limits.ts';
+import { indexPartition, type Server } from '../records.ts';
 import { type KeeperParts, openKeeperSteps } from './keeper-steps.ts';
-import { keeperParallelMax, keeperPeriodMs, looksInARowMax, walkPageRows } from './limits.ts';
-import { indexPartition, type Server } from './records.ts';
 import { planServer } from './server-plan.ts';
 
 export interface Keeper {

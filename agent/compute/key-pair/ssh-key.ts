@@ -3,7 +3,7 @@
  * OpenSSH's PROTOCOL.key.
  */
 import { createHash, generateKeyPairSync, type JsonWebKey } from 'node:crypto';
-import { ShoalError } from '../../proto/error.ts';
+import { ShoalError } from '../../../proto/error.ts';
 
 export type KeyAlgorithm = 'ed25519' | 'ecdsa' | 'rsa';
 

@@ -1,8 +1,8 @@
 /** What the handlers of compute share. */
 
-import type { CreateServer } from '../../proto/rest/compute/server.ts';
-import type { Route } from '../../proto/rest/route.ts';
-import { textOf } from '../base/text.ts';
+import type { CreateServer } from '../../../proto/rest/compute/server.ts';
+import type { Route } from '../../../proto/rest/route.ts';
+import { textOf } from '../../base/text.ts';
 import {
   type ApiAnswer,
   type ApiRequest,
@@ -10,15 +10,15 @@ import {
   isAdmin,
   type Principal,
   principalOf,
-} from '../http/port.ts';
-import type { Journal } from '../journal/port.ts';
-import type { Members } from '../membership/port.ts';
-import type { Created } from './create-server.ts';
-import type { Flavors } from './flavors.ts';
-import type { KeyPairs } from './key-pairs.ts';
+} from '../../http/port.ts';
+import type { Journal } from '../../journal/port.ts';
+import type { Members } from '../../membership/port.ts';
+import type { Flavors } from '../flavors.ts';
+import type { KeyPairs } from '../key-pair/key-pairs.ts';
+import type { Created } from '../server/create-server.ts';
+import type { Servers } from '../server/servers.ts';
 import type { Microversion } from './microversion.ts';
 import type { Viewer } from './server-view.ts';
-import type { Servers } from './servers.ts';
 
 export interface Context {
   readonly members: Members;

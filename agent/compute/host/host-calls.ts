@@ -1,12 +1,12 @@
 /** What hosts ask of each other for compute, both ends: small requests over rpc. */
-import { ShoalError } from '../../proto/error.ts';
-import type { HostId } from '../../proto/ids.ts';
-import type { Rpc } from '../peer/port.ts';
-import type { Clock } from '../runtime/ports.ts';
+import { ShoalError } from '../../../proto/error.ts';
+import type { HostId } from '../../../proto/ids.ts';
+import type { Rpc } from '../../peer/port.ts';
+import type { Clock } from '../../runtime/ports.ts';
+import type { Hypervisor } from '../hypervisor/port.ts';
+import { claimTimeoutMs, consoleAnswerBytesMax, consoleTimeoutMs } from '../limits.ts';
 import type { Claims, Room } from './claims.ts';
-import type { Hypervisor } from './hypervisor/port.ts';
 import type { Keeper } from './keeper.ts';
-import { claimTimeoutMs, consoleAnswerBytesMax, consoleTimeoutMs } from './limits.ts';
 
 export interface ClaimRequest extends Room {
   readonly serverId: string;

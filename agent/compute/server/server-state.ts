@@ -7,8 +7,8 @@
  *       v         v  │              │           error ── reboot HARD ──> active
  *     error     paused ─────────────┘ (host restarted)
  */
-import { ShoalError } from '../../proto/error.ts';
-import type { Server, TaskState, VmState } from './records.ts';
+import { ShoalError } from '../../../proto/error.ts';
+import type { Server, TaskState, VmState } from '../records.ts';
 
 interface Request {
   /** Nova's name in `Cannot 'start' instance …`. */

@@ -1,8 +1,8 @@
 /** Records as Nova's JSON. */
 import { createHash } from 'node:crypto';
-import type { Member, Members } from '../membership/port.ts';
-import type { Flavor, KeyPair, Server } from './records.ts';
-import { powerStateOf, statusOf } from './server-state.ts';
+import type { Member, Members } from '../../membership/port.ts';
+import type { Flavor, KeyPair, Server } from '../records.ts';
+import { powerStateOf, statusOf } from '../server/server-state.ts';
 
 export interface Viewer {
   /** E.g. `http://127.0.0.1:5001`. */

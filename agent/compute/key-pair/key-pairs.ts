@@ -1,8 +1,8 @@
 /** Key pairs: each user's own, whatever project they work in. The private half is told once and never kept. */
-import { ShoalError } from '../../proto/error.ts';
-import type { Runtime } from '../runtime/ports.ts';
-import { keyPairsPerUserMax } from './limits.ts';
-import type { KeyPair, Records } from './records.ts';
+import { ShoalError } from '../../../proto/error.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { keyPairsPerUserMax } from '../limits.ts';
+import type { KeyPair, Records } from '../records.ts';
 import { generateKey, type KeyAlgorithm, type PublicKey, parsePublicKey } from './ssh-key.ts';
 
 export interface KeyPairs {

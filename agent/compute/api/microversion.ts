@@ -3,7 +3,7 @@
  * 2.2 gives key pairs a type and other statuses; what lies above is not served.
  */
 import type { IncomingHttpHeaders } from 'node:http';
-import { ShoalError } from '../../proto/error.ts';
+import { ShoalError } from '../../../proto/error.ts';
 
 export const oldest = '2.1';
 export const newest = '2.2';

@@ -5,8 +5,8 @@
  *
  * Thompson's construction, run on sets of states.
  */
-import { ShoalError } from '../../proto/error.ts';
-import { patternCharsMax } from './limits.ts';
+import { ShoalError } from '../../../proto/error.ts';
+import { patternCharsMax } from '../limits.ts';
 
 type Test = (char: string) => boolean;
 type State =

@@ -1,19 +1,19 @@
 /** From a checked request to sagas that make its servers. All that is random is drawn here, before they start. */
-import { hasCode, ShoalError } from '../../proto/error.ts';
-import { newUuid } from '../../proto/ids.ts';
-import type { CreateServer } from '../../proto/rest/compute/server.ts';
-import { deadline } from '../base/deadline.ts';
-import { textOf } from '../base/text.ts';
-import type { Sagas } from '../flow/port.ts';
-import type { Principal } from '../http/port.ts';
-import type { Members } from '../membership/port.ts';
-import type { Chance, Runtime } from '../runtime/ports.ts';
+import { hasCode, ShoalError } from '../../../proto/error.ts';
+import { newUuid } from '../../../proto/ids.ts';
+import type { CreateServer } from '../../../proto/rest/compute/server.ts';
+import { deadline } from '../../base/deadline.ts';
+import { textOf } from '../../base/text.ts';
+import type { Sagas } from '../../flow/port.ts';
+import type { Principal } from '../../http/port.ts';
+import type { Members } from '../../membership/port.ts';
+import type { Chance, Runtime } from '../../runtime/ports.ts';
+import type { Flavors } from '../flavors.ts';
+import type { BootImages } from '../host/image-files.ts';
+import type { KeyPairs } from '../key-pair/key-pairs.ts';
+import { recordTimeoutMs, serversPerProjectMax } from '../limits.ts';
+import type { Flavor, Server, ServerBoot } from '../records.ts';
 import { type CreateState, createSagaName } from './create-saga.ts';
-import type { Flavors } from './flavors.ts';
-import type { BootImages } from './image-files.ts';
-import type { KeyPairs } from './key-pairs.ts';
-import { recordTimeoutMs, serversPerProjectMax } from './limits.ts';
-import type { Flavor, Server, ServerBoot } from './records.ts';
 import {
   checkImageFits,
   checkSecurityGroups,

@@ -1,5 +1,5 @@
 /** Which function answers which route of the table. */
-import type { computeRoutes } from '../../proto/rest/compute.ts';
+import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import type { Serve } from './context.ts';
 import * as action from './serve-action.ts';
 import * as cloud from './serve-cloud.ts';

@@ -2,9 +2,9 @@
  * The book of a host's room: which server has how much of it. The host is the only authority on its own capacity;
  * a claim is decided and on disk before it is answered, so two callers for the last room cannot both have it.
  */
-import { codec } from '../../proto/codec.ts';
-import { ShoalError } from '../../proto/error.ts';
-import type { KeyValue, KeyValueReader } from '../store/key-value.ts';
+import { codec } from '../../../proto/codec.ts';
+import { ShoalError } from '../../../proto/error.ts';
+import type { KeyValue, KeyValueReader } from '../../store/key-value.ts';
 
 export interface Room {
   readonly vcpus: number;

@@ -1,5 +1,5 @@
 /** What this API is: versions, extensions. */
-import { ShoalError } from '../../proto/error.ts';
+import { ShoalError } from '../../../proto/error.ts';
 import { param, type Serve } from './context.ts';
 import { newest, oldest } from './microversion.ts';
 

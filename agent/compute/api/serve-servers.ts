@@ -1,9 +1,10 @@
 /** Servers over HTTP. */
-import { ShoalError } from '../../proto/error.ts';
-import type { computeRoutes } from '../../proto/rest/compute.ts';
-import { type ApiAnswer, type ApiRequest, principalOf } from '../http/port.ts';
+import { ShoalError } from '../../../proto/error.ts';
+import type { computeRoutes } from '../../../proto/rest/compute.ts';
+import { type ApiAnswer, type ApiRequest, principalOf } from '../../http/port.ts';
+import type { Server } from '../records.ts';
+import { projectOf } from '../server/servers.ts';
 import { type Context, isTrue, param, record, type Serve, viewerOf } from './context.ts';
-import type { Server } from './records.ts';
 import { pickServers } from './server-listing.ts';
 import {
   hostNameOf,
@@ -14,7 +15,6 @@ import {
   viewServerBrief,
   viewServerDetail,
 } from './server-view.ts';
-import { projectOf } from './servers.ts';
 
 type Routes = typeof computeRoutes;
 
