@@ -5,6 +5,7 @@
  *   join TOKEN [options]    one of an existing cluster
  *   run --data DIR          the agent, until SIGTERM
  *   halt --data DIR         end the machines that a stopped agent left running
+ *   check-config FILE...    check configuration files
  */
 import { mkdir } from 'node:fs/promises';
 import { resolve } from 'node:path';
@@ -13,6 +14,7 @@ import { asShoalError, errorTable, ShoalError } from '../proto/error.ts';
 import { type ClusterHost, haltMachines, initHost, joinHost } from './compose/host.ts';
 import type { HostOptions } from './compose/host-config.ts';
 import { runAgent } from './compose/run-agent.ts';
+import { checkConfigFile } from './compose/settings.ts';
 import type { LogLevel } from './runtime/system/log.ts';
 import { systemRuntime } from './runtime/system/runtime.ts';
 import { giveBackSpareHeap } from './runtime/system/spare-heap.ts';
@@ -86,6 +88,12 @@ const commands: Readonly<Record<string, () => Promise<void>>> = {
   run() {
     giveBackSpareHeap(runtime.timers);
     return runAgent({ runtime }, directory());
+  },
+  async 'check-config'() {
+    for (const file of positionals.slice(1)) {
+      checkConfigFile(file);
+      process.stdout.write(`${file} is valid.\n`);
+    }
   },
   halt: () => haltMachines({ runtime: quiet }, directory()),
 };

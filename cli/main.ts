@@ -2,6 +2,7 @@
 import { Command, CommanderError } from 'commander';
 import { asShoalError, errorTable } from '../proto/error.ts';
 import { agentCommands } from './command/agent.ts';
+import { configCommands } from './command/config.ts';
 import { devCommands } from './command/dev.ts';
 import { eventCommands } from './command/event.ts';
 import { hostCommands } from './command/host.ts';
@@ -24,6 +25,7 @@ const program = new Command('shoal')
 for (const add of [
   agentCommands,
   hostCommands,
+  configCommands,
   layoutCommands,
   repairCommands,
   eventCommands,

@@ -3,7 +3,6 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ClusterId } from '../../proto/ids.ts';
 import { type Chunks, openChunks } from '../chunk/chunks.ts';
-import type { Settings } from '../cluster/settings/schema.ts';
 import { openSagas, type RunningSagas } from '../flow/sagas.ts';
 import { type OpenJournal, openJournal } from '../journal/open-journal.ts';
 import type { Formats } from '../membership/formats.ts';
@@ -20,7 +19,6 @@ import type { Node } from './node.ts';
 import { profiles } from './profiles.ts';
 
 export interface Core extends Node {
-  readonly settings: Settings;
   readonly members: OwnMembers;
   readonly formats: Formats;
   readonly ring: OwnRing;
@@ -59,7 +57,6 @@ export const openCore = async (node: Node): Promise<Core> => {
   });
   const { formats, rpc } = await openHostFormats({ runtime, peer, members }, directory);
   closing('formats', formats.stop);
-  const settings: Settings = { current: () => config, onChange: () => {} };
 
   const ring = openRing(
     { runtime, rpc, gossip, roster, members, signer: hostSigner, keyValue: sub(keyValue, 'ring') },
@@ -104,7 +101,6 @@ export const openCore = async (node: Node): Promise<Core> => {
     ...node,
     peer: { ...peer, rpc },
     formats,
-    settings,
     members,
     ring,
     tables,

@@ -2,17 +2,16 @@
  * `config.json`: what this host was told when it was made, read at every start. Written last by `init` and `join`:
  * where it stands, the host belongs to a cluster.
  */
-import { existsSync, readFileSync, statfsSync, statSync } from 'node:fs';
+import { existsSync, statfsSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
-import { Value } from 'typebox/value';
-import { asShoalError, ShoalError } from '../../proto/error.ts';
+import { hasCode, ShoalError } from '../../proto/error.ts';
 import { writeFileAtomic } from '../base/atomic-file.ts';
+import { readConfigFile } from '../cluster/settings/config-file.ts';
 import { chunkDirectoriesMax } from '../cluster/settings/host-schema.ts';
-import { HostConfig } from '../cluster/settings/schema.ts';
+import type { HostConfig } from '../cluster/settings/schema.ts';
 import { parseSize } from '../cluster/settings/size.ts';
-import { parseHostPort } from '../peer/discovery/address-book.ts';
-import { parseSeed } from '../peer/discovery/seeds.ts';
+import { settingsSchema, validate } from '../cluster/settings/validate.ts';
 import { profiles } from './profiles.ts';
 
 export type { HostConfig };
@@ -33,9 +32,9 @@ const portDefault = 9700;
 /** Left to the system, logs and image caches on the disk that holds the data. */
 const diskShareDefault = 0.9;
 
-const fileOf = (directory: string): string => join(directory, 'config.json');
+export const configFileOf = (directory: string): string => join(directory, 'config.json');
 
-export const hasConfig = (directory: string): boolean => existsSync(fileOf(directory));
+export const hasConfig = (directory: string): boolean => existsSync(configFileOf(directory));
 
 const wholeNumber = (option: string, text: string): number => {
   const value = Number(text);
@@ -88,7 +87,7 @@ export const planConfig = (options: HostOptions): Omit<HostConfig, 'hostId'> => 
       `Cannot use --profile ${profile}: it is one of ${Object.keys(profiles).join(', ')}`,
     );
   const chunkDirectories = options.chunks && chunkDirectoriesOf(options.chunks);
-  return {
+  const planned: Omit<HostConfig, 'hostId'> = {
     version: 1,
     name,
     zone: options.zone ?? name,
@@ -102,54 +101,26 @@ export const planConfig = (options: HostOptions): Omit<HostConfig, 'hostId'> => 
     region: 'RegionOne',
     ...(chunkDirectories && { chunkDirectories }),
   };
+  // Only --address, --port and --zone can still be wrong, and their settings have the same names.
+  const { error } = validate(settingsSchema, { ...planned, hostId: '' });
+  if (error) throw new ShoalError('BAD_REQUEST', `Cannot use --${error.path[0]}: it ${error.message}`);
+  return planned;
 };
 
 export const writeConfig = (directory: string, config: HostConfig): Promise<void> =>
-  writeFileAtomic(fileOf(directory), JSON.stringify(config, null, 2));
+  writeFileAtomic(configFileOf(directory), JSON.stringify(config, null, 2));
 
-/** What the schema cannot say. Throws BAD_REQUEST. */
-const checkMeetingPoints = ({ seeds = [], bootstrap = [] }: HostConfig): void => {
-  for (const seed of seeds) parseSeed(seed);
-  for (const node of bootstrap)
-    if (!parseHostPort(node))
-      throw new ShoalError(
-        'BAD_REQUEST',
-        `Cannot use bootstrap node ${JSON.stringify(node)}: it has the form HOST:PORT`,
-      );
-};
-
+/** Throws NOT_FOUND if the directory is not a host's, and what `readConfigFile` throws. */
 export const readConfig = (directory: string): HostConfig => {
-  if (!hasConfig(directory))
+  try {
+    return readConfigFile(configFileOf(directory)).config;
+  } catch (error) {
+    if (!hasCode(error, 'NOT_FOUND')) throw error;
     throw new ShoalError(
       'NOT_FOUND',
-      `Cannot run an agent in ${resolve(directory)}: it belongs to no cluster; shoal init or shoal join makes it one of one`,
-    );
-  let found: unknown;
-  try {
-    found = JSON.parse(readFileSync(fileOf(directory), 'utf8'));
-  } catch (cause) {
-    throw new ShoalError(
-      'DAMAGED',
-      `Cannot read ${fileOf(directory)}: write it anew like another host's, with this host's own name, address, port and ` +
-        `hostId (${cause instanceof Error ? cause.message : String(cause)})`,
-      { cause },
+      `Cannot use ${resolve(directory)}: this host is not in a cluster. Run "shoal init" or "shoal join" first`,
     );
   }
-  if (!Value.Check(HostConfig, found)) {
-    const [first] = Value.Errors(HostConfig, found);
-    throw new ShoalError(
-      'DAMAGED',
-      `Cannot read ${fileOf(directory)}: ${first?.instancePath || 'it'} ${first?.message ?? 'is wrong'}`,
-    );
-  }
-  try {
-    checkMeetingPoints(found);
-  } catch (cause) {
-    throw new ShoalError('BAD_REQUEST', `${asShoalError(cause).message} (in ${fileOf(directory)})`, {
-      cause,
-    });
-  }
-  return found;
 };
 
 /** The five listeners of a host, beside each other so that one number places them all. */

@@ -1,6 +1,7 @@
 /** The first step of the start-up: lock the data directory, open the local store and connect to the other hosts. */
 import type { ClusterId } from '../../proto/ids.ts';
 import type { ClusterFacts } from '../../proto/message/peer.ts';
+import type { OwnSettings } from '../cluster/settings/open-settings.ts';
 import { readClusterFile } from '../peer/cluster-file.ts';
 import { openPeer, type Peer } from '../peer/open-peer.ts';
 import { forgetRosterVotes } from '../peer/roster/roster-file.ts';
@@ -10,12 +11,14 @@ import { lockData } from './data-lock.ts';
 import { portsOf } from './host-config.ts';
 import { profiles } from './profiles.ts';
 import { checkRows, openRows, setRowsAside } from './rows-aside.ts';
+import { openHostSettings } from './settings.ts';
 import { openWatermarks } from './watermark.ts';
 
 export interface Node extends AgentContext {
   readonly cluster: ClusterFacts;
   readonly keyValue: KeyValue;
   readonly peer: Peer;
+  readonly settings: OwnSettings;
   /** Resolves if the store later turns out to be older than what this host has acknowledged. */
   readonly outdated: Promise<void>;
 }
@@ -78,5 +81,14 @@ export const openNode = async (context: AgentContext): Promise<Node | OutdatedSt
   isSure = true;
   const outdated = Promise.withResolvers<void>();
   watermarks.start(outdated.resolve);
-  return { ...context, cluster, keyValue, peer, outdated: outdated.promise };
+  const settings = await openHostSettings(context, peer);
+  return {
+    ...context,
+    config: settings.current(),
+    settings,
+    cluster,
+    keyValue,
+    peer,
+    outdated: outdated.promise,
+  };
 };

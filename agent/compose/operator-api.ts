@@ -1,6 +1,8 @@
 /** Connects the operator API to the modules that it reports on and controls. */
 import { serveState } from '../cluster/host-state.ts';
 import { serveOperator } from '../cluster/operator.ts';
+import { recorder } from '../cluster/recorder.ts';
+import { serveSettings } from '../cluster/serve-settings.ts';
 import type { Core } from './core.ts';
 import { openInviteBook } from './invites.ts';
 import type { Services } from './services.ts';
@@ -16,6 +18,7 @@ export const openOperatorApi = (core: Core, { http }: Services, isReady: () => b
     state: stateOf({ ring, tables, chunks, clock: runtime.clock, directories, findings: core.findings }),
   };
   serveState(health);
+  serveSettings({ ...core, http, recorder: recorder(journal) });
   serveOperator({
     ...{ http, members, journal, health },
     upkeep: {

@@ -28,6 +28,11 @@ export const openS3Door = (
   return openS3(
     objects,
     { signIn: openSignIn(keys), signForm: openSignForm(keys), accessLog, sts },
-    { listen: `${config.address}:${portsOf(config).s3}`, domains: config.s3Domains ?? [] },
+    {
+      listen: `${config.address}:${portsOf(config).s3}`,
+      get domains() {
+        return config.s3Domains ?? [];
+      },
+    },
   );
 };

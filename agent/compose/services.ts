@@ -28,6 +28,7 @@ export const openServices = async (core: Core): Promise<Services> => {
   const { members, tables, journal, sagas } = core;
   const { rpc, gossip, roster, key } = peer;
   const { content } = core.chunks;
+  const liveConfig = core.settings.track((current) => current);
   const profile = profiles[config.profile];
 
   const http = openHttp({ runtime }, { listen: `${config.address}:${portsOf(config).api}` });
@@ -39,11 +40,11 @@ export const openServices = async (core: Core): Promise<Services> => {
   };
   const identity = await openIdentity(
     { runtime, tables, gossip, signer, journal, http },
-    {
-      ...profile.identity,
+    core.settings.track((current) => ({
+      ...current,
       region: config.region,
-      services: ['identity', 'object-store', 'image', 'compute', 'shoal-cluster'],
-    },
+      services: ['identity', 'object-store', 'image', 'compute', 'shoal-cluster'] as const,
+    })),
   );
   const sealSecret = fromBase64Url(cluster.secret);
   const objects = openObjects(
@@ -52,7 +53,7 @@ export const openServices = async (core: Core): Promise<Services> => {
       domainOf: identity.domainOf,
       signIn: identity.signIn,
     },
-    config,
+    liveConfig,
   );
   closing('objects', () => objects.stop());
   const accessLog = openAccessLog(objects, sub(keyValue, 'access-log'), {
@@ -60,8 +61,8 @@ export const openServices = async (core: Core): Promise<Services> => {
     ...profile.accessLog,
   });
   closing('access log', () => accessLog.stop());
-  const s3 = openS3Door({ objects, accessLog, secretOf: identity.ec2Secret }, config, sealSecret);
-  const images = openImages({ runtime, tables, content, journal, http });
+  const s3 = openS3Door({ objects, accessLog, secretOf: identity.ec2Secret }, liveConfig, sealSecret);
+  const images = openImages({ runtime, tables, content, journal, http }, liveConfig);
   const compute = await openCompute(
     {
       runtime,

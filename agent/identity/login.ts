@@ -64,7 +64,7 @@ export const openLogin = (
     readonly authenticator: Authenticator;
     readonly signer: Signer;
   },
-  settings: { readonly tokenSeconds: number; readonly allowRescope: boolean },
+  settings: () => { readonly tokenSeconds: number; readonly allowRescope: boolean },
 ): Login => {
   const [recent, fresh] = [recentSource(directory), freshSource(directory)];
 
@@ -86,7 +86,7 @@ export const openLogin = (
     const { methods, from, application, delegation } = known;
     const issuedAtMs = runtime.clock.wallMs();
     const endsAtMs = Math.min(
-      from?.expiresAtMs ?? Math.ceil(issuedAtMs / secondMs + settings.tokenSeconds) * secondMs,
+      from?.expiresAtMs ?? Math.ceil(issuedAtMs / secondMs + settings().tokenSeconds) * secondMs,
       application?.expiresAtMs ?? Number.POSITIVE_INFINITY,
       delegation?.trust.expiresAtMs ?? Number.POSITIVE_INFINITY,
     );
@@ -119,7 +119,7 @@ export const openLogin = (
     issueFor,
     async issue({ identity, scope: asked }, signed) {
       const known = await identify(identity, signed);
-      if (known.from) mustRescope(known.from, asked, settings.allowRescope);
+      if (known.from) mustRescope(known.from, asked, settings().allowRescope);
       if (typeof asked === 'object') {
         mustBeOneScope(asked);
         const trust = asked['OS-TRUST:trust'];

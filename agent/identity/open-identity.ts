@@ -11,6 +11,7 @@ import type { Journal } from '../journal/port.ts';
 import type { Gossip } from '../peer/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { Tables } from '../table/port.ts';
+import { type AdminAccess, openAdminAccess } from './admin-access.ts';
 import { serveApplicationCredential } from './api/application-credential.ts';
 import { serveAuth } from './api/auth.ts';
 import { serveCatalog } from './api/catalog.ts';
@@ -51,6 +52,7 @@ import { openPasswordCheck } from './password-check.ts';
 import { openSignIn, type SignIn } from './sign-in.ts';
 import type { Signer } from './token.ts';
 
+/** All but `region` and `services` are read at each use, so they may change while the agent runs. */
 export interface IdentitySettings {
   /** The one region of this cloud. Default `RegionOne`. */
   readonly region?: string;
@@ -71,6 +73,7 @@ export interface IdentitySettings {
 export interface Identity {
   readonly authenticate: Authenticate;
   readonly bootstrap: Bootstrap['run'];
+  readonly adminAccess: AdminAccess;
   /** The domain of a project; undefined: there is no such project. Seconds old at most. */
   domainOf(project: string): Promise<string | undefined>;
   /** For Swift's door. */
@@ -109,24 +112,21 @@ export const openIdentity = async (
   const directory = openDirectory({ runtime, tables, gossip });
   const passwords = await openPasswords();
   const lockout = openLockout({ tables, clock: runtime.clock });
-  const passwordCheck = openPasswordCheck(
-    { clock: runtime.clock, directory, passwords, lockout },
-    {
-      lockout_failure_attempts: settings.lockoutFailures ?? 0,
-      lockout_duration: settings.lockoutSeconds ?? 1800,
-      unique_last_password_count: settings.passwordHistory ?? 0,
-    },
-  );
+  const passwordCheck = openPasswordCheck({ clock: runtime.clock, directory, passwords, lockout }, () => ({
+    lockout_failure_attempts: settings.lockoutFailures ?? 0,
+    lockout_duration: settings.lockoutSeconds ?? 1800,
+    unique_last_password_count: settings.passwordHistory ?? 0,
+  }));
   const authenticator = openAuthenticator({ runtime, directory, signer });
   const oauth = openOauth({ runtime, directory, tables });
   const identify = openIdentify({
     ...{ clock: runtime.clock, directory, passwords, passwordCheck },
     ...{ authenticator, oauth },
   });
-  const login = openLogin(
-    { runtime, directory, identify, authenticator, signer },
-    { tokenSeconds: settings.tokenSeconds ?? 3600, allowRescope: settings.allowRescope ?? true },
-  );
+  const login = openLogin({ runtime, directory, identify, authenticator, signer }, () => ({
+    tokenSeconds: settings.tokenSeconds ?? 3600,
+    allowRescope: settings.allowRescope ?? true,
+  }));
   const issue = openIssue({ login, journal, clock: runtime.clock });
   const ec2 = openEc2({ runtime, directory, authenticator, login });
   const store = openCatalogStore({ runtime, tables, directory });
@@ -179,6 +179,7 @@ export const openIdentity = async (
   return {
     authenticate: authenticator.authenticate,
     bootstrap: bootstrap.run,
+    adminAccess: openAdminAccess(context),
     signIn: openSignIn(issue),
     ec2Secret: ec2.secretOf,
     domainOf: async (project) => (await directory.recent.project.get(project))?.domainId,

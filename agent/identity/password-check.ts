@@ -33,13 +33,13 @@ export const openPasswordCheck = (
     readonly passwords: Passwords;
     readonly lockout: Lockout;
   },
-  defaults: Compliance,
+  defaults: () => Compliance,
 ): PasswordCheck => {
   const source = recentSource(directory);
   const { findUser } = openFinder(source);
 
   const rulesOf = async (domainId: string): Promise<Compliance> => ({
-    ...defaults,
+    ...defaults(),
     ...(await directory.recent.config.get(domainId))?.[complianceGroup],
   });
 

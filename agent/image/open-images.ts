@@ -78,7 +78,11 @@ export const openImages = (
   const rows = openImageRows({ runtime, records, manifests, content });
   const uploads = openUploads(
     { runtime, records, manifests, content, rows },
-    { lenient: settings.lenientFormats ?? false },
+    {
+      get lenient() {
+        return settings.lenientFormats ?? false;
+      },
+    },
   );
   const context: images.Context = { runtime, content, journal, rows, manifests, uploads };
   http.shapeErrors('image', glanceShape);

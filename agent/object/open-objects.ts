@@ -42,7 +42,7 @@ export interface ObjectParts {
   readonly sealSecret: Uint8Array;
 }
 
-/** An operator's. */
+/** The first three are read at each use, so they may change while the agent runs. */
 export interface ObjectSettings {
   readonly rateLimits?: RateLimits | undefined;
   /** Objects are encrypted whether or not somebody asks for it. Default false. */
@@ -62,14 +62,9 @@ export interface Objects extends Context {
 
 export const openObjects = (
   { runtime, tables, content, journal, http, sealSecret, domainOf, signIn }: ObjectParts,
-  {
-    rateLimits,
-    encryptAtRest = false,
-    webhooks = [],
-    listBytesMax,
-    region = 'us-east-1',
-  }: ObjectSettings = {},
+  settings: ObjectSettings = {},
 ): Objects => {
+  const { listBytesMax, region = 'us-east-1' } = settings;
   const records = openRecords(tables);
   content.judgeBy(uploadClaims, judgeUpload(records));
   content.judgeBy(partClaims, judgePart(records));
@@ -81,8 +76,11 @@ export const openObjects = (
     if (done !== true || row.versions === undefined) return done !== true;
     return (await records.versions.range(row.id, { limit: 1 })).entries.length > 0;
   });
-  const seals = openSeals(sealSecret, runtime.chance, encryptAtRest);
-  const delivery = openDelivery({ runtime, records, journal }, { webhooks, region });
+  const seals = openSeals(sealSecret, runtime.chance, () => settings.encryptAtRest ?? false);
+  const delivery = openDelivery(
+    { runtime, records, journal },
+    { webhooks: () => settings.webhooks ?? [], region },
+  );
   const tell = openTell({ runtime, records, journal }, delivery.wake);
   const objects = openObjectRows({ runtime, records, content, containers, seals, tell });
   const multiparts = openMultiparts({ runtime, records, content, containers, objects, listBytesMax });
@@ -95,7 +93,7 @@ export const openObjects = (
     multiparts,
     journal,
     seals,
-    rates: openRates(runtime, rateLimits),
+    rates: openRates(runtime, () => settings.rateLimits ?? {}),
     delivery,
     codes: content.codes,
     domainOf,

@@ -76,8 +76,14 @@ export interface Seals {
 }
 
 /** `secret`: the cluster's, 32 bytes. */
-export const openSeals = (secret: Uint8Array, chance: Pick<Chance, 'bytes'>, sealAll: boolean): Seals => ({
-  sealAll,
+export const openSeals = (
+  secret: Uint8Array,
+  chance: Pick<Chance, 'bytes'>,
+  sealAll: () => boolean,
+): Seals => ({
+  get sealAll() {
+    return sealAll();
+  },
   make(wish, project) {
     if (wish.kind === 'managed') {
       const { keyName } = wish;

@@ -34,7 +34,7 @@ export const agentEnv = (): NodeJS.ProcessEnv => ({
 });
 
 /** Runs the agent program in the foreground with this terminal; its exit status becomes ours. */
-const runAgent = (args: readonly string[]): Promise<void> =>
+export const runAgent = (args: readonly string[]): Promise<void> =>
   new Promise((resolve, reject) => {
     const child = spawn(process.execPath, [...agentFlags, agentMain, ...args], {
       env: agentEnv(),

@@ -28,9 +28,8 @@ export const eventCommands = (program: Command): void => {
     .option('--limit <count>', 'at most this many', '50')
     .option('--follow', 'go on printing as they come, until Ctrl-C')
     .action(async (options: { limit: string; follow?: boolean }, command: Command) => {
-      const { client, format } = settingsOf(command);
-      const api = await client();
-      const first = await api.call(clusterRoutes.listEvents, { query: { limit: options.limit } });
+      const { operator, format } = settingsOf(command);
+      const first = await operator.call(clusterRoutes.listEvents, { query: { limit: options.limit } });
       if (!options.follow) {
         process.stdout.write(
           `${format === 'json' ? JSON.stringify(first.events, null, 2) : table(first.events, columns)}\n`,
@@ -42,7 +41,7 @@ export const eventCommands = (program: Command): void => {
       for (
         let page = first;
         ;
-        page = await api.call(clusterRoutes.listEvents, {
+        page = await operator.call(clusterRoutes.listEvents, {
           query: { after: page.next, waitSeconds: String(followWaitSeconds) },
         })
       )

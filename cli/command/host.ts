@@ -10,8 +10,8 @@ export const hostCommands = (program: Command): void => {
 
   online(host.command('list').description('all hosts with their state and load')).action(
     async (_, command: Command) => {
-      const { client, format } = settingsOf(command);
-      const { hosts } = await (await client()).call(clusterRoutes.listHosts);
+      const { operator, format } = settingsOf(command);
+      const { hosts } = await operator.call(clusterRoutes.listHosts);
       printList(format, hosts, [
         { title: 'NAME', value: (row) => row.name },
         { title: 'STATE', value: (row) => row.state },
@@ -27,11 +27,8 @@ export const hostCommands = (program: Command): void => {
 
   online(host.command('show <host>').description('one host, by name or id')).action(
     async (name: string, _, command: Command) => {
-      const { client, format } = settingsOf(command);
-      printOne(
-        format,
-        (await (await client()).call(clusterRoutes.showHost, { params: { host: name } })).host,
-      );
+      const { operator, format } = settingsOf(command);
+      printOne(format, (await operator.call(clusterRoutes.showHost, { params: { host: name } })).host);
     },
   );
 
@@ -41,8 +38,8 @@ export const hostCommands = (program: Command): void => {
       'also when too few hosts are left to agree on it; data that only lost hosts held is given up',
     )
     .action(async (name: string, options: { force?: boolean }, command: Command) => {
-      const { client } = settingsOf(command);
-      await (await client()).call(clusterRoutes.removeHost, {
+      const { operator } = settingsOf(command);
+      await operator.call(clusterRoutes.removeHost, {
         params: { host: name },
         ...(options.force && { query: { force: 'true' } }),
       });
@@ -60,8 +57,8 @@ export const hostCommands = (program: Command): void => {
   ])
     online(host.command(`${verb} <host>`).description(says)).action(
       async (name: string, _, command: Command) => {
-        const { client } = settingsOf(command);
-        await (await client()).call(clusterRoutes.changeHost, { params: { host: name }, json: { drained } });
+        const { operator } = settingsOf(command);
+        await operator.call(clusterRoutes.changeHost, { params: { host: name }, json: { drained } });
         process.stderr.write(`${name} ${told}\n`);
       },
     );
@@ -70,11 +67,11 @@ export const hostCommands = (program: Command): void => {
     .option('--in <seconds>', 'from now on')
     .option('--never', 'until it is removed')
     .action(async (name: string, options: { in?: string; never?: boolean }, command: Command) => {
-      const { client } = settingsOf(command);
+      const { operator } = settingsOf(command);
       if ((options.in === undefined) === (options.never === undefined))
         throw new ShoalError('BAD_REQUEST', 'Cannot set when the host expires: give --in SECONDS or --never');
       const expiresInSeconds = options.in === undefined ? null : Number(options.in);
-      await (await client()).call(clusterRoutes.changeHost, {
+      await operator.call(clusterRoutes.changeHost, {
         params: { host: name },
         json: { expiresInSeconds },
       });
@@ -85,8 +82,8 @@ export const hostCommands = (program: Command): void => {
 
   online(program.command('health').description('is everything fully replicated?')).action(
     async (_, command: Command) => {
-      const { client, format } = settingsOf(command);
-      const { health } = await (await client()).call(clusterRoutes.showHealth);
+      const { operator, format } = settingsOf(command);
+      const { health } = await operator.call(clusterRoutes.showHealth);
       if (format === 'json') return printOne(format, health);
       process.stdout.write(
         `${health.status}: ${health.hosts.alive} of ${health.hosts.total} hosts alive, layout ${health.layout.newest}${health.layout.settled ? ' settled' : ' settling'}${health.layout.paused ? ', paused' : ''}\n`,
@@ -102,8 +99,8 @@ export const hostCommands = (program: Command): void => {
       'how long the host that uses it is let in; default: until it is removed',
     )
     .action(async (options: { expires: string; hostExpires?: string }, command: Command) => {
-      const { client, format } = settingsOf(command);
-      const { invite } = await (await client()).call(clusterRoutes.createInvite, {
+      const { operator, format } = settingsOf(command);
+      const { invite } = await operator.call(clusterRoutes.createInvite, {
         json: {
           expiresInSeconds: Number(options.expires),
           ...(options.hostExpires !== undefined && { hostExpiresInSeconds: Number(options.hostExpires) }),

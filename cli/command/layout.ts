@@ -17,8 +17,8 @@ const movingLine = ({ moving, settled }: Layout): string | undefined => {
 };
 
 const showLayout = async (command: Command): Promise<void> => {
-  const { client, format } = settingsOf(command);
-  const { layout } = await (await client()).call(clusterRoutes.showLayout);
+  const { operator, format } = settingsOf(command);
+  const { layout } = await operator.call(clusterRoutes.showLayout);
   if (format === 'json') return printOne(format, layout);
   const wanted = layout.replicasWanted === layout.replicas ? '' : ` of ${layout.replicasWanted} wanted`;
   say(
@@ -40,8 +40,8 @@ const showLayout = async (command: Command): Promise<void> => {
 };
 
 const showPlan = async (command: Command): Promise<void> => {
-  const { client, format } = settingsOf(command);
-  const { plan } = await (await client()).call(clusterRoutes.planLayout);
+  const { operator, format } = settingsOf(command);
+  const { plan } = await operator.call(clusterRoutes.planLayout);
   if (format === 'json') return printOne(format, plan);
   const { next, hold, coming } = plan;
   say(next ? `layout ${next.version}: ${next.reason}; ${next.replicas} replicas` : 'no change is due');
@@ -64,8 +64,8 @@ const showPlan = async (command: Command): Promise<void> => {
 };
 
 const showHistory = async (command: Command): Promise<void> => {
-  const { client, format } = settingsOf(command);
-  const { versions } = await (await client()).call(clusterRoutes.listLayouts);
+  const { operator, format } = settingsOf(command);
+  const { versions } = await operator.call(clusterRoutes.listLayouts);
   printList(format, versions, [
     { title: 'VERSION', value: (row) => row.version, right: true },
     { title: 'LIVE', value: (row) => (row.live ? 'yes' : '') },
@@ -82,8 +82,8 @@ const change = async (
   json: { readonly paused?: boolean; readonly replicas?: number },
   told: string,
 ): Promise<void> => {
-  const { client } = settingsOf(command);
-  await (await client()).call(clusterRoutes.changeLayout, { json });
+  const { operator } = settingsOf(command);
+  await operator.call(clusterRoutes.changeLayout, { json });
   process.stderr.write(`${told}\n`);
 };
 

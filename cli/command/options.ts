@@ -1,18 +1,22 @@
 /** The options that every noun takes, and what they lead to. They may stand before or after the noun. */
 import type { Command } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
+import type { Operator } from '../admin-socket.ts';
 import { type Client, connect } from '../client.ts';
+import { connectOperator } from '../operator.ts';
 import type { Format } from '../output.ts';
 
 export interface Settings {
   readonly format: Format;
   client(): Promise<Client>;
+  /** For the operator API, which needs no login on a host. Connects at the first call. */
+  readonly operator: Operator;
 }
 
 /** A leaf command that talks to a cloud. */
 export const online = (command: Command): Command =>
   command
-    .option('--data <dir>', 'use DIR/clouds.yaml, as `shoal init` and `shoal dev up` write it')
+    .option('--data <dir>', 'data directory of a host or a dev cluster')
     .option('--cloud <name>', 'entry of clouds.yaml')
     .option('--output <format>', 'table or json');
 
@@ -26,12 +30,19 @@ export const settingsOf = (command: Command): Settings => {
   const output = options.output ?? 'table';
   if (output !== 'table' && output !== 'json')
     throw new ShoalError('BAD_REQUEST', `Cannot print as "${output}": --output takes table or json`);
+  const choice = {
+    ...(options.cloud !== undefined && { cloud: options.cloud }),
+    ...(options.data !== undefined && { data: options.data }),
+  };
+  let connecting: Promise<Operator> | undefined;
   return {
     format: output,
-    client: () =>
-      connect({
-        ...(options.cloud !== undefined && { cloud: options.cloud }),
-        ...(options.data !== undefined && { data: options.data }),
-      }),
+    client: () => connect(choice),
+    operator: {
+      async call(route, callOptions) {
+        connecting ??= connectOperator(choice);
+        return (await connecting).call(route, callOptions);
+      },
+    },
   };
 };

@@ -8,8 +8,8 @@ const percent = (share: number): string => `${Math.floor(share * 100)} %`;
 const time = (atMs: number): string => new Date(atMs).toISOString();
 
 const showRepair = async (command: Command): Promise<void> => {
-  const { client, format } = settingsOf(command);
-  const { hosts } = await (await client()).call(clusterRoutes.showRepair);
+  const { operator, format } = settingsOf(command);
+  const { hosts } = await operator.call(clusterRoutes.showRepair);
   printList(format, hosts, [
     { title: 'NAME', value: (row) => row.name },
     { title: 'MISSING', value: (row) => row.state?.missing, right: true },
@@ -29,8 +29,8 @@ const showRepair = async (command: Command): Promise<void> => {
 };
 
 const showScrub = async (command: Command): Promise<void> => {
-  const { client, format } = settingsOf(command);
-  const { hosts } = await (await client()).call(clusterRoutes.showScrub);
+  const { operator, format } = settingsOf(command);
+  const { hosts } = await operator.call(clusterRoutes.showScrub);
   printList(format, hosts, [
     { title: 'NAME', value: (row) => row.name },
     {
@@ -59,8 +59,8 @@ export const repairCommands = (program: Command): void => {
       show(command),
     );
     online(noun.command('run').description('begin now on all hosts')).action(async (_, command: Command) => {
-      const { client, format } = settingsOf(command);
-      const told = await (await client()).call(clusterRoutes[run]);
+      const { operator, format } = settingsOf(command);
+      const told = await operator.call(clusterRoutes[run]);
       if (format === 'json') printOne(format, told);
       else process.stderr.write(`${told.hosts} hosts begin: shoal ${name} status\n`);
     });

@@ -2,6 +2,7 @@
 import { eventRoutes } from './cluster/event.ts';
 import { hostRoutes } from './cluster/host.ts';
 import { layoutRoutes } from './cluster/layout.ts';
+import { settingRoutes } from './cluster/setting.ts';
 import { upkeepRoutes } from './cluster/upkeep.ts';
 
 export const clusterRoutes = {
@@ -9,4 +10,5 @@ export const clusterRoutes = {
   ...layoutRoutes,
   ...upkeepRoutes,
   ...eventRoutes,
+  ...settingRoutes,
 } as const;

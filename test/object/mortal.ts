@@ -61,7 +61,7 @@ export const openAgent = (
   const containers = openContainers({ records: own, clock }, async () => false);
   const parts = {
     ...{ runtime, records: own, content: mortal(content), containers },
-    ...{ seals: openSeals(Buffer.alloc(32, 7), runtime.chance, false), tell: async () => {} },
+    ...{ seals: openSeals(Buffer.alloc(32, 7), runtime.chance, () => false), tell: async () => {} },
   };
   const objects = openObjectRows(parts);
   const multiparts = openMultiparts({ ...parts, objects, listBytesMax });

@@ -16,7 +16,7 @@ const timed = (limits: RateLimits) => {
         sleep: async (delayMs) => void waits.push(delayMs),
       },
     },
-    limits,
+    () => limits,
   );
   return { rates, waits, pass: (ms: number) => (nowMs += ms) };
 };

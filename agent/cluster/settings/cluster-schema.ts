@@ -12,15 +12,59 @@ import { Type } from 'typebox';
 const domainsMax = 16;
 /** Each is a service that somebody runs. */
 const webhooksMax = 64;
+const yearSeconds = 365 * 86_400;
 
 const Rate = (description: string) => Type.Optional(Type.Number({ exclusiveMinimum: 0, description }));
 
 export const ClusterSettings = Type.Object({
   region: Type.String({
+    minLength: 1,
     default: 'RegionOne',
     restart: true,
     description: 'Name of the region in the service catalog and in bucket events.',
   }),
+  tokenSeconds: Type.Optional(
+    Type.Integer({
+      minimum: 1,
+      maximum: yearSeconds,
+      default: 3600,
+      description: 'Lifetime of a new token. A token made from another token expires with that one.',
+    }),
+  ),
+  allowRescope: Type.Optional(
+    Type.Boolean({
+      default: true,
+      description: 'Allow a scoped token to be exchanged for one with another scope.',
+    }),
+  ),
+  lockoutFailures: Type.Optional(
+    Type.Integer({
+      minimum: 0,
+      default: 0,
+      description: 'Wrong passwords in a row that lock an account. 0 turns lockout off.',
+    }),
+  ),
+  lockoutSeconds: Type.Optional(
+    Type.Integer({
+      minimum: 0,
+      default: 1800,
+      description: 'How long an account stays locked. With 0, until an admin sets a new password.',
+    }),
+  ),
+  passwordHistory: Type.Optional(
+    Type.Integer({
+      minimum: 0,
+      maximum: 32,
+      default: 0,
+      description: 'A new password must differ from this many recent ones, the current one included.',
+    }),
+  ),
+  lenientFormats: Type.Optional(
+    Type.Boolean({
+      default: false,
+      description: 'Accept an image in another format than the declared one, if that format is harmless.',
+    }),
+  ),
   encryptAtRest: Type.Optional(
     Type.Boolean({
       default: false,

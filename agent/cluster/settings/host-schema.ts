@@ -5,6 +5,7 @@
  * its default.
  */
 import { Type } from 'typebox';
+import { isHostAddress } from './address.ts';
 import { Size } from './size.ts';
 
 /** Disks of one host. Every chunk read looks in all of them. */
@@ -17,11 +18,16 @@ export const HostSettings = Type.Object({
   hostId: Type.String({ description: "The host's id, derived from its key. Do not change it." }),
   name: Type.String({ description: "The host's name, given at `init` or `join`. Do not change it." }),
   zone: Type.String({
+    maxLength: 256,
     description: 'Failure zone, from wide to narrow: `dc1/rack2`. Replicas go to different zones.',
   }),
-  address: Type.String({
-    description: 'IP address that the agent listens on and advertises. `0.0.0.0` and `::` are refused.',
-  }),
+  address: Type.Refine(
+    Type.String({
+      description: 'IP address that the agent listens on and advertises. `0.0.0.0` and `::` are refused.',
+    }),
+    isHostAddress,
+    (text) => `must be an IP address that other hosts can reach this host at, not ${JSON.stringify(text)}`,
+  ),
   port: Type.Integer({
     minimum: 1,
     maximum: 65_531,

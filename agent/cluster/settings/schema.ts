@@ -11,4 +11,6 @@ export interface Settings {
   current(): HostConfig;
   /** Called after a cluster-wide value has changed. */
   onChange(listener: () => void): void;
+  /** Settings for a module that reads them at each use: one object that always holds what `select` returns. */
+  track<T extends object>(select: (config: HostConfig) => T): T;
 }

@@ -26,7 +26,7 @@ export interface Rates {
 
 export const openRates = (
   { clock, timers }: Pick<Runtime, 'clock' | 'timers'>,
-  limits: RateLimits = {},
+  currentLimits: () => RateLimits,
 ): Rates => {
   /** When the next write of each may begin, longest unused first. */
   const turns = new Map<string, number>();
@@ -45,8 +45,11 @@ export const openRates = (
   };
 
   return {
-    limits,
+    get limits() {
+      return currentLimits();
+    },
     async take(use, { project, container }) {
+      const limits = currentLimits();
       const perSecond =
         use === 'writeContainer' ? limits.account : use === 'writeObject' ? limits.container : undefined;
       if (perSecond === undefined) return;

@@ -58,11 +58,11 @@ class NotTaken extends Error {}
 
 export const openDelivery = (
   { runtime, records: { events, eventQueues }, journal }: DeliveryParts,
-  { webhooks, region }: { readonly webhooks: readonly Webhook[]; readonly region: string },
+  { webhooks, region }: { readonly webhooks: () => readonly Webhook[]; readonly region: string },
 ) => {
   const { clock, timers, chance } = runtime;
   const log = runtime.log.with({ part: 'object-events' });
-  const hooks = new Map(webhooks.map((hook) => [hook.name, hook]));
+  const hookNamed = (name: string): Webhook | undefined => webhooks().findLast((hook) => hook.name === name);
   const holder = newUuid();
   const jobs = new Map<string, Job>();
   const stopping = new AbortController();
@@ -115,7 +115,7 @@ export const openDelivery = (
 
   /** Throws NotTaken, and what tables throw. False: another host is at it. */
   const drain = async (queue: string): Promise<boolean> => {
-    const hook = hooks.get(hookOfQueue(queue));
+    const hook = hookNamed(hookOfQueue(queue));
     if (!hook) return true;
     const found = await hold(queue);
     if (found !== 'mine') return found === 'gone';
@@ -198,16 +198,16 @@ export const openDelivery = (
   };
 
   const wake = (queue: string): void => {
-    if (hooks.size > 0) run(queue, jobOf(queue));
+    if (webhooks().length > 0) run(queue, jobOf(queue));
   };
 
   return {
     wake,
-    hasHook: (name: string): boolean => hooks.has(name),
+    hasHook: (name: string): boolean => hookNamed(name) !== undefined,
 
     /** All queues: what other hosts left, and those that nobody needs any more. */
     async look(): Promise<void> {
-      if (hooks.size === 0) return;
+      if (webhooks().length === 0) return;
       for await (const { sortKey, row } of walkRows(eventQueues, eventQueueGroup, {
         limit: listingPageRows,
       })) {

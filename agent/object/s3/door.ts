@@ -81,8 +81,9 @@ export interface DoorParts {
 export const openS3 = (
   parts: Context,
   { signIn, signForm, sts, accessLog }: DoorParts,
-  { listen, domains }: S3Settings,
+  settings: S3Settings,
 ): Listener => {
+  const { listen } = settings;
   const { records, containers } = parts;
   const bucketNames = openBucketNames({ names: records.bucketNames, containers });
   const refusals = openRefusals(parts);
@@ -95,8 +96,6 @@ export const openS3 = (
         throw thrown;
       }),
   };
-  const allDomains = [...ownDomains, ...domains];
-  const siteDomains = allDomains.map((domain) => `s3-website.${domain}`);
   const page = ({ raw, path }: Exchange, asked: Asked, site: string): Promise<ApiAnswer> => {
     const { authorization: _key, ...headers } = raw.headers as Record<string, string>;
     const visit = { ...nobody, ...asked, ...addressOf(path, site), query: new URLSearchParams(), headers };
@@ -140,6 +139,8 @@ export const openS3 = (
     const { raw, requestId, path, query, origin, signal } = exchange;
     const method = raw.method ?? 'GET';
     const { host } = raw.headers;
+    const allDomains = [...ownDomains, ...settings.domains];
+    const siteDomains = allDomains.map((domain) => `s3-website.${domain}`);
     const hostBucket = hostBucketOf(host, allDomains);
     const site = hostBucketOf(host, siteDomains);
     const address = addressOf(path, site || hostBucket);

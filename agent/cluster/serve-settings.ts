@@ -1,0 +1,40 @@
+/** Settings in the operator API. */
+import { clusterRoutes } from '../../proto/rest/cluster.ts';
+import type { ApiAnswer, ApiRequest, ApiServer } from '../http/port.ts';
+import type { Formats } from '../membership/formats.ts';
+import type { Members } from '../membership/port.ts';
+import type { Recorder } from './recorder.ts';
+import type { OwnSettings } from './settings/open-settings.ts';
+import { allKeys, findKey } from './settings/setting-key.ts';
+
+export const serveSettings = (parts: {
+  readonly http: ApiServer;
+  readonly members: Members;
+  readonly formats: Formats;
+  readonly settings: OwnSettings;
+  readonly recorder: Recorder;
+}): void => {
+  const { http, members, formats, settings, recorder } = parts;
+
+  const change = async (request: ApiRequest, value: unknown): Promise<ApiAnswer> => {
+    const key = findKey(request.params.name ?? '');
+    formats.require(2, 'change a cluster-wide setting');
+    const pending = await settings.change(key, value);
+    // The value stays out of the journal: it may hold a secret.
+    recorder.record(request, {
+      action: value === undefined ? 'config.unset' : 'config.set',
+      target: key.text,
+    });
+    const pendingHosts = pending.map((hostId) => members.get(hostId)?.name ?? hostId);
+    return { body: { setting: settings.describe(key), pendingHosts } };
+  };
+
+  http.serve(clusterRoutes.listSettings, async () => ({
+    body: { settings: allKeys().map(settings.describe) },
+  }));
+  http.serve(clusterRoutes.showSetting, async ({ params }) => ({
+    body: { setting: settings.describe(findKey(params.name ?? '')) },
+  }));
+  http.serve(clusterRoutes.setSetting, (request) => change(request, request.body.value));
+  http.serve(clusterRoutes.unsetSetting, (request) => change(request, undefined));
+};

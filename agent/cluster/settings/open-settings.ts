@@ -1,0 +1,83 @@
+/** The settings in effect on this host: a cluster-wide value comes first, then `config.json`, then the default. */
+import { isDeepStrictEqual } from 'node:util';
+import type { HostId } from '../../../proto/ids.ts';
+import type { Setting } from '../../../proto/rest/cluster/setting.ts';
+import type { SettingsReplica } from './replica.ts';
+import type { HostConfig, Settings } from './schema.ts';
+import { allKeys, findKey, hideSecrets, planChange, type SettingKey, valueIn } from './setting-key.ts';
+import { validate } from './validate.ts';
+
+export interface OwnSettings extends Settings {
+  describe(key: SettingKey): Setting;
+  /** Undefined unsets it. Resolves with the hosts that get the change later. Throws BAD_REQUEST, DISK_FULL. */
+  change(key: SettingKey, value: unknown): Promise<HostId[]>;
+  /** Cluster-wide values that are not in effect on this host. */
+  findings(): string[];
+}
+
+/** Undefined if this release does not know the setting or its value. */
+const usableValue = (name: string, json: string): unknown => {
+  try {
+    const { schema, isClusterWide } = findKey(name);
+    const { value, error } = validate(schema, JSON.parse(json));
+    return isClusterWide && !error ? value : undefined;
+  } catch {
+    return undefined;
+  }
+};
+
+export const openSettings = (replica: SettingsReplica, file: HostConfig): OwnSettings => {
+  let clusterWide: Record<string, unknown>;
+  let unusable: string[];
+  let current = file;
+  const apply = (): void => {
+    [clusterWide, unusable] = [{}, []];
+    for (const { name, json } of replica.entries()) {
+      if (json === null) continue;
+      const value = usableValue(name, json);
+      if (value === undefined) unusable.push(name);
+      else clusterWide[name] = value;
+    }
+    current = { ...file, ...clusterWide };
+  };
+  apply();
+  replica.onChange(apply);
+  const atStart = current;
+  const waitsForRestart = (key: SettingKey): boolean =>
+    key.needsRestart && !isDeepStrictEqual(valueIn(atStart, key), valueIn(current, key));
+
+  return {
+    current: () => current,
+    onChange: replica.onChange,
+    track(select) {
+      const tracked = { ...select(current) };
+      replica.onChange(() => {
+        for (const key of Object.keys(tracked)) Reflect.deleteProperty(tracked, key);
+        Object.assign(tracked, select(current));
+      });
+      return tracked;
+    },
+    describe(key) {
+      const value = valueIn(current, key);
+      return {
+        name: key.text,
+        value: hideSecrets(key, value) ?? key.schema.default ?? null,
+        scope: key.isClusterWide ? 'cluster' : 'host',
+        source: value === undefined ? 'default' : key.name in clusterWide ? 'cluster' : 'file',
+        needsRestart: key.needsRestart,
+      };
+    },
+    // Setting one key of an object keeps its other keys, also those that came from this host's file.
+    change: (key, value) =>
+      replica.write(key.name, () => planChange(value === undefined ? clusterWide : current, key, value)),
+    findings: () => [
+      ...unusable.map(
+        (name) =>
+          `this release cannot use the cluster-wide setting ${JSON.stringify(name)}. Upgrade the host`,
+      ),
+      ...allKeys()
+        .filter(waitsForRestart)
+        .map(({ text }) => `restart the agent to apply the new value of ${text}`),
+    ],
+  };
+};

@@ -1,0 +1,47 @@
+/** Checks settings that a person wrote against the schema, and words what is wrong. */
+import { Value } from 'typebox/value';
+import { HostConfig } from './schema.ts';
+import { childOf, mapValue, nearestPath, type Path, type SchemaNode } from './schema-tree.ts';
+import { parseSize } from './size.ts';
+
+export const settingsSchema = HostConfig as SchemaNode;
+
+export interface Validated {
+  /** With sizes as numbers and without unknown keys. */
+  readonly value: unknown;
+  readonly unknownKeys: readonly Path[];
+  /** The first wrong value. The message follows its name: `must be boolean`. */
+  readonly error?: { readonly path: Path; readonly message: string };
+}
+
+/** Longer than any real setting, short enough for one line of output. */
+const shownCharsMax = 80;
+
+export const quotePath = (path: Path): string => JSON.stringify(path.join('.').slice(0, shownCharsMax));
+
+export const unknownSetting = (path: Path): string =>
+  `unknown setting ${quotePath(path)}. Did you mean ${quotePath(nearestPath(settingsSchema, path))}?`;
+
+const schemaAt = (schema: SchemaNode | undefined, [key, ...rest]: Path): SchemaNode | undefined =>
+  !schema || key === undefined ? schema : schemaAt(schema.items ?? childOf(schema, key), rest);
+
+const firstError = (schema: SchemaNode, value: unknown): Validated['error'] => {
+  const [error] = Value.Errors(schema, value);
+  if (!error) return undefined;
+  const path = error.instancePath.split('/').slice(1);
+  const expected = schemaAt(schema, path);
+  if (expected?.enum) return { path, message: `must be one of ${expected.enum.join(', ')}` };
+  if (expected?.size && error.keyword === 'type')
+    return { path, message: 'must be a whole number of bytes or a size such as "500G"' };
+  return { path, message: error.message };
+};
+
+export const validate = (schema: SchemaNode, written: unknown): Validated => {
+  const unknownKeys: Path[] = [];
+  const value = mapValue(schema, written, {
+    leaf: ({ size }, leaf) => (size && typeof leaf === 'string' ? (parseSize(leaf) ?? leaf) : leaf),
+    unknownKey: (path) => void unknownKeys.push(path),
+  });
+  const error = firstError(schema, value);
+  return { value, unknownKeys, ...(error && { error }) };
+};
