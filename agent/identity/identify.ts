@@ -7,14 +7,15 @@
  *     oauth1                   the signature of a consumer who holds a user's access token
  *     totp                     a code of a phone: a second proof, never the only one
  */
+
 import { hasCode } from '../../proto/error.ts';
 import type { AuthRequest } from '../../proto/rest/identity.ts';
 import type { Clock } from '../runtime/ports.ts';
 import type { Authenticator } from './authenticate.ts';
-import type { Delegation } from './delegation.ts';
 import type { Directory } from './directory.ts';
 import { expecting, notFound, unauthorized } from './error.ts';
 import { openFinder } from './finder.ts';
+import type { Known } from './known.ts';
 import type { Oauth } from './oauth.ts';
 import type { OauthRequest } from './oauth-signature.ts';
 import type { Passwords } from './password.ts';
@@ -26,16 +27,6 @@ import type { TokenPayload } from './token.ts';
 import { parseBase32, verifyTotp } from './totp.ts';
 
 type Proofs = AuthRequest['auth']['identity'];
-
-export interface Known {
-  readonly user: UserRow;
-  readonly methods: readonly string[];
-  /** The token that was shown. */
-  readonly from?: TokenPayload;
-  readonly application?: ApplicationCredentialRow;
-  /** The user is its trustee. */
-  readonly delegation?: Delegation;
-}
 
 /** What a token says of its holder. */
 export const holderOf = ({

@@ -13,7 +13,7 @@ import type { Tables } from '../table/port.ts';
 import { type Collection, openCollection } from './collection.ts';
 import type { Directory } from './directory.ts';
 import { expecting, notFound, unauthorized } from './error.ts';
-import type { Known } from './identify.ts';
+import type { Known } from './known.ts';
 import { oauthRequestsMax, pageRowsMax, readsMax, signatureAgeMs } from './limits.ts';
 import { type OauthFields, type OauthRequest, parseOauth, verifyOauth } from './oauth-signature.ts';
 import type { ApplicationCredentialRow } from './records.ts';

@@ -11,7 +11,7 @@ import { codec } from '../../proto/codec.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { secondMs } from '../../proto/units.ts';
-import { hostIdOf, hostKeyOf } from './base58.ts';
+import { hostIdOfPublicKey, publicKeyOf } from '../peer/host-key.ts';
 import { tokenCharsMax } from './limits.ts';
 
 export type TokenScope =
@@ -90,7 +90,7 @@ export const issueToken = async (signer: Signer, payload: TokenPayload): Promise
   const { scope, parentAuditId, applicationId, trust } = payload;
   const application = applicationId === undefined ? null : packId(applicationId);
   const fields: Packed = [
-    hostKeyOf(signer.hostId),
+    publicKeyOf(signer.hostId),
     packId(payload.userId),
     payload.generation,
     scopeKinds.indexOf(scope.kind),
@@ -147,7 +147,7 @@ const unpack = (fields: Packed): SignedToken => {
   const scope: TokenScope =
     kind === 'project' || kind === 'domain' ? { kind, id: unpackId(scopeId ?? '') } : { kind };
   return {
-    host: hostIdOf(host),
+    host: hostIdOfPublicKey(host),
     payload: {
       userId: unpackId(user),
       generation,

@@ -3,7 +3,7 @@
  * backing file, an external data file): those are refused, and so are features that nobody here knows.
  */
 import { type BytesView, diskBytes } from './bytes-view.ts';
-import type { Finding } from './inspect.ts';
+import type { Finding } from './finding.ts';
 
 const magic = 0x514649fb;
 

@@ -3,7 +3,7 @@
  * file that names nothing but itself is taken.
  */
 import { type BytesView, diskBytes } from './bytes-view.ts';
-import type { Finding } from './inspect.ts';
+import type { Finding } from './finding.ts';
 import { vmdkDescriptorBytesMax } from './limits.ts';
 
 const sectorBytes = 512;

@@ -5,19 +5,13 @@
  * Reads are bounded: 64 KiB at the start, 512 bytes at the end, no seek, no recursion, no allocation by a number
  * from the file. Model: Glance's format inspector (oslo.utils), after CVE-2024-32498.
  */
+
 import { ShoalError } from '../../proto/error.ts';
 import { type BytesView, bytesView, diskBytes } from './bytes-view.ts';
+import type { Finding } from './finding.ts';
 import { inspectQcow2 } from './inspect-qcow2.ts';
 import { inspectVmdk } from './inspect-vmdk.ts';
 import { headBytesMax, tailBytesMax } from './limits.ts';
-
-export interface Finding {
-  readonly format: string;
-  /** null: the format does not say, or not where we look. */
-  readonly virtualBytes: number | null;
-  /** Why it is refused. */
-  readonly fault?: string;
-}
 
 const marked =
   (format: string, mark: string, at = 0): ((head: BytesView) => Finding | undefined) =>

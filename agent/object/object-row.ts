@@ -7,9 +7,20 @@ import type { Content } from '../chunk/port.ts';
 import type { AclGrant } from './access/acl-grant.ts';
 import type { StorageClass } from './container/policy.ts';
 import type { Metadata } from './metadata.ts';
-import type { LongParts } from './multipart/long-parts.ts';
 import type { Seal } from './seal.ts';
 import type { Lock } from './version/lock.ts';
+
+export type NewFacts = Omit<ObjectFacts, 'changedAtMs'>;
+
+export interface LongParts {
+  /** The upload that the parts came with. */
+  readonly upload: Uuid;
+  readonly numbers: readonly number[];
+  /** Of each part. */
+  readonly bytes: readonly number[];
+  /** Of each part its own upload's id, 16 bytes. */
+  readonly ids: Uint8Array;
+}
 
 /** A part of an object, and of its content: its chunks are used by `chunkUser(upload)` of its own. */
 export interface ObjectPart {

@@ -8,6 +8,7 @@
  *    each other; what stays then is an unused reference, never a missing chunk.
  *  - A put whose outcome is unknown (QUORUM_MISSED) releases nothing: its row may yet appear.
  */
+
 import { ShoalError } from '../../proto/error.ts';
 import { newUuid, type Uuid } from '../../proto/ids.ts';
 import type { Code } from '../../proto/policy.ts';
@@ -18,7 +19,7 @@ import { openObjectMoves } from './lifecycle/object-moves.ts';
 import { objectBytesMax, racesMax } from './limits.ts';
 import { partsOf, readLong } from './multipart/long-parts.ts';
 import type { ObjectPath } from './name.ts';
-import { type Checksum, isExpired, type Link, type ObjectFacts, type ObjectRow } from './object-row.ts';
+import { type Checksum, isExpired, type Link, type NewFacts, type ObjectRow } from './object-row.ts';
 import type { Place } from './place.ts';
 import { chunkUser } from './records.ts';
 import { type Opener, type Range, sealBytes, unsealBytes } from './seal.ts';
@@ -30,8 +31,6 @@ import { openObjectPosts } from './write/object-posts.ts';
 import { openObjectRemovals } from './write/object-removals.ts';
 import { type Check, type ObjectParts, openObjectTurns } from './write/object-turn.ts';
 import type { Ahead } from './write/read-ahead.ts';
-
-export type NewFacts = Omit<ObjectFacts, 'changedAtMs'>;
 
 export interface Upload {
   readonly source: AsyncIterable<Uint8Array>;

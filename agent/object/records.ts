@@ -26,7 +26,6 @@ import type { Stamp } from '../../proto/stamp.ts';
 import type { Content } from '../chunk/port.ts';
 import type { Registers, Rows, Tables } from '../table/port.ts';
 import type { AccountList } from './access/account-list.ts';
-import type { BucketNameRow } from './container/bucket-names.ts';
 import type { BucketSettings } from './container/bucket-settings.ts';
 import type { StorageClass } from './container/policy.ts';
 import type { EventQueueRow, EventRow } from './events/event-row.ts';
@@ -35,6 +34,12 @@ import type { Metadata } from './metadata.ts';
 import type { Checksum, ObjectFacts, ObjectRow, PostRow } from './object-row.ts';
 import type { Seal } from './seal.ts';
 import type { Lock } from './version/lock.ts';
+
+export interface BucketNameRow {
+  readonly project: string;
+  /** Incarnation of the container. */
+  readonly id: Uuid;
+}
 
 export interface AccountRow {
   readonly createdAtMs: number;

@@ -1,8 +1,8 @@
 import { generateKeyPair } from '@libp2p/crypto/keys';
 import { peerIdFromPublicKey } from '@libp2p/peer-id';
 import test from 'ava';
-import { hostIdOf, hostKeyOf } from '../../agent/identity/base58.ts';
 import { issueToken, readToken, type TokenPayload } from '../../agent/identity/token.ts';
+import { hostIdOfPublicKey, publicKeyOf } from '../../agent/peer/host-key.ts';
 import { codec } from '../../proto/codec.ts';
 import { newHexId } from '../../proto/ids.ts';
 import { fakeRoster } from './world.ts';
@@ -21,9 +21,9 @@ const payloadOf = (more: Partial<TokenPayload> = {}): TokenPayload => ({
 test('token: a host id keeps its 32 bytes of key and comes back as libp2p writes it', async (t) => {
   for (let i = 0; i < 20; i += 1) {
     const { publicKey } = await generateKeyPair('Ed25519');
-    const id = hostIdOf(publicKey.raw);
+    const id = hostIdOfPublicKey(publicKey.raw);
     t.is(id as string, peerIdFromPublicKey(publicKey).toString());
-    t.deepEqual(hostKeyOf(id), Uint8Array.from(publicKey.raw));
+    t.deepEqual(publicKeyOf(id), Uint8Array.from(publicKey.raw));
   }
 });
 
@@ -96,7 +96,7 @@ test('token: what only looks like bytes is refused before it is made into them',
   const signer = fakeRoster().signer();
   const bodies = codec<unknown>('token');
   const good = [
-    hostKeyOf(signer.hostId),
+    publicKeyOf(signer.hostId),
     new Uint8Array(16),
     3,
     1,

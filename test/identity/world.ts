@@ -2,10 +2,10 @@
 import { generateKeyPairSync, sign, verify } from 'node:crypto';
 import type { ExecutionContext } from 'ava';
 import { openHttp } from '../../agent/http/server.ts';
-import { hostIdOf } from '../../agent/identity/base58.ts';
 import { type Identity, type IdentitySettings, openIdentity } from '../../agent/identity/open-identity.ts';
 import type { Signer } from '../../agent/identity/token.ts';
 import type { JournalEvent } from '../../agent/journal/port.ts';
+import { hostIdOfPublicKey } from '../../agent/peer/host-key.ts';
 import type { Gossip } from '../../agent/peer/port.ts';
 import type { Clock } from '../../agent/runtime/ports.ts';
 import type { Tables } from '../../agent/table/port.ts';
@@ -25,7 +25,7 @@ export const fakeRoster = () => {
     signer(): Signer {
       const pair = generateKeyPairSync('ed25519');
       const { x } = pair.publicKey.export({ format: 'jwk' });
-      const hostId = hostIdOf(Uint8Array.from(Buffer.from(x ?? '', 'base64url')));
+      const hostId = hostIdOfPublicKey(Uint8Array.from(Buffer.from(x ?? '', 'base64url')));
       keys.set(hostId, pair);
       return {
         hostId,

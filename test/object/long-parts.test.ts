@@ -1,6 +1,7 @@
 import test from 'ava';
 import { partListBytesMax, partsMax } from '../../agent/object/limits.ts';
-import { type LongParts, packParts, partsOf } from '../../agent/object/multipart/long-parts.ts';
+import { packParts, partsOf } from '../../agent/object/multipart/long-parts.ts';
+import type { LongParts } from '../../agent/object/object-row.ts';
 import { codec } from '../../proto/codec.ts';
 import { newUuid } from '../../proto/ids.ts';
 import { GiB } from '../../proto/units.ts';

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { cyclesIn } from './cycles.ts';
 import { complaint, importsOf, nodeImportsOf, sourceFiles } from './floors.ts';
 
 test('floors: every import points down', (t) => {
@@ -21,4 +22,14 @@ test('floors: proto/ and the panel run in a browser, so they import nothing of n
     browser.flatMap((file) => nodeImportsOf(file).map((name) => `${file} imports ${name}`)),
     [],
   );
+});
+
+test('cycles: no source file imports itself through others, type imports included', (t) => {
+  t.deepEqual(cyclesIn(sourceFiles().flatMap(importsOf)), []);
+});
+
+test('cycles: a cycle is reported with its path, and two paths to one file are not a cycle', (t) => {
+  const graph = (...edges) => edges.map(([from, to]) => ({ from, to }));
+  t.deepEqual(cyclesIn(graph('ab', 'bc', 'cd', 'db')), ['b -> c -> d -> b']);
+  t.deepEqual(cyclesIn(graph('ab', 'ac', 'bd', 'cd')), []);
 });

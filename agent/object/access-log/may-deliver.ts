@@ -2,7 +2,7 @@
  * Whether a bucket takes logs of another: its policy says so to the service `logging.s3.amazonaws.com`, or its access list to
  * the group LogDelivery. Being the same account's is not enough, as at Amazon: who can fill a bucket stands in it.
  */
-import { grantsAllowGroup } from '../access/acl-grant.ts';
+import { grantsAllowGroup } from '../access/grants-allow.ts';
 import { decidePolicy, statementsOf } from '../bucket-policy/decide.ts';
 import { logService, serviceName } from '../bucket-policy/document.ts';
 import type { ContainerRow } from '../records.ts';

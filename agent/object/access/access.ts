@@ -8,7 +8,8 @@ import { hasRole, type Principal } from '../../http/port.ts';
 import type { BucketSettings } from '../container/bucket-settings.ts';
 import { type Caller, type Grant, listAllows } from './access-list.ts';
 import { type AccountList, accountLevel } from './account-list.ts';
-import { grantsAllow, type Permission } from './acl-grant.ts';
+import type { Permission } from './acl-grant.ts';
+import { grantsAllow } from './grants-allow.ts';
 
 /** What a call is about to do. The last two and `readContainer` (a listing) may also be granted by access lists. */
 export type Use =

@@ -3,7 +3,6 @@
  * container (`Temp-URL-Key`, `Temp-URL-Key-2`) says what its holder may do, until when.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import { BlockList, isIP } from 'node:net';
 import type { Context } from '../context.ts';
 import { accountKey } from '../records.ts';
 
@@ -69,18 +68,4 @@ export const parseExpires = (text: string): number | undefined => {
   if (!/^\d{4}-\d\d-\d\d(T\d\d:\d\d:\d\dZ|T\d\d:\d\d:\d\d[+-]\d{4})?$/.test(text)) return undefined;
   const ms = Date.parse(text);
   return Number.isNaN(ms) ? undefined : Math.floor(ms / 1000);
-};
-
-/** An address, or a network `10.0.0.0/8`. */
-export const isWithin = (range: string, address: string): boolean => {
-  const [network = '', bits] = range.split('/');
-  const bare = address.replace(/^::ffff:(?=\d+\.)/, '');
-  const [kind, other] = [isIP(network), isIP(bare)];
-  if (kind === 0 || kind !== other || (bits !== undefined && !/^\d{1,3}$/.test(bits))) return false;
-  const longest = kind === 4 ? 32 : 128;
-  const prefix = bits === undefined ? longest : Number(bits);
-  if (prefix > longest) return false;
-  const list = new BlockList();
-  list.addSubnet(network, prefix, kind === 4 ? 'ipv4' : 'ipv6');
-  return list.check(bare, kind === 4 ? 'ipv4' : 'ipv6');
 };

@@ -8,17 +8,13 @@
  * The name is taken after the container was made, so what is taken always has a container behind it; where that
  * container is gone the name is free again, whatever door it went by.
  */
+
 import { ShoalError } from '../../../proto/error.ts';
 import type { Uuid } from '../../../proto/ids.ts';
 import type { Registers } from '../../table/port.ts';
 import { racesMax } from '../limits.ts';
+import type { BucketNameRow } from '../records.ts';
 import type { Containers } from './containers.ts';
-
-export interface BucketNameRow {
-  readonly project: string;
-  /** Incarnation of the container. */
-  readonly id: Uuid;
-}
 
 export const openBucketNames = ({
   names,

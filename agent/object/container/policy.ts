@@ -1,7 +1,6 @@
 /** Storage policies of containers, S3's storage classes of objects, and what each is kept as. */
 import { ShoalError } from '../../../proto/error.ts';
 import { type Code, codeName, codes } from '../../../proto/policy.ts';
-import type { ContainerRow } from '../records.ts';
 
 /** Three copies, or as many as there are hosts below three. */
 export const policyDefault = 'replica-3';
@@ -26,7 +25,7 @@ export const parsePolicy = (text: string | undefined, kept: readonly Code[]): st
   );
 };
 
-export const policyOf = ({ policy }: Pick<ContainerRow, 'policy'>): string => policy ?? policyDefault;
+export const policyOf = ({ policy }: { readonly policy?: string }): string => policy ?? policyDefault;
 
 const codeNamed = (policy: string | undefined): Code | undefined =>
   codes.find((code) => codeName(code) === policy);
@@ -52,6 +51,6 @@ export const storageClasses = (kept: readonly Code[]): readonly string[] =>
 
 /** What new bytes are kept as; undefined: copies. */
 export const codeFor = (
-  container: Pick<ContainerRow, 'policy'>,
+  container: { readonly policy?: string },
   storageClass: StorageClass | undefined,
 ): Code | undefined => codeNamed((storageClass && classPolicies[storageClass]) ?? container.policy);

@@ -7,21 +7,12 @@
  *
  * So nothing is written twice, and who reads a range fetches the lists of the parts that it touches, one at a time.
  */
+
 import { ShoalError } from '../../../proto/error.ts';
 import type { Uuid } from '../../../proto/ids.ts';
 import type { ContentStore, ReadOptions } from '../../chunk/port.ts';
-import type { ObjectPart, ObjectRow } from '../object-row.ts';
+import type { LongParts, ObjectPart, ObjectRow } from '../object-row.ts';
 import { partKey, type Records } from '../records.ts';
-
-export interface LongParts {
-  /** The upload that the parts came with. */
-  readonly upload: Uuid;
-  readonly numbers: readonly number[];
-  /** Of each part. */
-  readonly bytes: readonly number[];
-  /** Of each part its own upload's id, 16 bytes. */
-  readonly ids: Uint8Array;
-}
 
 type Part = Pick<ObjectPart, 'number' | 'upload' | 'bytes'>;
 

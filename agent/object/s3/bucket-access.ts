@@ -2,9 +2,11 @@
  * Opening a bucket for a call: whose container it is, and whether the caller may do to it what S3 calls `action`.
  * All calls come through here, so what lets somebody in or keeps somebody out is decided in one place.
  */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { Use } from '../access/access.ts';
-import { grantsAllow, type Permission } from '../access/acl-grant.ts';
+import type { Permission } from '../access/acl-grant.ts';
+import { grantsAllow } from '../access/grants-allow.ts';
 import type { BucketSettings } from '../container/bucket-settings.ts';
 import { authorize, placeOf } from '../context.ts';
 import type { Asker } from '../events/asker.ts';
@@ -15,6 +17,7 @@ import { checkGrantees } from './acl-grantee.ts';
 import { checkGrants, grantsAsked } from './acl-request.ts';
 import type { Address } from './address.ts';
 import type { S3Ask, S3Context } from './ask.ts';
+import type { Bucket } from './found-bucket.ts';
 import { s3Error } from './s3-error.ts';
 import { versionAsked } from './version.ts';
 
@@ -25,12 +28,6 @@ export interface Action {
   readonly use: Use;
   /** The grant that allows it to others: of the bucket, or of the object where it is about one. */
   readonly grant?: Permission;
-}
-
-export interface Bucket {
-  readonly name: string;
-  readonly project: string;
-  readonly row: ContainerRow;
 }
 
 export const noBucket = (name: string) =>

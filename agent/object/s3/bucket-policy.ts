@@ -7,7 +7,8 @@ import { isPublic, parsePolicy, type Statement } from '../bucket-policy/document
 import { policyBytesMax } from '../limits.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { xmlAnswer } from './bucket.ts';
-import { type Bucket, changeSettings, openBucket } from './bucket-access.ts';
+import { changeSettings, openBucket } from './bucket-access.ts';
+import type { Bucket } from './found-bucket.ts';
 import { s3Error } from './s3-error.ts';
 import { wholeBody } from './whole-body.ts';
 import { element, root } from './xml.ts';

@@ -14,11 +14,11 @@ import { etagOf, factsOfCopy, newVersionHeader, versionHeader } from './facts.ts
 import { lockAsked } from './lock-words.ts';
 import { type ObjectName, type Opened, openObject } from './object.ts';
 import { ownerFacts } from './object-owner.ts';
-import { orNoBucket, writeCheck } from './put.ts';
 import { s3Error } from './s3-error.ts';
 import { sealAsked, sealHeaders, sourcePrefix } from './sse.ts';
 import { storageClassAsked, storageClassHeader } from './storage-class.ts';
 import { parseVersionId } from './version.ts';
+import { orNoBucket, writeCheck } from './write-checks.ts';
 import { element, root } from './xml.ts';
 
 export const sourceVersionHeader = 'x-amz-copy-source-version-id';

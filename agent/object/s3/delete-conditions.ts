@@ -6,9 +6,9 @@ import type { ShoalError } from '../../../proto/error.ts';
 import { httpSeconds } from '../time.ts';
 import { noObject } from '../version/object-versions.ts';
 import type { Check } from '../write/object-turn.ts';
-import { writeCheck } from './put.ts';
 import { s3Error } from './s3-error.ts';
 import type { Headers } from './sign/headers.ts';
+import { writeCheck } from './write-checks.ts';
 import { textOf, type XmlNode } from './xml-reader.ts';
 
 export interface DeleteConditions {

@@ -9,7 +9,7 @@ import type { Check } from '../write/object-turn.ts';
 import { checkKey } from './address.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { xmlAnswer } from './bucket.ts';
-import { allow, type Bucket, findBucket, openBucket, placeIn } from './bucket-access.ts';
+import { allow, findBucket, openBucket, placeIn } from './bucket-access.ts';
 import {
   type DeleteConditions,
   deleteCheck,
@@ -17,6 +17,7 @@ import {
   parseConditions,
   readConditions,
 } from './delete-conditions.ts';
+import type { Bucket } from './found-bucket.ts';
 import { deletesInFlightMax, deletesMax } from './limits.ts';
 import { s3CodeOf, s3Codes, s3Error } from './s3-error.ts';
 import { parseVersionId, versionAsked } from './version.ts';

@@ -9,8 +9,7 @@ import {
   manifestHeader,
   readKeptHeaders,
 } from '../metadata.ts';
-import { etagShown, type ObjectRow } from '../object-row.ts';
-import type { NewFacts } from '../objects.ts';
+import { etagShown, type NewFacts, type ObjectRow } from '../object-row.ts';
 import type { Readable } from '../read/readable.ts';
 import type { ContainerRow } from '../records.ts';
 import { httpDate } from '../time.ts';

@@ -21,11 +21,12 @@ import { checksumHeaders, etagOf, factsOfPut, newVersionHeader, quoted, versionH
 import { lockAsked } from './lock-words.ts';
 import { ownerFacts } from './object-owner.ts';
 import { chooseParts, joinedChecksum, joinedEtag, parsePartNumber, parseWantedParts } from './part-list.ts';
-import { announcedBytes, orBadDigest, orNoBucket, writeCheck } from './put.ts';
+import { announcedBytes, orBadDigest } from './put.ts';
 import { s3Error } from './s3-error.ts';
 import { checksumKind, checksummed, kindOfValue, parseChecksumName } from './sign/joined-checksum.ts';
 import { checkSealKey, customerKeyOf, sealAsked, sealHeaders } from './sse.ts';
 import { storageClassAsked } from './storage-class.ts';
+import { orNoBucket, writeCheck } from './write-checks.ts';
 import { element, optional, root } from './xml.ts';
 import { readXml } from './xml-reader.ts';
 

@@ -4,8 +4,7 @@
  */
 import type { AclGrant } from '../access/acl-grant.ts';
 import type { BucketSettings } from '../container/bucket-settings.ts';
-import type { ObjectFacts } from '../object-row.ts';
-import type { NewFacts } from '../objects.ts';
+import type { NewFacts, ObjectFacts } from '../object-row.ts';
 import type { Target } from '../write/store-object.ts';
 import type { S3Ask } from './ask.ts';
 import { ownProject } from './bucket-access.ts';

@@ -1,7 +1,7 @@
 /** GetObject and HeadObject. */
 import { hasCode, type ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
-import { grantsAllow } from '../access/acl-grant.ts';
+import { grantsAllow } from '../access/grants-allow.ts';
 import { headerValue } from '../metadata.ts';
 import { partsOf } from '../multipart/long-parts.ts';
 import { largeEtag, type ObjectRow } from '../object-row.ts';
@@ -11,18 +11,11 @@ import { findObject, openReadable, type Readable } from '../read/readable.ts';
 import { httpDate, httpSeconds } from '../time.ts';
 import { shownVersionId } from '../version/versions.ts';
 import { readerOf, type S3Ask, type S3Context } from './ask.ts';
-import {
-  type Action,
-  allow,
-  type Bucket,
-  findBucket,
-  isDenied,
-  ownProject,
-  placeIn,
-} from './bucket-access.ts';
+import { type Action, allow, findBucket, isDenied, ownProject, placeIn } from './bucket-access.ts';
 import { knowing } from './caller.ts';
 import { expirationHeader } from './expiration.ts';
 import { checksumHeaders, objectHeaders, versionHeader } from './facts.ts';
+import type { Bucket } from './found-bucket.ts';
 import { lockHeaders } from './lock-words.ts';
 import { ownerOf } from './object-owner.ts';
 import { parsePartNumber } from './part-list.ts';

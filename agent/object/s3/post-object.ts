@@ -17,12 +17,12 @@ import { checksumHeaders, etagOf, factsOfPut, newVersionHeader } from './facts.t
 import { checkFormPolicy, type LengthRange } from './form-policy.ts';
 import { formFieldBytesMax, formFieldsMax } from './limits.ts';
 import { ownerFacts } from './object-owner.ts';
-import { orNoBucket } from './put.ts';
 import { s3Error } from './s3-error.ts';
 import { checkedBody } from './sign/payload.ts';
 import { sealAsked, sealHeaders } from './sse.ts';
 import { storageClassAsked } from './storage-class.ts';
 import { parseTagging } from './tags.ts';
+import { orNoBucket } from './write-checks.ts';
 import { element, xmlDocument, xmlType } from './xml.ts';
 import { parseXml } from './xml-reader.ts';
 

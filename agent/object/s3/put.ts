@@ -1,13 +1,12 @@
 /** PutObject. */
-import type { ShoalError } from '../../../proto/error.ts';
+
 import { hasCode } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { objectBytesMax } from '../limits.ts';
 import type { ObjectRow } from '../object-row.ts';
-import type { Check } from '../write/object-turn.ts';
 import { storeInto } from '../write/store-object.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
-import { noBucket, openTarget } from './bucket-access.ts';
+import { openTarget } from './bucket-access.ts';
 import { copyObject } from './copy.ts';
 import { expirationHeader } from './expiration.ts';
 import { checksumHeaders, etagOf, factsOfPut, newVersionHeader } from './facts.ts';
@@ -16,6 +15,7 @@ import { ownerFacts } from './object-owner.ts';
 import { s3Error } from './s3-error.ts';
 import { sealAsked, sealHeaders } from './sse.ts';
 import { storageClassAsked, storageClassHeader } from './storage-class.ts';
+import { orNoBucket, writeCheck } from './write-checks.ts';
 
 /** Throws MissingContentLength, EntityTooLarge. */
 export const announcedBytes = ({ bytes }: S3Ask): number => {
@@ -27,42 +27,12 @@ export const announcedBytes = ({ bytes }: S3Ask): number => {
   return bytes;
 };
 
-const bare = (etag: string): string => etag.trim().replaceAll('"', '');
-
-/**
- * If-None-Match and If-Match of a write; Amazon takes of the first only `*`, here it may name ETags as in HTTP. Looked at
- * before the bytes come and in the moment before the row is put. The check throws PreconditionFailed, and NoSuchKey where
- * If-Match finds nothing.
- */
-export const writeCheck = ({ headers, key }: Pick<S3Ask, 'headers' | 'key'>): Check | undefined => {
-  const { 'if-none-match': noneMatch, 'if-match': match } = headers;
-  if (noneMatch === undefined && match === undefined) return undefined;
-  const unwanted = noneMatch?.split(',').map(bare);
-  const failed = (condition: string): ShoalError =>
-    s3Error('PreconditionFailed', undefined, { fields: { Condition: condition } });
-  return (current) => {
-    if (current && unwanted?.some((etag) => etag === '*' || etag === bare(etagOf(current))))
-      throw failed('If-None-Match');
-    if (match === undefined) return;
-    if (!current) throw s3Error('NoSuchKey', undefined, { fields: { Key: key } });
-    if (bare(match) !== '*' && bare(match) !== bare(etagOf(current))) throw failed('If-Match');
-  };
-};
-
 /** Bytes that came otherwise than the header says. */
 export const orBadDigest =
   ({ md5 }: Pick<S3Ask, 'md5'>) =>
   (cause: unknown): never => {
     if (hasCode(cause, 'UNPROCESSABLE') && md5 !== undefined)
       throw s3Error('BadDigest', undefined, { fields: { ExpectedDigest: md5 }, cause });
-    throw cause;
-  };
-
-/** A container that went away while the bytes came. */
-export const orNoBucket =
-  (name: string) =>
-  (cause: unknown): never => {
-    if (hasCode(cause, 'NOT_FOUND') && cause.details.s3 === undefined) throw noBucket(name);
     throw cause;
   };
 

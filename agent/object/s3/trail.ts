@@ -1,7 +1,7 @@
 /** What a request comes by on its way and a log of it wants to know. Written by whoever finds it, read once it is answered. */
 import type { Principal } from '../../http/port.ts';
 import type { Address } from './address.ts';
-import type { Bucket } from './bucket-access.ts';
+import type { Bucket } from './found-bucket.ts';
 
 /** One of many keys that a request deletes. */
 export interface DeletedKey {

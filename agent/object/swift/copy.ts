@@ -5,8 +5,7 @@ import type { Context } from '../context.ts';
 import { headerText, manifestHeader, metadataHeaders } from '../metadata.ts';
 import { parseWanted, rawManifest } from '../multipart/manifest.ts';
 import { accountOf, encodePath, type ObjectPath, parseCopyPath, projectOf } from '../name.ts';
-import type { ObjectRow } from '../object-row.ts';
-import type { NewFacts } from '../objects.ts';
+import type { NewFacts, ObjectRow } from '../object-row.ts';
 import { type ByteRange, parseRange } from '../read/byte-range.ts';
 import { type Found, findObject, manifestOf, openReadable, type Readable } from '../read/readable.ts';
 import { httpDate } from '../time.ts';
@@ -17,7 +16,7 @@ import { factsOfCopy } from './facts.ts';
 import { storeManifest } from './large-object.ts';
 import { copiedLink } from './link.ts';
 import { partAsked } from './part-number.ts';
-import { checkPutConditions, stored } from './upload.ts';
+import { checkPutConditions, stored } from './put-steps.ts';
 
 const withoutManifest = (facts: NewFacts): NewFacts => {
   const { [manifestHeader]: _manifest, ...kept } = facts.kept;

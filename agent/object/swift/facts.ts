@@ -14,8 +14,7 @@ import {
   readMetadata,
 } from '../metadata.ts';
 import { parseManifest } from '../name.ts';
-import { isJoined, type ObjectRow } from '../object-row.ts';
-import type { NewFacts } from '../objects.ts';
+import { isJoined, type NewFacts, type ObjectRow } from '../object-row.ts';
 import type { Readable } from '../read/readable.ts';
 import { httpDate, timestampText } from '../time.ts';
 import { shownVersionId } from '../version/versions.ts';

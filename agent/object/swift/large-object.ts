@@ -6,15 +6,14 @@ import { manifestBytesMax } from '../limits.ts';
 import { checkManifest, segmentPaths } from '../multipart/large-object.ts';
 import { parseWanted, type Wanted } from '../multipart/manifest.ts';
 import type { ObjectPath } from '../name.ts';
-import type { ObjectRow } from '../object-row.ts';
-import type { NewFacts } from '../objects.ts';
+import type { NewFacts, ObjectRow } from '../object-row.ts';
 import { openTarget, storeInto, type Target } from '../write/store-object.ts';
 import { type Ask, asked, readerOf, record, versionAsked } from './ask.ts';
 import { deleteOne, newDeleteReport } from './bulk-delete.ts';
 import { answerReport, isTooMany, reportFormat, statusText } from './bulk-report.ts';
 import { putFacts } from './facts.ts';
 import { beating, faultsAnswer, wantsHeartbeat } from './heartbeat.ts';
-import { checkPutConditions, expectedMd5, stored } from './upload.ts';
+import { checkPutConditions, expectedMd5, stored } from './put-steps.ts';
 
 const readText = async (request: Ask): Promise<string> => {
   const { 'content-length': length, 'transfer-encoding': encoding } = request.headers;

@@ -1,22 +1,19 @@
 /** PUT of an object. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { authorize, type Context, openPlace } from '../context.ts';
 import { objectBytesMax } from '../limits.ts';
 import { headerText } from '../metadata.ts';
-import type { ObjectRow } from '../object-row.ts';
-import type { Place } from '../place.ts';
-import { checkConditions } from '../read/conditions.ts';
-import { httpDate, httpSeconds } from '../time.ts';
-import { checkVersioned, nullVersion, shownVersionId } from '../version/versions.ts';
-import type { Check } from '../write/object-turn.ts';
+import { checkVersioned, nullVersion } from '../version/versions.ts';
 import { openTarget, storeInto } from '../write/store-object.ts';
 import { type Ask, asked, readerOf, record, versionAsked } from './ask.ts';
 import { archiveAsked, bulkUpload } from './bulk-upload.ts';
 import { copyHere } from './copy.ts';
-import { etagOf, putFacts } from './facts.ts';
+import { putFacts } from './facts.ts';
 import { putLarge } from './large-object.ts';
 import { linkAsked, linkHeaders } from './link.ts';
+import { checkPutConditions, expectedMd5, stored } from './put-steps.ts';
 
 /** What the client announced. Throws LENGTH_REQUIRED, TOO_LARGE, BAD_REQUEST. */
 const announcedBytes = (request: Ask): number | undefined => {
@@ -37,62 +34,6 @@ const announcedBytes = (request: Ask): number | undefined => {
     );
   return Number(length);
 };
-
-/** Throws UNPROCESSABLE on what no MD5 can look like, as it can match nothing. */
-export const expectedMd5 = (request: Ask): string | undefined => {
-  const etag = headerText(request.headers, 'etag')?.trim().replaceAll('"', '').toLowerCase();
-  if (etag === undefined || etag === '') return undefined;
-  if (!/^[0-9a-f]{32}$/.test(etag))
-    throw new ShoalError(
-      'UNPROCESSABLE',
-      `Cannot check the ETag ${JSON.stringify(etag)}: it is an MD5 in hex`,
-    );
-  return etag;
-};
-
-/**
- * Only `*` makes sense for a PUT: the object must not exist. Looked at before the body is taken and again when it is
- * decided, at one register for all hosts (`../write/guard.ts`).
- */
-const putCheck = ({ headers }: Ask): Check | undefined => {
-  const { 'if-none-match': noneMatch, 'if-match': match } = headers;
-  if (noneMatch === undefined && match === undefined) return undefined;
-  if (noneMatch !== undefined && noneMatch.trim() !== '*')
-    throw new ShoalError('BAD_REQUEST', 'If-None-Match only supports *');
-  return (row) => {
-    const holds = row
-      ? checkConditions(headers, {
-          etag: row.large?.etag ?? row.md5,
-          modifiedSeconds: httpSeconds(row.changedAtMs),
-        }) === 'proceed'
-      : match === undefined;
-    if (!holds) throw new ShoalError('PRECONDITION_FAILED', 'A precondition for this request was not met.');
-  };
-};
-
-/** Throws PRECONDITION_FAILED before anything is read. */
-export const checkPutConditions = async (
-  context: Context,
-  request: Ask,
-  place: Place,
-): Promise<{ readonly check?: Check }> => {
-  const check = putCheck(request);
-  if (!check) return {};
-  check(await context.objects.find(place));
-  return { check };
-};
-
-/** 201 with what a client checks. */
-export const stored = (row: ObjectRow, more: Record<string, string> = {}): ApiAnswer => ({
-  status: 201,
-  headers: {
-    'Content-Type': 'text/html; charset=UTF-8',
-    ETag: etagOf(row),
-    'Last-Modified': httpDate(row.changedAtMs),
-    ...(row.versionId === undefined ? {} : { 'X-Object-Version-Id': shownVersionId(row) }),
-    ...more,
-  },
-});
 
 /** PUT with `?version-id=` and no body: that version becomes the current one again. */
 const restore = async (context: Context, request: Ask, versionId: string): Promise<ApiAnswer> => {

@@ -1,7 +1,6 @@
 /** What is said of an object after it was stored, by POST and by S3's settings of one object: kept in rows of their own. */
 
-import type { ObjectRow } from '../object-row.ts';
-import type { NewFacts } from '../objects.ts';
+import type { NewFacts, ObjectRow } from '../object-row.ts';
 import type { Place } from '../place.ts';
 import { postKey } from '../records.ts';
 import { noObject } from '../version/object-versions.ts';

@@ -11,40 +11,21 @@ import type { Stamp } from '../../../proto/stamp.ts';
 import { handleRequest } from '../../register/acceptor.ts';
 import { compareBallots, sameBallot } from '../../register/ballot.ts';
 import { checkOneValue, checkRequest } from '../../register/trust.ts';
-import type { Partition } from '../../ring/port.ts';
-import type { Clock, Log } from '../../runtime/ports.ts';
-import type { KeyValue, KeyValueReader } from '../../store/key-value.ts';
-import { type Cutoffs, closedMsOf, type News, readCutoff, settleFence } from '../gc/cutoff.ts';
+import type { KeyValueReader } from '../../store/key-value.ts';
+import { closedMsOf, type News, readCutoff, settleFence } from '../gc/cutoff.ts';
 import { healRoot } from '../gc/tombstones.ts';
 import { answerBytesMax, copyAheadMsMax, leafRowsMax, stampAheadMsMax } from '../limits.ts';
 import { highestPromise, noteLife, raiseFloor, readFloor, readLives } from '../recovery/life-notes.ts';
-import { acceptorOf, bareGround, type Ground, rowOf } from '../registers/row-acceptor.ts';
+import { acceptorOf, bareGround, rowOf } from '../registers/row-acceptor.ts';
 import { checkCompanion, companionsOf, withCompanions } from '../rows/companions.ts';
 import { checkFence, isFenceTable } from '../split/fence.ts';
 import { isGrowing } from '../split/heirs.ts';
-import { encodeSortKey, type FindPlace, isHeir, type Place } from '../storage/keys.ts';
+import { encodeSortKey, isHeir, type Place } from '../storage/keys.ts';
 import { compareLww, isLive, type LwwState } from '../storage/row.ts';
 import { readByDigest, readGroup, readRow, scanGroup, scanLeaf, writeRow } from '../storage/row-store.ts';
 import { childrenOf } from '../storage/tree.ts';
 import { checkBytes, mergeRows, rowBytes, wrongKind } from '../sync/merge-rows.ts';
-
-export interface OwnerWorld {
-  readonly keyValue: KeyValue;
-  readonly findPlace: FindPlace;
-  readonly clock: Pick<Clock, 'wallMs'>;
-  readonly log: Log;
-  /** A stamp of another host lies too far in this host's future: one of the two clocks is wrong. */
-  refusedStamp(from: HostId, aheadMs: number): void;
-  /** Throws BUSY while this host may have lost rows of the partition that it once vouched for. */
-  checkWhole(partition: Partition): void;
-  /** What holds for all registers of the partition; no floor while this host copies what it lost. */
-  groundOf(reader: KeyValueReader, partition: Partition): Ground;
-  readonly cutoffs: Cutoffs;
-  /** May groups of the table be split? */
-  splits(table: string): boolean;
-  /** Tombstones of the partition may be dropped now. */
-  collected(partition: Partition): void;
-}
+import type { OwnerWorld } from './owner-world.ts';
 
 type Handled = Exclude<Operation['do'], 'change' | 'reconcile'>;
 export type Owner = { [Name in Handled]: (ask: Operation<Name>, from: HostId) => Answer<Name> };

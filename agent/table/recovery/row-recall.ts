@@ -20,7 +20,7 @@ import type { Chance, Log } from '../../runtime/ports.ts';
 import { readCutoff } from '../gc/cutoff.ts';
 import { healRowsMax } from '../limits.ts';
 import type { Outbox } from '../quorum/outbox.ts';
-import type { OwnerWorld } from '../quorum/owner.ts';
+import type { OwnerWorld } from '../quorum/owner-world.ts';
 import { bringersOf } from '../rows/companions.ts';
 import { isGrowing } from '../split/heirs.ts';
 import { digest, encodeSortKey, type RowName, rowName } from '../storage/keys.ts';

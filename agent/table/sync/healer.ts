@@ -21,7 +21,7 @@ import {
   rootsMax,
 } from '../limits.ts';
 import type { Outbox } from '../quorum/outbox.ts';
-import type { OwnerWorld } from '../quorum/owner.ts';
+import type { OwnerWorld } from '../quorum/owner-world.ts';
 import { withCompanions } from '../rows/companions.ts';
 import { digestBytes } from '../storage/keys.ts';
 import { noMark } from '../storage/row.ts';

@@ -6,7 +6,7 @@ import { checkCopy } from '../../register/trust.ts';
 import type { Partition } from '../../ring/port.ts';
 import type { KeyValueReader } from '../../store/key-value.ts';
 import { copyAheadMsMax, valueBytesMax } from '../limits.ts';
-import type { OwnerWorld } from '../quorum/owner.ts';
+import type { OwnerWorld } from '../quorum/owner-world.ts';
 import { fenceOf, isFenceTable } from '../split/fence.ts';
 import { encodeSortKey, type Place } from '../storage/keys.ts';
 import { mergeRow } from '../storage/merge-row.ts';

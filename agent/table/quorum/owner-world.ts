@@ -1,0 +1,27 @@
+/** What the owner of a partition needs from its host. */
+
+import type { HostId } from '../../../proto/ids.ts';
+import type { Partition } from '../../ring/port.ts';
+import type { Clock, Log } from '../../runtime/ports.ts';
+import type { KeyValue, KeyValueReader } from '../../store/key-value.ts';
+import type { Cutoffs } from '../gc/cutoff.ts';
+import type { Ground } from '../registers/row-acceptor.ts';
+import type { FindPlace } from '../storage/keys.ts';
+
+export interface OwnerWorld {
+  readonly keyValue: KeyValue;
+  readonly findPlace: FindPlace;
+  readonly clock: Pick<Clock, 'wallMs'>;
+  readonly log: Log;
+  /** A stamp of another host lies too far in this host's future: one of the two clocks is wrong. */
+  refusedStamp(from: HostId, aheadMs: number): void;
+  /** Throws BUSY while this host may have lost rows of the partition that it once vouched for. */
+  checkWhole(partition: Partition): void;
+  /** What holds for all registers of the partition; no floor while this host copies what it lost. */
+  groundOf(reader: KeyValueReader, partition: Partition): Ground;
+  readonly cutoffs: Cutoffs;
+  /** May groups of the table be split? */
+  splits(table: string): boolean;
+  /** Tombstones of the partition may be dropped now. */
+  collected(partition: Partition): void;
+}
