@@ -13,22 +13,41 @@ const passwordBytes = 18;
 
 const fileOf = (directory: string): string => join(directory, 'clouds.yaml');
 
+export const newPassword = (): string => randomBytes(passwordBytes).toString('base64url');
+
+/** The admin's password, or one of the admin's application credentials. */
+type Login = { readonly password: string } | { readonly id: string; readonly secret: string };
+
+const authOf = (login: Login): Record<string, string> =>
+  'password' in login
+    ? {
+        username: 'admin',
+        password: login.password,
+        project_name: 'admin',
+        user_domain_name: 'Default',
+        project_domain_name: 'Default',
+      }
+    : { application_credential_id: login.id, application_credential_secret: login.secret };
+
+export const cloudsYaml = async (apiUrl: string, region: string, login: Login): Promise<string> => {
+  const shoal = {
+    ...('secret' in login && { auth_type: 'v3applicationcredential' }),
+    auth: { auth_url: `${apiUrl}/identity/v3`, ...authOf(login) },
+    region_name: region,
+    identity_api_version: '3',
+  };
+  const { stringify } = await import('yaml');
+  // Python's clients read YAML 1.1, where a password such as `yes` needs quotes.
+  return stringify({ clouds: { shoal } }, { compat: 'yaml-1.1' });
+};
+
 export const writeCredentials = async (
   directory: string,
   apiUrl: string,
   region: string,
+  password = newPassword(),
 ): Promise<string> => {
-  const auth = {
-    auth_url: `${apiUrl}/identity/v3`,
-    username: 'admin',
-    password: randomBytes(passwordBytes).toString('base64url'),
-    project_name: 'admin',
-    user_domain_name: 'Default',
-    project_domain_name: 'Default',
-  };
-  const clouds = { shoal: { auth, region_name: region, identity_api_version: '3' } };
-  const { stringify } = await import('yaml');
-  await writeFileAtomic(fileOf(directory), stringify({ clouds }), { mode: 0o600 });
+  await writeFileAtomic(fileOf(directory), await cloudsYaml(apiUrl, region, { password }), { mode: 0o600 });
   return fileOf(directory);
 };
 

@@ -72,9 +72,10 @@ export const httpServer = (
   refuse: RefuseUnreadable,
 ): HttpServer => {
   const pending: Pending = new WeakMap();
+  let isUnixSocket = false;
   const take = (raw: IncomingMessage, reply: ServerResponse): void => {
     // A connection that was reset tells no address, and a policy that denies by address would let it in. Node keeps one that was read.
-    if (raw.socket.remoteAddress === undefined) {
+    if (raw.socket.remoteAddress === undefined && !isUnixSocket) {
       raw.socket.destroy();
       return;
     }
@@ -109,7 +110,8 @@ export const httpServer = (
     start: (address) =>
       new Promise((resolve, reject) => {
         server.once('error', reject);
-        server.listen(address.port, address.host, () => {
+        isUnixSocket = 'path' in address;
+        server.listen(address, () => {
           server.off('error', reject);
           resolve(boundUrl(address, server.address()));
         });
