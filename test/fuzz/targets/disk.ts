@@ -6,6 +6,8 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { repairQueue } from '../../../agent/chunk/repair/repair-queue.ts';
+import { findKey, planChange } from '../../../agent/cluster/settings/setting-key.ts';
+import { parseSize } from '../../../agent/cluster/settings/size.ts';
 import { readAdminPassword } from '../../../agent/compose/credentials.ts';
 import { readConfig } from '../../../agent/compose/host-config.ts';
 import { openQmp } from '../../../agent/compute/hypervisor/qmp.ts';
@@ -128,6 +130,16 @@ export const diskTargets = async (): Promise<readonly Target[]> => {
         },
       },
       [config],
+    ),
+    textTarget({ name: 'size', refusals: [], run: parseSize }, ['500G', '1.5 TiB']),
+    textTarget({ name: 'setting name', refusals: ['NOT_FOUND'], run: findKey }, ['rateLimits.account']),
+    jsonTarget(
+      {
+        name: 'setting value',
+        refusals: ['BAD_REQUEST'],
+        run: (text) => planChange({}, findKey('webhooks'), text),
+      },
+      [[{ name: 'a', url: 'http://a', token: 'b' }]],
     ),
     jsonTarget(
       {
