@@ -18,8 +18,8 @@ export const clockFindings = (states: HostStates, nameOf: (host: HostId) => stri
     const seconds = secondsApart(wallMs, middle.wallMs);
     if (seconds * 1_000 <= clockDifferenceMsMax) return [];
     if (clocks.length === 2)
-      return [`The clocks of ${nameOf(middle.host)} and ${nameOf(host)} are ${seconds} s apart: set them`];
+      return [`The clocks of ${nameOf(middle.host)} and ${nameOf(host)} are ${seconds} s apart. Check NTP`];
     const side = wallMs > middle.wallMs ? 'ahead of' : 'behind';
-    return [`The clock of ${nameOf(host)} is ${seconds} s ${side} most others: set it`];
+    return [`The clock of ${nameOf(host)} is ${seconds} s ${side} most others. Check NTP`];
   });
 };

@@ -1,7 +1,7 @@
 /**
  * What becomes of a store that is damaged, or older than what its host did: it is set aside, and the host comes back as one
  * that lost its disk, which copies its share from the others before it answers for it. Nothing is deleted: an operator may
- * want it (docs/operate/hosts.md).
+ * want it (docs/operate/recovery.md).
  */
 import { statSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
@@ -32,14 +32,14 @@ export const setRowsAside = async (
   if (members.size === 1)
     throw new ShoalError(
       'DAMAGED',
-      `Cannot use ${rows}: ${why}, and there is no other host to copy them from: put back a backup`,
+      `Cannot use ${rows}: ${why}, and there is no other host to copy them from: restore a backup`,
     );
   const aside = `${rows}.${Math.floor(clock.wallMs())}.old`;
   await openFirstLife(directory).ended();
   await rename(rows, aside);
   await syncFolder(directory);
   log.error(
-    `the rows of this host are set aside and copied anew from the other hosts: ${why}. Delete the old ones when ` +
+    `the rows of this host are set aside and copied again from the other hosts: ${why}. Delete the old ones when ` +
       '"shoal health" is green',
     { aside },
   );

@@ -92,7 +92,7 @@ export const openWatermarks = async (
       const stored = await readFileIfExists(path);
       return stored ? (Object.entries(checkBook(JSON.parse(Buffer.from(stored).toString()))) as never) : [];
     } catch (error) {
-      log.warn("what is known of other hosts' stores cannot be read and is dropped", { path, error });
+      log.warn('ignoring watermarks.json, which cannot be read', { path, error });
       return [];
     }
   };
@@ -154,8 +154,8 @@ export const openWatermarks = async (
         }
         if (tries % 10 === 0)
           log.warn(
-            'the rows of this host were copied here, from a backup perhaps: it starts when most of the hosts that know ' +
-              'how far it was have answered. Start them, or delete watermarks.json here and start it again if they are gone for good',
+            'this data directory is a copy, perhaps from a backup. The agent waits until most other hosts confirm that it is ' +
+              'up to date. Start them; if they are lost for good, delete watermarks.json and restart the agent',
             { answered: heard, of },
           );
         await timers.sleep(answerMs, signal);

@@ -146,7 +146,7 @@ export const planLayout = (world: PlanWorld, settings: PlanSettings): Plan => {
     : !members.some(({ capacityBytes }) => capacityBytes > 0)
       ? 'no other host would hold the data'
       : !isSettled && !isUrgent
-        ? `version ${newest.version} settles first, it waits for ${list(blockers) || 'nobody'}`
+        ? `rebalancing to layout ${newest.version} must finish first and waits for ${list(blockers) || 'nobody'}`
         : undefined;
   const draft = { members, replicasWanted, reason: reason.slice(0, reasonCharsMax) };
   return hold === undefined ? { draft, coming } : { draft, hold, coming };

@@ -19,7 +19,6 @@ export const needOf = (
   if (isShort(voters, needed))
     return `layout ${newest.version} has ${voters.length} voters, and ${needed} have to agree on the next one`;
   for (const { layoutVersion, owners, quorum } of sets)
-    if (isShort(owners, quorum))
-      return `of ${owners.length} owners of some rows in layout ${layoutVersion} too few would be left to read them`;
+    if (isShort(owners, quorum)) return `some data in layout ${layoutVersion} would lose its quorum`;
   return undefined;
 };

@@ -87,12 +87,9 @@ export const wishBook = (world: WishBookWorld) => {
     async wish(name: Parameters<typeof nextWish>[1], value: number, by: string): Promise<void> {
       const newest = world.newest();
       if (!newest)
-        throw new ShoalError('BUSY', `Cannot set "${name}" of the layout: no layout is known here yet`);
+        throw new ShoalError('BUSY', 'Cannot change the layout: this host has not received one yet');
       if (name.startsWith('drain/') && !world.isRostered(name.slice('drain/'.length) as HostId))
-        throw new ShoalError(
-          'NOT_FOUND',
-          `Cannot set "${name}" of the layout: no such host is on the roster`,
-        );
+        throw new ShoalError('NOT_FOUND', 'Cannot drain or undrain the host: it is not in the cluster');
       const voters = acceptorsOf(newest);
       const asked = await tell(voters, {});
       let wish: Wishes = {};
@@ -107,7 +104,7 @@ export const wishBook = (world: WishBookWorld) => {
       if (reached >= quorumOf(voters.length)) return;
       throw new ShoalError(
         'QUORUM_MISSED',
-        `Cannot be sure of "${name}" = ${value}: ${reached} of ${voters.length} voters know of it, the others will when they are back`,
+        `Cannot confirm the change: only ${reached} of ${voters.length} voters have stored it. The others get it when they are back`,
       );
     },
   };

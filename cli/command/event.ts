@@ -21,12 +21,12 @@ export const eventCommands = (program: Command): void => {
   online(
     program
       .command('event')
-      .description('the journal of all hosts')
+      .description('read the audit journal of all hosts')
       .command('list')
-      .description('newest events, oldest first'),
+      .description('list recent events, oldest first'),
   )
-    .option('--limit <count>', 'at most this many', '50')
-    .option('--follow', 'go on printing as they come, until Ctrl-C')
+    .option('--limit <count>', 'number of events to show', '50')
+    .option('--follow', 'keep printing new events until Ctrl-C')
     .action(async (options: { limit: string; follow?: boolean }, command: Command) => {
       const { operator, format } = settingsOf(command);
       const first = await operator.call(clusterRoutes.listEvents, { query: { limit: options.limit } });

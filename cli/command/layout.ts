@@ -12,8 +12,8 @@ const say = (line: string): void => void process.stdout.write(`${line}\n`);
 const movingLine = ({ moving, settled }: Layout): string | undefined => {
   if (settled) return undefined;
   if (!moving) return 'nothing is being copied now';
-  const when = moving.secondsLeft === null ? '' : `, about ${duration(moving.secondsLeft)} at this pace`;
-  return `yet to move: about ${Math.round(moving.rowsLeft)} rows, ${bytes(moving.bytesLeft)} of chunks${when}`;
+  const when = moving.secondsLeft === null ? '' : `, about ${duration(moving.secondsLeft)} at this rate`;
+  return `left to move: about ${Math.round(moving.rowsLeft)} rows, ${bytes(moving.bytesLeft)} of chunks${when}`;
 };
 
 const showLayout = async (command: Command): Promise<void> => {
@@ -45,12 +45,12 @@ const showPlan = async (command: Command): Promise<void> => {
   if (format === 'json') return printOne(format, plan);
   const { next, hold, coming } = plan;
   say(next ? `layout ${next.version}: ${next.reason}; ${next.replicas} replicas` : 'no change is due');
-  if (hold) say(`held up: ${hold}`);
+  if (hold) say(`blocked: ${hold}`);
   for (const { name, change, dueInMs } of coming)
     say(
       change === 'join'
         ? `${name} joins in ${duration(dueInMs / 1_000)}`
-        : `${name} is given up in ${duration(dueInMs / 1_000)}`,
+        : `${name} leaves the layout in ${duration(dueInMs / 1_000)}`,
     );
   if (!next) return;
   say(
@@ -59,7 +59,7 @@ const showPlan = async (command: Command): Promise<void> => {
   printList(format, next.members, [
     { title: 'NAME', value: (row) => row.name },
     { title: 'PARTITIONS NOW', value: (row) => row.partitionsNow, right: true },
-    { title: 'THEN', value: (row) => row.partitions, right: true },
+    { title: 'PLANNED', value: (row) => row.partitions, right: true },
   ]);
 };
 
@@ -90,30 +90,36 @@ const change = async (
 const replicasOf = (text: string): number => {
   const replicas = Number(text);
   if (Number.isInteger(replicas) && replicas >= 1 && replicas <= 7) return replicas;
-  throw new ShoalError('BAD_REQUEST', `Cannot keep "${text}" replicas: it is a whole number from 1 to 7`);
+  throw new ShoalError('BAD_REQUEST', `Cannot keep "${text}" replicas: give a whole number from 1 to 7`);
 };
 
 export const layoutCommands = (program: Command): void => {
-  const layout = program.command('layout').description('which host owns what');
+  const layout = program.command('layout').description('show and control how data is spread over the hosts');
   const verb = (name: string, text: string): Command => online(layout.command(name).description(text));
 
-  verb('show', 'the newest layout and what still moves').action((_, command: Command) => showLayout(command));
-  verb('plan', 'what the next layout would be, and what it waits for').action((_, command: Command) =>
+  verb('show', 'show the current layout and the progress of rebalancing').action((_, command: Command) =>
+    showLayout(command),
+  );
+  verb('plan', 'show the next layout and what it waits for').action((_, command: Command) =>
     showPlan(command),
   );
-  verb('history', 'the layouts before, and why they came').action((_, command: Command) =>
+  verb('history', 'list earlier layouts and the reason for each').action((_, command: Command) =>
     showHistory(command),
   );
-  verb('pause', 'no host joins or leaves the layout, and nothing is copied, until it is resumed').action(
-    (_, command: Command) => change(command, { paused: true }, 'The layout is paused: shoal layout resume'),
+  verb('pause', 'pause layout changes and rebalancing').action((_, command: Command) =>
+    change(command, { paused: true }, 'The layout is paused until "shoal layout resume".'),
   );
-  verb('resume', 'end a pause').action((_, command: Command) =>
-    change(command, { paused: false }, 'The layout goes on'),
+  verb('resume', 'resume layout changes and rebalancing').action((_, command: Command) =>
+    change(command, { paused: false }, 'The layout is no longer paused.'),
   );
-  verb('replicas <count>', 'how many copies of everything, as far as there are hosts').action(
+  verb('replicas <count>', 'set the number of replicas, 1 to 7; each needs a host of its own').action(
     (count: string, _, command: Command) => {
       const replicas = replicasOf(count);
-      return change(command, { replicas }, `${replicas} replicas are wanted: shoal layout show`);
+      return change(
+        command,
+        { replicas },
+        `The replica count is set to ${replicas}. "shoal layout show" shows the progress.`,
+      );
     },
   );
 };

@@ -23,8 +23,8 @@ const showRepair = async (command: Command): Promise<void> => {
       value: (row) => row.state && (row.state.secondsLeft === null ? '?' : duration(row.state.secondsLeft)),
       right: true,
     },
-    { title: 'MENDED', value: (row) => row.state && bytes(row.state.repairedBytes), right: true },
-    { title: 'ROWS TO HEAL', value: (row) => row.state?.rowsToHeal, right: true },
+    { title: 'REPAIRED', value: (row) => row.state && bytes(row.state.repairedBytes), right: true },
+    { title: 'ROWS TO REPAIR', value: (row) => row.state?.rowsToHeal, right: true },
   ]);
 };
 
@@ -35,34 +35,34 @@ const showScrub = async (command: Command): Promise<void> => {
     { title: 'NAME', value: (row) => row.name },
     {
       title: 'POSITION',
-      value: ({ state }) =>
-        state && (state.running || state.position > 0 ? percent(state.position) : 'rests'),
+      value: ({ state }) => state && (state.running || state.position > 0 ? percent(state.position) : 'idle'),
       right: true,
     },
     { title: 'READ', value: (row) => row.state && bytes(row.state.bytes), right: true },
     { title: 'RATE', value: (row) => row.state && `${bytes(row.state.bytesPerSecond)}/s`, right: true },
     { title: 'DAMAGED', value: (row) => row.state?.damaged, right: true },
     { title: 'LAST PASS', value: ({ state }) => state?.lastPass && time(state.lastPass.endedAtMs) },
-    { title: 'READ THEN', value: ({ state }) => state?.lastPass && bytes(state.lastPass.bytes), right: true },
-    { title: 'DAMAGED THEN', value: ({ state }) => state?.lastPass?.damaged, right: true },
+    { title: 'LAST READ', value: ({ state }) => state?.lastPass && bytes(state.lastPass.bytes), right: true },
+    { title: 'LAST DAMAGED', value: ({ state }) => state?.lastPass?.damaged, right: true },
   ]);
 };
 
 export const repairCommands = (program: Command): void => {
   const nouns = [
-    { name: 'repair', about: 'chunks that a host should hold and lacks', show: showRepair, run: 'runRepair' },
-    { name: 'scrub', about: 'reading over all chunks to find damage', show: showScrub, run: 'runScrub' },
+    { name: 'repair', about: 'restore missing and damaged replicas', show: showRepair, run: 'runRepair' },
+    { name: 'scrub', about: 'verify the checksums of all stored chunks', show: showScrub, run: 'runScrub' },
   ] as const;
   for (const { name, about, show, run } of nouns) {
     const noun = program.command(name).description(about);
-    online(noun.command('status').description('how far each host is')).action((_, command: Command) =>
-      show(command),
+    online(noun.command('status').description('show the progress on each host')).action(
+      (_, command: Command) => show(command),
     );
-    online(noun.command('run').description('begin now on all hosts')).action(async (_, command: Command) => {
+    online(noun.command('run').description('start now on all hosts')).action(async (_, command: Command) => {
       const { operator, format } = settingsOf(command);
       const told = await operator.call(clusterRoutes[run]);
       if (format === 'json') printOne(format, told);
-      else process.stderr.write(`${told.hosts} hosts begin: shoal ${name} status\n`);
+      else
+        process.stderr.write(`Started on ${told.hosts} hosts. "shoal ${name} status" shows the progress.\n`);
     });
   }
 };

@@ -82,13 +82,13 @@ test('health: what still moves is told over all hosts', async (t) => {
     [c]: well,
   };
   const { findings } = await health(states, { settled: false, oldest: 3 });
-  t.deepEqual(findings, ['Layout 4 settles: about 15 rows and 4 MiB have yet to move']);
+  t.deepEqual(findings, ['Rebalancing to layout 4: about 15 rows and 4 MiB left']);
 });
 
 test('health: a host whose clock others do not believe is reported', async (t) => {
   const { status, findings } = await health(all({ stampsRefused: 2 }));
   t.is(status, 'yellow');
-  t.deepEqual(findings, ['shoal-1 refused 2 writes from its future: set the clocks of all hosts']);
+  t.deepEqual(findings, ['shoal-1 refused 2 writes with a timestamp in the future. Check NTP on all hosts']);
 });
 
 const at = (aheadMs: number): HostState => ({ ...well, wallMs: well.wallMs + aheadMs });
@@ -96,17 +96,17 @@ const at = (aheadMs: number): HostState => ({ ...well, wallMs: well.wallMs + ahe
 test('health: a clock that is far from most others is a finding, a second is none', async (t) => {
   t.deepEqual((await health(all({ wallMs: at(-1_000).wallMs }))).findings, []);
   t.deepEqual((await health({ [a]: at(7_200_000), [b]: well, [c]: at(900) })).findings, [
-    'The clock of shoal-1 is 7199 s ahead of most others: set it',
+    'The clock of shoal-1 is 7199 s ahead of most others. Check NTP',
   ]);
   t.deepEqual((await health({ [a]: well, [b]: at(-60_000), [c]: well })).findings, [
-    'The clock of shoal-2 is 60 s behind most others: set it',
+    'The clock of shoal-2 is 60 s behind most others. Check NTP',
   ]);
 });
 
 test('health: of two clocks that differ nobody knows which is right', async (t) => {
   t.true(
     (await health({ [a]: well, [b]: at(60_000), [c]: undefined })).findings.includes(
-      'The clocks of shoal-1 and shoal-2 are 60 s apart: set them',
+      'The clocks of shoal-1 and shoal-2 are 60 s apart. Check NTP',
     ),
   );
 });
@@ -115,7 +115,7 @@ test('health: hosts that drain, left or say nothing are findings; two gone of th
   const states = { ...all(), [c]: undefined };
   t.deepEqual((await health(states, {}, { [b]: 'draining' })).findings, [
     'Host shoal-2 is draining',
-    'Host shoal-3 did not say how it is',
+    'Host shoal-3 did not answer the health check',
   ]);
   const { status, hosts } = await health(all(), {}, { [b]: 'left', [c]: 'dead' });
   t.is(status, 'red');
@@ -127,17 +127,14 @@ test('health: a host that lost its disk is yellow; two of three are red, with th
   const one = await health({ [a]: reborn, [b]: well, [c]: well });
   t.is(one.status, 'yellow');
   t.deepEqual(one.findings, [
-    'shoal-1 copies the rows that its disk has lost',
-    'shoal-1 recalls the votes on layouts that its disk has lost',
+    'shoal-1 lost its metadata and is copying it from the other hosts',
+    'shoal-1 lost its layout votes and is recovering them from the other hosts',
   ]);
   const two = await health({ [a]: reborn, [b]: reborn, [c]: well });
   t.is(two.status, 'red');
-  t.regex(
-    two.findings[0] ?? '',
-    /votes of 2 hosts are lost with the disk, 0 are gone: .* "shoal host remove --force"/,
-  );
+  t.regex(two.findings[0] ?? '', /2 with a lost disk, 0 down.* "shoal host remove --force NAME"/);
   const gone = await health({ [a]: reborn, [b]: well }, {}, { [c]: 'dead' });
-  t.regex(gone.findings[0] ?? '', /votes of 1 host are lost with the disk, 1 are gone/);
+  t.regex(gone.findings[0] ?? '', /1 with a lost disk, 1 down/);
 });
 
 test('health: an erasure code that wants more hosts than there are is a finding, once', async (t) => {
@@ -145,7 +142,7 @@ test('health: an erasure code that wants more hosts than there are is a finding,
   const { status, findings } = await health({ [a]: crowded, [b]: crowded, [c]: well });
   t.is(status, 'yellow');
   t.deepEqual(findings, [
-    'There are too few hosts for ec-4-2: some hold several fragments of a stripe, and fewer hosts may go',
+    'There are too few hosts for erasure code ec-4-2, so it tolerates fewer host failures than it should',
   ]);
 });
 
@@ -164,11 +161,11 @@ test('health: deleted rows that wait for an absent owner are told once, with for
   t.is(status, 'yellow');
   t.deepEqual(findings, [
     'Host shoal-3 is dead',
-    'Deleted rows are kept 5 hours longer than they should be: they wait for shoal-3. Start it, or remove it if it is gone for good',
+    'Cleanup of deleted rows is 5 hours overdue: it waits for shoal-3. Start it, or remove it if it is gone for good',
   ]);
   const of = async (isUnsettled: boolean) =>
     (await health(all({ ...waiting({ overdue: { forMs: hourMs, absent: [], isUnsettled } }) }))).findings[0];
-  t.regex((await of(true)) ?? '', /60 minutes .* until the layout has settled/);
+  t.regex((await of(true)) ?? '', /60 minutes .* until rebalancing is done/);
   t.regex((await of(false)) ?? '', /a clock that is behind/);
 });
 
@@ -180,9 +177,9 @@ test('health: repairs and chunks of dead uploads that stand still are told when 
     });
   t.deepEqual((await health({ ...all(), [b]: stuck(10) })).findings, []);
   t.deepEqual((await health({ ...all(), [b]: stuck(40) })).findings, [
-    'shoal-2 cannot give back the chunks of 2 uploads for 40 minutes: a quorum of the rows in question is missing, or an upload in ' +
-      'parts is neither completed nor aborted',
-    'shoal-2 could copy none of its chunks for 40 minutes: of 3 no host that answers has a good copy. Start the hosts that are down',
+    'shoal-2 has been unable to free the space of 2 uploads for 40 minutes: their metadata has no quorum, or a multipart ' +
+      'upload is neither completed nor aborted',
+    'Chunk repair on shoal-2 has made no progress for 40 minutes: no reachable host has a good copy of 3 chunks. Start the hosts that are down',
   ]);
 });
 
@@ -190,16 +187,35 @@ test('health: a layout that settles for long says for whom it waits', async (t) 
   const at = (hostId: HostId, sync: number) => ({ hostId, ack: 4, sync, syncAck: 3 });
   const layout = { settled: false, oldest: 3, progress: [at(a, 4), at(b, 4), at(c, 3)] };
   const settling = (settlesForMs: number) => health(all(), layout, {}, { settlesForMs, overstaying: [] });
-  t.deepEqual((await settling(minuteMs)).findings, ['Layout 4 settles: data moves to its new owners']);
+  t.deepEqual((await settling(minuteMs)).findings, ['Rebalancing to layout 4']);
   t.deepEqual((await settling(3 * hourMs)).findings, [
-    'Layout 4 settles: data moves to its new owners; it settles for 3 hours and waits for shoal-3: start what is down, or remove it by force',
+    'Rebalancing to layout 4. After 3 hours it still waits for shoal-3. Start the hosts that are down, or remove lost hosts with "shoal host remove --force NAME"',
   ]);
 });
 
 test('health: a host that stays though its time on the roster is over is told, with what needs it', async (t) => {
   const overstaying = [{ hostId: b, why: 'layout 4 has 2 voters' }];
   t.deepEqual((await health(all(), {}, {}, { settlesForMs: 0, overstaying })).findings, [
-    'The time of shoal-2 on the roster has run out, and it stays for now: layout 4 has 2 voters. If it never leaves, give it up with ' +
+    'The membership of shoal-2 has expired, but the host is still needed: layout 4 has 2 voters. Add a host, or use ' +
       '"shoal host remove --force"',
   ]);
+});
+
+test('health: it is not green while there are fewer replicas than the hosts allow', async (t) => {
+  const { status, findings } = await health(all(), { replicas: 2, members: calm.members.slice(0, 2) });
+  t.is(status, 'yellow');
+  t.deepEqual(findings, [
+    'Host shoal-3 is not in the layout yet and holds no data',
+    'Data has 2 replicas, but the hosts allow 3. See "shoal layout plan"',
+  ]);
+  t.is((await health(all(), { replicas: 2 })).status, 'yellow');
+  t.is((await health(all(), { replicasWanted: 5 })).status, 'green', 'three hosts allow only three');
+  t.is((await health(all(), { replicas: 2, replicasWanted: 2 })).status, 'green', 'the operator chose two');
+});
+
+test("health: what another host's own checks find is shown with its name", async (t) => {
+  t.like(await health({ ...all(), [c]: { ...well, findings: ['dnsmasq is missing'] } }), {
+    status: 'yellow',
+    findings: ['Host shoal-3: dnsmasq is missing'],
+  });
 });

@@ -60,13 +60,13 @@ for (const [what, damage] of Object.entries(damages))
     t.is(host.aside().length, 1);
     t.false(existsSync(host.rows));
     t.true(existsSync(join(host.directory, 'layout.known')), 'it comes back as one that lost its disk');
-    t.regex(String(host.lines.at(-1)?.message), /rows of this host are set aside and copied anew.*damaged/);
+    t.regex(String(host.lines.at(-1)?.message), /rows of this host are set aside and copied again.*damaged/);
   });
 
 test('rows: a damaged store that nobody else has a copy of stays, and stops the start', async (t) => {
   const host = await openHost(t, 1);
   await overwrite(host.file);
-  await t.throwsAsync(host.check(), { code: 'DAMAGED', message: /no other host.*put back a backup/ });
+  await t.throwsAsync(host.check(), { code: 'DAMAGED', message: /no other host.*restore a backup/ });
   t.true(existsSync(host.file));
 });
 

@@ -63,7 +63,7 @@ test('shoal repair, shoal scrub: damage and loss on a disk are found, mended and
   await writeFile(rotten, Buffer.from(good).fill(1, 500, 502));
   t.regex(
     (await cloud.shoal('scrub', 'run', '--cloud', 'shoal-1')).err,
-    /^3 hosts begin: shoal scrub status\n$/,
+    /^Started on 3 hosts\. "shoal scrub status"/,
   );
   await eventually('a pass has found it', patienceMs, async () => {
     const { lastPass } = await of<ScrubState>('scrub', 'shoal-2');

@@ -105,7 +105,7 @@ test('layout plan: what waits for its time is listed', (t) => {
 
 test('layout plan: an unsettled version is named with those it waits for', (t) => {
   const { hold } = plan([host(a), host(b), host(c)], { isSettled: false, blockers: [b] });
-  t.is(hold, 'version 2 settles first, it waits for name of 3');
+  t.is(hold, 'rebalancing to layout 2 must finish first and waits for name of 3');
 });
 
 test('layout plan: a drained host leaves, does not come in again, and joins once it is taken back', (t) => {
