@@ -8,7 +8,7 @@ import { openCore } from './compose/core.ts';
 import { readAdminPassword } from './compose/credentials.ts';
 import { apiUrlOf } from './compose/host.ts';
 import { openNode } from './compose/node.ts';
-import { openOperatorApi } from './compose/operator-api.ts';
+import { openOperatorListeners } from './compose/operator-listeners.ts';
 import { retryUntilDone } from './compose/retry.ts';
 import { openServices } from './compose/services.ts';
 import type { Runtime } from './runtime/ports.ts';
@@ -43,7 +43,7 @@ export const startAgent = async (
   const apiUrl = apiUrlOf(core.config);
   let isReady = false;
 
-  openOperatorApi(core, services, () => isReady);
+  const adminSocket = openOperatorListeners(core, services, () => isReady);
   ring.start();
   tables.start();
   chunks.start();
@@ -64,6 +64,8 @@ export const startAgent = async (
   closing('s3', () => s3.stop());
   await http.start();
   closing('http', () => http.stop());
+  await adminSocket.start();
+  closing('admin socket', adminSocket.stop);
 
   const adminPassword = await readAdminPassword(directory);
   void retryUntilDone(

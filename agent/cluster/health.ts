@@ -37,8 +37,11 @@ const wayOut = 'Start the hosts that are down, or remove lost hosts with "shoal 
 /** Any `replicas` members may own a partition together, so the number of unavailable members decides. */
 const quorumFindings = ({ members, layout, states, nameOf }: View): string[] => {
   if (layout.newest === 0) return ['This host has not received a layout from the other hosts yet'];
+  // A lone survivor has nobody to confirm a suspicion, and takes long to declare a host dead.
+  const isDown = (hostId: HostId): boolean =>
+    !members.isReachable(hostId) || (members.get(hostId)?.state === 'suspect' && !states.get(hostId));
   const unavailable = layout.members
-    .filter(({ hostId }) => !members.isReachable(hostId) || states.get(hostId)?.isWhole === false)
+    .filter(({ hostId }) => isDown(hostId) || states.get(hostId)?.isWhole === false)
     .map(({ hostId }) => nameOf(hostId));
   if (unavailable.length <= layout.replicas - quorumOf(layout.replicas)) return [];
   return [`Some data may have no quorum without ${nameList(unavailable)}. ${wayOut}`];

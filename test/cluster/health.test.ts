@@ -219,3 +219,9 @@ test("health: what another host's own checks find is shown with its name", async
     findings: ['Host shoal-3: dnsmasq is missing'],
   });
 });
+
+test('health: two suspect hosts of three are red only if they do not answer', async (t) => {
+  const suspects = { [b]: 'suspect', [c]: 'suspect' } as const;
+  t.is((await health({ [a]: well }, {}, suspects)).status, 'red');
+  t.is((await health(all(), {}, suspects)).status, 'yellow');
+});

@@ -16,7 +16,10 @@ const seedsMax = 64;
 export const HostSettings = Type.Object({
   version: Type.Literal(1, { description: 'Format of this file.' }),
   hostId: Type.String({ description: "The host's id, derived from its key. Do not change it." }),
-  name: Type.String({ description: "The host's name, given at `init` or `join`. Do not change it." }),
+  name: Type.String({
+    minLength: 1,
+    description: "The host's name, given at `init` or `join`. Do not change it.",
+  }),
   zone: Type.String({
     maxLength: 256,
     description: 'Failure zone, from wide to narrow: `dc1/rack2`. Replicas go to different zones.',

@@ -66,6 +66,16 @@ const ofHosts = <S extends TSchema>(state: S) =>
   });
 
 export const upkeepRoutes = {
+  /** For load balancers: 200 if this host should get requests, else 503 with the reason. */
+  checkReady: route({
+    api: 'cluster',
+    name: 'checkReady',
+    method: 'GET',
+    path: '/v1/ready',
+    policy: 'public',
+    answer: Type.Object({ ready: Type.Boolean(), reason: Type.Optional(Type.String()) }),
+    status: 200,
+  }),
   showHealth: route({
     api: 'cluster',
     name: 'showHealth',

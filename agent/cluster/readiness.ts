@@ -1,0 +1,35 @@
+/** Should a load balancer send requests to this host? Decided from what the host knows, without asking the others. */
+import { clusterRoutes } from '../../proto/rest/cluster.ts';
+import type { ApiServer } from '../http/port.ts';
+import type { Members } from '../membership/port.ts';
+import type { Ring } from '../ring/port.ts';
+
+export interface ReadinessParts {
+  readonly members: Pick<Members, 'self' | 'get' | 'isReachable'>;
+  readonly ring: Pick<Ring, 'newest' | 'partitionCount' | 'ownerSets'>;
+  /** Has the agent finished starting? */
+  isReady(): boolean;
+}
+
+const partitionsWithQuorum = ({ members, ring }: ReadinessParts): number =>
+  Array.from({ length: ring.partitionCount }, (_, partition) => ring.ownerSets(partition)).filter((sets) =>
+    sets.every(({ owners, quorum }) => owners.filter((host) => members.isReachable(host)).length >= quorum),
+  ).length;
+
+/**
+ * Undefined if the host is ready. A few partitions without a quorum do not count: they fail through every host
+ * alike, and taking all hosts out of the balancer would turn a partial outage into a full one.
+ */
+export const whyNotReady = (parts: ReadinessParts): string | undefined => {
+  const { members, ring } = parts;
+  if (!parts.isReady() || ring.newest === 0) return 'the agent is starting';
+  if (members.get(members.self)?.state === 'draining') return 'the host is drained';
+  if (partitionsWithQuorum(parts) <= ring.partitionCount / 2) return 'the host cannot reach a quorum';
+  return undefined;
+};
+
+export const serveReadiness = (http: ApiServer, parts: ReadinessParts): void =>
+  http.serve(clusterRoutes.checkReady, async () => {
+    const reason = whyNotReady(parts);
+    return reason === undefined ? { body: { ready: true } } : { status: 503, body: { ready: false, reason } };
+  });

@@ -1,0 +1,29 @@
+/** Serves the operator API on the network port and on the admin socket, each with the routes that only it has. */
+import { type AdminSocket, openAdminSocket } from '../cluster/admin-socket.ts';
+import { serveReadiness } from '../cluster/readiness.ts';
+import type { Http } from '../http/port.ts';
+import { serveAdminCredentials } from './admin-credentials.ts';
+import type { Core } from './core.ts';
+import { openOperatorApi } from './operator-api.ts';
+import type { Services } from './services.ts';
+
+/** The socket does not listen yet. */
+export const openOperatorListeners = (
+  core: Core,
+  services: Services,
+  isReady: () => boolean,
+): AdminSocket => {
+  const { http, identity } = services;
+  const socket = openAdminSocket(core, core.directory);
+  const both: Http = {
+    ...http,
+    serve(route, handler) {
+      http.serve(route, handler);
+      socket.serve(route, handler);
+    },
+  };
+  openOperatorApi(core, { ...services, http: both }, isReady);
+  serveReadiness(http, { ...core, isReady });
+  serveAdminCredentials(core, socket, identity.adminAccess);
+  return socket;
+};

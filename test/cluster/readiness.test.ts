@@ -1,0 +1,29 @@
+import test from 'ava';
+import { whyNotReady } from '../../agent/cluster/readiness.ts';
+
+/** Seven hosts, with one partition for every three of them. */
+const hosts = [0, 1, 2, 3, 4, 5, 6];
+const owners = hosts.flatMap((a) =>
+  hosts.slice(a + 1).flatMap((b) => hosts.slice(b + 1).map((c) => [a, b, c])),
+);
+
+const reasonWith = ({ reachable = 7, state = 'alive', isStarted = true }) =>
+  whyNotReady({
+    isReady: () => isStarted,
+    members: { self: 0, get: () => ({ state }), isReachable: (host) => host < reachable },
+    ring: {
+      newest: 1,
+      partitionCount: owners.length,
+      ownerSets: (at) => [{ owners: owners[at], quorum: 2 }],
+    },
+  });
+
+test('readiness: the larger side of a split stays ready, and the smaller does not', (t) => {
+  for (const reachable of [7, 5, 4]) t.is(reasonWith({ reachable }), undefined);
+  for (const reachable of [3, 1]) t.is(reasonWith({ reachable }), 'the host cannot reach a quorum');
+});
+
+test('readiness: a host that is starting or drained is not ready', (t) => {
+  t.is(reasonWith({ isStarted: false }), 'the agent is starting');
+  t.is(reasonWith({ state: 'draining' }), 'the host is drained');
+});
