@@ -1,52 +1,150 @@
 #!/bin/sh
-# Installs this checkout's shoal on a bare host: the program under /opt/shoal, the command in /usr/local/bin, and,
-# where systemd runs, a service that is started once the host belongs to a cluster. Run again, it upgrades.
-# PREFIX and BIN put it elsewhere. It joins nothing by itself: `shoal init` or `shoal join TOKEN` does.
+# Installs or upgrades shoal on this host. See docs/operate/install.md.
 set -eu
-prefix=${PREFIX:-/opt/shoal}
-bin=${BIN:-/usr/local/bin}
-here=$(cd "$(dirname "$0")" && pwd)
+umask 022
 
-command -v npm >/dev/null || { echo 'install.sh: npm is missing (Debian: apt-get install nodejs npm)' >&2; exit 1; }
-if ! command -v qemu-system-x86_64 >/dev/null || ! command -v qemu-img >/dev/null; then
-  if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; then
-    DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends qemu-system-x86 qemu-utils
-  else
-    echo 'install.sh: qemu-system-x86_64 or qemu-img is missing: objects and images will work, servers will not' >&2
+usage() {
+  cat <<'TEXT'
+Usage: install.sh [--deb FILE] [--token TOKEN | --token-file FILE] [OPTIONS OF `shoal join`]
+
+Installs or upgrades shoal. With a token, it also joins the cluster and starts the agent,
+and retries until the cluster answers.
+
+  --deb FILE         install this package instead of the folder that holds this script
+  --token TOKEN      a token from `shoal invite`
+  --token-file FILE  read the token from a file (default: /etc/shoal/token, if it exists)
+  --data DIR         data directory (default: /var/lib/shoal)
+
+Environment: PREFIX (default: /opt/shoal) and BIN (default: /usr/local/bin).
+TEXT
+}
+
+fail() {
+  echo "install.sh: $1" >&2
+  exit "${2:-1}"
+}
+
+here=$(cd "$(dirname "$0")" && pwd -P)
+prefix=$(realpath -m "${PREFIX:-/opt/shoal}")
+bin=$(realpath -m "${BIN:-/usr/local/bin}")
+units=/etc/systemd/system
+node=node_modules/node/bin/node
+deb='' token='' token_file='' data=''
+
+# Takes this script's options out of "$@", and leaves those of `shoal join` there.
+option=''
+for word; do
+  shift
+  if [ -z "$option" ]; then
+    case $word in
+    -h | --help) usage && exit ;;
+    --*=*) option=${word%%=*} word=${word#*=} ;;
+    --*) option=$word && continue ;;
+    *) fail 'unexpected argument. Give a token with --token; see --help.' 2 ;;
+    esac
   fi
+  [ -n "$word" ] || break
+  case $option in
+  --deb) deb=$(realpath -e "$word") ;;
+  --token) token=$word ;;
+  --token-file) token_file=$word ;;
+  --data) data=$(realpath -m "$word") ;;
+  --address | --bootstrap | --capacity | --chunks | --host-name | --port | --seed | --zone) set -- "$@" "$option" "$word" ;;
+  *) fail "unknown option $option; see --help" 2 ;;
+  esac
+  option=''
+done
+[ -z "$option" ] || fail "$option is unknown or lacks its value; see --help" 2
+
+has_systemd() { [ -d /run/systemd/system ] && [ "$(id -u)" = 0 ]; }
+
+# An upgrade keeps the data directory that the installed unit names.
+if [ -z "$data" ] && [ -f $units/shoal.service ]; then data=$(sed -n 's/^ExecStart=.* --data //p' $units/shoal.service); fi
+data=${data:-/var/lib/shoal}
+[ -z "$deb" ] || [ "$data" = /var/lib/shoal ] || fail 'the package keeps its data in /var/lib/shoal: mount or link the disk there' 2
+case $bin$data in *[!A-Za-z0-9/._+-]*) if has_systemd; then fail 'BIN and --data may only contain letters, digits and /._+-' 2; fi ;; esac
+
+[ -z "$token" ] || [ -z "$token_file" ] || fail 'give --token or --token-file, not both' 2
+if [ -z "$token$token_file" ] && [ -f /etc/shoal/token ]; then token_file=/etc/shoal/token; fi
+if [ -n "$token_file" ]; then
+  token=$(head -c 8192 -- "$token_file") && [ -n "$token" ] || fail "cannot read a token from $token_file" 2
 fi
+[ -n "$token" ] || [ $# = 0 ] || fail "$1 needs --token or --token-file" 2
 
-# The new program is whole beside the old one before it takes its place.
-rm -rf "$prefix.new"
-mkdir -p "$prefix.new" "$bin"
-for part in package.json package-lock.json .npmrc agent proto cli LICENSE; do cp -R "$here/$part" "$prefix.new/"; done
-(cd "$prefix.new" && npm ci --omit=dev --loglevel=error)
-rm -rf "$prefix.old"
-if [ -e "$prefix" ]; then mv "$prefix" "$prefix.old"; fi
-mv "$prefix.new" "$prefix"
-rm -rf "$prefix.old"
-ln -sf "$prefix/cli/bin.js" "$bin/shoal"
+# Builds this checkout into $work/new, downloading its dependencies unless they are installed already.
+build_checkout() {
+  command -v npm >/dev/null || fail 'npm is missing. Install it (apt-get install npm), or use --deb.'
+  source=$here
+  if [ ! -x "$here/$node" ] || ! (cd "$here" && npm ls --omit=dev >/dev/null 2>&1); then
+    source=$work/source
+    mkdir "$source"
+    (cd "$here" && cp -R package.json package-lock.json .npmrc install.sh LICENSE agent cli proto "$source")
+    (cd "$source" && npm ci --omit=dev --loglevel=error)
+  fi
+  "$source/$node" --no-warnings "$source/cli/packaging/main.ts" stage "$work/new"
+}
 
-if [ -d /run/systemd/system ] && [ "$(id -u)" = 0 ]; then
-  cat >/etc/systemd/system/shoal.service <<UNIT
-[Unit]
-Description=shoal agent
-After=network-online.target
-Wants=network-online.target
-ConditionPathExists=/var/lib/shoal/config.json
+# The new installation is complete and has run once before it replaces the old one.
+install_files() {
+  if [ -e "$prefix/.git" ] || { [ -n "$(ls -A "$prefix" 2>/dev/null)" ] && [ ! -f "$prefix/cli/bin.js" ]; }; then
+    fail "cannot replace $prefix: it is not a shoal installation. Set PREFIX to another folder." 2
+  fi
+  mkdir -p "$prefix" || fail 'run this as root, or set PREFIX and BIN'
+  work=$(mktemp -d "$prefix.XXXXXX")
+  trap 'rm -rf "$work"' EXIT
+  trap 'exit 1' HUP INT TERM
+  if [ -d "$here/agent" ]; then build_checkout; else cp -R "$here" "$work/new"; fi
+  "$work/new/dist/cli/packaging/shoal" --help >/dev/null
+  mv "$prefix" "$work/old"
+  mv "$work/new" "$prefix"
+  rm -rf "$work"
+  trap - EXIT HUP INT TERM
+}
 
-[Service]
-ExecStart=$bin/shoal agent --data /var/lib/shoal
-# Machines outlive their agent: only the agent itself is stopped.
-KillMode=process
-Restart=always
-RestartSec=2
-
-[Install]
-WantedBy=multi-user.target
-UNIT
+install_units() {
+  for file in "$prefix"/dist/cli/packaging/systemd/*; do
+    sed "s|/var/lib/shoal|$data|; s|/usr/bin/shoal|$bin/shoal|" "$file" >"$units/${file##*/}"
+  done
   systemctl daemon-reload
-  systemctl enable shoal.service
+  systemctl --quiet enable shoal.service shoal-join.service
+  if systemctl --quiet is-active shoal.service; then systemctl restart shoal.service; fi
+}
+
+agent_answers() { "$bin/shoal" host list --data "$data" >/dev/null 2>&1; }
+
+start_without_systemd() {
+  setsid "$bin/shoal" agent --data "$data" >>"$data/agent.log" 2>&1 </dev/null &
+  until agent_answers; do
+    kill -0 $! 2>/dev/null || fail "the agent ended: $(tail -n 1 "$data/agent.log")"
+    sleep 2
+  done
+  echo "Without systemd, nothing restarts the agent (process $!). Its log is $data/agent.log."
+}
+
+if [ -n "$deb" ]; then
+  export DEBIAN_FRONTEND=noninteractive SHOAL_INSTALLER=1
+  apt='apt-get -qq -o DPkg::Lock::Timeout=300'
+  install_deb() { $apt install --reinstall --no-install-recommends "$deb"; }
+  install_deb || { $apt update && install_deb; } || fail "cannot install $deb"
+  bin=/usr/bin
+else
+  [ -f "$here/cli/bin.js" ] || fail "$here does not contain shoal. Run this script in a checkout, or use --deb." 2
+  if [ "$here" != "$prefix" ] || [ -d "$here/agent" ]; then install_files; fi
+  mkdir -p "$bin"
+  ln -sf "$prefix/dist/cli/packaging/shoal" "$bin/shoal"
+  "$prefix/$node" "$prefix/dist/cli/packaging/install-packages.js"
+  if has_systemd; then install_units; fi
 fi
-"$bin/shoal" --help >/dev/null
-echo "shoal is installed. Next: shoal init --address THIS-HOST, or shoal join TOKEN --address THIS-HOST"
+echo 'shoal is installed.'
+
+if [ -n "$token" ]; then
+  if has_systemd; then systemctl stop shoal-join.service; fi
+  # Through a pipe, so that a token from a file does not appear in the process list.
+  printf %s "$token" | "$bin/shoal" join --wait --token-file - --data "$data" "$@" >/dev/null
+  if has_systemd; then systemctl start shoal.service; else agent_answers || start_without_systemd; fi
+  echo 'This host is in the cluster and its agent is running.'
+elif [ ! -f "$data/config.json" ]; then
+  echo 'Next: `shoal init` on the first host, or `shoal join TOKEN` on any other.'
+elif ! has_systemd; then
+  echo 'Restart the agent to finish the upgrade.'
+fi

@@ -1,27 +1,36 @@
 #!/usr/bin/env node
-// The door to the command. Types are erased by Node itself from 24 on; an older node hands over to the one that
-// the package brings.
-import { spawn } from 'node:child_process';
+// Entry point of the `shoal` command. shoal needs Node 24; an older Node hands over to the one in the package.
+import { spawn, spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import module, { createRequire } from 'node:module';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 
-const main = fileURLToPath(new URL('./main.ts', import.meta.url));
-
-if (Number(process.versions.node.split('.')[0]) >= 24) {
-  // Erased and compiled once, then read back: agents start in half the time and never load the type eraser (30 MB).
-  // In the user's own folder: what stands in a shared one might be somebody else's code.
-  process.env.NODE_COMPILE_CACHE ??= join(
-    process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'),
-    'shoal',
-    'node',
-  );
+const runHere = async () => {
+  // The cache is per user, because another user could plant code in a shared one.
+  const cache = process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache');
+  process.env.NODE_COMPILE_CACHE ??= join(cache, 'shoal', 'node');
   module.enableCompileCache(process.env.NODE_COMPILE_CACHE);
-  await import(main);
-} else {
-  const own = join(dirname(createRequire(import.meta.url).resolve('node/package.json')), 'bin', 'node');
-  const child = spawn(own, [main, ...process.argv.slice(2)], { stdio: 'inherit' });
+  // A checkout runs its sources. A package has only the build.
+  const source = new URL('./main.ts', import.meta.url);
+  await import(existsSync(source) ? source : new URL('../dist/cli/main.js', import.meta.url));
+};
+
+const runInOwnNode = () => {
+  const node = join(dirname(createRequire(import.meta.url).resolve('node/package.json')), 'bin', 'node');
+  if (!existsSync(node)) {
+    console.error('shoal: Node 24 is missing. Install it, or reinstall shoal with install scripts allowed.');
+    process.exit(1);
+  }
+  // An old Node cannot exec. With setpriv, the child at least ends when this process is killed.
+  const endWithParent = ['--pdeathsig', 'KILL'];
+  const prefix =
+    spawnSync('setpriv', [...endWithParent, 'true']).status === 0 ? ['setpriv', ...endWithParent] : [];
+  const [program, ...args] = [...prefix, node, ...process.argv.slice(1)];
+  const child = spawn(program, args, { stdio: 'inherit' });
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => child.kill(signal));
-  child.on('exit', (code, signal) => process.exit(signal ? 1 : (code ?? 1)));
-}
+  child.on('exit', (code) => process.exit(code ?? 1));
+};
+
+if (Number.parseInt(process.versions.node, 10) >= 24) await runHere();
+else runInOwnNode();

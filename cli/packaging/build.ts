@@ -1,0 +1,38 @@
+/**
+ * Builds `dist/`, because Node refuses to run TypeScript from an installed package.
+ *
+ * The build is a copy of the source folders with a `.js` file beside each `.ts` file. Workers, child scripts and assets
+ * therefore stay where the code expects them, and stack traces keep the source's file names and line numbers.
+ */
+import { cpSync, existsSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { stripTypeScriptTypes } from 'node:module';
+import { dirname, join } from 'node:path';
+import manifest from '../../package.json' with { type: 'json' };
+import { bundleLibraries } from './bundle-libraries.ts';
+
+export const sourceRoot = join(import.meta.dirname, '../..');
+
+/** Strips the types, and redirects each string that is the relative path of a source file to the compiled file. */
+const compile = (file: string): string =>
+  stripTypeScriptTypes(readFileSync(file, 'utf8')).replace(/'([\w./-]+)\.ts'/g, (literal, path: string) =>
+    existsSync(join(dirname(file), `${path}.ts`)) ? `'${path}.js'` : literal,
+  );
+
+export const build = (dist: string): void => {
+  rmSync(dist, { recursive: true, force: true });
+  for (const folder of ['agent', 'cli', 'proto'])
+    cpSync(join(sourceRoot, folder), join(dist, folder), { recursive: true });
+  const { name, version, description, type, dependencies } = manifest;
+  writeFileSync(
+    join(dist, 'package.json'),
+    JSON.stringify({ name, version, description, type, dependencies }),
+  );
+
+  const modules: string[] = [];
+  for (const file of globSync('**/*.ts', { cwd: dist, exclude: ['**/*.d.ts'] })) {
+    const text = compile(join(dist, file));
+    writeFileSync(join(dist, file.replace(/ts$/, 'js')), text);
+    modules.push(text);
+  }
+  bundleLibraries(modules, join(dist, 'vendor'));
+};

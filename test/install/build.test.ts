@@ -1,0 +1,72 @@
+import { existsSync, globSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import test from 'ava';
+import { build, sourceRoot } from '../../cli/packaging/build.ts';
+import { run } from '../e2e/cloud.ts';
+
+const work = mkdtempSync(join(tmpdir(), 'shoal-build-'));
+// Below node_modules, where Node refuses to run TypeScript.
+const dist = join(work, 'node_modules/shoal/dist');
+
+test.before(() => {
+  build(dist);
+  symlinkSync(join(sourceRoot, 'node_modules'), join(dist, '../node_modules'));
+});
+test.after.always(() => rmSync(work, { recursive: true }));
+
+const printLoads = `data:text/javascript,${encodeURIComponent(`
+import { registerHooks } from 'node:module';
+registerHooks({
+  load(url, context, nextLoad) {
+    console.log(url);
+    return nextLoad(url, context);
+  },
+});`)}`;
+
+test.serial(
+  'build: an agent loads no TypeScript, no bundler and no second copy of a bundled library',
+  async (t) => {
+    const { agentFlags, agentMain } = await import(join(dist, 'cli/command/agent.js'));
+    const { out, err } = await run(process.execPath, [
+      ...agentFlags,
+      `--import=${printLoads}`,
+      agentMain,
+      'run',
+      '--data',
+      work,
+    ]);
+    t.regex(err, /shoal init/);
+    t.true(out.includes('/vendor/typebox.js'));
+    const unwanted =
+      /\.ts$|node_modules\/(esbuild|typebox|@?libp2p|@chainsafe|@?multiformats|uint8array\w+)\//;
+    t.deepEqual(
+      out.split('\n').filter((url) => unwanted.test(url)),
+      [],
+    );
+  },
+);
+
+test.serial(
+  'build: every worker, script and asset that the agent locates by URL is there and compiled',
+  (t) => {
+    const targets = globSync(join(dist, 'agent/**/*.js')).flatMap((file) =>
+      [...readFileSync(file, 'utf8').matchAll(/new URL\(\s*'([^']+)',\s*import\.meta\.url/g)].map(
+        ([, path]) => join(dirname(file), path),
+      ),
+    );
+    t.true(targets.some((path) => path.endsWith('digest-worker.js')));
+    t.deepEqual(
+      targets.filter((path) => path.endsWith('.ts') || !existsSync(path)),
+      [],
+    );
+  },
+);
+
+test.serial('build: bundles are not used after the dependencies have changed', async (t) => {
+  const args = [`--import=${dist}/cli/bundled.js`, '-e', 'console.log(import.meta.resolve("typebox"))'];
+  const typebox = async () => (await run(process.execPath, args, {}, dist)).out;
+  t.regex(await typebox(), /vendor\/typebox\.js/);
+  writeFileSync(join(dist, 'package.json'), '{"type":"module","dependencies":{"typebox":"2.0.0"}}');
+  t.regex(await typebox(), /node_modules\/typebox\//);
+});
