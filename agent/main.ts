@@ -5,14 +5,17 @@
  *   join TOKEN [options]    one of an existing cluster
  *   run --data DIR          the agent, until SIGTERM
  *   halt --data DIR         end the machines that a stopped agent left running
+ *   doctor [options]        check this machine
  *   check-config FILE...    check configuration files
  */
-import { mkdir } from 'node:fs/promises';
+import { access, constants, mkdir } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { asShoalError, errorTable, ShoalError } from '../proto/error.ts';
-import { type ClusterHost, haltMachines, initHost, joinHost } from './compose/host.ts';
+import { type ClusterHost, haltMachines, initHost } from './compose/host.ts';
 import type { HostOptions } from './compose/host-config.ts';
+import { joinHost, readTokenFile } from './compose/join-host.ts';
+import { defaultAddress, isLoopback } from './compose/own-address.ts';
 import { runAgent } from './compose/run-agent.ts';
 import { checkConfigFile } from './compose/settings.ts';
 import type { LogLevel } from './runtime/system/log.ts';
@@ -31,30 +34,54 @@ const { values, positionals } = parseArgs({
     capacity: { type: 'string' },
     profile: { type: 'string' },
     chunks: { type: 'string', multiple: true },
+    'token-file': { type: 'string' },
+    seed: { type: 'string', multiple: true, default: [] },
+    bootstrap: { type: 'string', multiple: true, default: [] },
+    wait: { type: 'boolean', default: false },
+    grace: { type: 'string', default: '0' },
     output: { type: 'string' },
   },
 });
 
 const directory = (): string => {
   if (values.data === undefined)
-    throw new ShoalError('BAD_REQUEST', 'Cannot tell where the data is: give --data DIR');
+    throw new ShoalError('BAD_REQUEST', 'Give the data directory with --data DIR');
   return resolve(values.data);
 };
 
-const options = async (): Promise<HostOptions> => {
-  const data = directory();
-  await mkdir(data, { recursive: true, mode: 0o700 });
-  return {
-    data,
-    hostName: values['host-name'],
-    zone: values.zone,
-    address: values.address,
-    port: values.port,
-    capacity: values.capacity,
-    profile: values.profile,
-    chunks: values.chunks,
-  };
+const options = (): HostOptions => ({
+  data: directory(),
+  hostName: values['host-name'],
+  zone: values.zone,
+  address: values.address,
+  port: values.port,
+  capacity: values.capacity,
+  profile: values.profile,
+  chunks: values.chunks,
+});
+
+const createDirectory = (): Promise<unknown> =>
+  mkdir(directory(), { recursive: true, mode: 0o700 })
+    .then(() => access(directory(), constants.W_OK))
+    .catch((cause: NodeJS.ErrnoException) => {
+      const message = `Cannot write to ${directory()} (${cause.code}). Run this as root, or give another --data directory.`;
+      throw new ShoalError('FORBIDDEN', message, { cause });
+    });
+
+const readToken = async (): Promise<string> => {
+  const [token, file] = [positionals[1], values['token-file']];
+  if (token && !file) return token;
+  if (file && !token) return readTokenFile(file);
+  throw new ShoalError(
+    'BAD_REQUEST',
+    'Give either a token or --token-file. `shoal invite` prints a token on any host of the cluster.',
+  );
 };
+
+const warn = (line: string): void => void process.stderr.write(`shoal: ${line}\n`);
+
+const nextStep = (): string =>
+  `Start the agent with \`systemctl start shoal\` or \`shoal agent --data ${directory()}\`.`;
 
 const say = (host: ClusterHost, sentence: string): void =>
   void process.stdout.write(values.output === 'json' ? `${JSON.stringify(host)}\n` : `${sentence}\n`);
@@ -65,25 +92,30 @@ const quiet = systemRuntime({ level: (process.env.SHOAL_LOG ?? 'error') as LogLe
 
 const commands: Readonly<Record<string, () => Promise<void>>> = {
   async init() {
-    const { host, credentials } = await initHost(
-      { runtime: quiet },
-      await options(),
-      values.cluster ?? 'shoal',
-    );
+    const { cluster = 'shoal', address = defaultAddress() } = values;
+    if (!values.address && isLoopback(address))
+      warn(`Found no IPv4 network address. Using ${address}, which other machines cannot reach.`);
+    await createDirectory();
+    const { host, credentials } = await initHost({ runtime: quiet }, { ...options(), address }, cluster);
     say(
       host,
-      `Host ${host.name} is the first of cluster ${values.cluster ?? 'shoal'}. Admin credentials: ${credentials}\nNext: shoal agent --data ${directory()}`,
+      `Created cluster ${cluster} with host ${host.name} at ${host.apiUrl}\nAdmin credentials: ${credentials}\n${nextStep()}`,
     );
   },
   async join() {
-    const token = positionals[1];
-    if (token === undefined)
-      throw new ShoalError(
-        'BAD_REQUEST',
-        'Cannot join without a token: shoal invite prints one on a host of the cluster',
-      );
-    const host = await joinHost({ runtime: quiet }, token, await options());
-    say(host, `Host ${host.name} belongs to the cluster.\nNext: shoal agent --data ${directory()}`);
+    const token = await readToken();
+    const { seed: seeds, bootstrap, wait } = values;
+    const onRetry = ({ message }: ShoalError): void => {
+      if (wait) warn(`Retrying: ${message}`);
+    };
+    await createDirectory();
+    const host = await joinHost({ runtime: quiet }, token, { ...options(), seeds, bootstrap, wait, onRetry });
+    say(host, `Joined the cluster as host ${host.name} at ${host.apiUrl}\n${nextStep()}`);
+  },
+  async doctor() {
+    const { runDoctor } = await import('./compose/doctor/doctor.ts');
+    if (!(await runDoctor(quiet, options(), values.output === 'json' ? 'json' : 'table')))
+      process.exitCode = 1;
   },
   run() {
     giveBackSpareHeap(runtime.timers);
@@ -95,7 +127,7 @@ const commands: Readonly<Record<string, () => Promise<void>>> = {
       process.stdout.write(`${file} is valid.\n`);
     }
   },
-  halt: () => haltMachines({ runtime: quiet }, directory()),
+  halt: () => haltMachines({ runtime: quiet }, directory(), Number(values.grace) * 1_000),
 };
 
 try {
@@ -107,7 +139,7 @@ try {
     );
   await command();
   // All parts have closed; a library's forgotten timer must not keep the process.
-  process.exit(0);
+  process.exit();
 } catch (thrown) {
   const error = asShoalError(thrown);
   const cause = error.cause instanceof Error ? `: ${error.cause.message}` : '';

@@ -8,6 +8,7 @@ import { eventCommands } from './command/event.ts';
 import { hostCommands } from './command/host.ts';
 import { identityCommands } from './command/identity.ts';
 import { imageCommands } from './command/image.ts';
+import { inviteCommands } from './command/invite.ts';
 import { layoutCommands } from './command/layout.ts';
 import { objectCommands } from './command/object.ts';
 import { repairCommands } from './command/repair.ts';
@@ -24,6 +25,7 @@ const program = new Command('shoal')
 
 for (const add of [
   agentCommands,
+  inviteCommands,
   hostCommands,
   configCommands,
   layoutCommands,

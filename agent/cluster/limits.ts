@@ -1,8 +1,6 @@
 /** Bounds of the operator API; docs/LIMITS.md lists them. */
 import { minuteMs } from '../../proto/units.ts';
 
-/** An invite is copied by hand to the new host at once. */
-export const inviteSecondsDefault = 3_600;
 /** One page of events: a screen for people, a bounded merge over all hosts' logs for the agent. */
 export const eventsMax = 1_000;
 export const eventsDefault = 50;

@@ -15,7 +15,6 @@ import { type EventsOf, listEvents } from './events.ts';
 import { type Facts, healthOf } from './health.ts';
 import type { StateOf } from './host-state.ts';
 import { hostView } from './host-view.ts';
-import { inviteSecondsDefault } from './limits.ts';
 import { recorder as openRecorder } from './recorder.ts';
 import { serveLayout } from './serve-layout.ts';
 import { serveUpkeep, type UpkeepOf } from './upkeep.ts';
@@ -32,11 +31,6 @@ export interface OperatorParts {
   readonly upkeep: UpkeepOf;
   /** Has the agent all that it needs to answer for the cluster? */
   isReady(): boolean;
-  /** A one-time token that lets one host in. */
-  createInvite(
-    expiresInSeconds: number,
-    hostExpiresInSeconds?: number,
-  ): Promise<{ readonly token: string; readonly expiresAtMs: number }>;
 }
 
 const findHost = (members: Members, wanted: string): Member => {
@@ -129,13 +123,6 @@ export const serveOperator = (parts: OperatorParts): void => {
   http.serve(clusterRoutes.showHealth, async () => ({
     body: { health: await healthOf(parts.health, members, layout.describe(), facts()) },
   }));
-
-  http.serve(clusterRoutes.createInvite, async (request) => {
-    const { expiresInSeconds = inviteSecondsDefault, hostExpiresInSeconds } = request.body;
-    const invite = await parts.createInvite(expiresInSeconds, hostExpiresInSeconds);
-    recorder.record(request, { action: 'invite.create', target: new Date(invite.expiresAtMs).toISOString() });
-    return { body: { invite } };
-  });
 
   http.serve(clusterRoutes.listEvents, (request) => listEvents(parts.events, request));
 };

@@ -2,7 +2,7 @@
  * One agent a data directory. The lock is a file with the holder's pid; a holder that is gone (kill -9, power cut)
  * or whose pid is another program's by now does not count; how many ended so in a row is in the file as well.
  */
-import { closeSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { ShoalError } from '../../proto/error.ts';
 
@@ -32,6 +32,13 @@ const take = (file: string, uncleanEnds: number): boolean => {
   }
 };
 
+/** The pid of the agent that runs in this directory, if one does. */
+export const lockHolder = (directory: string): number | undefined => {
+  const file = join(directory, 'agent.lock');
+  const [pid, start] = existsSync(file) ? readFileSync(file, 'utf8').split(' ') : [];
+  return start && startOf(Number(pid)) === start ? Number(pid) : undefined;
+};
+
 export interface DataLock {
   /** Agents before this one, in a row, that were killed or crashed. */
   readonly uncleanEnds: number;
@@ -43,9 +50,10 @@ export const lockData = (directory: string): DataLock => {
   const file = join(directory, 'agent.lock');
   let uncleanEnds = 0;
   if (!take(file, uncleanEnds)) {
-    const [pid = '', start = '', ends = ''] = readFileSync(file, 'utf8').split(' ');
-    if (start !== '' && startOf(Number(pid)) === start && Number(pid) !== process.pid)
+    const pid = lockHolder(directory);
+    if (pid !== undefined && pid !== process.pid)
       throw new ShoalError('CONFLICT', `Cannot run an agent in ${directory}: process ${pid} runs one there`);
+    const [, , ends] = readFileSync(file, 'utf8').split(' ');
     rmSync(file, { force: true });
     uncleanEnds = 1 + (Number(ends) || 0);
     if (!take(file, uncleanEnds))

@@ -1,22 +1,21 @@
 /** What makes a data directory a host of a cluster: done by short commands while no agent runs. */
 import { join } from 'node:path';
+import { ShoalError } from '../../proto/error.ts';
 import { openQemu } from '../compute/hypervisor/qemu.ts';
 import { probeQemu } from '../compute/hypervisor/qemu-probe.ts';
 import { createCluster, readClusterFile } from '../peer/cluster-file.ts';
 import { openHostKey } from '../peer/host-key.ts';
-import { joinCluster } from '../peer/join/join.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { writeCredentials } from './credentials.ts';
+import { lockHolder } from './data-lock.ts';
 import {
   type HostConfig,
   type HostOptions,
   hasConfig,
   planConfig,
   portsOf,
-  readConfig,
   writeConfig,
 } from './host-config.ts';
-import { profiles } from './profiles.ts';
 
 export interface ClusterHost {
   readonly hostId: string;
@@ -33,7 +32,7 @@ const urlOf = (config: Listening, listener: 'api' | 's3'): string => {
 export const apiUrlOf = (config: Listening): string => urlOf(config, 'api');
 export const s3UrlOf = (config: Listening): string => urlOf(config, 's3');
 
-const describe = (config: HostConfig): ClusterHost => ({
+export const describeHost = (config: HostConfig): ClusterHost => ({
   hostId: config.hostId,
   name: config.name,
   apiUrl: apiUrlOf(config),
@@ -54,42 +53,34 @@ export const initHost = async (
   const config = { ...planned, hostId };
   const credentials = await writeCredentials(options.data, apiUrlOf(config), config.region);
   await writeConfig(options.data, config);
-  return { host: describe(config), credentials };
-};
-
-/** Twice with the same token and directory is once. Throws INVITE_REFUSED, UNREACHABLE, CONFLICT, BAD_REQUEST. */
-export const joinHost = async (
-  world: { readonly runtime: Runtime },
-  token: string,
-  options: HostOptions,
-): Promise<ClusterHost> => {
-  const planned = planConfig(options);
-  const { hostId } = await joinCluster(world, token, {
-    directory: options.data,
-    hostName: planned.name,
-    mdns: profiles[planned.profile].mdns,
-  });
-  const config = { ...planned, hostId };
-  await writeConfig(options.data, config);
-  return describe(config);
+  return { host: describeHost(config), credentials };
 };
 
 const machinesDirectory = (directory: string): string => join(directory, 'machines');
 
-/** The graceful half of a rehearsal's end: machines outlive agents, but not the rehearsal that they belong to. */
-const haltGraceMs = 0;
-
-/** Ends what a stopped agent left running; their disks stay, and the next agent starts them again. */
+/** Stops the guests of a stopped agent, giving them `graceMs` to shut down. The next agent starts them again. */
 export const haltMachines = async (
   world: { readonly runtime: Runtime },
   directory: string,
+  graceMs: number,
 ): Promise<void> => {
-  readConfig(directory);
+  // Not `readConfig`: a mistake in the file must not cost the guests their clean shutdown.
+  if (!hasConfig(directory))
+    throw new ShoalError('NOT_FOUND', `Cannot halt: ${directory} is not a host's data directory`);
+  const pid = lockHolder(directory);
+  if (pid)
+    throw new ShoalError(
+      'CONFLICT',
+      `Cannot halt the guests while the agent runs: stop process ${pid} first`,
+    );
   const programs = await probeQemu('auto');
   if ('refusal' in programs) return;
   const qemu = openQemu({ ...world, programs }, { directory: machinesDirectory(directory) });
   try {
-    for (const id of await qemu.list()) await qemu.turn(id, 'stopped', { graceMs: haltGraceMs });
+    const stopping = (await qemu.list()).map((id) => qemu.turn(id, 'stopped', { graceMs }));
+    // One failure is reported only after all others have had their time.
+    await Promise.allSettled(stopping);
+    await Promise.all(stopping);
   } finally {
     await qemu.close();
   }

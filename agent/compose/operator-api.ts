@@ -1,10 +1,11 @@
 /** Connects the operator API to the modules that it reports on and controls. */
 import { serveState } from '../cluster/host-state.ts';
+import { openInviteBook } from '../cluster/invite-book.ts';
 import { serveOperator } from '../cluster/operator.ts';
 import { recorder } from '../cluster/recorder.ts';
+import { serveInvites } from '../cluster/serve-invites.ts';
 import { serveSettings } from '../cluster/serve-settings.ts';
 import type { Core } from './core.ts';
-import { openInviteBook } from './invites.ts';
 import type { Services } from './services.ts';
 import { stateOf } from './state.ts';
 
@@ -37,11 +38,7 @@ export const openOperatorApi = (core: Core, { http }: Services, isReady: () => b
     clock: runtime.clock,
     events: { journal, runtime },
     isReady,
-    async createInvite(expiresInSeconds, hostExpiresInSeconds) {
-      const invite = peer.invites.issue({ lifeMs: expiresInSeconds * 1_000 });
-      await invites.keep(invite, hostExpiresInSeconds && hostExpiresInSeconds * 1_000);
-      return invite;
-    },
   });
+  serveInvites({ ...core, http, issuer: peer.invites, book: invites });
   peer.invites.serve({ consume: invites.consume, welcome: async () => null });
 };

@@ -2,9 +2,11 @@
 import { startAgent } from '../compose.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { openSpareRoom } from './spare-room.ts';
+import { readinessNotifier } from './systemd.ts';
 
 /** Until SIGTERM or SIGINT; a second one ends the process at once. Starts again where its data turns out to be outdated. */
 export const runAgent = async (world: { readonly runtime: Runtime }, directory: string): Promise<void> => {
+  const notifyReady = readinessNotifier(world.runtime.log);
   const room = openSpareRoom(world.runtime, directory);
   room.give();
   let agent = await startAgent(world, directory);
@@ -12,6 +14,8 @@ export const runAgent = async (world: { readonly runtime: Runtime }, directory: 
   const ended = new Promise<'ended'>((resolve) => {
     for (const signal of ['SIGTERM', 'SIGINT'] as const) process.once(signal, () => resolve('ended'));
   });
+  // Ready means listening. Waiting for a quorum would hold up the boot of the first host after a power cut.
+  notifyReady();
   for (;;) {
     const why = await Promise.race([ended, agent.outdated.then(() => 'outdated' as const)]);
     world.runtime.log.info('stopping', { why });

@@ -7,10 +7,10 @@ import { startBulk } from './bulk/bulk.ts';
 import { bareAddress, openAddressBook } from './discovery/address-book.ts';
 import type { DhtSettings } from './discovery/dht.ts';
 import { type Discovery, startDiscovery } from './discovery/discovery.ts';
-import { addSeeds } from './discovery/seeds.ts';
+import { startMdns } from './discovery/mdns.ts';
+import { addAnnounced, addSeed } from './discovery/seeds.ts';
 import { type HostKey, openHostKey } from './host-key.ts';
 import { type Invites, startInvites } from './join/invites.ts';
-import { mdnsNameOf } from './join/join.ts';
 import type { Bulk, Gossip, Rpc } from './port.ts';
 import { startHello } from './roster/hello.ts';
 import { type OwnRoster, openRoster, type Roster } from './roster/roster.ts';
@@ -86,7 +86,6 @@ export const openPeer = async (
     {
       listen: settings.listen,
       announce: settings.announce ?? [],
-      mdnsName: settings.mdns ? mdnsNameOf(cluster.topic) : undefined,
     },
   );
   parts.defer(() => libp2p.stop());
@@ -136,7 +135,12 @@ export const openPeer = async (
   parts.defer(careForRoster({ runtime, self, roster, votes, isGone }));
   const changes = rosterChanges({ roster, votes });
   parts.defer(() => book.flush());
-  addSeeds({ libp2p, book, isAllowed }, settings.seeds ?? []);
+  for (const seed of settings.seeds ?? []) addSeed(book, seed);
+  if (settings.mdns) {
+    const own = libp2p.getMultiaddrs().map(String);
+    const found = (address: string): void => addAnnounced({ book, isAllowed }, address);
+    parts.use(startMdns(runtime, { topic: cluster.topic, own, found }));
+  }
   const running = parts.move();
 
   runtime.log.info('peer open', { host: self, addresses: addresses(), rostered: roster.list().length });

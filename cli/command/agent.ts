@@ -1,8 +1,8 @@
-/** shoal init, shoal join, shoal agent: they hand over to the agent program, which owns the data directory. */
-import { spawn } from 'node:child_process';
+/** shoal init, join, agent, halt and doctor: they hand over to the agent program, which owns the data directory. */
 import { fileURLToPath } from 'node:url';
-import type { Command } from 'commander';
+import { type Command, InvalidArgumentError } from 'commander';
 import { installedData } from '../clouds.ts';
+import { settingsOf } from './options.ts';
 
 export const agentMain = fileURLToPath(new URL('../../agent/main.ts', import.meta.url));
 /**
@@ -33,60 +33,79 @@ export const agentEnv = (): NodeJS.ProcessEnv => ({
   NODE_DISABLE_COMPILE_CACHE: '1',
 });
 
-/** Runs the agent program in the foreground with this terminal; its exit status becomes ours. */
-export const runAgent = (args: readonly string[]): Promise<void> =>
-  new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, [...agentFlags, agentMain, ...args], {
-      env: agentEnv(),
-      stdio: 'inherit',
-    });
-    const pass = (signal: NodeJS.Signals): void => void child.kill(signal);
-    process.on('SIGTERM', pass);
-    // Ctrl-C reaches the child by itself (same terminal); this process only has to stay until it has stopped.
-    process.on('SIGINT', () => {});
-    child.on('error', reject);
-    child.on('exit', (code) => {
-      process.exitCode = code ?? 1;
-      resolve();
-    });
-  });
+/** Replaces this process with the agent program, so that signals and supervisors reach the agent itself. */
+export const runAgent = (args: readonly string[]): never => {
+  if (!process.execve) throw new Error(`the agent does not run on ${process.platform}`);
+  return process.execve(process.execPath, [process.execPath, ...agentFlags, agentMain, ...args], agentEnv());
+};
 
-const hostOptions = (command: Command): Command =>
-  command
-    .option('--data <dir>', 'data directory', installedData)
-    .option('--host-name <name>', "this host's name (default: the machine's)")
-    .option('--zone <zone>', 'failure zone, parts from wide to narrow: `dc1/rack2`')
-    .option('--address <ip>', 'address that other hosts reach this one at')
-    .option('--port <port>', 'first of the ports: api, +1 s3, +2 peer, +3 bulk, +4 discovery')
-    .option('--capacity <bytes>', 'bytes that it may store (default: 90 % of the disk)')
-    .option(
-      '--chunks <dir>',
-      'where chunks are kept; again for each disk (default: in the data directory)',
-      (dir: string, before: readonly string[] = []) => [...before, dir],
-    )
+const collect = (value: string, before: readonly string[] = []): string[] => [...before, value];
+
+const wholeSeconds = (text: string): string => {
+  if (/^\d{1,6}$/.test(text)) return text;
+  throw new InvalidArgumentError('Expected a whole number of seconds.');
+};
+
+const withData = (command: Command): Command =>
+  command.option('--data <dir>', 'data directory', installedData);
+
+const withAddress = (command: Command): Command =>
+  withData(command)
+    .option('--address <ip>', 'address at which other hosts reach this one (default: detected)')
+    .option('--port <port>', 'API port; the other services use the ports after it (default: 9700)')
     .option('--output <format>', 'table or json');
 
-const passOn = (options: Readonly<Record<string, unknown>>): string[] =>
-  Object.entries(options).flatMap(([name, value]) =>
-    [value]
-      .flat()
-      .flatMap((one) => [`--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`, String(one)]),
-  );
+const withHostOptions = (command: Command): Command =>
+  withAddress(command)
+    .option('--host-name <name>', "name of this host (default: the machine's name)")
+    .option('--zone <zone>', 'failure zone, such as dc1/rack2 (default: the host name)')
+    .option(
+      '--capacity <bytes>',
+      'how much this host may store, such as 500G (default: 90% of the free space)',
+    )
+    .option(
+      '--chunks <dir>',
+      'directory for object data; repeat for each disk (default: in the data directory)',
+      collect,
+    );
+
+/** Runs a command of the agent program with the options and arguments that the user gave. */
+const handOver = (name: string) =>
+  function (this: Command): void {
+    const given = { ...this.opts(), output: settingsOf(this).format };
+    const options = Object.entries<unknown>(given).flatMap(([key, value]) => {
+      const flag = `--${key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+      return value === true ? [flag] : [value].flat().map((one) => `${flag}=${one}`);
+    });
+    runAgent([name, ...options, '--', ...this.args]);
+  };
 
 export const agentCommands = (program: Command): void => {
-  hostOptions(program.command('init').description('make a new cluster with this host as its first'))
+  withHostOptions(program.command('init').description('create a cluster with this machine as its first host'))
     .option('--cluster <name>', 'name of the cluster', 'shoal')
-    .action(async (options) => runAgent(['init', ...passOn(options)]));
+    .action(handOver('init'));
 
-  hostOptions(
-    program
-      .command('join <token>')
-      .description('make this host one of a cluster: the token is from `shoal invite`'),
-  ).action(async (token: string, options) => runAgent(['join', token, ...passOn(options)]));
+  withHostOptions(
+    program.command('join [token]').description('join a cluster with a token from `shoal invite`'),
+  )
+    .option('--token-file <file>', 'read the token from a file, or from standard input with -')
+    .option('--seed <host[:port]>', 'a host of the cluster and its peer port (9702); repeatable', collect)
+    .option('--bootstrap <host:port>', 'a hyperswarm DHT node to search from; repeatable', collect)
+    .option('--wait', "retry until the cluster answers, and add a suffix if the machine's name is taken")
+    .action(handOver('join'));
 
-  program
-    .command('agent')
-    .description('run the agent in the foreground')
-    .option('--data <dir>', 'data directory', installedData)
-    .action(async (options) => runAgent(['run', ...passOn(options)]));
+  withData(program.command('agent').description('run the agent in the foreground')).action(handOver('run'));
+
+  withData(program.command('halt').description("shut down this host's guests after its agent has stopped"))
+    .option(
+      '--grace <seconds>',
+      'how long the guests may take before they are powered off',
+      wholeSeconds,
+      '120',
+    )
+    .action(handOver('halt'));
+
+  withAddress(
+    program.command('doctor').description('check KVM, programs, ports, clock, disks and the other hosts'),
+  ).action(handOver('doctor'));
 };

@@ -1,4 +1,4 @@
-/** shoal host list|show|remove|drain|undrain|expire, shoal health, shoal invite. */
+/** shoal host list|show|remove|drain|undrain|expire, shoal health. */
 import type { Command } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
 import { clusterRoutes } from '../../proto/rest/cluster.ts';
@@ -91,22 +91,4 @@ export const hostCommands = (program: Command): void => {
       for (const finding of health.findings) process.stdout.write(`  ${finding}\n`);
     },
   );
-
-  online(program.command('invite').description('print a one-time token for `shoal join`'))
-    .option('--expires <seconds>', 'how long it may be used', '3600')
-    .option(
-      '--host-expires <seconds>',
-      'how long the host that uses it is let in; default: until it is removed',
-    )
-    .action(async (options: { expires: string; hostExpires?: string }, command: Command) => {
-      const { operator, format } = settingsOf(command);
-      const { invite } = await operator.call(clusterRoutes.createInvite, {
-        json: {
-          expiresInSeconds: Number(options.expires),
-          ...(options.hostExpires !== undefined && { hostExpiresInSeconds: Number(options.hostExpires) }),
-        },
-      });
-      if (format === 'json') printOne(format, invite);
-      else process.stdout.write(`${invite.token}\n`);
-    });
 };

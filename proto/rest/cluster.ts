@@ -1,12 +1,14 @@
 /** The operator API: hosts, layout, health, invites, events. shoal's own; JSON with camelCase names. */
 import { eventRoutes } from './cluster/event.ts';
 import { hostRoutes } from './cluster/host.ts';
+import { inviteRoutes } from './cluster/invite.ts';
 import { layoutRoutes } from './cluster/layout.ts';
 import { settingRoutes } from './cluster/setting.ts';
 import { upkeepRoutes } from './cluster/upkeep.ts';
 
 export const clusterRoutes = {
   ...hostRoutes,
+  ...inviteRoutes,
   ...layoutRoutes,
   ...upkeepRoutes,
   ...eventRoutes,

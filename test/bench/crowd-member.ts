@@ -84,7 +84,7 @@ const open = async (own: string): Promise<() => Promise<void>> => {
   const roster = { list: () => [...state.members.values()], has: isAllowed, onChange: () => () => {} };
   const libp2p = await startLibp2p(
     { key, isAllowed, strangers: () => 0 },
-    { listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], mdnsName: undefined },
+    { listen: ['/ip4/127.0.0.1/tcp/0'], announce: [] },
   );
   const connect = async (to: HostId, signal: AbortSignal): Promise<Connection> => {
     const seed = seeds.find((address) => address.endsWith(to));

@@ -1,28 +1,84 @@
-/** A newcomer's last way to the cluster: none of its token's hosts is where it was, but one of its DHT nodes lives. */
+/** Where a new host looks for its cluster. Discovery grants no access: both sides still prove the invite's secret. */
+import { isIP } from 'node:net';
+import { multiaddr } from '@multiformats/multiaddr';
+import { ShoalError } from '../../../proto/error.ts';
 import type { InviteBody } from '../../../proto/message/peer.ts';
 import { deadline } from '../../base/deadline.ts';
-import type { Log } from '../../runtime/ports.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { parseHostPort } from '../discovery/address-book.ts';
 import { startDht } from '../discovery/dht.ts';
 import { searchTopic } from '../discovery/lookout.ts';
-import { topicSearchMsMax } from '../limits.ts';
+import { mdnsAnswerDelayMs, startMdns } from '../discovery/mdns.ts';
+import { topicHostsMax, topicSearchMsMax } from '../limits.ts';
 
-/** libp2p addresses that end in `/p2p/HOSTID`, for at most `topicSearchMsMax`. Asks the token's own nodes only. Never throws. */
-export async function* searchByTopic(
-  world: { readonly log: Log },
-  invite: Pick<InviteBody, 'addresses' | 'topic'>,
-): AsyncGenerator<string> {
-  const nodes = invite.addresses.flatMap(({ dht }) => dht ?? []);
-  if (nodes.length === 0) return;
+const peerPortDefault = 9702;
+
+export interface SearchSettings {
+  /** Multiaddrs to try first. */
+  readonly seeds?: readonly string[];
+  /** DHT nodes to ask besides those in the token, as `host:port`. */
+  readonly bootstrap?: readonly string[];
+  /** Also search the LAN. Default false. */
+  readonly mdns?: boolean;
+}
+
+/** Turns `HOST`, `HOST:PEER_PORT` or a TCP multiaddr into a multiaddr. Throws BAD_REQUEST. */
+export const parseJoinSeed = (seed: string): string => {
+  const bracketed = isIP(seed) === 6 ? `[${seed}]` : seed;
+  const target = parseHostPort(bracketed) ?? parseHostPort(`${bracketed}:${peerPortDefault}`);
+  const family = target && isIP(target.host);
+  const address = target ? `/${family ? `ip${family}` : 'dns'}/${target.host}/tcp/${target.port}` : seed;
+  try {
+    if (!address.includes('/tcp/')) throw new Error('no TCP port');
+    return multiaddr(address).toString();
+  } catch (cause) {
+    throw new ShoalError(
+      'BAD_REQUEST',
+      `Cannot use seed ${JSON.stringify(seed)}: expected HOST, HOST:PORT or /ip4/ADDRESS/tcp/PORT`,
+      { cause },
+    );
+  }
+};
+
+const searchLan = async (runtime: Runtime, topic: string): Promise<Set<string>> => {
+  const addresses = new Set<string>();
+  using _search = startMdns(runtime, {
+    topic,
+    own: [],
+    found(address) {
+      if (addresses.size < topicHostsMax) addresses.add(address);
+    },
+  });
+  await runtime.timers.sleep(3 * mdnsAnswerDelayMs);
+  return addresses;
+};
+
+const searchDht = async (runtime: Runtime, topic: string, nodes: readonly string[]): Promise<string[]> => {
+  const addresses: string[] = [];
   try {
     await using parts = new AsyncDisposableStack();
     const own = await startDht({ port: 0 }, nodes);
     parts.defer(own.stop);
     const limit = parts.use(deadline('find a host by its topic', topicSearchMsMax));
-    // Ends the look-up that is under way.
     limit.signal.addEventListener('abort', () => void own.stop());
-    for await (const [hostId, { peer }] of searchTopic(own.dht, Buffer.from(invite.topic, 'base64url')))
-      for (const address of peer) yield `${address}/p2p/${hostId}`;
+    for await (const [hostId, { peer }] of searchTopic(own.dht, Buffer.from(topic, 'base64url')))
+      addresses.push(...peer.map((address) => `${address}/p2p/${hostId}`));
   } catch (thrown) {
-    world.log.debug('no host found by the topic', { error: thrown });
+    runtime.log.debug('DHT search ended', { error: thrown });
   }
+  return addresses;
+};
+
+/** Yields multiaddrs from the seeds, the token, mDNS and the DHT. A search starts only when the earlier ones are used up. */
+export async function* searchCluster(
+  runtime: Runtime,
+  { addresses, topic }: Pick<InviteBody, 'addresses' | 'topic'>,
+  { seeds = [], bootstrap = [], mdns = false }: SearchSettings,
+): AsyncGenerator<string> {
+  yield* seeds;
+  yield* addresses.flatMap(({ hostId, peer }) => peer.map((address) => `${address}/p2p/${hostId}`));
+  if (mdns) yield* await searchLan(runtime, topic);
+  // Two searches, so that dead nodes in the token cannot use up the time for the operator's.
+  for (const nodes of [bootstrap, addresses.flatMap(({ dht }) => dht ?? [])])
+    if (nodes.length > 0) yield* await searchDht(runtime, topic, nodes);
 }

@@ -1,20 +1,18 @@
 /**
- * `shoal join TOKEN`: the newcomer's side, without a running agent. Tries the token's addresses, then what mDNS and
- * the token's topic lead to, until a host of the cluster has proved that it knows the secret and welcomes us; then
- * the data directory becomes a host's.
- * The key is made first and kept, so a join that was cut off anywhere is repeated with the same token.
+ * The new host's side of a join, run without an agent. It tries one address after another until a host of the cluster
+ * proves the invite's secret and admits it. The host key is created first, so an interrupted join can be repeated.
  */
 import { noise } from '@chainsafe/libp2p-noise';
 import { yamux } from '@chainsafe/libp2p-yamux';
-import type { Libp2p, PeerInfo } from '@libp2p/interface';
-import { mdns } from '@libp2p/mdns';
+import type { Libp2p } from '@libp2p/interface';
 import { tcp } from '@libp2p/tcp';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
-import { type ErrorCode, errorTable, hasCode, ShoalError } from '../../../proto/error.ts';
+import { asShoalError, type ErrorCode, errorTable, hasCode, ShoalError } from '../../../proto/error.ts';
 import { newestFormat } from '../../../proto/format.ts';
 import type { ClusterId, HostId } from '../../../proto/ids.ts';
 import { type ClusterFacts, JoinChallenge, JoinWelcome, Refusal } from '../../../proto/message/peer.ts';
+import { backoffMs } from '../../base/backoff.ts';
 import { toBase64Url } from '../../base/bytes.ts';
 import { deadline } from '../../base/deadline.ts';
 import type { Runtime } from '../../runtime/ports.ts';
@@ -27,19 +25,27 @@ import {
   writeClusterFile,
   writeWelcome,
 } from '../cluster-file.ts';
-import { bareAddress, openAddressBook } from '../discovery/address-book.ts';
+import { openAddressBook } from '../discovery/address-book.ts';
 import { type HostKey, openHostKey } from '../host-key.ts';
 import { dialTimeoutMs, joinAttemptsMax, joinFrameBytesMax, joinTimeoutMs } from '../limits.ts';
 import { baseOf, foldSteps, writeRoster } from '../roster/roster-file.ts';
 import { hostIdOfPeer } from '../transport/guard.ts';
 import { type Invite, joinProof, parseInvite, proofIsRight } from './invite.ts';
 import { joinChannel } from './join-channel.ts';
-import { searchByTopic } from './join-search.ts';
+import { type SearchSettings, searchCluster } from './join-search.ts';
 
 export const joinProtocol = (clusterId: string): string => `/shoal/${clusterId}/join/1`;
-/** mDNS name of a cluster's hosts: known to those who know the topic. */
-export const mdnsNameOf = (topic: string): string =>
-  `shoal-${topic.replaceAll(/[^A-Za-z0-9]/g, '').slice(0, 24)}.local`;
+
+/** Pauses between rounds. They are random, so hosts that boot together spread out. */
+const retryPauses = { baseMs: 1_500, capMs: 10_000 };
+
+export interface JoinSettings extends SearchSettings {
+  readonly directory: string;
+  readonly hostName: string;
+  /** Retry until the cluster admits or refuses this host. Default: give up after `joinAttemptsMax` rounds. */
+  readonly wait?: boolean;
+  onRetry?(reason: ShoalError): void;
+}
 
 const checkChallenge = checker('join challenge', JoinChallenge);
 const checkWelcome = checker('join welcome', JoinWelcome);
@@ -72,9 +78,13 @@ const joinAt = async (joining: Joining, address: Multiaddr): Promise<JoinWelcome
     const stream = await connection
       .newStream(joinProtocol(invite.body.clusterId), { signal: limit.signal })
       .catch((cause) => {
-        throw new ShoalError('UNREACHABLE', `Cannot join at ${address}: it is no host of the cluster now`, {
-          cause,
-        });
+        throw new ShoalError(
+          'UNREACHABLE',
+          `Cannot join at ${address}: it is busy or not a host of this cluster`,
+          {
+            cause,
+          },
+        );
       });
     const channel = joinChannel(stream, joinFrameBytesMax);
     const newcomerNonce = toBase64Url(joining.runtime.chance.bytes(32));
@@ -96,7 +106,7 @@ const joinAt = async (joining: Joining, address: Multiaddr): Promise<JoinWelcome
     const welcome = orRefusal(checkWelcome, await channel.receive(limit.signal));
     channel.close();
     if (welcome.cluster.clusterId !== invite.body.clusterId)
-      throw new ShoalError('FORBIDDEN', `Cannot join at ${address}: it welcomes into another cluster`);
+      throw new ShoalError('FORBIDDEN', `Cannot join at ${address}: it belongs to another cluster`);
     return welcome;
   } finally {
     await connection.close().catch(() => {});
@@ -110,10 +120,7 @@ const store = async (joining: Joining, directory: string, welcome: JoinWelcome):
   const { steps } = welcome.roster;
   const { members } = foldSteps(cluster.clusterId as ClusterId, base, steps);
   if (!members.has(key.hostId))
-    throw new ShoalError(
-      'FORBIDDEN',
-      'Cannot join: the roster that came with the welcome does not have this host',
-    );
+    throw new ShoalError('FORBIDDEN', 'Cannot join: the cluster sent a roster that does not list this host');
   await writeRoster(directory, { host: key.hostId, base, steps, vote: null });
   const book = await openAddressBook({ log: runtime.log }, { directory });
   for (const [hostId, addresses] of Object.entries(welcome.addresses)) book.set(hostId as HostId, addresses);
@@ -123,19 +130,55 @@ const store = async (joining: Joining, directory: string, welcome: JoinWelcome):
   return cluster;
 };
 
+/** Tries once each address that can be found. Throws a refusal; returns a failure that a later round may overcome. */
+const joinAnywhere = async (
+  joining: Joining,
+  settings: SearchSettings,
+): Promise<JoinWelcome | ShoalError> => {
+  const { runtime, invite } = joining;
+  const tried = new Set<string>();
+  let answer: ShoalError | undefined;
+  for await (const address of searchCluster(runtime, invite.body, settings)) {
+    if (tried.has(address)) continue;
+    tried.add(address);
+    try {
+      return await joinAt(joining, multiaddr(address));
+    } catch (thrown) {
+      runtime.log.warn('join failed', { address, error: thrown });
+      // Any other host of the cluster would refuse too.
+      if (hasCode(thrown, 'INVITE_REFUSED', 'CONFLICT')) throw thrown;
+      if (!hasCode(thrown, 'UNREACHABLE')) answer = asShoalError(thrown);
+    }
+  }
+  const places = [...tried].map((address) => address.split('/p2p/')[0]).join(', ');
+  return (
+    answer ??
+    new ShoalError(
+      'UNREACHABLE',
+      `Cannot reach cluster ${invite.body.clusterName} at ${places || 'any address'}. If its hosts have moved, give --seed.`,
+    )
+  );
+};
+
+const joinWithRetries = async (joining: Joining, settings: JoinSettings): Promise<JoinWelcome> => {
+  const { chance, timers } = joining.runtime;
+  for (let attempt = 0; ; attempt++) {
+    const outcome = await joinAnywhere(joining, settings);
+    if (!(outcome instanceof ShoalError)) return outcome;
+    if (!settings.wait && attempt + 1 >= joinAttemptsMax) throw outcome;
+    settings.onRetry?.(outcome);
+    await timers.sleep(backoffMs(attempt, { ...retryPauses, random: () => chance.random() }));
+  }
+};
+
 /**
- * Throws BAD_REQUEST (token or name), CONFLICT (directory or name in use), INVITE_REFUSED (used, unknown or
- * expired), UNREACHABLE (no host of the token answers). Joining again where it has worked already changes nothing.
+ * Throws BAD_REQUEST (token or name), CONFLICT (directory or name in use), INVITE_REFUSED (used up, revoked or
+ * expired), UNREACHABLE (no host answers). Repeating a join that succeeded changes nothing.
  */
 export const joinCluster = async (
   world: { readonly runtime: Runtime },
   token: string,
-  settings: {
-    readonly directory: string;
-    readonly hostName: string;
-    /** Also look for hosts of the cluster on this LAN. Default false. */
-    readonly mdns?: boolean;
-  },
+  settings: JoinSettings,
 ): Promise<{ readonly cluster: ClusterFacts; readonly hostId: HostId; readonly welcome: unknown }> => {
   const { runtime } = world;
   const { directory } = settings;
@@ -149,11 +192,6 @@ export const joinCluster = async (
   }
   await prepareDirectory(directory);
   const ownKey = await openHostKey(directory);
-  /** Grows while mDNS finds more. */
-  const found = new Set<string>();
-  for (const { hostId, peer } of body.addresses)
-    for (const address of peer) found.add(`${address}/p2p/${hostId}`);
-
   const node = await createLibp2p({
     privateKey: ownKey.libp2pKey,
     addresses: { listen: [] },
@@ -161,46 +199,13 @@ export const joinCluster = async (
     streamMuxers: [yamux()],
     connectionEncrypters: [noise()],
     connectionMonitor: { enabled: false },
-    peerDiscovery: settings.mdns ? [mdns({ serviceTag: mdnsNameOf(body.topic) })] : [],
   });
-  node.addEventListener('peer:discovery', ({ detail }: CustomEvent<PeerInfo>) => {
-    for (const address of detail.multiaddrs) found.add(`${bareAddress(address)}/p2p/${detail.id}`);
-  });
-  const candidates = async function* (): AsyncGenerator<string> {
-    yield* found;
-    for await (const address of searchByTopic({ log: runtime.log }, body)) {
-      if (found.has(address)) continue;
-      found.add(address);
-      yield address;
-    }
-  };
-  const joining: Joining = { runtime, key: ownKey, node, invite, name };
-  let failure: unknown = new ShoalError(
-    'UNREACHABLE',
-    'Cannot join: the invite has no address that can be reached',
-  );
   try {
-    for (let attempt = 0; attempt < joinAttemptsMax; attempt++) {
-      if (attempt > 0) await runtime.timers.sleep(dialTimeoutMs / 4);
-      for await (const address of candidates()) {
-        try {
-          const welcome = await joinAt(joining, multiaddr(address));
-          const cluster = await store(joining, directory, welcome);
-          runtime.log.info('joined', {
-            cluster: cluster.name,
-            clusterId: cluster.clusterId,
-            host: ownKey.hostId,
-          });
-          return { cluster, hostId: ownKey.hostId, welcome: welcome.welcome };
-        } catch (thrown) {
-          failure = thrown;
-          runtime.log.warn('join failed', { address, error: thrown });
-          // The cluster has answered; another of its hosts would answer the same.
-          if (hasCode(thrown, 'INVITE_REFUSED', 'CONFLICT')) throw thrown;
-        }
-      }
-    }
-    throw failure;
+    const joining: Joining = { runtime, key: ownKey, node, invite, name };
+    const welcome = await joinWithRetries(joining, settings);
+    const cluster = await store(joining, directory, welcome);
+    runtime.log.info('joined', { cluster: cluster.name, clusterId: cluster.clusterId, host: ownKey.hostId });
+    return { cluster, hostId: ownKey.hostId, welcome: welcome.welcome };
   } finally {
     await node.stop();
   }

@@ -3,8 +3,6 @@ import { type GossipSub, gossipsub } from '@chainsafe/libp2p-gossipsub';
 import { noise } from '@chainsafe/libp2p-noise';
 import { yamux } from '@chainsafe/libp2p-yamux';
 import { type Identify, identify } from '@libp2p/identify';
-import type { PeerDiscovery } from '@libp2p/interface';
-import { mdns } from '@libp2p/mdns';
 import { tcp } from '@libp2p/tcp';
 import { createLibp2p, type Libp2p } from 'libp2p';
 import type { HostKey } from '../host-key.ts';
@@ -25,8 +23,6 @@ export interface Libp2pSettings {
   readonly listen: readonly string[];
   /** What to tell others in place of the listen addresses. */
   readonly announce: readonly string[];
-  /** mDNS service name; undefined: no mDNS. */
-  readonly mdnsName: string | undefined;
 }
 
 export type ShoalLibp2p = Libp2p<{ identify: Identify; gossip: GossipSub }>;
@@ -36,9 +32,6 @@ export const startLibp2p = (
   settings: Libp2pSettings,
 ): Promise<ShoalLibp2p> => {
   const { isAllowed } = world;
-  const multicast: (components: Parameters<ReturnType<typeof mdns>>[0]) => PeerDiscovery = mdns({
-    serviceTag: settings.mdnsName ?? '',
-  });
   return createLibp2p<{ identify: Identify; gossip: GossipSub }>({
     privateKey: world.key.libp2pKey,
     nodeInfo: { name: 'shoal', version: '1', userAgent: 'shoal' },
@@ -59,7 +52,6 @@ export const startLibp2p = (
     },
     // Dead connections are found by rpc's own pings, at the time when somebody waits for an answer.
     connectionMonitor: { enabled: false },
-    peerDiscovery: settings.mdnsName ? [multicast] : [],
     services: {
       identify: (components) => identify()(guarded(components, isAllowed)),
       gossip: (components) =>

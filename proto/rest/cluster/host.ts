@@ -1,4 +1,4 @@
-/** Hosts: listed, shown, drained, removed, and invites for new ones. */
+/** Hosts: listed, shown, drained, removed. */
 import { type Static, Type } from 'typebox';
 import { route } from '../route.ts';
 
@@ -39,7 +39,7 @@ export const Host = Type.Object({
 export type Host = Static<typeof Host>;
 
 /** Ten years: longer is for ever. */
-const hostSeconds = Type.Integer({ minimum: 1, maximum: 315_360_000 });
+export const hostSeconds = Type.Integer({ minimum: 1, maximum: 315_360_000 });
 
 export const hostRoutes = {
   /** Is an agent there? Tells nothing else to strangers. */
@@ -99,22 +99,5 @@ export const hostRoutes = {
     policy: 'admin',
     query: Type.Object({ force: Type.Optional(Type.String()) }),
     status: 204,
-  }),
-  createInvite: route({
-    api: 'cluster',
-    name: 'createInvite',
-    method: 'POST',
-    path: '/v1/invites',
-    policy: 'admin',
-    body: Type.Object(
-      {
-        expiresInSeconds: Type.Optional(Type.Integer({ minimum: 1, maximum: 604800 })),
-        /** How long the host that uses it is let in; absent: until it is removed. */
-        hostExpiresInSeconds: Type.Optional(hostSeconds),
-      },
-      { additionalProperties: false },
-    ),
-    answer: Type.Object({ invite: Type.Object({ token: Type.String(), expiresAtMs: Type.Number() }) }),
-    status: 201,
   }),
 } as const;

@@ -1,0 +1,40 @@
+/** The operator API for invites. */
+import { inviteRoutes, inviteSecondsDefault } from '../../proto/rest/cluster/invite.ts';
+import { secondMs } from '../../proto/units.ts';
+import type { ApiServer } from '../http/port.ts';
+import type { Journal } from '../journal/port.ts';
+import type { Formats } from '../membership/formats.ts';
+import type { Invites } from '../peer/join/invites.ts';
+import type { InviteBook } from './invite-book.ts';
+import { recorder } from './recorder.ts';
+
+export const serveInvites = (parts: {
+  readonly http: Pick<ApiServer, 'serve'>;
+  readonly journal: Journal;
+  readonly formats: Pick<Formats, 'require'>;
+  readonly issuer: Pick<Invites, 'issue'>;
+  readonly book: InviteBook;
+}): void => {
+  const { http, formats, issuer, book } = parts;
+  const { record } = recorder(parts.journal);
+
+  http.serve(inviteRoutes.createInvite, async (request) => {
+    const { expiresInSeconds = inviteSecondsDefault, hostExpiresInSeconds, uses = 1 } = request.body;
+    if (uses > 1) formats.require(2, 'create an invite for several hosts');
+    const issued = issuer.issue({ lifeMs: expiresInSeconds * secondMs });
+    const hostLifeMs = hostExpiresInSeconds ? hostExpiresInSeconds * secondMs : null;
+    const invite = await book.add(issued, { uses, hostLifeMs });
+    const target = new Date(invite.expiresAtMs).toISOString();
+    record(request, { action: 'invite.create', target, detail: { id: invite.id, uses } });
+    return { body: { invite: { token: issued.token, ...invite } } };
+  });
+
+  http.serve(inviteRoutes.listInvites, async () => ({ body: { invites: await book.list() } }));
+
+  http.serve(inviteRoutes.revokeInvite, async (request) => {
+    const id = request.params.invite ?? '';
+    await book.revoke(id);
+    record(request, { action: 'invite.revoke', target: id });
+    return {};
+  });
+};

@@ -1,0 +1,61 @@
+/** `shoal doctor`: checks a machine before it joins a cluster, or a host afterwards. */
+import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { type Format, printList } from '../../../cli/output.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { lockHolder } from '../data-lock.ts';
+import { type HostOptions, hasConfig, planConfig, readConfig } from '../host-config.ts';
+import { defaultAddress, isLoopback } from '../own-address.ts';
+import { type Check, fail, ok, warn } from './check.ts';
+import { checkOtherHosts, checkPorts } from './network-checks.ts';
+import { checkDisk, checkKernel, checkKvm, checkPrograms, checkTimeSync } from './system-checks.ts';
+
+const nearestExisting = (path: string): string => (existsSync(path) ? path : nearestExisting(dirname(path)));
+
+const checkAddress = (address: string): Check =>
+  isLoopback(address) ? warn('address', `Other machines cannot reach ${address}`) : ok('address', address);
+
+const checkNewMachine = async (options: HostOptions): Promise<Check[]> => {
+  const address = options.address ?? defaultAddress();
+  const planned = planConfig({ ...options, address, data: nearestExisting(options.data) });
+  return [
+    checkAddress(address),
+    await checkPorts(planned, false),
+    warn('agent', `Found no cluster in ${options.data}. Run \`shoal init\` or \`shoal join\`.`),
+  ];
+};
+
+const checkMember = async (runtime: Runtime, directory: string): Promise<Check[]> => {
+  const config = readConfig(directory);
+  const pid = lockHolder(directory);
+  return [
+    ...(config.chunkDirectories ?? []).map(checkDisk),
+    checkAddress(config.address),
+    await checkPorts(config, pid !== undefined),
+    pid
+      ? ok('agent', `Running as process ${pid}`)
+      : warn('agent', 'Not running. Run `systemctl start shoal`.'),
+    ...(await checkOtherHosts(runtime, directory, config.hostId)),
+  ];
+};
+
+/** Prints the report. Returns false if a check failed. */
+export const runDoctor = async (runtime: Runtime, options: HostOptions, format: Format): Promise<boolean> => {
+  const { data } = options;
+  const ofHost = hasConfig(data) ? checkMember(runtime, data) : checkNewMachine(options);
+  const results = await Promise.all([
+    checkKvm(),
+    checkPrograms(),
+    checkKernel(),
+    checkTimeSync(),
+    checkDisk(nearestExisting(data)),
+    ofHost.catch((error: Error) => fail('config', error.message)),
+  ]);
+  const checks = results.flat();
+  printList(format, checks, [
+    { title: 'CHECK', value: (check) => check.name },
+    { title: 'STATUS', value: (check) => check.status },
+    { title: 'DETAIL', value: (check) => check.detail },
+  ]);
+  return checks.every(({ status }) => status !== 'fail');
+};

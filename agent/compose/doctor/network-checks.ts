@@ -1,0 +1,112 @@
+/** Checks of this host's ports and of the way to the other hosts. They need neither a running agent nor a quorum. */
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { connect, createServer, isIPv6 } from 'node:net';
+import type { ClusterId } from '../../../proto/ids.ts';
+import { secondMs } from '../../../proto/units.ts';
+import { mapLimit } from '../../base/map-limit.ts';
+import { clockDifferenceMsMax } from '../../cluster/limits.ts';
+import { readClusterFile } from '../../peer/cluster-file.ts';
+import { openAddressBook, parseHostPort } from '../../peer/discovery/address-book.ts';
+import { readRoster } from '../../peer/roster/roster-file.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { apiUrlOf } from '../host.ts';
+import { type HostConfig, portsOf } from '../host-config.ts';
+import { type Check, checkTimeoutMs, fail, ok, warn } from './check.ts';
+
+type Endpoint = Pick<HostConfig, 'address' | 'port'>;
+
+const hostsAtOnce = 64;
+
+/** The system's error code, or undefined if the port can be bound. */
+const bindError = async (address: string, port: number, isUdp: boolean): Promise<string | undefined> => {
+  const listener = isUdp
+    ? createSocket(isIPv6(address) ? 'udp6' : 'udp4').bind(port, address)
+    : createServer().listen(port, address);
+  try {
+    await once(listener, 'listening');
+    return undefined;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code;
+  } finally {
+    listener.close();
+  }
+};
+
+/** Those of the ports between hosts that accept no TCP connection. */
+const closedPorts = async (host: Endpoint): Promise<number[]> => {
+  const probe = (port: number): Promise<number[]> => {
+    const socket = connect({ host: host.address, port, signal: AbortSignal.timeout(checkTimeoutMs) });
+    return once(socket, 'connect')
+      .then(
+        () => [],
+        () => [port],
+      )
+      .finally(() => socket.destroy());
+  };
+  const { peer, bulk } = portsOf(host);
+  return (await Promise.all([peer, bulk].map(probe))).flat();
+};
+
+export const checkPorts = async (host: Endpoint, isAgentRunning: boolean): Promise<Check> => {
+  const { address } = host;
+  if (await bindError(address, 0, false))
+    return fail('ports', `${address} is not an address of this machine`);
+  if (isAgentRunning) {
+    const closed = await closedPorts(host);
+    return closed.length === 0
+      ? ok('ports', `The agent listens on ${address}`)
+      : fail('ports', `The agent does not listen on ${address} port ${closed.join(', ')}. See its log.`);
+  }
+  const problems: string[] = [];
+  for (const [name, port] of Object.entries(portsOf(host))) {
+    const code = await bindError(address, port, name === 'discovery' || name === 'vxlan');
+    if (code)
+      problems.push(`${port} (${name}) ${code === 'EADDRINUSE' ? 'is in use' : `fails with ${code}`}`);
+  }
+  return problems.length === 0
+    ? ok('ports', `Free on ${address}, from ${host.port}`)
+    : fail('ports', `On ${address}, port ${problems.join(', ')}`);
+};
+
+/** How far the other host's clock is from this one's, by its HTTP Date header. NaN if it sends none. */
+const clockDifferenceMs = async ({ clock }: Runtime, host: Endpoint): Promise<number> => {
+  const options = { redirect: 'manual', signal: AbortSignal.timeout(checkTimeoutMs) } as const;
+  const response = await fetch(`${apiUrlOf(host)}/cluster/v1/ping`, options).catch(() => undefined);
+  return Math.abs(Date.parse(response?.headers.get('date') ?? '') - clock.wallMs());
+};
+
+const checkHost = async (runtime: Runtime, name: string, bulkAddress = ''): Promise<Check> => {
+  const bulk = parseHostPort(bulkAddress);
+  if (!bulk) return warn('peers', `${name} has no known address. Has its agent ever started?`);
+  const host = { address: bulk.host, port: bulk.port - portsOf({ port: 0 }).bulk };
+  const closed = await closedPorts(host);
+  if (closed.length > 0)
+    return fail(
+      'peers',
+      `Cannot reach ${name} at ${host.address} port ${closed.join(', ')}. Check its agent and firewall.`,
+    );
+  const differenceMs = await clockDifferenceMs(runtime, host);
+  return differenceMs > clockDifferenceMsMax
+    ? fail(
+        'clock',
+        `The clock of ${name} differs by ${Math.round(differenceMs / secondMs)} s. Use NTP on all hosts.`,
+      )
+    : ok('peers', `${name} is reachable at ${host.address}`);
+};
+
+export const checkOtherHosts = async (
+  runtime: Runtime,
+  directory: string,
+  self: string,
+): Promise<Check[]> => {
+  const cluster = await readClusterFile(directory);
+  if (!cluster) return [fail('peers', `${directory} has no cluster.json. Copy it from another host.`)];
+  const { state } = await readRoster(directory, cluster.clusterId as ClusterId);
+  const book = await openAddressBook(runtime, { directory });
+  const others = [...state.members.values()].filter(({ hostId }) => hostId !== self);
+  if (others.length === 0) return [ok('peers', 'This is the only host')];
+  return mapLimit(others, hostsAtOnce, ({ hostId, name }) =>
+    checkHost(runtime, name, book.get(hostId)?.bulk),
+  );
+};

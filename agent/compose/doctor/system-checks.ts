@@ -1,0 +1,71 @@
+/** Checks of the machine itself. They change nothing. */
+import { accessSync, constants, existsSync, statfsSync } from 'node:fs';
+import { bytes } from '../../../cli/output.ts';
+import { missingPackages, systemPackages } from '../../../cli/system-packages.ts';
+import { GiB } from '../../../proto/units.ts';
+import { reserveBytesDefault } from '../../chunk/limits.ts';
+import { runProgram } from '../../compute/hypervisor/program.ts';
+import { probeQemu } from '../../compute/hypervisor/qemu-probe.ts';
+import { type Check, checkTimeoutMs, fail, ok, warn } from './check.ts';
+
+/** Room for an image and a small server. */
+const freeBytesLow = 10 * GiB;
+
+/** Each module, with a path that exists when it is loaded or built in. */
+const kernelModules = {
+  br_netfilter: '/proc/sys/net/bridge',
+  vxlan: '/sys/module/vxlan',
+  tun: '/dev/net/tun',
+};
+
+const run = (program: string, ...args: string[]): ReturnType<typeof runProgram> =>
+  runProgram(program, args, { timeoutMs: checkTimeoutMs });
+
+export const checkKvm = async (): Promise<Check> => {
+  const qemu = await probeQemu('auto');
+  if ('refusal' in qemu) return fail('kvm', qemu.refusal);
+  return qemu.accel === 'kvm'
+    ? ok('kvm', `QEMU ${qemu.version} can use KVM`)
+    : warn('kvm', 'KVM is unavailable, so servers are emulated and slow. Check /dev/kvm and VT-x or AMD-V.');
+};
+
+export const checkPrograms = (): Check => {
+  const missing = missingPackages(systemPackages.runtime);
+  return missing.length === 0
+    ? ok('programs', 'All are installed')
+    : fail('programs', `Some are missing. Run: apt-get install ${missing.join(' ')}`);
+};
+
+export const checkKernel = async (): Promise<Check> => {
+  if (process.getuid?.() !== 0) return warn('kernel', 'Tenant networks need an agent that runs as root');
+  const missing: string[] = [];
+  for (const [name, path] of Object.entries(kernelModules))
+    if (!existsSync(path) && (await run('modprobe', '--dry-run', name)).status !== 0) missing.push(name);
+  return missing.length === 0
+    ? ok('kernel', `${Object.keys(kernelModules).join(', ')} are available`)
+    : fail('kernel', `Tenant networks need the missing modules ${missing.join(', ')}`);
+};
+
+export const checkTimeSync = async (): Promise<Check> => {
+  const { status, stdout } = await run('timedatectl', 'show', '--property=NTPSynchronized', '--value');
+  if (status !== 0) return warn('clock', 'Cannot ask timedatectl whether the clock is synchronized');
+  return stdout.trim() === 'yes'
+    ? ok('clock', 'Synchronized by NTP')
+    : warn('clock', 'Not synchronized. Install chrony or systemd-timesyncd.');
+};
+
+export const checkDisk = (directory: string): Check => {
+  try {
+    accessSync(directory, constants.W_OK);
+    const { bavail, bsize } = statfsSync(directory);
+    const free = bavail * bsize;
+    if (free <= reserveBytesDefault)
+      return fail('disk', `${directory} is too full for new data: ${bytes(free)} free`);
+    return (free < freeBytesLow ? warn : ok)('disk', `${directory} has ${bytes(free)} free`);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    const remedy =
+      code === 'EACCES' ? 'Run this as root, or give --data.' : 'Check that its disk is mounted.';
+    return fail('disk', `Cannot write to ${directory} (${code}). ${remedy}`);
+  }
+};

@@ -1,0 +1,109 @@
+/** `shoal join`: joins the cluster, then writes this host's configuration. */
+import { createReadStream } from 'node:fs';
+import { buffer } from 'node:stream/consumers';
+import { hasCode, ShoalError } from '../../proto/error.ts';
+import type { ClusterId } from '../../proto/ids.ts';
+import { openAddressBook, parseHostPort } from '../peer/discovery/address-book.ts';
+import { openHostKey } from '../peer/host-key.ts';
+import { joinCluster } from '../peer/join/join.ts';
+import { parseJoinSeed } from '../peer/join/join-search.ts';
+import { inviteCharsMax } from '../peer/limits.ts';
+import { readRoster } from '../peer/roster/roster-file.ts';
+import type { Runtime } from '../runtime/ports.ts';
+import { type ClusterHost, describeHost } from './host.ts';
+import {
+  type HostConfig,
+  type HostOptions,
+  hasConfig,
+  planConfig,
+  readConfig,
+  writeConfig,
+} from './host-config.ts';
+import { addressTowards, defaultAddress } from './own-address.ts';
+import { profiles } from './profiles.ts';
+
+export interface JoinOptions extends HostOptions {
+  readonly seeds: readonly string[];
+  readonly bootstrap: readonly string[];
+  /** Unattended: retry until the cluster answers, and add a suffix to the machine's name if that is taken. */
+  readonly wait: boolean;
+  onRetry(reason: ShoalError): void;
+}
+
+/** `-` is standard input. Reads no more than a token can be long. Throws BAD_REQUEST. */
+export const readTokenFile = async (path: string): Promise<string> => {
+  try {
+    return String(
+      await buffer(createReadStream(path, { end: inviteCharsMax, ...(path === '-' && { fd: 0 }) })),
+    );
+  } catch (cause) {
+    throw new ShoalError('BAD_REQUEST', `Cannot read the token file ${path}: ${(cause as Error).message}`, {
+      cause,
+    });
+  }
+};
+
+/** The address from which this host reaches the cluster. The address book starts with the host that admitted it. */
+const detectAddress = async ({ log }: Runtime, directory: string): Promise<string> => {
+  const book = await openAddressBook({ log }, { directory });
+  for (const [, { bulk = '' }] of book.entries()) {
+    const other = parseHostPort(bulk);
+    const address = other && (await addressTowards(other.host));
+    if (address) return address;
+  }
+  return defaultAddress();
+};
+
+/** A repeated join changes only what its options name. */
+const updatedConfig = (
+  config: HostConfig,
+  planned: Omit<HostConfig, 'hostId'>,
+  options: HostOptions,
+): HostConfig => ({
+  ...config,
+  ...(options.hostName && { name: planned.name }),
+  ...(options.zone && { zone: planned.zone }),
+  ...(options.address && { address: planned.address }),
+  ...(options.port && { port: planned.port }),
+  ...(options.capacity && { capacityBytes: planned.capacityBytes }),
+  ...(planned.chunkDirectories && { chunkDirectories: planned.chunkDirectories }),
+});
+
+/** Safe to repeat, also after an interruption. Throws INVITE_REFUSED, UNREACHABLE, CONFLICT, BAD_REQUEST. */
+export const joinHost = async (
+  world: { readonly runtime: Runtime },
+  token: string,
+  options: JoinOptions,
+): Promise<ClusterHost> => {
+  const { data: directory, bootstrap, wait, onRetry } = options;
+  const planned = planConfig(options);
+  const seeds = options.seeds.map(parseJoinSeed);
+  for (const node of bootstrap)
+    if (!parseHostPort(node))
+      throw new ShoalError(
+        'BAD_REQUEST',
+        `Cannot use --bootstrap ${JSON.stringify(node)}: expected HOST:PORT`,
+      );
+
+  const settings = { directory, seeds, bootstrap, wait, onRetry, mdns: profiles[planned.profile].mdns };
+  const { cluster, hostId } = await joinCluster(world, token, { ...settings, hostName: planned.name }).catch(
+    async (thrown: unknown) => {
+      if (!wait || options.hostName !== undefined || !hasCode(thrown, 'CONFLICT')) throw thrown;
+      // Machines installed from one image often share their name.
+      const suffix = (await openHostKey(directory)).hostId.slice(-6).toLowerCase();
+      return joinCluster(world, token, { ...settings, hostName: `${planned.name.slice(0, 56)}-${suffix}` });
+    },
+  );
+
+  const newConfig = async (): Promise<HostConfig> => {
+    const { state } = await readRoster(directory, cluster.clusterId as ClusterId);
+    const hostName = state.members.get(hostId)?.name;
+    const address = options.address ?? (await detectAddress(world.runtime, directory));
+    return { ...planConfig({ ...options, hostName, address }), hostId };
+  };
+  const config = hasConfig(directory)
+    ? { ...updatedConfig(readConfig(directory), planned, options), hostId }
+    : await newConfig();
+  await writeConfig(directory, { ...config, ...(bootstrap.length > 0 && { bootstrap: [...bootstrap] }) });
+  return describeHost(config);
+};

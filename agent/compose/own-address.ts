@@ -1,0 +1,51 @@
+/** Chooses this host's address when the operator gives none. */
+import { createSocket } from 'node:dgram';
+import { lookup } from 'node:dns/promises';
+import { once } from 'node:events';
+import { existsSync, readFileSync } from 'node:fs';
+import { networkInterfaces } from 'node:os';
+import { ShoalError } from '../../proto/error.ts';
+
+/** The source address of the route to `host`, if there is a route. Connecting a UDP socket sends no packet. */
+export const addressTowards = async (host: string): Promise<string | undefined> => {
+  try {
+    const { address, family } = await lookup(host);
+    await using socket = createSocket(family === 6 ? 'udp6' : 'udp4');
+    socket.connect(1, address);
+    await once(socket, 'connect');
+    return socket.address().address;
+  } catch {
+    return undefined;
+  }
+};
+
+/** The kernel lists routes to one destination by rising metric, so the first default route is the one in use. */
+const defaultInterface = (): string | undefined => {
+  const table = '/proc/net/route';
+  if (!existsSync(table)) return undefined;
+  const routes = readFileSync(table, 'utf8')
+    .split('\n')
+    .map((line) => line.split('\t'));
+  const maskColumn = 7;
+  return routes.find((route) => route[maskColumn] === '00000000')?.[0];
+};
+
+/**
+ * The IPv4 address of the default route's interface, else the only IPv4 address, else loopback on a machine that has none.
+ * Throws BAD_REQUEST if the choice would be a guess.
+ */
+export const defaultAddress = (): string => {
+  const candidates = Object.entries(networkInterfaces()).flatMap(([name, addresses = []]) =>
+    addresses
+      .filter(
+        ({ family, internal, address }) => family === 'IPv4' && !internal && !address.startsWith('169.254.'),
+      )
+      .map(({ address }) => ({ name, address })),
+  );
+  const routed = candidates.find(({ name }) => name === defaultInterface());
+  if (routed || candidates.length <= 1) return (routed ?? candidates[0])?.address ?? '127.0.0.1';
+  const choices = candidates.map(({ name, address }) => `${address} (${name})`).join(', ');
+  throw new ShoalError('BAD_REQUEST', `Cannot choose this host's address among ${choices}: give --address`);
+};
+
+export const isLoopback = (address: string): boolean => address.startsWith('127.') || address === '::1';
