@@ -57,3 +57,25 @@ test('acceptor: a read tells what is held and promises nothing', (t) => {
     reply: { kind: 'state', accepted: accepted(ballot(1, 'a'), 'x') },
   });
 });
+
+test('acceptor: accepting a ballot promises it, so a slower and lower ballot cannot replace the value', (t) => {
+  const promised = prepare(emptyState, ballot(1, 'a')).state;
+  const { state } = accept(promised, accepted(ballot(3, 'b'), 'newer'));
+  t.deepEqual(state.promised, ballot(3, 'b'));
+  t.is(accept(state, accepted(ballot(1, 'a'), 'older')).reply.kind, 'conflict');
+  t.is(prepare(state, ballot(2, 'a')).reply.kind, 'conflict');
+});
+
+test('acceptor: the promise that comes with an accept is kept like any other', (t) => {
+  const { state } = accept(emptyState, accepted(ballot(1, 'a'), 'x'), ballot(3, 'a'));
+  t.is(accept(state, accepted(ballot(2, 'b'), 'y')).reply.kind, 'conflict');
+  t.throws(() => accept(emptyState, accepted(ballot(3, 'a'), 'x'), ballot(2, 'a')), { message: /above/ });
+});
+
+test('acceptor: a promise reports the accepted value and keeps it', (t) => {
+  const value = accepted(ballot(1, 'a'), 'x');
+  t.deepEqual(prepare(accept(emptyState, value).state, ballot(2, 'b')), {
+    state: { promised: ballot(2, 'b'), accepted: value },
+    reply: { kind: 'promise', ballot: ballot(2, 'b'), accepted: value },
+  });
+});
