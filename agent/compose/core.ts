@@ -71,6 +71,11 @@ export const openCore = async (node: Node): Promise<Core> => {
   roster.setNeeded((host, isLeft) => ring.needOf(host, isLeft) !== undefined);
   const tables = openTables({ runtime, rpc, ring, members, formats, keyValue: sub(keyValue, 'tables') });
   closing('tables', () => tables.stop());
+  node.addHealthCheck(() =>
+    tables.isMoving()
+      ? ['changes to users, buckets and flavors wait while the upgrade moves their records']
+      : [],
+  );
   const ownChunks = join(directory, 'chunks');
   await mkdir(ownChunks, { recursive: true, mode: 0o700 });
   const chunkDirectories = config.chunkDirectories ?? [ownChunks];

@@ -123,7 +123,7 @@ export const openRecords = (tables: Tables): Records => ({
   boots: tables.rows({ name: 'server-boot' }),
   index: tables.rows({ name: 'server-index' }),
   byHost: tables.rows({ name: 'server-by-host' }),
-  flavors: tables.registers({ name: 'flavor' }),
-  flavorNames: tables.registers({ name: 'flavor-name' }),
+  flavors: tables.registers({ name: 'flavor', wide: true }),
+  flavorNames: tables.registers({ name: 'flavor-name', wide: true }),
   keyPairs: tables.registers({ name: 'key-pair' }),
 });

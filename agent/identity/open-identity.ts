@@ -94,7 +94,7 @@ const shape: ErrorShape = (error, request) =>
 export const openIdentity = async (
   {
     runtime,
-    tables,
+    tables: allTables,
     gossip,
     signer,
     journal,
@@ -109,6 +109,11 @@ export const openIdentity = async (
   },
   settings: IdentitySettings,
 ): Promise<Identity> => {
+  // A request reads many identity records, so one partition without a quorum would fail most requests.
+  const tables: Tables = {
+    rows: (schema) => allTables.rows({ ...schema, wide: true }),
+    registers: (schema) => allTables.registers({ ...schema, wide: true }),
+  };
   const directory = openDirectory({ runtime, tables, gossip });
   const passwords = await openPasswords();
   const lockout = openLockout({ tables, clock: runtime.clock });

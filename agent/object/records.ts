@@ -185,8 +185,8 @@ export const expirySecond = (seconds: number): string => String(seconds).padStar
 export const expiryKey = (seconds: number, upload: Uuid): string => `${expirySecond(seconds)}/${upload}`;
 
 export const openRecords = (tables: Tables): Records => ({
-  accounts: tables.registers<AccountRow>({ name: 'object-account' }),
-  containers: tables.registers<ContainerRow>({ name: 'object-container' }),
+  accounts: tables.registers<AccountRow>({ name: 'object-account', wide: true }),
+  containers: tables.registers<ContainerRow>({ name: 'object-container', wide: true }),
   // What is a version too is weighed there, once.
   objects: tables.rows<ObjectRow>({
     name: 'object',
@@ -196,7 +196,7 @@ export const openRecords = (tables: Tables): Records => ({
   posts: tables.rows<PostRow>({ name: 'object-post', splits: true }),
   versions: tables.rows<ObjectRow>({ name: 'object/version', weight: (row) => row.bytes, splits: true }),
   expiry: tables.rows<ExpiryRow>({ name: 'object-expiry' }),
-  bucketNames: tables.registers<BucketNameRow>({ name: 'object-bucket' }),
+  bucketNames: tables.registers<BucketNameRow>({ name: 'object-bucket', wide: true }),
   multiparts: tables.registers<MultipartRow>({ name: 'object-multipart' }),
   parts: tables.rows<PartRow>({ name: 'object-part' }),
   locks: tables.registers<LockRow>({ name: 'object-lock' }),

@@ -30,6 +30,7 @@ import { rebirth } from './rebirth.ts';
 import { type RingOperator, ringOperator } from './ring-operator.ts';
 import { defaultSettings, type RingSettings } from './settings.ts';
 import { settling } from './settling.ts';
+import { rowPartitionsOf } from './wide.ts';
 import { wishBook } from './wish-book.ts';
 import { isDrained, pauseOf } from './wishes.ts';
 
@@ -232,6 +233,9 @@ export const openRing = (world: RingWorld, options: RingOptions = {}): OwnRing =
     self,
     get partitionCount() {
       return 2 ** (newest()?.partitionBits ?? settings.partitionBits);
+    },
+    get rowPartitionCount() {
+      return rowPartitionsOf(2 ** (newest()?.partitionBits ?? settings.partitionBits));
     },
     partitionOf: (key) => partitionOf(key, newest()?.partitionBits ?? settings.partitionBits),
     ownerSets: index.sets,

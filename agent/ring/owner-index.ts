@@ -4,6 +4,7 @@ import { type Assignment, assign } from './assign.ts';
 import { digestOf } from './layout.ts';
 import { completeVersion, forcedOut, type History } from './layout-history.ts';
 import type { OwnerSet, Partition, WideOwners } from './port.ts';
+import { wideReplicasOf } from './wide.ts';
 
 export const quorumOf = (owners: number): number => Math.floor(owners / 2) + 1;
 
@@ -43,12 +44,18 @@ export const ownerIndex = (self: HostId) => {
   const build = (partition: Partition): Sets => {
     const sets: OwnerSet[] = [];
     const complete = history && completeVersion(history, self);
-    history?.live.forEach(({ version }, at) => {
-      const assignment = assignmentOf(at);
+    history?.live.forEach((layout, at) => {
+      const { version } = layout;
+      const ordinary = 2 ** layout.partitionBits;
+      const isWide = partition >= ordinary;
+      const assignment = assignmentOf(at, isWide ? wideReplicasOf(layout) : undefined);
       const gone = history ? forcedOut(history, version) : [];
-      const owners = assignment ? ownersIn(assignment, partition).filter((host) => !gone.includes(host)) : [];
+      const assigned = assignment ? ownersIn(assignment, isWide ? partition - ordinary : partition) : [];
+      const owners = assigned.filter((host) => !gone.includes(host));
       if (owners.length === 0) return;
-      const set = { layoutVersion: version, owners, quorum: quorumOf(owners.length) };
+      // After two of five were forced out, any one of the other three may be the only one with a revocation.
+      const quorum = Math.min(owners.length, quorumOf((isWide ? assigned : owners).length));
+      const set = { layoutVersion: version, owners, quorum };
       sets.push(version === complete ? { ...set, complete: true } : set);
     });
     return { sets, owners: [...new Set(sets.flatMap((set) => set.owners))] };

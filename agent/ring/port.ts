@@ -48,6 +48,8 @@ export interface Syncer {
 export interface Ring {
   readonly self: HostId;
   readonly partitionCount: number;
+  /** With the wide partitions, which follow the ordinary ones and hold rows only (`wide.ts`). */
+  readonly rowPartitionCount: number;
   /** BLAKE3 of the key, its first p bits. */
   partitionOf(key: string): Partition;
   /** One per live version, oldest first. Never empty once the host has joined. */

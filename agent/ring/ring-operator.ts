@@ -22,6 +22,7 @@ import type { Moving, moving } from './moving.ts';
 import type { OwnerIndex } from './owner-index.ts';
 import type { DataSize } from './port.ts';
 import { needOf } from './spare.ts';
+import { rowPartitionsOf } from './wide.ts';
 import type { WishBook } from './wish-book.ts';
 import { drainOf } from './wishes.ts';
 
@@ -82,7 +83,7 @@ export const ringOperator = (world: {
   const { self, index, wishes } = world;
   const need: RingOperator['needOf'] = (host, isLeft) => {
     const newest = world.newest();
-    const partitions = newest ? 2 ** newest.partitionBits : 0;
+    const partitions = newest ? rowPartitionsOf(2 ** newest.partitionBits) : 0;
     const sets = Array.from({ length: partitions }, (_, partition) => index.sets(partition)).flat();
     return newest && needOf(host, isLeft, newest, sets);
   };

@@ -11,6 +11,7 @@ import { forcedOut, type History, newestOf } from './layout-history.ts';
 import { retryBaseMs, retryCapMs } from './limits.ts';
 import { type OwnerIndex, quorumOf } from './owner-index.ts';
 import type { Syncer } from './port.ts';
+import { rowPartitionsOf } from './wide.ts';
 
 export interface SettlingWorld {
   readonly runtime: Pick<Runtime, 'timers' | 'chance'>;
@@ -54,6 +55,12 @@ export const mayCopy = (
       const owners = before.owners.subarray(partition * before.replicas, (partition + 1) * before.replicas);
       const counted = owners.filter((owner) => left[owner]).length;
       if (counted > 0 && owners.filter((owner) => acked[owner]).length < quorumOf(counted)) return false;
+    }
+    for (let wide = mine.partitions; wide < rowPartitionsOf(mine.partitions); wide++) {
+      const sets = index.sets(wide);
+      const set = sets.find(({ layoutVersion }) => layoutVersion === old.version);
+      if (set && sets.at(-1)?.owners.includes(self) && set.owners.filter(hasAcked).length < set.quorum)
+        return false;
     }
     return true;
   });

@@ -42,7 +42,15 @@ export interface Tally {
   readonly weight: number;
 }
 
-export interface RowSchema<Row> extends RecordSchema {
+interface TableSchema extends RecordSchema {
+  /**
+   * Five replicas, for small records that most requests need (docs/design/0020-wide-tables.md). Existing rows move once, at
+   * format 2: making a table wide after that needs a move of its own.
+   */
+  readonly wide?: boolean;
+}
+
+export interface RowSchema<Row> extends TableSchema {
   /** What a row adds to `Tally.weight`, e.g. an object's bytes. Default 0. */
   weight?(row: Row): number;
   /**
@@ -114,7 +122,7 @@ export interface Rows<Row> {
   digest(partitionKey: string): Promise<string | undefined>;
 }
 
-export type RegisterSchema = RecordSchema;
+export type RegisterSchema = TableSchema;
 
 export interface Registers<Row> {
   get(partitionKey: string, sortKey: string): Promise<Row | undefined>;

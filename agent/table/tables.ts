@@ -50,6 +50,8 @@ import { readRow } from './storage/row-store.ts';
 import { antiEntropy, type HealStatus } from './sync/anti-entropy.ts';
 import { healer } from './sync/healer.ts';
 import { tableSyncer } from './sync/syncer.ts';
+import { isBeforeWideFormat } from './wide/stage.ts';
+import { openWideTables } from './wide/wide-tables.ts';
 
 interface TablesStatus extends HealStatus {
   /** False while this host copies rows that its lost disk held. */
@@ -69,6 +71,8 @@ export interface OpenTables extends Tables, LedKeys {
   heal(): void;
   stop(): Promise<void>;
   status(): TablesStatus;
+  /** True while an upgrade moves the wide tables, whose writes then wait. */
+  isMoving(): boolean;
 }
 
 export const openTables = (
@@ -99,9 +103,12 @@ export const openTables = (
   // Readings that callers of the turn share begin first, and then what was asked of other hosts is sent, those readings among it.
   const end = turnEnd(world.soon ?? turn.questions);
 
+  // Hosts of format 1 refuse to help recover a wide partition.
+  const isUnused = (partition: number): boolean =>
+    partition >= ring.partitionCount && isBeforeWideFormat(members.list());
   const whole = wholeness({ self, ring, keyValue, timers, log }, (life, signal) =>
     rebirth(
-      { self, ring, keyValue, outbox: out, healer: heal, findPlace, timers, chance, log },
+      { self, ring, keyValue, outbox: out, healer: heal, findPlace, timers, chance, log, isUnused },
       lifeOfDisk(life),
       signal,
     ),
@@ -165,14 +172,8 @@ export const openTables = (
     },
   });
 
-  const repair = openRowRepair(
-    {
-      ...ownerWorld,
-      ...{ self, ring, outbox: out, timers, chance },
-      isWhole: () => whole.isWhole,
-    },
-    settings,
-  );
+  const isWhole = (): boolean => whole.isWhole;
+  const repair = openRowRepair({ ...ownerWorld, self, ring, outbox: out, timers, chance, isWhole }, settings);
 
   const perform: Perform = performer(
     { self, ring, findPlace, log, own: owner(ownerWorld), registers, heal, repair },
@@ -238,7 +239,7 @@ export const openTables = (
     families.set(family, [...(families.get(family) ?? []), name]);
     return routerOf(name);
   };
-  return {
+  const plain: Tables = {
     rows<Row>(schema: RowSchema<Row>): Rows<Row> {
       claim(schema.name);
       const { name } = schema;
@@ -246,6 +247,13 @@ export const openTables = (
       return openRows(coordinator, nextStampAt, schema, router, fences.get(familyOf(name)));
     },
     registers: register,
+  };
+  const wideWorld = { ...coordinator, rpc, keyValue, chance, log, lead, leaders: first, isWhole };
+  const wide = openWideTables({ ...wideWorld, stopping: stopping.signal }, plain);
+  return {
+    rows: (schema) => (schema.wide ? wide : plain).rows(schema),
+    registers: (schema) => (schema.wide ? wide : plain).registers(schema),
+    isMoving: wide.isMoving,
     keysLed: (table) => keysLed({ self, leaders: first, keyValue, timers }, table),
     start() {
       whole.restore(stopping.signal).catch((thrown: unknown) => {
@@ -255,12 +263,14 @@ export const openTables = (
       collecting?.start();
       repair.start();
       watch.start();
+      wide.start();
     },
     heal: entropy.hurry,
     async stop() {
       stopping.abort(new ShoalError('ABORTED', 'The agent is stopping'));
       await collecting?.stop();
       await watch.stop();
+      await wide.stopped();
       await repair.stop();
       await entropy.stop();
     },

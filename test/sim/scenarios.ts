@@ -9,6 +9,7 @@ import { ringScenario } from './scenario/ring.ts';
 import { rowsScenario } from './scenario/rows.ts';
 import { splitScenario } from './scenario/split.ts';
 import { watchScenario } from './scenario/watch.ts';
+import { wideScenario } from './scenario/wide.ts';
 import type { Scenario } from './scenario.ts';
 
 export const scenarios: readonly Scenario[] = [
@@ -17,6 +18,7 @@ export const scenarios: readonly Scenario[] = [
   registerScenario(),
   namesScenario(),
   rowsScenario(),
+  wideScenario(),
   clusterScenario(),
   splitScenario(),
   watchScenario(),

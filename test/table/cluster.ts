@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
+import type { Formats } from '../../agent/membership/formats.ts';
 import type { Clock, Log, Runtime } from '../../agent/runtime/ports.ts';
 import { systemChance } from '../../agent/runtime/system/chance.ts';
 import type { KeyValue } from '../../agent/store/key-value.ts';
@@ -64,6 +65,10 @@ export interface ClusterOptions extends CollectSettings {
   /** A range with more rows splits, where its table says so. */
   readonly splitRows?: number;
   readonly closeRowsMax?: number;
+  readonly widePartitions?: number;
+  readonly formatsOf?: (host: TestHost) => Formats;
+  /** Runs at each start of a host: wide tables must be opened here. */
+  readonly beforeStart?: (host: TestHost) => void;
 }
 
 export const hostId = (index: number): HostId =>
@@ -87,14 +92,16 @@ export const cluster = async (t: ExecutionContext, options: ClusterOptions = {})
       monotonicMs: steadyClock.monotonicMs,
     };
     const runtime: Runtime = { clock, timers: steadyTimers, chance: systemChance, log: quiet };
-    host.ring = testRing(host.id, all, 16, disks.get(host.id) ?? 0);
+    host.ring = testRing(host.id, all, 16, disks.get(host.id) ?? 0, options.widePartitions);
     host.tables = openTables(
       {
         ...{ runtime, rpc: net.rpc(host.id), ring: host.ring, members: host.members },
         keyValue: sub(host.keyValue, 'table'),
+        ...(options.formatsOf && { formats: options.formatsOf(host) }),
       },
       { ...options, compareEveryMs: options.compareEveryMs ?? 50, lookMs: 20 },
     );
+    options.beforeStart?.(host);
     host.tables.start();
   };
 

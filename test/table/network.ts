@@ -128,18 +128,28 @@ const rank = (partition: number, host: HostId): Buffer => {
   return known;
 };
 
-export const testRing = (self: HostId, all: Layouts, partitionCount = 16, life = 0): TestRing => {
+export const testRing = (
+  self: HostId,
+  all: Layouts,
+  partitionCount = 16,
+  life = 0,
+  widePartitions = 0,
+): TestRing => {
   const ranked = (partition: number, hosts: readonly HostId[]): HostId[] =>
     [...hosts].sort((a, b) => Buffer.compare(rank(partition, a), rank(partition, b)));
   const ownerSets = (partition: number): OwnerSet[] =>
     all.versions.map(({ version, hosts, replicas = 3 }) => {
-      const owners = ranked(partition, hosts).slice(0, replicas);
+      const owners = ranked(partition, hosts).slice(
+        0,
+        partition >= partitionCount && hosts.length >= 5 ? 5 : replicas,
+      );
       return { layoutVersion: version, owners, quorum: Math.floor(owners.length / 2) + 1 };
     });
   const syncers: Syncer[] = [];
   return {
     self,
     partitionCount,
+    rowPartitionCount: partitionCount + widePartitions,
     syncers,
     life,
     partitionOf: (key) => hash(key).readUInt16BE() % partitionCount,

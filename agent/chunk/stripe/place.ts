@@ -69,6 +69,8 @@ export const stripeRing = (ring: Ring): StripeRing => {
   };
   return {
     self: ring.self,
+    // Stripes have no rows of their own.
+    rowPartitionCount: 0,
     get partitionCount() {
       return codes.length * ring.partitionCount;
     },

@@ -218,7 +218,7 @@ export const collector = (world: CollectorWorld, settings: CollectSettings = {})
   };
 
   const look = async (): Promise<void> => {
-    for (let partition = 0; partition < ring.partitionCount && !stopping.signal.aborted; partition++) {
+    for (let partition = 0; partition < ring.rowPartitionCount && !stopping.signal.aborted; partition++) {
       if (!ring.owners(partition).includes(self)) continue;
       if (world.cutoffs.isInDoubt(keyValue, partition)) doubted.add(partition);
       else {

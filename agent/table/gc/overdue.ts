@@ -28,7 +28,7 @@ export const overdueTombstones = (
     keyValue,
     clock,
   }: {
-    readonly ring: Pick<Ring, 'self' | 'owners' | 'partitionCount' | 'newest' | 'oldest'>;
+    readonly ring: Pick<Ring, 'self' | 'owners' | 'rowPartitionCount' | 'newest' | 'oldest'>;
     readonly members: Pick<Members, 'isReachable'>;
     readonly keyValue: KeyValue;
     readonly clock: Clock;
@@ -43,7 +43,7 @@ export const overdueTombstones = (
     const dueMs = nowMs - ageMs - 2 * everyMs;
     let oldestMs = Number.POSITIVE_INFINITY;
     const absent = new Set<HostId>();
-    for (let partition = 0; partition < ring.partitionCount; partition++) {
+    for (let partition = 0; partition < ring.rowPartitionCount; partition++) {
       const owners = ring.owners(partition);
       if (!owners.includes(ring.self)) continue;
       const atMs = oldestTombstone(keyValue, partition, dueMs);

@@ -27,7 +27,7 @@ import { restamp } from './restamp.ts';
 
 export interface RebirthWorld {
   readonly self: HostId;
-  readonly ring: Pick<Ring, 'partitionCount' | 'ownerSets' | 'newest'>;
+  readonly ring: Pick<Ring, 'rowPartitionCount' | 'ownerSets' | 'newest'>;
   readonly keyValue: KeyValue;
   readonly outbox: Outbox;
   readonly healer: Pick<Healer, 'compare' | 'copy'>;
@@ -35,6 +35,8 @@ export interface RebirthWorld {
   readonly timers: Pick<Timers, 'sleep'>;
   readonly chance: Pick<Chance, 'random'>;
   readonly log: Log;
+  /** Nothing was ever written to it, so there is nothing to recover. */
+  isUnused(partition: Partition): boolean;
 }
 
 /** One try to get a partition back, with all owners that were heard for it. */
@@ -64,7 +66,7 @@ export const rebirth = async (world: RebirthWorld, life: number, signal: AbortSi
   let above: Ballot | null = null;
   await keyValue.transact((writer) => noteLife(writer, self, life));
   const newest = ring.newest;
-  const all = Array.from({ length: ring.partitionCount }, (_, partition) => partition);
+  const all = Array.from({ length: ring.rowPartitionCount }, (_, partition) => partition);
   const left = new Set<Partition>(all);
 
   const recall = async (host: HostId, ballot: Ballot, tries: ReadonlyMap<Partition, Try>) => {
@@ -116,7 +118,7 @@ export const rebirth = async (world: RebirthWorld, life: number, signal: AbortSi
     const tries = new Map<Partition, Try>();
     const byHost = new Map<HostId, Map<Partition, Try>>();
     for (const partition of left) {
-      const sets = setsAtStake(world, partition, newest);
+      const sets = world.isUnused(partition) ? [] : setsAtStake(world, partition, newest);
       if (sets.length === 0) left.delete(partition);
       for (const owner of new Set(sets.flatMap(({ owners }) => owners))) {
         if (owner === self) continue;

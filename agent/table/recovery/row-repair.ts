@@ -16,7 +16,7 @@ import { findDamaged } from './damaged-rows.ts';
 import { type RecallWorld, rowRecall } from './row-recall.ts';
 
 interface RepairWorld extends RecallWorld {
-  readonly ring: Pick<Ring, 'partitionCount' | 'ownerSets' | 'owners' | 'newest' | 'life'>;
+  readonly ring: Pick<Ring, 'rowPartitionCount' | 'ownerSets' | 'owners' | 'newest' | 'life'>;
   readonly timers: Timers;
   isWhole(): boolean;
 }
@@ -78,8 +78,8 @@ export const openRowRepair = (
 
   /** The next partition that this host owns. */
   const nextOwned = (after: Partition): Partition | undefined => {
-    for (let step = 1; step <= ring.partitionCount; step++) {
-      const partition = (after + step) % ring.partitionCount;
+    for (let step = 1; step <= ring.rowPartitionCount; step++) {
+      const partition = (after + step) % ring.rowPartitionCount;
       if (ring.owners(partition).includes(self)) return partition;
     }
     return undefined;

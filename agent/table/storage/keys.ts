@@ -75,15 +75,23 @@ export const partitionTable = 'partition';
 /** Their rows may be brought along by rows of the family's first table, and bring none themselves. */
 export const isSubTable = (table: string): boolean => table.includes('/');
 
+const widePrefix = 'wide:';
+/** The name under which a table is stored in the wide partitions. */
+export const wideName = (table: string): string => widePrefix + table;
+
 /** Throws BAD_REQUEST for names that cannot be kept. Remembers the newest. */
-export const placeFinder = (ring: Pick<Ring, 'partitionOf' | 'partitionCount'>) => {
+export const placeFinder = (ring: Pick<Ring, 'partitionOf' | 'partitionCount' | 'rowPartitionCount'>) => {
   /** By partition key, then by table: one text of both would have to be made, and hashed, for each look. */
   const known = new Map<string, Place[]>();
   let kept = 0;
-  const partitionIn = (table: string, partitionKey: string): Partition =>
-    table === partitionTable
-      ? Number(partitionKey) % ring.partitionCount || 0
-      : ring.partitionOf(`${familyOf(table)}\0${partitionKey}`);
+  const partitionIn = (table: string, partitionKey: string): Partition => {
+    const { partitionCount, rowPartitionCount } = ring;
+    if (table === partitionTable) return Number(partitionKey) % rowPartitionCount || 0;
+    const partition = ring.partitionOf(`${familyOf(table)}\0${partitionKey}`);
+    return table.startsWith(widePrefix)
+      ? partitionCount + (partition % (rowPartitionCount - partitionCount))
+      : partition;
+  };
   return (table: string, partitionKey: string): Place => {
     const sharing = known.get(partitionKey) ?? [];
     for (const found of sharing) if (found.table === table) return found;

@@ -35,7 +35,7 @@ export interface AntiEntropy {
 
 export interface AntiEntropyWorld {
   readonly self: HostId;
-  readonly ring: Pick<Ring, 'partitionCount' | 'ownerSets' | 'onChange'>;
+  readonly ring: Pick<Ring, 'rowPartitionCount' | 'ownerSets' | 'onChange'>;
   readonly members: Pick<Members, 'isReachable' | 'onChange'>;
   readonly healer: Healer;
   readonly keyValue: Pick<CountedKeyValue, 'writes'>;
@@ -52,7 +52,7 @@ const sharedPartitions = (
   world: Pick<AntiEntropyWorld, 'self' | 'ring'>,
 ): ReadonlyMap<HostId, readonly Partition[]> => {
   const shared = new Map<HostId, Partition[]>();
-  for (let partition = 0; partition < world.ring.partitionCount; partition++) {
+  for (let partition = 0; partition < world.ring.rowPartitionCount; partition++) {
     const owners = world.ring.ownerSets(partition)[0]?.owners ?? [];
     if (!owners.includes(world.self)) continue;
     for (const owner of owners) {

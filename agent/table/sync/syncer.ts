@@ -14,7 +14,7 @@ import type { Healer } from './healer.ts';
 
 export interface SyncerWorld {
   readonly self: HostId;
-  readonly ring: Pick<Ring, 'partitionCount' | 'ownerSets'>;
+  readonly ring: Pick<Ring, 'rowPartitionCount' | 'ownerSets'>;
   readonly healer: Healer;
   readonly timers: Pick<Timers, 'sleep'>;
   readonly chance: Pick<Chance, 'random'>;
@@ -74,7 +74,7 @@ export const tableSyncer = (world: SyncerWorld): Syncer => {
       const wanted = new Map<Partition, readonly OwnerSet[]>();
       /** Where nobody will be left who could tell this host what a row was that rotted here. */
       const alone: Partition[] = [];
-      for (let partition = 0; partition < world.ring.partitionCount; partition++) {
+      for (let partition = 0; partition < world.ring.rowPartitionCount; partition++) {
         const sets = world.ring.ownerSets(partition);
         const older = sets.filter((set) => set.layoutVersion < layoutVersion);
         const mine = sets.find((set) => set.layoutVersion === layoutVersion);

@@ -68,7 +68,7 @@ export const apart = (nodes: Stores): string[] => {
   const byId = new Map(nodes.map((node) => [node.id, node]));
   const ring = nodes[0]?.program?.calls?.ring;
   if (!ring) return ['nobody is there'];
-  for (let partition = 0; partition < ring.partitionCount; partition++) {
+  for (let partition = 0; partition < ring.rowPartitionCount; partition++) {
     const roots = ring.owners(partition).map((host) => {
       const store = byId.get(host)?.program?.calls?.tableStore;
       return store ? Buffer.from(rootOf(store, partition)).toString('hex') : `nothing of ${host}`;
@@ -102,7 +102,7 @@ export const unburied = (nodes: Nodes, beforeMs: number): string[] =>
   nodes.flatMap(({ id, program }) => {
     const { tableStore, ring } = program?.calls ?? {};
     if (!tableStore || !ring) return [`${id} is not open`];
-    const owned = Array.from({ length: ring.partitionCount }, (_, partition) => partition).filter(
+    const owned = Array.from({ length: ring.rowPartitionCount }, (_, partition) => partition).filter(
       (partition) => ring.owners(partition).includes(id),
     );
     const kept = owned.filter((partition) => oldestTombstone(tableStore, partition, beforeMs) !== undefined);
@@ -114,7 +114,7 @@ export const uncleared = (nodes: Stores): string[] =>
   nodes.flatMap(({ id, program }) => {
     const { tableStore, ring } = program?.calls ?? {};
     if (!tableStore || !ring) return [`${id} is not open`];
-    const owned = Array.from({ length: ring.partitionCount }, (_, partition) => partition).filter(
+    const owned = Array.from({ length: ring.rowPartitionCount }, (_, partition) => partition).filter(
       (partition) => ring.owners(partition).includes(id),
     );
     return (['deleted', 'promise'] as const).flatMap((empty) => {
@@ -143,17 +143,19 @@ export const untrueTrees = (nodes: Stores): string[] =>
   nodes.flatMap(({ id, program }) => {
     const { ring, tableStore } = program?.calls ?? {};
     if (!ring || !tableStore) return [];
-    return Array.from({ length: ring.partitionCount }, (_, partition) => partition).flatMap((partition) => {
-      const from = rowsPrefix(partition);
-      const to = afterPrefix(from);
-      const rows = [...tableStore.range({ from, ...(to && { to }) })].map(({ value }) => value);
-      // What it no longer owns nobody mends before it owns it again.
-      if (!ring.owners(partition).includes(id) && !rows.every(readableRow)) return [];
-      const root = rows.reduce((sum, value) => xor(sum, markOfBytes(value)), noMark);
-      return Buffer.compare(root, rootOf(tableStore, partition)) === 0
-        ? []
-        : [`${id} has another tree than rows in partition ${partition}`];
-    });
+    return Array.from({ length: ring.rowPartitionCount }, (_, partition) => partition).flatMap(
+      (partition) => {
+        const from = rowsPrefix(partition);
+        const to = afterPrefix(from);
+        const rows = [...tableStore.range({ from, ...(to && { to }) })].map(({ value }) => value);
+        // What it no longer owns nobody mends before it owns it again.
+        if (!ring.owners(partition).includes(id) && !rows.every(readableRow)) return [];
+        const root = rows.reduce((sum, value) => xor(sum, markOfBytes(value)), noMark);
+        return Buffer.compare(root, rootOf(tableStore, partition)) === 0
+          ? []
+          : [`${id} has another tree than rows in partition ${partition}`];
+      },
+    );
   });
 
 export const uncollected = (nodes: Nodes, garbage: readonly ChunkId[]): string[] =>

@@ -234,7 +234,7 @@ export const records = (
       const { rangeShare = 0.3, pageRows } = shape;
       const isDeletion = random.chance(kind === 'register' ? deleteShare : rowDeleteShare);
       const value = isDeletion ? null : `${by}.${++number}`;
-      if (kind === 'row' && random.chance(0.25)) {
+      if (kind === 'row' && shape.pairs !== 0 && random.chance(0.25)) {
         const { pairs = 1 } = shape;
         // Of ranges that move a sum is not promised.
         if (pairs === 1 && random.chance(0.15)) return count(calls, where);

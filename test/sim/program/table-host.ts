@@ -6,6 +6,7 @@ import type { Registers, Rows } from '../../../agent/table/port.ts';
 import { type OpenTables, openTables } from '../../../agent/table/tables.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
+import { risingFormats } from '../../fake/formats.ts';
 import { type Layouts, layouts, testMembers, testRing } from '../../table/network.ts';
 import { watchAnswers } from '../check/answered.ts';
 import { instead } from '../instead.ts';
@@ -37,16 +38,23 @@ export interface TableHostOptions {
   readonly partitionCount: number;
   /** So many disks of it were lost. */
   readonly life: number;
+  /** Makes the tables wide. At this time the host reaches format 2. */
+  readonly wideAtMs?: number;
   readonly parts: ClusterParts;
   readonly watch: LogWatch;
 }
 
 export const tableHost = (host: Host, options: TableHostOptions): TableHost => {
-  const { everyone, parts, watch } = options;
+  const { everyone, parts, watch, wideAtMs } = options;
+  const wide = wideAtMs !== undefined;
   const peer = simPeer(host, everyone);
   const runtime = shellRuntime(host, watch);
   const known = layouts(options.versions);
-  const own = testRing(host.id, known, options.partitionCount, options.life);
+  const own = testRing(host.id, known, options.partitionCount, options.life, wide ? 2 : 0);
+  const formats = risingFormats();
+  if (wide && wideAtMs > host.world.nowMs())
+    runtime.timers.after(wideAtMs - host.world.nowMs(), formats.rise);
+  else formats.rise();
   const ring = instead<Ring>(own, {
     checkVersion(_from, version) {
       // As an owner that has told others that it takes no more by an older layout.
@@ -59,6 +67,7 @@ export const tableHost = (host: Host, options: TableHostOptions): TableHost => {
     {
       ...{
         runtime,
+        formats,
         ring: parts.tableRing(ring),
         rpc: parts.tableRpc(watchAnswers(peer.rpc, ring, tableStore, host.world.fail), host),
       },
@@ -67,9 +76,9 @@ export const tableHost = (host: Host, options: TableHostOptions): TableHost => {
     },
     parts.tableSettings,
   );
-  const rows = tables.rows<string>({ name: 'row', weight: (row) => row.length });
+  const rows = tables.rows<string>({ name: 'row', weight: (row) => row.length, wide });
   const companions = tables.rows<string>({ name: 'row/companion' });
-  const registers = tables.registers<string>({ name: 'register' });
+  const registers = tables.registers<string>({ name: 'register', wide });
   tables.start();
   return {
     handleMessage: peer.handleMessage,

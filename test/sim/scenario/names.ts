@@ -41,9 +41,9 @@ const storm: Weather = {
 type Nodes = readonly Node<TableHost>[];
 
 /** One layout after the other, each settled before the next. */
-const movingOwners = (world: World, ids: readonly HostId[], nodes: () => Nodes) => {
+const movingOwners = (world: World, ids: readonly HostId[], nodes: () => Nodes, usual: number) => {
   const random = world.random.fork();
-  const some = (): HostId[] => random.sample(ids, random.chance(0.8) ? 3 : ids.length);
+  const some = (): HostId[] => random.sample(ids, random.chance(0.8) ? usual : ids.length);
   let versions: Layouts['versions'] = [{ version: 1, hosts: some() }];
   const tell = (next: Layouts['versions']): void => {
     versions = next;
@@ -95,6 +95,8 @@ export interface TablesShape {
   readonly hasWildClocks?: boolean;
   /** Disks are lost just when they alone have what was written, and their hosts are back before the others have it. */
   readonly isHunted?: boolean;
+  /** The tables are wide, and move during the run. */
+  readonly isWide?: boolean;
 }
 
 const names: TablesShape = {
@@ -108,14 +110,17 @@ const names: TablesShape = {
 /** Owners with tables and nothing else: the names above, or rows (`rows.ts`). */
 export const runTables = async (world: World, given: ClusterParts, shape: TablesShape): Promise<Outcome> => {
   const { random } = world;
-  const ids = Array.from({ length: random.pick([3, 4, 5]) }, (_, index) => hostId(index));
+  const ids = Array.from({ length: random.pick(shape.isWide ? [5, 6, 7] : [3, 4, 5]) }, (_, index) =>
+    hostId(index),
+  );
   const ageMs = random.pick([10, 100, 500]);
   const parts = { ...given, tableSettings: { collectAgeMs: ageMs, collectEveryMs: ageMs } };
   const net = network(world, shape.usual(random));
   const lives = new Map<HostId, number>();
   const nodes: Node<TableHost>[] = [];
-  const owners = movingOwners(world, ids, () => nodes);
+  const owners = movingOwners(world, ids, () => nodes, shape.isWide ? 5 : 3);
   const slowDisks = random.chance(0.3);
+  const upgradeMs = shape.isWide && new Map(ids.map((id) => [id, random.between(8, 10) * secondMs]));
   for (const id of ids)
     nodes.push(
       node(
@@ -124,9 +129,11 @@ export const runTables = async (world: World, given: ClusterParts, shape: Tables
         (host) =>
           tableHost(host, {
             ...{ everyone: ids, versions: owners.versions, partitionCount, parts },
+            ...(upgradeMs && { wideAtMs: upgradeMs.get(id) }),
             life: lives.get(id) ?? 0,
             watch(level, message, fields) {
               if (message === 'cleared deleted registers') world.fault('cleared registers');
+              if (message === 'wide tables are in place') world.fault('moved tables');
               if (level === 'error') world.fail(new Error(`${id}: ${message} ${String(fields.error ?? '')}`));
             },
           }),
@@ -179,7 +186,7 @@ export const runTables = async (world: World, given: ClusterParts, shape: Tables
   const records = openRecords(
     world,
     shape.records(random),
-    acknowledged(() => nodes),
+    shape.isWide ? undefined : acknowledged(() => nodes),
   );
   const startMs = world.nowMs();
   const isOver = (): boolean => world.nowMs() > startMs + busyMs;
