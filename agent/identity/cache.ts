@@ -74,8 +74,9 @@ export const openCache = <Value>(
       try {
         return await joined.value;
       } catch (error) {
-        if (entry && ageMs < staleMs && entries.get(key) === entry && asShoalError(error).retryable)
-          return entry.value;
+        // The failed load may have taken seconds, which count towards the age.
+        const isUsable = entry && clock.monotonicMs() - entry.loadedAtMs < staleMs;
+        if (isUsable && entries.get(key) === entry && asShoalError(error).retryable) return entry.value;
         throw error;
       }
     },
