@@ -1,8 +1,7 @@
 /** What makes a data directory a host of a cluster: done by short commands while no agent runs. */
 import { join } from 'node:path';
 import { ShoalError } from '../../proto/error.ts';
-import { openQemu } from '../compute/hypervisor/qemu.ts';
-import { probeQemu } from '../compute/hypervisor/qemu-probe.ts';
+import { openHypervisor } from '../compute/hypervisor/registry.ts';
 import { createCluster, readClusterFile } from '../peer/cluster-file.ts';
 import { openHostKey } from '../peer/host-key.ts';
 import type { Runtime } from '../runtime/ports.ts';
@@ -73,15 +72,14 @@ export const haltMachines = async (
       'CONFLICT',
       `Cannot halt the guests while the agent runs: stop process ${pid} first`,
     );
-  const programs = await probeQemu('auto');
-  if ('refusal' in programs) return;
-  const qemu = openQemu({ ...world, programs }, { directory: machinesDirectory(directory) });
+  const hypervisor = await openHypervisor(world, { directory: machinesDirectory(directory) });
+  if ('refusal' in hypervisor) return;
   try {
-    const stopping = (await qemu.list()).map((id) => qemu.turn(id, 'stopped', { graceMs }));
+    const stopping = (await hypervisor.list()).map((id) => hypervisor.setPower(id, 'stopped', { graceMs }));
     // One failure is reported only after all others have had their time.
     await Promise.allSettled(stopping);
     await Promise.all(stopping);
   } finally {
-    await qemu.close();
+    await hypervisor.close();
   }
 };

@@ -22,9 +22,8 @@ import { type HostCompute, openHostCalls, serveHostCalls } from './host/host-cal
 import { type ComputeVitals, measureRoom, type RoomSettings, vitalsOf } from './host/host-room.ts';
 import { type BootImages, openImageFiles } from './host/image-files.ts';
 import { type Keeper, startKeeper } from './host/keeper.ts';
-import type { Hypervisor } from './hypervisor/port.ts';
-import { openQemu } from './hypervisor/qemu.ts';
-import { type AccelSetting, probeQemu } from './hypervisor/qemu-probe.ts';
+import type { DriverSettings, Hypervisor } from './hypervisor/port.ts';
+import { openHypervisor } from './hypervisor/registry.ts';
 import { openKeyPairs } from './key-pair/key-pairs.ts';
 import type { KeyAlgorithm } from './key-pair/ssh-key.ts';
 import { openPromises } from './place/promises.ts';
@@ -51,7 +50,7 @@ export interface ComputeSettings extends RoomSettings {
   /** Machines and image files are kept in it. */
   readonly directory: string;
   /** Default auto: KVM where it works, else TCG. */
-  readonly accel?: AccelSetting;
+  readonly accel?: DriverSettings['accel'];
   /** Of key pairs that are made here. Default ed25519. */
   readonly keyAlgorithm?: KeyAlgorithm;
   /** Another hypervisor than QEMU: tests bring their own. */
@@ -115,12 +114,9 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
   const claims = openClaims(parts.keyValue);
   const capacity = (): Room => settings.capacity ?? measureRoom(directory, settings);
 
-  const openHypervisor = async (): Promise<Hypervisor | { readonly refusal: string }> => {
-    const programs = await probeQemu(settings.accel ?? 'auto');
-    if ('refusal' in programs) return programs;
-    return openQemu({ runtime, programs }, { directory: join(directory, 'machines') });
-  };
-  const hypervisor = settings.hypervisor ?? (await openHypervisor());
+  const hypervisor =
+    settings.hypervisor ??
+    (await openHypervisor({ runtime }, { directory: join(directory, 'machines'), accel: settings.accel }));
   if ('refusal' in hypervisor) runtime.log.warn('this host runs no machines', { why: hypervisor.refusal });
 
   let keeper: Keeper | undefined;

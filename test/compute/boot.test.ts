@@ -1,25 +1,14 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import test from 'ava';
-import { openQemu } from '../../agent/compute/hypervisor/qemu.ts';
-import { probeQemu } from '../../agent/compute/hypervisor/qemu-probe.ts';
-import { fakeRuntime } from '../fake/http.ts';
 import { guestImage } from '../guest/guest.ts';
 import { until } from '../until.ts';
 import { createServer, startCloud, untilGone, untilStatus } from './cloud.ts';
+import { openDriver, withQemu } from './hypervisor/real-qemu.ts';
 
-const programs = await probeQemu('tcg');
-if ('refusal' in programs) console.log(`skipped: QEMU is missing here (${programs.refusal})`);
-
-test.serial(
+withQemu(
   'boot: a real guest on a host of the cloud: image, key, name, console, stop, restart of the agent, deletion',
   async (t) => {
-    if ('refusal' in programs) {
-      t.pass('skipped: QEMU is missing here');
-      return;
-    }
     const cloud = await startCloud(t);
-    const hypervisor = (directory: string) => openQemu({ runtime: fakeRuntime(), programs }, { directory });
     const image = await cloud.addImage(
       { diskFormat: 'qcow2', name: 'guest' },
       await readFile(await guestImage()),
@@ -28,9 +17,9 @@ test.serial(
       hypervisor: { refusal: 'only the second host runs machines here' },
     });
     const machines = join(first.directory, '..', 'machines');
-    const driver = hypervisor(machines);
+    const driver = await openDriver(machines);
     t.teardown(async () => {
-      const last = hypervisor(machines);
+      const last = await openDriver(machines);
       for (const id of await last.list()) await last.destroy(id);
       await last.close();
     });
@@ -59,7 +48,7 @@ test.serial(
     t.regex(log, /user-data: told\r?\n(.*\r?\n)*?.*user-data exit 3/);
 
     await host.kill();
-    const next = hypervisor(machines);
+    const next = await openDriver(machines);
     t.is(await next.power(id), 'running', 'the machine outlives the agent');
     const back = await cloud.addHost('two', {
       keyValue: host.keyValue,

@@ -4,7 +4,20 @@
  */
 
 import { existsSync } from 'node:fs';
-import type { Hypervisor, MachineDefinition, Power } from '../../agent/compute/hypervisor/port.ts';
+import { PassThrough } from 'node:stream';
+import {
+  checkDevices,
+  findDevice,
+  withDevice,
+  withoutDevice,
+} from '../../agent/compute/hypervisor/devices.ts';
+import { isMachineId } from '../../agent/compute/hypervisor/machine-folder.ts';
+import type {
+  DriverParts,
+  Hypervisor,
+  MachineDefinition,
+  Power,
+} from '../../agent/compute/hypervisor/port.ts';
 import { ShoalError } from '../../proto/error.ts';
 
 export interface FakeMachine {
@@ -25,8 +38,6 @@ export interface FakeHypervisor extends Hypervisor {
   guestTurns(id: string, power: 'off' | 'stopped'): void;
 }
 
-const isMachineId = (id: string): boolean => /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(id);
-
 const boot = (machine: FakeMachine): void => {
   const value = (name: string): string => new RegExp(`"${name}":"([^"]*)"`).exec(machine.drive)?.[1] ?? '';
   const keys = new Set(machine.drive.match(/ssh-ed25519 [^"\\]*/g) ?? []);
@@ -40,7 +51,10 @@ const boot = (machine: FakeMachine): void => {
   ].join('\n');
 };
 
-export const fakeHypervisor = (disk: FakeDisk = new Map()): FakeHypervisor => {
+export const fakeHypervisor = (
+  disk: FakeDisk = new Map(),
+  fabric?: DriverParts['fabric'],
+): FakeHypervisor => {
   const listeners = new Set<(id: string) => void>();
   const tell = (id: string): void => {
     setImmediate(() => {
@@ -51,8 +65,26 @@ export const fakeHypervisor = (disk: FakeDisk = new Map()): FakeHypervisor => {
     if (!isMachineId(id))
       throw new ShoalError('BAD_REQUEST', `Cannot name a machine ${JSON.stringify(id)}: it has a UUID`);
   };
+  const defined = (id: string) => {
+    const machine = disk.get(id);
+    if (!machine?.definition) throw new ShoalError('NOT_FOUND', `Machine ${id} is not defined here`);
+    return { machine, definition: machine.definition, isLive: ['running', 'paused'].includes(machine.power) };
+  };
+  const plug = async ({ nics }: MachineDefinition) => {
+    for (const { id, link } of nics)
+      if (link.kind === 'fabric')
+        await fabric?.plug({ id, networkId: link.networkId }, { kind: 'tap', uid: 0 });
+  };
   const fake: FakeHypervisor = {
     name: 'fake',
+    capabilities: {
+      diskSources: ['image', 'blank'],
+      nicLinks: fabric ? ['fabric', 'user'] : ['user'],
+      hotPlug: ['blank', fabric ? 'fabric' : 'user'],
+      devicesMax: 27,
+      consoles: ['serial', 'vnc'],
+      canPause: true,
+    },
     disk,
     list: async () => [...disk.keys()],
     async power(id) {
@@ -65,6 +97,7 @@ export const fakeHypervisor = (disk: FakeDisk = new Map()): FakeHypervisor => {
       signal.throwIfAborted();
       const known = disk.get(spec.id)?.definition;
       if (known) return known;
+      checkDevices(fake.capabilities, spec);
       const { configDrive, ...rest } = spec;
       const machine: FakeMachine = {
         drive: Buffer.from(configDrive ?? []).toString('latin1'),
@@ -73,18 +106,18 @@ export const fakeHypervisor = (disk: FakeDisk = new Map()): FakeHypervisor => {
         starts: 0,
       };
       disk.set(spec.id, machine);
-      if (!existsSync(spec.disk.baseFile))
+      if (spec.disks.some(({ source }) => source.kind === 'image' && !existsSync(source.baseFile)))
         throw new ShoalError('INTERNAL', `Cannot make the disk of machine ${spec.id}`);
       machine.definition = { ...rest, hasConfigDrive: configDrive !== null };
       return machine.definition;
     },
-    async turn(id, power) {
+    async setPower(id, power) {
       await fake.onStep?.(power, id);
-      const machine = disk.get(id);
-      if (!machine?.definition) throw new ShoalError('NOT_FOUND', `Machine ${id} is not defined here`);
+      const { machine, definition } = defined(id);
       if (power === 'paused' && machine.power !== 'running' && machine.power !== 'paused')
         throw new ShoalError('CONFLICT', `Cannot pause machine ${id}: it is ${machine.power}`);
       if (power === 'running' && (machine.power === 'stopped' || machine.power === 'off')) {
+        await plug(definition);
         machine.starts += 1;
         boot(machine);
       }
@@ -93,7 +126,35 @@ export const fakeHypervisor = (disk: FakeDisk = new Map()): FakeHypervisor => {
     },
     async destroy(id) {
       await fake.onStep?.('destroy', id);
+      for (const nic of disk.get(id)?.definition?.nics ?? []) await fabric?.unplug(nic.id);
       disk.delete(id);
+    },
+    async attach(id, device) {
+      await fake.onStep?.('attach', id);
+      const { machine, definition, isLive } = defined(id);
+      if (findDevice(definition, device.id)) return;
+      const next = withDevice(definition, device);
+      checkDevices(fake.capabilities, next, isLive ? device : undefined);
+      if (isLive) await plug(next);
+      machine.definition = next;
+    },
+    async detach(id, deviceId) {
+      await fake.onStep?.('detach', id);
+      const { machine, definition } = defined(id);
+      machine.definition = withoutDevice(definition, deviceId);
+      if (definition.nics.some((nic) => nic.id === deviceId)) await fabric?.unplug(deviceId);
+    },
+    /** Both consoles echo their input. */
+    async openConsole(id, kind) {
+      if (!defined(id).isLive) throw new ShoalError('CONFLICT', `Machine ${id} is not running`);
+      const stream = new PassThrough();
+      if (kind === 'vnc') stream.write('RFB 003.008\n');
+      return stream;
+    },
+    async sshPort(id) {
+      const machine = disk.get(id);
+      const isForwarded = machine?.definition?.nics.some(({ link }) => link.kind === 'user');
+      return isForwarded && machine?.power === 'running' ? 2200 + machine.starts : undefined;
     },
     readConsole: async (id, bytesMax) =>
       new Uint8Array(Buffer.from((disk.get(id)?.console ?? '').slice(-bytesMax))),

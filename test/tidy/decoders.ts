@@ -28,7 +28,7 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/compose/watermark.ts': 'targets "watermark" and "watermark book"',
   'agent/compute/host/claims.ts': 'own store only',
   'agent/compute/hypervisor/console-log.ts': 'gives bytes as they are',
-  'agent/compute/hypervisor/qemu.ts': 'its answers come through qmp.ts',
+  'agent/compute/hypervisor/qemu/definition.ts': 'own store only',
   'agent/http/body.ts': 'target "json body" and the routes behind it',
   'agent/identity/api/assignment.ts': 'words of a query, one comparison each',
   'agent/identity/api/credential.ts': 'after keyPairOf of credentials.ts, which is fuzzed',

@@ -6,6 +6,7 @@ import { asShoalError } from '../../../proto/error.ts';
 import { GiB } from '../../../proto/units.ts';
 import type { Journal } from '../../journal/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { defaultUserNic } from '../hypervisor/devices.ts';
 import type { Hypervisor } from '../hypervisor/port.ts';
 import {
   buildAttemptsMax,
@@ -116,30 +117,36 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
         id,
         vcpus: flavor.vcpus,
         memoryMiB: flavor.memoryMiB,
-        disk: {
-          baseFile: image.path,
-          baseFormat: image.format,
-          sizeBytes: Math.max(flavor.diskGiB * GiB, image.virtualBytes),
-        },
-        nic: server.macAddress === null ? null : { macAddress: server.macAddress, hostName: server.hostName },
+        disks: [
+          {
+            id: 'root',
+            source: {
+              kind: 'image',
+              baseFile: image.path,
+              baseFormat: image.format,
+              sizeBytes: Math.max(flavor.diskGiB * GiB, image.virtualBytes),
+            },
+          },
+        ],
+        nics: server.macAddress === null ? [] : [defaultUserNic(server.macAddress, server.hostName)],
         configDrive: buildConfigDrive(server, boot, runtime.chance.bytes(512), nowMs()),
       },
       signal,
     );
     signal.throwIfAborted();
-    await hypervisor.turn(id, 'running');
+    await hypervisor.setPower(id, 'running');
     await settle(server, 'active');
     buildFailures.delete(id);
     tell(server, 'server.create', 'done');
   };
 
   const stop = (serverId: string, gently: boolean, signal: AbortSignal): Promise<void> =>
-    hypervisor.turn(serverId, 'stopped', { graceMs: gently ? shutdownGraceMs : 0, signal });
+    hypervisor.setPower(serverId, 'stopped', { graceMs: gently ? shutdownGraceMs : 0, signal });
 
   const reboot = async (server: Server, gently: boolean, signal: AbortSignal): Promise<void> => {
     if (rebooted.get(server.id) !== server.updatedAtMs) {
       await stop(server.id, gently, signal);
-      await hypervisor.turn(server.id, 'running');
+      await hypervisor.setPower(server.id, 'running');
       rebooted.set(server.id, server.updatedAtMs);
     }
     await settle(server, 'active');
@@ -150,7 +157,7 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
     restarts.set(server.id, [...recent, nowMs()]);
     log.warn('machine vanished, starting it again', { server: server.id, times: recent.length + 1 });
     if (recent.length >= restartsMax) await fail(server, 'The machine ended again and again by itself.');
-    else await hypervisor.turn(server.id, 'running');
+    else await hypervisor.setPower(server.id, 'running');
   };
 
   /** A machine that QEMU paused because the disk is full would pause again at once: it is tried once a look. */
@@ -158,7 +165,7 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
     const last = resumed.get(server.id);
     if (server.taskState === null && last !== undefined && nowMs() - last < keeperPeriodMs / 2) return false;
     resumed.set(server.id, nowMs());
-    await hypervisor.turn(server.id, 'running');
+    await hypervisor.setPower(server.id, 'running');
     return true;
   };
 
@@ -200,7 +207,7 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
           await build(server, signal);
           break;
         case 'start':
-          await hypervisor.turn(serverId, 'running');
+          await hypervisor.setPower(serverId, 'running');
           break;
         case 'resume':
           return resume(server);
@@ -214,13 +221,13 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
           await reboot(server, step.gently, signal);
           break;
         case 'pause':
-          await hypervisor.turn(serverId, 'paused');
+          await hypervisor.setPower(serverId, 'paused');
           break;
         case 'settle':
           await settle(server, step.vmState);
           break;
         case 'accept off':
-          await hypervisor.turn(serverId, 'stopped');
+          await hypervisor.setPower(serverId, 'stopped');
           await settle(server, 'stopped', 'stopped');
           break;
         case 'fail':

@@ -120,7 +120,13 @@ export const startKeeper = (parts: KeeperParts, settings: { readonly self: strin
     const all = new Set([...claims.list().map(({ serverId }) => serverId), ...machines, ...rows]);
     await mapLimit(all, keeperParallelMax, look, signal);
     const definitions = await Promise.all(machines.map((id) => hypervisor.definition(id)));
-    await parts.imageFiles.prune(new Set(definitions.flatMap((machine) => machine?.disk.baseFile ?? [])));
+    await parts.imageFiles.prune(
+      new Set(
+        definitions
+          .flatMap((machine) => machine?.disks ?? [])
+          .flatMap(({ source }) => (source.kind === 'image' ? source.baseFile : [])),
+      ),
+    );
   };
 
   const reconciler = startReconciler(

@@ -7,8 +7,8 @@ import { open, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { writeFileAtomic } from '../../base/atomic-file.ts';
 import { concatBytes } from '../../base/bytes.ts';
-import { consoleBytesMax } from '../limits.ts';
-import { machineFiles } from './qemu-arguments.ts';
+import { consoleBytesMax } from './limits.ts';
+import { machineFiles } from './machine-folder.ts';
 
 const sizeOf = (path: string): Promise<number> =>
   stat(path).then(
@@ -29,7 +29,15 @@ const readTail = async (path: string, bytesMax: number): Promise<Uint8Array> => 
   }
 };
 
-export const boundConsole = async (folder: string): Promise<void> => {
+/** The end of what the machine's process itself printed, as one line for an error message. */
+export const lastOutput = async (folder: string): Promise<string> => {
+  const tail = await readTail(join(folder, machineFiles.output), 500);
+  return Buffer.from(tail).toString().trim().replaceAll('\n', '; ');
+};
+
+export const trimLogs = async (folder: string): Promise<void> => {
+  const output = join(folder, machineFiles.output);
+  if ((await sizeOf(output)) > consoleBytesMax) await truncate(output);
   const path = join(folder, machineFiles.console);
   if ((await sizeOf(path)) <= consoleBytesMax) return;
   try {

@@ -3,13 +3,13 @@
  * is still this machine: its command line bears the machine's id. The start time, taken with it, keeps a signal
  * from ever reaching another process that got the number later.
  */
-import { spawn } from 'node:child_process';
-import { open, readFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
 import type { Runtime } from '../../runtime/ports.ts';
-import { processPollMs } from '../limits.ts';
-import { machineFiles } from './qemu-arguments.ts';
+import { machineUid } from './confine/machine-user.ts';
+import { processPollMs } from './limits.ts';
+import { machineFiles } from './machine-folder.ts';
 
 export interface MachineProcess {
   readonly pid: number;
@@ -24,30 +24,10 @@ const startTicksOf = async (pid: number): Promise<string | undefined> => {
   return fields[0] === 'Z' ? undefined : fields[19];
 };
 
-/**
- * Starts QEMU in a session of its own, so that nothing that ends the agent ends it too; what it says goes to a file.
- * `ended` settles when it ends while this agent lives.
- */
-export const spawnMachine = async (
-  program: string,
-  args: readonly string[],
-  folder: string,
-): Promise<{ readonly ended: Promise<void> }> => {
-  const output = await open(join(folder, machineFiles.output), 'w', 0o600);
-  try {
-    const child = spawn(program, [...args], {
-      cwd: folder,
-      detached: true,
-      stdio: ['ignore', output.fd, output.fd],
-    });
-    const ended = new Promise<void>((resolve) => {
-      child.once('exit', () => resolve()).once('error', () => resolve());
-    });
-    child.unref();
-    return { ended };
-  } finally {
-    await output.close();
-  }
+/** A process can rewrite its command line, but it cannot change its user. */
+const runsAsMachineUser = async (pid: number, folder: string): Promise<boolean> => {
+  const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '');
+  return Number(/^Uid:\s+(\d+)/m.exec(status)?.[1]) === (await machineUid(folder));
 };
 
 export const findMachineProcess = async (folder: string, id: string): Promise<MachineProcess | undefined> => {
@@ -55,8 +35,8 @@ export const findMachineProcess = async (folder: string, id: string): Promise<Ma
   if (!Number.isInteger(pid) || pid <= 1) return undefined;
   const startTicks = await startTicksOf(pid);
   const command = await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '');
-  if (!startTicks || !command.split('\0').includes(id)) return undefined;
-  return { pid, startTicks };
+  const isMachine = command.split('\0').includes(id) || (await runsAsMachineUser(pid, folder));
+  return startTicks && isMachine ? { pid, startTicks } : undefined;
 };
 
 const isAlive = async (machine: MachineProcess): Promise<boolean> =>

@@ -10,7 +10,7 @@ import { findKey, planChange } from '../../../agent/cluster/settings/setting-key
 import { parseSize } from '../../../agent/cluster/settings/size.ts';
 import { readAdminPassword } from '../../../agent/compose/credentials.ts';
 import { readConfig } from '../../../agent/compose/host-config.ts';
-import { openQmp } from '../../../agent/compute/hypervisor/qmp.ts';
+import { openQmp } from '../../../agent/compute/hypervisor/qemu/qmp.ts';
 import { openSagaStore } from '../../../agent/flow/saga-store.ts';
 import { memberStore } from '../../../agent/membership/member-store.ts';
 import { readClusterFile, readWelcome } from '../../../agent/peer/cluster-file.ts';

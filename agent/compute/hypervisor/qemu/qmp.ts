@@ -2,11 +2,10 @@
  * QEMU's monitor (QMP): JSON lines over a unix socket. A greeting, `qmp_capabilities`, then commands with ids,
  * answers, and events between them. https://www.qemu.org/docs/master/interop/qmp-spec.html
  */
-import { open } from 'node:fs/promises';
-import { connect, type Socket } from 'node:net';
-import { ShoalError } from '../../../proto/error.ts';
-import { deadline } from '../../base/deadline.ts';
+import { ShoalError } from '../../../../proto/error.ts';
+import { deadline } from '../../../base/deadline.ts';
 import { qmpLineBytesMax, qmpPendingMax, qmpTimeoutMs } from '../limits.ts';
+import { connectIn } from '../machine-folder.ts';
 
 export interface Qmp {
   /** Throws INTERNAL with QEMU's words, TIMEOUT, UNREACHABLE when the monitor closes, BUSY. */
@@ -29,23 +28,6 @@ interface Reply {
   readonly return?: unknown;
   readonly error?: { readonly class: string; readonly desc: string };
 }
-
-/**
- * A unix socket's path has 107 bytes at most, a data directory may be deeper: the folder is opened and the socket
- * named through its descriptor, so its length does not matter.
- */
-const connectIn = async (folder: string, name: string): Promise<Socket> => {
-  const handle = await open(folder, 'r');
-  try {
-    const socket = connect(`/proc/self/fd/${handle.fd}/${name}`);
-    await new Promise<void>((resolve, reject) => {
-      socket.once('connect', resolve).once('error', reject);
-    });
-    return socket;
-  } finally {
-    await handle.close();
-  }
-};
 
 /** Greeting and capabilities are done when it resolves. QEMU serves one client at a time: a second one waits in vain. */
 export const openQmp = async (

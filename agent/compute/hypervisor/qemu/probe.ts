@@ -1,9 +1,10 @@
 /** Can this host run QEMU machines, and how: found once, when the agent starts. */
 import { open, readFile } from 'node:fs/promises';
-import { qmpTimeoutMs } from '../limits.ts';
-import { findProgram, runProgram } from './program.ts';
+import { programTimeoutMs } from '../limits.ts';
+import type { DriverSettings, Refusal } from '../port.ts';
+import { findProgram, runProgram } from '../program.ts';
 
-export type AccelSetting = 'auto' | 'kvm' | 'tcg';
+type AccelSetting = NonNullable<DriverSettings['accel']>;
 
 export interface QemuPrograms {
   readonly system: string;
@@ -11,11 +12,6 @@ export interface QemuPrograms {
   readonly accel: 'kvm' | 'tcg';
   /** E.g. `7.2.22`. */
   readonly version: string;
-}
-
-/** Its text is shown to users and operators. */
-export interface Refusal {
-  readonly refusal: string;
 }
 
 /**
@@ -54,7 +50,7 @@ export const probeQemu = async (wish: AccelSetting): Promise<QemuPrograms | Refu
     cpuinfo: await readFile('/proc/cpuinfo', 'utf8').catch(() => ''),
   });
   if (typeof accel !== 'string') return accel;
-  const { status, stdout, stderr } = await runProgram(system, ['--version'], { timeoutMs: qmpTimeoutMs });
+  const { status, stdout, stderr } = await runProgram(system, ['--version'], { timeoutMs: programTimeoutMs });
   const version = /version (\d+\.\d+\.\d+)/.exec(stdout)?.[1];
   if (status !== 0 || !version)
     return { refusal: `${system} does not run: ${stderr || stdout}`.slice(0, 300) };

@@ -1,0 +1,43 @@
+/**
+ * The layout of a machine's folder. The folder belongs to the agent, so the machine's process cannot replace its
+ * entries. That process can create files only in `run/`, where the agent does nothing but connect to sockets.
+ */
+import { once } from 'node:events';
+import { constants, open } from 'node:fs/promises';
+import { connect, type Socket } from 'node:net';
+import { join } from 'node:path';
+
+export const machineFiles = {
+  definition: 'machine.json',
+  configDrive: 'config.iso',
+  console: 'console.log',
+  oldConsole: 'console.old.log',
+  /** The process's own output since its last start. */
+  output: 'qemu.log',
+  pid: 'pid',
+  cgroups: 'cgroups',
+  run: 'run',
+  monitor: 'run/monitor.sock',
+  /** The monitor of a process that a release of format 1 started. Otherwise a link, for a rollback to find. */
+  legacyMonitor: 'monitor.sock',
+  serial: 'run/serial.sock',
+  vnc: 'run/vnc.sock',
+} as const;
+
+export const isMachineId = (name: string): boolean =>
+  /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(name);
+
+/** Linux's O_PATH, which Node does not export. */
+const pathOnly = 0o10000000;
+
+/**
+ * Connects through a descriptor of the socket file. This refuses a symbolic link without a race, and lifts the
+ * limit of 107 bytes on the path. Errors after connecting only close the socket.
+ */
+export const connectIn = async (folder: string, name: string): Promise<Socket> => {
+  await using file = await open(join(folder, name), pathOnly | constants.O_NOFOLLOW);
+  if (!(await file.stat()).isSocket()) throw new Error(`${name} in ${folder} is not a socket`);
+  const socket = connect(`/proc/self/fd/${file.fd}`).on('error', () => undefined);
+  await once(socket, 'connect');
+  return socket;
+};

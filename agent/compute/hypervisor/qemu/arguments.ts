@@ -1,0 +1,37 @@
+/** A machine as QEMU's command line. Paths are relative to the machine's folder. Pure. */
+import { firstSharedFd } from '../confine/launcher.ts';
+import { machineFiles } from '../machine-folder.ts';
+import type { MachineDefinition } from '../port.ts';
+import { baseFilesOf, type Component, configDriveComponents, pciDevice } from './components.ts';
+import { pciSlots } from './definition.ts';
+import type { QemuPrograms } from './probe.ts';
+
+export const qemuArguments = (
+  { accel }: Pick<QemuPrograms, 'accel'>,
+  machine: MachineDefinition,
+  devices: readonly Component[],
+): string[] => [
+  ...['-name', `guest=${machine.id}`, '-uuid', machine.id],
+  // cloud-init asks the metadata service only on a machine with this product name.
+  ...['-smbios', `type=1,manufacturer=shoal,product=OpenStack Nova,serial=${machine.id}`],
+  ...['-machine', 'pc', '-accel', accel === 'kvm' ? 'kvm' : 'tcg,tb-size=128'],
+  ...['-cpu', accel === 'kvm' ? 'host' : 'max'],
+  ...['-smp', String(machine.vcpus), '-m', `${machine.memoryMiB}M`],
+  ...['-nodefaults', '-no-user-config', '-display', 'none', '-vga', 'std'],
+  // The process stays after the guest powers off, which tells that case from a crash.
+  '-no-shutdown',
+  ...['-sandbox', 'on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny'],
+  ...baseFilesOf(machine).flatMap((_, index) => [
+    '-add-fd',
+    `fd=${firstSharedFd + index},set=${firstSharedFd + index}`,
+  ]),
+  ...devices.flatMap(({ option }) => option),
+  ...(machine.hasConfigDrive ? configDriveComponents().flatMap(({ option }) => option) : []),
+  ...pciDevice('virtio-rng-pci', pciSlots.random).option,
+  '-chardev',
+  // In append mode, so that the log can be trimmed while QEMU has it open.
+  `socket,id=serial,path=${machineFiles.serial},server=on,wait=off,logfile=${machineFiles.console},logappend=on`,
+  ...['-serial', 'chardev:serial'],
+  ...['-vnc', `unix:${machineFiles.vnc}`],
+  ...['-qmp', `unix:${machineFiles.monitor},server=on,wait=off`],
+];

@@ -1,0 +1,164 @@
+/** Disks and NICs as lists of QEMU objects, described once for both the command line and hot-plug. Pure. */
+import { firstSharedFd } from '../confine/launcher.ts';
+import { machineFiles } from '../machine-folder.ts';
+import type { Disk, MachineDefinition, Nic, UserLink } from '../port.ts';
+import { diskFile, pciSlots, type QemuDefinition, slotOf } from './definition.ts';
+import { userNetwork } from './user-network.ts';
+
+export type QmpCommand = readonly [name: string, parameters: Readonly<Record<string, unknown>>];
+type Properties = Readonly<Record<string, string | number>>;
+
+export interface Component {
+  readonly option: readonly [flag: string, value: string];
+  readonly command: QmpCommand;
+}
+
+/** In an option's value, a doubled comma stands for a comma. */
+const optionText = (properties: Properties): string =>
+  Object.entries(properties)
+    .map(([name, value]) => `${name}=${String(value).replaceAll(',', ',,')}`)
+    .join(',');
+
+/** QEMU's ids for the objects in a slot. */
+export const slotIds = (slot: number): Record<'device' | 'backend' | 'outbound' | 'allowed', string> => ({
+  device: `device${slot}`,
+  backend: `backend${slot}`,
+  outbound: `outbound${slot}`,
+  allowed: `allowed${slot}`,
+});
+
+export const socketFile = (id: string): string => `${machineFiles.run}/${id}.sock`;
+
+const component = (flag: string, command: string, properties: Properties): Component => ({
+  option: [flag, optionText(properties)],
+  command: [command, properties],
+});
+
+export const pciDevice = (driver: string, slot: number, properties: Properties = {}): Component =>
+  component('-device', 'device_add', {
+    driver,
+    id: slotIds(slot).device,
+    addr: slot.toString(16),
+    ...properties,
+  });
+
+const socket = (id: string): Component => {
+  const path = socketFile(id);
+  const data = { addr: { type: 'unix', data: { path } }, server: true, wait: false };
+  return {
+    option: ['-chardev', `socket,id=${id},path=${path},server=on,wait=off`],
+    command: ['chardev-add', { id, backend: { type: 'socket', data } }],
+  };
+};
+
+const virtioDisk = (slot: number, node: object, properties: Properties): Component[] => {
+  const drive = slotIds(slot).backend;
+  const blockdev = { 'node-name': drive, ...node };
+  return [
+    { option: ['-blockdev', JSON.stringify(blockdev)], command: ['blockdev-add', blockdev] },
+    pciDevice('virtio-blk-pci', slot, { drive, ...properties }),
+  ];
+};
+
+const fileNode = (driver: string, filename: string): object => ({
+  driver,
+  file: { driver: 'file', filename },
+});
+
+/** The image files that QEMU gets as descriptors, in order. */
+export const baseFilesOf = (machine: MachineDefinition): string[] => [
+  ...new Set(machine.disks.flatMap(({ source }) => (source.kind === 'image' ? [source.baseFile] : []))),
+];
+
+/** The whole backing chain is spelled out, so QEMU never opens a backing file that a qcow2 header names. */
+const backingNode = (machine: MachineDefinition, { source }: Disk): object | null => {
+  if (source.kind !== 'image') return null;
+  const fd = firstSharedFd + baseFilesOf(machine).indexOf(source.baseFile);
+  return {
+    ...fileNode(source.baseFormat, `/dev/fdset/${fd}`),
+    'read-only': true,
+    ...(source.baseFormat === 'qcow2' && { backing: null }),
+  };
+};
+
+export const diskComponents = (machine: QemuDefinition, disk: Disk): Component[] => {
+  const slot = slotOf(machine, disk);
+  return virtioDisk(
+    slot,
+    { ...fileNode('qcow2', diskFile(slot)), discard: 'unmap', backing: backingNode(machine, disk) },
+    { serial: disk.id.slice(0, 20), ...(disk.id === machine.disks[0]?.id && { bootindex: 1 }) },
+  );
+};
+
+/** A virtio disk, because cloud-init looks for the drive before a cloud kernel has loaded its CD-ROM driver. */
+export const configDriveComponents = (): Component[] =>
+  virtioDisk(
+    pciSlots.configDrive,
+    { ...fileNode('raw', machineFiles.configDrive), 'read-only': true },
+    { serial: 'config-2' },
+  );
+
+const virtioNic = (slot: number, nic: Nic): Component =>
+  pciDevice('virtio-net-pci', slot, {
+    netdev: slotIds(slot).backend,
+    mac: nic.macAddress,
+    host_mtu: nic.mtu,
+    romfile: '',
+  });
+
+export const tapComponents = (slot: number, nic: Nic, ifname: string): Component[] => [
+  component('-netdev', 'netdev_add', {
+    type: 'tap',
+    id: slotIds(slot).backend,
+    ifname,
+    script: 'no',
+    downscript: 'no',
+  }),
+  virtioNic(slot, nic),
+];
+
+/** A filter on the frames that the guest sends. */
+export const redirector = (slot: number, properties: Properties): Component =>
+  component('-object', 'object-add', {
+    'qom-type': 'filter-redirector',
+    netdev: slotIds(slot).backend,
+    queue: 'rx',
+    ...properties,
+  });
+
+/** The guest's frames are diverted to the `outbound` socket; see frame-relay.ts. */
+export const userComponents = (slot: number, nic: Nic, link: UserLink): Component[] => {
+  const { backend, outbound, allowed } = slotIds(slot);
+  const { cidr, gateway, dns } = userNetwork(link);
+  const netdev = {
+    type: 'user',
+    id: backend,
+    net: cidr,
+    host: gateway,
+    dns,
+    dhcpstart: link.address,
+    hostname: link.hostName,
+  };
+  const hostfwd = `tcp:127.0.0.1:0-${link.address}:22`;
+  return [
+    {
+      option: ['-netdev', optionText({ ...netdev, ipv4: 'on', ipv6: 'off', hostfwd })],
+      command: ['netdev_add', { ...netdev, ipv4: true, ipv6: false, hostfwd: [{ str: hostfwd }] }],
+    },
+    socket(outbound),
+    socket(allowed),
+    redirector(slot, { id: outbound, outdev: outbound }),
+    virtioNic(slot, nic),
+  ];
+};
+
+/** Removes whatever back end a slot has. The commands for objects that it does not have fail harmlessly. */
+export const removeBackendCommands = (slot: number): QmpCommand[] => {
+  const { backend, outbound, allowed } = slotIds(slot);
+  return [
+    ['blockdev-del', { 'node-name': backend }],
+    ['netdev_del', { id: backend }],
+    ['chardev-remove', { id: outbound }],
+    ['chardev-remove', { id: allowed }],
+  ];
+};

@@ -1,0 +1,159 @@
+/**
+ * The QEMU driver. Each machine has a folder and one confined process, which a restarted agent finds again through
+ * that folder. Changes to a machine run one at a time. Design: docs/design/hypervisors.md.
+ */
+import { chmod, mkdir, readdir, rm, writeFile } from 'node:fs/promises';
+import type { Socket } from 'node:net';
+import { dirname, join, resolve } from 'node:path';
+import { ShoalError } from '../../../../proto/error.ts';
+import { syncFolder } from '../../../base/atomic-file.ts';
+import { keyedSerial } from '../../../base/serial.ts';
+import { startReconciler } from '../../../flow/reconciler.ts';
+import { openLauncher } from '../confine/launcher.ts';
+import { readConsoleLog, trimLogs } from '../console-log.ts';
+import { checkDevices } from '../devices.ts';
+import { maintenancePeriodMs, qmpPendingMax } from '../limits.ts';
+import { isMachineId, machineFiles } from '../machine-folder.ts';
+import { findMachineProcess } from '../machine-process.ts';
+import type {
+  Capabilities,
+  ConsoleKind,
+  Driver,
+  DriverParts,
+  MachineDefinition,
+  MachineSpec,
+} from '../port.ts';
+import { openConnections } from './connections.ts';
+import { assignSlots, loadDefinition, pciSlots, saveDefinition } from './definition.ts';
+import { attach, detach, hasLiveGuest } from './hot-plug.ts';
+import { createDisk, type Machine, releaseDevice } from './machine.ts';
+import { endProcess, powerOf, setPower } from './power.ts';
+import { probeQemu } from './probe.ts';
+
+const capabilitiesOf = ({ fabric }: DriverParts): Capabilities => ({
+  diskSources: ['image', 'blank'],
+  nicLinks: fabric ? ['fabric', 'user'] : ['user'],
+  // A running process can neither be given another image file nor change its network namespace.
+  hotPlug: ['blank', fabric ? 'fabric' : 'user'],
+  devicesMax: pciSlots.last - pciSlots.first + 1,
+  consoles: ['serial', 'vnc'],
+  canPause: true,
+});
+
+const define = async (
+  machine: Machine,
+  spec: MachineSpec,
+  signal: AbortSignal,
+): Promise<MachineDefinition> => {
+  const { folder } = machine;
+  const known = await loadDefinition(folder);
+  if (known) return known;
+  checkDevices(machine.capabilities, spec);
+  // A folder without a definition is left over from an interrupted attempt.
+  await rm(folder, { recursive: true, force: true });
+  await mkdir(folder, { recursive: true, mode: 0o700 });
+  await chmod(dirname(folder), 0o700);
+  const { configDrive, ...rest } = spec;
+  const definition = assignSlots({ ...rest, hasConfigDrive: configDrive !== null });
+  if (configDrive) await writeFile(join(folder, machineFiles.configDrive), configDrive, { flush: true });
+  for (const disk of spec.disks) await createDisk(machine, definition, disk);
+  signal.throwIfAborted();
+  await saveDefinition(folder, definition);
+  await syncFolder(dirname(folder));
+  return definition;
+};
+
+const destroy = async (machine: Machine): Promise<void> => {
+  await endProcess(machine);
+  await machine.qemu.close();
+  const definition = await loadDefinition(machine.folder).catch(() => undefined);
+  if (definition) for (const nic of definition.nics) await releaseDevice(machine, definition, nic);
+  await rm(machine.folder, { recursive: true, force: true });
+};
+
+const openConsole = async (machine: Machine, kind: ConsoleKind): Promise<Socket> => {
+  if (await hasLiveGuest(machine)) return machine.qemu.openConsole(kind);
+  throw new ShoalError('CONFLICT', `Cannot open the console of server ${machine.id}: it is not running`);
+};
+
+/** The kernel chose the port, and only the human monitor reports it. */
+const sshPort = async ({ id, folder, qemu }: Machine): Promise<number | undefined> => {
+  if (!(await findMachineProcess(folder, id))) return undefined;
+  const table = await qemu.execute('human-monitor-command', { 'command-line': 'info usernet' });
+  const port = /HOST_FORWARD\]\s+\d+\s+127\.0\.0\.1\s+(\d+)/.exec(String(table))?.[1];
+  return port ? Number(port) : undefined;
+};
+
+/** Uses local state only, so it goes on while the host is cut off from the cluster. */
+const maintain = async ({ id, folder, qemu }: Machine): Promise<void> => {
+  await trimLogs(folder);
+  const definition = await loadDefinition(folder);
+  if (definition && (await findMachineProcess(folder, id))) await qemu.relayFrames(definition);
+};
+
+export const openQemu: Driver = async (parts, { directory, accel = 'auto' }) => {
+  const { runtime } = parts;
+  const programs = await probeQemu(accel);
+  if ('refusal' in programs) return programs;
+  const launcher = await openLauncher(runtime);
+  const capabilities = capabilitiesOf(parts);
+  const listeners = new Set<(id: string) => void>();
+  const machines = new Map<string, Machine>();
+  const locks = keyedSerial('machine', qmpPendingMax);
+
+  const folderOf = (id: string): string => {
+    if (isMachineId(id)) return resolve(directory, id);
+    throw new ShoalError('BAD_REQUEST', `Cannot use ${JSON.stringify(id)} as a machine id: expected a UUID`);
+  };
+  const machineOf = (id: string): Machine => {
+    const known = machines.get(id);
+    if (known) return known;
+    const folder = folderOf(id);
+    const qemu = openConnections(folder, () => {
+      for (const listener of listeners) listener(id);
+    });
+    const machine = { ...parts, id, folder, qemu, programs, launcher, capabilities };
+    machines.set(id, machine);
+    return machine;
+  };
+  const list = async (): Promise<string[]> => (await readdir(directory).catch(() => [])).filter(isMachineId);
+  const maintainAll = async (): Promise<void> => {
+    for (const id of await list())
+      await maintain(machineOf(id)).catch((error: unknown) =>
+        runtime.log.warn('machine maintenance failed', { machine: id, error: String(error) }),
+      );
+  };
+  const maintenance = startReconciler(
+    { runtime, reconcile: maintainAll },
+    { name: 'qemu', periodMs: maintenancePeriodMs },
+  );
+
+  return {
+    name: `qemu-${programs.accel}`,
+    capabilities,
+    list,
+    define: (spec, signal) => locks.run(spec.id, () => define(machineOf(spec.id), spec, signal)),
+    definition: async (id) => loadDefinition(folderOf(id)),
+    power: async (id) => (await loadDefinition(folderOf(id))) && powerOf(machineOf(id)),
+    setPower: (id, power, options = {}) => locks.run(id, () => setPower(machineOf(id), power, options)),
+    destroy: (id) =>
+      locks.run(id, async () => {
+        await destroy(machineOf(id));
+        machines.delete(id);
+      }),
+    attach: (id, device) => locks.run(id, () => attach(machineOf(id), device)),
+    detach: (id, deviceId, signal) => locks.run(id, () => detach(machineOf(id), deviceId, signal)),
+    readConsole: async (id, bytesMax) => readConsoleLog(folderOf(id), bytesMax),
+    openConsole: async (id, kind) => openConsole(machineOf(id), kind),
+    sshPort: async (id) => sshPort(machineOf(id)),
+    onChange(listener) {
+      listeners.add(listener);
+      return () => void listeners.delete(listener);
+    },
+    async close() {
+      listeners.clear();
+      await maintenance.stop();
+      for (const { qemu } of machines.values()) await qemu.close();
+    },
+  };
+};
