@@ -5,6 +5,7 @@
  * after one of the three owners is stopped: its connections stay open and nothing comes (SIGSTOP). And what it costs to
  * keep a chunk encrypted.
  */
+
 import { createCipheriv, randomBytes } from 'node:crypto';
 import { mkdtemp, open, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -16,6 +17,7 @@ import { KiB, MiB, secondMs } from '../../proto/units.ts';
 import { type Ground, startGround } from './ground.ts';
 import type { BenchOptions } from './main.ts';
 import { rate, share } from './rate.ts';
+import { sized } from './size.ts';
 import { printTable, round } from './table.ts';
 import { quantile } from './times.ts';
 
@@ -23,7 +25,7 @@ const sizes = { '32 KiB': 32 * KiB, '256 KiB': 256 * KiB, '1 MiB': MiB, '4 MiB':
 const inFlights = [1, 8] as const;
 const copies = 3;
 /** How many are read in turn: more than a run of luck, few enough for the page cache. */
-const chunksRead = 32;
+const chunksRead = sized(32, 2);
 const readersAtOnce = 4;
 
 const collect = async (source: AsyncIterable<Uint8Array>): Promise<number> => {

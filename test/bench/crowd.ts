@@ -4,6 +4,7 @@
  *
  * The agents are of a rehearsal, which probe a third more often than hosts of a network. The members are put on the roster by hand, while the agents are down: a thousand joins would say nothing more.
  */
+
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir } from 'node:fs/promises';
@@ -18,10 +19,11 @@ import { MiB, minuteMs, secondMs } from '../../proto/units.ts';
 import { until } from '../until.ts';
 import { type Cluster, startCluster } from './cluster.ts';
 import type { BenchOptions } from './main.ts';
+import { sized } from './size.ts';
 import { printTable, round } from './table.ts';
 
 /** An idle agent's hundredths of seconds are too few to count in less. */
-const secondsMin = 60;
+const secondsMin = sized(60, 1);
 const crowdUpMs = 20 * minuteMs;
 
 const seedOf = (directory: string): string => {
@@ -61,7 +63,7 @@ const startCrowd = async (directory: string, seeds: readonly string[]): Promise<
 };
 
 const measure = async (cluster: Cluster, seconds: number): Promise<{ cpu: number; resident: number }> => {
-  await sleep(minuteMs);
+  await sleep(sized(minuteMs, 0));
   const before = await cluster.cpuSeconds();
   await sleep(seconds * secondMs);
   return {

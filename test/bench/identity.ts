@@ -5,6 +5,7 @@
  *
  * No password is hashed in any of it but to begin with: argon2id is meant to be slow.
  */
+
 import { generateKeyPairSync, randomBytes, sign, verify } from 'node:crypto';
 import { Pool } from 'undici';
 import type { ApiRequest, Handler, Http } from '../../agent/http/port.ts';
@@ -17,10 +18,11 @@ import { fakeGossip, fakeRoster, passwordAuth, tokenAuth } from '../identity/wor
 import { startCluster } from './cluster.ts';
 import type { BenchOptions } from './main.ts';
 import { rate, share } from './rate.ts';
+import { sized } from './size.ts';
 import { printTable, round } from './table.ts';
 
 const inFlight = 16;
-const distinctTokens = 4_000;
+const distinctTokens = sized(4_000, 50);
 
 /** How long `count` calls take, as a rate. */
 const rateOf = async (count: number, work: (index: number) => unknown): Promise<number> => {

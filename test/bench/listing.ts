@@ -5,6 +5,7 @@
  *
  * The ranges are made by real splits of few rows, spread over all names; then they are filled up on the disks of all hosts.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { encodeSortKey, placeFinder } from '../../agent/table/storage/keys.ts';
 import { listGroups, scanGroup } from '../../agent/table/storage/row-store.ts';
@@ -12,6 +13,7 @@ import { type Filling, fillGroup, rowNameOf } from './fill-group.ts';
 import { type Ground, type GroundHost, groundSplitRows, splitTable, startGround } from './ground.ts';
 import type { BenchOptions } from './main.ts';
 import { rate } from './rate.ts';
+import { sized } from './size.ts';
 import { printTable, round } from './table.ts';
 
 const table = 'bench-thing';
@@ -22,7 +24,7 @@ const rowBytes = 300;
 const lanes = 4;
 const splitMsMax = 600_000;
 /** Of the rows in many ranges: one of so many is there when they split. */
-const thinned = 100;
+const thinned = sized(100, 1);
 
 interface Group {
   readonly table: string;
@@ -30,7 +32,7 @@ interface Group {
   readonly rows: number;
 }
 const small: Group = { table, partitionKey: 'small', rows: 1_000 };
-const split: Group = { table: splitTable, partitionKey: 'split', rows: 1_000_000 };
+const split: Group = { table: splitTable, partitionKey: 'split', rows: sized(1_000_000, 2_500) };
 
 interface Put {
   readonly perSecond: number;

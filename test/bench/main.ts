@@ -2,6 +2,7 @@
  * `npm run bench -- NAME`: measures, and prints each number beside a limit measured in the same run. Absolute
  * numbers drift from machine to machine and hour to hour; ratios hold.
  */
+
 import { parseArgs } from 'node:util';
 import { benchChunk } from './chunk.ts';
 import { benchCrowd } from './crowd.ts';
@@ -16,12 +17,15 @@ import { benchObject, benchS3 } from './object.ts';
 import { benchRegister } from './register.ts';
 import { benchRing } from './ring.ts';
 import { benchRows } from './rows.ts';
+import { sized } from './size.ts';
 
 export interface BenchOptions {
   /** Of the crowd. */
   readonly members: number;
   /** How long each case runs. */
   readonly seconds: number;
+  /** Use the smallest sizes: see `size.ts`. */
+  readonly tiny: boolean;
 }
 
 interface Bench {
@@ -62,13 +66,17 @@ const usage = (): string =>
     ...Object.entries(benches).map(([name, { about }]) => `  ${name.padEnd(8)} ${about}`),
     '  --seconds N  how long each case runs, default 5',
     '  --members N  how large the crowd is, default 1,000',
+    '  --tiny       the smallest sizes, to check that the benchmark runs',
+    '  --list       print the names of all benchmarks',
   ].join('\n');
 
 const { positionals, values } = parseArgs({
   allowPositionals: true,
   options: {
-    seconds: { type: 'string', default: '5' },
-    members: { type: 'string', default: '1000' },
+    seconds: { type: 'string', default: sized('5', '0.2') },
+    members: { type: 'string', default: sized('1000', '3') },
+    tiny: { type: 'boolean', default: false },
+    list: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
 });
@@ -78,7 +86,8 @@ const seconds = Number(values.seconds);
 const members = Number(values.members);
 
 if (values.help) console.log(usage());
+else if (values.list) console.log(Object.keys(benches).join('\n'));
 else if (!bench || rest.length > 0 || !(seconds > 0) || !(members > 0)) {
   console.error(usage());
   process.exitCode = 2;
-} else await bench.run({ seconds, members });
+} else await bench.run({ seconds, members, tiny: values.tiny });

@@ -3,6 +3,7 @@
  * 16 clients do both at once, while a thousand clients have each asked for it and hardly read, and while as many have each
  * begun to send one and hardly send. Beside what is promised: 150 MB idle, 400 MB under load.
  */
+
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { type ClientRequest, get, request } from 'node:http';
@@ -10,12 +11,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { MiB } from '../../proto/units.ts';
 import { type Cloud, startCloud } from './cloud.ts';
 import type { BenchOptions } from './main.ts';
+import { sized } from './size.ts';
 import { printTable, round } from './table.ts';
 
-const objectBytes = 512 * MiB;
-const manyBytes = 64 * MiB;
+const objectBytes = sized(512 * MiB, 8 * MiB);
+const manyBytes = sized(64 * MiB, MiB);
 const many = 16;
-const slowClients = 1_000;
+const slowClients = sized(1_000, 10);
 const sampleMs = 100;
 const idleMiBMax = 150;
 const loadMiBMax = 400;

@@ -6,17 +6,19 @@
  *
  * The hosts share this machine's cores and disk, which hosts of their own would not: the ratio here is the worse one.
  */
+
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KiB, MiB, secondMs } from '../../proto/units.ts';
 import { type Cloud, startCloud } from './cloud.ts';
 import type { BenchOptions } from './main.ts';
+import { sized } from './size.ts';
 import { printTable, round } from './table.ts';
 import { quantile } from './times.ts';
 
 const sizes = { '4 KiB': 4 * KiB, '1 MiB': MiB } as const;
 type Size = keyof typeof sizes;
-const objects: Readonly<Record<Size, number>> = { '4 KiB': 256, '1 MiB': 256 };
+const objects: Readonly<Record<Size, number>> = { '4 KiB': 256, '1 MiB': sized(256, 16) };
 /** Readers of each size. */
 const lanes = 2;
 const writers = 4;
@@ -24,7 +26,7 @@ const writers = 4;
 const triesMax = 5;
 const ratioPromised = 2;
 /** Of a pause, and of what moves between two: long beside a read, short beside the ups and downs of a busy machine. */
-const windowMs = 3 * secondMs;
+const windowMs = sized(3 * secondMs, 300);
 const pollMs = 100;
 const newcomer = 'shoal-4';
 

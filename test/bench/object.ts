@@ -8,19 +8,21 @@
  *
  * What is deleted was put before, 64 of each size (16 of the largest), so that case ends when they are gone.
  */
+
 import { randomBytes } from 'node:crypto';
 import { KiB, MiB } from '../../proto/units.ts';
 import { type Pieces, type Request, startCloud } from './cloud.ts';
 import { type Limits, measureLimits, printLimits } from './limits.ts';
 import type { BenchOptions } from './main.ts';
+import { sized } from './size.ts';
 import { printTable, round } from './table.ts';
 
 const sizes = { '4 KiB': 4 * KiB, '1 MiB': MiB, '64 MiB': 64 * MiB } as const;
-const inFlights = [1, 16, 64] as const;
-const namesListed = 1000;
+const inFlights = sized([1, 16, 64], [1]);
+const namesListed = sized(1000, 20);
 /** A case runs at least so many requests, whatever the time. */
 const requestsMin = 4;
-const limitSeconds = 2;
+const limitSeconds = sized(2, 0.1);
 
 interface Result {
   readonly perSecond: number;
@@ -148,7 +150,7 @@ const benchSize = async (
       const length = await request('GET', `${container}/${index % stored}`);
       if (length !== size) throw new Error(`GET of ${size} bytes gave ${length}`);
     };
-  const seed = size >= 64 * MiB ? 16 : 64;
+  const seed = sized(size >= 64 * MiB ? 16 : 64, 1);
   for (let index = 0; index < seed; index++) await put(index);
   for (const method of ['PUT', 'GET'] as const)
     for (const inFlight of inFlights) {

@@ -3,17 +3,19 @@
  * then one host more. Beside one pass of the pair hash over all pairs of a host and a partition, which rendezvous
  * hashing cannot do without; for one host more, over the pairs of that host, and a copy of all the rest.
  */
+
 import { type Assignment, assign, loadsOf } from '../../agent/ring/assign.ts';
 import { balance, type Draft } from '../../agent/ring/balance.ts';
 import { countMoves } from '../../agent/ring/layout-report.ts';
 import { hashPair, seedOf, seedOfPartition } from '../../agent/ring/rendezvous.ts';
 import { hostId } from '../membership/fake-network.ts';
+import { sized } from './size.ts';
 import { printTable, round } from './table.ts';
 
-const partitionBits = 16;
+const partitionBits = sized(16, 10);
 const partitions = 2 ** partitionBits;
 const replicas = 3;
-const hostCount = 1_000;
+const hostCount = sized(1_000, 20);
 /** The first runs warm the compiler up; the quickest is the one that nobody else on the machine disturbed. */
 const repeats = 5;
 

@@ -8,9 +8,10 @@ import test from 'ava';
 import { openChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 import type { ChunkId } from '../../proto/ids.ts';
+import { lacking, skipIf } from '../skip.ts';
 
 const mortal = fileURLToPath(new URL('./mortal.ts', import.meta.url));
-const traced = spawnSync('strace', ['-V']).status === 0 ? test.serial : test.serial.skip;
+const traced = skipIf(test.serial, lacking('strace'));
 
 test('chunk files: kill -9 at any point loses no acknowledged chunk and leaves no half one', async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'shoal-kill-'));

@@ -4,6 +4,7 @@ import test from 'ava';
 import type { ChunkId, HostId } from '../../proto/ids.ts';
 import { MiB } from '../../proto/units.ts';
 import { collect, pieces } from '../conform/content.ts';
+import { steadyClock } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { startCluster, type TestCluster, type TestHost } from './cluster.ts';
 
@@ -70,16 +71,23 @@ test('repair: a chunk that cannot be fetched stays queued until a holder comes b
 });
 
 test('repair: small chunks cost the throttle their bytes, not those of a whole one', async (t) => {
-  await using cluster = await startCluster(3, { settings: { repairBytesPerSecond: 4 * MiB } });
+  await using cluster = await startCluster(3, { settings: { repairBytesPerSecond: 500_000 } });
   cluster.setDown(2, true);
   const count = 50;
   for (let index = 0; index < count; index++)
     await cluster
       .host(0)
       .chunks.content.write(pieces(randomBytes(20_000)), { user: `u${index}`, bytesMax: MiB, digests: [] });
+  const startMs = steadyClock.monotonicMs();
   cluster.setDown(2, false);
-  await until('all are there', async () => (await cluster.host(2).files()).length === count);
-  t.pass();
+  // At this rate their bytes take 2 s. Charged as chunks of 4 MiB, they would take 7 minutes.
+  await until(
+    'all are repaired',
+    () => cluster.host(2).chunks.status().repairedBytes >= count * 20_000,
+    30_000,
+  );
+  t.true(steadyClock.monotonicMs() - startMs > 1_800, 'the throttle slowed the repair');
+  t.is((await cluster.host(2).files()).length, count);
 });
 
 test('repair: the scrub finds damage that nobody read, and it is mended', async (t) => {

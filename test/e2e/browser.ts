@@ -1,9 +1,10 @@
 /** A rehearsed cloud with its panel open in headless Chromium. */
-import { existsSync } from 'node:fs';
+
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { chromium, type Page } from 'playwright-core';
 import { parse } from 'yaml';
+import { lacking } from '../skip.ts';
 import { patienceMs, startCloud, type TestCloud } from './cloud.ts';
 
 const program = '/usr/bin/chromium';
@@ -17,12 +18,7 @@ const quiet = [
   '--disable-sync',
 ];
 
-/** Says so once when the browser is missing. */
-export const browserMissing = (): boolean => {
-  const missing = !existsSync(program);
-  if (missing) console.log('panel: chromium is missing (apt-get install chromium), its tests are skipped');
-  return missing;
-};
+export const browserMissing = () => lacking('chromium');
 
 export const desk = { width: 1200, height: 800 };
 export const phone = { width: 375, height: 667 };

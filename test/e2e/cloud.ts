@@ -1,13 +1,15 @@
 /** A rehearsed cloud for the end-to-end tests, and the real programs that people use against it. */
+
 import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { systemPackages } from '../../cli/system-packages.ts';
 import { steadyClock } from '../fake/steady-time.ts';
 import { takePorts } from '../ports.ts';
+import { lacking } from '../skip.ts';
 
 export const shoalBin = fileURLToPath(new URL('../../cli/bin.js', import.meta.url));
 const outputBytesMax = 512 * 1024 * 1024;
@@ -37,10 +39,8 @@ export const run = (
 /** Debian's clients; the rest of the suite runs without them. */
 export const openstackProgram = '/usr/bin/openstack';
 export const swiftProgram = '/usr/bin/swift';
-export const clientsMissing = (): string | undefined =>
-  [openstackProgram, swiftProgram].filter((file) => !existsSync(file)).join(' and ') || undefined;
-export const qemuMissing = (): boolean =>
-  !existsSync('/usr/bin/qemu-system-x86_64') || !existsSync('/usr/bin/qemu-img');
+export const clientsMissing = () => lacking('python3-openstackclient', 'python3-swiftclient');
+export const qemuMissing = () => lacking('qemu-system-x86', ...Object.keys(systemPackages.guest));
 
 export interface HostRow {
   readonly name: string;

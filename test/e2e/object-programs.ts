@@ -1,10 +1,11 @@
 /** The programs with which people keep objects, against one cloud, and trees of files to keep. */
+
 import { randomBytes } from 'node:crypto';
-import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseEnv } from 'node:util';
 import { MiB } from '../../proto/units.ts';
+import { lacking } from '../skip.ts';
 import { run, type TestCloud } from './cloud.ts';
 
 const programs = {
@@ -15,13 +16,10 @@ const programs = {
   duplicity: { file: '/usr/bin/duplicity', from: 'duplicity' },
   s3fs: { file: '/usr/bin/s3fs', from: 's3fs' },
   // Debian's modules belong to its own Python; another may stand first on the path.
-  python3: { file: '/usr/bin/python3', from: 'python3' },
-  boto3: { file: '/usr/lib/python3/dist-packages/boto3/__init__.py', from: 'python3-boto3' },
+  python3: { file: '/usr/bin/python3', from: 'python3-boto3' },
 } as const;
 
-/** Debian packages that are not installed. */
-export const programsMissing = (): readonly string[] =>
-  Object.values(programs).flatMap(({ file, from }) => (existsSync(file) ? [] : [from]));
+export const programsMissing = () => lacking(...Object.values(programs).map(({ from }) => from));
 
 export const openPrograms = async (cloud: TestCloud) => {
   const key = parseEnv(await readFile(join(cloud.directory, 's3.env'), 'utf8')) as Record<string, string>;

@@ -1,16 +1,18 @@
 /** The panel in a real browser against a real cloud, used by an admin and by a member. */
+
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import anyTest, { type TestFn } from 'ava';
+import { skipIf } from '../skip.ts';
 import { browserMissing, goTo, memberPages, openPanels, type Panels } from './browser.ts';
 import { eventually, patienceMs, qemuMissing, run } from './cloud.ts';
 import { poorContrasts } from './looks.ts';
 
 const test = anyTest as TestFn;
 const skipped = browserMissing();
-const inBrowser = skipped ? test.serial.skip : test.serial;
-const withMachines = skipped || qemuMissing() ? test.serial.skip : test.serial;
+const inBrowser = skipIf(test.serial, skipped);
+const withMachines = skipIf(test.serial, skipped || qemuMissing());
 
 let panels: Panels;
 test.before(async (t) => {

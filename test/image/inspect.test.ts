@@ -7,6 +7,7 @@ import test from 'ava';
 import { detect, inspectStream, judge } from '../../agent/image/inspect.ts';
 import { headBytesMax } from '../../agent/image/limits.ts';
 import { hasCode } from '../../proto/error.ts';
+import { lacking, skipIf } from '../skip.ts';
 import * as disks from './disks.ts';
 
 const run = promisify(execFile);
@@ -149,7 +150,7 @@ test('inspect: garbage never throws anything but a refusal', (t) => {
   t.pass();
 });
 
-test('inspect: what qemu-img writes is known and measured', async (t) => {
+skipIf(test, lacking('qemu-utils'))('inspect: what qemu-img writes is known and measured', async (t) => {
   const folder = await mkdtemp(join(tmpdir(), 'shoal-inspect-'));
   t.teardown(() => rm(folder, { recursive: true, force: true }));
   const file = join(folder, 'disk');
@@ -157,13 +158,6 @@ test('inspect: what qemu-img writes is known and measured', async (t) => {
     await run('qemu-img', ['create', '-q', '-f', format, ...options, file, '10M']);
     return readFile(file);
   };
-  try {
-    await make('raw');
-  } catch {
-    t.log('skipped: qemu-img is missing (apt-get install qemu-utils)');
-    t.pass();
-    return;
-  }
   const size = 10 * 1024 * 1024;
   for (const [format, ours, ...options] of [
     ['qcow2', 'qcow2'],

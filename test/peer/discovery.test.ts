@@ -1,4 +1,5 @@
 /** Hosts whose addresses nobody was told, on real sockets. */
+
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { rm } from 'node:fs/promises';
@@ -15,6 +16,7 @@ import type { Roster } from '../../agent/peer/roster/roster.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { InviteBody } from '../../proto/message/peer.ts';
 import { emptyRoster } from '../journal/alone.ts';
+import { skipIf } from '../skip.ts';
 import { until } from '../until.ts';
 import { recordingRuntime, startCluster, type TestHost, takeDiscovery, tempDirectory } from './cluster.ts';
 
@@ -43,6 +45,24 @@ const deadAddress = async (): Promise<string> => {
   await once(server, 'close');
   return `/ip4/127.0.0.1/tcp/${typeof address === 'object' ? address?.port : 1}`;
 };
+
+/** Does a datagram to the mDNS group come back on this machine? */
+const hasMulticast = async (): Promise<boolean> => {
+  const socket = createSocket({ type: 'udp4', reuseAddr: true });
+  try {
+    await once(socket.bind(0, '0.0.0.0'), 'listening');
+    socket.addMembership('224.0.0.251');
+    const heard = once(socket, 'message', { signal: AbortSignal.timeout(1_000) });
+    socket.send('here', socket.address().port, '224.0.0.251');
+    await heard;
+    return true;
+  } catch {
+    return false;
+  } finally {
+    socket.close();
+  }
+};
+const withMulticast = skipIf(test, !(await hasMulticast()) && 'multicast does not work here');
 
 test('discovery: two hosts that both came back at other addresses find each other through the DHT', async (t) => {
   const { a, b } = await three(t);
@@ -204,43 +224,24 @@ test('discovery: a seed is enough for a host that has forgotten all addresses', 
   await t.throwsAsync(b.restart({ seeds: ['/ip4/127.0.0.1/tcp/1'] }), { message: /Cannot use seed/ });
 });
 
-/** Does a datagram to the mDNS group come back on this machine? */
-const hasMulticast = async (): Promise<boolean> => {
-  const socket = createSocket({ type: 'udp4', reuseAddr: true });
-  try {
-    await once(socket.bind(0, '0.0.0.0'), 'listening');
-    socket.addMembership('224.0.0.251');
-    const heard = once(socket, 'message', { signal: AbortSignal.timeout(1_000) });
-    socket.send('here', socket.address().port, '224.0.0.251');
-    await heard;
-    return true;
-  } catch {
-    return false;
-  } finally {
-    socket.close();
-  }
-};
+withMulticast(
+  'discovery: on one LAN mDNS is enough, for hosts that have forgotten all addresses and for a newcomer',
+  async (t) => {
+    const { hosts, register } = await startCluster(t, 2);
+    const [a, b] = hosts;
+    if (!a || !b) return t.fail();
+    await Promise.all([a.peer.stop(), b.peer.stop()]);
+    await Promise.all([forgetAddresses(a), forgetAddresses(b)]);
+    await a.restart({ mdns: true });
+    await b.restart({ mdns: true });
+    await until('they are connected', () => areConnected(a, b), 30_000);
 
-test('discovery: on one LAN mDNS is enough, for hosts that have forgotten all addresses and for a newcomer', async (t) => {
-  if (!(await hasMulticast())) {
-    t.log('skipped: multicast does not work on this machine');
+    const { token, inviteId, directory } = await staleInvite(t, a, undefined);
+    register.issued.set(inviteId, undefined);
+    for (const { peer } of [a, b]) peer.invites.serve(register.hooks);
+    const { runtime } = recordingRuntime();
+    const joined = await joinCluster({ runtime }, token, { directory, hostName: 'host-3', mdns: true });
+    await until('both know it', () => [a, b].every(({ peer }) => peer.roster.has(joined.hostId)));
     t.pass();
-    return;
-  }
-  const { hosts, register } = await startCluster(t, 2);
-  const [a, b] = hosts;
-  if (!a || !b) return t.fail();
-  await Promise.all([a.peer.stop(), b.peer.stop()]);
-  await Promise.all([forgetAddresses(a), forgetAddresses(b)]);
-  await a.restart({ mdns: true });
-  await b.restart({ mdns: true });
-  await until('they are connected', () => areConnected(a, b), 30_000);
-
-  const { token, inviteId, directory } = await staleInvite(t, a, undefined);
-  register.issued.set(inviteId, undefined);
-  for (const { peer } of [a, b]) peer.invites.serve(register.hooks);
-  const { runtime } = recordingRuntime();
-  const joined = await joinCluster({ runtime }, token, { directory, hostName: 'host-3', mdns: true });
-  await until('both know it', () => [a, b].every(({ peer }) => peer.roster.has(joined.hostId)));
-  t.pass();
-});
+  },
+);

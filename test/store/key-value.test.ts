@@ -11,6 +11,7 @@ import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import { sub } from '../../agent/store/namespace.ts';
 import { MiB } from '../../proto/units.ts';
 import { conformKeyValue } from '../conform/key-value.ts';
+import { lacking, skipIf } from '../skip.ts';
 import { diskOf, mountTest } from '../small-disk.ts';
 
 const folder = async (t: ExecutionContext): Promise<string> => {
@@ -53,13 +54,9 @@ test('lmdb: what was acknowledged is there after kill -9', async (t) => {
 
 /**
  * What a writer's disk had, in the order of time: writes that are synced by themselves, by file, and what was acknowledged. On a disk
- * so slow that whoever does not wait for it is overtaken. Undefined: strace is not installed.
+ * so slow that whoever does not wait for it is overtaken.
  */
 const syncedOf = async (t: ExecutionContext, slow: string, count: number, bytes: number) => {
-  if (spawnSync('strace', ['-V']).status !== 0) {
-    t.pass('strace is not installed here');
-    return undefined;
-  }
   const { stderr } = spawnSync(
     'strace',
     [
@@ -90,9 +87,10 @@ const syncedOf = async (t: ExecutionContext, slow: string, count: number, bytes:
   return events;
 };
 
-test('lmdb: every acknowledged group is in the log on disk', async (t) => {
+const traced = skipIf(test, lacking('strace'));
+
+traced('lmdb: every acknowledged group is in the log on disk', async (t) => {
   const events = await syncedOf(t, 'pwrite64:delay_exit=5000', 20, 100);
-  if (!events) return;
   let isLogged = false;
   for (const { what } of events) {
     if (what === 'acknowledged') {
@@ -103,9 +101,8 @@ test('lmdb: every acknowledged group is in the log on disk', async (t) => {
   t.is(events.filter(({ what }) => what === 'acknowledged').length, 20);
 });
 
-test('lmdb: a file of the log is written over only when lmdb has on disk what was in it', async (t) => {
+traced('lmdb: a file of the log is written over only when lmdb has on disk what was in it', async (t) => {
   const events = await syncedOf(t, 'fdatasync:delay_exit=300000', 60, 200_000);
-  if (!events) return;
   let begun = 0;
   const steps: string[] = [];
   for (const { what, isFirst } of events)

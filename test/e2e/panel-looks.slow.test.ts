@@ -1,11 +1,13 @@
 /** How the panel looks and feels in a real browser: with the keyboard, on a phone, in the light and the dark. */
+
 import anyTest, { type TestFn } from 'ava';
+import { skipIf } from '../skip.ts';
 import { adminPages, browserMissing, desk, goTo, openPanels, type Panels, phone } from './browser.ts';
 import { poorContrasts, shiftsDuring } from './looks.ts';
 
 const test = anyTest as TestFn;
 const skipped = browserMissing();
-const inBrowser = skipped ? test.serial.skip : test.serial;
+const inBrowser = skipIf(test.serial, skipped);
 
 let panels: Panels;
 test.before(async (t) => {

@@ -1,4 +1,5 @@
 /** A cloud of three hosts as the clients of S3 and Swift that people use see it, each through another host. */
+
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { cp, mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
@@ -6,24 +7,21 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import anyTest, { type TestFn } from 'ava';
 import { MiB } from '../../proto/units.ts';
+import { skipIf } from '../skip.ts';
 import { walkAwsSdk } from './aws-sdk.ts';
 import { eventually, patienceMs, type Ran, run, startCloud, type TestCloud } from './cloud.ts';
 import { openPrograms, type Programs, programsMissing } from './object-programs.ts';
 
 const absent = programsMissing();
 const test = anyTest as TestFn;
-const withClients = absent.length > 0 ? test.serial.skip : test.serial;
-if (absent.length > 0)
-  console.log(
-    `clients of S3 and Swift: tests are skipped, apt-get install ${absent.join(' ')} brings what is missing`,
-  );
+const withClients = skipIf(test.serial, absent);
 
 let cloud: TestCloud;
 let use: Programs;
 
 test.before(async (t) => {
   t.timeout(600_000);
-  if (absent.length > 0) return;
+  if (absent) return;
   cloud = await startCloud(3);
   use = await openPrograms(cloud);
 });
@@ -186,7 +184,10 @@ withClients('Amazon’s SDK for JavaScript finds its checksums, parts, pages and
   });
 });
 
-const withFuse = existsSync('/dev/fuse') ? withClients : test.serial.skip;
+const withFuse = skipIf(
+  test.serial,
+  absent || ((process.getuid?.() !== 0 || !existsSync('/dev/fuse')) && 's3fs needs root and /dev/fuse'),
+);
 if (!existsSync('/dev/fuse')) console.log('s3fs: its test is skipped, there is no /dev/fuse on this machine');
 
 withFuse(

@@ -5,15 +5,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
+import { lacking, skipIf } from '../skip.ts';
 import { serveObjects } from './serve.ts';
 
+const withSwift = skipIf(test, lacking('python3-swiftclient'));
+const withOpenstack = skipIf(test, lacking('python3-openstackclient'));
 const run = promisify(execFile);
-
-const has = async (program: string): Promise<boolean> =>
-  run(program, ['--version']).then(
-    () => true,
-    () => false,
-  );
 
 const folderFor = async (t: ExecutionContext): Promise<string> => {
   const folder = await mkdtemp(join(tmpdir(), 'shoal-object-'));
@@ -21,13 +18,8 @@ const folderFor = async (t: ExecutionContext): Promise<string> => {
   return folder;
 };
 
-test('clients: the swift command uploads, lists, changes, copies, downloads and deletes', async (t) => {
+withSwift('clients: the swift command uploads, lists, changes, copies, downloads and deletes', async (t) => {
   t.timeout(600_000, 'a client takes seconds to start, more on a busy machine');
-  if (!(await has('swift'))) {
-    t.log('skipped: the swift command is missing (apt-get install python3-swiftclient)');
-    t.pass();
-    return;
-  }
   const { storage } = await serveObjects(t);
   const folder = await folderFor(t);
   const swift = async (...args: string[]): Promise<string> =>
@@ -56,47 +48,40 @@ test('clients: the swift command uploads, lists, changes, copies, downloads and 
   await t.throwsAsync(() => swift('stat', 'cont'), { message: /404|not found/i });
 });
 
-test('clients: the swift command makes large objects of both kinds, signed addresses and versions', async (t) => {
-  t.timeout(600_000, 'a client takes seconds to start, more on a busy machine');
-  if (!(await has('swift'))) {
-    t.log('skipped: the swift command is missing (apt-get install python3-swiftclient)');
-    t.pass();
-    return;
-  }
-  const { storage, api } = await serveObjects(t);
-  const folder = await folderFor(t);
-  const swift = async (...args: string[]): Promise<string> =>
-    (
-      await run('swift', ['--os-storage-url', storage, '--os-auth-token', 'member:p1', ...args], {
-        cwd: folder,
-      })
-    ).stdout;
-  const bytes = randomBytes(300_000);
-  await writeFile(join(folder, 'big.bin'), bytes);
-  for (const [kind, flags] of [
-    ['slo', ['--use-slo']],
-    ['dlo', []],
-  ] as const) {
-    await swift('upload', kind, 'big.bin', '--segment-size', '100000', ...flags);
-    await swift('download', kind, 'big.bin', '-o', `${kind}.bin`);
-    t.deepEqual(await readFile(join(folder, `${kind}.bin`)), bytes, kind);
-  }
-  t.is((await swift('list', 'slo_segments')).trim().split('\n').length, 3);
-  await swift('delete', 'slo', 'big.bin');
-  t.is(await swift('list', 'slo_segments'), '', 'its segments went with it');
-  await swift('post', '-m', 'Temp-URL-Key:secret');
-  const signed = (await swift('tempurl', 'GET', '60', '/v1/AUTH_p1/dlo/big.bin', 'secret')).trim();
-  const got = await fetch(`${api.url}/object-store${signed}`);
-  t.is(Buffer.compare(Buffer.from(await got.arrayBuffer()), bytes), 0);
-});
+withSwift(
+  'clients: the swift command makes large objects of both kinds, signed addresses and versions',
+  async (t) => {
+    t.timeout(600_000, 'a client takes seconds to start, more on a busy machine');
+    const { storage, api } = await serveObjects(t);
+    const folder = await folderFor(t);
+    const swift = async (...args: string[]): Promise<string> =>
+      (
+        await run('swift', ['--os-storage-url', storage, '--os-auth-token', 'member:p1', ...args], {
+          cwd: folder,
+        })
+      ).stdout;
+    const bytes = randomBytes(300_000);
+    await writeFile(join(folder, 'big.bin'), bytes);
+    for (const [kind, flags] of [
+      ['slo', ['--use-slo']],
+      ['dlo', []],
+    ] as const) {
+      await swift('upload', kind, 'big.bin', '--segment-size', '100000', ...flags);
+      await swift('download', kind, 'big.bin', '-o', `${kind}.bin`);
+      t.deepEqual(await readFile(join(folder, `${kind}.bin`)), bytes, kind);
+    }
+    t.is((await swift('list', 'slo_segments')).trim().split('\n').length, 3);
+    await swift('delete', 'slo', 'big.bin');
+    t.is(await swift('list', 'slo_segments'), '', 'its segments went with it');
+    await swift('post', '-m', 'Temp-URL-Key:secret');
+    const signed = (await swift('tempurl', 'GET', '60', '/v1/AUTH_p1/dlo/big.bin', 'secret')).trim();
+    const got = await fetch(`${api.url}/object-store${signed}`);
+    t.is(Buffer.compare(Buffer.from(await got.arrayBuffer()), bytes), 0);
+  },
+);
 
-test('clients: the openstack command stores and lists objects', async (t) => {
+withOpenstack('clients: the openstack command stores and lists objects', async (t) => {
   t.timeout(600_000, 'a client takes seconds to start, more on a busy machine');
-  if (!(await has('openstack'))) {
-    t.log('skipped: the openstack command is missing (apt-get install python3-openstackclient)');
-    t.pass();
-    return;
-  }
   const { storage } = await serveObjects(t);
   const folder = await folderFor(t);
   const openstack = async (...args: string[]): Promise<string> => {

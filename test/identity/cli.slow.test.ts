@@ -1,10 +1,10 @@
 import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import test from 'ava';
+import { lacking, skipIf } from '../skip.ts';
 import { adminPassword, type Host, openWorld } from './world.ts';
 
 const openstack = '/usr/bin/openstack';
-const here = existsSync(openstack) ? test : test.skip;
+const here = skipIf(test, lacking('python3-openstackclient'));
 
 /** Runs the client as a user of a host; `project` null: without a scope. */
 const clientOf =
