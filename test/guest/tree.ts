@@ -1,6 +1,7 @@
 /** The guest's two file trees: the initial RAM disk that finds the root, and the root itself. */
-import { chmod, copyFile, cp, mkdir, readdir, symlink, writeFile } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { chmod, copyFile, cp, mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
+import { basename, dirname, join, resolve } from 'node:path';
+import { mke2fs } from './disk.ts';
 import { run } from './run.ts';
 
 /** In load order: what a boot disk needs on virtio, SCSI and IDE. */
@@ -10,11 +11,24 @@ const bootModules =
 const lateModules =
   'failover net_failover virtio_net virtio-rng virtio_balloon virtio_console cdrom sr_mod isofs fat vfat nls_cp437 nls_iso8859-1 button evdev';
 
+/** Taken from the build host, where busybox has no such program or lacks options that Tempest uses. */
+const hostPrograms = [
+  '/usr/sbin/dropbear',
+  '/usr/bin/dropbearkey',
+  '/usr/bin/dbclient',
+  '/usr/bin/curl',
+  '/sbin/blkid',
+  '/bin/lsblk',
+  '/sbin/mke2fs',
+];
+
 const files = join(import.meta.dirname, 'files');
 
 const place = async (name: string, target: string): Promise<void> => {
   await mkdir(dirname(target), { recursive: true });
-  await copyFile(join(files, name), target);
+  // It may be a link to busybox.
+  await rm(target, { force: true });
+  await copyFile(resolve(files, name), target);
   await chmod(target, 0o755);
 };
 
@@ -81,9 +95,13 @@ export const buildRoot = async (kernel: Kernel, busybox: string, tree: string): 
   for (const name of applets) await symlink('busybox', join(tree, 'bin', name));
   for (const name of 'init getty reboot poweroff halt udhcpc ip'.split(' '))
     await symlink('../bin/busybox', join(tree, 'sbin', name));
-  const ssh = ['/usr/sbin/dropbear', '/usr/bin/dropbearkey', '/usr/bin/dbclient'];
-  for (const path of ssh) await cp(path, join(tree, 'usr/bin', basename(path)));
-  await copyLibraries([...ssh, program], tree);
+  for (const path of hostPrograms) await place(path, join(tree, 'bin', basename(path)));
+  await cp('/usr/bin/setpriv', join(tree, 'usr/sbin/as-root'));
+  await copyLibraries([...hostPrograms, '/usr/bin/setpriv', program], tree);
+  for (const name of ['sudo', 'nc', 'ping']) await place(name, join(tree, 'bin', name));
+  await place('ping', join(tree, 'bin/ping6'));
+  await place('dhclient', join(tree, 'sbin/dhclient'));
+  await symlink('../run', join(tree, 'var/run'));
   await copyModules(kernel, lateModules, (name) => join(tree, 'lib/modules', kernel.version, `${name}.ko`));
   for (const name of ['rc', 'cloud', 'udhcpc', 'inittab']) await place(name, join(tree, 'etc', name));
   await place('power-button', join(tree, 'etc/acpi/PWRF/00000080'));
@@ -93,9 +111,19 @@ export const buildRoot = async (kernel: Kernel, busybox: string, tree: string): 
     group: 'root:x:0:\ncloud:x:1000:\n',
     hostname: 'shoal\n',
     'resolv.conf': '',
-    'nsswitch.conf': 'passwd: files\n',
+    'nsswitch.conf': 'passwd: files\nhosts: files dns\n',
+    hosts: '127.0.0.1 localhost\n',
     modules: `${lateModules}\n`,
   };
   for (const [name, text] of Object.entries(texts)) await writeFile(join(tree, 'etc', name), text);
   await chmod(join(tree, 'etc/shadow'), 0o600);
+};
+
+/** Turns the root tree into a file system image, about two thirds full, and gives its path. */
+export const packRoot = async (tree: string): Promise<string> => {
+  // fakeroot only pretends the owners, so mke2fs must run inside it to see them.
+  const script = `cd "$0" && chown -R 0:0 . && chown -R 1000:1000 home/cloud && chmod 4755 usr/sbin/as-root &&
+    chmod 700 root root/.ssh home/cloud home/cloud/.ssh && ${mke2fs} -d . "$0.ext4" 63M`;
+  await run('fakeroot', ['sh', '-c', script, tree]);
+  return `${tree}.ext4`;
 };

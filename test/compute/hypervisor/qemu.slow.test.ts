@@ -11,7 +11,7 @@ import { blankDisk, proveHypervisor, specOf } from '../../conform/hypervisor.ts'
 import { guestImage } from '../../guest/guest.ts';
 import { lacking, skipIf } from '../../skip.ts';
 import { until } from '../../until.ts';
-import { machinesDirectory, openDriver, runInGuest, withQemu } from './real-qemu.ts';
+import { machinesDirectory, openDriver, runInGuest, runOverSsh, withQemu } from './real-qemu.ts';
 
 const asRoot = skipIf(
   test.serial,
@@ -190,6 +190,30 @@ withQemu(
     );
   },
 );
+
+withQemu('guest: the user cloud can run what Tempest runs over ssh', async (t) => {
+  const directory = machinesDirectory(t);
+  const driver = await openDriver(directory);
+  const id = await boot(driver, {});
+  const key = join(directory, '../key');
+  execFileSync('ssh-keygen', ['-q', '-t', 'ecdsa', '-b', '384', '-N', '', '-f', key]);
+  await runInGuest(
+    driver,
+    id,
+    `echo ${readFileSync(`${key}.pub`, 'utf8').trim()} > /home/cloud/.ssh/authorized_keys`,
+  );
+  const ssh = (command: string) =>
+    driver.sshPort(id).then((port) => runOverSsh(key, `ssh://cloud@127.0.0.1:${port}`, command));
+  t.is(await ssh('sudo id -u'), '0');
+  t.is(await ssh('blkid -L config-2 -o device'), '/dev/vdb');
+  t.regex(await ssh('lsblk -lb --nodeps'), /vda .* disk/);
+  t.regex(await ssh('ping -c1 -w5 -s56 10.0.2.2'), /1 packets received/);
+  t.is(await ssh('curl -s file:///etc/hostname'), 'guest');
+  await ssh('sudo nc -p 80 -lk -e echo foolish &');
+  t.is(await ssh('until echo bar | nc -w 1 10.0.2.15 80; do :; done'), 'foolish');
+  await ssh('sudo rm /etc/resolv.conf; sudo /bin/kill -USR1 $(cat /var/run/udhcpc.eth0.pid)');
+  t.regex(await ssh('until grep -s name /etc/resolv.conf; do :; done'), /^nameserver/);
+});
 
 proveHypervisor(withQemu, 'qemu', async () => ({
   open: openDriver,

@@ -6,6 +6,7 @@ import test, { type ExecutionContext } from 'ava';
 import type { DriverParts, Hypervisor } from '../../../agent/compute/hypervisor/port.ts';
 import { openHypervisor } from '../../../agent/compute/hypervisor/registry.ts';
 import { fakeRuntime } from '../../fake/http.ts';
+import { run } from '../../guest/run.ts';
 import { lacking, skipIf } from '../../skip.ts';
 import { until } from '../../until.ts';
 
@@ -33,6 +34,25 @@ export const machinesDirectory = (t: ExecutionContext) => {
     rmSync(root, { recursive: true, force: true });
   });
   return directory;
+};
+
+export const runOverSsh = async (keyFile: string, destination: string, command: string) => {
+  const options = [
+    'BatchMode=yes',
+    'StrictHostKeyChecking=no',
+    'UserKnownHostsFile=/dev/null',
+    'IdentitiesOnly=yes',
+  ];
+  const args = [
+    '-nF',
+    '/dev/null',
+    '-i',
+    keyFile,
+    ...options.map((option) => `-o${option}`),
+    destination,
+    command,
+  ];
+  return (await run('ssh', args)).trim();
 };
 
 /** Runs a command in the test guest's root shell on the serial console. */
