@@ -140,7 +140,7 @@ const cluster: Readonly<
   'tables that report a copy that they do not make': 9,
   'a write that asks nobody for the newest stamp': 1,
   'a read that writes nothing back': 26,
-  'a read that repairs with a stamp of its own': 1,
+  'a read that repairs with a stamp of its own': 6,
   'a batch that some owners apply by half': 10,
   'rows acknowledged before fsync': 117,
   'a deleted row that leaves no tombstone': 1,
