@@ -1,43 +1,7 @@
 /** The `shoal` command: noun verb. Errors are one line on standard error; the exit status tells their kind. */
-import { Command, CommanderError } from 'commander';
+import { CommanderError } from 'commander';
 import { asShoalError, errorTable } from '../proto/error.ts';
-import { agentCommands } from './command/agent.ts';
-import { configCommands } from './command/config.ts';
-import { devCommands } from './command/dev.ts';
-import { eventCommands } from './command/event.ts';
-import { hostCommands } from './command/host.ts';
-import { identityCommands } from './command/identity.ts';
-import { imageCommands } from './command/image.ts';
-import { inviteCommands } from './command/invite.ts';
-import { layoutCommands } from './command/layout.ts';
-import { objectCommands } from './command/object.ts';
-import { repairCommands } from './command/repair.ts';
-import { serverCommands } from './command/server.ts';
-
-const program = new Command('shoal')
-  .description('The cloud that needs no control plane')
-  .option('--cloud <name>', 'entry of clouds.yaml (default: OS_CLOUD, else "shoal")')
-  .option('--output <format>', 'table or json', 'table')
-  // What stands behind a verb is the verb's own.
-  .enablePositionalOptions()
-  .configureHelp({ showGlobalOptions: true })
-  .exitOverride();
-
-for (const add of [
-  agentCommands,
-  inviteCommands,
-  hostCommands,
-  configCommands,
-  layoutCommands,
-  repairCommands,
-  eventCommands,
-  objectCommands,
-  imageCommands,
-  serverCommands,
-  identityCommands,
-  devCommands,
-])
-  add(program);
+import { program } from './program.ts';
 
 try {
   await program.parseAsync();

@@ -1,4 +1,4 @@
-/** Bounds of the chunk room; `docs/LIMITS.md` lists them. */
+/** Bounds of the chunk room. */
 import { GiB, hourMs, KiB, MiB, minuteMs, secondMs } from '../../proto/units.ts';
 
 /** A content's chunks that move to another policy at once: 8 MiB in memory and, as fragments, 12 more. */

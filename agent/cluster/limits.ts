@@ -1,4 +1,4 @@
-/** Bounds of the operator API; docs/LIMITS.md lists them. */
+/** Bounds of the operator API. */
 import { minuteMs } from '../../proto/units.ts';
 
 /** One page of events: a screen for people, a bounded merge over all hosts' logs for the agent. */

@@ -1,4 +1,4 @@
-/** Every bound of the HTTP listener. Rows of docs/LIMITS.md. */
+/** Every bound of the HTTP listener. */
 import { KiB, MiB, minuteMs, secondMs } from '../../proto/units.ts';
 
 /**

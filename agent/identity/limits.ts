@@ -1,4 +1,4 @@
-/** Every bound of identity. Rows of docs/LIMITS.md. */
+/** Every bound of identity. */
 import { hourMs, KiB, minuteMs, secondMs } from '../../proto/units.ts';
 
 /** How old a cached record may be when nobody told that it changed. Gossip usually tells within 100 ms. */

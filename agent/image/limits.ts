@@ -1,4 +1,4 @@
-/** Every bound of the image service. Rows of docs/LIMITS.md. */
+/** Every bound of the image service. */
 import { GiB, KiB, secondMs } from '../../proto/units.ts';
 
 /** One image, Glance's `image_size_cap`: 1 TiB. */

@@ -1,4 +1,4 @@
-/** Every bound of the object service. `GET /info` tells them to clients; rows of docs/LIMITS.md. Swift's own numbers. */
+/** Every bound of the object service. `GET /info` tells them to clients. Swift's own numbers. */
 import { GiB, hourMs, KiB, MiB, minuteMs, secondMs } from '../../proto/units.ts';
 
 /** One object. Swift's: larger ones are made of segments. */

@@ -1,4 +1,4 @@
-/** Every bound of the S3 door, most of them S3's own. Rows of docs/LIMITS.md. */
+/** Every bound of the S3 door, most of them S3's own. */
 import { KiB, MiB, minuteMs } from '../../../proto/units.ts';
 
 /** An XML body: 10,000 parts of a completion or 1,000 names of a deletion need less than half of it. */

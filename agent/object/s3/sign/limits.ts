@@ -1,4 +1,4 @@
-/** Bounds of what a caller signs and of how it sends it, S3's own where it has one. Rows of docs/LIMITS.md. */
+/** Bounds of what a caller signs and of how it sends it, S3's own where it has one. */
 import { minuteMs } from '../../../../proto/units.ts';
 
 /** How far a signed time may be from ours, either way. */

@@ -1,4 +1,4 @@
-/** Bounds of temporary keys, AWS's own where it has one. Rows of docs/LIMITS.md. */
+/** Bounds of temporary keys, AWS's own where it has one. */
 import { KiB } from '../../../../proto/units.ts';
 
 /** A form: the longest has a policy, of which each character may take nine. */

@@ -1,0 +1,14 @@
+/** `npm run docs`: writes the generated reference pages. */
+import { writeFileSync } from 'node:fs';
+import { referenceText } from '../cluster/settings/reference.ts';
+import { cliReference } from './cli.ts';
+import { operatorApiReference } from './operator-api.ts';
+
+export const generatedPages = {
+  'docs/reference/cli.md': cliReference,
+  'docs/reference/configuration.md': referenceText,
+  'docs/reference/operator-api.md': operatorApiReference,
+};
+
+if (import.meta.main)
+  for (const [file, generate] of Object.entries(generatedPages)) writeFileSync(file, generate());
