@@ -13,6 +13,8 @@ import {
   stopGraceMs,
 } from './limits.ts';
 import { type Bound, boundUrl, type ListenAddress } from './listen-address.ts';
+import type { UpgradeHandler } from './port.ts';
+import { openUpgrades } from './upgrade.ts';
 
 /** What is no request: nothing that could be read, a head that is too large, or one that does not come to its end. */
 export type Unreadable = 'malformed' | 'tooLarge' | 'slow';
@@ -60,6 +62,7 @@ const refuseUnreadable = (
 };
 
 export interface HttpServer {
+  serveUpgrade(path: string, handler: UpgradeHandler): void;
   /** Throws what `listen` throws. */
   start(address: ListenAddress): Promise<Bound>;
   /** Takes no new request, lets those in flight end within `stopGraceMs`, then cuts them off. */
@@ -83,6 +86,7 @@ export const httpServer = (
     // Side by side they pass each step while the processor has its code in the cache.
     turn.requests(() => serve(raw, reply));
   };
+  const upgrades = openUpgrades();
   const server = createServer(
     {
       maxHeaderSize: headerBytesMax,
@@ -93,12 +97,14 @@ export const httpServer = (
       requireHostHeader: false,
       // The whole of an upload may take hours: its pauses are bounded where its body is read.
       requestTimeout: 0,
+      shouldUpgradeCallback: upgrades.accepts,
     },
     take,
   );
   server.maxConnections = connectionsMax;
   server.setTimeout(socketIdleMs);
   server.on('clientError', (error, socket) => refuseUnreadable(pending, refuse, error, socket));
+  server.on('upgrade', upgrades.handle);
   // This is no proxy.
   server.on('connect', (_raw, socket) => socket.end(refusalText(refuse('malformed'))));
   // Our bodies send the 100 themselves, when they are first read.
@@ -107,6 +113,7 @@ export const httpServer = (
   server.on('checkExpectation', take);
 
   return {
+    serveUpgrade: upgrades.serve,
     start: (address) =>
       new Promise((resolve, reject) => {
         server.once('error', reject);
@@ -117,6 +124,7 @@ export const httpServer = (
         });
       }),
     async stop() {
+      upgrades.closeAll();
       const cancel = timers.after(stopGraceMs, () => server.closeAllConnections());
       await new Promise<void>((resolve) => {
         server.close(() => resolve());

@@ -1,5 +1,6 @@
 /** What a service sees of HTTP: a request that was parsed, checked and authenticated, and an answer to give. */
-import type { IncomingHttpHeaders } from 'node:http';
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
+import type { Duplex } from 'node:stream';
 import type { ShoalError } from '../../proto/error.ts';
 import type { RequestId } from '../../proto/ids.ts';
 import type { ApiName, BodyOf, Route } from '../../proto/rest/route.ts';
@@ -139,10 +140,14 @@ export interface RawRequest {
 
 export type RawHandler = (request: RawRequest) => Promise<ApiAnswer>;
 
+export type UpgradeHandler = (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
+
 /** The listener as compose holds it. */
 export interface Http extends ApiServer {
   /** GET and HEAD of `prefix` and all below it that no API has, e.g. `/` for the panel, `/metrics`. */
   serveRaw(prefix: string, handler: RawHandler): void;
+  /** WebSocket requests for exactly this path. The handler authenticates them itself. */
+  serveUpgrade(path: string, handler: UpgradeHandler): void;
   /** Until it is set every route that is not public answers 401. */
   setAuthenticate(authenticate: Authenticate): void;
   /** After the last `serve`. Resolves with its base URL once it listens; throws what `listen` throws. */

@@ -164,6 +164,7 @@ export const openHttp = (
       const bare = prefix.replace(/\/+$/, '');
       for (const path of [bare, `${bare}/*`]) placeAt(null, path).works.set('GET', rawWork(handler));
     },
+    serveUpgrade: server.serveUpgrade,
     setAuthenticate(next) {
       authenticate = next;
     },
