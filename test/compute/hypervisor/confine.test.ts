@@ -1,0 +1,38 @@
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test from 'ava';
+import { planCgroups } from '../../../agent/compute/hypervisor/confine/cgroup.ts';
+import { connectIn } from '../../../agent/compute/hypervisor/machine-folder.ts';
+import { MiB } from '../../../proto/units.ts';
+
+const size = { vcpus: 2, memoryMiB: 1024 };
+const bytes = String(1552 * MiB);
+
+test("cgroups: in v1 a machine is under the agent's groups", (t) => {
+  t.deepEqual(planCgroups('4:memory:/a.service\n3:cpuset:/\n2:cpu,cpuacct:/\n0::/\n', 'm', size), [
+    { path: 'memory/a.service/m', settings: { 'memory.limit_in_bytes': bytes } },
+    { path: 'cpu,cpuacct/m', settings: { 'cpu.cfs_quota_us': '225000' } },
+  ]);
+});
+
+test("cgroups: in v2 a machine is outside the agent's service", (t) => {
+  t.like(planCgroups('0::/system.slice/shoal.service\n', 'm', size), [
+    { path: 'shoal.machines/m', settings: { 'memory.max': bytes, 'cpu.max': '225000 100000' } },
+  ]);
+});
+
+test('sockets: the agent does not follow a link in place of a socket', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'shoal-link-'));
+  const server = createServer().listen(join(folder, 'real.sock'));
+  t.teardown(() => {
+    server.close();
+    rmSync(folder, { recursive: true });
+  });
+  await once(server, 'listening');
+  symlinkSync('real.sock', join(folder, 'link.sock'));
+  (await connectIn(folder, 'real.sock')).destroy();
+  await t.throwsAsync(connectIn(folder, 'link.sock'), { message: /not a socket/ });
+});

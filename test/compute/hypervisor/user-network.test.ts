@@ -1,0 +1,66 @@
+import { createHash } from 'node:crypto';
+import test from 'ava';
+import { frameFilter, userNetwork } from '../../../agent/compute/hypervisor/qemu/user-network.ts';
+
+const link = {
+  kind: 'user',
+  address: '10.7.0.9',
+  cidr: '10.7.0.0/24',
+  gateway: '10.7.0.1',
+  hostName: 'a',
+} as const;
+const allows = frameFilter(link);
+const [udp, syn, ack] = [17, 0x02, 0x10];
+
+const frameTo = (
+  address: string,
+  { protocol = 6, port = 80, flags = syn, fragment = 0, type = 0x0800 } = {},
+) => {
+  const frame = Buffer.alloc(54);
+  frame.writeUInt16BE(type, 12);
+  frame[14] = 0x45;
+  frame.writeUInt16BE(fragment, 20);
+  frame[23] = protocol;
+  frame.set(address.split('.').map(Number), 30);
+  frame.writeUInt16BE(port, 36);
+  frame[47] = flags;
+  return frame;
+};
+
+test('user network: the outside, DHCP, DNS and answers to ssh pass', (t) => {
+  t.true(allows(frameTo('198.51.100.7')));
+  t.true(allows(frameTo('255.255.255.255', { protocol: udp, port: 67 })));
+  t.true(allows(frameTo(userNetwork(link).dns, { protocol: udp, port: 53 })));
+  t.true(allows(frameTo(link.gateway, { flags: syn | ack })));
+});
+
+test('user network: nothing that would open a connection to the host passes', (t) => {
+  for (const address of [
+    '127.0.0.1',
+    '127.9.9.9',
+    '0.0.0.0',
+    link.gateway,
+    '10.7.0.255',
+    '255.255.255.255',
+    userNetwork(link).dns,
+  ]) {
+    t.false(allows(frameTo(address)), address);
+    t.false(allows(frameTo(address, { protocol: udp })), address);
+    t.false(allows(frameTo(address, { flags: ack, fragment: 0x2000 })), address);
+  }
+  t.false(allows(frameTo('198.51.100.7', { type: 0x86dd })));
+});
+
+test('user network: a frame to loopback is dropped whatever its length and other bytes', (t) => {
+  for (let seed = 0; seed < 2_000; seed++) {
+    const frame = createHash('sha512').update(String(seed)).digest();
+    frame.set(frameTo('127.0.0.1').subarray(0, seed % 2 ? 22 : 14));
+    frame[30] = 127;
+    t.false(allows(frame.subarray(0, seed % 65)), `seed ${seed}`);
+  }
+});
+
+test('user network: a subnet without a usable gateway gets one', (t) => {
+  t.is(userNetwork({ ...link, gateway: '192.0.2.1' }).gateway, '10.7.0.1');
+  t.is(userNetwork({ ...link, gateway: null, address: '10.7.0.1' }).gateway, '10.7.0.2');
+});
