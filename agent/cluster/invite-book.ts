@@ -32,7 +32,7 @@ export interface InviteBook {
   revoke(id: string): Promise<void>;
 }
 
-/** The index shares the invites' table, which hosts of format 1 replicate too. No invite id is this short. */
+/** Partition key of the index. No invite id is this short. */
 const indexKey = 'index';
 const pageRows = 500;
 const readsAtOnce = 8;
@@ -64,7 +64,7 @@ export const openInviteBook = (world: {
   readonly clock: Pick<Clock, 'wallMs'>;
 }): InviteBook => {
   const { clock } = world;
-  const invites = world.tables.registers<InviteRow>({ name: 'invite' });
+  const invites = world.tables.registers<InviteRow>({ name: 'invite', wide: true });
 
   async function* readIndex(after?: string): AsyncGenerator<Entry<InviteRow>> {
     const { entries, more } = await invites.range(indexKey, { limit: pageRows, ...(after && { after }) });

@@ -20,13 +20,13 @@ export const checker = <S extends TSchema>(
     validator ??= Compile(schema);
     const size = treeSize(value, checkedValuesMax);
     if (size.hasBytes && !bytes)
-      throw new ShoalError('BAD_REQUEST', `Cannot read ${what}: it has no bytes in it`);
+      throw new ShoalError('BAD_REQUEST', `Cannot read ${what}: binary data is not allowed`);
     if (size.values < checkedValuesMax && validator.Check(value)) return value as Static<S>;
     // The search for the fault goes through everything; in what is too large nobody looks for it.
     const [first] = size.values < faultValuesMax ? validator.Errors(value) : [];
     throw new ShoalError(
       'BAD_REQUEST',
-      `Cannot read ${what}${first?.instancePath ?? ''}: it ${first?.message ?? 'has another shape'}`,
+      `Cannot read ${what}${first?.instancePath ?? ''}: it ${first?.message ?? 'does not match the schema'}`,
     );
   };
 };

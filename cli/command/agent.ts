@@ -2,6 +2,7 @@
 import { fileURLToPath } from 'node:url';
 import { type Command, InvalidArgumentError } from 'commander';
 import { installedData } from '../clouds.ts';
+import { hostDirectories } from '../operator.ts';
 import { settingsOf } from './options.ts';
 
 export const agentMain = fileURLToPath(new URL('../../agent/main.ts', import.meta.url));
@@ -107,5 +108,11 @@ export const agentCommands = (program: Command): void => {
 
   withAddress(
     program.command('doctor').description('check KVM, programs, ports, clock, disks and the other hosts'),
-  ).action(handOver('doctor'));
+  )
+    .hook('preAction', (doctor) => {
+      // For a dev cluster, check its first host.
+      const [host] = hostDirectories(doctor.opts().data);
+      if (host) doctor.setOptionValue('data', host);
+    })
+    .action(handOver('doctor'));
 };

@@ -22,7 +22,7 @@ test('check: what is wrong is named with its place', (t) => {
 test('check: eight million bytes in the place of a record hold nobody up', (t) => {
   const bytes = new Uint8Array(8 * 1024 * 1024);
   for (const value of [bytes, { ...good, by: bytes }, { ...good, list: [bytes] }]) {
-    const ms = cpuMs(() => t.throws(() => check(value), { code: 'BAD_REQUEST', message: /no bytes/ }));
+    const ms = cpuMs(() => t.throws(() => check(value), { code: 'BAD_REQUEST', message: /binary data/ }));
     t.true(ms < quickMs, `${ms} ms`);
   }
 });

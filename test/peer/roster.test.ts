@@ -410,7 +410,7 @@ test('roster: a host that is not on it cannot change it', async (t) => {
   const [a, , c] = await startThree(town);
   await a.roster.remove(c.self);
   await town.meet(a, c);
-  await t.throwsAsync(c.roster.add(newHostKey().hostId, 'host-4'), { message: /not on it itself/ });
+  await t.throwsAsync(c.roster.add(newHostKey().hostId, 'host-4'), { message: /this host is not a member/ });
 });
 
 test('roster: hostile messages are refused and change nothing', async (t) => {

@@ -57,7 +57,7 @@ const floorOf = (room: string): number => floors.findIndex((rooms) => rooms.incl
 
 /** Why this import may not stand; undefined when it may. */
 export const complaint = ({ from, to }: Import): string | undefined => {
-  if (roofFiles.test(from)) return undefined;
+  if (roofFiles.test(from) || to === 'package.json') return undefined;
   const [room, target] = [roomOf(from), roomOf(to)];
   if (room === target) return undefined;
   if (protoOnly.includes(room))

@@ -1,11 +1,12 @@
 /** `shoal doctor`: checks a machine before it joins a cluster, or a host afterwards. */
 import { existsSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 import { type Format, printList } from '../../../cli/output.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { lockHolder } from '../data-lock.ts';
 import { type HostOptions, hasConfig, planConfig, readConfig } from '../host-config.ts';
 import { defaultAddress, isLoopback } from '../own-address.ts';
+import { checkConfigFile } from '../settings.ts';
 import { type Check, fail, ok, warn } from './check.ts';
 import { checkOtherHosts, checkPorts } from './network-checks.ts';
 import { checkDisk, checkKernel, checkKvm, checkPrograms, checkTimeSync } from './system-checks.ts';
@@ -14,6 +15,15 @@ const nearestExisting = (path: string): string => (existsSync(path) ? path : nea
 
 const checkAddress = (address: string): Check =>
   isLoopback(address) ? warn('address', `Other machines cannot reach ${address}`) : ok('address', address);
+
+const checkConfig = (file: string): Check => {
+  try {
+    checkConfigFile(file);
+    return ok('config', `${file} is valid`);
+  } catch (error) {
+    return fail('config', (error as Error).message);
+  }
+};
 
 const checkNewMachine = async (options: HostOptions): Promise<Check[]> => {
   const address = options.address ?? defaultAddress();
@@ -30,6 +40,7 @@ const checkMember = async (runtime: Runtime, directory: string): Promise<Check[]
   const pid = lockHolder(directory);
   return [
     ...(config.chunkDirectories ?? []).map(checkDisk),
+    checkConfig(join(directory, 'config.json')),
     checkAddress(config.address),
     await checkPorts(config, pid !== undefined),
     pid

@@ -43,7 +43,7 @@ const asBulkError = (to: HostId, thrown: unknown, signal: AbortSignal | undefine
   const code = thrown instanceof Error && 'code' in thrown ? String(thrown.code) : '';
   const message = thrown instanceof Error ? thrown.message : String(thrown);
   return timeoutCodes.includes(code)
-    ? new ShoalError('TIMEOUT', `Cannot exchange bulk bytes with host ${to}: ${message}`, { cause: thrown })
+    ? new ShoalError('TIMEOUT', `Cannot exchange data with host ${to}: ${message}`, { cause: thrown })
     : new ShoalError('UNREACHABLE', `Cannot reach the bulk channel of host ${to}: ${message}`, {
         cause: thrown,
       });

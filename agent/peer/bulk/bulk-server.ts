@@ -57,7 +57,7 @@ const plainHeaders = (request: IncomingMessage): Record<string, string> =>
 const tooLarge = (bytesMax: number): ShoalError =>
   new ShoalError('TOO_LARGE', `Cannot receive a body of more than ${bytesMax} bytes here`);
 const gone = (cause?: unknown): ShoalError =>
-  new ShoalError('ABORTED', 'The sending host went away before the end of its body', { cause });
+  new ShoalError('ABORTED', 'The sending host disconnected before the end of its body', { cause });
 
 async function* piecesOf(request: IncomingMessage): AsyncGenerator<Uint8Array, void> {
   try {
@@ -155,7 +155,8 @@ export const startBulkServer = async (
       throw notServed(request.method, request.url);
     const stop = new AbortController();
     response.once('close', () => {
-      if (!response.writableFinished) stop.abort(new ShoalError('ABORTED', 'The asking host went away'));
+      if (!response.writableFinished)
+        stop.abort(new ShoalError('ABORTED', 'The requesting host disconnected'));
     });
     const answer = await handler({
       from,

@@ -1,7 +1,7 @@
 /**
  * Invite tokens. An invite's body is signed by a rostered host; its secret is derived from the body and the
  * cluster's secret, so any host of the cluster can check it and none has to remember it: the issuer may be gone.
- * A removed host still knows the cluster's secret but can sign no body that counts. That an invite is used once
+ * A removed host still knows the cluster's secret but can sign no body that counts. How often an invite is used
  * is not decided here but by a register (`JoinHooks.consume`).
  *
  *   token = "shoal1." + base64url(msgpack [body in bytes, secret, signature])

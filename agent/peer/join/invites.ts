@@ -83,7 +83,7 @@ export const startInvites = async (
       if (!(lifeMs > 0 && lifeMs <= inviteLifeMsMax))
         throw new ShoalError(
           'BAD_REQUEST',
-          `Cannot issue an invite for ${lifeMs} ms: 1 to ${inviteLifeMsMax}`,
+          `Cannot issue an invite for ${lifeMs} ms: the lifetime must be 1 to ${inviteLifeMsMax} ms`,
         );
       if (!roster.has(self))
         throw new ShoalError('FORBIDDEN', 'Cannot issue an invite: this host is not on the roster');

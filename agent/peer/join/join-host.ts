@@ -1,7 +1,7 @@
 /**
  * The cluster's side of a join. All that may refuse is asked before the invite is consumed, and the consuming
  * register is told the newcomer's host id: a newcomer that was killed after it comes again with the same key and
- * is welcomed again, anybody else finds the invite used.
+ * is welcomed again without costing another use.
  */
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import { firstFormat } from '../../../proto/format.ts';
@@ -25,9 +25,8 @@ import type { JoinChannel } from './join-channel.ts';
 
 export interface JoinHooks {
   /**
-   * Marks the invite as used by this host, exactly once, whichever hosts are asked: a linearizable change.
-   * Resolves when it was unused or was used by the same host before. Throws INVITE_REFUSED when another host
-   * used it or nobody issued it; any other error lets the newcomer try again.
+   * Counts this host as a use of the invite, once however often it asks: a linearizable change. Throws
+   * INVITE_REFUSED when the invite is used up, revoked or unknown; after any other error the new host retries.
    * `expiresAtMs`: until when the host is let in; null: until it is removed.
    */
   consume(inviteId: string, hostId: HostId): Promise<{ readonly expiresAtMs: number | null }>;
@@ -90,7 +89,7 @@ export const serveJoin = async (
     if (namesake)
       throw new ShoalError(
         'CONFLICT',
-        `Cannot join as ${JSON.stringify(name)}: host ${namesake.hostId} has that name`,
+        `Cannot join as ${JSON.stringify(name)}: host ${namesake.hostId} has that name. Give another --host-name, or remove that host.`,
       );
 
     const secret = inviteSecret(cluster, body);

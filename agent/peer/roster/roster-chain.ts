@@ -88,16 +88,16 @@ export const faultOf = (clusterId: ClusterId, state: RosterState, step: RosterSt
   if (isFirst ? change.kind !== 'add' || host !== by : !members.has(by as HostId))
     return `${by} is not on the roster`;
   if (step.forced && (change.kind !== 'remove' || host === by))
-    return 'only the removal of another is forced';
+    return 'only the removal of another host can be forced';
   if (change.kind === 'add') {
     if (members.has(host)) return `${host} is on the roster already`;
     for (const member of members.values())
       if (member.name === change.name) return `host ${member.hostId} has the name ${change.name}`;
     if (members.size >= rosterMembersMax) return `there are ${rosterMembersMax} hosts already`;
   } else if (!members.has(host)) return `${host} is not on the roster`;
-  if (change.kind === 'remove' && members.size === 1) return 'it would leave nobody';
+  if (change.kind === 'remove' && members.size === 1) return 'the last host cannot be removed';
   if (change.kind === 'voter') {
-    if (host !== by) return 'a host becomes a voter by its own word only';
+    if (host !== by) return 'a host can only request a vote for itself';
     const { instead } = change;
     const hasRoom = instead === null ? voters.length < rosterVotersMax : voters.includes(instead as HostId);
     if ((voters.includes(host) && instead !== host) || !hasRoom) return 'there is no room for this voter';

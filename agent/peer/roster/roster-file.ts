@@ -39,7 +39,7 @@ export const baseOf = ({ base }: RosterTale): RosterState => {
   if (!state)
     throw new ShoalError(
       'DAMAGED',
-      `Cannot begin a roster at version ${base.version}: it contradicts itself`,
+      `Cannot load the roster snapshot of version ${base.version}: it is inconsistent`,
     );
   return state;
 };

@@ -99,7 +99,7 @@ export const rosterVotes = (world: {
     const atMs = clock.monotonicMs();
     const last = prepared.get(from);
     if (last?.version === version && atMs - last.atMs < prepareEveryMs)
-      throw new ShoalError('BUSY', `Cannot promise roster step ${version} again: it was a moment ago`);
+      throw new ShoalError('BUSY', `Cannot promise roster step ${version} again so soon`);
     for (const host of prepared.keys()) if (!roster.has(host)) prepared.delete(host);
     prepared.set(from, { version, atMs });
   };
@@ -113,7 +113,10 @@ export const rosterVotes = (world: {
       request.kind === 'accept' && request.accepted.value ? decodeStep(request.accepted.value) : undefined;
     const { instead = null, hostId = null } = step?.change.kind === 'voter' ? step.change : {};
     if (instead !== null && instead !== hostId && !(await world.isGone(instead as HostId)))
-      throw new ShoalError('CONFLICT', `Cannot vote for the roster step: ${instead} is here`);
+      throw new ShoalError(
+        'CONFLICT',
+        `Cannot vote for the roster step: voter ${instead} is still reachable`,
+      );
     const at = { version: version - 1, digest: previous };
     if (roster.position().version !== at.version || roster.position().digest !== previous)
       world.differs(from);
@@ -149,7 +152,7 @@ export const rosterVotes = (world: {
       (signature !== undefined &&
         isRosterVote(clusterId, decodeStep(on.value), on.ballot, { host: to, signature }));
     if (!isSound(reply, clock.wallMs()) || !isTrue)
-      throw new ShoalError('INTERNAL', `Cannot believe host ${to}: it does not sign what it tells`);
+      throw new ShoalError('INTERNAL', `Cannot count the vote of host ${to}: it is invalid or unsigned`);
     return { reply, vote: on && signature ? { host: to, signature, on } : undefined };
   };
 
@@ -188,7 +191,7 @@ export const rosterVotes = (world: {
 
   const stepOn = (state: RosterState, change: RosterChange, forced: boolean): RosterStep => {
     if (!roster.has(rpc.self))
-      throw new ShoalError('FORBIDDEN', 'Cannot change the roster: this host is not on it itself');
+      throw new ShoalError('FORBIDDEN', 'Cannot change the roster: this host is not a member');
     const { version, digest } = state;
     const atMs = Math.max(0, Math.floor(clock.wallMs()));
     const step = signStep(key, clusterId, { version: version + 1, previous: digest, change, forced, atMs });
@@ -224,7 +227,7 @@ export const rosterVotes = (world: {
         }
       }
     }
-    throw new ShoalError('CONTENDED', 'Cannot change the roster: others change it all the time');
+    throw new ShoalError('CONTENDED', 'Cannot change the roster: too many concurrent changes. Try again.');
   };
 
   return {

@@ -249,12 +249,12 @@ export const openRoster = async (
         if (settings.mayVote?.() === false)
           throw new ShoalError(
             'BUSY',
-            'Cannot vote on the roster: this host does not know yet how old its data is',
+            'Cannot vote on the roster: this host has not yet verified that its data is current',
           );
         if (!isAt(state, at) || !mayVote(from))
           throw new ShoalError(
             'CONTENDED',
-            `Cannot vote on roster step ${at.version + 1}: this host stands at ${state.version}`,
+            `Cannot vote on roster step ${at.version + 1}: this host is at version ${state.version}`,
           );
         const held = vote ?? emptyState;
         const answer = decide(held, state);

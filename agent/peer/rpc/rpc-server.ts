@@ -87,7 +87,7 @@ export const serveRpc = (world: {
       case frameKind.cancel: {
         const stop = running.get(frame[1]);
         running.delete(frame[1]);
-        stop?.abort(new ShoalError('ABORTED', 'The caller no longer waits'));
+        stop?.abort(new ShoalError('ABORTED', 'The caller cancelled the request'));
         return;
       }
       case frameKind.notify: {
@@ -116,7 +116,7 @@ export const serveRpc = (world: {
     },
     close(reason) {
       if (reason) log.debug('rpc stream ended', { from, reason: reason.message });
-      for (const stop of running.values()) stop.abort(new ShoalError('ABORTED', 'The caller went away'));
+      for (const stop of running.values()) stop.abort(new ShoalError('ABORTED', 'The caller disconnected'));
       running.clear();
     },
   });
