@@ -1,8 +1,9 @@
+/** One seed of the quick scenarios. `npm run sim` and `bugs.slow.test.ts` run many more. */
 import test from 'ava';
 import { runSeed } from './scenario.ts';
-import { scenarios } from './scenarios.ts';
+import { scenarioOf } from './scenarios.ts';
 
-for (const scenario of scenarios)
-  test.serial(`simulator: the agent passes a seed of the scenario ${scenario.name}`, async (t) => {
-    t.is((await runSeed(scenario, 1)).violation, undefined);
+for (const name of ['membership', 'ring', 'register', 'rows', 'cluster', 'flow'])
+  test.serial(`simulator: the agent passes a seed of the scenario ${name}`, async (t) => {
+    t.is((await runSeed(scenarioOf(name), 1)).violation, undefined);
   });
