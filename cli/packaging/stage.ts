@@ -3,15 +3,14 @@ import { cpSync, existsSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { build, sourceRoot } from './build.ts';
 
-/** Paths of the installed packages that are needed at run time. */
+/** Paths of the packages that are needed at run time. */
 const runtimePackages = (): string[] => {
   const lock = JSON.parse(readFileSync(join(sourceRoot, 'package-lock.json'), 'utf8')) as {
     readonly packages: Readonly<Record<string, { readonly dev?: boolean }>>;
   };
   return Object.entries(lock.packages)
     .filter(([path, { dev }]) => path !== '' && !dev && !path.includes('esbuild'))
-    .map(([path]) => path)
-    .filter((path) => existsSync(join(sourceRoot, path)));
+    .map(([path]) => path);
 };
 
 /** Leaves out nested packages (the lock file lists them separately), other platforms' binaries, types and source maps. */
@@ -24,13 +23,8 @@ const isNeeded = (path: string): boolean => {
 export const stage = (target: string): void => {
   build(join(target, 'dist'));
   const nodeLicense = `node_modules/node/node_modules/node-${process.platform}-${process.arch}/LICENSE`;
-  for (const path of [
-    'package.json',
-    'LICENSE',
-    'install.sh',
-    'cli/bin.js',
-    nodeLicense,
-    ...runtimePackages(),
-  ])
+  // npm skips optional packages for other platforms, and a second `npm install` deletes Node's licence.
+  const installed = [nodeLicense, ...runtimePackages()].filter((path) => existsSync(join(sourceRoot, path)));
+  for (const path of ['package.json', 'LICENSE', 'install.sh', 'cli/bin.js', ...installed])
     cpSync(join(sourceRoot, path), join(target, path), { recursive: true, filter: isNeeded });
 };
