@@ -11,6 +11,7 @@ const serviceOf: Readonly<Record<ApiName, string>> = {
   identity: 'identity',
   compute: 'compute',
   image: 'image',
+  network: 'network',
   object: 'object-store',
   cluster: 'shoal-cluster',
 };

@@ -41,6 +41,13 @@ export const novaShape: ErrorShape = (error, request) =>
         body: { [novaFault[error.status] ?? 'computeFault']: { code: error.status, message: error.message } },
       };
 
+/** `{"NeutronError": {"type", "message", "detail"}}`. Clients pick their exception class by the type. */
+const neutronShape: ErrorShape = (error, request) => {
+  if (error.status === 401) return keystoneShape(error, request);
+  const type = error.details.type ?? `HTTP${titleOf(error.status).replaceAll(' ', '')}`;
+  return { status: error.status, body: { NeutronError: { type, message: error.message, detail: '' } } };
+};
+
 const escapeHtml = (text: string): string =>
   text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
 
@@ -74,6 +81,7 @@ export const defaultShapes: Readonly<Record<ApiName, ErrorShape>> = {
   identity: keystoneShape,
   compute: novaShape,
   image: glanceShape,
+  network: neutronShape,
   object: swiftShape,
   cluster: clusterShape,
 };

@@ -80,6 +80,8 @@ export interface FloatingIpRecord extends Resource {
   readonly externalPortId: string;
   readonly association: {
     readonly portId: string;
+    /** An administrator may associate across projects. */
+    readonly portProjectId: string;
     readonly fixedAddress: string;
     readonly routerId: string;
   } | null;

@@ -7,13 +7,14 @@ import type { Static, TSchema } from 'typebox';
 export type Method = 'GET' | 'HEAD' | 'PUT' | 'POST' | 'PATCH' | 'DELETE' | 'COPY' | 'OPTIONS';
 
 /** Which API a route belongs to: it decides the prefix and the shape of errors. */
-export type ApiName = 'identity' | 'compute' | 'image' | 'object' | 'cluster';
+export type ApiName = 'identity' | 'compute' | 'image' | 'network' | 'object' | 'cluster';
 
 /** Path of each API below a host's address. */
 export const apiPrefix: Readonly<Record<ApiName, string>> = {
   identity: '/identity',
   compute: '/compute',
   image: '/image',
+  network: '/network',
   object: '/object-store',
   cluster: '/cluster',
 };

@@ -1,0 +1,80 @@
+/** Which addresses of a subnet are in use: one bitmap for each block of addresses that has any. */
+import { conflict } from '../errors.ts';
+import type { SubnetRecord } from '../records.ts';
+import type { Key, Transaction } from '../store/port.ts';
+import type { FixedIp } from '../topology.ts';
+import { formatIp, parseIp } from './ip.ts';
+
+/** Part of the stored format. A row has at most 1 KiB, and a full /16 takes 16 reads to search. */
+const blockSize = 4096n;
+
+interface Block {
+  /** A bitmap in hexadecimal. */
+  readonly used: string;
+  /** Where the next search starts. Neighbours still cache a released address, so it is reused last. */
+  readonly cursor: number;
+}
+
+interface OpenBlock {
+  readonly base: bigint;
+  readonly used: bigint;
+  readonly cursor: bigint;
+  save(used: bigint, cursor?: bigint): void;
+}
+
+const openBlock = async (tx: Transaction, subnetId: string, address: bigint): Promise<OpenBlock> => {
+  const base = address - (address % blockSize);
+  const key: Key = ['address-block', subnetId, base.toString(16)];
+  const block = (await tx.get<Block>(key)) ?? { used: '0', cursor: 0 };
+  return {
+    base,
+    used: BigInt(`0x${block.used}`),
+    cursor: BigInt(block.cursor),
+    save: (used, cursor) =>
+      tx.set(key, used ? { used: used.toString(16), cursor: Number(cursor ?? block.cursor) } : undefined),
+  };
+};
+
+const bitsBelow = (position: bigint): bigint => (1n << (position < blockSize ? position : blockSize)) - 1n;
+const lowestBit = (bits: bigint): bigint => BigInt((bits & -bits).toString(2).length - 1);
+
+export const claimAddress = async (tx: Transaction, { subnetId, address }: FixedIp): Promise<FixedIp> => {
+  const { first } = parseIp(address);
+  const block = await openBlock(tx, subnetId, first);
+  const bit = 1n << (first - block.base);
+  if (block.used & bit)
+    throw conflict(
+      'IpAddressAlreadyAllocated',
+      `IP address ${address} already allocated in subnet ${subnetId}.`,
+    );
+  block.save(block.used | bit);
+  return { subnetId, address };
+};
+
+export const releaseAddress = async (tx: Transaction, { subnetId, address }: FixedIp): Promise<void> => {
+  const { first } = parseIp(address);
+  const block = await openBlock(tx, subnetId, first);
+  block.save(block.used & ~(1n << (first - block.base)));
+};
+
+/** Claims an address from the first of the subnets whose allocation pools are not exhausted. */
+export const claimFreeAddress = async (
+  tx: Transaction,
+  subnets: readonly SubnetRecord[],
+): Promise<FixedIp | undefined> => {
+  const pools = subnets.flatMap(({ id, allocationPools }) =>
+    allocationPools.map((pool) => ({ id, ...pool })),
+  );
+  for (const { id, start, end } of pools) {
+    const { version, last } = parseIp(end);
+    for (let from = parseIp(start).first; from <= last; from += blockSize - (from % blockSize)) {
+      const { base, used, cursor, save } = await openBlock(tx, id, from);
+      const free = bitsBelow(last - base + 1n) & ~bitsBelow(from - base) & ~used;
+      if (!free) continue;
+      const offset = lowestBit(free & ~bitsBelow(cursor) || free);
+      save(used | (1n << offset), offset + 1n);
+      return { subnetId: id, address: formatIp(version, base + offset) };
+    }
+  }
+  return undefined;
+};

@@ -1,0 +1,15 @@
+import { invalidInput, refuseDuplicates } from '../errors.ts';
+import type { StaticRoute } from '../topology.ts';
+import { parseCidr, parseIp } from './ip.ts';
+
+const parseRoute = (route: StaticRoute): StaticRoute => {
+  const destination = parseCidr(route.destination);
+  const nexthop = parseIp(route.nexthop);
+  if (destination.version !== nexthop.version)
+    throw invalidInput(`the route to ${destination.text} via ${nexthop.text} mixes IP versions`);
+  return { destination: destination.text, nexthop: nexthop.text };
+};
+
+/** The routes in canonical form. Throws BAD_REQUEST. */
+export const parseRoutes = (routes: readonly StaticRoute[] | null): readonly StaticRoute[] =>
+  refuseDuplicates('route', (routes ?? []).map(parseRoute));

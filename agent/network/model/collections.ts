@@ -1,0 +1,92 @@
+/** The kinds of resources with their indexes, which are part of the stored format. */
+import type {
+  FloatingIpRecord,
+  NetworkRecord,
+  PortRecord,
+  RouterRecord,
+  RuleRecord,
+  SecurityGroupRecord,
+  SubnetPoolRecord,
+  SubnetRecord,
+} from '../records.ts';
+import type { Reader } from '../store/port.ts';
+import { collection } from './collection.ts';
+import { isInterfacePort, isRouterPort, isServerPort, isSnatPort } from './port-kinds.ts';
+
+export const networks = collection({
+  kind: 'network',
+  title: 'Network',
+  indexes: ({ isShared, isExternal }: NetworkRecord) => ({
+    flag: [...(isShared ? ['shared'] : []), ...(isExternal ? ['external'] : [])],
+  }),
+  affects: ({ id }) => [id],
+});
+
+export const subnets = collection({
+  kind: 'subnet',
+  title: 'Subnet',
+  indexes: (subnet: SubnetRecord) => ({ pool: subnet.subnetPoolId }),
+  affects: ({ networkId }) => [networkId],
+});
+
+export const subnetPools = collection({
+  kind: 'subnetpool',
+  title: 'SubnetPool',
+  indexes: ({ isShared, isDefault }: SubnetPoolRecord) => ({
+    flag: [...(isShared ? ['shared'] : []), ...(isDefault ? ['default'] : [])],
+  }),
+  affects: () => [],
+});
+
+export const ports = collection({
+  kind: 'port',
+  title: 'Port',
+  indexes: (port: PortRecord) => ({
+    network: port.networkId,
+    group: port.securityGroupIds,
+    server: isServerPort(port) && port.deviceId,
+    router: isRouterPort(port) && port.deviceId,
+    interfaceOn: isInterfacePort(port) && port.networkId,
+    snatOn: isSnatPort(port) && port.networkId,
+  }),
+  affects: (port) => [
+    (port.hostId !== null || isRouterPort(port)) && port.networkId,
+    isRouterPort(port) && port.deviceId,
+    ...port.securityGroupIds,
+  ],
+});
+
+export const routers = collection({
+  kind: 'router',
+  title: 'Router',
+  indexes: () => ({}),
+  affects: ({ id }: RouterRecord) => [id],
+});
+
+export const floatingIps = collection({
+  kind: 'floatingip',
+  title: 'FloatingIP',
+  indexes: ({ association }: FloatingIpRecord) => ({
+    port: association?.portId,
+    portProject: association?.portProjectId,
+    router: association?.routerId,
+  }),
+  affects: ({ association }) => [association?.routerId],
+});
+
+export const securityGroups = collection({
+  kind: 'security_group',
+  title: 'SecurityGroup',
+  indexes: () => ({}),
+  affects: ({ id }: SecurityGroupRecord) => [id],
+});
+
+export const rules = collection({
+  kind: 'security_group_rule',
+  title: 'SecurityGroupRule',
+  indexes: (rule: RuleRecord) => ({ group: rule.groupId, remoteGroup: rule.remoteGroupId }),
+  affects: ({ groupId }) => [groupId],
+});
+
+export const subnetsOf = (reader: Reader, network: NetworkRecord): Promise<SubnetRecord[]> =>
+  subnets.getMany(reader, network.subnetIds);

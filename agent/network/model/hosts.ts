@@ -1,0 +1,22 @@
+/** What the hosts have published about their data planes. */
+import type { HostId } from '../../../proto/ids.ts';
+import type { Key, Reader, Transaction } from '../store/port.ts';
+import type { NetworkHost, Segment } from '../topology.ts';
+
+const keyOf = (hostId: HostId): Key => ['host', 'all', hostId];
+
+export const listHosts = (reader: Reader): Promise<NetworkHost[]> => reader.list('host', 'all');
+
+export const getHost = (reader: Reader, hostId: HostId): Promise<NetworkHost | undefined> =>
+  reader.get(keyOf(hostId));
+
+export const setHost = (tx: Transaction, hostId: HostId, host: NetworkHost | undefined): void => {
+  tx.set(keyOf(hostId), host);
+  tx.announce([hostId]);
+};
+
+export const canCarry = (host: NetworkHost | undefined, segment: Segment): boolean => {
+  if (segment.type === 'vxlan') return true;
+  if (!host?.physicalNetworks.includes(segment.physicalNetwork)) return false;
+  return segment.type === 'flat' || host.supportsVlan;
+};

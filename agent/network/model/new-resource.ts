@@ -1,0 +1,40 @@
+/** The fields that every new resource starts with. */
+import type { CommonBody, ResourceKind } from '../../../proto/rest/network/bodies.ts';
+import type { Chance } from '../../runtime/ports.ts';
+import { invalidInput } from '../errors.ts';
+import type { Caller } from '../port.ts';
+import type { Resource } from '../records.ts';
+import type { Transaction } from '../store/port.ts';
+import { differs, requireAdminFor } from './access.ts';
+import { checkQuota } from './quotas.ts';
+
+/** A version 4 UUID from injected randomness, so that a simulation can be replayed. */
+const drawUuid = (chance: Chance): string =>
+  Buffer.from(chance.bytes(15))
+    .toString('hex')
+    .replace(/(.{8})(.{4})(.{3})(.{3})/, '$1-$2-4$3-a$4-');
+
+/** For what the service creates on its own, which no quota refuses. */
+export const newResource = (tx: Transaction, projectId: string): Resource => ({
+  id: drawUuid(tx.chance),
+  projectId,
+  description: '',
+  tags: [],
+  revision: 1,
+  createdAtMs: tx.nowMs,
+  updatedAtMs: tx.nowMs,
+});
+
+/** For what a user asks for. Checks the project and its quota. */
+export const admitResource = async (
+  tx: Transaction,
+  caller: Caller,
+  kind: ResourceKind,
+  body: CommonBody,
+): Promise<Resource> => {
+  const projectId = body.project_id ?? body.tenant_id ?? caller.projectId;
+  if (differs(body.tenant_id, projectId)) throw invalidInput('project_id and tenant_id do not match');
+  requireAdminFor(caller, { project_id: projectId !== caller.projectId });
+  await checkQuota(tx, projectId, kind);
+  return { ...newResource(tx, projectId), description: body.description ?? '', tags: body.tags ?? [] };
+};

@@ -1,0 +1,23 @@
+/** What a port is for. Users cannot set these device owners, so they can be trusted. */
+import type { PortRecord } from '../records.ts';
+
+export const deviceOwners = {
+  routerInterface: 'network:router_interface',
+  routerGateway: 'network:router_gateway',
+  floatingIp: 'network:floatingip',
+  snat: 'network:floatingip_agent_gateway',
+} as const;
+
+type Owned = Pick<PortRecord, 'deviceOwner'>;
+
+export const isServerPort = ({ deviceOwner }: Owned): boolean => deviceOwner.startsWith('compute:');
+export const isServicePort = ({ deviceOwner }: Owned): boolean => deviceOwner.startsWith('network:');
+export const isSnatPort = ({ deviceOwner }: Owned): boolean => deviceOwner === deviceOwners.snat;
+export const isGatewayPort = ({ deviceOwner }: Owned): boolean => deviceOwner === deviceOwners.routerGateway;
+export const isInterfacePort = ({ deviceOwner }: Owned): boolean =>
+  deviceOwner === deviceOwners.routerInterface;
+export const isRouterPort = (port: Owned): boolean => isInterfacePort(port) || isGatewayPort(port);
+
+/** Service ports exist on every host that needs them, so nobody reports them as plugged. */
+export const portStatus = (port: PortRecord): 'ACTIVE' | 'DOWN' =>
+  port.adminStateUp && (port.isPlugged || isServicePort(port)) ? 'ACTIVE' : 'DOWN';

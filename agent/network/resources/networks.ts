@@ -1,0 +1,131 @@
+import type { CreateBody, UpdateBody } from '../../../proto/rest/network/bodies.ts';
+import { conflict, invalidInput } from '../errors.ts';
+import { differs, requireAdminFor } from '../model/access.ts';
+import { withChanges } from '../model/collection.ts';
+import { floatingIps, networks, ports, subnets, subnetsOf } from '../model/collections.ts';
+import { admitResource } from '../model/new-resource.ts';
+import { deviceOwners, isGatewayPort, isSnatPort } from '../model/port-kinds.ts';
+import type { Caller } from '../port.ts';
+import type { NetworkRecord, PortRecord } from '../records.ts';
+import type { Reader, Transaction } from '../store/port.ts';
+import { removePort } from './port-records.ts';
+import { claimSegment, releaseSegment } from './segments.ts';
+import { checkMtuFits } from './subnet-settings.ts';
+
+/** Also the defaults. VXLAN takes 50 bytes of a 1500-byte underlay. */
+const mtuMax = { vxlan: 1450, flat: 1500, vlan: 1500 };
+/** The smallest datagram that a DHCP client must accept. */
+const mtuMin = 576;
+
+const holdsFloatingIp = (port: PortRecord): boolean => port.deviceOwner === deviceOwners.floatingIp;
+
+export const defaultExternalNetwork = async (reader: Reader): Promise<NetworkRecord | undefined> =>
+  (await networks.find(reader, 'flag', 'external')).find(({ isDefault }) => isDefault);
+
+const applyBody = async (
+  reader: Reader,
+  caller: Caller,
+  current: NetworkRecord,
+  body: UpdateBody<'network'>,
+): Promise<NetworkRecord> => {
+  requireAdminFor(caller, {
+    shared: differs(body.shared, current.isShared),
+    'router:external': differs(body['router:external'], current.isExternal),
+    is_default: differs(body.is_default, current.isDefault),
+  });
+  const network = withChanges(current, {
+    name: body.name,
+    description: body.description,
+    adminStateUp: body.admin_state_up,
+    isShared: body.shared,
+    isExternal: body['router:external'],
+    isDefault: body.is_default ?? (current.isDefault && body['router:external']),
+    portSecurity: body.port_security_enabled,
+    mtu: body.mtu,
+  });
+  const { mtu, segment } = network;
+  if (mtu < mtuMin || mtu > mtuMax[segment.type])
+    throw invalidInput(
+      `the MTU of a ${segment.type} network is ${mtuMin} to ${mtuMax[segment.type]}, got ${mtu}`,
+    );
+  for (const subnet of await subnetsOf(reader, network)) checkMtuFits(network, subnet);
+  if (network.isDefault && !network.isExternal)
+    throw invalidInput('only an external network can be the default');
+  const other = network.isDefault && !current.isDefault && (await defaultExternalNetwork(reader));
+  if (other)
+    throw conflict(
+      'DefaultExternalNetworkExists',
+      `Network ${other.id} is already the default external network.`,
+    );
+  return network;
+};
+
+export const createNetwork = async (
+  tx: Transaction,
+  caller: Caller,
+  body: CreateBody<'network'>,
+): Promise<NetworkRecord> => {
+  requireAdminFor(caller, {
+    'provider attributes': Object.keys(body).some((key) => key.startsWith('provider:')),
+  });
+  const resource = await admitResource(tx, caller, 'network', body);
+  const segment = await claimSegment(tx, resource.id, body);
+  const defaults: NetworkRecord = {
+    ...resource,
+    name: '',
+    adminStateUp: true,
+    isShared: false,
+    isExternal: false,
+    isDefault: false,
+    portSecurity: true,
+    mtu: mtuMax[segment.type],
+    segment,
+    subnetIds: [],
+  };
+  return networks.insert(tx, await applyBody(tx, caller, defaults, body));
+};
+
+export const updateNetwork = async (
+  tx: Transaction,
+  caller: Caller,
+  current: NetworkRecord,
+  body: UpdateBody<'network'>,
+): Promise<NetworkRecord> => {
+  const network = await applyBody(tx, caller, current, body);
+  const { id } = network;
+  if (current.isShared && !network.isShared) {
+    const attached = await ports.find(tx, 'network', id);
+    if (attached.some(({ projectId }) => projectId && projectId !== network.projectId))
+      throw conflict(
+        'InvalidSharedSetting',
+        `Cannot stop sharing network ${id}: other projects have ports on it.`,
+      );
+  }
+  if (current.isExternal && !network.isExternal) {
+    const attached = await ports.find(tx, 'network', id);
+    if (attached.some((port) => isGatewayPort(port) || holdsFloatingIp(port)))
+      throw conflict(
+        'ExternalNetworkInUse',
+        `Cannot make network ${id} internal: it has router gateways or floating IPs.`,
+      );
+    for (const port of attached.filter(isSnatPort)) await removePort(tx, port);
+  }
+  return networks.update(tx, current, network);
+};
+
+/** Also deletes its subnets, SNAT ports and floating IPs. Without a router gateway, none of those is associated. */
+export const deleteNetwork = async (tx: Transaction, network: NetworkRecord): Promise<void> => {
+  const attached = await ports.find(tx, 'network', network.id);
+  if (!attached.every((port) => isSnatPort(port) || holdsFloatingIp(port)))
+    throw conflict(
+      'NetworkInUse',
+      `Cannot delete network ${network.id}. There are one or more ports still in use on the network.`,
+    );
+  for (const port of attached) {
+    if (holdsFloatingIp(port)) await floatingIps.delete(tx, await floatingIps.require(tx, port.deviceId));
+    await removePort(tx, port);
+  }
+  for (const subnet of await subnetsOf(tx, network)) await subnets.delete(tx, subnet);
+  releaseSegment(tx, network.segment);
+  await networks.delete(tx, network);
+};

@@ -1,0 +1,103 @@
+import type { CreateBody, FixedIpBody } from '../../../proto/rest/network/bodies.ts';
+import { claimRequestedIps } from '../address/fixed-ips.ts';
+import { claimMac, parseMac, releaseMac } from '../address/mac.ts';
+import { conflict, forbidden, invalidInput } from '../errors.ts';
+import { getNetwork, owns, requireAdminFor, requireNetworkOwnerFor } from '../model/access.ts';
+import { floatingIps, ports } from '../model/collections.ts';
+import { admitResource } from '../model/new-resource.ts';
+import { isRouterPort, isServicePort } from '../model/port-kinds.ts';
+import type { Caller } from '../port.ts';
+import type { PortRecord } from '../records.ts';
+import type { Transaction } from '../store/port.ts';
+import { draftPort, insertPort, removePort } from './port-records.ts';
+import { applyPortBody, type PortBody } from './port-settings.ts';
+import { checkRouter } from './router-checks.ts';
+import { ensureDefaultGroup } from './security-groups.ts';
+
+/** `trusted` holds fields that Compute sets and that no policy applies to. */
+export const createPort = async (
+  tx: Transaction,
+  caller: Caller,
+  body: CreateBody<'port'> & PortBody,
+  trusted: Partial<PortRecord> = {},
+): Promise<PortRecord> => {
+  const network = await getNetwork(tx, caller, body.network_id);
+  if (!owns(caller, network) && !network.isShared)
+    throw forbidden(
+      `Only its owner may create ports on the external network ${network.id}. Use a floating IP.`,
+    );
+  requireNetworkOwnerFor(caller, network, { mac_address: body.mac_address !== undefined });
+  const draft = await draftPort(
+    tx,
+    await admitResource(tx, caller, 'port', body),
+    network.id,
+    body.mac_address,
+  );
+  const port = await applyPortBody(tx, caller, { ...draft, portSecurity: network.portSecurity }, body);
+  const securityGroupIds =
+    port.portSecurity && body.security_groups === undefined
+      ? [await ensureDefaultGroup(tx, port.projectId)]
+      : port.securityGroupIds;
+  return insertPort(tx, { ...port, securityGroupIds, ...trusted }, body.fixed_ips);
+};
+
+const changeFixedIps = async (
+  tx: Transaction,
+  port: PortRecord,
+  requests: readonly FixedIpBody[],
+): Promise<PortRecord> => {
+  if (isServicePort(port) && !isRouterPort(port))
+    throw invalidInput(`the addresses of a ${port.deviceOwner} port cannot be changed`);
+  if (isRouterPort(port) && requests.length === 0) throw invalidInput('a router port needs a fixed IP');
+  const fixedIps = await claimRequestedIps(tx, port, requests);
+  for (const { address, association } of await floatingIps.find(tx, 'port', port.id))
+    if (!fixedIps.some((ip) => ip.address === association?.fixedAddress))
+      throw conflict(
+        'IpAddressInUse',
+        `Cannot remove ${association?.fixedAddress}: the floating IP ${address} points to it.`,
+      );
+  return { ...port, fixedIps };
+};
+
+const changeMac = async (
+  tx: Transaction,
+  caller: Caller,
+  port: PortRecord,
+  mac: string,
+): Promise<PortRecord> => {
+  if (mac === port.macAddress) return port;
+  requireAdminFor(caller, { mac_address: true });
+  if (port.hostId || isServicePort(port))
+    throw conflict('PortBound', `Cannot change the MAC address of port ${port.id} while it is in use.`);
+  await releaseMac(tx, port.networkId, port.macAddress);
+  const macAddress = await claimMac(tx, port.networkId, mac);
+  // SLAAC addresses follow the MAC address; the others are kept.
+  return changeFixedIps(
+    tx,
+    { ...port, macAddress },
+    port.fixedIps.map((ip) => ({ subnet_id: ip.subnetId })),
+  );
+};
+
+export const updatePort = async (
+  tx: Transaction,
+  caller: Caller,
+  current: PortRecord,
+  body: PortBody,
+): Promise<PortRecord> => {
+  let port = await changeMac(tx, caller, current, parseMac(body.mac_address ?? current.macAddress));
+  port = await applyPortBody(tx, caller, port, body);
+  if (body.fixed_ips) port = await changeFixedIps(tx, port, body.fixed_ips);
+  port = ports.update(tx, current, port);
+  if (body.fixed_ips && isRouterPort(port)) await checkRouter(tx, port.deviceId);
+  return port;
+};
+
+export const deletePort = async (tx: Transaction, port: PortRecord): Promise<void> => {
+  if (isServicePort(port))
+    throw conflict(
+      'ServicePortInUse',
+      `Cannot delete port ${port.id} directly: it belongs to ${port.deviceOwner} ${port.deviceId}.`,
+    );
+  await removePort(tx, port);
+};

@@ -1,0 +1,60 @@
+/** What must hold for a router after any change to its ports. */
+import { findOverlap, isHostOf, parseCidr } from '../address/ip.ts';
+import { badRequest, conflict } from '../errors.ts';
+import { floatingIps, ports, routers, subnets } from '../model/collections.ts';
+import { isInterfacePort } from '../model/port-kinds.ts';
+import type { PortRecord, RouterRecord, SubnetRecord } from '../records.ts';
+import type { Reader } from '../store/port.ts';
+import type { StaticRoute } from '../topology.ts';
+
+/** A subnet appears once for each port that is on it. */
+const subnetsOfPorts = (reader: Reader, attached: readonly PortRecord[]): Promise<SubnetRecord[]> =>
+  subnets.getMany(
+    reader,
+    attached.flatMap((port) => [...new Set(port.fixedIps.map((ip) => ip.subnetId))]),
+  );
+
+/** A route whose next hop is not a neighbour of the router. */
+export const findUnreachableRoute = async (
+  reader: Reader,
+  router: RouterRecord,
+): Promise<StaticRoute | undefined> => {
+  const attached = await ports.find(reader, 'router', router.id);
+  const connected = await subnetsOfPorts(reader, attached);
+  const own = attached.flatMap((port) => port.fixedIps.map((ip) => ip.address));
+  return router.routes.find(
+    ({ nexthop }) => own.includes(nexthop) || !connected.some(({ cidr }) => isHostOf(cidr, nexthop)),
+  );
+};
+
+export const checkRouter = async (reader: Reader, id: string): Promise<void> => {
+  const router = await routers.require(reader, id);
+  const attached = await ports.find(reader, 'router', id);
+  const pair = findOverlap((await subnetsOfPorts(reader, attached)).map(({ cidr }) => parseCidr(cidr)));
+  if (pair)
+    throw badRequest(
+      'BadRequest',
+      `Router ${id} cannot be on both ${pair[0].text} and ${pair[1].text}: they overlap.`,
+    );
+
+  const route = await findUnreachableRoute(reader, router);
+  if (route)
+    throw conflict(
+      'RouterInterfaceInUseByRoute',
+      `Router ${id} needs this interface for its route to ${route.destination} via ${route.nexthop}.`,
+    );
+
+  const internal = await subnetsOfPorts(reader, attached.filter(isInterfacePort));
+  for (const { address, networkId, association } of await floatingIps.find(reader, 'router', id)) {
+    if (networkId !== router.gateway?.networkId)
+      throw conflict(
+        'RouterExternalGatewayInUseByFloatingIp',
+        `Router ${id} needs its gateway for the floating IP ${address}.`,
+      );
+    if (association && !internal.some(({ cidr }) => isHostOf(cidr, association.fixedAddress)))
+      throw conflict(
+        'RouterInterfaceInUseByFloatingIP',
+        `Router ${id} needs this interface for the floating IP ${address}.`,
+      );
+  }
+};

@@ -1,0 +1,118 @@
+import { isDeepStrictEqual } from 'node:util';
+import {
+  type CreateBody,
+  type GatewayBody,
+  routerRoutesMax,
+  type UpdateBody,
+} from '../../../proto/rest/network/bodies.ts';
+import { claimRequestedIps, namesNewAddress } from '../address/fixed-ips.ts';
+import { parseRoutes } from '../address/routes.ts';
+import { badRequest, conflict, invalidInput } from '../errors.ts';
+import { differs, getNetwork, requireAdminFor } from '../model/access.ts';
+import { withChanges } from '../model/collection.ts';
+import { ports, routers } from '../model/collections.ts';
+import { admitResource } from '../model/new-resource.ts';
+import { deviceOwners, isInterfacePort } from '../model/port-kinds.ts';
+import type { Caller } from '../port.ts';
+import type { RouterRecord } from '../records.ts';
+import type { Transaction } from '../store/port.ts';
+import type { StaticRoute } from '../topology.ts';
+import { insertServicePort, removePort } from './port-records.ts';
+import { checkRouter, findUnreachableRoute } from './router-checks.ts';
+
+const changeGateway = async (
+  tx: Transaction,
+  caller: Caller,
+  router: RouterRecord,
+  body: GatewayBody,
+): Promise<RouterRecord['gateway']> => {
+  const old = router.gateway && (await ports.require(tx, router.gateway.portId));
+  const kept = old?.networkId === body.network_id ? old : null;
+  if (old && !kept) await removePort(tx, old);
+  if (Object.keys(body).length === 0) return null;
+  if (!body.network_id) throw invalidInput('external_gateway_info needs a network_id');
+
+  const { id: networkId, isExternal } = await getNetwork(tx, caller, body.network_id);
+  if (!isExternal) throw badRequest('BadRequest', `Network ${networkId} is not an external network.`);
+  const hadSnat = !kept || router.gateway?.enableSnat === true;
+  const requests = body.external_fixed_ips?.length ? body.external_fixed_ips : undefined;
+  requireAdminFor(caller, {
+    enable_snat: differs(body.enable_snat, hadSnat),
+    external_fixed_ips:
+      requests &&
+      (requests.length > (kept?.fixedIps.length ?? 1) || namesNewAddress(requests, kept?.fixedIps ?? [])),
+  });
+  if (kept && requests) ports.update(tx, kept, { fixedIps: await claimRequestedIps(tx, kept, requests) });
+  const fields = { networkId, deviceId: router.id, deviceOwner: deviceOwners.routerGateway };
+  const port = kept ?? (await insertServicePort(tx, fields, requests));
+  return { networkId, portId: port.id, enableSnat: body.enable_snat ?? hadSnat };
+};
+
+const applyBody = async (
+  tx: Transaction,
+  caller: Caller,
+  current: RouterRecord,
+  body: UpdateBody<'router'>,
+): Promise<RouterRecord> => {
+  requireAdminFor(caller, { distributed: body.distributed !== undefined });
+  if (body.distributed === false) throw invalidInput('every router is distributed');
+  const { external_gateway_info: gateway, routes = current.routes } = body;
+  return withChanges(current, {
+    name: body.name,
+    description: body.description,
+    adminStateUp: body.admin_state_up,
+    routes: parseRoutes(routes),
+    gateway: gateway === undefined ? undefined : await changeGateway(tx, caller, current, gateway ?? {}),
+  });
+};
+
+export const createRouter = async (
+  tx: Transaction,
+  caller: Caller,
+  body: CreateBody<'router'>,
+): Promise<RouterRecord> => {
+  const resource = await admitResource(tx, caller, 'router', body);
+  const defaults: RouterRecord = { ...resource, name: '', adminStateUp: true, routes: [], gateway: null };
+  return routers.insert(tx, await applyBody(tx, caller, defaults, body));
+};
+
+export const updateRouter = async (
+  tx: Transaction,
+  caller: Caller,
+  current: RouterRecord,
+  body: UpdateBody<'router'>,
+): Promise<RouterRecord> => {
+  const router = routers.update(tx, current, await applyBody(tx, caller, current, body));
+  const route = body.routes && (await findUnreachableRoute(tx, router));
+  if (route)
+    throw badRequest(
+      'InvalidRoutes',
+      `The next hop ${route.nexthop} must be another address on one of the router's subnets.`,
+    );
+  if (body.external_gateway_info !== undefined) await checkRouter(tx, router.id);
+  return router;
+};
+
+/** Adding a route that exists, or removing one that does not, is no error. */
+export const changeRoutes = (
+  tx: Transaction,
+  caller: Caller,
+  router: RouterRecord,
+  action: 'add' | 'remove',
+  given: readonly StaticRoute[],
+): Promise<RouterRecord> => {
+  const named = parseRoutes(given);
+  const others = router.routes.filter((route) => !named.some((each) => isDeepStrictEqual(each, route)));
+  const routes = action === 'add' ? [...others, ...named] : others;
+  if (routes.length > routerRoutesMax)
+    throw badRequest('RoutesExhausted', `A router has at most ${routerRoutesMax} routes.`);
+  return updateRouter(tx, caller, router, { routes });
+};
+
+export const deleteRouter = async (tx: Transaction, router: RouterRecord): Promise<void> => {
+  const attached = await ports.find(tx, 'router', router.id);
+  if (attached.some(isInterfacePort))
+    throw conflict('RouterInUse', `Router ${router.id} still has ports. Remove its interfaces first.`);
+  for (const port of attached) await removePort(tx, port);
+  await routers.delete(tx, router);
+};
