@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { ShoalError } from '../../proto/error.ts';
 import { openHypervisor } from '../compute/hypervisor/registry.ts';
+import { openKernel } from '../network/fabric/system/kernel.ts';
 import { createCluster, readClusterFile } from '../peer/cluster-file.ts';
 import { openHostKey } from '../peer/host-key.ts';
 import type { Runtime } from '../runtime/ports.ts';
@@ -57,7 +58,7 @@ export const initHost = async (
 
 const machinesDirectory = (directory: string): string => join(directory, 'machines');
 
-/** Stops the guests of a stopped agent, giving them `graceMs` to shut down. The next agent starts them again. */
+/** Stops the guests of a stopped agent, giving them `graceMs`, and removes their networks. The next agent restores both. */
 export const haltMachines = async (
   world: { readonly runtime: Runtime },
   directory: string,
@@ -81,5 +82,6 @@ export const haltMachines = async (
     await Promise.all(stopping);
   } finally {
     await hypervisor.close();
+    await openKernel(directory).apply({ namespaces: [] });
   }
 };

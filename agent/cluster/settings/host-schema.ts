@@ -6,6 +6,7 @@
  */
 import { Type } from 'typebox';
 import { isHostAddress } from './address.ts';
+import { NetworkSettings } from './network-schema.ts';
 import { Size } from './size.ts';
 
 /** Disks of one host. Every chunk read looks in all of them. */
@@ -59,6 +60,7 @@ export const HostSettings = Type.Object({
       description: "DHT nodes to start from, as `HOST:PORT`. Every host's discovery port is one.",
     }),
   ),
+  network: Type.Optional(NetworkSettings),
   publicDht: Type.Optional(
     Type.Boolean({ default: false, description: "Also announce and find hosts in hyperswarm's public DHT." }),
   ),

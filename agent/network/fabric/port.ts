@@ -8,8 +8,8 @@ export const serviceAddress = '169.254.169.254';
 export type PortDevice =
   /** A persistent tap device that the user `uid` may open by name. */
   | { readonly kind: 'tap'; readonly uid: number }
-  /** A veth pair whose other end is `name` in the network namespace of process `pid`. */
-  | { readonly kind: 'veth'; readonly pid: number; readonly name: string };
+  /** A veth pair whose other end, `peerName`, the caller moves into a network namespace of its own. */
+  | { readonly kind: 'veth'; readonly peerName: string };
 
 /** `port` is the caller's port; the data plane guarantees that no other guest can send from its address. */
 export type MetadataHandler = (port: PortSpec, request: IncomingMessage, response: ServerResponse) => void;

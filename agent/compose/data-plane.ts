@@ -1,0 +1,56 @@
+/** Opens this host's network data plane, and tells the other hosts what it can carry. */
+import { getServers } from 'node:dns';
+import { isIP } from 'node:net';
+import { openFabric } from '../network/fabric/open-fabric.ts';
+import type { Tunnel } from '../network/fabric/plan/host-view.ts';
+import type { Fabric } from '../network/fabric/port.ts';
+import { probeKernel } from '../network/fabric/system/probe.ts';
+import type { NetworkHost, TopologySource } from '../network/topology.ts';
+import type { Core } from './core.ts';
+import type { HostConfig } from './host-config.ts';
+import { retryUntilDone } from './retry.ts';
+
+const standardVxlanPort = 4789;
+
+/** Hosts on loopback share a machine, so each takes the UDP port with the number of its API port. */
+const tunnelOf = ({ address, port, network }: HostConfig): Tunnel => {
+  const isLoopback = address === '::1' || address.startsWith('127.');
+  return {
+    address: address === '::1' ? '127.0.0.1' : address,
+    port: network?.vxlanPort ?? (isLoopback ? port : standardVxlanPort),
+  };
+};
+
+const publish = ({ runtime, formats, stopping }: Core, source: TopologySource, host: NetworkHost): void => {
+  const attempt = (): void => {
+    const what = 'publishing the tunnel endpoint';
+    if (formats.level() >= 2)
+      void retryUntilDone({ runtime, what, signal: stopping }, () => source.publishHost(host));
+  };
+  formats.onChange(attempt);
+  attempt();
+};
+
+/** Undefined where there can be none, such as without root: servers there get user-mode networking. */
+export const openDataPlane = async (core: Core, source: TopologySource): Promise<Fabric | undefined> => {
+  const { runtime, directory, config, members, peer } = core;
+  const { providers = [], guestPorts = [], dnsForwarders = getServers().filter(isIP) } = config.network ?? {};
+  const kernel = await probeKernel();
+  if ('refusal' in kernel) {
+    const problem = `Servers get user-mode networking only: ${kernel.refusal}`;
+    runtime.log.warn(problem);
+    if (config.profile === 'lan' && providers.length > 0) core.addHealthCheck(() => [problem]);
+    publish(core, source, { hostId: peer.self, tunnel: null, physicalNetworks: [], supportsVlan: false });
+    return undefined;
+  }
+  const tunnel = tunnelOf(config);
+  const interfaces = Object.fromEntries(providers.map((provider) => [provider.name, provider.interface]));
+  const fabric = await openFabric(
+    { runtime, source, members, isOnRoster: peer.roster.has },
+    { directory, tunnel, providers: interfaces, guestPorts, resolvers: dnsForwarders },
+  );
+  core.closing('data plane', fabric.stop);
+  core.addHealthCheck(fabric.problems);
+  publish(core, source, { hostId: peer.self, tunnel, physicalNetworks: Object.keys(interfaces), ...kernel });
+  return fabric;
+};

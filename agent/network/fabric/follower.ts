@@ -1,0 +1,142 @@
+/**
+ * Keeps the host's copy of the records current. Each network is read by itself, so one whose records have no quorum
+ * keeps its last copy and delays no other.
+ */
+import type { HostId } from '../../../proto/ids.ts';
+import { coalesce } from '../../base/coalesce.ts';
+import { mapLimit } from '../../base/map-limit.ts';
+import type { PortRef, PortSpec, Topology, TopologySource } from '../topology.ts';
+import type { FabricState } from './state.ts';
+
+const parallelReads = 4;
+
+export interface Follower {
+  /** Resolves with a copy that was read after the call. */
+  refresh(networkId: string): Promise<void>;
+  refreshAll(): Promise<void>;
+  /** Refreshes, in the background, whatever mentions one of the ids. */
+  changed(ids: readonly string[]): void;
+  /** All copies as one. Where they overlap, the one read last counts. */
+  merged(): Topology;
+  /** Its record, if it is bound to this host. */
+  boundPort(port: PortRef): PortSpec | undefined;
+  problems(): string[];
+}
+
+const uniqueById = <T extends { readonly id: string }>(items: readonly T[]): T[] =>
+  [...new Map(items.map((item) => [item.id, item])).values()].sort((a, b) => (a.id < b.id ? -1 : 1));
+
+const mentions = (topology: Topology, id: string): boolean =>
+  id in topology.rules ||
+  id in topology.groupAddresses ||
+  [...topology.networks, ...topology.routers].some((item) => item.id === id);
+
+const externalNetworksOf = ({ routers }: Topology): Set<string> =>
+  new Set(routers.flatMap(({ gateway }) => gateway?.port.networkId ?? []));
+
+export const openFollower = (
+  {
+    source,
+    state,
+    updated,
+  }: { readonly source: TopologySource; readonly state: FabricState; updated(): void },
+  self: HostId,
+): Follower => {
+  const problems = new Map<string, Error>();
+  const reading = new Set<string>();
+  const plugsOn = (networkId: string): PortRef[] =>
+    Object.values(state.plugs).filter((plug) => plug.networkId === networkId);
+  const networkIds = (): Set<string> =>
+    new Set([
+      ...Object.keys(state.topologies),
+      ...Object.values(state.plugs).map(({ networkId }) => networkId),
+    ]);
+
+  /** Keeps a failure for the health report until the same action succeeds. */
+  const noting = (action: string, work: Promise<unknown>): Promise<unknown> =>
+    work.then(
+      () => problems.delete(action),
+      (error: Error) => problems.set(action, error),
+    );
+
+  const merged = (): Topology => {
+    const all = Object.values(state.topologies);
+    return {
+      networks: uniqueById(all.flatMap(({ networks }) => networks)),
+      routers: uniqueById(all.flatMap(({ routers }) => routers)),
+      rules: Object.assign({}, ...all.map(({ rules }) => rules)),
+      groupAddresses: Object.assign({}, ...all.map(({ groupAddresses }) => groupAddresses)),
+    };
+  };
+
+  const boundPort = ({ id, networkId }: PortRef): PortSpec | undefined =>
+    state.topologies[networkId]?.networks
+      .find((network) => network.id === networkId)
+      ?.ports.find((port) => port.id === id && port.hostId === self);
+
+  const refreshHosts = coalesce(async (_: 'hosts') => {
+    state.hosts = await source.hosts();
+    updated();
+  });
+
+  /** Takes or gives back this host's address on an external network. */
+  const settleSnatPort = coalesce(async (networkId: string) => {
+    if (externalNetworksOf(merged()).has(networkId))
+      state.snatPorts[networkId] = await source.ensureSnatPort(networkId, self);
+    else {
+      await source.releaseSnatPort(networkId, self);
+      delete state.snatPorts[networkId];
+    }
+    updated();
+  });
+  const settleSnatPorts = (ids: Iterable<string>): Promise<unknown> =>
+    Promise.all(
+      [...new Set(ids)].map((id) =>
+        noting(`update this host's address on external network ${id}`, settleSnatPort(id)),
+      ),
+    );
+
+  const refresh = coalesce(async (networkId: string) => {
+    const plugs = plugsOn(networkId);
+    reading.add(networkId);
+    const read = plugs.length > 0 ? source.read(networkId, self) : Promise.resolve(undefined);
+    const topology = await read.finally(() => reading.delete(networkId));
+    const before = state.topologies[networkId];
+    delete state.topologies[networkId];
+    if (topology) state.topologies[networkId] = topology;
+    // A port that was plugged during the read may have been bound after it began.
+    for (const plug of plugs)
+      if (state.plugs[plug.id] === plug && !boundPort(plug)) delete state.plugs[plug.id];
+    if (plugsOn(networkId).length === 0) delete state.topologies[networkId];
+    updated();
+    const isKnown = ({ hostId }: PortSpec): boolean => state.hosts.some((host) => host.hostId === hostId);
+    if (!before || topology?.networks.some(({ ports }) => !ports.every(isKnown))) await readHosts();
+    await settleSnatPorts([before, topology].flatMap((copy) => (copy ? [...externalNetworksOf(copy)] : [])));
+  });
+  const readHosts = (): Promise<unknown> => noting('read the tunnel endpoints', refreshHosts('hosts'));
+  const refreshNoting = (id: string): Promise<unknown> => noting(`read network ${id}`, refresh(id));
+
+  return {
+    refresh,
+    async refreshAll() {
+      const earlier = new Map(problems);
+      if (networkIds().size > 0) await readHosts();
+      await mapLimit(networkIds(), parallelReads, refreshNoting);
+      await settleSnatPorts(new Set(Object.keys(state.snatPorts)).difference(externalNetworksOf(merged())));
+      // Everything that still matters was just tried again.
+      for (const [action, problem] of earlier) if (problems.get(action) === problem) problems.delete(action);
+    },
+    changed(ids) {
+      if (state.hosts.some(({ hostId }) => ids.includes(hostId))) void readHosts();
+      for (const networkId of networkIds()) {
+        const topology = state.topologies[networkId];
+        // A read that is under way may be about to mention them.
+        if (!topology || reading.has(networkId) || ids.some((id) => mentions(topology, id)))
+          void refreshNoting(networkId);
+      }
+    },
+    merged,
+    boundPort,
+    problems: () => [...problems].map(([action, error]) => `Cannot ${action}: ${error.message}`),
+  };
+};

@@ -1,0 +1,18 @@
+/**
+ * Runs for a moment inside a network namespace and hands the agent listening sockets there. A socket stays in the
+ * namespace that created it, and Node cannot enter one by itself.
+ */
+import type { SendHandle } from 'node:child_process';
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { createServer } from 'node:net';
+
+const dnsPort = Number(process.argv[2]);
+const sockets = {
+  metadata: createServer().listen(80),
+  dnsTcp: createServer().listen(dnsPort, '127.0.0.1'),
+  dnsUdp: createSocket('udp4').bind(dnsPort, '127.0.0.1'),
+};
+await Promise.all(Object.values(sockets).map((socket) => once(socket, 'listening')));
+process.on('disconnect', () => process.exit());
+for (const [name, socket] of Object.entries(sockets)) process.send?.(name, socket as SendHandle);

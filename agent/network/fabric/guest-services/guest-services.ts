@@ -1,0 +1,50 @@
+/** Keeps the agent's listeners open in the services namespace of each network that has a local port. */
+import type { PortSpec } from '../../topology.ts';
+import type { HostPlan } from '../plan/plan-host.ts';
+import type { Fabric, MetadataHandler } from '../port.ts';
+import type { Namespace } from '../system/command.ts';
+import { openListeners } from './listeners.ts';
+
+export interface GuestServices extends Pick<Fabric, 'serveMetadata'> {
+  /** One call at a time. */
+  follow(plan: HostPlan, namespaces: ReadonlyMap<string, Namespace>): Promise<void>;
+  close(): void;
+}
+
+export const openGuestServices = (parts: {
+  localPorts(): readonly PortSpec[];
+  readonly resolvers: readonly string[];
+}): GuestServices => {
+  /** By the inode of the namespace, which cannot be reused while a socket is open in it. */
+  const closers = new Map<string, () => void>();
+  let handler: MetadataHandler = (_port, _request, response) => void response.writeHead(503).end();
+  const metadata: MetadataHandler = (...call) => handler(...call);
+
+  const closeAllBut = (kept: readonly string[]): void => {
+    for (const [inode, close] of closers) {
+      if (kept.includes(inode)) continue;
+      close();
+      closers.delete(inode);
+    }
+  };
+
+  return {
+    async follow(plan, namespaces) {
+      closeAllBut([...namespaces.values()].map(({ inode }) => inode));
+      for (const { name, servesNetworkId } of plan.namespaces) {
+        const namespace = namespaces.get(name);
+        if (!servesNetworkId || !namespace || closers.has(namespace.inode)) continue;
+        const ports = (): PortSpec[] =>
+          parts.localPorts().filter(({ networkId }) => networkId === servesNetworkId);
+        closers.set(
+          namespace.inode,
+          await openListeners({ ports, metadata, resolvers: parts.resolvers }, namespace),
+        );
+      }
+    },
+    serveMetadata(next) {
+      handler = next;
+    },
+    close: () => closeAllBut([]),
+  };
+};

@@ -1,0 +1,161 @@
+/**
+ * The stateless filter of the switch: it stops spoofing, keeps each host's services and routers to that host, and
+ * marks packets for the security groups. Links are told apart by prefix: tap (guest), vx (tunnel), up (uplink),
+ * sv (services), rt (router interface).
+ */
+import ipaddr from 'ipaddr.js';
+import type { PortSpec } from '../../topology.ts';
+import { serviceAddress } from '../port.ts';
+import {
+  asCidr,
+  linkLocalOf,
+  prefixLengthOf,
+  serviceAddress6,
+  serviceLinkLocal,
+  serviceMac,
+  transitCidr,
+  versionOf,
+} from './addresses.ts';
+import { type HostView, networkOf, routersOn, tapName } from './host-view.ts';
+import { chain, familyOf, hookChain, type Lines, table, withSet } from './nftables.ts';
+import { senderMark, uplinkMark } from './security-groups.ts';
+
+const serviceAddresses6 = `{ ${serviceLinkLocal}, ${serviceAddress6} }`;
+const neighborAdvert = 'icmpv6 type nd-neighbor-advert';
+const dhcpDiscover = 'ip saddr 0.0.0.0 ip daddr 255.255.255.255 udp dport 67';
+
+const ownAddresses = (port: PortSpec): string[] => [
+  ...port.fixedIps.map(({ address }) => address),
+  linkLocalOf(port.macAddress),
+];
+
+/** Matches a neighbor advertisement whose target is outside the CIDR. nftables 1.0 has no name for that field. */
+const targetOutside = (cidr: string): string => {
+  const hex = (value: ipaddr.IPv6): string => `0x${Buffer.from(value.toByteArray()).toString('hex')}`;
+  const mask = ipaddr.IPv6.subnetMaskFromPrefixLength(prefixLengthOf(cidr));
+  return `@th,64,128 & ${hex(mask)} != ${hex(ipaddr.IPv6.networkAddressFromCIDR(cidr))}`;
+};
+
+const antiSpoofing = (port: PortSpec): Lines => {
+  const macs = [...new Set([port, ...port.addressPairs].map(({ macAddress }) => macAddress))];
+  const allowed = [
+    ...port.fixedIps.map(({ address }) => ({ address, macAddress: port.macAddress })),
+    ...macs.map((macAddress) => ({ address: linkLocalOf(macAddress), macAddress })),
+    ...port.addressPairs,
+  ];
+  const ofVersion = (version: 4 | 6): typeof allowed =>
+    allowed.filter(({ address }) => versionOf(address) === version);
+  const foreignTarget = ofVersion(6).map(({ address }) => targetOutside(asCidr(address)));
+  return [
+    'ether type != { ip, ip6, arp } drop',
+    withSet('ether saddr !=', macs, 'drop'),
+    'udp dport { 68, 546 } drop',
+    'icmpv6 type { nd-router-advert, nd-redirect } drop',
+    `${neighborAdvert} ${foreignTarget.join(' ')} drop`,
+    ...allowed.map(
+      ({ address, macAddress }) => `ether saddr ${macAddress} ${familyOf(address)} saddr ${address} accept`,
+    ),
+    ...ofVersion(4).map(
+      ({ address, macAddress }) => `arp saddr ether ${macAddress} arp saddr ip ${address} accept`,
+    ),
+    // What a guest sends before it has an address.
+    `${dhcpDiscover} accept`,
+    'arp saddr ip 0.0.0.0 accept',
+    'ip6 saddr :: icmpv6 type { nd-neighbor-solicit, nd-router-solicit, mld-listener-report, mld2-listener-report } accept',
+    'drop',
+  ];
+};
+
+/** Every host's copy of a router has the same MAC address, so an answer to one copy is broadcast to all of them. */
+const answersToRouters = (view: HostView, port: PortSpec): Lines => {
+  const macs = routersOn(view, networkOf(view, port)).flatMap(({ interfaces }) =>
+    interfaces.filter(({ networkId }) => networkId === port.networkId).map(({ macAddress }) => macAddress),
+  );
+  return ['arp operation reply', neighborAdvert].map((answer) =>
+    withSet('ether daddr', macs, `${answer} ether daddr set ff:ff:ff:ff:ff:ff`),
+  );
+};
+
+/** The services know a guest by its source address, so this holds for address pairs and without port security too. */
+const toServices = (port: PortSpec): Lines => [
+  `ether saddr != ${port.macAddress} drop`,
+  // The client hardware address in a DHCP request.
+  `udp dport 67 @th,288,48 != 0x${port.macAddress.replaceAll(':', '')} drop`,
+  'ether type arp accept',
+  `${dhcpDiscover} accept`,
+  ...ownAddresses(port).map((address) => `${familyOf(address)} saddr ${address} accept`),
+  'drop',
+];
+
+export const bridgeFilter = (view: HostView): string => {
+  const secured = view.localPorts.filter((port) => port.portSecurity);
+  const byTap = (ports: readonly PortSpec[], value: (index: number) => string | number): string[] =>
+    ports.map(({ id }) => `"${tapName(id)}" : ${value(view.indexOf(id))}`);
+  const servedTaps = view.localPorts
+    .filter((port) =>
+      networkOf(view, port).subnets.some((subnet) => subnet.ipVersion === 4 && subnet.enableDhcp),
+    )
+    .map(({ id }) => `"${tapName(id)}"`);
+  const routerMacs = view.routers.flatMap(({ interfaces }) =>
+    interfaces.map(({ id, macAddress }) => `"rt${view.indexOf(id)}" . ${macAddress}`),
+  );
+  return table('bridge shoal', [
+    ...view.localPorts.flatMap((port) => [
+      chain(`from_${view.indexOf(port.id)}`, [
+        ...answersToRouters(view, port),
+        ...(port.portSecurity ? antiSpoofing(port) : ['accept']),
+      ]),
+      chain(`services_${view.indexOf(port.id)}`, toServices(port)),
+    ]),
+    ...secured.map(({ id }) =>
+      chain(`to_${view.indexOf(id)}`, [
+        // Tagged frames would pass the security groups unseen.
+        'ether type != { ip, ip6, arp } drop',
+        `meta mark set meta mark | ${view.indexOf(id)}`,
+      ]),
+    ),
+    chain('from_guest', [
+      // A guest may send these to its gateway.
+      `ip daddr ${serviceAddress} ether daddr set ${serviceMac}`,
+      `ip6 daddr ${serviceAddresses6} ether daddr set ${serviceMac}`,
+      withSet(
+        'iifname vmap',
+        byTap(view.localPorts, (index) => `goto from_${index}`),
+      ),
+      'drop',
+    ]),
+    hookChain('filter', 'prerouting', -300, [
+      'iifname "sv*" accept',
+      `ip saddr ${serviceAddress} drop`,
+      `ip6 saddr ${serviceAddresses6} drop`,
+      'iifname "tap*" goto from_guest',
+    ]),
+    hookChain('filter', 'input', 0, ['drop']),
+    chain('to_uplink', [
+      'ether type { 0x8100, 0x88a8 } drop',
+      `ip daddr ${transitCidr} drop`,
+      withSet('udp dport 67 iifname', servedTaps, 'drop'),
+      `meta mark set meta mark | ${uplinkMark}`,
+    ]),
+    hookChain('filter', 'forward', -200, [
+      withSet(
+        'oifname "sv*" iifname vmap',
+        byTap(view.localPorts, (index) => `goto services_${index}`),
+      ),
+      'iifname "sv*" oifname "tap*" accept',
+      'iifname "sv*" drop',
+      'oifname "sv*" drop',
+      `arp daddr ip ${serviceAddress} drop`,
+      'iifname "rt*" oifname "vx*" arp operation reply drop',
+      'iifname "rt*" oifname "vx*" icmpv6 type { nd-neighbor-advert, nd-router-advert } drop',
+      // Linux takes only a unicast reply as proof that a neighbor is reachable.
+      withSet('arp operation reply oifname . arp daddr ether', routerMacs, 'ether daddr set arp daddr ether'),
+      withSet('meta mark set iifname map', byTap(secured, senderMark)),
+      withSet(
+        'oifname vmap',
+        byTap(secured, (index) => `goto to_${index}`),
+      ),
+      'oifname "up*" goto to_uplink',
+    ]),
+  ]);
+};

@@ -1,0 +1,101 @@
+/** What dnsmasq tells the local guests of one network. Every lease is static: the port records own the addresses. */
+import ipaddr from 'ipaddr.js';
+import type { NetworkSpec, PortSpec, SubnetSpec } from '../../topology.ts';
+import { formatDhcpOption } from '../dhcp-option.ts';
+import { serviceAddress } from '../port.ts';
+import { defaultRoute, dnsRelayPort, serviceAddress6, versionOf } from './addresses.ts';
+import type { DnsmasqPlan } from './namespace-plan.ts';
+
+/** Neutron's defaults. */
+const domain = 'openstacklocal';
+const leaseTime = '1d';
+const onLink = '0.0.0.0';
+
+const bracketed = (address: string): string => (versionOf(address) === 6 ? `[${address}]` : address);
+
+/** The first label of a port's name, or Neutron's name for an address if that is no valid label. */
+const hostNameOf = (port: PortSpec, address: string): string =>
+  /^[a-z\d][a-z\d-]{0,62}(?=\.|$)/i.exec(port.dnsName)?.[0] ?? `host-${address.replace(/[.:]/g, '-')}`;
+
+export const nameserversOf = ({ dnsNameservers, ipVersion }: SubnetSpec): string => {
+  const chosen = dnsNameservers.filter((address) => versionOf(address) === ipVersion);
+  return (chosen.length > 0 ? chosen : [ipVersion === 4 ? serviceAddress : serviceAddress6])
+    .map(bracketed)
+    .join(',');
+};
+
+const ipv4Options = (network: NetworkSpec, subnet: SubnetSpec, router: string | undefined): string[] => {
+  const routes = new Map([[`${serviceAddress}/32`, onLink]]);
+  for (const other of network.subnets)
+    if (other.ipVersion === 4 && other !== subnet) routes.set(other.cidr, onLink);
+  // A client that takes classless routes ignores the router option (RFC 3442).
+  if (router) routes.set(defaultRoute[4], router);
+  for (const { destination, nexthop } of subnet.hostRoutes) routes.set(destination, nexthop);
+  return [
+    router ? `3,${router}` : '3',
+    `6,${nameserversOf(subnet)}`,
+    `26,${network.mtu}`,
+    `121,${[...routes].flat()}`,
+  ];
+};
+
+const leaseOf = (network: NetworkSpec, port: PortSpec): { host: string; options: string[] } => {
+  const served = port.fixedIps.flatMap(({ subnetId, address }) => {
+    const subnet = network.subnets.find(({ id, enableDhcp }) => id === subnetId && enableDhcp);
+    return subnet ? { subnet, address } : [];
+  });
+  const ipv4 = served.find(({ subnet }) => subnet.ipVersion === 4);
+  const ipv6 = served.filter(({ subnet }) => subnet.ipVersion === 6);
+  const stateful = ipv6.filter(
+    ({ subnet }) => (subnet.ipv6AddressMode ?? subnet.ipv6RaMode ?? 'dhcpv6-stateful') === 'dhcpv6-stateful',
+  );
+  const byCode = (options: string[]): [string | undefined, string][] =>
+    options.map((line) => [line.split(',')[0], line]);
+  const extra = new Map(byCode(port.dhcpOptions.map(formatDhcpOption)));
+  const router = extra.has('3') ? extra.get('3')?.split(',')[1] : (ipv4?.subnet.gatewayIp ?? undefined);
+  const standard = byCode([
+    ...(ipv4 ? [...ipv4Options(network, ipv4.subnet, router), `12,"${hostNameOf(port, ipv4.address)}"`] : []),
+    ...(ipv6[0] ? [`option6:23,${nameserversOf(ipv6[0].subnet)}`, `option6:24,${domain}`] : []),
+  ]);
+  const addresses = [...(ipv4 ? [ipv4] : []), ...stateful].map(({ address }) => bracketed(address));
+  return {
+    host: `dhcp-host=${[port.macAddress, 'id:*', `set:${port.id}`, ...addresses]}`,
+    options: [...new Map([...standard, ...extra]).values()].map((option) => `tag:${port.id},${option}`),
+  };
+};
+
+/** `shared-network` lets dnsmasq serve a subnet in which it has no address. */
+const rangeOf = ({ cidr, ipVersion }: SubnetSpec, dev: string): string[] => {
+  const [start, length] = ipaddr.parseCIDR(cidr);
+  const size = ipVersion === 4 ? ipaddr.IPv4.subnetMaskFromPrefixLength(length) : length;
+  return [`shared-network=${dev},${start}`, `dhcp-range=${start},static,${size},${leaseTime}`];
+};
+
+export const planDhcp = (
+  network: NetworkSpec,
+  localPorts: readonly PortSpec[],
+  { dev, forwardsDns }: { readonly dev: string; readonly forwardsDns: boolean },
+): DnsmasqPlan => {
+  const leases = localPorts.map((port) => leaseOf(network, port));
+  return {
+    config: [
+      ...[
+        'dhcp-authoritative',
+        'dhcp-ignore-names',
+        'no-ping',
+        'domain-needed',
+        `domain=${domain}`,
+        `local=/${domain}/`,
+      ],
+      ...(forwardsDns ? [`server=127.0.0.1#${dnsRelayPort}`] : []),
+      ...network.subnets.filter((subnet) => subnet.enableDhcp).flatMap((subnet) => rangeOf(subnet, dev)),
+      ...leases.map(({ host }) => host),
+    ],
+    dhcpOptions: leases.flatMap(({ options }) => options),
+    hosts: network.ports.flatMap((port) =>
+      port.fixedIps.map(
+        ({ address }) => `${address} ${hostNameOf(port, address)}.${domain} ${hostNameOf(port, address)}`,
+      ),
+    ),
+  };
+};

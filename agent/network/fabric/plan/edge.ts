@@ -1,0 +1,90 @@
+/**
+ * The edge joins all routers of this host to one external network. It answers ARP for their floating IPs and
+ * translates their other traffic to the host's own address, so a host needs one external address, not one per router.
+ */
+import type { PortSpec } from '../../topology.ts';
+import { asCidr, defaultRoute, edgeTransit, linkLocalOf, transitCidr, versionOf } from './addresses.ts';
+import { type AttachedPlan, innerLink } from './attachment.ts';
+import type { Gateway } from './gateway.ts';
+import { addressEntries, type HostView, networkOf } from './host-view.ts';
+import { type Link, routeEntry, routingSysctls } from './namespace-plan.ts';
+import { acceptIcmp, hookChain, table } from './nftables.ts';
+
+/** Routing tables up to 255 are the kernel's. */
+const firstTable = 1_000;
+
+const servedIps = ({ localIps, virtualIps, isHolder }: Gateway): string[] =>
+  [...localIps, ...(isHolder ? virtualIps : [])].map(({ address }) => address);
+
+const ruleset = (snatAddress: string | undefined): string =>
+  table('inet shoal', [
+    hookChain('filter', 'input', 0, [acceptIcmp, 'drop']),
+    hookChain('filter', 'forward', 0, [
+      'iifname "ed*" oifname "ed*" drop',
+      'ct status snat accept',
+      `ip daddr ${transitCidr} drop`,
+      `ip saddr ${transitCidr} ct state invalid drop`,
+    ]),
+    hookChain('nat', 'postrouting', 100, [
+      `ip saddr ${transitCidr} ${snatAddress ? `snat ip to ${snatAddress}` : 'drop'}`,
+    ]),
+  ]);
+
+export const planEdge = (view: HostView, port: PortSpec, gateways: readonly Gateway[]): AttachedPlan => {
+  const network = networkOf(view, port);
+  const dev = `ed${view.indexOf(network.id)}`;
+  const attachment = { name: dev, network, macAddress: port.macAddress };
+  const versions = [...new Set(network.subnets.map(({ ipVersion }) => ipVersion))];
+  const ownIp = (version: 4 | 6): PortSpec['fixedIps'][number] | undefined =>
+    port.fixedIps.find(({ address }) => versionOf(address) === version);
+  // A router's extra routes are its own, so they stand in a table that only its traffic uses.
+  const tableOf = (gateway: Gateway): string => String(firstTable + view.indexOf(gateway.port.id));
+  const rules = gateways
+    .filter(({ routes }) => routes.length > 0)
+    .map((gateway) => `iif ${gateway.transitLink} table ${tableOf(gateway)}`);
+  const address = [
+    ...addressEntries(view, port, dev),
+    ...gateways.map(({ transitLink }) => `${edgeTransit[4]}/32 dev ${transitLink}`),
+  ];
+  if (versions.includes(6))
+    address.push(
+      `${linkLocalOf(port.macAddress)}/64 dev ${dev}`,
+      ...gateways.map(({ transitLink }) => `${edgeTransit[6]}/64 dev ${transitLink}`),
+    );
+  const route = [
+    ...network.subnets.map(({ cidr }) => routeEntry(cidr, [{ dev }])),
+    ...versions.flatMap((version) => {
+      const gateway = network.subnets.find(({ id }) => id === ownIp(version)?.subnetId)?.gatewayIp;
+      return gateway ? routeEntry(defaultRoute[version], [{ dev, gateway }]) : [];
+    }),
+    ...gateways.flatMap((gateway) => [
+      routeEntry(asCidr(gateway.transitAddress), [{ dev: gateway.transitLink }]),
+      ...servedIps(gateway).map((ip) =>
+        routeEntry(asCidr(ip), [{ dev: gateway.transitLink, gateway: gateway.transitAddress }]),
+      ),
+      ...[...Map.groupBy(gateway.routes, ({ destination }) => destination)].map(([destination, routes]) =>
+        routeEntry(
+          destination,
+          routes.map(({ nexthop }) => ({ dev, gateway: nexthop })),
+          tableOf(gateway),
+        ),
+      ),
+    ]),
+  ];
+  const transitLinks = gateways.map(
+    ({ transitLink: name, routerNamespace }): Link => ({
+      name,
+      definition: { kind: 'veth', peerName: name, peerNamespace: routerNamespace },
+      mtu: network.mtu,
+    }),
+  );
+  const proxy = gateways.flatMap(servedIps).map((ip) => `${ip} dev ${dev}`);
+  const plan = {
+    name: `edge-${network.id}`,
+    sysctls: routingSysctls,
+    links: [innerLink(attachment), ...transitLinks],
+    entries: { address, route, proxy, rule4: rules, rule6: rules },
+    ruleset: ruleset(ownIp(4)?.address),
+  };
+  return { plan, attachments: [attachment] };
+};

@@ -1,0 +1,82 @@
+/** Everything that a plan is made from, and the questions that several parts of the plan ask of it. */
+import type { HostId } from '../../../../proto/ids.ts';
+import type { NetworkHost, NetworkSpec, PortSpec, RouterSpec, Topology } from '../../topology.ts';
+import type { PortDevice } from '../port.ts';
+
+export type Tunnel = NonNullable<NetworkHost['tunnel']>;
+
+export interface LocalPort extends PortSpec {
+  readonly device: PortDevice;
+}
+
+export interface Uplink {
+  readonly hostInterface: string;
+  /** Changes when the interface is created again, and the uplink must then be too. */
+  readonly ifindex: number;
+  readonly isBridge: boolean;
+  readonly mtu: number;
+}
+
+export interface HostView extends Topology {
+  readonly self: HostId;
+  readonly tunnel: Tunnel;
+  /** The other hosts on the roster that have a data plane. */
+  readonly peers: ReadonlyMap<HostId, Tunnel>;
+  readonly localPorts: readonly LocalPort[];
+  /** By the id of their external network. */
+  readonly snatPorts: Readonly<Record<string, PortSpec>>;
+  /** By the name of their physical network. */
+  readonly uplinks: ReadonlyMap<string, Uplink>;
+  /** All addresses of this machine. */
+  readonly ownAddresses: readonly string[];
+  /** The TCP ports of hosts that guests may connect to. */
+  readonly guestPorts: readonly number[];
+  readonly forwardsDns: boolean;
+  isReachable(hostId: HostId): boolean;
+  /** A small number that stays the same while the key is in use, for link names, marks and conntrack zones. */
+  indexOf(key: string): number;
+}
+
+/** As in Neutron. A link name has at most 15 characters. */
+export const tapName = (portId: string): string => `tap${portId.slice(0, 11)}`;
+
+export const networkOf = (view: HostView, { networkId }: PortSpec): NetworkSpec => {
+  const network = view.networks.find(({ id }) => id === networkId);
+  if (!network) throw new Error(`The topology has a port but not its network ${networkId}`);
+  return network;
+};
+
+export const localPortsOn = (view: HostView, network: NetworkSpec): LocalPort[] =>
+  view.localPorts.filter((port) => port.networkId === network.id);
+
+export const routersOn = (view: HostView, network: NetworkSpec): RouterSpec[] =>
+  view.routers.filter((router) => router.interfaces.some((port) => port.networkId === network.id));
+
+/** The hosts that build a network: those with a port on it, or on a network that routers join to it. Sorted. */
+export const hostsOf = (view: HostView, network: NetworkSpec): HostId[] => {
+  const joined = new Set([network]);
+  for (const member of joined)
+    for (const router of routersOn(view, member))
+      for (const port of router.interfaces) joined.add(networkOf(view, port));
+  const hosts = new Set([...joined].flatMap(({ ports }) => ports.flatMap((port) => port.hostId ?? [])));
+  return [...hosts].filter((host) => host === view.self || view.peers.has(host)).sort();
+};
+
+/** A port's addresses as entries of link `dev`. */
+export const addressEntries = (view: HostView, port: PortSpec, dev: string): string[] =>
+  port.fixedIps.flatMap(({ subnetId, address }) => {
+    const subnet = networkOf(view, port).subnets.find(({ id }) => id === subnetId);
+    return subnet ? `${address}/${subnet.cidr.split('/')[1]} dev ${dev}` : [];
+  });
+
+/** Permanent neighbor entries, so that nobody else can claim these ports' addresses and none goes stale. */
+export const neighborEntries = (
+  ports: readonly PortSpec[],
+  dev: string,
+  except?: ReadonlySet<string>,
+): string[] =>
+  ports.flatMap((port) =>
+    port.fixedIps
+      .filter(({ address }) => !except?.has(address))
+      .map(({ address }) => `${address} lladdr ${port.macAddress} dev ${dev}`),
+  );

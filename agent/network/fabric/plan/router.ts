@@ -1,0 +1,146 @@
+/** This host's copy of a router. It routes what local guests send; the other host's copy routes the replies. */
+import ipaddr from 'ipaddr.js';
+import type { Ipv6Mode, PortSpec, RouterSpec, SubnetSpec } from '../../topology.ts';
+import { asCidr, contains, defaultRoute, edgeTransit, linkLocalOf, versionOf } from './addresses.ts';
+import { type AttachedPlan, type Attachment, innerLink } from './attachment.ts';
+import { nameserversOf } from './dhcp.ts';
+import { type Gateway, routerNamespace } from './gateway.ts';
+import { addressEntries, type HostView, neighborEntries, networkOf } from './host-view.ts';
+import { type DnsmasqPlan, type NextHop, routeEntry, routingSysctls } from './namespace-plan.ts';
+import { acceptIcmp, hookChain, type Lines, table, withSet } from './nftables.ts';
+
+interface RouterLink extends Attachment {
+  readonly port: PortSpec;
+  /** The subnets in which the port has an address. */
+  readonly subnets: readonly SubnetSpec[];
+}
+
+const advertIntervalSeconds = 30;
+const routerLifetimeSeconds = 1_800;
+const advertModes: Record<Ipv6Mode, string> = {
+  slaac: 'ra-only',
+  'dhcpv6-stateless': 'ra-stateless',
+  'dhcpv6-stateful': 'static',
+};
+
+const linkOf = (view: HostView, prefix: string, port: PortSpec): RouterLink => {
+  const network = networkOf(view, port);
+  const subnets = network.subnets.filter(({ id }) => port.fixedIps.some(({ subnetId }) => subnetId === id));
+  return { name: `${prefix}${view.indexOf(port.id)}`, macAddress: port.macAddress, network, port, subnets };
+};
+
+const hasIpv6 = ({ subnets }: Pick<RouterLink, 'subnets'>): boolean =>
+  subnets.some(({ ipVersion }) => ipVersion === 6);
+
+const advertisements = (links: readonly RouterLink[]): { dnsmasq?: DnsmasqPlan } => {
+  const advertised = links.flatMap(({ name, network, subnets }) =>
+    subnets.flatMap((subnet) =>
+      subnet.ipv6RaMode ? { name, network, subnet, mode: subnet.ipv6RaMode } : [],
+    ),
+  );
+  if (advertised.length === 0) return {};
+  const config = advertised.flatMap(({ name, network, subnet, mode }) => {
+    const [prefix, length] = ipaddr.parseCIDR(subnet.cidr);
+    return [
+      `dhcp-range=set:${subnet.id},${prefix},${advertModes[mode]},${length},1d`,
+      `ra-param=${name},mtu:${network.mtu},${advertIntervalSeconds},${routerLifetimeSeconds}`,
+    ];
+  });
+  const dhcpOptions = advertised.map(({ subnet }) => `tag:${subnet.id},option6:23,${nameserversOf(subnet)}`);
+  return { dnsmasq: { config: ['port=0', 'enable-ra', ...config], dhcpOptions, hosts: [] } };
+};
+
+const routes = (router: RouterSpec, links: readonly RouterLink[], gateway: Gateway | undefined): string[] => {
+  const hops = new Map<string, NextHop[]>();
+  for (const { destination, nexthop } of router.routes) {
+    const link = links.find(({ subnets }) => subnets.some(({ cidr }) => contains(cidr, nexthop)));
+    if (link) hops.set(destination, [...(hops.get(destination) ?? []), { dev: link.name, gateway: nexthop }]);
+  }
+  if (gateway) {
+    const outside = [
+      ...gateway.network.subnets.flatMap(({ ipVersion, cidr }) => [defaultRoute[ipVersion], cidr]),
+      ...gateway.routes.map(({ destination }) => destination),
+    ];
+    for (const destination of outside)
+      if (!hops.has(destination))
+        hops.set(destination, [{ dev: gateway.transitLink, gateway: edgeTransit[versionOf(destination)] }]);
+  }
+  return [...hops].map(([destination, paths]) => routeEntry(destination, paths));
+};
+
+const translation = (view: HostView, gateway: Gateway): Lines => {
+  const { localIps, virtualIps, enableSnat, transitAddress } = gateway;
+  const inward = (ips: typeof localIps): string[] => ips.map((ip) => `${ip.address} : ${ip.fixedAddress}`);
+  const outward = (ips: typeof localIps): string[] => ips.map((ip) => `${ip.fixedAddress} : ${ip.address}`);
+  // Each association has its own conntrack zone, so its translations end when it does.
+  const zones = (key: 'address' | 'fixedAddress'): string[] =>
+    localIps.map((ip) => `${ip[key]} : ${view.indexOf(`${ip.address} ${ip.portId} ${ip.fixedAddress}`)}`);
+  return [
+    hookChain('filter', 'prerouting', -300, [
+      withSet('iifname "tr*" ct zone set ip daddr map', zones('address')),
+      withSet('iifname "rt*" ct zone set ip saddr map', zones('fixedAddress')),
+      // Traffic of a virtual IP enters and leaves through different hosts, so it is translated without state.
+      withSet('iifname "tr*" ip daddr set ip daddr map', inward(virtualIps), 'notrack'),
+      withSet(
+        'iifname "rt*" ip saddr',
+        virtualIps.map((ip) => ip.fixedAddress),
+        'notrack',
+      ),
+    ]),
+    hookChain('nat', 'prerouting', -100, [
+      withSet('iifname "tr*" dnat ip to ip daddr map', inward(localIps)),
+    ]),
+    hookChain('filter', 'forward', 0, [
+      'iifname != "rt*" oifname != "rt*" drop',
+      enableSnat && 'meta nfproto ipv4 iifname "gw*" drop',
+      // NAT skips invalid packets, which would leave with their private address.
+      enableSnat && 'meta nfproto ipv4 oifname "tr*" ct state invalid drop',
+      withSet('oifname "tr*" ip saddr set ip saddr map', outward(virtualIps)),
+    ]),
+    hookChain('nat', 'postrouting', 100, [
+      withSet('oifname "tr*" snat ip to ip saddr map', outward(localIps)),
+      enableSnat && `oifname "tr*" snat ip to ${transitAddress}`,
+    ]),
+  ];
+};
+
+export const planRouter = (
+  view: HostView,
+  router: RouterSpec,
+  gateway: Gateway | undefined,
+): AttachedPlan => {
+  const inside = router.interfaces
+    .filter((port) => port.adminStateUp)
+    .map((port) => linkOf(view, 'rt', port));
+  const outside = gateway?.isHolder ? [linkOf(view, 'gw', gateway.port)] : [];
+  const attachments = [...inside, ...outside];
+  const address = [
+    ...inside.flatMap(({ port, name }) => addressEntries(view, port, name)),
+    // This link only receives: it has no route, and everything leaves through the edge.
+    ...outside.flatMap(({ port, name }) => port.fixedIps.map((ip) => `${asCidr(ip.address)} dev ${name}`)),
+    ...attachments.filter(hasIpv6).map(({ macAddress, name }) => `${linkLocalOf(macAddress)}/64 dev ${name}`),
+  ];
+  if (gateway) address.push(`${gateway.transitAddress}/32 dev ${gateway.transitLink}`);
+  if (gateway && hasIpv6(gateway.network)) address.push(`fe80::2/64 dev ${gateway.transitLink}`);
+  const neighbor = inside.flatMap(({ network: { ports }, name }) => {
+    const movable = ports.flatMap((port) =>
+      port.addressPairs.map((pair) => pair.address.replace(/\/\d+$/, '')),
+    );
+    return neighborEntries(ports, name, new Set(movable));
+  });
+  const plan = {
+    name: routerNamespace(router),
+    sysctls: routingSysctls,
+    links: [
+      ...attachments.map(innerLink),
+      ...(gateway ? [{ name: gateway.transitLink, mtu: gateway.network.mtu }] : []),
+    ],
+    entries: { address, neighbor, route: routes(router, inside, gateway) },
+    ruleset: table('inet shoal', [
+      hookChain('filter', 'input', 0, [acceptIcmp, 'drop']),
+      ...(gateway ? translation(view, gateway) : []),
+    ]),
+    ...advertisements(inside),
+  };
+  return { plan, attachments };
+};

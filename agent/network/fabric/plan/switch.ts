@@ -1,0 +1,119 @@
+/** The switch namespace: one bridge per network, with its tunnel or uplink, its taps and its attachments. */
+import type { NetworkSpec } from '../../topology.ts';
+import { contains, versionOf } from './addresses.ts';
+import type { AttachedPlan } from './attachment.ts';
+import { bridgeFilter } from './bridge-filter.ts';
+import { type HostView, hostsOf, networkOf, type Tunnel, tapName } from './host-view.ts';
+import { type Link, type NamespacePlan, switchNamespace } from './namespace-plan.ts';
+import { securityGroups } from './security-groups.ts';
+
+/** The forwarding entries with this address say where broadcast, multicast and unknown unicast go. */
+const floodMac = '00:00:00:00:00:00';
+
+const bridgeName = (view: HostView, network: NetworkSpec): string => `br${view.indexOf(network.id)}`;
+const tunnelName = (view: HostView, network: NetworkSpec): string => `vx${view.indexOf(network.id)}`;
+const uplinkName = (view: HostView, physicalNetwork: string): string =>
+  `up${view.indexOf(`uplink ${physicalNetwork}`)}`;
+
+const onBridge = (view: HostView, network: NetworkSpec): Pick<Link, 'master' | 'mtu'> => ({
+  master: bridgeName(view, network),
+  mtu: network.mtu,
+});
+
+const uplinks = (view: HostView): Link[] =>
+  [...view.uplinks].flatMap(([physicalNetwork, { mtu, ...uplink }]): Link[] => {
+    const carried = view.networks.filter(
+      ({ segment }) => segment.type !== 'vxlan' && segment.physicalNetwork === physicalNetwork,
+    );
+    if (carried.length === 0) return [];
+    const flat = carried.find(({ segment }) => segment.type === 'flat');
+    const name = uplinkName(view, physicalNetwork);
+    return [{ name, definition: { kind: 'uplink', ...uplink }, ...(flat && onBridge(view, flat)), mtu }];
+  });
+
+const segmentLinks = (view: HostView, network: NetworkSpec): Link[] => {
+  const { segment } = network;
+  if (segment.type === 'vxlan') {
+    const definition = { kind: 'vxlan', vni: segment.vni, ...view.tunnel } as const;
+    return [{ name: tunnelName(view, network), definition, ...onBridge(view, network) }];
+  }
+  if (segment.type === 'flat' || !view.uplinks.has(segment.physicalNetwork)) return [];
+  const parent = uplinkName(view, segment.physicalNetwork);
+  const definition = { kind: 'vlan', parent, vlanId: segment.vlanId } as const;
+  return [{ name: `${parent}.${segment.vlanId}`, definition, ...onBridge(view, network) }];
+};
+
+/**
+ * For a peer on the same machine the kernel skips encapsulation, and the packet arrives with the sender's conntrack
+ * state. Packets to the loopback broadcast address do not take that shortcut; the UDP port picks the peer.
+ */
+const destinationOf = (view: HostView, { address, port }: Tunnel): string => {
+  const isLocal =
+    contains('127.0.0.0/8', address) || (versionOf(address) === 4 && view.ownAddresses.includes(address));
+  return `dst ${isLocal ? '127.255.255.255' : address}${port === view.tunnel.port ? '' : ` port ${port}`}`;
+};
+
+/** A sticky entry does not move when another link sends from its address. */
+const pinned = (macAddress: string, dev: string): string => `${macAddress} dev ${dev} master static sticky`;
+
+const tunnelEntries = (view: HostView, network: NetworkSpec): string[] => {
+  if (network.segment.type !== 'vxlan') return [];
+  const dev = tunnelName(view, network);
+  const flooded = hostsOf(view, network).map((hostId) => ({ hostId, macAddress: floodMac }));
+  return [...flooded, ...network.ports].flatMap(({ hostId, macAddress }) => {
+    const peer = hostId && view.peers.get(hostId);
+    if (!peer) return [];
+    const remote = `${macAddress} dev ${dev} self ${destinationOf(view, peer)}`;
+    return macAddress === floodMac ? [remote] : [remote, pinned(macAddress, dev)];
+  });
+};
+
+export const planSwitch = (view: HostView, attached: readonly AttachedPlan[]): NamespacePlan => ({
+  name: switchNamespace,
+  sysctls: {
+    'ipv6/conf/default/addr_gen_mode': 1,
+    'ipv6/conf/default/accept_ra': 0,
+    'bridge/bridge-nf-call-iptables': 1,
+    'bridge/bridge-nf-call-ip6tables': 1,
+    'netfilter/nf_conntrack_tcp_be_liberal': 1,
+  },
+  links: [
+    ...view.networks.map(
+      (network): Link => ({
+        name: bridgeName(view, network),
+        definition: { kind: 'bridge' },
+        mtu: network.mtu,
+        isDown: !network.adminStateUp,
+      }),
+    ),
+    ...uplinks(view),
+    ...view.networks.flatMap((network) => segmentLinks(view, network)),
+    ...attached.flatMap(({ plan, attachments }) =>
+      attachments.map(
+        ({ name, network }): Link => ({
+          name,
+          definition: { kind: 'veth', peerName: name, peerNamespace: plan.name },
+          ...onBridge(view, network),
+        }),
+      ),
+    ),
+    ...view.localPorts.map(
+      (port): Link => ({
+        name: tapName(port.id),
+        definition: port.device,
+        isDown: !port.adminStateUp,
+        ...onBridge(view, networkOf(view, port)),
+      }),
+    ),
+  ],
+  entries: {
+    fdb: [
+      ...view.networks.flatMap((network) => tunnelEntries(view, network)),
+      ...attached.flatMap(({ attachments }) =>
+        attachments.map(({ macAddress, name }) => pinned(macAddress, name)),
+      ),
+      ...view.localPorts.map((port) => pinned(port.macAddress, tapName(port.id))),
+    ],
+  },
+  ruleset: `${bridgeFilter(view)}\n${securityGroups(view)}`,
+});

@@ -1,0 +1,57 @@
+/**
+ * `network.json`: the ports plugged on this host and the records last read for them. With it a restarted agent keeps
+ * the data plane as it is, also while the records have no quorum.
+ */
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { writeFileAtomic } from '../../base/atomic-file.ts';
+import type { Log } from '../../runtime/ports.ts';
+import type { NetworkHost, PortRef, PortSpec, Topology } from '../topology.ts';
+import type { Indexes } from './plan/indexes.ts';
+import type { PortDevice } from './port.ts';
+
+export interface FabricState {
+  readonly version: 1;
+  /** By port id. */
+  readonly plugs: Record<string, PortRef & { readonly device: PortDevice }>;
+  /** By the id of the network that each was read for. The one read last comes last. */
+  readonly topologies: Record<string, Topology>;
+  /** By the id of their external network. */
+  readonly snatPorts: Record<string, PortSpec>;
+  hosts: readonly NetworkHost[];
+  indexes: Indexes;
+}
+
+/** `save` writes only after a change, and must not be called twice at once. */
+export const openState = async (
+  log: Log,
+  directory: string,
+): Promise<{ readonly state: FabricState; save(): Promise<void> }> => {
+  const file = join(directory, 'network.json');
+  let state: FabricState = {
+    version: 1,
+    plugs: {},
+    topologies: {},
+    snatPorts: {},
+    hosts: [],
+    indexes: { byKey: {}, last: 0 },
+  };
+  try {
+    state = { ...state, ...JSON.parse(await readFile(file, 'utf8')) };
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT')
+      log.warn('cannot read the network state; hard-reboot the servers of this host to plug them again', {
+        file,
+        error,
+      });
+  }
+  let saved = JSON.stringify(state);
+  return {
+    state,
+    async save() {
+      const text = JSON.stringify(state);
+      if (text !== saved) await writeFileAtomic(file, text, { mode: 0o600 });
+      saved = text;
+    },
+  };
+};

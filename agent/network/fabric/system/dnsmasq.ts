@@ -1,0 +1,63 @@
+/** The dnsmasq process of a namespace. It runs without privileges and outlives the agent. */
+import { chmod, chown, readFile, rename, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import type { DnsmasqPlan } from '../plan/namespace-plan.ts';
+import { inside, type Namespace, run } from './command.ts';
+import { argumentsOf, endProcess, namespaceInodeOf } from './processes.ts';
+
+const nobody = 65_534;
+
+const configArgument = (folder: string): string => `--conf-file=${join(folder, 'dnsmasq.conf')}`;
+
+const readOrEmpty = (file: string): Promise<string> => readFile(file, 'utf8').catch(() => '');
+
+const writeForDnsmasq = async (file: string, content: string): Promise<void> => {
+  await writeFile(`${file}.new`, content, { mode: 0o400 });
+  await chown(`${file}.new`, nobody, nobody);
+  await rename(`${file}.new`, file);
+};
+
+export const findDnsmasq = async (namespace: Namespace, folder: string): Promise<number | undefined> => {
+  const pid = Number(await readOrEmpty(join(folder, 'dnsmasq.pid')));
+  return namespaceInodeOf(pid) === namespace.inode && argumentsOf(pid).includes(configArgument(folder))
+    ? pid
+    : undefined;
+};
+
+/**
+ * A change of names or options reloads it. Any other change restarts it, which also drops its leases: it would refuse an
+ * address to a new port while a deleted port's lease lasts. Without a plan it is stopped.
+ */
+export const applyDnsmasq = async (
+  namespace: Namespace,
+  folder: string,
+  plan: DnsmasqPlan | undefined,
+): Promise<void> => {
+  const pid = await findDnsmasq(namespace, folder);
+  if (!plan) return pid ? endProcess(pid) : undefined;
+  const config = [
+    ...['user=nobody', 'no-hosts', 'no-resolv', 'leasefile-ro', 'quiet-dhcp', 'quiet-dhcp6', 'quiet-ra'],
+    `pid-file=${join(folder, 'dnsmasq.pid')}`,
+    `addn-hosts=${join(folder, 'hosts')}`,
+    // A line that dnsmasq rejects in this file is skipped, so one port's option cannot stop DHCP for the others.
+    `dhcp-optsfile=${join(folder, 'options')}`,
+    ...plan.config,
+  ];
+  const changed = new Map<string, string>();
+  for (const [name, lines] of Object.entries({
+    'dnsmasq.conf': config,
+    options: plan.dhcpOptions,
+    hosts: plan.hosts,
+  })) {
+    const content = `${lines.join('\n')}\n`;
+    if (content !== (await readOrEmpty(join(folder, name)))) changed.set(name, content);
+  }
+  const mustRestart = changed.has('dnsmasq.conf');
+  if (pid && mustRestart) await endProcess(pid);
+  for (const [name, content] of changed) await writeForDnsmasq(join(folder, name), content);
+  if (!pid || mustRestart) {
+    // Whatever the agent's umask, dnsmasq must reach its files.
+    for (const path of [folder, dirname(folder)]) await chmod(path, 0o711);
+    await run(inside(namespace, ['dnsmasq', configArgument(folder)]));
+  } else if (changed.size > 0) process.kill(pid, 'SIGHUP');
+};

@@ -1,0 +1,118 @@
+/** Makes the addresses, routes, neighbors, rules and forwarding entries of a namespace match a plan. */
+import { asCidr, defaultRoute } from '../plan/addresses.ts';
+import { type EntryKind, type NamespacePlan, type NextHop, routeEntry } from '../plan/namespace-plan.ts';
+import { inside, type Namespace, run, runBatch } from './command.ts';
+import type { KernelLink } from './links.ts';
+
+/** The fields that are used of iproute2's JSON rows; each listing has some of them. */
+interface Row extends KernelLink, NextHop {
+  readonly dst: string;
+  readonly table?: string;
+  readonly nexthops?: readonly NextHop[];
+  /** Only IPv6 routes have a preference. */
+  readonly pref?: string;
+  readonly lladdr: string;
+  readonly iif?: string;
+  readonly mac: string;
+  readonly port?: number;
+}
+
+interface EntryType {
+  readonly program: string;
+  readonly list: string;
+  /** A row as plans write it; nothing for the kernel's own rows. */
+  read(row: Row): string | string[];
+  add(entry: string, plan: NamespacePlan): string | string[];
+  readonly remove: string;
+}
+
+const rule = (program: string): EntryType => ({
+  program,
+  list: 'rule show',
+  read: (row) => (row.iif ? `iif ${row.iif} table ${row.table}` : []),
+  add: (entry) => `rule add ${entry}`,
+  remove: 'rule delete',
+});
+
+/**
+ * A floating IP may come from another host, so its neighbors need a gratuitous ARP. The kernel sends one for each
+ * address of a link when the link's MAC address is set.
+ */
+const addProxy = (entry: string, plan: NamespacePlan): string[] => {
+  const [address, , dev] = entry.split(' ');
+  return [
+    `ntable change name arp_cache dev ${dev} proxy_delay 0`,
+    `address add ${address}/32 dev ${dev}`,
+    `link set dev ${dev} address ${plan.links.find(({ name }) => name === dev)?.macAddress}`,
+    `address delete ${address}/32 dev ${dev}`,
+    `neighbor replace proxy ${entry}`,
+  ];
+};
+
+/** In the order in which they are applied: a change of address can remove routes and neighbors. */
+const types: Record<EntryKind, EntryType> = {
+  address: {
+    program: 'ip',
+    list: 'address show',
+    read: ({ ifname, addr_info = [] }) =>
+      ifname === 'lo' ? [] : addr_info.map(({ local, prefixlen }) => `${local}/${prefixlen} dev ${ifname}`),
+    add: (entry) => `address replace ${entry}`,
+    remove: 'address delete',
+  },
+  route: {
+    program: 'ip',
+    list: 'route show table all proto static',
+    read: (row) =>
+      routeEntry(
+        row.dst === 'default' ? defaultRoute[row.pref ? 6 : 4] : asCidr(row.dst),
+        row.nexthops ?? [row],
+        row.table,
+      ),
+    add: (entry) => `route replace ${entry}`,
+    remove: 'route delete',
+  },
+  neighbor: {
+    program: 'ip',
+    list: 'neighbor show nud permanent',
+    read: (row) => `${row.dst} lladdr ${row.lladdr} dev ${row.dev}`,
+    add: (entry) => `neighbor replace ${entry} nud permanent`,
+    remove: 'neighbor delete',
+  },
+  proxy: {
+    program: 'ip',
+    list: 'neighbor show proxy',
+    read: (row) => `${row.dst} dev ${row.dev}`,
+    add: addProxy,
+    remove: 'neighbor delete proxy',
+  },
+  rule4: rule('ip -4'),
+  rule6: rule('ip -6'),
+  fdb: {
+    program: 'bridge',
+    list: 'fdb show',
+    read({ mac, ifname, dst, port, flags }) {
+      if (dst) return `${mac} dev ${ifname} self dst ${dst}${port ? ` port ${port}` : ''}`;
+      return flags.includes('sticky') ? `${mac} dev ${ifname} master static sticky` : [];
+    },
+    add: (entry) => `fdb ${entry.includes(' self ') ? 'append' : 'replace'} ${entry}`,
+    remove: 'fdb delete',
+  },
+};
+
+/** Only the kinds of entries that the plan lists are touched. Resolves with what failed. */
+export const applyEntries = async (namespace: Namespace, plan: NamespacePlan): Promise<string[]> => {
+  const failures: string[] = [];
+  for (const [kind, type] of Object.entries(types)) {
+    const entries = plan.entries[kind as EntryKind];
+    if (!entries) continue;
+    const program = inside(namespace, type.program.split(' '));
+    const rows: Row[] = JSON.parse(await run([...program, '-json', ...type.list.split(' ')]));
+    const [found, wanted] = [new Set(rows.flatMap(type.read)), new Set(entries)];
+    const lines = [
+      ...[...found.difference(wanted)].map((entry) => `${type.remove} ${entry}`),
+      ...[...wanted.difference(found)].flatMap((entry) => type.add(entry, plan)),
+    ];
+    failures.push(...(await runBatch(program, lines)));
+  }
+  return failures;
+};

@@ -1,0 +1,86 @@
+/**
+ * Network namespaces, each held by a sleeping process that is named after it. `ip netns` is not used: its bind
+ * mounts are lost with the agent's mount namespace, so a restarted agent might not find them.
+ */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { commandEnv, inside, type Namespace, run } from './command.ts';
+import { allPids, argumentsOf, endProcess, isRootProcess, namespaceInodeOf } from './processes.ts';
+
+/** Closes its error output when it is ready. The alias identifies the namespace if its holder is lost. */
+const holderScript = 'ip link set lo up alias "$0" && exec -a "$0" sleep infinity 2>&-';
+
+export interface Namespaces {
+  names(): Promise<string[]>;
+  /** The folder for the files of the programs that run in it. */
+  folderOf(name: string): string;
+  /** Finds it, holds it again, or creates it. */
+  ensure(name: string): Promise<Namespace>;
+  /** Ends the namespace, unless another process is in it. */
+  release(name: string): Promise<void>;
+}
+
+const startHolder = async (title: string, [program = '', ...args]: readonly string[]): Promise<Namespace> => {
+  const holder = spawn(program, [...args, 'bash', '-c', holderScript, title], {
+    env: commandEnv,
+    cwd: '/',
+    detached: true,
+    stdio: ['ignore', 'ignore', 'pipe'],
+  });
+  holder.unref();
+  const [failure] = await Promise.all([text(holder.stderr), once(holder, 'spawn')]);
+  const { pid = 0 } = holder;
+  const inode = namespaceInodeOf(pid);
+  if (!inode) throw new Error(`Cannot create a network namespace: ${failure.trim()}`);
+  return { pid, inode };
+};
+
+const membersOf = (inode: string): number[] => allPids().filter((pid) => namespaceInodeOf(pid) === inode);
+
+export const openNamespaces = (runDirectory: string): Namespaces => {
+  const folderOf = (name: string): string => join(runDirectory, name);
+  const titleOf = (name: string): string => `${basename(runDirectory)}/${name}`;
+  const held = new Map<string, Namespace>();
+  for (const pid of allPids()) {
+    const [title = ''] = argumentsOf(pid);
+    if (title.startsWith(titleOf('')) && isRootProcess(pid))
+      held.set(basename(title), { pid, inode: namespaceInodeOf(pid) });
+  }
+
+  /** A process, such as a machine, that keeps the namespace alive after its holder was killed. */
+  const findSurvivor = async (name: string): Promise<number | undefined> => {
+    const inode = await readFile(join(folderOf(name), 'inode'), 'utf8').catch(() => '');
+    const [pid] = inode ? membersOf(inode) : [];
+    if (!pid) return undefined;
+    // The kernel reuses inode numbers.
+    const loopback = await run(inside({ pid }, ['ip', 'link', 'show', 'lo'])).catch(() => '');
+    return loopback.includes(titleOf(name)) ? pid : undefined;
+  };
+
+  const ensure = async (name: string): Promise<Namespace> => {
+    await mkdir(folderOf(name), { recursive: true });
+    const known = held.get(name);
+    if (known && namespaceInodeOf(known.pid) === known.inode) return known;
+    const pid = await findSurvivor(name);
+    const namespace = await startHolder(titleOf(name), pid ? inside({ pid }, []) : ['unshare', '--net']);
+    held.set(name, namespace);
+    await writeFile(join(folderOf(name), 'inode'), namespace.inode);
+    return namespace;
+  };
+
+  return {
+    names: async () => [...new Set([...held.keys(), ...(await readdir(runDirectory).catch(() => []))])],
+    folderOf,
+    ensure,
+    async release(name) {
+      const { pid, inode } = await ensure(name);
+      if (membersOf(inode).length > 1) return;
+      await endProcess(pid);
+      held.delete(name);
+      await rm(folderOf(name), { recursive: true, force: true });
+    },
+  };
+};
