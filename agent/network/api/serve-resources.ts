@@ -1,0 +1,182 @@
+/** The eight kinds of resources, each joined to its view and its use cases, and the actions of routers. */
+import type { RouterInterfaceBody, UpdateBody } from '../../../proto/rest/network/bodies.ts';
+import { networkRoutes } from '../../../proto/rest/network.ts';
+import { invalidInput } from '../errors.ts';
+import {
+  getNetwork,
+  getSubnet,
+  getSubnetPool,
+  requireAdminFor,
+  visibleNetworks,
+  visibleSubnetPools,
+  visibleSubnets,
+} from '../model/access.ts';
+import {
+  floatingIps,
+  networks,
+  ports,
+  routers,
+  rules,
+  securityGroups,
+  subnetPools,
+  subnets,
+} from '../model/collections.ts';
+import type { Caller } from '../port.ts';
+import { createFloatingIp, deleteFloatingIp, updateFloatingIp } from '../resources/floating-ips.ts';
+import { createNetwork, deleteNetwork, updateNetwork } from '../resources/networks.ts';
+import type { PortBody } from '../resources/port-settings.ts';
+import { createPort, deletePort, updatePort } from '../resources/ports.ts';
+import { addInterface, removeInterface } from '../resources/router-interfaces.ts';
+import { changeRoutes, createRouter, deleteRouter, updateRouter } from '../resources/routers.ts';
+import { createRule, deleteRule } from '../resources/rules.ts';
+import {
+  createSecurityGroup,
+  defaultGroupId,
+  deleteSecurityGroup,
+  ensureDefaultGroup,
+  updateSecurityGroup,
+} from '../resources/security-groups.ts';
+import { createSubnetPool, deleteSubnetPool, updateSubnetPool } from '../resources/subnet-pools.ts';
+import { createSubnet, deleteSubnet, updateSubnet } from '../resources/subnets.ts';
+import { unwrap } from './body.ts';
+import type { ApiParts, Call, Serve } from './context.ts';
+import { changeResource, serveResource } from './serve-resource.ts';
+import {
+  floatingIpView,
+  networkView,
+  portView,
+  render,
+  routerView,
+  ruleView,
+  securityGroupView,
+  subnetPoolView,
+  subnetView,
+} from './views.ts';
+
+/** As in Neutron, the first listing of a project's groups creates its default group. */
+const withDefaultGroup = async ({ store, caller, request: { query } }: Call): Promise<void> => {
+  const projectId =
+    (caller.isAdmin && (query.get('project_id') ?? query.get('tenant_id'))) || caller.projectId;
+  if (!(await defaultGroupId(store.reader(), projectId)))
+    await store.transact(projectId, (tx) => ensureDefaultGroup(tx, projectId));
+};
+
+const serveRouters = (serve: Serve): void => {
+  const api = { kind: 'router', collection: routers } as const;
+  serveResource(serve, {
+    ...api,
+    view: routerView,
+    create: createRouter,
+    update: updateRouter,
+    delete: deleteRouter,
+  });
+  for (const action of ['add', 'remove'] as const) {
+    serve(networkRoutes[`${action}RouterInterface`], async (call) => {
+      const body = call.body as RouterInterfaceBody;
+      const port = await changeResource(api, call, `${action}_interface`, (tx, router) =>
+        action === 'add' ? addInterface(tx, call.caller, router, body) : removeInterface(tx, router, body),
+      );
+      const subnetIds = port.fixedIps.map(({ subnetId }) => subnetId);
+      const owner = { project_id: port.projectId, tenant_id: port.projectId };
+      return {
+        body: {
+          id: call.id,
+          ...owner,
+          port_id: port.id,
+          network_id: port.networkId,
+          subnet_id: subnetIds[0],
+          subnet_ids: subnetIds,
+        },
+      };
+    });
+    serve(networkRoutes[`${action}ExtraRoutes`], async (call) => {
+      const { routes } = unwrap(call.body, 'router') as UpdateBody<'router'>;
+      const router = await changeResource(api, call, 'update', (tx, current) =>
+        changeRoutes(tx, call.caller, current, action, routes ?? []),
+      );
+      return { body: { router: await render(routerView, router, { ...call, reader: call.store.reader() }) } };
+    });
+  }
+};
+
+const servePorts = (serve: Serve, { members }: ApiParts): void => {
+  const withHostId = <Body extends PortBody>(caller: Caller, body: Body): Body => {
+    const name = body['binding:host_id'];
+    if (!name) return name === undefined ? body : { ...body, hostId: null };
+    requireAdminFor(caller, { 'binding:host_id': true });
+    const host = members.list().find((member) => member.name === name);
+    if (!host) throw invalidInput(`there is no host named '${name}'`);
+    return { ...body, hostId: host.hostId };
+  };
+  serveResource(serve, {
+    kind: 'port',
+    collection: ports,
+    view: portView,
+    create: (tx, caller, body) => createPort(tx, caller, withHostId(caller, body)),
+    update: (tx, caller, port, body) => updatePort(tx, caller, port, withHostId(caller, body)),
+    delete: deletePort,
+  });
+};
+
+export const serveResources = (serve: Serve, parts: ApiParts): void => {
+  serveResource(serve, {
+    kind: 'network',
+    collection: networks,
+    view: networkView,
+    get: getNetwork,
+    visible: visibleNetworks,
+    create: createNetwork,
+    update: updateNetwork,
+    delete: deleteNetwork,
+  });
+  serveResource(serve, {
+    kind: 'subnet',
+    collection: subnets,
+    view: subnetView,
+    filters: {
+      shared: async ({ networkId }, { reader }) => (await networks.get(reader, networkId))?.isShared,
+    },
+    get: getSubnet,
+    visible: visibleSubnets,
+    create: createSubnet,
+    update: updateSubnet,
+    delete: deleteSubnet,
+  });
+  serveResource(serve, {
+    kind: 'subnetpool',
+    collection: subnetPools,
+    view: subnetPoolView,
+    get: getSubnetPool,
+    visible: visibleSubnetPools,
+    create: createSubnetPool,
+    update: updateSubnetPool,
+    delete: deleteSubnetPool,
+  });
+  serveResource(serve, {
+    kind: 'floatingip',
+    collection: floatingIps,
+    view: floatingIpView,
+    create: createFloatingIp,
+    update: updateFloatingIp,
+    delete: deleteFloatingIp,
+  });
+  serveResource(serve, {
+    kind: 'security_group',
+    collection: securityGroups,
+    view: securityGroupView,
+    beforeList: withDefaultGroup,
+    create: createSecurityGroup,
+    update: updateSecurityGroup,
+    delete: deleteSecurityGroup,
+  });
+  serveResource(serve, {
+    kind: 'security_group_rule',
+    collection: rules,
+    view: ruleView,
+    beforeList: withDefaultGroup,
+    create: createRule,
+    delete: deleteRule,
+  });
+  servePorts(serve, parts);
+  serveRouters(serve);
+};

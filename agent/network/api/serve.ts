@@ -1,0 +1,73 @@
+/** Network v2.0 (OpenStack Neutron). */
+import { collectionPath, networkRoutes as routes } from '../../../proto/rest/network.ts';
+import { apiPrefix } from '../../../proto/rest/route.ts';
+import type { ApiServer } from '../../http/port.ts';
+import { notFound } from '../errors.ts';
+import { type ApiParts, callOf, type Serve } from './context.ts';
+import { serveProjects } from './serve-projects.ts';
+import { serveResources } from './serve-resources.ts';
+
+/** Clients decide by these aliases which calls and attributes to use. */
+const extensions = Object.entries({
+  'allowed-address-pairs': 'Allowed address pairs',
+  'auto-allocated-topology': 'Auto-allocated topology',
+  binding: 'Port binding',
+  'default-subnetpools': 'Default subnet pools',
+  'empty-string-filtering': 'Filtering by empty values',
+  'ext-gw-mode': 'Gateways without SNAT',
+  'external-net': 'External networks',
+  extra_dhcp_opt: 'Extra DHCP options',
+  extraroute: 'Extra routes',
+  'extraroute-atomic': 'Adding and removing extra routes',
+  'filter-validation': 'Validation of filters',
+  'ip-substring-filtering': 'Filtering ports by a part of an address',
+  'net-mtu': 'Network MTU',
+  'net-mtu-writable': 'Setting the network MTU',
+  pagination: 'Paging',
+  'port-security': 'Port security',
+  'port-security-groups-filtering': 'Filtering ports by security group',
+  'project-id': 'The project_id attribute',
+  provider: 'Provider networks',
+  quota_details: 'Quota usage',
+  quotas: 'Quotas',
+  'revision-if-match': 'Conditional changes',
+  router: 'Routers and floating IPs',
+  'security-group': 'Security groups',
+  sorting: 'Sorting',
+  'standard-attr-description': 'Descriptions',
+  'standard-attr-revisions': 'Revision numbers',
+  'standard-attr-tag': 'Tags',
+  'standard-attr-timestamp': 'Timestamps',
+  subnet_allocation: 'Subnet pools',
+}).map(([alias, name]) => ({ alias, name, description: name, updated: '2026-12-25T00:00:00Z', links: [] }));
+
+const coreKinds = ['network', 'subnet', 'port', 'subnetpool'];
+
+const selfLinks = (origin: string, path: string): object[] => [
+  { rel: 'self', href: `${origin}${apiPrefix.network}/v2.0${path}` },
+];
+
+export const serveNetworkApi = (parts: ApiParts & { readonly http: ApiServer }): void => {
+  const serve: Serve = (route, handler) =>
+    parts.http.serve(route, async (request) => handler(callOf(parts, request)));
+  parts.http.serve(routes.listVersions, async ({ origin }) => ({
+    body: { versions: [{ id: 'v2.0', status: 'CURRENT', links: selfLinks(origin, '/') }] },
+  }));
+  serve(routes.showVersion, async ({ request: { origin } }) => ({
+    body: {
+      resources: coreKinds.map((name) => ({
+        name,
+        collection: `${name}s`,
+        links: selfLinks(origin, collectionPath(name)),
+      })),
+    },
+  }));
+  serve(routes.listExtensions, async () => ({ body: { extensions } }));
+  serve(routes.showExtension, async ({ id }) => {
+    const extension = extensions.find(({ alias }) => alias === id);
+    if (!extension) throw notFound('ExtensionNotFound', `Extension ${id} is not supported.`);
+    return { body: { extension } };
+  });
+  serveResources(serve, parts);
+  serveProjects(serve);
+};
