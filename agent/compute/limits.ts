@@ -73,3 +73,18 @@ export const flavorsMax = 1000;
 export const patternCharsMax = 255;
 /** A create answers when the server's record stands; a client waits no longer than this for it. */
 export const recordTimeoutMs = 20 * secondMs;
+
+// --- networking ---
+/** Leaves a machine enough PCI slots for its disks. */
+export const nicsPerServerMax = 16;
+/** How long a request waits for the host to hot-plug a NIC. */
+export const reconcileTimeoutMs = 30 * secondMs;
+/** Metadata requests of one guest that may wait for their turn. */
+export const metadataWaitersMax = 32;
+/** Nova stores the password in four fields of 255 bytes. */
+export const guestPasswordBytesMax = 1020;
+
+// --- sweeper ---
+export const sweepPeriodMs = 30 * secondMs;
+/** A build without a live host fails after this: long enough for an agent to restart and resume it. */
+export const abandonedAfterMs = 2 * minuteMs;

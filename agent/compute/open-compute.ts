@@ -1,18 +1,22 @@
 /** Compute v2.1: joins records, use cases, this host's keeper and the routes. */
+
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { computeRoutes } from '../../proto/rest/compute.ts';
 import type { Route } from '../../proto/rest/route.ts';
 import type { ContentStore } from '../chunk/port.ts';
-import type { Sagas } from '../flow/port.ts';
+import type { Reconciler, Sagas } from '../flow/port.ts';
 import type { ApiServer, ErrorShape, Handler } from '../http/port.ts';
 import { novaShape } from '../http/shape.ts';
 import type { Journal } from '../journal/port.ts';
+import type { Formats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
+import type { Fabric } from '../network/fabric/port.ts';
+import type { Network } from '../network/port.ts';
 import type { Rpc } from '../peer/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { KeyValue } from '../store/key-value.ts';
-import type { Tables } from '../table/port.ts';
+import type { LedKeys, Tables } from '../table/port.ts';
 import type { Context, Serve } from './api/context.ts';
 import { handlers } from './api/handlers.ts';
 import { microversionHeaders, oldest, readMicroversion } from './api/microversion.ts';
@@ -26,19 +30,30 @@ import type { DriverSettings, Hypervisor } from './hypervisor/port.ts';
 import { openHypervisor } from './hypervisor/registry.ts';
 import { openKeyPairs } from './key-pair/key-pairs.ts';
 import type { KeyAlgorithm } from './key-pair/ssh-key.ts';
+import { openMetadataService } from './metadata/service.ts';
 import { openPromises } from './place/promises.ts';
 import { openRecords } from './records.ts';
+import { openBaseImages } from './server/base-images.ts';
 import { createSaga } from './server/create-saga.ts';
 import { openCreateServer, openRecordings } from './server/create-server.ts';
+import { asObserved } from './server/host-status.ts';
+import { openInterfaces } from './server/interfaces.ts';
+import { asNovaError } from './server/server-ports.ts';
+import { statusOf } from './server/server-state.ts';
 import { openServers } from './server/servers.ts';
+import { startSweeper } from './server/sweeper.ts';
 
 export interface ComputeParts {
   readonly runtime: Runtime;
-  readonly tables: Tables;
+  readonly tables: Tables & LedKeys;
   readonly rpc: Rpc;
   readonly members: Members;
   readonly images: BootImages;
-  readonly content: Pick<ContentStore, 'read'>;
+  readonly content: Pick<ContentStore, 'read' | 'retain' | 'release'>;
+  readonly formats: Formats;
+  readonly network: Network;
+  /** Undefined without root: servers then get user-mode networking and a config drive. */
+  readonly fabric?: Fabric | undefined;
   readonly sagas: Sagas;
   /** This host's own, for its claims. */
   readonly keyValue: KeyValue;
@@ -65,6 +80,8 @@ export interface Compute {
   /** The keeper begins: when tables and images can be read. */
   start(): void;
   vitals(): ComputeVitals;
+  /** The servers of any host, dead ones included. Throws QUORUM_MISSED. */
+  serversOn(hostId: string): Promise<{ id: string; name: string; status: string }[]>;
   /** Machines run on. */
   stop(): Promise<void>;
 }
@@ -86,7 +103,9 @@ const serveRoutes = (http: ApiServer, context: Context): void => {
   const serve = (route: Route, handler: Serve): void => {
     const served: Handler<Route> = async (request) => {
       const version = readMicroversion(request.headers);
-      const answer = await handler(context, request, version);
+      const answer = await handler(context, request, version).catch((thrown: unknown) => {
+        throw asNovaError(thrown);
+      });
       return {
         ...answer,
         headers: {
@@ -107,10 +126,12 @@ const serveRoutes = (http: ApiServer, context: Context): void => {
 };
 
 export const openCompute = async (parts: ComputeParts, settings: ComputeSettings): Promise<Compute> => {
-  const { runtime, rpc, members, journal } = parts;
+  const { runtime, rpc, members, journal, network } = parts;
   const { directory } = settings;
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const records = openRecords(parts.tables);
+  const baseImages = openBaseImages({ ...parts, records });
+  const shared = { ...parts, records, baseImages, ports: network.ports, hosts: openHostCalls(rpc) };
   const claims = openClaims(parts.keyValue);
   const capacity = (): Room => settings.capacity ?? measureRoom(directory, settings);
 
@@ -119,41 +140,54 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
     (await openHypervisor({ runtime }, { directory: join(directory, 'machines'), accel: settings.accel }));
   if ('refusal' in hypervisor) runtime.log.warn('this host runs no machines', { why: hypervisor.refusal });
 
+  let sweeper: Reconciler | undefined;
   let keeper: Keeper | undefined;
   const host: HostCompute =
     'refusal' in hypervisor
       ? hypervisor
-      : { hypervisor, keeper: { poke: (serverId) => keeper?.poke(serverId) } };
+      : {
+          hypervisor,
+          keeper: {
+            poke: (serverId) => keeper?.poke(serverId),
+            reconcile: async (serverId) => keeper?.reconcile(serverId),
+          },
+        };
   serveHostCalls({ rpc, clock: runtime.clock, claims, host, capacity });
 
-  const hosts = openHostCalls(rpc);
+  parts.fabric?.serveMetadata(openMetadataService(shared));
+
   const promises = openPromises({ clock: runtime.clock, members });
   const recordings = openRecordings();
   const { sagas } = parts;
-  sagas.define(createSaga({ runtime, records, members, hosts, promises, recorded: recordings.settle }));
+  sagas.define(createSaga({ ...shared, promises, recorded: recordings.settle }));
 
-  const serverUses = openServers({ runtime, records, members, hosts });
+  const serverUses = openServers(shared);
   const flavorUses = openFlavors(records);
   const keyPairs = openKeyPairs({ records, runtime }, { algorithm: settings.keyAlgorithm ?? 'ed25519' });
   const uses = { servers: serverUses, flavors: flavorUses, keyPairs };
-  const create = openCreateServer({ runtime, members, sagas, images: parts.images, recordings, ...uses });
-  serveRoutes(parts.http, { members, journal, create, ...uses });
+  const create = openCreateServer({ ...shared, recordings, ...uses });
+  const interfaces = openInterfaces({ ...shared, ...uses });
+  serveRoutes(parts.http, { members, journal, network, interfaces, create, ...uses });
 
   return {
     bootstrap: () => flavorUses.bootstrap(),
     start() {
+      sweeper ??= startSweeper(shared);
       if ('refusal' in hypervisor || keeper) return;
-      const imageFiles = openImageFiles(
-        { runtime, images: parts.images, content: parts.content },
-        { directory: join(directory, 'images') },
-      );
-      keeper = startKeeper(
-        { runtime, records, claims, hypervisor, imageFiles, journal, capacity },
-        { self: rpc.self },
-      );
+      const imageFiles = openImageFiles(parts, { directory: join(directory, 'images') });
+      keeper = startKeeper({ ...shared, claims, hypervisor, imageFiles, capacity }, { self: rpc.self });
     },
     vitals: () => vitalsOf(claims, capacity(), hypervisor),
+    async serversOn(hostId) {
+      const servers = await serverUses.listHost(hostId);
+      return servers.map((server) => ({
+        id: server.id,
+        name: server.name,
+        status: statusOf(asObserved(members, server)),
+      }));
+    },
     async stop() {
+      await sweeper?.stop();
       await keeper?.stop();
       if (!('refusal' in hypervisor)) await hypervisor.close();
     },

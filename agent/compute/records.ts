@@ -3,6 +3,7 @@
  *
  *   server           registers  pk project           sk server id   the API's record: what is wanted and what is so
  *   server-boot      rows       pk server id         sk "boot"      user data and password: large, read once
+ *   server-base      rows       pk server id         sk "boot"      the chunks of its image, which it keeps alive
  *   server-index     rows       pk first 2 digits    sk server id   which project: for admins, over all projects
  *   server-by-host   rows       pk host              sk server id   which project: what a host that lost its disk had
  *   flavor           registers  pk "flavor"          sk flavor id
@@ -11,7 +12,9 @@
  *
  * Reservations of room are no rows: each host keeps its own in its local store (`claims.ts`).
  */
+
 import type { Registers, Rows, Tables } from '../table/port.ts';
+import type { StoredImage } from './host/image-files.ts';
 
 export interface Flavor {
   readonly id: string;
@@ -35,8 +38,8 @@ export interface KeyPair {
   readonly createdAtMs: number;
 }
 
-/** Nova's vm_state, as far as it occurs here. */
-export type VmState = 'building' | 'active' | 'stopped' | 'paused' | 'error';
+/** Nova's vm_state, as far as it occurs here. `unknown` is never stored: see `asObserved`. */
+export type VmState = 'building' | 'active' | 'stopped' | 'paused' | 'error' | 'unknown';
 
 /** Nova's task_state: what the keeper is about to do. Null: nothing, other requests may come. */
 export type TaskState =
@@ -76,8 +79,18 @@ export interface Server {
   readonly diskConfig: 'AUTO' | 'MANUAL';
   readonly accessIPv4: string;
   readonly accessIPv6: string;
-  /** Null: no network was wanted. */
+  /** The user-mode NIC of a server created at format level 1. Null for all later servers, which have ports. */
   readonly macAddress: string | null;
+  /** The ports that it was created with, in the order of its NICs. */
+  readonly bootPortIds?: readonly string[];
+  /** Ports that its host is to unplug and then release. */
+  readonly detachingPortIds?: readonly string[];
+  /** Absent in format 1, where every server has one. */
+  readonly hasConfigDrive?: boolean;
+  /** Its host has retained the image's chunks, if they still existed. Format 1 did not. */
+  readonly isBaseRetained?: boolean;
+  /** What the guest posted to the metadata service, usually encrypted with its key pair. */
+  readonly guestPassword?: string;
   /** Zone that was asked for. */
   readonly availabilityZone: string | null;
   /** The one that runs it; null before placement and after a build that failed. */
@@ -103,6 +116,7 @@ export interface ServerRef {
 export interface Records {
   readonly servers: Registers<Server>;
   readonly boots: Rows<ServerBoot>;
+  readonly bases: Rows<StoredImage & { readonly isRetained: boolean }>;
   readonly index: Rows<ServerRef>;
   readonly byHost: Rows<ServerRef>;
   readonly flavors: Registers<Flavor>;
@@ -111,6 +125,7 @@ export interface Records {
 }
 
 export const flavorPartition = 'flavor';
+export const indexTable = 'server-index';
 export const bootKey = 'boot';
 /** 256 partitions: so many creates in a second do not meet on one. */
 export const indexPartition = (serverId: string): string => serverId.slice(0, 2);
@@ -121,9 +136,16 @@ export const indexPartitions: readonly string[] = Array.from({ length: 256 }, (_
 export const openRecords = (tables: Tables): Records => ({
   servers: tables.registers({ name: 'server' }),
   boots: tables.rows({ name: 'server-boot' }),
-  index: tables.rows({ name: 'server-index' }),
+  bases: tables.rows({ name: 'server-base' }),
+  index: tables.rows({ name: indexTable }),
   byHost: tables.rows({ name: 'server-by-host' }),
   flavors: tables.registers({ name: 'flavor', wide: true }),
   flavorNames: tables.registers({ name: 'flavor-name', wide: true }),
   keyPairs: tables.registers({ name: 'key-pair' }),
 });
+
+/** Looks a server up in any project. */
+export const findServer = async (records: Records, id: string): Promise<Server | undefined> => {
+  const ref = await records.index.get(indexPartition(id), id);
+  return ref && records.servers.get(ref.projectId, id);
+};

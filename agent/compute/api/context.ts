@@ -1,8 +1,8 @@
 /** What the handlers of compute share. */
 
+import { ShoalError } from '../../../proto/error.ts';
 import type { CreateServer } from '../../../proto/rest/compute/server.ts';
 import type { Route } from '../../../proto/rest/route.ts';
-import { textOf } from '../../base/text.ts';
 import {
   type ApiAnswer,
   type ApiRequest,
@@ -13,10 +13,15 @@ import {
 } from '../../http/port.ts';
 import type { Journal } from '../../journal/port.ts';
 import type { Members } from '../../membership/port.ts';
+import type { Caller, Network } from '../../network/port.ts';
 import type { Flavors } from '../flavors.ts';
 import type { KeyPairs } from '../key-pair/key-pairs.ts';
 import type { Created } from '../server/create-server.ts';
-import type { Servers } from '../server/servers.ts';
+import { asObserved } from '../server/host-status.ts';
+import type { Interfaces } from '../server/interfaces.ts';
+import { portsOf } from '../server/server-ports.ts';
+import { projectOf, type Servers } from '../server/servers.ts';
+import type { ServerWithPorts } from './addresses.ts';
 import type { Microversion } from './microversion.ts';
 import type { Viewer } from './server-view.ts';
 
@@ -24,6 +29,8 @@ export interface Context {
   readonly members: Members;
   readonly journal: Journal;
   readonly servers: Servers;
+  readonly interfaces: Interfaces;
+  readonly network: Network;
   readonly flavors: Flavors;
   readonly keyPairs: KeyPairs;
   create(principal: Principal, body: CreateServer, signal: AbortSignal): Promise<Created>;
@@ -44,9 +51,26 @@ export const viewerOf = (context: Context, request: ApiRequest): Viewer => ({
 /** The router gives each name of a path a value. */
 export const param = (request: ApiRequest, name: string): string => request.params[name] ?? '';
 
-/** Nova's booleans in bodies and queries. */
-export const isTrue = (value: unknown): boolean =>
-  value === true || /^(1|t|true|y|yes|on)$/i.test(textOf(value));
+/** One action on a server. `value` is what the body has under the action's name. */
+export type Act = (context: Context, request: ApiRequest, value: unknown) => Promise<ApiAnswer>;
+
+export const textArgument = (value: unknown, name: string): string => {
+  const text = (value as Record<string, unknown> | null)?.[name];
+  if (typeof text === 'string' && text.trim() !== '' && text.length <= 255) return text;
+  throw new ShoalError('BAD_REQUEST', `The action needs "${name}", a text of 1 to 255 characters`);
+};
+
+/** Who calls the Network service. An admin who works on another project's resource acts in that project. */
+export const callerOf = (request: ApiRequest, resource?: { readonly projectId: string }): Caller => ({
+  projectId: resource?.projectId ?? projectOf(principalOf(request)),
+  isAdmin: isAdmin(principalOf(request)),
+});
+
+/** The server that the path names, as clients see it. */
+export const serverOf = async (context: Context, request: ApiRequest): Promise<ServerWithPorts> => {
+  const server = await context.servers.show(principalOf(request), param(request, 'serverId'));
+  return { ...asObserved(context.members, server), ports: await portsOf(context.network.ports, server) };
+};
 
 /** An accepted change, for the journal. */
 export const record = (

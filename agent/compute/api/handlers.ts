@@ -1,9 +1,14 @@
 /** Which function answers which route of the table. */
+
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import type { Serve } from './context.ts';
 import * as action from './serve-action.ts';
 import * as cloud from './serve-cloud.ts';
 import * as flavors from './serve-flavors.ts';
+import * as floatingIps from './serve-floating-ips.ts';
+import * as interfaces from './serve-interfaces.ts';
+import * as networks from './serve-networks.ts';
+import * as groups from './serve-security-groups.ts';
 import * as servers from './serve-servers.ts';
 import * as versions from './serve-versions.ts';
 
@@ -35,6 +40,30 @@ export const handlers = {
   showMetadataItem: servers.showMetadataItem,
   setMetadataItem: servers.setMetadataItem,
   deleteMetadataItem: servers.deleteMetadataItem,
+  listInterfaces: interfaces.listInterfaces,
+  showInterface: interfaces.showInterface,
+  attachInterface: interfaces.attachInterface,
+  detachInterface: interfaces.detachInterface,
+  showSshForward: interfaces.showSshForward,
+  showPassword: interfaces.showPassword,
+  clearPassword: interfaces.clearPassword,
+  listSecurityGroups: groups.listSecurityGroups,
+  listServerSecurityGroups: groups.listServerSecurityGroups,
+  showSecurityGroup: groups.showSecurityGroup,
+  createSecurityGroup: groups.createSecurityGroup,
+  updateSecurityGroup: groups.updateSecurityGroup,
+  deleteSecurityGroup: groups.deleteSecurityGroup,
+  createSecurityGroupRule: groups.createSecurityGroupRule,
+  deleteSecurityGroupRule: groups.deleteSecurityGroupRule,
+  listFloatingIps: floatingIps.listFloatingIps,
+  showFloatingIp: floatingIps.showFloatingIp,
+  createFloatingIp: floatingIps.createFloatingIp,
+  deleteFloatingIp: floatingIps.deleteFloatingIp,
+  listFloatingIpPools: floatingIps.listFloatingIpPools,
+  listNetworks: networks.listNetworks,
+  showNetwork: networks.showNetwork,
+  listTenantNetworks: networks.listNetworks,
+  showTenantNetwork: networks.showNetwork,
   showLimits: cloud.showLimits,
   showQuotas: cloud.showQuotas,
   showDefaultQuotas: cloud.showDefaultQuotas,

@@ -1,12 +1,13 @@
 /** `POST /servers/ID/action`: one key names what to do. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { textOf } from '../../base/text.ts';
-import { type ApiAnswer, type ApiRequest, principalOf } from '../../http/port.ts';
+import { principalOf } from '../../http/port.ts';
 import type { RequestName } from '../server/server-state.ts';
-import { type Context, param, record, type Serve } from './context.ts';
-
-type Act = (context: Context, request: ApiRequest, value: unknown) => Promise<ApiAnswer>;
+import { type Act, param, record, type Serve } from './context.ts';
+import { addFloatingIp, removeFloatingIp } from './serve-floating-ips.ts';
+import { addSecurityGroup, removeSecurityGroup } from './serve-security-groups.ts';
 
 const request =
   (name: RequestName): Act =>
@@ -50,6 +51,10 @@ const actions: Readonly<Record<string, Act>> = {
   'os-start': request('start'),
   'os-stop': request('stop'),
   reboot,
+  addFloatingIp,
+  removeFloatingIp,
+  addSecurityGroup,
+  removeSecurityGroup,
   pause: request('pause'),
   unpause: request('unpause'),
   'os-getConsoleOutput': getConsole,
@@ -57,9 +62,9 @@ const actions: Readonly<Record<string, Act>> = {
 
 /** Nova's other actions: known, and not served yet. */
 const unserved: ReadonlySet<string> = new Set(
-  `addFixedIp addFloatingIp addSecurityGroup changePassword confirmResize createBackup createImage evacuate
+  `addFixedIp changePassword confirmResize createBackup createImage evacuate
   forceDelete injectNetworkInfo lock migrate os-getRDPConsole os-getSPICEConsole os-getSerialConsole
-  os-getVNCConsole os-migrateLive os-resetState rebuild removeFixedIp removeFloatingIp removeSecurityGroup
+  os-getVNCConsole os-migrateLive os-resetState rebuild removeFixedIp
   rescue resetNetwork resize restore resume revertResize shelve shelveOffload suspend trigger_crash_dump
   unlock unrescue unshelve`.split(/\s+/),
 );

@@ -1,11 +1,13 @@
 /** Flavors and key pairs over HTTP. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { textOf } from '../../base/text.ts';
 import { isAdmin, principalOf } from '../../http/port.ts';
 import type { Flavor } from '../records.ts';
-import { isTrue, param, record, type Serve } from './context.ts';
+import { isTrue } from '../server/server-request.ts';
+import { param, record, type Serve } from './context.ts';
 import { viewFlavor, viewFlavorBrief, viewKeyPair, viewKeyPairBrief } from './server-view.ts';
 
 type Routes = typeof computeRoutes;

@@ -1,15 +1,19 @@
 /** Servers over HTTP. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { type ApiAnswer, type ApiRequest, principalOf } from '../../http/port.ts';
 import type { Server } from '../records.ts';
+import { asObserved } from '../server/host-status.ts';
+import { inNicOrder } from '../server/server-ports.ts';
+import { isTrue, securityGroupsOf } from '../server/server-request.ts';
 import { projectOf } from '../server/servers.ts';
-import { type Context, isTrue, param, record, type Serve, viewerOf } from './context.ts';
+import { plainAddressesOf, type ServerWithPorts } from './addresses.ts';
+import { type Context, param, record, type Serve, serverOf, viewerOf } from './context.ts';
 import { pickServers } from './server-listing.ts';
 import {
   hostNameOf,
   linksOf,
-  plainAddressesOf,
   type Viewer,
   viewServer,
   viewServerBrief,
@@ -18,11 +22,25 @@ import {
 
 type Routes = typeof computeRoutes;
 
+/** Reads the ports once for each project. */
+const withPorts = async (context: Context, servers: readonly Server[]): Promise<ServerWithPorts[]> => {
+  const found: ServerWithPorts[] = [];
+  for (const [projectId, group] of Map.groupBy(servers, (server) => server.projectId)) {
+    const ports = Map.groupBy(await context.network.ports.ofProject(projectId), (port) => port.deviceId);
+    for (const server of group)
+      found.push({
+        ...asObserved(context.members, server),
+        ports: inNicOrder(server, ports.get(server.id) ?? []),
+      });
+  }
+  return found;
+};
+
 const listing = async (
   context: Context,
   request: ApiRequest,
   path: string,
-  view: (server: Server, viewer: Viewer) => unknown,
+  view: (server: ServerWithPorts, viewer: Viewer) => unknown,
 ): Promise<ApiAnswer> => {
   const principal = principalOf(request);
   const { query } = request;
@@ -36,7 +54,7 @@ const listing = async (
     );
   const servers = await (all ? context.servers.listAll() : context.servers.listProject(projectOf(principal)));
   const names = { hostName: (hostId: string | null) => hostNameOf(context.members, hostId) };
-  const { page, more } = pickServers(servers, query, viewer, names);
+  const { page, more } = pickServers(await withPorts(context, servers), query, viewer, names);
   const last = page.at(-1);
   const next = new URLSearchParams(query);
   if (last) next.set('marker', last.id);
@@ -62,6 +80,7 @@ export const createServer: Serve<Routes['createServer']> = async (context, reque
   if (!first) throw new Error('a request for servers made none');
   if (isTrue(request.body.server.return_reservation_id))
     return { body: { reservation_id: `r-${first.id.slice(0, 8)}` } };
+  const groups = securityGroupsOf(request.body.server);
   const links = linksOf(request.origin, `servers/${first.id}`);
   return {
     headers: { Location: links[0]?.href ?? '' },
@@ -70,7 +89,7 @@ export const createServer: Serve<Routes['createServer']> = async (context, reque
         id: first.id,
         links,
         'OS-DCF:diskConfig': first.diskConfig,
-        security_groups: [{ name: 'default' }],
+        security_groups: (groups.length > 0 ? groups : ['default']).map((name) => ({ name })),
         adminPass: adminPassword,
       },
     },
@@ -81,7 +100,7 @@ const shown = (context: Context, request: ApiRequest): Promise<Server> =>
   context.servers.show(principalOf(request), param(request, 'serverId'));
 
 export const showServer: Serve = async (context, request) => ({
-  body: { server: viewServerDetail(await shown(context, request), viewerOf(context, request)) },
+  body: { server: viewServerDetail(await serverOf(context, request), viewerOf(context, request)) },
 });
 
 export const updateServer: Serve<Routes['updateServer']> = async (context, request) => {
@@ -98,7 +117,7 @@ export const updateServer: Serve<Routes['updateServer']> = async (context, reque
     }),
   );
   record(context, request, 'server.update', server.id, request.body.server);
-  return { body: { server: viewServer(server, viewerOf(context, request)) } };
+  return { body: { server: viewServer(await serverOf(context, request), viewerOf(context, request)) } };
 };
 
 export const deleteServer: Serve = async (context, request) => {
@@ -108,13 +127,13 @@ export const deleteServer: Serve = async (context, request) => {
 };
 
 export const listAddresses: Serve = async (context, request) => ({
-  body: { addresses: plainAddressesOf(await shown(context, request)) },
+  body: { addresses: plainAddressesOf(await serverOf(context, request)) },
 });
 
 export const showAddresses: Serve = async (context, request) => {
   const network = param(request, 'network');
-  const addresses = plainAddressesOf(await shown(context, request))[network];
-  if (!addresses) throw new ShoalError('NOT_FOUND', 'Network name not found');
+  const addresses = plainAddressesOf(await serverOf(context, request))[network];
+  if (!Array.isArray(addresses)) throw new ShoalError('NOT_FOUND', 'Network name not found');
   return { body: { [network]: addresses } };
 };
 

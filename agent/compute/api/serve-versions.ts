@@ -52,7 +52,14 @@ export const showVersion: Serve = async (_context, { origin, route }) => {
 /** Parts of Nova's API that once were extensions, as far as they are served. */
 const extensions = [
   ['os-availability-zone', 'AvailabilityZone', 'Zones and the hosts in them.'],
-  ['os-config-drive', 'ConfigDrive', 'Every server has a config drive.'],
+  ['os-config-drive', 'ConfigDrive', 'Metadata on a read-only disk.'],
+  ['os-attach-interfaces', 'AttachInterfaces', 'Attach and detach ports.'],
+  ['os-floating-ips', 'FloatingIps', 'Floating IPs of the Network service.'],
+  ['os-floating-ip-pools', 'FloatingIpPools', 'External networks.'],
+  ['os-networks', 'Networks', 'Networks, read only.'],
+  ['os-tenant-networks', 'OSTenantNetworks', 'Networks, read only.'],
+  ['os-security-groups', 'SecurityGroups', 'Security groups of the Network service.'],
+  ['os-server-password', 'ServerPassword', 'The password that a guest has posted.'],
   ['os-console-output', 'ConsoleOutput', 'The log of the serial console.'],
   ['os-extended-availability-zone', 'ExtendedAvailabilityZone', "The zone of a server's host."],
   ['os-extended-server-attributes', 'ExtendedServerAttributes', "A server's host, for admins."],

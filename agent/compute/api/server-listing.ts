@@ -1,10 +1,9 @@
 /** Which servers a listing shows, in which order, and where it goes on: pure, but for reading the query. */
 import { ShoalError } from '../../../proto/error.ts';
 import { listingMax } from '../limits.ts';
-import type { Server } from '../records.ts';
 import { powerStateOf, statusOf } from '../server/server-state.ts';
+import { addressesOf, type ServerWithPorts as Server } from './addresses.ts';
 import { compilePattern } from './pattern.ts';
-import { addressesOf } from './server-view.ts';
 
 type Test = (server: Server) => boolean;
 
@@ -37,7 +36,15 @@ const changedSince = (text: string): Test => {
   return (server) => server.updatedAtMs >= sinceMs;
 };
 
-const firstAddress = (server: Server): string => Object.values(addressesOf(server)).flat()[0]?.addr ?? '';
+const hasAddress =
+  (ipVersion: 4 | 6) =>
+  (pattern: string): Test => {
+    const test = compilePattern(pattern);
+    return (server) =>
+      Object.values(addressesOf(server))
+        .flat()
+        .some(({ version, addr }) => version === ipVersion && test(addr));
+  };
 
 const anyoneMay: Readonly<Record<string, (wanted: string) => Test>> = {
   name: matches(({ name }) => name),
@@ -49,8 +56,8 @@ const anyoneMay: Readonly<Record<string, (wanted: string) => Test>> = {
     (wanted) =>
     ({ image }) =>
       image.id === refOf(wanted),
-  ip: matches(firstAddress),
-  ip6: matches(() => ''),
+  ip: hasAddress(4),
+  ip6: hasAddress(6),
   'changes-since': changedSince,
   uuid: equals(({ id }) => id),
   key_name: equals(({ key }) => key?.name ?? null),

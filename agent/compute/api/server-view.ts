@@ -1,8 +1,11 @@
 /** Records as Nova's JSON. */
+
 import { createHash } from 'node:crypto';
 import type { Member, Members } from '../../membership/port.ts';
 import type { Flavor, KeyPair, Server } from '../records.ts';
+import { groupNamesOf } from '../server/server-ports.ts';
 import { powerStateOf, statusOf } from '../server/server-state.ts';
+import { addressesOf, plainAddressesOf, type ServerWithPorts } from './addresses.ts';
 
 export interface Viewer {
   /** E.g. `http://127.0.0.1:5001`. */
@@ -10,9 +13,6 @@ export interface Viewer {
   readonly isAdmin: boolean;
   readonly members: Pick<Members, 'list'>;
 }
-
-/** QEMU's user network, the same on every host: the guest has this address, and nobody else can reach it there. */
-const userNetwork = { name: 'user', address: '10.0.2.15' } as const;
 
 /** `2026-11-24T12:00:00Z`. */
 export const timeText = (atMs: number): string => new Date(atMs).toISOString().replace(/\.\d+Z$/, 'Z');
@@ -30,28 +30,6 @@ export const memberOf = (members: Pick<Members, 'list'>, hostId: string | null):
 export const hostNameOf = (members: Pick<Members, 'list'>, hostId: string | null): string | null =>
   memberOf(members, hostId)?.name ?? hostId;
 
-export const addressesOf = ({ macAddress, host }: Pick<Server, 'macAddress' | 'host'>) =>
-  macAddress === null || host === null
-    ? {}
-    : {
-        [userNetwork.name]: [
-          {
-            version: 4,
-            addr: userNetwork.address,
-            'OS-EXT-IPS:type': 'fixed',
-            'OS-EXT-IPS-MAC:mac_addr': macAddress,
-          },
-        ],
-      };
-
-export const plainAddressesOf = (server: Server): Record<string, { version: number; addr: string }[]> =>
-  Object.fromEntries(
-    Object.entries(addressesOf(server)).map(([network, list]) => [
-      network,
-      list.map(({ version, addr }) => ({ version, addr })),
-    ]),
-  );
-
 export const viewServerBrief = (server: Server, { origin }: Pick<Viewer, 'origin'>) => ({
   id: server.id,
   name: server.name,
@@ -62,7 +40,7 @@ export const viewServerBrief = (server: Server, { origin }: Pick<Viewer, 'origin
 const hiddenHost = ({ projectId, host }: Server): string =>
   host === null ? '' : createHash('sha224').update(projectId).update(host).digest('hex');
 
-export const viewServer = (server: Server, viewer: Viewer): Record<string, unknown> => {
+export const viewServer = (server: ServerWithPorts, viewer: Viewer): Record<string, unknown> => {
   const { origin } = viewer;
   const bookmark = (path: string) => [{ rel: 'bookmark', href: `${origin}/compute/${path}` }];
   const status = statusOf(server);
@@ -93,14 +71,14 @@ export const viewServer = (server: Server, viewer: Viewer): Record<string, unkno
   };
 };
 
-export const viewServerDetail = (server: Server, viewer: Viewer): Record<string, unknown> => {
+export const viewServerDetail = (server: ServerWithPorts, viewer: Viewer): Record<string, unknown> => {
   const hostName = hostNameOf(viewer.members, server.host);
   return {
     ...viewServer(server, viewer),
     addresses: addressesOf(server),
     key_name: server.key?.name ?? null,
-    config_drive: 'True',
-    security_groups: [{ name: 'default' }],
+    config_drive: server.hasConfigDrive === false ? '' : 'True',
+    security_groups: (server.macAddress ? ['default'] : groupNamesOf(server.ports)).map((name) => ({ name })),
     'os-extended-volumes:volumes_attached': [],
     'OS-EXT-AZ:availability_zone':
       memberOf(viewer.members, server.host)?.card?.zone ?? server.availabilityZone ?? '',

@@ -4,7 +4,7 @@ import type { HostId } from '../../../proto/ids.ts';
 import type { Rpc } from '../../peer/port.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import type { Hypervisor } from '../hypervisor/port.ts';
-import { claimTimeoutMs, consoleAnswerBytesMax, consoleTimeoutMs } from '../limits.ts';
+import { claimTimeoutMs, consoleAnswerBytesMax, consoleTimeoutMs, reconcileTimeoutMs } from '../limits.ts';
 import type { Claims, Room } from './claims.ts';
 import type { Keeper } from './keeper.ts';
 
@@ -20,12 +20,15 @@ export interface HostCalls {
   release(host: string, serverId: string): Promise<void>;
   /** Best effort: the host looks at the server now and not at its next turn. */
   poke(host: string, serverId: string): void;
+  /** Like `poke`, but waits until the host is done. */
+  reconcile(host: HostId, serverId: string): Promise<void>;
+  sshPort(host: HostId, serverId: string): Promise<number | null>;
   console(host: string, serverId: string): Promise<Uint8Array>;
 }
 
 /** What a host that runs machines has; one that cannot says why. */
 export type HostCompute =
-  | { readonly hypervisor: Hypervisor; readonly keeper: Pick<Keeper, 'poke'> }
+  | { readonly hypervisor: Hypervisor; readonly keeper: Pick<Keeper, 'poke' | 'reconcile'> }
   | { readonly refusal: string };
 
 const serverIdIn = (body: unknown): string => {
@@ -71,6 +74,13 @@ export const serveHostCalls = (parts: {
     if (!('refusal' in host)) host.keeper.poke(serverIdIn(body));
     return null;
   });
+  rpc.handle('compute.reconcile', async (_from, body) => {
+    if (!('refusal' in host)) await host.keeper.reconcile(serverIdIn(body));
+    return null;
+  });
+  rpc.handle('compute.sshPort', async (_from, body) =>
+    'refusal' in host ? null : ((await host.hypervisor.sshPort(serverIdIn(body))) ?? null),
+  );
   rpc.handle('compute.console', async (_from, body) => {
     if ('refusal' in host) throw new ShoalError('CONFLICT', `Cannot read a console here: ${host.refusal}`);
     return host.hypervisor.readConsole(serverIdIn(body), consoleAnswerBytesMax);
@@ -85,6 +95,13 @@ export const openHostCalls = (rpc: Rpc): HostCalls => ({
     await rpc.request(host as HostId, 'compute.release', { serverId }, { timeoutMs: claimTimeoutMs });
   },
   poke: (host, serverId) => rpc.notify(host as HostId, 'compute.poke', { serverId }),
+  async reconcile(host, serverId) {
+    await rpc.request(host, 'compute.reconcile', { serverId }, { timeoutMs: reconcileTimeoutMs });
+  },
+  async sshPort(host, serverId) {
+    const port = await rpc.request(host, 'compute.sshPort', { serverId }, { timeoutMs: consoleTimeoutMs });
+    return typeof port === 'number' ? port : null;
+  },
   async console(host, serverId) {
     const answer = await rpc.request(
       host as HostId,

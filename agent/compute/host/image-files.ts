@@ -32,12 +32,18 @@ export interface BootImage {
   } | null;
 }
 
+/** What it takes to write an image to a file. */
+export interface StoredImage {
+  readonly record: Pick<BootImage, 'id' | 'diskFormat' | 'data'>;
+  readonly content: Content;
+}
+
 /** What compute needs of the image service. */
 export interface BootImages {
   /** Throws NOT_FOUND, also for one that the caller may not see. */
   get(principal: Principal, id: string): Promise<BootImage>;
   /** For a host that builds: any image. Throws NOT_FOUND, CONFLICT. */
-  open(id: string): Promise<{ readonly record: BootImage; readonly content: Content }>;
+  open(id: string): Promise<StoredImage>;
 }
 
 export interface ImageFile {
@@ -48,8 +54,8 @@ export interface ImageFile {
 }
 
 export interface ImageFiles {
-  /** Fetched at most once at a time; throws what the image service throws, DAMAGED, DISK_FULL, BAD_REQUEST. */
-  fetch(imageId: string, signal: AbortSignal): Promise<ImageFile>;
+  /** Fetched at most once at a time; throws DAMAGED, DISK_FULL, BAD_REQUEST. */
+  fetch(image: StoredImage, signal: AbortSignal): Promise<ImageFile>;
   /** Removes what is in no use and idle, and what fetches that died left. */
   prune(pathsInUse: ReadonlySet<string>): Promise<void>;
 }
@@ -61,7 +67,6 @@ export const isBootFormat = (format: string | null): format is 'qcow2' | 'raw' =
 export const openImageFiles = (
   parts: {
     readonly runtime: Runtime;
-    readonly images: Pick<BootImages, 'open'>;
     readonly content: Pick<ContentStore, 'read'>;
   },
   settings: { readonly directory: string },
@@ -73,7 +78,7 @@ export const openImageFiles = (
 
   const download = async (
     path: string,
-    image: BootImage,
+    image: StoredImage['record'],
     data: NonNullable<BootImage['data']>,
     read: () => AsyncIterable<Uint8Array>,
   ): Promise<void> => {
@@ -112,13 +117,12 @@ export const openImageFiles = (
   };
 
   return {
-    async fetch(imageId, signal) {
-      const { record, content } = await parts.images.open(imageId);
+    async fetch({ record, content }, signal) {
       const { data, diskFormat } = record;
       if (!data || !isBootFormat(diskFormat))
         throw new ShoalError(
           'BAD_REQUEST',
-          `Cannot boot image ${imageId} of format ${diskFormat}: it must be active and ${bootFormats.join(' or ')}`,
+          `Cannot boot image ${record.id} of format ${diskFormat}: it must be active and ${bootFormats.join(' or ')}`,
         );
       const path = join(directory, `${data.sha512}.${diskFormat}`);
       const file = { path, format: diskFormat, virtualBytes: data.virtualBytes ?? data.bytes };

@@ -2,12 +2,9 @@
  * The steps of a keeper: each does one thing to one machine and writes what came of it into the server's record,
  * unless the record has moved on meanwhile; then the next look decides anew.
  */
+
 import { asShoalError } from '../../../proto/error.ts';
-import { GiB } from '../../../proto/units.ts';
 import type { Journal } from '../../journal/port.ts';
-import type { Runtime } from '../../runtime/ports.ts';
-import { defaultUserNic } from '../hypervisor/devices.ts';
-import type { Hypervisor } from '../hypervisor/port.ts';
 import {
   buildAttemptsMax,
   claimGraceMs,
@@ -16,19 +13,16 @@ import {
   restartWindowMs,
   shutdownGraceMs,
 } from '../limits.ts';
-import { buildConfigDrive } from '../metadata/config-drive.ts';
-import { bootKey, indexPartition, type Records, type Server } from '../records.ts';
+import type { Server } from '../records.ts';
+import { purgeServer } from '../server/purge-server.ts';
+import { releasePorts } from '../server/server-ports.ts';
 import { failed } from '../server/server-state.ts';
 import type { Claims, Room } from './claims.ts';
-import type { ImageFiles } from './image-files.ts';
+import { type MachineParts, openMachines } from './machines.ts';
 import type { Step } from './server-plan.ts';
 
-export interface KeeperParts {
-  readonly runtime: Runtime;
-  readonly records: Records;
+export interface KeeperParts extends MachineParts {
   readonly claims: Claims;
-  readonly hypervisor: Hypervisor;
-  readonly imageFiles: ImageFiles;
   readonly journal: Journal;
   /** What this host may give away. */
   readonly capacity: () => Room;
@@ -50,6 +44,7 @@ export const roomOf = ({ flavor }: Pick<Server, 'flavor'>): Room => ({
 export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps => {
   const { runtime, records, claims, hypervisor } = parts;
   const log = runtime.log.with({ part: 'keeper' });
+  const machines = openMachines(parts);
   const restarts = new Map<string, readonly number[]>();
   const buildFailures = new Map<string, number>();
   /** Server to the request's time: a reboot whose record could not be written is not done again for that. */
@@ -96,45 +91,25 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
     await change(server, (current) => ({ ...failed(current, why, nowMs()), host: null }));
     tell(server, 'server.create', 'failed', why);
     await cleanUp(server.id);
+    await releasePorts(parts.ports, server.id);
   };
 
   const cleanUp = async (serverId: string): Promise<void> => {
     await hypervisor.destroy(serverId);
+    await parts.baseImages.release(serverId);
     await records.byHost.delete(self, serverId);
     await claims.release(serverId);
     for (const memory of [restarts, buildFailures, rebooted, resumed]) memory.delete(serverId);
   };
 
   const build = async (server: Server, signal: AbortSignal): Promise<void> => {
-    const { id, flavor, projectId } = server;
+    const { id, projectId } = server;
     // Held already in the usual case; it may have been let go while its creation was held up.
     await claims.take({ serverId: id, projectId, ...roomOf(server), atMs: nowMs() }, parts.capacity());
     await records.byHost.put(self, id, { projectId });
-    const image = await parts.imageFiles.fetch(server.image.id, signal);
-    const boot = (await records.boots.get(id, bootKey)) ?? { userData: null, adminPassword: '' };
-    await hypervisor.define(
-      {
-        id,
-        vcpus: flavor.vcpus,
-        memoryMiB: flavor.memoryMiB,
-        disks: [
-          {
-            id: 'root',
-            source: {
-              kind: 'image',
-              baseFile: image.path,
-              baseFormat: image.format,
-              sizeBytes: Math.max(flavor.diskGiB * GiB, image.virtualBytes),
-            },
-          },
-        ],
-        nics: server.macAddress === null ? [] : [defaultUserNic(server.macAddress, server.hostName)],
-        configDrive: buildConfigDrive(server, boot, runtime.chance.bytes(512), nowMs()),
-      },
-      signal,
-    );
-    signal.throwIfAborted();
-    await hypervisor.setPower(id, 'running');
+    const { hasConfigDrive } = await machines.define(server, signal);
+    await change(server, (current) => ({ ...current, hasConfigDrive, isBaseRetained: true }));
+    await machines.start(server, signal);
     await settle(server, 'active');
     buildFailures.delete(id);
     tell(server, 'server.create', 'done');
@@ -146,18 +121,19 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
   const reboot = async (server: Server, gently: boolean, signal: AbortSignal): Promise<void> => {
     if (rebooted.get(server.id) !== server.updatedAtMs) {
       await stop(server.id, gently, signal);
-      await hypervisor.setPower(server.id, 'running');
+      await machines.start(server, signal);
       rebooted.set(server.id, server.updatedAtMs);
     }
     await settle(server, 'active');
   };
 
-  const restart = async (server: Server): Promise<void> => {
+  const restart = async (server: Server, signal: AbortSignal): Promise<void> => {
     const recent = (restarts.get(server.id) ?? []).filter((atMs) => nowMs() - atMs < restartWindowMs);
-    restarts.set(server.id, [...recent, nowMs()]);
     log.warn('machine vanished, starting it again', { server: server.id, times: recent.length + 1 });
     if (recent.length >= restartsMax) await fail(server, 'The machine ended again and again by itself.');
-    else await hypervisor.setPower(server.id, 'running');
+    else await machines.start(server, signal);
+    // Counted afterwards: a start that has to wait for a quorum is no crash.
+    restarts.set(server.id, [...recent, nowMs()]);
   };
 
   /** A machine that QEMU paused because the disk is full would pause again at once: it is tried once a look. */
@@ -170,14 +146,9 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
   };
 
   const remove = async (server: Server): Promise<void> => {
-    const { id, projectId } = server;
-    await hypervisor.destroy(id);
-    await records.boots.delete(id, bootKey);
-    await records.servers.change(projectId, id, (current) =>
-      current?.wanted === 'deleted' && current.host === self ? undefined : current,
-    );
-    await records.index.delete(indexPartition(id), id);
-    await cleanUp(id);
+    await hypervisor.destroy(server.id);
+    await purgeServer(parts, server);
+    await cleanUp(server.id);
     tell(server, 'server.delete', 'done');
   };
 
@@ -197,22 +168,24 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
 
   return {
     async take(step, serverId, server, signal) {
-      if (step.do === 'nothing') return false;
       if (step.do === 'let go' || !server) {
         await letGo(serverId, server);
         return false;
       }
       switch (step.do) {
+        case 'nothing':
+          await machines.maintain(server, signal);
+          return false;
         case 'build':
           await build(server, signal);
           break;
         case 'start':
-          await hypervisor.setPower(serverId, 'running');
+          await machines.start(server, signal);
           break;
         case 'resume':
           return resume(server);
         case 'restart':
-          await restart(server);
+          await restart(server, signal);
           break;
         case 'stop':
           await stop(serverId, step.gently, signal);
@@ -245,6 +218,8 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
       log.warn('step failed', { server: server?.id, step: step.do, error });
       // What is to be removed has no other way out than to succeed at some look.
       if (!server || step.do === 'remove' || step.do === 'let go') return;
+      // The machine itself is fine, and its maintenance is tried again.
+      if (step.do === 'nothing') return;
       if (step.do === 'build') {
         const failures = (buildFailures.get(server.id) ?? 0) + 1;
         buildFailures.set(server.id, failures);

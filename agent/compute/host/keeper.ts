@@ -8,6 +8,7 @@
  * its disk; the machines lead to what nobody wants any more. A record that cannot be read is left for the next look:
  * nothing is ever ended on a guess.
  */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import { startReconciler } from '../../flow/reconciler.ts';
@@ -15,11 +16,14 @@ import { walkRows } from '../../table/rows/walk-rows.ts';
 import { keeperParallelMax, keeperPeriodMs, looksInARowMax, walkPageRows } from '../limits.ts';
 import { indexPartition, type Server } from '../records.ts';
 import { type KeeperParts, openKeeperSteps } from './keeper-steps.ts';
+import { baseFilesOf } from './machines.ts';
 import { planServer } from './server-plan.ts';
 
 export interface Keeper {
   /** Look at this server now; also when its record just changed and a step for it is under way. */
   poke(serverId: string): void;
+  /** Pokes, and resolves when the server has been dealt with. */
+  reconcile(serverId: string): Promise<void>;
   /** Interrupts what may be interrupted and resolves when nothing is under way. Machines run on. */
   stop(): Promise<void>;
 }
@@ -120,13 +124,7 @@ export const startKeeper = (parts: KeeperParts, settings: { readonly self: strin
     const all = new Set([...claims.list().map(({ serverId }) => serverId), ...machines, ...rows]);
     await mapLimit(all, keeperParallelMax, look, signal);
     const definitions = await Promise.all(machines.map((id) => hypervisor.definition(id)));
-    await parts.imageFiles.prune(
-      new Set(
-        definitions
-          .flatMap((machine) => machine?.disks ?? [])
-          .flatMap(({ source }) => (source.kind === 'image' ? source.baseFile : [])),
-      ),
-    );
+    await parts.imageFiles.prune(new Set(definitions.flatMap(baseFilesOf)));
   };
 
   const reconciler = startReconciler(
@@ -137,6 +135,10 @@ export const startKeeper = (parts: KeeperParts, settings: { readonly self: strin
 
   return {
     poke,
+    async reconcile(serverId) {
+      poke(serverId);
+      await tendings.get(serverId)?.done;
+    },
     async stop() {
       stopping.abort(new ShoalError('ABORTED', 'The agent stops'));
       unwatch();

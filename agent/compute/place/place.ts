@@ -8,6 +8,8 @@ import type { Room } from '../host/claims.ts';
 export interface Placement extends Room {
   /** Only hosts of this zone. Null: any. */
   readonly zone: string | null;
+  /** Whether a host can carry the server's networks. By default all can. */
+  reachesNetworks?(hostId: Member['hostId']): boolean;
 }
 
 /** Room that was promised since a host's last vitals: servers of one request must not all see the same emptiness. */
@@ -43,6 +45,10 @@ const filters: readonly Filter[] = [
   { why: 'are not alive', passes: ({ state }) => state === 'alive' },
   { why: 'lie in another zone', passes: ({ card }, { zone }) => zone === null || card?.zone === zone },
   { why: 'have no hypervisor', passes: ({ vitals }) => (vitals?.hypervisors.length ?? 0) > 0 },
+  {
+    why: 'are not connected to the network',
+    passes: ({ hostId }, { reachesNetworks }) => reachesNetworks?.(hostId) ?? true,
+  },
   { why: 'lack vCPUs', passes: (_, { vcpus }, free) => free.vcpus >= vcpus },
   { why: 'lack memory', passes: (_, { memoryMiB }, free) => free.memoryMiB >= memoryMiB },
   { why: 'lack disk', passes: (_, { diskGiB }, free) => free.diskGiB >= diskGiB },

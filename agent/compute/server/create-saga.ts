@@ -1,23 +1,20 @@
 /**
  * Creating a server, as a saga of the agent that took the request:
  *
- *   record ──> choose ──> claim ──> assign ──> (the host's keeper builds it)
+ * record   writes the server's rows, in state BUILD
+ * ports    creates or claims its ports; after this the request is answered
+ * choose   ranks the hosts and stores the list, so that a resumed saga asks the same ones
+ * claim    reserves capacity on the first host that has it
+ * assign   names that host in the record, which makes it build the machine; without a host, sets ERROR
  *
- * record   the server's rows: from here on clients see it, in state BUILD
- * choose   the hosts to ask, best first, stored, so that a saga that resumes asks the same ones
- * claim    the first host that has the room; its word is on its own disk
- * assign   the host into the record, and a poke; without a host: state ERROR, fault "No valid host was found."
- *
- * Killed at any point the agent resumes it when it comes back; every action may run twice. When it never comes back:
- * a claim without a record that names its host is let go by that host's keeper after `claimGraceMs`; a record
- * without a host stays in BUILD until its user deletes it, which needs no host. Nothing leaks room or runs unseen.
- *
- * An undo leaves the server that clients know of in ERROR (rejected: removing it; a server that vanishes explains
- * nothing), unless it was never recorded.
+ * A failure before the answer leaves nothing. A later one leaves the server in ERROR, without ports.
+ * If this agent never returns, the sweeper fails the build, and the claimed host drops its claim.
  */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { SagaKind } from '../../flow/port.ts';
 import type { Members } from '../../membership/port.ts';
+import type { NicPlan } from '../../network/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { HostCalls } from '../host/host-calls.ts';
 import { roomOf } from '../host/keeper-steps.ts';
@@ -25,11 +22,16 @@ import { candidatesMax } from '../limits.ts';
 import { rankHosts } from '../place/place.ts';
 import type { Promises } from '../place/promises.ts';
 import { bootKey, indexPartition, type Records, type Server, type ServerBoot } from '../records.ts';
+import { bindingOf, type Ports, releasePorts } from './server-ports.ts';
 import { failed } from './server-state.ts';
 
 export interface CreateState {
   readonly server: Server;
   readonly boot: ServerBoot;
+  /** Absent in sagas of format 1, like `isAdmin`. */
+  readonly nics?: readonly NicPlan[];
+  readonly isAdmin?: boolean;
+  /** The client may know of the server, so an undo keeps its record. */
   readonly isRecorded: boolean;
   readonly candidates: readonly string[];
   /** Why other hosts are none. */
@@ -49,10 +51,11 @@ export const createSaga = (parts: {
   readonly members: Members;
   readonly hosts: HostCalls;
   readonly promises: Promises;
+  readonly ports: Ports;
   /** Told when clients may see the server, or never will. */
   recorded(serverId: string, failure: Error | undefined): void;
 }): SagaKind<CreateState> => {
-  const { runtime, records, members, hosts, promises } = parts;
+  const { runtime, records, members, hosts, promises, ports } = parts;
   const nowMs = (): number => runtime.clock.wallMs();
 
   const release = async (host: string, serverId: string): Promise<void> => {
@@ -65,13 +68,15 @@ export const createSaga = (parts: {
   };
 
   /** The record with a fault, unless it is gone, being deleted or already with a host. */
-  const markFailed = (server: Server, why: string): Promise<unknown> =>
-    records.servers.change(server.projectId, server.id, (current) =>
+  const markFailed = async (server: Server, why: string): Promise<void> => {
+    await records.servers.change(server.projectId, server.id, (current) =>
       current?.vmState === 'building' && current.host === null ? failed(current, why, nowMs()) : current,
     );
+  };
 
   return {
     name: createSagaName,
+    indexedSteps: ['record', 'choose', 'claim', 'assign'],
     steps: [
       {
         name: 'record',
@@ -80,13 +85,27 @@ export const createSaga = (parts: {
           await records.boots.put(server.id, bootKey, boot);
           await records.index.put(indexPartition(server.id), server.id, { projectId: server.projectId });
           await records.servers.change(server.projectId, server.id, (current) => current ?? server);
-          return { ...state, isRecorded: true };
+          return state;
         },
         async undo({ server, isRecorded }) {
-          if (isRecorded) return;
+          if (isRecorded) return markFailed(server, 'The server could not be handed to a host.');
           await records.servers.change(server.projectId, server.id, () => undefined);
           await records.index.delete(indexPartition(server.id), server.id);
           await records.boots.delete(server.id, bootKey);
+        },
+      },
+      {
+        name: 'ports',
+        async act(state) {
+          const { server, nics = [], isAdmin = false } = state;
+          for (const nic of nics)
+            await ports.attach({ projectId: server.projectId, isAdmin }, nic, bindingOf(members, server));
+          return { ...state, isRecorded: true };
+        },
+        async undo({ server }) {
+          // An assignment that seemed to fail may have reached the host, whose machine now uses the ports.
+          const current = await records.servers.get(server.projectId, server.id);
+          if (!current?.host) await releasePorts(ports, server.id);
         },
       },
       {
@@ -94,7 +113,8 @@ export const createSaga = (parts: {
         async act(state) {
           // Not before: a client that knows of it may delete it, and `record` running twice would bring it back.
           parts.recorded(state.server.id, undefined);
-          const placement = { ...roomOf(state.server), zone: state.server.availabilityZone };
+          const reachesNetworks = await ports.hostFilter(state.nics?.map(({ networkId }) => networkId) ?? []);
+          const placement = { ...roomOf(state.server), zone: state.server.availabilityZone, reachesNetworks };
           const known = members.list();
           const ranking = rankHosts(known, placement, promises.current(), runtime.chance.random);
           const candidates = ranking.candidates.slice(0, candidatesMax).map(({ hostId }) => hostId);
@@ -129,6 +149,7 @@ export const createSaga = (parts: {
         async act(state) {
           const { server, host } = state;
           if (host === null) {
+            await releasePorts(ports, server.id);
             await markFailed(server, noHostMessage(state.reasons));
             return state;
           }
@@ -138,8 +159,11 @@ export const createSaga = (parts: {
               : current,
           );
           if (now?.host === host) hosts.poke(host, server.id);
-          // Deleted meanwhile: the room goes back.
-          else await release(host, server.id);
+          else {
+            // The server was deleted or given up in the meantime.
+            await release(host, server.id);
+            await releasePorts(ports, server.id);
+          }
           return state;
         },
         async undo({ server, host }) {

@@ -1,12 +1,15 @@
 /** From a checked request to sagas that make its servers. All that is random is drawn here, before they start. */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import type { CreateServer } from '../../../proto/rest/compute/server.ts';
 import { deadline } from '../../base/deadline.ts';
 import { textOf } from '../../base/text.ts';
 import type { Sagas } from '../../flow/port.ts';
-import type { Principal } from '../../http/port.ts';
+import { isAdmin, type Principal } from '../../http/port.ts';
+import type { Formats } from '../../membership/formats.ts';
 import type { Members } from '../../membership/port.ts';
+import type { Caller, NicPlan, NicRequest } from '../../network/port.ts';
 import type { Chance, Runtime } from '../../runtime/ports.ts';
 import type { Flavors } from '../flavors.ts';
 import type { BootImages } from '../host/image-files.ts';
@@ -14,14 +17,16 @@ import type { KeyPairs } from '../key-pair/key-pairs.ts';
 import { recordTimeoutMs, serversPerProjectMax } from '../limits.ts';
 import type { Flavor, Server, ServerBoot } from '../records.ts';
 import { type CreateState, createSagaName } from './create-saga.ts';
+import { badRequestOn, type Ports } from './server-ports.ts';
 import {
   checkImageFits,
-  checkSecurityGroups,
   checkUserData,
   countsOf,
   hostNameOf,
   imageRefOf,
-  wantsNetwork,
+  isTrue,
+  nicRequestsOf,
+  securityGroupsOf,
 } from './server-request.ts';
 import { projectOf, type Servers } from './servers.ts';
 
@@ -75,6 +80,8 @@ export const openCreateServer = (parts: {
   readonly keyPairs: KeyPairs;
   readonly images: Pick<BootImages, 'get'>;
   readonly recordings: Recordings;
+  readonly ports: Ports;
+  readonly formats: Formats;
 }) => {
   const { runtime, members, sagas } = parts;
   const bad = (message: string): ShoalError => new ShoalError('BAD_REQUEST', message);
@@ -103,6 +110,42 @@ export const openCreateServer = (parts: {
       );
   };
 
+  /** Undefined during a rolling upgrade from format 1, whose hosts give a server a user-mode NIC and no port. */
+  const planNics = async (
+    caller: Caller,
+    nics: NicRequest[] | 'default',
+    groups: string[],
+  ): Promise<NicPlan[] | undefined> => {
+    const hasDefaultGroup = groups.every((name) => name === 'default');
+    if (hasDefaultGroup && nics !== 'default' && nics.length === 0) return [];
+    if (hasDefaultGroup && nics === 'default' && parts.formats.level() < 2) return undefined;
+    parts.formats.require(2, 'choose networks or security groups');
+    return parts.ports.plan(caller, nics, groups).catch(badRequestOn('NOT_FOUND'));
+  };
+
+  /** Resolves when the server and its ports exist. The saga goes on to place it. */
+  const launch = async (state: CreateState, signal: AbortSignal): Promise<Server> => {
+    const { server } = state;
+    await Promise.all([
+      parts.recordings.wait(server.id, signal),
+      sagas.start(createSagaName, server.id, state),
+    ]);
+    return server;
+  };
+
+  /** If fewer than `min` servers get their ports, the request fails and the others are deleted. */
+  const atLeast = async (
+    min: number,
+    launches: Promise<Server>[],
+    principal: Principal,
+  ): Promise<Server[]> => {
+    const results = await Promise.allSettled(launches);
+    const servers = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
+    if (servers.length >= min) return servers;
+    for (const { id } of servers) await parts.servers.delete(principal, id);
+    throw results.find((result) => result.status === 'rejected')?.reason;
+  };
+
   /** Throws BAD_REQUEST, FORBIDDEN at a bound, and what keeps the record from being written. */
   return async (
     principal: Principal,
@@ -110,10 +153,9 @@ export const openCreateServer = (parts: {
     signal: AbortSignal,
   ): Promise<Created> => {
     const projectId = projectOf(principal);
-    const { max } = countsOf(asked);
+    const { min, max } = countsOf(asked);
     const imageId = imageRefOf(asked);
-    const isNetworked = wantsNetwork(asked);
-    checkSecurityGroups(asked, projectId);
+    const nicRequests = nicRequestsOf(asked, max);
     checkUserData(asked);
     const zone = checkZone(asked.availability_zone);
     const flavorId = textOf(asked.flavorRef).replace(/^.*\//, '');
@@ -127,16 +169,19 @@ export const openCreateServer = (parts: {
       ? await refer(parts.keyPairs.show(principal.user.id, asked.key_name), 'Invalid key_name provided.')
       : null;
     await checkQuota(projectId, max);
+    const caller = { projectId, isAdmin: isAdmin(principal) };
+    const plans = await planNics(caller, nicRequests, securityGroupsOf(asked));
 
     const nowMs = runtime.clock.wallMs();
     const boot: ServerBoot = {
       userData: asked.user_data || null,
       adminPassword: asked.adminPass ?? drawPassword(runtime.chance),
     };
-    const servers = Array.from({ length: max }, (_, place): Server => {
+    const states = Array.from({ length: max }, (_, place): CreateState => {
       const id = newUuid();
       const name = max > 1 ? `${asked.name}-${place + 1}` : asked.name;
-      return {
+      const nics = plans?.map((nic) => (nic.isNew ? { ...nic, portId: newUuid() } : nic)) ?? [];
+      const server: Server = {
         id,
         projectId,
         userId: principal.user.id,
@@ -153,7 +198,9 @@ export const openCreateServer = (parts: {
         diskConfig: asked['OS-DCF:diskConfig'] ?? 'MANUAL',
         accessIPv4: asked.accessIPv4 ?? '',
         accessIPv6: asked.accessIPv6 ?? '',
-        macAddress: isNetworked ? drawMac(runtime.chance) : null,
+        macAddress: plans ? null : drawMac(runtime.chance),
+        bootPortIds: nics.map(({ portId }) => portId),
+        hasConfigDrive: isTrue(asked.config_drive) || nics.length === 0,
         availabilityZone: zone,
         host: null,
         epoch: 0,
@@ -162,25 +209,20 @@ export const openCreateServer = (parts: {
         taskState: 'scheduling',
         fault: null,
       };
+      return {
+        server,
+        boot,
+        nics,
+        isAdmin: caller.isAdmin,
+        isRecorded: false,
+        candidates: [],
+        reasons: '',
+        host: null,
+      };
     });
     using limit = deadline('record the server', recordTimeoutMs, signal);
-    await Promise.all(
-      servers.map(async (server) => {
-        const recorded = parts.recordings.wait(server.id, limit.signal);
-        const state: CreateState = {
-          server,
-          boot,
-          isRecorded: false,
-          candidates: [],
-          reasons: '',
-          host: null,
-        };
-        // Both may fail, and only one is waited for at a time.
-        recorded.catch(() => undefined);
-        await sagas.start(createSagaName, server.id, state);
-        await recorded;
-      }),
-    );
+    const launches = states.map((state) => launch(state, limit.signal));
+    const servers = await atLeast(min, launches, principal);
     return { servers, adminPassword: boot.adminPassword };
   };
 };

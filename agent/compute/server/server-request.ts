@@ -1,9 +1,12 @@
 /** What a request for servers says, checked as Nova checks it: pure. Throws BAD_REQUEST. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import type { CreateServer } from '../../../proto/rest/compute/server.ts';
 import { GiB } from '../../../proto/units.ts';
+import { textOf } from '../../base/text.ts';
+import type { NicRequest } from '../../network/port.ts';
 import { type BootImage, bootFormats, isBootFormat } from '../host/image-files.ts';
-import { serversPerRequestMax } from '../limits.ts';
+import { nicsPerServerMax, serversPerRequestMax } from '../limits.ts';
 import type { Flavor } from '../records.ts';
 
 type Asked = CreateServer['server'];
@@ -13,6 +16,7 @@ const bad = (message: string): ShoalError => new ShoalError('BAD_REQUEST', messa
 export const countsOf = ({ min_count, max_count }: Asked): { readonly min: number; readonly max: number } => {
   const min = Number(min_count ?? 1);
   const max = Number(max_count ?? min_count ?? 1);
+  if (min < 1) throw bad('min_count must be >= 1');
   if (min > max) throw bad('min_count must be <= max_count');
   if (max > serversPerRequestMax)
     throw new ShoalError(
@@ -42,27 +46,37 @@ export const imageRefOf = ({ imageRef, block_device_mapping, block_device_mappin
   return ref.slice(ref.lastIndexOf('/') + 1);
 };
 
-/** Does it want a network card? Every host gives its own kind, which leads out and not in; others there are none. */
-export const wantsNetwork = ({ networks }: Asked): boolean => {
-  if (networks === 'none') return false;
-  if (networks === undefined || networks === 'auto') return true;
-  for (const { uuid, port, fixed_ip } of networks) {
-    if (port) throw new ShoalError('BAD_REQUEST', `Port id ${port} could not be found.`);
-    if (uuid && !/^[0-9a-f]{8}-?([0-9a-f]{4}-?){3}[0-9a-f]{12}$/i.test(uuid))
-      throw bad(`Bad networks format: network uuid is not in proper format (${uuid})`);
-    if (uuid) throw bad(`Network ${uuid} could not be found.`);
-    if (fixed_ip)
-      throw bad(`Fixed IP address ${fixed_ip} is not available: shoal has no networks to choose from yet`);
-  }
-  return true;
+export const isUuid = (text: string): boolean => /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(text);
+
+/** Nova's booleans in bodies and queries. */
+export const isTrue = (value: unknown): boolean =>
+  value === true || /^(1|t|true|y|yes|on)$/i.test(textOf(value));
+
+export const checkNicCount = (count: number): void => {
+  if (count > nicsPerServerMax) throw bad(`A server can have at most ${nicsPerServerMax} interfaces`);
 };
 
-/** What comes in is shut out, what goes out may: that is Nova's group `default`, and there is no other. */
-export const checkSecurityGroups = ({ security_groups }: Asked, projectId: string): void => {
-  for (const { name } of security_groups ?? [])
-    if (name !== undefined && name !== 'default')
-      throw bad(`Security group ${name} not found for project ${projectId}.`);
+export const nicRequestsOf = ({ networks }: Asked, serverCount: number): NicRequest[] | 'default' => {
+  if (networks === 'none') return [];
+  if (networks === undefined || networks === 'auto') return 'default';
+  if (networks.every(({ uuid, port, fixed_ip }) => !uuid && !port && !fixed_ip)) return 'default';
+  checkNicCount(networks.length);
+  return networks.map(({ uuid = '', port, fixed_ip }) => {
+    if ((port || fixed_ip) && serverCount > 1) throw bad('Several servers cannot share a port or a fixed IP');
+    if (port && fixed_ip)
+      throw bad(`Fixed IP ${fixed_ip} cannot be used with port ${port}, which has its own`);
+    if (port && networks.filter((nic) => nic.port === port).length > 1)
+      throw bad(`Port ${port} is given twice`);
+    const id = (port || uuid).toLowerCase();
+    if (!isUuid(id))
+      throw bad(`Bad networks format: ${port ? 'port' : 'network'} uuid is not in proper format (${id})`);
+    return port ? { portId: id } : { networkId: id, fixedIp: fixed_ip || undefined };
+  });
 };
+
+export const securityGroupsOf = ({ security_groups = [] }: Asked): string[] => [
+  ...new Set(security_groups.flatMap(({ name }) => name || [])),
+];
 
 export const checkUserData = ({ user_data, personality }: Asked): void => {
   if (user_data && !/^[A-Za-z0-9+/\s]*={0,2}\s*$/.test(user_data))
@@ -91,11 +105,11 @@ export const checkImageFits = (image: BootImage, flavor: Flavor): void => {
 export const hostNameOf = (name: string, id: string): string => {
   const clean = name
     .normalize('NFKD')
-    .replace(/[ _]/g, '-')
-    .replace(/[^\w.-]+/g, '')
+    .replace(/[ _.]/g, '-')
+    .replace(/[^\w-]+/g, '')
     .toLowerCase()
-    .replace(/^[.-]+|[.-]+$/g, '')
+    .replace(/^-+|-+$/g, '')
     .slice(0, 63)
-    .replace(/[.-]+$/, '');
+    .replace(/-+$/, '');
   return clean === '' ? `server-${id}` : clean;
 };

@@ -62,14 +62,19 @@ export const applyDelete = (server: Server, nowMs: number): Server =>
 export const statusOf = ({ vmState, taskState }: Pick<Server, 'vmState' | 'taskState'>): string => {
   if (taskState === 'rebooting' && vmState === 'active') return 'REBOOT';
   if (taskState === 'rebooting_hard' && vmState !== 'error') return 'HARD_REBOOT';
-  return { building: 'BUILD', active: 'ACTIVE', stopped: 'SHUTOFF', paused: 'PAUSED', error: 'ERROR' }[
-    vmState
-  ];
+  return {
+    building: 'BUILD',
+    active: 'ACTIVE',
+    stopped: 'SHUTOFF',
+    paused: 'PAUSED',
+    error: 'ERROR',
+    unknown: 'UNKNOWN',
+  }[vmState];
 };
 
 /** Nova's power states: 0 none, 1 running, 3 paused, 4 shut down. */
 export const powerStateOf = ({ vmState }: Pick<Server, 'vmState'>): number =>
-  ({ building: 0, active: 1, stopped: 4, paused: 3, error: 0 })[vmState];
+  ({ building: 0, active: 1, stopped: 4, paused: 3, error: 0, unknown: 0 })[vmState];
 
 export const failed = (server: Server, message: string, nowMs: number, code = 500): Server => ({
   ...server,

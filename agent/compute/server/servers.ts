@@ -1,13 +1,18 @@
 /** Servers as their users change them: every request is one change of the record, then a poke to its host. */
+
 import { ShoalError } from '../../../proto/error.ts';
+import type { SshForward } from '../../../proto/rest/compute/interface.ts';
 import { isAdmin, type Principal } from '../../http/port.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
 import type { HostCalls } from '../host/host-calls.ts';
 import { metadataItemsMax, serversPerProjectMax, walkPageRows } from '../limits.ts';
-import { bootKey, indexPartition, indexPartitions, type Records, type Server } from '../records.ts';
-import { applyDelete, applyRequest, type RequestName } from './server-state.ts';
+import { findServer, indexPartitions, type Server } from '../records.ts';
+import { hostStatusOf, requireHost } from './host-status.ts';
+import { type PurgeParts, purgeServer } from './purge-server.ts';
+import { isUuid } from './server-request.ts';
+import { applyDelete, applyRequest, type RequestName, requests } from './server-state.ts';
 
 export type Metadata = Readonly<Record<string, string>>;
 
@@ -17,12 +22,15 @@ export interface Servers {
   /** In no order. */
   listProject(projectId: string): Promise<readonly Server[]>;
   listAll(): Promise<readonly Server[]>;
+  listHost(hostId: string): Promise<readonly Server[]>;
   /** Throws NOT_FOUND, CONFLICT. */
   request(principal: Principal, id: string, name: RequestName): Promise<Server>;
   update(principal: Principal, id: string, change: (server: Server) => Server): Promise<Server>;
   /** Throws FORBIDDEN when it would have too many items. */
   setMetadata(principal: Principal, id: string, next: (metadata: Metadata) => Metadata): Promise<Metadata>;
   delete(principal: Principal, id: string): Promise<Server>;
+  /** Null unless it runs with user-mode networking. */
+  sshForward(principal: Principal, id: string): Promise<SshForward | null>;
   /** The newest bytes of its console. */
   console(principal: Principal, id: string): Promise<string>;
 }
@@ -33,14 +41,14 @@ export const projectOf = ({ scope }: Principal): string => {
 };
 
 const missing = (id: string): ShoalError => new ShoalError('NOT_FOUND', `Instance ${id} could not be found.`);
-const isUuid = (text: string): boolean => /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(text);
 
-export const openServers = (parts: {
-  readonly runtime: Runtime;
-  readonly records: Records;
-  readonly members: Members;
-  readonly hosts: HostCalls;
-}): Servers => {
+export const openServers = (
+  parts: PurgeParts & {
+    readonly runtime: Runtime;
+    readonly members: Members;
+    readonly hosts: HostCalls;
+  },
+): Servers => {
   const { records, members, hosts } = parts;
   const nowMs = (): number => parts.runtime.clock.wallMs();
 
@@ -48,30 +56,15 @@ export const openServers = (parts: {
     if (!isUuid(id)) throw missing(id);
     const own = await records.servers.get(projectOf(principal), id);
     if (own) return own;
-    const ref = isAdmin(principal) ? await records.index.get(indexPartition(id), id) : undefined;
-    const other = ref && (await records.servers.get(ref.projectId, id));
+    const other = isAdmin(principal) ? await findServer(records, id) : undefined;
     if (!other) throw missing(id);
     return other;
   };
 
-  const change = async (
-    principal: Principal,
-    id: string,
-    next: (server: Server) => Server | undefined,
-  ): Promise<{ readonly before: Server; readonly after: Server | undefined }> => {
-    const { projectId } = await show(principal, id);
-    let before: Server | undefined;
-    const after = await records.servers.change(projectId, id, (current) => {
-      if (!current) throw missing(id);
-      before = current;
-      return next(current);
-    });
-    if (!before) throw missing(id);
-    return { before, after };
-  };
-
   const update: Servers['update'] = async (principal, id, next) => {
-    const { after } = await change(principal, id, (server) => {
+    const { projectId } = await show(principal, id);
+    const after = await records.servers.change(projectId, id, (server) => {
+      if (!server) throw missing(id);
       const changed = next(server);
       return changed === server ? server : { ...changed, updatedAtMs: nowMs() };
     });
@@ -89,13 +82,6 @@ export const openServers = (parts: {
     return found;
   };
 
-  /** A host that is gone cannot say that the machine ended; it does so when it comes back and finds no record. */
-  const isGone = (host: string | null): boolean => {
-    if (host === null) return true;
-    const member = members.list().find(({ hostId }) => hostId === host);
-    return !member || member.state === 'dead' || member.state === 'left';
-  };
-
   return {
     show,
     update,
@@ -110,9 +96,19 @@ export const openServers = (parts: {
       for (const project of projects) lists.push(...(await readAll(project)));
       return lists;
     },
+    async listHost(hostId) {
+      const found: Server[] = [];
+      for await (const { sortKey, row } of walkRows(records.byHost, hostId, { limit: walkPageRows })) {
+        const server = await records.servers.get(row.projectId, sortKey);
+        if (server?.host === hostId) found.push(server);
+      }
+      return found;
+    },
     async request(principal, id, name) {
-      const { after } = await change(principal, id, (server) => applyRequest(server, name, nowMs()));
-      if (!after) throw missing(id);
+      const after = await update(principal, id, (server) => {
+        if (server.host !== null) requireHost(members, server, `'${requests[name].name}'`);
+        return applyRequest(server, name, nowMs());
+      });
       if (after.host !== null) hosts.poke(after.host, id);
       return after;
     },
@@ -126,20 +122,20 @@ export const openServers = (parts: {
       return server.metadata;
     },
     async delete(principal, id) {
-      const { before, after } = await change(principal, id, (server) =>
-        isGone(server.host) ? undefined : applyDelete(server, nowMs()),
-      );
-      if (after) {
-        if (after.host !== null) hosts.poke(after.host, id);
-      } else {
-        await records.index.delete(indexPartition(id), id);
-        await records.boots.delete(id, bootKey);
-      }
-      return before;
+      const server = await update(principal, id, (current) => applyDelete(current, nowMs()));
+      if (server.host !== null && hostStatusOf(members, server) === 'up') hosts.poke(server.host, id);
+      // A host that is down destroys the machine when it returns and finds no record.
+      else await purgeServer(parts, server);
+      return server;
+    },
+    async sshForward(principal, id) {
+      const host = requireHost(members, await show(principal, id), 'connect to');
+      const port = await hosts.sshPort(host, id);
+      const apiUrl = members.get(host)?.card?.apiUrl;
+      return port === null || !apiUrl ? null : { host: new URL(apiUrl).hostname, port };
     },
     async console(principal, id) {
-      const { host } = await show(principal, id);
-      if (host === null) throw new ShoalError('CONFLICT', `Instance ${id} is not ready`);
+      const host = requireHost(members, await show(principal, id), 'read the console of');
       return Buffer.from(await hosts.console(host, id)).toString('utf8');
     },
   };

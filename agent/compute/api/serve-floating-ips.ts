@@ -1,0 +1,108 @@
+/** Nova's proxy for Neutron's floating IPs. A pool is an external network. */
+import { isIPv4 } from 'node:net';
+import { ShoalError } from '../../../proto/error.ts';
+import type { computeRoutes } from '../../../proto/rest/compute.ts';
+import type { ApiRequest } from '../../http/port.ts';
+import type { FloatingIpRecord } from '../../network/records.ts';
+import type { Server } from '../records.ts';
+import { badRequestOn } from '../server/server-ports.ts';
+import {
+  type Act,
+  type Context,
+  callerOf,
+  param,
+  record,
+  type Serve,
+  serverOf,
+  textArgument,
+} from './context.ts';
+
+const viewFloatingIps = async (
+  { network }: Context,
+  request: ApiRequest,
+  floatingIps: readonly FloatingIpRecord[],
+): Promise<object[]> => {
+  const networks = await network.networks(callerOf(request));
+  return Promise.all(
+    floatingIps.map(async ({ id, address, networkId, association }) => ({
+      id,
+      ip: address,
+      pool: networks.find((pool) => pool.id === networkId)?.name || networkId,
+      fixed_ip: association?.fixedAddress ?? null,
+      instance_id: (association && (await network.ports.get(association.portId))?.deviceId) || null,
+    })),
+  );
+};
+
+export const listFloatingIps: Serve = async (context, request) => {
+  const floatingIps = await context.network.floatingIps.list(callerOf(request));
+  return { body: { floating_ips: await viewFloatingIps(context, request, floatingIps) } };
+};
+
+export const showFloatingIp: Serve = async (context, request) => {
+  const found = await context.network.floatingIps.get(callerOf(request), param(request, 'id'));
+  const [floating_ip] = await viewFloatingIps(context, request, [found]);
+  return { body: { floating_ip } };
+};
+
+export const createFloatingIp: Serve<typeof computeRoutes.createFloatingIp> = async (context, request) => {
+  const created = await context.network.floatingIps.create(callerOf(request), request.body.pool || undefined);
+  record(context, request, 'floatingip.create', created.id, { address: created.address });
+  const [floating_ip] = await viewFloatingIps(context, request, [created]);
+  return { body: { floating_ip } };
+};
+
+export const deleteFloatingIp: Serve = async (context, request) => {
+  await context.network.floatingIps.delete(callerOf(request), param(request, 'id'));
+  record(context, request, 'floatingip.delete', param(request, 'id'));
+  return {};
+};
+
+export const listFloatingIpPools: Serve = async ({ network }, request) => {
+  const pools = (await network.networks(callerOf(request))).filter(({ isExternal }) => isExternal);
+  return { body: { floating_ip_pools: pools.map(({ id, name }) => ({ name: name || id })) } };
+};
+
+const findFloatingIp = async (
+  { network }: Context,
+  request: ApiRequest,
+  server: Server,
+  value: unknown,
+): Promise<FloatingIpRecord> => {
+  const address = textArgument(value, 'address');
+  const found = (await network.floatingIps.list(callerOf(request, server))).find(
+    (ip) => ip.address === address,
+  );
+  if (found) return found;
+  throw new ShoalError('NOT_FOUND', `Floating IP ${address} could not be found.`);
+};
+
+export const addFloatingIp: Act = async (context, request, value) => {
+  const server = await serverOf(context, request);
+  const { id, address } = await findFloatingIp(context, request, server, value);
+  const wanted = (value as { fixed_address?: unknown }).fixed_address;
+  const target = server.ports
+    .flatMap((port) => port.fixedIps.map((ip) => ({ portId: port.id, address: ip.address })))
+    .find((ip) => (wanted ? ip.address === wanted : isIPv4(ip.address)));
+  if (!target)
+    throw new ShoalError(
+      'BAD_REQUEST',
+      `Cannot associate ${address}: instance ${server.id} has no matching fixed IPv4 address`,
+    );
+  await context.network.floatingIps
+    .associate(callerOf(request, server), id, target.portId, target.address)
+    .catch(badRequestOn('CONFLICT'))
+    .catch(badRequestOn('NOT_FOUND'));
+  record(context, request, 'server.addFloatingIp', server.id, { address });
+  return {};
+};
+
+export const removeFloatingIp: Act = async (context, request, value) => {
+  const server = await serverOf(context, request);
+  const { id, address, association } = await findFloatingIp(context, request, server, value);
+  if (!server.ports.some((port) => port.id === association?.portId))
+    throw new ShoalError('CONFLICT', `Floating IP ${address} is not associated with instance ${server.id}.`);
+  await context.network.floatingIps.associate(callerOf(request, server), id, null);
+  record(context, request, 'server.removeFloatingIp', server.id, { address });
+  return {};
+};

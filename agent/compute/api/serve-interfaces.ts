@@ -1,0 +1,64 @@
+/** A server's interfaces, and what a user needs to log in to it. */
+import { ShoalError } from '../../../proto/error.ts';
+import type { computeRoutes } from '../../../proto/rest/compute.ts';
+import { principalOf } from '../../http/port.ts';
+import type { PortDetails } from '../../network/port.ts';
+import { param, record, type Serve, serverOf } from './context.ts';
+
+const viewInterface = (port: PortDetails): object => ({
+  port_id: port.id,
+  net_id: port.networkId,
+  mac_addr: port.macAddress,
+  port_state: port.status,
+  fixed_ips: port.fixedIps.map(({ subnetId, address }) => ({ subnet_id: subnetId, ip_address: address })),
+});
+
+export const listInterfaces: Serve = async (context, request) => ({
+  body: { interfaceAttachments: (await serverOf(context, request)).ports.map(viewInterface) },
+});
+
+export const showInterface: Serve = async ({ interfaces }, request) => {
+  const port = await interfaces.show(
+    principalOf(request),
+    param(request, 'serverId'),
+    param(request, 'portId'),
+  );
+  return { body: { interfaceAttachment: viewInterface(port) } };
+};
+
+export const attachInterface: Serve<typeof computeRoutes.attachInterface> = async (context, request) => {
+  const { net_id: networkId, port_id: portId, fixed_ips } = request.body.interfaceAttachment ?? {};
+  if (networkId && portId) throw new ShoalError('BAD_REQUEST', 'Give either net_id or port_id, not both');
+  if (fixed_ips && !networkId) throw new ShoalError('BAD_REQUEST', 'fixed_ips needs a net_id');
+  const nic = networkId || portId ? { networkId, portId, fixedIp: fixed_ips?.[0]?.ip_address } : 'default';
+  const serverId = param(request, 'serverId');
+  const port = await context.interfaces.attach(principalOf(request), serverId, nic);
+  record(context, request, 'server.attachInterface', serverId, { port: port.id });
+  return { body: { interfaceAttachment: viewInterface(port) } };
+};
+
+export const detachInterface: Serve = async (context, request) => {
+  const [serverId, portId] = [param(request, 'serverId'), param(request, 'portId')];
+  await context.interfaces.detach(principalOf(request), serverId, portId);
+  record(context, request, 'server.detachInterface', serverId, { port: portId });
+  return {};
+};
+
+export const showSshForward: Serve = async ({ servers }, request) => ({
+  body: { ssh_forward: await servers.sshForward(principalOf(request), param(request, 'serverId')) },
+});
+
+export const showPassword: Serve = async ({ servers }, request) => {
+  const server = await servers.show(principalOf(request), param(request, 'serverId'));
+  return { body: { password: server.guestPassword ?? '' } };
+};
+
+export const clearPassword: Serve = async (context, request) => {
+  const serverId = param(request, 'serverId');
+  await context.servers.update(principalOf(request), serverId, (server) => ({
+    ...server,
+    guestPassword: '',
+  }));
+  record(context, request, 'server.clearPassword', serverId);
+  return {};
+};

@@ -1,0 +1,37 @@
+/** Everything that a guest is told about itself, by the config drive and by the metadata service alike. */
+import type { Members } from '../../membership/port.ts';
+import type { PortDetails } from '../../network/port.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { bootKey, type Records, type Server, type ServerBoot } from '../records.ts';
+import { type Ports, portsOf, zoneOf } from '../server/server-ports.ts';
+
+export interface Instance {
+  readonly server: Server;
+  readonly boot: ServerBoot;
+  readonly ports: readonly PortDetails[];
+  readonly zone: string;
+  /** Fresh entropy for the guest's random number generator. */
+  readonly seed: Uint8Array;
+  /** Its NICs use the hypervisor's own NAT and DHCP server. */
+  readonly isUserMode?: boolean;
+}
+
+export interface InstanceParts {
+  readonly runtime: Runtime;
+  readonly records: Records;
+  readonly members: Pick<Members, 'get'>;
+  readonly ports: Ports;
+}
+
+/** Files by their path. */
+export type Documents = Readonly<Record<string, string | Uint8Array>>;
+
+const seedBytes = 512;
+
+export const loadInstance = async (parts: InstanceParts, server: Server): Promise<Instance> => ({
+  server,
+  boot: (await parts.records.boots.get(server.id, bootKey)) ?? { userData: null, adminPassword: '' },
+  ports: await portsOf(parts.ports, server),
+  zone: zoneOf(parts.members, server),
+  seed: parts.runtime.chance.bytes(seedBytes),
+});

@@ -1,0 +1,84 @@
+/** `network_data.json`, from which cloud-init configures the guest's interfaces. */
+import ipaddr from 'ipaddr.js';
+import type { StaticRoute, SubnetSpec } from '../../network/topology.ts';
+import { subnetAddressesOf } from '../server/server-ports.ts';
+import type { Instance } from './instance.ts';
+
+const netmaskOf = (cidr: string): string => {
+  const [address, length] = ipaddr.parseCIDR(cidr);
+  return (address.kind() === 'ipv4' ? ipaddr.IPv4 : ipaddr.IPv6)
+    .subnetMaskFromPrefixLength(length)
+    .toString();
+};
+
+const routesOf = ({ gatewayIp, ipVersion, hostRoutes }: SubnetSpec): StaticRoute[] => [
+  ...(gatewayIp === null
+    ? []
+    : [{ destination: ipVersion === 4 ? '0.0.0.0/0' : '::/0', nexthop: gatewayIp }]),
+  ...hostRoutes,
+];
+
+const dnsServices = (addresses: Iterable<string>): object[] =>
+  Array.from(addresses, (address) => ({ type: 'dns', address }));
+
+const addressing = (subnet: SubnetSpec, address: string): object => {
+  if (subnet.enableDhcp)
+    return {
+      type:
+        subnet.ipVersion === 4
+          ? 'ipv4_dhcp'
+          : `ipv6_${subnet.ipv6AddressMode ?? subnet.ipv6RaMode ?? 'dhcp'}`,
+    };
+  return {
+    type: `ipv${subnet.ipVersion}`,
+    ip_address: address,
+    netmask: netmaskOf(subnet.cidr),
+    routes: routesOf(subnet).map(({ destination, nexthop }) => ({
+      network: destination.split('/')[0],
+      netmask: netmaskOf(destination),
+      gateway: nexthop,
+    })),
+    services: dnsServices(subnet.dnsNameservers),
+  };
+};
+
+interface Link {
+  readonly id: string;
+  readonly networkId: string;
+  readonly macAddress: string;
+  readonly mtu: number;
+  readonly networks: readonly object[];
+}
+
+const linksOf = ({ server, ports, isUserMode }: Instance): Link[] => {
+  const { id, macAddress } = server;
+  const userMode = [{ type: 'ipv4_dhcp' }];
+  if (macAddress !== null) return [{ id, networkId: id, macAddress, mtu: 1500, networks: userMode }];
+  return ports.map((port) => ({
+    ...port,
+    mtu: port.network.mtu,
+    networks: isUserMode
+      ? userMode
+      : subnetAddressesOf(port).map(({ subnet, address }) => addressing(subnet, address)),
+  }));
+};
+
+export const networkDataOf = (instance: Instance): object => {
+  const links = linksOf(instance);
+  const subnets = instance.ports.flatMap((port) => port.subnets);
+  return {
+    links: links.map(({ id, macAddress, mtu }, index) => ({
+      id: `link${index}`,
+      type: 'phy',
+      vif_id: id,
+      ethernet_mac_address: macAddress,
+      mtu,
+    })),
+    networks: links
+      .flatMap(({ networks, networkId }, index) =>
+        networks.map((network) => ({ ...network, link: `link${index}`, network_id: networkId })),
+      )
+      .map((network, index) => ({ id: `network${index}`, ...network })),
+    services: dnsServices(new Set(subnets.flatMap((subnet) => subnet.dnsNameservers))),
+  };
+};

@@ -1,0 +1,99 @@
+/** The metadata service. The port that a request came through identifies the guest; no header is trusted. */
+import type { IncomingMessage } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { asShoalError, ShoalError } from '../../../proto/error.ts';
+import { keyedSerial } from '../../base/serial.ts';
+import type { MetadataHandler } from '../../network/fabric/port.ts';
+import type { PortSpec } from '../../network/topology.ts';
+import { guestPasswordBytesMax, metadataWaitersMax } from '../limits.ts';
+import { findServer, type Records, type Server } from '../records.ts';
+import { ec2Documents, ec2Versions } from './ec2.ts';
+import { type Documents, type Instance, type InstanceParts, loadInstance } from './instance.ts';
+import { openStackDocuments, openStackVersions } from './openstack.ts';
+
+type Body = string | Uint8Array;
+
+const notFound = (): ShoalError => new ShoalError('NOT_FOUND', 'The resource could not be found.');
+
+/** A file, or the listing of a folder, in which subfolders end with a slash. */
+const lookUp = (documents: Documents, segments: readonly string[]): Body => {
+  const files = new Map(Object.entries(documents));
+  const folder = segments.map((segment) => `${segment}/`).join('');
+  const file = files.get(segments.join('/')) ?? files.get(folder);
+  if (file !== undefined) return file;
+  const entries = [...files.keys()]
+    .filter((path) => path.startsWith(folder))
+    .map((path) => path.slice(folder.length).replace(/\/.*/, '/'));
+  if (entries.length === 0) throw notFound();
+  return [...new Set(entries)].join('\n');
+};
+
+const documentAt = (instance: Instance, portId: string, segments: readonly string[]): Body => {
+  const isOpenStack = segments[0] === 'openstack';
+  const versions = isOpenStack ? openStackVersions : ec2Versions;
+  const [version, ...rest] = segments.slice(isOpenStack ? 1 : 0);
+  if (version === undefined) return versions.join('\n');
+  if (!versions.includes(version)) throw notFound();
+  const password = instance.server.guestPassword ?? '';
+  return lookUp(
+    isOpenStack ? { ...openStackDocuments(instance), password } : ec2Documents(instance, portId),
+    rest,
+  );
+};
+
+const receivePassword = (request: IncomingMessage): Promise<string> => {
+  if (Number(request.headers['content-length']) <= guestPasswordBytesMax) return text(request);
+  throw new ShoalError(
+    'BAD_REQUEST',
+    `A password needs a Content-Length of at most ${guestPasswordBytesMax}.`,
+  );
+};
+
+const storePassword = async (records: Records, server: Server, guestPassword: string): Promise<Body> => {
+  await records.servers.change(server.projectId, server.id, (current) => {
+    if (current?.guestPassword) throw new ShoalError('CONFLICT', 'The password is already set.');
+    return current && { ...current, guestPassword };
+  });
+  return '';
+};
+
+export const openMetadataService = (parts: InstanceParts): MetadataHandler => {
+  const { records, runtime } = parts;
+  // One request at a time for each guest, so that none can flood the cluster with reads.
+  const guests = keyedSerial('metadata requests', metadataWaitersMax);
+
+  const withInstance = (port: PortSpec, use: (instance: Instance) => Body | Promise<Body>): Promise<Body> =>
+    guests.run(port.deviceId, async () => {
+      const server = await findServer(records, port.deviceId);
+      const instance = server && (await loadInstance(parts, server));
+      if (!instance?.ports.some(({ id }) => id === port.id)) throw notFound();
+      return use(instance);
+    });
+
+  const answer = async (port: PortSpec, request: IncomingMessage, path: string): Promise<Body> => {
+    if (request.method === 'GET' || request.method === 'HEAD')
+      return withInstance(port, (instance) => documentAt(instance, port.id, path.split('/').filter(Boolean)));
+    if (request.method !== 'POST' || !/^\/openstack\/[^/]+\/password$/.test(path))
+      throw new ShoalError('METHOD_NOT_ALLOWED', 'Metadata is read-only.');
+    const password = await receivePassword(request);
+    return withInstance(port, ({ server }) => storePassword(records, server, password));
+  };
+
+  return (port, request, response) => {
+    const [path = ''] = (request.url ?? '').split('?');
+    const send = (status: number, body: Body, type = 'text/plain; charset=utf-8'): void => {
+      response
+        .writeHead(status, { 'Content-Type': type, 'Content-Length': Buffer.byteLength(body) })
+        .end(body);
+    };
+    answer(port, request, path).then(
+      (body) => send(200, body, path.endsWith('.json') ? 'application/json' : undefined),
+      (error: unknown) => {
+        const { code, status, message } = asShoalError(error);
+        if (code === 'INTERNAL' && request.complete)
+          runtime.log.warn('cannot serve metadata', { port: port.id, error });
+        send(status, status < 500 ? message : 'Metadata is not available. Try again.');
+      },
+    );
+  };
+};

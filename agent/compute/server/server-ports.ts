@@ -1,0 +1,57 @@
+/** The Network service stores which ports a server has. These helpers translate between its terms and Compute's. */
+import { hasCode, ShoalError } from '../../../proto/error.ts';
+import type { HostId } from '../../../proto/ids.ts';
+import type { Members } from '../../membership/port.ts';
+import type { Binding, Network, PortDetails } from '../../network/port.ts';
+import type { Server } from '../records.ts';
+
+export type Ports = Network['ports'];
+
+export const zoneOf = (members: Pick<Members, 'get'>, server: Server): string =>
+  members.get(server.host as HostId)?.card?.zone ?? server.availabilityZone ?? 'nova';
+
+export const bindingOf = (members: Pick<Members, 'get'>, server: Server): Binding => ({
+  deviceId: server.id,
+  zone: zoneOf(members, server),
+  hostId: server.host as HostId | null,
+  dnsName: server.hostName,
+});
+
+/** The ports of the create request come first, in its order: guests configure their first NIC. */
+export const inNicOrder = ({ bootPortIds = [] }: Server, ports: readonly PortDetails[]): PortDetails[] => [
+  ...bootPortIds.flatMap((id) => ports.filter((port) => port.id === id)),
+  ...ports.filter(({ id }) => !bootPortIds.includes(id)),
+];
+
+export const portsOf = async (ports: Ports, server: Server): Promise<PortDetails[]> =>
+  inNicOrder(server, await ports.ofDevice(server.id));
+
+export const releasePorts = async (ports: Ports, serverId: string): Promise<void> => {
+  for (const { id } of await ports.ofDevice(serverId)) await ports.release(id, serverId);
+};
+
+/** The port's addresses, each with its subnet. */
+export const subnetAddressesOf = (
+  port: PortDetails,
+): { readonly address: string; readonly subnet: PortDetails['subnets'][number] }[] =>
+  port.fixedIps.flatMap(({ address, subnetId }) =>
+    port.subnets.filter(({ id }) => id === subnetId).map((subnet) => ({ address, subnet })),
+  );
+
+export const groupNamesOf = (ports: readonly PortDetails[]): string[] => [
+  ...new Set(ports.flatMap(({ securityGroups }) => securityGroups.map(({ name }) => name))),
+];
+
+/** Neutron answers an exceeded quota with 409, Nova with 403. */
+export const asNovaError = (thrown: unknown): unknown =>
+  hasCode(thrown, 'CONFLICT') && thrown.details.type === 'OverQuota'
+    ? new ShoalError('FORBIDDEN', thrown.message)
+    : thrown;
+
+/** A rejection handler for calls where Nova reports this error of Neutron as 400. */
+export const badRequestOn =
+  (code: 'NOT_FOUND' | 'CONFLICT') =>
+  (thrown: unknown): never => {
+    const error = asNovaError(thrown);
+    throw hasCode(error, code) ? new ShoalError('BAD_REQUEST', error.message) : error;
+  };

@@ -1,0 +1,83 @@
+/**
+ * Finishes or undoes the work of hosts that died. Each host sweeps its share of the servers and of their ports.
+ *
+ *   a deletion that no live host will finish     is finished
+ *   a build that no live host is working on      fails, after `abandonedAfterMs`
+ *   an index row without a server                is removed, after `abandonedAfterMs`
+ *   a port of a deleted or failed server         is released
+ */
+
+import type { Reconciler } from '../../flow/port.ts';
+import { startReconciler } from '../../flow/reconciler.ts';
+import type { Members } from '../../membership/port.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import type { LedKeys } from '../../table/port.ts';
+import { walkRows } from '../../table/rows/walk-rows.ts';
+import { abandonedAfterMs, sweepPeriodMs, walkPageRows } from '../limits.ts';
+import { findServer, indexTable, type Server } from '../records.ts';
+import { hostStatusOf } from './host-status.ts';
+import { type PurgeParts, purgeServer } from './purge-server.ts';
+import { failed } from './server-state.ts';
+
+interface SweeperParts extends PurgeParts {
+  readonly runtime: Runtime;
+  readonly members: Members;
+  readonly tables: LedKeys;
+}
+
+export const startSweeper = (parts: SweeperParts): Reconciler => {
+  const { runtime, records, members, ports } = parts;
+  /** When this host first saw each server stalled. Its own clock measures the wait, so skew does not matter. */
+  let stalledSince = new Map<string, number>();
+
+  const failBuild = async (seen: Server): Promise<void> => {
+    const message = 'The host that was creating this server went down.';
+    const after = await records.servers.change(seen.projectId, seen.id, (server) =>
+      server?.vmState === 'building' && server.host === seen.host
+        ? { ...failed(server, message, runtime.clock.wallMs()), host: null }
+        : server,
+    );
+    if (seen.host !== null && after?.host === null) await records.byHost.delete(seen.host, seen.id);
+  };
+
+  const sweepServer = async (id: string, projectId: string, stalled: Map<string, number>): Promise<void> => {
+    const server = await records.servers.get(projectId, id);
+    if (server && hostStatusOf(members, server) === 'up') return;
+    if (server?.wanted === 'deleted') return purgeServer(parts, server);
+    if (server && server.vmState !== 'building') return;
+    const sinceMs = stalledSince.get(id) ?? runtime.clock.wallMs();
+    stalled.set(id, sinceMs);
+    if (runtime.clock.wallMs() - sinceMs < abandonedAfterMs) return;
+    await (server ? failBuild(server) : purgeServer(parts, { id, projectId, host: null }));
+  };
+
+  /** A server is recorded before it gets a port, so a port without a server is never just early. */
+  const sweepPort = async (portId: string, serverId: string): Promise<void> => {
+    const server = await findServer(records, serverId);
+    if (!server || (server.vmState === 'error' && server.host === null))
+      await ports.release(portId, serverId);
+  };
+
+  /** One partition without a quorum must not hold up the others. */
+  const skip = (error: unknown): void => runtime.log.debug('skipped in this sweep', { error });
+
+  const sweepPartition = async (partition: string, stalled: Map<string, number>): Promise<void> => {
+    for await (const { sortKey, row } of walkRows(records.index, partition, { limit: walkPageRows }))
+      await sweepServer(sortKey, row.projectId, stalled).catch(skip);
+  };
+
+  const reconcile = async (signal: AbortSignal): Promise<void> => {
+    const stalled = new Map<string, number>();
+    for await (const partition of parts.tables.keysLed(indexTable)) {
+      signal.throwIfAborted();
+      await sweepPartition(partition, stalled).catch(skip);
+    }
+    stalledSince = stalled;
+    for await (const port of ports.walk()) {
+      signal.throwIfAborted();
+      await sweepPort(port.id, port.deviceId).catch(skip);
+    }
+  };
+
+  return startReconciler({ runtime, reconcile }, { name: 'server sweeper', periodMs: sweepPeriodMs });
+};
