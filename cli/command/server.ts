@@ -1,62 +1,22 @@
-/** shoal server create|list|show|delete|console-log. */
-import { readFileSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
-import type { Command } from 'commander';
-import { ShoalError } from '../../proto/error.ts';
+/** shoal server create|list|show|delete|ssh|console-log. */
+
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { Client } from '../client.ts';
 import { printList, printOne } from '../output.ts';
+import { type CreateOptions, createServer } from '../server/create.ts';
+import { releaseFloatingIp } from '../server/floating-ip.ts';
+import { plainText } from '../server/plain-text.ts';
+import { listServers, type ServerRow, showServer } from '../server/servers.ts';
+import { runSsh, type SshOptions } from '../server/ssh.ts';
 import { findByNameOrId } from './find.ts';
-import { listImages } from './image.ts';
 import { online, settingsOf } from './options.ts';
 
-interface ServerRow {
-  readonly id: string;
-  readonly name: string;
-  readonly status: string;
-  readonly addresses: Readonly<Record<string, readonly { readonly addr: string }[]>>;
-  readonly 'OS-EXT-SRV-ATTR:host'?: string | null;
-  readonly fault?: { readonly message: string };
-}
+const repeatable = (value: string, earlier: readonly string[] = []): string[] => [...earlier, value];
 
-const pollMs = 500;
-
-const listServers = async (client: Client): Promise<ServerRow[]> => {
-  const servers: ServerRow[] = [];
-  for (let marker: string | undefined; ; marker = servers.at(-1)?.id) {
-    const page = await client.json<{ servers: ServerRow[]; servers_links?: unknown[] }>(
-      'compute',
-      'GET',
-      '/v2.1/servers/detail',
-      { query: { marker } },
-    );
-    servers.push(...page.servers);
-    if (!page.servers_links?.length) return servers;
-  }
+const wholeNumber = (text: string): number => {
+  if (/^\d+$/.test(text)) return Number(text);
+  throw new InvalidArgumentError('It must be a whole number.');
 };
-
-const showServer = async (client: Client, id: string): Promise<ServerRow> =>
-  (await client.json<{ server: ServerRow }>('compute', 'GET', `/v2.1/servers/${id}`)).server;
-
-const waitForStart = async (client: Client, id: string): Promise<ServerRow> => {
-  for (;;) {
-    const server = await showServer(client, id);
-    if (server.status === 'ERROR')
-      throw new ShoalError(
-        'NO_CAPACITY',
-        `Server "${server.name}" did not start: ${server.fault?.message ?? 'no reason was given'}`,
-      );
-    if (server.status !== 'BUILD') return server;
-    await sleep(pollMs);
-  }
-};
-
-interface CreateOptions {
-  readonly image: string;
-  readonly flavor: string;
-  readonly keyName?: string;
-  readonly userData?: string;
-  readonly wait?: boolean;
-}
 
 export const serverCommands = (program: Command): void => {
   const server = program.command('server').description('virtual machines');
@@ -66,31 +26,16 @@ export const serverCommands = (program: Command): void => {
     .requiredOption('--flavor <flavor>', 'name or id')
     .option('--key-name <name>', 'key pair whose owner may log in')
     .option('--user-data <file>', 'script or cloud-config for its first boot')
+    .addOption(new Option('--public-key <file>', 'public key whose owner may log in').conflicts('keyName'))
+    .option('--network <network>', "name or id; repeatable (default: the project's network)", repeatable)
+    .option('--security-group <group>', 'name or id; repeatable (default: "default")', repeatable)
+    .option('--floating-ip [network]', 'give it a new floating IP from an external network')
+    .option('--config-drive', 'also provide its metadata on a disk')
+    .option('--ssh', 'prepare for "server ssh": install a key, open port 22, add a floating IP')
     .option('--wait', 'until it runs')
     .action(async (name: string, options: CreateOptions, command: Command) => {
       const { client, format } = settingsOf(command);
-      const api = await client();
-      const image = findByNameOrId('image', await listImages(api), options.image);
-      const { flavors } = await api.json<{ flavors: { id: string; name: string }[] }>(
-        'compute',
-        'GET',
-        '/v2.1/flavors',
-      );
-      const flavor = findByNameOrId('flavor', flavors, options.flavor);
-      const created = await api.json<{ server: { id: string } }>('compute', 'POST', '/v2.1/servers', {
-        json: {
-          server: {
-            name,
-            imageRef: image.id,
-            flavorRef: flavor.id,
-            ...(options.keyName !== undefined && { key_name: options.keyName }),
-            ...(options.userData !== undefined && {
-              user_data: readFileSync(options.userData).toString('base64'),
-            }),
-          },
-        },
-      });
-      printOne(format, { ...(await (options.wait ? waitForStart : showServer)(api, created.server.id)) });
+      printOne(format, { ...(await createServer(await client(), name, options)) });
     });
 
   online(server.command('list').description("the project's servers")).action(async (_, command: Command) => {
@@ -127,12 +72,24 @@ export const serverCommands = (program: Command): void => {
     async (wanted: string, _, command: Command) => {
       const { api, found } = await one(command, wanted);
       await api.fetch('compute', 'DELETE', `/v2.1/servers/${found.id}`);
+      await releaseFloatingIp(api, found);
     },
   );
 
+  online(server.command('ssh <server> [command...]').description('log in, or run the command after --'))
+    .option('-l, --login <user>', 'user name (default: root, or the user that cloud-init names)')
+    .option('-i, --identity <file>', 'private key')
+    .option('--fixed-ip', 'connect to its fixed IP instead of its floating IP')
+    .option('--timeout <seconds>', 'how long to wait for the guest to boot', wholeNumber, 300)
+    .action(async (wanted: string, remote: string[], options: SshOptions, command: Command) => {
+      const { api, found } = await one(command, wanted);
+      process.exitCode = await runSsh(api, found, remote, options);
+    });
+
   online(server.command('console-log <server>').description('what it wrote to its serial console'))
     .option('--lines <count>', 'only the last so many')
-    .action(async (wanted: string, options: { lines?: string }, command: Command) => {
+    .option('--raw', 'keep control sequences, unless the output is a terminal')
+    .action(async (wanted: string, options: { lines?: string; raw?: boolean }, command: Command) => {
       const { api, found } = await one(command, wanted);
       const { output } = await api.json<{ output: string }>(
         'compute',
@@ -144,6 +101,6 @@ export const serverCommands = (program: Command): void => {
           },
         },
       );
-      process.stdout.write(output);
+      process.stdout.write(options.raw && !process.stdout.isTTY ? output : plainText(output));
     });
 };

@@ -1,0 +1,57 @@
+/** The key that `server create --ssh` installs and `server ssh` offers. Its private half never leaves this machine. */
+import { createHash, randomBytes } from 'node:crypto';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { generateKey } from '../../agent/compute/key-pair/ssh-key.ts';
+import { hasCode, ShoalError } from '../../proto/error.ts';
+import { computeRoutes } from '../../proto/rest/compute.ts';
+import type { Client } from '../client.ts';
+
+const keyName = 'id_ed25519';
+
+export const configFolder = (): string =>
+  join(process.env.XDG_CONFIG_HOME || join(homedir(), '.config'), 'shoal');
+const privateKeyFile = (): string => join(configFolder(), 'key', keyName);
+
+const pairNameOf = (publicKey: string): string =>
+  `shoal-${createHash('sha256').update(publicKey.trim()).digest('hex').slice(0, 16)}`;
+
+/** The private key file, if the key pair is shoal's own. Naming it otherwise would hide the user's default keys. */
+export const ownKeyFor = (pairName: string | null): string | undefined => {
+  const file = privateKeyFile();
+  return existsSync(file) && pairNameOf(readFileSync(`${file}.pub`, 'utf8')) === pairName ? file : undefined;
+};
+
+/** Both halves appear with one rename, so commands that run at the same time end up with the same key. */
+const createKey = (): void => {
+  mkdirSync(configFolder(), { recursive: true, mode: 0o700 });
+  const draft = mkdtempSync(join(configFolder(), 'key-'));
+  try {
+    const { text, privateKey } = generateKey('ed25519', 'shoal', randomBytes(4));
+    writeFileSync(join(draft, keyName), privateKey, { mode: 0o600 });
+    writeFileSync(join(draft, `${keyName}.pub`), text);
+    renameSync(draft, dirname(privateKeyFile()));
+  } catch (thrown) {
+    rmSync(draft, { recursive: true });
+    if (!existsSync(privateKeyFile())) throw thrown;
+  }
+};
+
+/** Imports the public key, by default shoal's own, unless the user has it already. Returns the key pair's name. */
+export const ensureKeyPair = async (api: Client, publicKeyFile?: string): Promise<string> => {
+  if (publicKeyFile === undefined && !existsSync(privateKeyFile())) createKey();
+  const publicKey = readFileSync(publicKeyFile ?? `${privateKeyFile()}.pub`, 'utf8').trim();
+  if (publicKey.includes('PRIVATE KEY'))
+    throw new ShoalError(
+      'BAD_REQUEST',
+      `Cannot upload ${publicKeyFile}: it is a private key. Give the .pub file`,
+    );
+  const name = pairNameOf(publicKey);
+  await api
+    .call(computeRoutes.createKeyPair, { json: { keypair: { name, public_key: publicKey } } })
+    .catch((thrown: unknown) => {
+      if (!hasCode(thrown, 'CONFLICT')) throw thrown;
+    });
+  return name;
+};

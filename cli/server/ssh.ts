@@ -1,0 +1,130 @@
+/** `shoal server ssh`: finds the server's address, waits for its SSH server, and runs OpenSSH's client. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync } from 'node:fs';
+import { networkInterfaces } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ShoalError } from '../../proto/error.ts';
+import { KiB, secondMs } from '../../proto/units.ts';
+import type { Client } from '../client.ts';
+import { plainText } from './plain-text.ts';
+import { addressesOf, type ServerRow, sshForwardOf, waitForStart } from './servers.ts';
+import { configFolder, ownKeyFor } from './ssh-key.ts';
+
+export interface SshOptions {
+  readonly login?: string;
+  readonly identity?: string;
+  readonly fixedIp?: boolean;
+  /** Seconds. */
+  readonly timeout: number;
+}
+
+interface Target {
+  readonly address: string;
+  readonly port: number;
+}
+
+/** ssh's own failures; any other status is that of the remote command. */
+const sshFailed = 255;
+const probeTimeoutMs = 60 * secondMs;
+const probeOutputCharsMax = 4 * KiB;
+/** What cloud-init answers to a login as root. */
+const redirection = /Please login as the user "([\w.][\w.-]*)"/;
+const stillBooting = /Connection (refused|reset|closed|timed out)|No route to host|System is booting up/;
+
+const isThisMachine = (host: string): boolean =>
+  host.startsWith('127.') ||
+  Object.values(networkInterfaces())
+    .flat()
+    .some((own) => own?.address === host.replace(/^\[|\]$/g, ''));
+
+const findTarget = async (api: Client, server: ServerRow, options: SshOptions): Promise<Target> => {
+  const refusal = (reason: string): ShoalError =>
+    new ShoalError('CONFLICT', `Cannot connect to server "${server.name}": ${reason}`);
+  // A guest keeps running while its agent is down, so UNKNOWN is worth a try.
+  if (['SHUTOFF', 'PAUSED'].includes(server.status)) throw refusal(`it is ${server.status}`);
+  const forward = server.status === 'UNKNOWN' ? null : await sshForwardOf(api, server.id);
+  if (forward && !isThisMachine(forward.host))
+    throw refusal(`it has user-mode networking. Run this command on its host, ${forward.host}`);
+  if (forward) return { address: '127.0.0.1', port: forward.port };
+  const [address] = addressesOf(server, options.fixedIp ? 'fixed' : 'floating');
+  if (address !== undefined) return { address, port: 22 };
+  if (server.status === 'UNKNOWN') throw refusal('its host is down');
+  if (addressesOf(server, 'fixed').length === 0) throw refusal('it has no address');
+  throw refusal('it has no floating IP. Add one, create the server with --ssh, or use --fixed-ip');
+};
+
+/** Host keys are remembered by server id, because addresses and forwarded ports are reused. */
+const argumentsOf = (serverId: string, { address, port }: Target, identity: string | undefined): string[] => {
+  const knownHosts = JSON.stringify(join(configFolder(), 'known_hosts').replaceAll('%', '%%'));
+  return [
+    ...(identity === undefined ? [] : ['-i', identity]),
+    `-oHostKeyAlias=${serverId}`,
+    `-oUserKnownHostsFile=${knownHosts}`,
+    '-oStrictHostKeyChecking=accept-new',
+    '-oCheckHostIP=no',
+    `-p${port}`,
+    '--',
+    address,
+  ];
+};
+
+const exitStatusOf = async (ssh: ChildProcess): Promise<number> => {
+  const [status] = await once(ssh, 'close').catch((cause: unknown) => {
+    throw new ShoalError('NOT_FOUND', 'Cannot run ssh. Install it with "apt-get install openssh-client"', {
+      cause,
+    });
+  });
+  return status ?? sshFailed;
+};
+
+/** Tries to log in without asking the user anything. */
+const probe = async (args: readonly string[]): Promise<{ isUp: boolean; output: string }> => {
+  const ssh = spawn('ssh', ['-n', '-oBatchMode=yes', '-oConnectTimeout=10', ...args, 'true'], {
+    timeout: probeTimeoutMs,
+  });
+  let output = '';
+  for (const stream of [ssh.stdout, ssh.stderr])
+    stream.on('data', (data: Buffer) => {
+      output = `${output}${data}`.slice(-probeOutputCharsMax);
+      if (redirection.test(output)) ssh.kill();
+    });
+  return { isUp: (await exitStatusOf(ssh)) !== sshFailed || !stillBooting.test(output), output };
+};
+
+/** Returns the user to log in as. */
+const waitForLogin = async (name: string, args: readonly string[], options: SshOptions): Promise<string> => {
+  const endMs = performance.now() + options.timeout * secondMs;
+  let user = options.login ?? 'root';
+  for (let isFirst = true; ; isFirst = false) {
+    const { isUp, output } = await probe(['-l', user, ...args]);
+    const suggested = options.login === undefined && user === 'root' && redirection.exec(output)?.[1];
+    if (suggested && suggested !== user) user = suggested;
+    else if (isUp) return user;
+    else if (performance.now() >= endMs)
+      throw new ShoalError(
+        'TIMEOUT',
+        `Server "${name}" did not answer SSH within ${options.timeout} s (${plainText(output).trim().split('\n').at(-1)}). Check its security groups and its console log`,
+      );
+    else {
+      if (isFirst) process.stderr.write('Waiting for the server to answer SSH...\n');
+      await sleep(secondMs);
+    }
+  }
+};
+
+/** Returns ssh's exit status. */
+export const runSsh = async (
+  api: Client,
+  found: ServerRow,
+  command: readonly string[],
+  options: SshOptions,
+): Promise<number> => {
+  const server = found.status === 'UNKNOWN' ? found : await waitForStart(api, found.id);
+  const target = await findTarget(api, server, options);
+  mkdirSync(configFolder(), { recursive: true, mode: 0o700 });
+  const args = argumentsOf(server.id, target, options.identity ?? ownKeyFor(server.key_name));
+  const user = await waitForLogin(server.name, args, options);
+  return exitStatusOf(spawn('ssh', ['-l', user, ...args, ...command], { stdio: 'inherit' }));
+};
