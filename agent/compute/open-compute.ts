@@ -22,6 +22,7 @@ import { handlers } from './api/handlers.ts';
 import { microversionHeaders, oldest, readMicroversion } from './api/microversion.ts';
 import { openFlavors } from './flavors.ts';
 import { openClaims, type Room } from './host/claims.ts';
+import { type DiskSpace, openDiskSpace } from './host/disk-space.ts';
 import { type HostCompute, openHostCalls, serveHostCalls } from './host/host-calls.ts';
 import { type ComputeVitals, measureRoom, type RoomSettings, vitalsOf } from './host/host-room.ts';
 import { type BootImages, openImageFiles } from './host/image-files.ts';
@@ -74,7 +75,7 @@ export interface ComputeSettings extends RoomSettings {
   readonly capacity?: Room;
 }
 
-export interface Compute {
+export interface Compute extends Pick<DiskSpace, 'promisedBytes'> {
   /** The default flavors, once in a cloud's life. Idempotent; throws QUORUM_MISSED. */
   bootstrap(): Promise<void>;
   /** The keeper begins: when tables and images can be read. */
@@ -133,7 +134,8 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
   const baseImages = openBaseImages({ ...parts, records });
   const shared = { ...parts, records, baseImages, ports: network.ports, hosts: openHostCalls(rpc) };
   const claims = openClaims(parts.keyValue);
-  const capacity = (): Room => settings.capacity ?? measureRoom(directory, settings);
+  const disk = openDiskSpace({ clock: runtime.clock, claims }, settings);
+  const capacity = (): Room => settings.capacity ?? measureRoom(disk, settings);
 
   const hypervisor =
     settings.hypervisor ??
@@ -178,6 +180,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
       keeper = startKeeper({ ...shared, claims, hypervisor, imageFiles, capacity }, { self: rpc.self });
     },
     vitals: () => vitalsOf(claims, capacity(), hypervisor),
+    promisedBytes: disk.promisedBytes,
     async serversOn(hostId) {
       const servers = await serverUses.listHost(hostId);
       return servers.map((server) => ({

@@ -1,110 +1,115 @@
 import test from 'ava';
+import { lacking, skipIf } from '../skip.ts';
 import { createServer, type SeenServer, startCloud, untilStatus } from './cloud.ts';
 import { type Judged, judge } from './oracle.ts';
 
-test('api: every answer passes the strict schemas that Tempest holds against Nova', async (t) => {
-  const cloud = await startCloud(t);
-  const host = await cloud.addHost('one');
-  const answers: Judged[] = [];
-  const ask = async (
-    schema: string,
-    method: string,
-    path: string,
-    options: Parameters<typeof host.call>[2] = {},
-  ) => {
-    const { status, body, text } = await host.call(method, path, options);
-    answers.push({ schema, status, body: text === '' ? null : body });
-    return body;
-  };
-  const admin = { token: 'admin' };
-  await ask('v2_1.versions.list_versions', 'GET', '/');
-  await ask('v2_1.versions.get_one_version', 'GET', '/v2.1/');
-  await ask('v2_1.flavors.list_flavors', 'GET', '/v2.1/flavors');
-  await ask('v2_1.flavors.list_flavors_details', 'GET', '/v2.1/flavors/detail');
-  await ask('v2_1.flavors.create_update_get_flavor_details', 'GET', '/v2.1/flavors/42');
-  const flavor = { name: 'own', ram: 64, vcpus: 1, disk: 0, id: 'own' };
-  await ask('v2_1.flavors.create_update_get_flavor_details', 'POST', '/v2.1/flavors', {
-    ...admin,
-    body: { flavor },
-  });
-  await ask('v2_1.flavors_extra_specs.set_get_flavor_extra_specs', 'GET', '/v2.1/flavors/own/os-extra_specs');
-  await ask('v2_1.flavors.delete_flavor', 'DELETE', '/v2.1/flavors/own', admin);
-  const keypair = { name: 'k' };
-  await ask('v2_1.keypairs.create_keypair', 'POST', '/v2.1/os-keypairs', { body: { keypair } });
-  await ask('v2_1.keypairs.list_keypairs', 'GET', '/v2.1/os-keypairs');
-  await ask('v2_1.keypairs.get_keypair', 'GET', '/v2.1/os-keypairs/k');
-  await ask('v2_1.keypairs.delete_keypair', 'DELETE', '/v2.1/os-keypairs/k');
-  const headers = { 'X-OpenStack-Nova-API-Version': '2.2' };
-  const typed = { name: 'k2', type: 'ssh' };
-  await ask('v2_2.keypairs.create_keypair', 'POST', '/v2.1/os-keypairs', {
-    headers,
-    body: { keypair: typed },
-  });
-  await ask('v2_2.keypairs.list_keypairs', 'GET', '/v2.1/os-keypairs', { headers });
-  await ask('v2_2.keypairs.get_keypair', 'GET', '/v2.1/os-keypairs/k2', { headers });
-  await ask('v2_2.keypairs.delete_keypair', 'DELETE', '/v2.1/os-keypairs/k2', { headers });
+skipIf(test, lacking('python3-tempest'))(
+  'api: every answer passes the strict schemas that Tempest holds against Nova',
+  async (t) => {
+    const cloud = await startCloud(t);
+    const host = await cloud.addHost('one');
+    const answers: Judged[] = [];
+    const ask = async (
+      schema: string,
+      method: string,
+      path: string,
+      options: Parameters<typeof host.call>[2] = {},
+    ) => {
+      const { status, body, text } = await host.call(method, path, options);
+      answers.push({ schema, status, body: text === '' ? null : body });
+      return body;
+    };
+    const admin = { token: 'admin' };
+    await ask('v2_1.versions.list_versions', 'GET', '/');
+    await ask('v2_1.versions.get_one_version', 'GET', '/v2.1/');
+    await ask('v2_1.flavors.list_flavors', 'GET', '/v2.1/flavors');
+    await ask('v2_1.flavors.list_flavors_details', 'GET', '/v2.1/flavors/detail');
+    await ask('v2_1.flavors.create_update_get_flavor_details', 'GET', '/v2.1/flavors/42');
+    const flavor = { name: 'own', ram: 64, vcpus: 1, disk: 0, id: 'own' };
+    await ask('v2_1.flavors.create_update_get_flavor_details', 'POST', '/v2.1/flavors', {
+      ...admin,
+      body: { flavor },
+    });
+    await ask(
+      'v2_1.flavors_extra_specs.set_get_flavor_extra_specs',
+      'GET',
+      '/v2.1/flavors/own/os-extra_specs',
+    );
+    await ask('v2_1.flavors.delete_flavor', 'DELETE', '/v2.1/flavors/own', admin);
+    const keypair = { name: 'k' };
+    await ask('v2_1.keypairs.create_keypair', 'POST', '/v2.1/os-keypairs', { body: { keypair } });
+    await ask('v2_1.keypairs.list_keypairs', 'GET', '/v2.1/os-keypairs');
+    await ask('v2_1.keypairs.get_keypair', 'GET', '/v2.1/os-keypairs/k');
+    await ask('v2_1.keypairs.delete_keypair', 'DELETE', '/v2.1/os-keypairs/k');
+    const headers = { 'X-OpenStack-Nova-API-Version': '2.2' };
+    const typed = { name: 'k2', type: 'ssh' };
+    await ask('v2_2.keypairs.create_keypair', 'POST', '/v2.1/os-keypairs', {
+      headers,
+      body: { keypair: typed },
+    });
+    await ask('v2_2.keypairs.list_keypairs', 'GET', '/v2.1/os-keypairs', { headers });
+    await ask('v2_2.keypairs.get_keypair', 'GET', '/v2.1/os-keypairs/k2', { headers });
+    await ask('v2_2.keypairs.delete_keypair', 'DELETE', '/v2.1/os-keypairs/k2', { headers });
 
-  const server = { name: 'one', imageRef: cloud.image.id, flavorRef: 42, adminPass: 'secret' };
-  const made = await ask('v2_1.servers.create_server_with_admin_pass', 'POST', '/v2.1/servers', {
-    body: { server },
-  });
-  const { id } = made.server as unknown as { id: string };
-  await ask('v2_1.servers.get_server', 'GET', `/v2.1/servers/${id}`);
-  await untilStatus(host, id, 'ACTIVE');
-  await ask('v2_1.servers.get_server', 'GET', `/v2.1/servers/${id}`);
-  await ask('v2_1.servers.get_server', 'GET', `/v2.1/servers/${id}`, admin);
-  await ask('v2_1.servers.list_servers', 'GET', '/v2.1/servers?limit=1');
-  await ask('v2_1.servers.list_servers_detail', 'GET', '/v2.1/servers/detail?all_tenants=1', admin);
-  await ask('v2_1.servers.update_server', 'PUT', `/v2.1/servers/${id}`, {
-    body: { server: { name: 'renamed', accessIPv4: '192.0.2.1', accessIPv6: '2001:db8::1' } },
-  });
-  await ask('v2_1.servers.list_addresses', 'GET', `/v2.1/servers/${id}/ips`);
-  await ask('v2_1.servers.list_addresses_by_network', 'GET', `/v2.1/servers/${id}/ips/user`);
-  await ask('v2_1.servers.list_server_metadata', 'GET', `/v2.1/servers/${id}/metadata`);
-  const metadata = { metadata: { a: '1' } };
-  await ask('v2_1.servers.set_server_metadata', 'PUT', `/v2.1/servers/${id}/metadata`, { body: metadata });
-  await ask('v2_1.servers.update_server_metadata', 'POST', `/v2.1/servers/${id}/metadata`, {
-    body: { metadata: { b: '2' } },
-  });
-  await ask('v2_1.servers.set_show_server_metadata_item', 'PUT', `/v2.1/servers/${id}/metadata/c`, {
-    body: { meta: { c: '3' } },
-  });
-  await ask('v2_1.servers.set_show_server_metadata_item', 'GET', `/v2.1/servers/${id}/metadata/a`);
-  await ask('v2_1.servers.delete_server_metadata_item', 'DELETE', `/v2.1/servers/${id}/metadata/a`);
-  await ask('v2_1.servers.get_console_output', 'POST', `/v2.1/servers/${id}/action`, {
-    body: { 'os-getConsoleOutput': {} },
-  });
-  await ask('v2_1.servers.server_actions_common_schema', 'POST', `/v2.1/servers/${id}/action`, {
-    body: { 'os-stop': null },
-  });
-  await ask('v2_1.limits.get_limit', 'GET', '/v2.1/limits');
-  await ask('v2_1.quotas.get_quota_set', 'GET', '/v2.1/os-quota-sets/p1');
-  await ask('v2_1.quotas.get_quota_set', 'GET', '/v2.1/os-quota-sets/p1/defaults');
-  await ask('v2_1.availability_zone.list_availability_zone_list', 'GET', '/v2.1/os-availability-zone');
-  await ask(
-    'v2_1.availability_zone.list_availability_zone_list_detail',
-    'GET',
-    '/v2.1/os-availability-zone/detail',
-    admin,
-  );
-  await ask('v2_1.extensions.list_extensions', 'GET', '/v2.1/extensions');
-  await ask('v2_1.hypervisors.list_search_hypervisors', 'GET', '/v2.1/os-hypervisors', admin);
-  await ask('v2_1.hypervisors.list_hypervisors_detail', 'GET', '/v2.1/os-hypervisors/detail', admin);
-  const { body: known } = await host.call('GET', '/v2.1/os-hypervisors', admin);
-  const [hypervisor] = known.hypervisors as unknown as { id: number }[];
-  await ask('v2_1.hypervisors.get_hypervisor', 'GET', `/v2.1/os-hypervisors/${hypervisor?.id}`, admin);
-  await ask('v2_1.hypervisors.get_hypervisor_statistics', 'GET', '/v2.1/os-hypervisors/statistics', admin);
-  await ask('v2_1.aggregates.list_aggregates', 'GET', '/v2.1/os-aggregates', admin);
-  await ask('v2_1.services.list_services', 'GET', '/v2.1/os-services', admin);
-  await ask('v2_1.server_groups.list_server_groups', 'GET', '/v2.1/os-server-groups');
-  await untilStatus(host, id, 'SHUTOFF');
-  await ask('v2_1.servers.delete_server', 'DELETE', `/v2.1/servers/${id}`);
-  const verdict = judge(answers);
-  if (verdict === null)
-    t.log('skipped: Tempest is missing (apt-get install tempest), nobody judged the answers');
-  t.deepEqual(verdict ?? [], []);
-  t.true(answers.length > 40);
-});
+    const server = { name: 'one', imageRef: cloud.image.id, flavorRef: 42, adminPass: 'secret' };
+    const made = await ask('v2_1.servers.create_server_with_admin_pass', 'POST', '/v2.1/servers', {
+      body: { server },
+    });
+    const { id } = made.server as unknown as { id: string };
+    await ask('v2_1.servers.get_server', 'GET', `/v2.1/servers/${id}`);
+    await untilStatus(host, id, 'ACTIVE');
+    await ask('v2_1.servers.get_server', 'GET', `/v2.1/servers/${id}`);
+    await ask('v2_1.servers.get_server', 'GET', `/v2.1/servers/${id}`, admin);
+    await ask('v2_1.servers.list_servers', 'GET', '/v2.1/servers?limit=1');
+    await ask('v2_1.servers.list_servers_detail', 'GET', '/v2.1/servers/detail?all_tenants=1', admin);
+    await ask('v2_1.servers.update_server', 'PUT', `/v2.1/servers/${id}`, {
+      body: { server: { name: 'renamed', accessIPv4: '192.0.2.1', accessIPv6: '2001:db8::1' } },
+    });
+    await ask('v2_1.servers.list_addresses', 'GET', `/v2.1/servers/${id}/ips`);
+    await ask('v2_1.servers.list_addresses_by_network', 'GET', `/v2.1/servers/${id}/ips/user`);
+    await ask('v2_1.servers.list_server_metadata', 'GET', `/v2.1/servers/${id}/metadata`);
+    const metadata = { metadata: { a: '1' } };
+    await ask('v2_1.servers.set_server_metadata', 'PUT', `/v2.1/servers/${id}/metadata`, { body: metadata });
+    await ask('v2_1.servers.update_server_metadata', 'POST', `/v2.1/servers/${id}/metadata`, {
+      body: { metadata: { b: '2' } },
+    });
+    await ask('v2_1.servers.set_show_server_metadata_item', 'PUT', `/v2.1/servers/${id}/metadata/c`, {
+      body: { meta: { c: '3' } },
+    });
+    await ask('v2_1.servers.set_show_server_metadata_item', 'GET', `/v2.1/servers/${id}/metadata/a`);
+    await ask('v2_1.servers.delete_server_metadata_item', 'DELETE', `/v2.1/servers/${id}/metadata/a`);
+    await ask('v2_1.servers.get_console_output', 'POST', `/v2.1/servers/${id}/action`, {
+      body: { 'os-getConsoleOutput': {} },
+    });
+    await ask('v2_1.servers.server_actions_common_schema', 'POST', `/v2.1/servers/${id}/action`, {
+      body: { 'os-stop': null },
+    });
+    await ask('v2_1.limits.get_limit', 'GET', '/v2.1/limits');
+    await ask('v2_1.quotas.get_quota_set', 'GET', '/v2.1/os-quota-sets/p1');
+    await ask('v2_1.quotas.get_quota_set', 'GET', '/v2.1/os-quota-sets/p1/defaults');
+    await ask('v2_1.availability_zone.list_availability_zone_list', 'GET', '/v2.1/os-availability-zone');
+    await ask(
+      'v2_1.availability_zone.list_availability_zone_list_detail',
+      'GET',
+      '/v2.1/os-availability-zone/detail',
+      admin,
+    );
+    await ask('v2_1.extensions.list_extensions', 'GET', '/v2.1/extensions');
+    await ask('v2_1.hypervisors.list_search_hypervisors', 'GET', '/v2.1/os-hypervisors', admin);
+    await ask('v2_1.hypervisors.list_hypervisors_detail', 'GET', '/v2.1/os-hypervisors/detail', admin);
+    const { body: known } = await host.call('GET', '/v2.1/os-hypervisors', admin);
+    const [hypervisor] = known.hypervisors as unknown as { id: number }[];
+    await ask('v2_1.hypervisors.get_hypervisor', 'GET', `/v2.1/os-hypervisors/${hypervisor?.id}`, admin);
+    await ask('v2_1.hypervisors.get_hypervisor_statistics', 'GET', '/v2.1/os-hypervisors/statistics', admin);
+    await ask('v2_1.aggregates.list_aggregates', 'GET', '/v2.1/os-aggregates', admin);
+    await ask('v2_1.services.list_services', 'GET', '/v2.1/os-services', admin);
+    await ask('v2_1.server_groups.list_server_groups', 'GET', '/v2.1/os-server-groups');
+    await untilStatus(host, id, 'SHUTOFF');
+    await ask('v2_1.servers.delete_server', 'DELETE', `/v2.1/servers/${id}`);
+    t.deepEqual(judge(answers), []);
+    t.true(answers.length > 40);
+  },
+);
 
 test('api: versions as Nova lists them, v2.0 first, and /v2 serves the same', async (t) => {
   const cloud = await startCloud(t);
@@ -120,30 +125,33 @@ test('api: versions as Nova lists them, v2.0 first, and /v2 serves the same', as
   t.is((await host.call('GET', '/v2/flavors')).status, 200);
 });
 
-test('api: a microversion is read from either header, told in every answer, and refused beyond what is served', async (t) => {
-  const cloud = await startCloud(t);
-  const host = await cloud.addHost('one');
-  const ask = (headers: Record<string, string>) => host.call('GET', '/v2.1/flavors', { headers });
-  const plain = await ask({});
-  t.is(plain.headers.get('x-openstack-nova-api-version'), '2.1');
-  t.is(plain.headers.get('openstack-api-version'), 'compute 2.1');
-  t.regex(plain.headers.get('vary') ?? '', /OpenStack-API-Version/);
-  t.regex(plain.headers.get('x-compute-request-id') ?? '', /^req-/);
-  t.is(
-    (await ask({ 'OpenStack-API-Version': 'compute 2.2' })).headers.get('openstack-api-version'),
-    'compute 2.2',
-  );
-  t.is(
-    (await ask({ 'OpenStack-API-Version': 'volume 3.1, compute latest' })).headers.get(
-      'openstack-api-version',
-    ),
-    'compute 2.2',
-  );
-  const above = await ask({ 'X-OpenStack-Nova-API-Version': '2.90' });
-  t.is(above.status, 406);
-  t.regex(above.text, /Version 2.90 is not supported by the API. Minimum is 2.1 and maximum is 2.2/);
-  t.is((await ask({ 'OpenStack-API-Version': 'compute two' })).status, 400);
-});
+skipIf(test, lacking('python3-tempest'))(
+  'api: a microversion is read from either header, told in every answer, and refused beyond what is served',
+  async (t) => {
+    const cloud = await startCloud(t);
+    const host = await cloud.addHost('one');
+    const ask = (headers: Record<string, string>) => host.call('GET', '/v2.1/flavors', { headers });
+    const plain = await ask({});
+    t.is(plain.headers.get('x-openstack-nova-api-version'), '2.1');
+    t.is(plain.headers.get('openstack-api-version'), 'compute 2.1');
+    t.regex(plain.headers.get('vary') ?? '', /OpenStack-API-Version/);
+    t.regex(plain.headers.get('x-compute-request-id') ?? '', /^req-/);
+    t.is(
+      (await ask({ 'OpenStack-API-Version': 'compute 2.2' })).headers.get('openstack-api-version'),
+      'compute 2.2',
+    );
+    t.is(
+      (await ask({ 'OpenStack-API-Version': 'volume 3.1, compute latest' })).headers.get(
+        'openstack-api-version',
+      ),
+      'compute 2.2',
+    );
+    const above = await ask({ 'X-OpenStack-Nova-API-Version': '2.90' });
+    t.is(above.status, 406);
+    t.regex(above.text, /Version 2.90 is not supported by the API. Minimum is 2.1 and maximum is 2.2/);
+    t.is((await ask({ 'OpenStack-API-Version': 'compute two' })).status, 400);
+  },
+);
 
 test('api: a project sees its own servers, an admin all, a stranger none', async (t) => {
   const cloud = await startCloud(t);

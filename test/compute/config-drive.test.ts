@@ -1,11 +1,12 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { buildIso } from '../../agent/compute/hypervisor/iso9660.ts';
-import { metaDataOf } from '../../agent/compute/metadata/config-drive.ts';
+import { buildConfigDrive } from '../../agent/compute/metadata/config-drive.ts';
+import { lacking, skipIf } from '../skip.ts';
 import { aServer } from './samples.ts';
 
 /** A reader of its own: finds files by walking the Joliet tree. */
@@ -50,11 +51,7 @@ test('config drive: its files come back byte for byte, in many folders, also acr
 /** Of Debian's genisoimage. */
 const isoReader = 'isoinfo';
 
-test('config drive: isoinfo reads it too', (t) => {
-  if (spawnSync(isoReader, ['-version']).error) {
-    t.pass('skipped: isoinfo is missing (apt-get install genisoimage)');
-    return;
-  }
+skipIf(test, lacking('genisoimage'))('config drive: isoinfo reads it too', (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'shoal-iso-'));
   t.teardown(() => rmSync(folder, { recursive: true, force: true }));
   const file = join(folder, 'config.iso');
@@ -75,7 +72,9 @@ test('config drive: metadata holds name, keys and properties as Nova writes them
     key: { name: 'k', publicKey: 'ssh-ed25519 AAAA c' },
     metadata: { role: 'db' },
   });
-  const data = metaDataOf(server, { userData: null, adminPassword: 'pw' }, new Uint8Array(3));
+  const boot = { userData: null, adminPassword: 'pw' };
+  const drive = buildConfigDrive({ server, boot, ports: [], zone: 'a', seed: new Uint8Array(3) }, 0);
+  const data = JSON.parse(readIso(drive).get('/openstack/latest/meta_data.json'));
   t.like(data, {
     uuid: server.id,
     name: 'Web 1',

@@ -32,12 +32,16 @@ const world = (
     openImageFiles(
       {
         runtime: fakeRuntime(),
-        images: { open: async () => ({ record, content: { kind: 'inline', bytes: new Uint8Array() } }) },
         content: { read },
       },
       { directory },
     );
-  return { directory, files: open(), open };
+  return {
+    directory,
+    files: open(),
+    open,
+    image: { record, content: { kind: 'inline', bytes: new Uint8Array() } },
+  };
 };
 
 const whole = async function* (): AsyncGenerator<Uint8Array> {
@@ -47,38 +51,38 @@ const whole = async function* (): AsyncGenerator<Uint8Array> {
 
 test('image files: many who want one image share one fetch', async (t) => {
   let reads = 0;
-  const { files, directory } = world(t, async function* () {
+  const { image, files, directory } = world(t, async function* () {
     reads += 1;
     yield* whole();
   });
-  const found = await Promise.all(Array.from({ length: 8 }, () => files.fetch('i', signal)));
+  const found = await Promise.all(Array.from({ length: 8 }, () => files.fetch(image, signal)));
   t.is(new Set(found.map(({ path }) => path)).size, 1);
   t.like(found[0], { format: 'qcow2', virtualBytes: 2 ** 30 });
   t.true(readFileSync(found[0]?.path ?? '').equals(bytes));
-  await files.fetch('i', signal);
+  await files.fetch(image, signal);
   t.is(readdirSync(directory).length, 1);
   t.is(reads, 1);
 });
 
 test('image files: a fetch that breaks leaves nothing, the next one succeeds', async (t) => {
   let isBroken = true;
-  const { files, directory } = world(t, async function* () {
+  const { image, files, directory } = world(t, async function* () {
     yield bytes.subarray(0, 100);
     if (isBroken) throw new Error('the link broke');
     yield bytes.subarray(100);
   });
-  await t.throwsAsync(files.fetch('i', signal), { message: /link broke/ });
+  await t.throwsAsync(files.fetch(image, signal), { message: /link broke/ });
   t.deepEqual(readdirSync(directory), []);
   isBroken = false;
-  const { path } = await files.fetch('i', signal);
+  const { path } = await files.fetch(image, signal);
   t.true(readFileSync(path).equals(bytes));
 });
 
 test("image files: bytes without the image's checksum are refused", async (t) => {
-  const { files, directory } = world(t, async function* () {
+  const { image, files, directory } = world(t, async function* () {
     yield Buffer.from('something else');
   });
-  const thrown = await t.throwsAsync(files.fetch('i', signal));
+  const thrown = await t.throwsAsync(files.fetch(image, signal));
   t.true(hasCode(thrown, 'DAMAGED'));
   t.deepEqual(readdirSync(directory), []);
 });
@@ -88,15 +92,15 @@ test('image files: an image that does not fit on the disk is refused before it i
     t.fail('nothing is read');
     yield* whole();
   };
-  const { files } = world(t, fails, {
+  const { image, files } = world(t, fails, {
     data: { bytes: 2 ** 60, sha512: 'x', virtualBytes: 2 ** 60 },
   });
-  t.true(hasCode(await t.throwsAsync(files.fetch('i', signal)), 'DISK_FULL'));
+  t.true(hasCode(await t.throwsAsync(files.fetch(image, signal)), 'DISK_FULL'));
 });
 
 test('image files: what is idle, and what a killed agent left, is removed; what machines stand on stays', async (t) => {
-  const { files, directory } = world(t, whole);
-  const { path } = await files.fetch('i', signal);
+  const { image, files, directory } = world(t, whole);
+  const { path } = await files.fetch(image, signal);
   const idle = join(directory, 'idle.raw');
   const torn = join(directory, 'torn.raw.1234.tmp');
   for (const file of [idle, torn]) writeFileSync(file, 'x');

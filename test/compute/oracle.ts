@@ -1,6 +1,6 @@
 /**
  * Tempest's own JSON schemas of Nova's answers as an oracle: strict, written by others. Debian's python3-tempest (or
- * tempest) has them; where it is missing the answers are only counted.
+ * tempest) has them.
  */
 import { spawnSync } from 'node:child_process';
 
@@ -27,10 +27,8 @@ export interface Judged {
   readonly body: unknown;
 }
 
-/** Null: the oracle is not here. */
-export const judge = (answers: readonly Judged[]): readonly string[] | null => {
-  const probe = spawnSync('/usr/bin/python3', ['-c', 'import tempest.lib'], { encoding: 'utf8' });
-  if (probe.status !== 0) return null;
+/** Returns what is wrong with the answers. */
+export const judge = (answers: readonly Judged[]): readonly string[] => {
   const run = spawnSync('/usr/bin/python3', ['-c', program], {
     input: JSON.stringify(answers),
     encoding: 'utf8',

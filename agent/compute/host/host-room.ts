@@ -1,9 +1,10 @@
 /** What this host has to give away, and what of it is given: for claims and for the vitals that others place by. */
-import { statfsSync } from 'node:fs';
+
 import { availableParallelism, loadavg, totalmem } from 'node:os';
-import { GiB, MiB } from '../../../proto/units.ts';
+import { MiB } from '../../../proto/units.ts';
 import type { Vitals } from '../../membership/port.ts';
 import type { Claims, Room } from './claims.ts';
+import type { DiskSpace } from './disk-space.ts';
 
 export interface RoomSettings {
   /** Virtual CPUs per real one: most machines idle. Default 4. */
@@ -16,13 +17,12 @@ export interface RoomSettings {
   readonly diskRatio?: number;
 }
 
-export const measureRoom = (directory: string, settings: RoomSettings): Room => {
-  const { bsize, blocks } = statfsSync(directory);
+export const measureRoom = (disk: DiskSpace, settings: RoomSettings): Room => {
   const memoryMiB = Math.max(0, totalmem() / MiB - (settings.reservedMemoryMiB ?? 1024));
   return {
     vcpus: Math.floor(availableParallelism() * (settings.vcpuRatio ?? 4)),
     memoryMiB: Math.floor(memoryMiB * (settings.memoryRatio ?? 1)),
-    diskGiB: Math.floor(((bsize * blocks) / GiB) * (settings.diskRatio ?? 1)),
+    diskGiB: disk.capacityGiB(),
   };
 };
 
