@@ -15,7 +15,8 @@ import type { Rpc, RpcHandler } from '../../agent/peer/port.ts';
 import type { KeyValue } from '../../agent/store/key-value.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import { sub } from '../../agent/store/namespace.ts';
-import type { Tables } from '../../agent/table/port.ts';
+import { type Formats, fixedFormats } from '../../agent/membership/formats.ts';
+import { openNetwork } from '../../agent/network/open-network.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { fakeContent } from '../fake/content.ts';
@@ -25,7 +26,7 @@ import { fakeTables } from '../fake/tables.ts';
 import { until } from '../until.ts';
 
 /** All hosts open the same tables. */
-const sharedTables = (): Tables => {
+const sharedTables = () => {
   const inner = fakeTables();
   const opened = new Map<string, unknown>();
   const once = <T>(name: string, open: () => T): T => {
@@ -33,10 +34,47 @@ const sharedTables = (): Tables => {
     return opened.get(name) as T;
   };
   return {
+    keysLed: inner.keysLed,
     rows: (schema) => once(schema.name, () => inner.rows(schema)),
     registers: (schema) => once(schema.name, () => inner.registers(schema)),
   };
 };
+
+/** Real time that a test can push ahead: `skip` fires the pending timers at once. */
+const skippableTime = () => {
+  const { clock, timers } = fakeRuntime();
+  const pending = new Set();
+  let skippedMs = 0;
+  const after = (delayMs, work) => {
+    const cancel = () => {
+      stop();
+      pending.delete(fire);
+    };
+    const fire = () => {
+      cancel();
+      work();
+    };
+    const stop = timers.after(delayMs, fire);
+    pending.add(fire);
+    return cancel;
+  };
+  return {
+    clock: { ...clock, wallMs: () => clock.wallMs() + skippedMs },
+    timers: { ...timers, after },
+    skip(ms) {
+      skippedMs += ms;
+      for (const fire of [...pending]) fire();
+    },
+  };
+};
+
+const fakeFabric = () => ({
+  plug: async ({ id }) => ({ linkName: id }),
+  unplug: async () => undefined,
+  serveMetadata(handler) {
+    this.metadata = handler;
+  },
+});
 
 export interface FakeHost {
   readonly id: HostId;
@@ -70,12 +108,18 @@ export interface FakeCloud {
   readonly content: ReturnType<typeof fakeContent>;
   addImage(image: Partial<BootImage>, bytes: Uint8Array): Promise<BootImage>;
   addHost(name: string, options?: HostOptions): Promise<FakeHost>;
+  deleteImage(id: string): Promise<void>;
+  removeHost(id: HostId): void;
+  /** Runs the periodic work of all hosts until the state is reached. */
+  fastForwardUntil(what: string, holds: () => Promise<boolean>): Promise<true>;
   setState(id: HostId, state: MemberState): void;
 }
 
 export interface HostOptions {
   readonly hypervisor?: Hypervisor | { readonly refusal: string };
   readonly capacity?: Room;
+  readonly hasFabric?: boolean;
+  readonly formats?: Formats;
   readonly zone?: string;
   /** Of a host that was here before. */
   readonly keyValue?: KeyValue;
@@ -89,6 +133,7 @@ const hostIdOf = (name: string): HostId =>
 
 export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
   const tables = sharedTables();
+  const { skip, ...time } = skippableTime();
   const root = mkdtempSync(join(tmpdir(), 'shoal-compute-'));
   t.teardown(() => rmSync(root, { recursive: true, force: true }));
   const content = fakeContent();
@@ -160,7 +205,9 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
     const id = hostIdOf(name);
     const keyValue = options.keyValue ?? memoryKeyValue();
     const directory = options.directory ?? join(root, name);
-    const hypervisor = options.hypervisor ?? fakeHypervisor();
+    const fabric = options.hasFabric ? fakeFabric() : undefined;
+    const formats = options.formats ?? fixedFormats();
+    const hypervisor = options.hypervisor ?? fakeHypervisor(new Map(), fabric);
     const handlers = new Map<string, RpcHandler>();
     const member: Member = {
       hostId: id,
@@ -189,7 +236,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
     const api = await startApi(async (http) => {
       compute = await openCompute(
         {
-          runtime,
+          runtime: { ...runtime, ...time }, network, fabric, formats,
           tables,
           rpc: rpc(id, handlers),
           members: members(id),
@@ -227,7 +274,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
     return {
       id,
       url: api.url,
-      compute: opened,
+      compute: opened, network, fabric,
       sagas,
       keyValue,
       directory,
@@ -244,6 +291,12 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
     content,
     addImage,
     addHost,
+    async deleteImage(id) {
+      await content.release(images.get(id).content, 'image');
+      images.delete(id);
+    },
+    removeHost: (id) => void hosts.delete(id),
+    fastForwardUntil: (what, holds) => until(what, () => { skip(30_000); return holds(); }),
     setState(id, state) {
       const host = hosts.get(id);
       if (host) hosts.set(id, { ...host, member: { ...host.member, state } });
@@ -251,7 +304,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
   };
 };
 
-const callApi = async (url: string, method: string, options: CallOptions = {}): Promise<Answer> => {
+export const callApi = async (url: string, method: string, options: CallOptions = {}): Promise<Answer> => {
   const { token = 'member:p1', body, headers } = options;
   const answer = await fetch(url, {
     method,
