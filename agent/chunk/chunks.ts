@@ -98,6 +98,7 @@ export const openChunks = async (
     openFiles(parts, {
       directories: world.directories,
       reserveBytes: settings.reserveBytes ?? limits.reserveBytesDefault,
+promisedBytes: settings.promisedBytes,
       known: directories.known(),
       shelf,
     });

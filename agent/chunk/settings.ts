@@ -2,6 +2,8 @@
 export interface ChunkSettings {
   /** Left free in each data directory. Default `reserveBytesDefault`. */
   readonly reserveBytes?: number;
+  /** Also left free: the space on that file system that was promised to servers. */
+  readonly promisedBytes?: ((device: number) => number) | undefined;
   /** How long a chunk stands without a reference. Default `collectGraceMsDefault`. */
   readonly collectGraceMs?: number;
   /** How old a life is when it asks what became of uploads of the last one. Default `claimAgeMs`. */

@@ -1,31 +1,11 @@
-/** Bounds of this room, hypervisor and placement included. Rows of docs/LIMITS.md. */
-import { GiB, hourMs, KiB, MiB, minuteMs, secondMs } from '../../proto/units.ts';
-
-// --- QMP ---
-/** One line of a QEMU monitor. The longest answers (query-qmp-schema, not asked for) have 200 KiB. */
-export const qmpLineBytesMax = MiB;
-/** Commands in flight on one monitor: the keeper sends one at a time, a console or status request may come between. */
-export const qmpPendingMax = 16;
-/** Answer to a monitor command. QEMU's main loop may be held up by a slow disk, not for longer than this in health. */
-export const qmpTimeoutMs = 10 * secondMs;
+/** Compute's limits and timeouts. The drivers have their own. */
+import { GiB, hourMs, KiB, minuteMs, secondMs } from '../../proto/units.ts';
 
 // --- machines ---
-/** From the start of QEMU until it has opened its disk and listens: allocating memory and disk locks are the slow part. */
-export const machineStartTimeoutMs = 30 * secondMs;
-/** After `quit` or SIGKILL, until the process is gone: it flushes its disk. */
-export const machineEndTimeoutMs = 30 * secondMs;
-/** The power button is pressed again: a guest that is still booting does not hear it the first time. */
-export const powerButtonRepeatMs = 10 * secondMs;
 /** Time for a guest to stop when its user says stop or soft reboot: Nova's `shutdown_timeout`. */
 export const shutdownGraceMs = minuteMs;
-/** How often a process that should end is looked at. */
-export const processPollMs = 50;
-/** Console file; beyond it the older half moves to a second file. Two of them hold weeks of an ordinary boot log. */
-export const consoleBytesMax = MiB;
 /** A console answer: Nova's own bound. */
 export const consoleAnswerBytesMax = 100 * KiB;
-/** qemu-img makes a layer of a few hundred KiB. */
-export const diskCreateTimeoutMs = 30 * secondMs;
 
 // --- image files ---
 /** Image fetches at once on a host: each is as fast as its disk. */

@@ -139,7 +139,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
 
   const hypervisor =
     settings.hypervisor ??
-    (await openHypervisor({ runtime }, { directory: join(directory, 'machines'), accel: settings.accel }));
+    (await openHypervisor(parts, { directory: join(directory, 'machines'), accel: settings.accel }));
   if ('refusal' in hypervisor) runtime.log.warn('this host runs no machines', { why: hypervisor.refusal });
 
   let sweeper: Reconciler | undefined;

@@ -78,6 +78,7 @@ export const openChunkFiles = async (
   settings: {
     readonly directories: readonly string[];
     readonly reserveBytes: number;
+readonly promisedBytes?: ((device: number) => number) | undefined;
     /** By path: what they were when they were last used. */
     readonly known?: ReadonlyMap<string, DirectoryKind>;
     /** What is kept there. Default chunks, which are good when they are what their names say. */
@@ -90,6 +91,7 @@ export const openChunkFiles = async (
       const known = settings.known?.get(path);
       return openDirectory(path, {
         reserveBytes: settings.reserveBytes,
+promisedBytes: settings.promisedBytes,
         now: clock.monotonicMs,
         shelf: shelf.name,
         ...(known && { known }),

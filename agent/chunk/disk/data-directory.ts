@@ -74,6 +74,7 @@ const sharedSync = () => {
 
 export interface DataDirectorySettings {
   readonly reserveBytes: number;
+readonly promisedBytes?: ((device: number) => number) | undefined;
   /** Monotonic, ms. */
   readonly now: () => number;
   /** The folder of its files. Default `chunk`; another is made before its first file. */
@@ -155,18 +156,19 @@ export const openDataDirectory = async (
   let tempCount = 0;
   let retired: string | undefined;
   let space = { atMs: -Infinity, freeBytes: 0 };
+  const reservedBytes = (): number => settings.reserveBytes + (settings.promisedBytes?.(device) ?? 0);
   const freeBytes = async (): Promise<number> => {
     if (settings.now() - space.atMs > freeSpaceAgeMs) {
       const seen = await statfs(root);
       if ((await deviceOf(root)) !== device) retired ??= 'another disk is in its place';
-      space = { atMs: settings.now(), freeBytes: seen.bavail * seen.bsize - settings.reserveBytes };
+      space = { atMs: settings.now(), freeBytes: seen.bavail * seen.bsize - reservedBytes() };
     }
     return retired ? 0 : Math.max(0, space.freeBytes);
   };
   const full = (id: ChunkId, bytes: Uint8Array, cause?: unknown): ShoalError =>
     new ShoalError(
       'DISK_FULL',
-      `Cannot store chunk ${id}: ${JSON.stringify(root)} has no room for ${bytes.length} bytes above its reserve of ${settings.reserveBytes}`,
+      `Cannot store chunk ${id}: ${JSON.stringify(root)} has no room for ${bytes.length} bytes above its reserve of ${reservedBytes()}`,
       { ...(cause === undefined ? {} : { cause }) },
     );
 
