@@ -76,6 +76,7 @@ export const startAgent = async (
       isReady = true;
       runtime.log.info('ready', { host: peer.self, api: apiUrl });
       await sagas.resume();
+      services.network.start();
       compute.start();
     },
   );

@@ -98,7 +98,7 @@ export const openChunks = async (
     openFiles(parts, {
       directories: world.directories,
       reserveBytes: settings.reserveBytes ?? limits.reserveBytesDefault,
-promisedBytes: settings.promisedBytes,
+      promisedBytes: settings.promisedBytes,
       known: directories.known(),
       shelf,
     });

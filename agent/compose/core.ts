@@ -25,6 +25,8 @@ export interface Core extends Node {
   readonly tables: OpenTables;
   readonly chunks: Chunks;
   readonly chunkDirectories: readonly string[];
+  /** Compute opens later, and then says here how much of each file system it has promised to servers. */
+  readonly serverDisks: { promisedBytes(device: number): number };
   readonly journal: OpenJournal;
   readonly sagas: RunningSagas;
 }
@@ -79,12 +81,16 @@ export const openCore = async (node: Node): Promise<Core> => {
   const ownChunks = join(directory, 'chunks');
   await mkdir(ownChunks, { recursive: true, mode: 0o700 });
   const chunkDirectories = config.chunkDirectories ?? [ownChunks];
-  const chunks = await openChunks({
-    ...{ runtime, rpc, bulk, ring, members, tables },
-    isOff: (host) => !roster.has(host),
-    keyValue: sub(keyValue, 'chunks'),
-    directories: chunkDirectories,
-  });
+  const serverDisks: Core['serverDisks'] = { promisedBytes: () => 0 };
+  const chunks = await openChunks(
+    {
+      ...{ runtime, rpc, bulk, ring, members, tables },
+      isOff: (host) => !roster.has(host),
+      keyValue: sub(keyValue, 'chunks'),
+      directories: chunkDirectories,
+    },
+    { promisedBytes: (device) => serverDisks.promisedBytes(device) },
+  );
   closing('chunks', () => chunks.stop());
 
   const place = { directory, clusterId: cluster.clusterId as ClusterId };
@@ -111,6 +117,7 @@ export const openCore = async (node: Node): Promise<Core> => {
     tables,
     chunks,
     chunkDirectories,
+    serverDisks,
     journal,
     sagas,
   };

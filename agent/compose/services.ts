@@ -1,4 +1,5 @@
 /** The services that tenants use, and their listeners. Nothing listens yet. */
+
 import { fromBase64Url } from '../base/bytes.ts';
 import { type Compute, openCompute } from '../compute/open-compute.ts';
 import type { Listener } from '../http/listener.ts';
@@ -6,6 +7,7 @@ import type { Http } from '../http/port.ts';
 import { openHttp } from '../http/server.ts';
 import { type Identity, openIdentity } from '../identity/open-identity.ts';
 import { openImages } from '../image/open-images.ts';
+import { type NetworkService, openNetwork } from '../network/open-network.ts';
 import { openAccessLog } from '../object/access-log/open-access-log.ts';
 import { openObjects } from '../object/open-objects.ts';
 import { openPanel } from '../panel/serve.ts';
@@ -20,12 +22,13 @@ export interface Services {
   readonly http: Http;
   readonly s3: Listener;
   readonly identity: Identity;
+  readonly network: NetworkService;
   readonly compute: Compute;
 }
 
 export const openServices = async (core: Core): Promise<Services> => {
   const { runtime, directory, config, closing, cluster, keyValue, peer } = core;
-  const { members, tables, journal, sagas } = core;
+  const { members, tables, journal, sagas, formats } = core;
   const { rpc, gossip, roster, key } = peer;
   const { content } = core.chunks;
   const liveConfig = core.settings.track((current) => current);
@@ -43,7 +46,7 @@ export const openServices = async (core: Core): Promise<Services> => {
     core.settings.track((current) => ({
       ...current,
       region: config.region,
-      services: ['identity', 'object-store', 'image', 'compute', 'shoal-cluster'] as const,
+      services: ['identity', 'object-store', 'image', 'compute', 'network', 'shoal-cluster'] as const,
     })),
   );
   const sealSecret = fromBase64Url(cluster.secret);
@@ -63,6 +66,8 @@ export const openServices = async (core: Core): Promise<Services> => {
   closing('access log', () => accessLog.stop());
   const s3 = openS3Door({ objects, accessLog, secretOf: identity.ec2Secret }, liveConfig, sealSecret);
   const images = openImages({ runtime, tables, content, journal, http }, liveConfig);
+  const network = openNetwork({ runtime, tables, gossip, members, formats });
+  closing('network', () => network.stop());
   const compute = await openCompute(
     {
       runtime,
@@ -72,6 +77,8 @@ export const openServices = async (core: Core): Promise<Services> => {
       images,
       content,
       sagas,
+      formats,
+      network,
       keyValue: sub(keyValue, 'compute'),
       journal,
       http,
@@ -79,8 +86,9 @@ export const openServices = async (core: Core): Promise<Services> => {
     { directory },
   );
   closing('compute', () => compute.stop());
+  core.serverDisks.promisedBytes = compute.promisedBytes;
 
   const panel = openPanel();
   http.serveRaw('/', async ({ path, headers }) => panel(path, headers['if-none-match']));
-  return { http, s3, identity, compute };
+  return { http, s3, identity, network, compute };
 };

@@ -15,6 +15,7 @@ const known = {
   identity: { name: 'keystone', path: `${apiPrefix.identity}/v3` },
   compute: { name: 'nova', path: `${apiPrefix.compute}/v2.1` },
   image: { name: 'glance', path: apiPrefix.image },
+  network: { name: 'neutron', path: apiPrefix.network },
   'object-store': { name: 'swift', path: `${apiPrefix.object}/v1/AUTH_%(project_id)s` },
   'shoal-cluster': { name: 'shoal', path: `${apiPrefix.cluster}/v1` },
 } as const;

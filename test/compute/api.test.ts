@@ -201,7 +201,7 @@ test('api: listings filter, sort and page without gaps', async (t) => {
   t.deepEqual(await list(`image=${cloud.image.id}&status=active&name=web`), ['web.front']);
   t.deepEqual(await list('status=NON_EXISTING'), []);
   t.deepEqual(await list('changes-since=2051-01-01T12:34:00Z'), []);
-  t.deepEqual(await list('ip=10.0.2.15&name=front'), ['web.front']);
+  t.deepEqual(await list('ip=10.224.&name=front'), ['web.front']);
   for (const bad of [
     'changes-since=2011-13-40',
     'limit=-1',

@@ -10,13 +10,13 @@ import type { Hypervisor } from '../../agent/compute/hypervisor/port.ts';
 import { type Compute, openCompute } from '../../agent/compute/open-compute.ts';
 import { openRecords, type Records } from '../../agent/compute/records.ts';
 import { openSagas, type RunningSagas } from '../../agent/flow/sagas.ts';
+import { type Formats, fixedFormats } from '../../agent/membership/formats.ts';
 import type { Member, MemberState, Members } from '../../agent/membership/port.ts';
+import { openNetwork } from '../../agent/network/open-network.ts';
 import type { Rpc, RpcHandler } from '../../agent/peer/port.ts';
 import type { KeyValue } from '../../agent/store/key-value.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import { sub } from '../../agent/store/namespace.ts';
-import { type Formats, fixedFormats } from '../../agent/membership/formats.ts';
-import { openNetwork } from '../../agent/network/open-network.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { fakeContent } from '../fake/content.ts';
@@ -232,11 +232,16 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
     hosts.set(id, host);
     const runtime = fakeRuntime();
     const sagas = openSagas({ keyValue: sub(keyValue, 'flow'), runtime });
+    const gossip = { publish: () => undefined, subscribe: () => undefined };
+    const network = openNetwork({ runtime, tables, gossip, members: members(id), formats });
     let compute: Compute | undefined;
     const api = await startApi(async (http) => {
       compute = await openCompute(
         {
-          runtime: { ...runtime, ...time }, network, fabric, formats,
+          runtime: { ...runtime, ...time },
+          network,
+          fabric,
+          formats,
           tables,
           rpc: rpc(id, handlers),
           members: members(id),
@@ -274,7 +279,9 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
     return {
       id,
       url: api.url,
-      compute: opened, network, fabric,
+      compute: opened,
+      network,
+      fabric,
       sagas,
       keyValue,
       directory,
@@ -296,7 +303,11 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
       images.delete(id);
     },
     removeHost: (id) => void hosts.delete(id),
-    fastForwardUntil: (what, holds) => until(what, () => { skip(30_000); return holds(); }),
+    fastForwardUntil: (what, holds) =>
+      until(what, () => {
+        skip(30_000);
+        return holds();
+      }),
     setState(id, state) {
       const host = hosts.get(id);
       if (host) hosts.set(id, { ...host, member: { ...host.member, state } });

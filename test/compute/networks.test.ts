@@ -13,8 +13,12 @@ const attach = (host, id, interfaceAttachment) =>
 test('networks: NICs follow the order of the request, and deletion keeps only the port that the user made', async (t) => {
   const { host, boot, nicsOf } = await startNetworkedCloud(t);
   const uuid = await addNetwork(host, { name: '__proto__' }, { cidr: '10.1.0.0/24' });
-  const own = await neutron(host, 'POST', 'ports', { port: { network_id: uuid, fixed_ips: [{ ip_address: '10.1.0.7' }] } });
-  const { id, addresses, config_drive } = await boot({ networks: [{ uuid, fixed_ip: '10.1.0.50' }, { port: own.id }] });
+  const own = await neutron(host, 'POST', 'ports', {
+    port: { network_id: uuid, fixed_ips: [{ ip_address: '10.1.0.7' }] },
+  });
+  const { id, addresses, config_drive } = await boot({
+    networks: [{ uuid, fixed_ip: '10.1.0.50' }, { port: own.id }],
+  });
   t.like(Object.entries(addresses), [['__proto__', [{ addr: '10.1.0.50' }, { addr: '10.1.0.7' }]]]);
   t.is((await nicsOf(id))[1], own.id);
   t.is(config_drive, '');
@@ -22,7 +26,10 @@ test('networks: NICs follow the order of the request, and deletion keeps only th
   t.is((await host.call('GET', '/v2.1/servers?ip=10.1.0.8')).body.servers.length, 0);
   await host.call('DELETE', `/v2.1/servers/${id}`);
   await untilGone(host, id);
-  t.deepEqual((await neutron(host, 'GET', 'ports')).map((port) => [port.id, port.device_id]), [[own.id, '']]);
+  t.deepEqual(
+    (await neutron(host, 'GET', 'ports')).map((port) => [port.id, port.device_id]),
+    [[own.id, '']],
+  );
 });
 
 test('networks: a refused request leaves no server and no port', async (t) => {
@@ -42,15 +49,27 @@ test('networks: a refused request leaves no server and no port', async (t) => {
   ])
     await t.throwsAsync(createServer(host, cloud, extra), { message: new RegExp(`answered ${status}`) });
   await until('one server', async () => (await host.call('GET', '/v2.1/servers')).body.servers.length === 1);
-  t.deepEqual((await serverPorts(host)).map(({ id }) => id), [taken.id]);
+  t.deepEqual(
+    (await serverPorts(host)).map(({ id }) => id),
+    [taken.id],
+  );
 });
 
 test('networks: a server fails, without a port, if no host is connected to its provider network', async (t) => {
   const { host, cloud } = await startNetworkedCloud(t);
   const provider = { shared: true, 'provider:network_type': 'flat', 'provider:physical_network': 'lab' };
-  await host.network.topology.publishHost({ hostId: 'elsewhere', tunnel: null, physicalNetworks: ['lab'], supportsVlan: false });
+  await host.network.topology.publishHost({
+    hostId: 'elsewhere',
+    tunnel: null,
+    physicalNetworks: ['lab'],
+    supportsVlan: false,
+  });
   const uuid = await addNetwork(host, provider, { cidr: '10.1.0.0/24' }, 'admin:p0');
-  const { fault } = await untilStatus(host, await createServer(host, cloud, { networks: [{ uuid }] }), 'ERROR');
+  const { fault } = await untilStatus(
+    host,
+    await createServer(host, cloud, { networks: [{ uuid }] }),
+    'ERROR',
+  );
   t.regex(fault.message, /1 of 1 hosts are not connected to the network/);
   t.deepEqual(await serverPorts(host), []);
 });
@@ -98,7 +117,9 @@ test('proxies: security groups and floating IPs are added to a server and remove
   const server = await showServer(host, id);
   t.deepEqual(server.security_groups, [{ name: 'web' }]);
   t.like(Object.values(server.addresses)[0].at(-1), { addr: address, 'OS-EXT-IPS:type': 'floating' });
-  t.like((await host.call('GET', '/v2.1/os-floating-ips')).body.floating_ips, [{ instance_id: id, pool: 'public' }]);
+  t.like((await host.call('GET', '/v2.1/os-floating-ips')).body.floating_ips, [
+    { instance_id: id, pool: 'public' },
+  ]);
   t.is(await act(id, { removeFloatingIp: { address } }), 202);
   t.is(await act(id, { removeFloatingIp: { address } }), 409);
 });
@@ -117,11 +138,21 @@ const metadataFor = async (t, host, port) => {
 test('metadata: a guest reads its own documents in both forms and posts its password once', async (t) => {
   const { host, boot, nicsOf } = await startNetworkedCloud(t);
   const uuid = await addNetwork(host, { name: 'static' }, { cidr: '10.1.0.0/23', enable_dhcp: false });
-  const { keypair } = (await host.call('POST', '/v2.1/os-keypairs', { body: { keypair: { name: 'k' } } })).body;
-  const { id, config_drive } = await boot({ name: 'Web 22.04', key_name: 'k', user_data: btoa('hello'), networks: [{ uuid, fixed_ip: '10.1.0.9' }] });
+  const { keypair } = (await host.call('POST', '/v2.1/os-keypairs', { body: { keypair: { name: 'k' } } }))
+    .body;
+  const { id, config_drive } = await boot({
+    name: 'Web 22.04',
+    key_name: 'k',
+    user_data: btoa('hello'),
+    networks: [{ uuid, fixed_ip: '10.1.0.9' }],
+  });
   t.is(config_drive, 'True', 'without DHCP the guest needs the drive');
   const get = await metadataFor(t, host, { id: (await nicsOf(id))[0], deviceId: id });
-  t.like(JSON.parse(await get('/openstack/2018-08-27/meta_data.json')), { uuid: id, hostname: 'web-22-04', admin_pass: undefined });
+  t.like(JSON.parse(await get('/openstack/2018-08-27/meta_data.json')), {
+    uuid: id,
+    hostname: 'web-22-04',
+    admin_pass: undefined,
+  });
   t.like(JSON.parse(await get('/openstack/latest/network_data.json')).networks, [
     { type: 'ipv4', ip_address: '10.1.0.9', netmask: '255.255.254.0', routes: [{ gateway: '10.1.0.1' }] },
   ]);
@@ -148,8 +179,13 @@ test('upgrade: at format 1 a server gets the old user-mode NIC, and keeps it at 
   const formats = fixedFormats(1);
   const host = await cloud.addHost('one', { formats, hasFabric: true });
   const id = await createServer(host, cloud);
-  t.like(await untilStatus(host, id, 'ACTIVE'), { config_drive: 'True', addresses: { user: [{ addr: '10.0.2.15' }] } });
-  await t.throwsAsync(createServer(host, cloud, { networks: [{ uuid: crypto.randomUUID() }] }), { message: /409.*upgraded/ });
+  t.like(await untilStatus(host, id, 'ACTIVE'), {
+    config_drive: 'True',
+    addresses: { user: [{ addr: '10.0.2.15' }] },
+  });
+  await t.throwsAsync(createServer(host, cloud, { networks: [{ uuid: crypto.randomUUID() }] }), {
+    message: /409.*upgraded/,
+  });
   Object.assign(formats, fixedFormats(2));
   await host.call('POST', `/v2.1/servers/${id}/action`, { body: { reboot: { type: 'HARD' } } });
   await untilStatus(host, id, 'ACTIVE');

@@ -18,7 +18,8 @@ const twoHosts = async (t, workerOptions = {}) => {
   const id = await createServer(api, cloud);
   await until('assigned', async () => (await cloud.records.servers.get('p1', id)).host);
   const reboot = () => api.call('POST', `/v2.1/servers/${id}/action`, { body: { reboot: { type: 'HARD' } } });
-  const untilNoPorts = () => cloud.fastForwardUntil('no ports', async () => (await serverPorts(api)).length === 0);
+  const untilNoPorts = () =>
+    cloud.fastForwardUntil('no ports', async () => (await serverPorts(api)).length === 0);
   return { cloud, api, worker, id, reboot, untilNoPorts };
 };
 

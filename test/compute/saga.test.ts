@@ -4,7 +4,9 @@ import type { HostCalls } from '../../agent/compute/host/host-calls.ts';
 import { openPromises } from '../../agent/compute/place/promises.ts';
 import { bootKey, indexPartition, openRecords } from '../../agent/compute/records.ts';
 import { type CreateState, createSaga } from '../../agent/compute/server/create-saga.ts';
+import { fixedFormats } from '../../agent/membership/formats.ts';
 import type { Members } from '../../agent/membership/port.ts';
+import { openNetwork } from '../../agent/network/open-network.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
@@ -48,7 +50,16 @@ const fresh = async (options: { readonly isFull?: boolean; readonly isGone?: boo
     onChange: () => () => undefined,
   };
   const server = aServer();
+  const gossip = { publish: () => undefined, subscribe: () => undefined };
+  const { ports } = openNetwork({
+    runtime: impatient,
+    tables: fakeTables(),
+    gossip,
+    members,
+    formats: fixedFormats(),
+  });
   const kind = createSaga({
+    ports,
     runtime: impatient,
     records,
     members,
@@ -59,13 +70,14 @@ const fresh = async (options: { readonly isFull?: boolean; readonly isGone?: boo
   const state: CreateState = {
     server,
     boot: { userData: null, adminPassword: 'x' },
+    nics: await ports.plan({ projectId: 'p1', isAdmin: false }, 'default', []),
     isRecorded: false,
     candidates: [],
     reasons: '',
     host: null,
   };
   const rowOf = () => records.servers.get(server.projectId, server.id);
-  return { records, books, pokes, server, kind, state, rowOf };
+  return { ports, records, books, pokes, server, kind, state, rowOf };
 };
 
 type World = Awaited<ReturnType<typeof fresh>>;
@@ -74,7 +86,9 @@ type World = Awaited<ReturnType<typeof fresh>>;
 const subject = async (): Promise<SagaSubject<CreateState>> => {
   const world: World = await fresh();
   let host: string | null = null;
+  let ports = 0;
   const follow = async (): Promise<void> => {
+    ports = (await world.ports.ofDevice(world.server.id)).length;
     host = (await world.rowOf())?.host ?? null;
   };
   const steps = world.kind.steps.map((step) => ({
@@ -93,13 +107,14 @@ const subject = async (): Promise<SagaSubject<CreateState>> => {
     kind: { ...world.kind, steps },
     state: world.state,
     trace: () => ({
+      ports,
       host: host === null ? 0 : 1,
       claims: [...world.books.values()].flatMap((one) => one.list()).length,
     }),
   };
 };
 
-proveSaga(test, 'create', subject, (t, trace) => t.deepEqual(trace, { host: 1, claims: 1 }));
+proveSaga(test, 'create', subject, (t, trace) => t.deepEqual(trace, { ports: 1, host: 1, claims: 1 }));
 
 const signal = new AbortController().signal;
 const step = (world: World, name: string) => {

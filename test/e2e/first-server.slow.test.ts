@@ -28,7 +28,14 @@ const openShell = async (t, dropsRoot) => {
     mkdirSync(code);
     chownSync(home, nobody, nobody);
   }
-  const env = { HOME: home, XDG_CONFIG_HOME: '', OS_CLIENT_CONFIG_FILE: join(home, 'shoal-data/clouds.yaml'), OS_CLOUD: 'shoal', disk, code };
+  const env = {
+    HOME: home,
+    XDG_CONFIG_HOME: '',
+    OS_CLIENT_CONFIG_FILE: join(home, 'shoal-data/clouds.yaml'),
+    OS_CLOUD: 'shoal',
+    disk,
+    code,
+  };
   const sh = async (commands) => {
     const script = `shoal() { "$code/node_modules/.bin/node" "$code/cli/bin.js" "$@"; }\nexec </dev/null\n${commands}`;
     const { status, out, err } = dropsRoot
@@ -49,15 +56,21 @@ const followGuide = async (t, dropsRoot, addressTypes) => {
   const sh = await openShell(t, dropsRoot);
   t.is((await sh(guideCommands)).split('\n').at(-1), 'dory');
   t.is(await sh("echo piped | shoal server ssh dory -- 'cat; exit 7' || echo $?"), 'piped\n7');
-  const addresses = Object.values(JSON.parse(await sh('shoal server show dory --output json')).addresses).flat();
-  t.deepEqual(addresses.map((address) => address['OS-EXT-IPS:type']), addressTypes);
+  const addresses = Object.values(
+    JSON.parse(await sh('shoal server show dory --output json')).addresses,
+  ).flat();
+  t.deepEqual(
+    addresses.map((address) => address['OS-EXT-IPS:type']),
+    addressTypes,
+  );
   t.true((await sh('shoal server ssh dory -- ip -4 addr')).includes(`inet ${addresses[0].addr}/`));
   t.notRegex(await sh('shoal server console-log dory'), /(?![\t\n])\p{Cc}/u);
   await sh('shoal server delete dory');
 };
 
-skipIf(test.serial, missing ?? (!isRoot && 'it needs root'))('first server: as root, ssh uses a floating IP', (t) =>
-  followGuide(t, false, ['fixed', 'floating']),
+skipIf(test.serial, missing ?? (!isRoot && 'it needs root'))(
+  'first server: as root, ssh uses a floating IP',
+  (t) => followGuide(t, false, ['fixed', 'floating']),
 );
 
 skipIf(test.serial, missing)('first server: without root, ssh uses a forwarded port', (t) =>

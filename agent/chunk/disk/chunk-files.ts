@@ -78,7 +78,7 @@ export const openChunkFiles = async (
   settings: {
     readonly directories: readonly string[];
     readonly reserveBytes: number;
-readonly promisedBytes?: ((device: number) => number) | undefined;
+    readonly promisedBytes?: ((device: number) => number) | undefined;
     /** By path: what they were when they were last used. */
     readonly known?: ReadonlyMap<string, DirectoryKind>;
     /** What is kept there. Default chunks, which are good when they are what their names say. */
@@ -91,7 +91,7 @@ readonly promisedBytes?: ((device: number) => number) | undefined;
       const known = settings.known?.get(path);
       return openDirectory(path, {
         reserveBytes: settings.reserveBytes,
-promisedBytes: settings.promisedBytes,
+        promisedBytes: settings.promisedBytes,
         now: clock.monotonicMs,
         shelf: shelf.name,
         ...(known && { known }),

@@ -74,7 +74,7 @@ const sharedSync = () => {
 
 export interface DataDirectorySettings {
   readonly reserveBytes: number;
-readonly promisedBytes?: ((device: number) => number) | undefined;
+  readonly promisedBytes?: ((device: number) => number) | undefined;
   /** Monotonic, ms. */
   readonly now: () => number;
   /** The folder of its files. Default `chunk`; another is made before its first file. */

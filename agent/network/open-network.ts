@@ -1,0 +1,72 @@
+/** The Network service: one store of records, used by the API, by Compute and by this host's data plane. */
+import type { Reconciler } from '../flow/port.ts';
+import type { Formats } from '../membership/formats.ts';
+import type { Members } from '../membership/port.ts';
+import type { Gossip } from '../peer/port.ts';
+import type { Runtime } from '../runtime/ports.ts';
+import type { Tables } from '../table/port.ts';
+import { visibleNetworks } from './model/access.ts';
+import type { Network } from './port.ts';
+import { openFloatingIps } from './service/floating-ips.ts';
+import { openSecurityGroups } from './service/security-groups.ts';
+import { openServerPorts } from './service/server-ports.ts';
+import { ownShards, startSweeper } from './service/sweeper.ts';
+import { openTopologySource } from './service/topology-source.ts';
+import { openStore } from './store/open-store.ts';
+import type { Store } from './store/port.ts';
+import type { TopologySource } from './topology.ts';
+
+interface NetworkParts {
+  readonly runtime: Runtime;
+  readonly tables: Tables;
+  readonly gossip: Gossip;
+  readonly members: Members;
+  readonly formats: Formats;
+}
+
+export interface NetworkService extends Network {
+  readonly store: Store;
+  readonly topology: TopologySource;
+  /** Starts the background work, once the tables can be read. */
+  start(): void;
+  stop(): Promise<void>;
+}
+
+const changeTopic = 'network.changed';
+
+export const openNetwork = ({ runtime, tables, gossip, members, formats }: NetworkParts): NetworkService => {
+  const listeners = new Set<(ids: readonly string[]) => void>();
+  const notify = (ids: readonly string[]): void => {
+    for (const listener of listeners) listener(ids);
+  };
+  gossip.subscribe(changeTopic, (from, ids) => {
+    if (from !== members.self && Array.isArray(ids)) notify(ids.filter((id) => typeof id === 'string'));
+  });
+  const store = openStore({
+    runtime,
+    tables,
+    checkWritable: () => formats.require(2, 'change network resources'),
+    announce(ids) {
+      if (ids.length === 0) return;
+      gossip.publish(changeTopic, ids);
+      notify(ids);
+    },
+  });
+  let sweeper: Reconciler | undefined;
+
+  return {
+    store,
+    ports: openServerPorts(store, () => ownShards(members)),
+    securityGroups: openSecurityGroups(store),
+    floatingIps: openFloatingIps(store),
+    networks: ({ projectId }) => visibleNetworks(store.reader(), projectId),
+    topology: openTopologySource(store, (listener) => {
+      listeners.add(listener);
+      return () => listeners.delete(listener);
+    }),
+    start() {
+      sweeper ??= startSweeper(runtime, members, store);
+    },
+    stop: async () => sweeper?.stop(),
+  };
+};

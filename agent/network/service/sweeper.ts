@@ -1,0 +1,49 @@
+/** Cleans up after other hosts: their abandoned transactions, and the SNAT ports of those that were removed. */
+import type { HostId } from '../../../proto/ids.ts';
+import type { Reconciler } from '../../flow/port.ts';
+import { startReconciler } from '../../flow/reconciler.ts';
+import type { Members } from '../../membership/port.ts';
+import { rendezvousOrder } from '../../ring/rendezvous.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { networks, ports } from '../model/collections.ts';
+import { listHosts, setHost } from '../model/hosts.ts';
+import { removePort } from '../resources/port-records.ts';
+import { shardOf, shards } from '../store/keys.ts';
+import type { Store, Transaction } from '../store/port.ts';
+
+const periodMs = 60_000;
+
+/** The shards that this host looks after. The reachable hosts together cover all of them. */
+export const ownShards = (members: Members): string[] => {
+  const reachable = members
+    .list()
+    .map(({ hostId }) => hostId)
+    .filter((hostId) => members.isReachable(hostId));
+  return shards.filter((shard) => rendezvousOrder(reachable, Number(shard))[0] === members.self);
+};
+
+const forgetHost = async (tx: Transaction, hostId: HostId): Promise<void> => {
+  for (const { id } of await networks.find(tx, 'flag', 'external'))
+    for (const port of await ports.find(tx, 'snatOn', id))
+      if (port.hostId === hostId) await removePort(tx, port);
+  setHost(tx, hostId, undefined);
+};
+
+export const startSweeper = (runtime: Runtime, members: Members, store: Store): Reconciler => {
+  let missedBefore: HostId[] = [];
+  const reconcile = async (signal: AbortSignal): Promise<void> => {
+    const own = ownShards(members);
+    for (const shard of own) {
+      signal.throwIfAborted();
+      await store.sweep(shard);
+    }
+    const missed = (await listHosts(store.reader()))
+      .map(({ hostId }) => hostId)
+      .filter((hostId) => own.includes(shardOf(hostId)) && !members.get(hostId));
+    // Missed twice, because a host that has just joined may not be on this host's roster yet.
+    for (const hostId of missed)
+      if (missedBefore.includes(hostId)) await store.transact(hostId, (tx) => forgetHost(tx, hostId));
+    missedBefore = missed;
+  };
+  return startReconciler({ runtime, reconcile }, { name: 'network sweeper', periodMs });
+};

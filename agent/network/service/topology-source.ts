@@ -1,0 +1,123 @@
+/** The records, as a host's data plane reads and updates them. */
+import { isDeepStrictEqual } from 'node:util';
+import type { HostId } from '../../../proto/ids.ts';
+import { floatingIps, networks, ports, routers, rules, subnetsOf } from '../model/collections.ts';
+import { getHost, listHosts, setHost } from '../model/hosts.ts';
+import { deviceOwners, isGatewayPort, isInterfacePort } from '../model/port-kinds.ts';
+import type { NetworkRecord, PortRecord, RouterRecord } from '../records.ts';
+import { addMissingVersions, insertServicePort, removePort } from '../resources/port-records.ts';
+import type { Reader, Store } from '../store/port.ts';
+import type { NetworkSpec, RouterSpec, Topology, TopologySource } from '../topology.ts';
+
+const unique = (ids: readonly string[]): string[] => [...new Set(ids)];
+
+const byId = async <Value>(
+  ids: readonly string[],
+  load: (id: string) => Promise<Value>,
+): Promise<Record<string, Value>> =>
+  Object.fromEntries(await Promise.all(unique(ids).map(async (id) => [id, await load(id)])));
+
+const networkSpecOf = async (reader: Reader, network: NetworkRecord): Promise<NetworkSpec> => ({
+  ...network,
+  subnets: await subnetsOf(reader, network),
+  ports: (await ports.find(reader, 'network', network.id)).filter(({ hostId }) => hostId !== null),
+});
+
+const routerSpecOf = async (reader: Reader, router: RouterRecord): Promise<RouterSpec> => {
+  const [attached, floating] = await Promise.all([
+    ports.find(reader, 'router', router.id),
+    floatingIps.find(reader, 'router', router.id),
+  ]);
+  const port = attached.find(isGatewayPort);
+  return {
+    ...router,
+    interfaces: attached.filter(isInterfacePort),
+    gateway: port && router.gateway ? { port, enableSnat: router.gateway.enableSnat } : null,
+    floatingIps: floating.flatMap(({ address, association }) =>
+      association ? { address, ...association } : [],
+    ),
+  };
+};
+
+const groupAddressesOf = async (reader: Reader, groupId: string): Promise<string[]> => {
+  const members = await ports.find(reader, 'group', groupId);
+  return unique(
+    members.flatMap((port) => [...port.fixedIps, ...port.addressPairs]).map(({ address }) => address),
+  );
+};
+
+/** The routers that can be reached from the network, also through other routers. */
+const routersAround = async (reader: Reader, networkId: string): Promise<RouterSpec[]> => {
+  const found = new Map<string, RouterSpec>();
+  const networkIds = new Set([networkId]);
+  // The loop also visits the networks that it adds.
+  for (const id of networkIds) {
+    const routerIds = (await ports.find(reader, 'interfaceOn', id)).map(({ deviceId }) => deviceId);
+    for (const router of await routers.getMany(
+      reader,
+      routerIds.filter((routerId) => !found.has(routerId)),
+    )) {
+      const spec = await routerSpecOf(reader, router);
+      found.set(spec.id, spec);
+      for (const port of spec.interfaces) networkIds.add(port.networkId);
+    }
+  }
+  return [...found.values()];
+};
+
+const topologyAround = async (reader: Reader, networkId: string, hostId: HostId): Promise<Topology> => {
+  const routerSpecs = await routersAround(reader, networkId);
+  const routerPorts = routerSpecs.flatMap(({ interfaces, gateway }) =>
+    interfaces.concat(gateway?.port ?? []),
+  );
+  const records = await networks.getMany(
+    reader,
+    unique([networkId, ...routerPorts.map((port) => port.networkId)]),
+  );
+  const networkSpecs = await Promise.all(records.map((network) => networkSpecOf(reader, network)));
+  const localPorts = networkSpecs
+    .flatMap((network) => network.ports)
+    .filter((port) => port.hostId === hostId);
+  const groupRules = await byId(
+    localPorts.flatMap((port) => port.securityGroupIds),
+    (id) => rules.find(reader, 'group', id),
+  );
+  const remoteIds = Object.values(groupRules)
+    .flat()
+    .flatMap((rule) => rule.remoteGroupId ?? []);
+  const groupAddresses = await byId(remoteIds, (id) => groupAddressesOf(reader, id));
+  return { networks: networkSpecs, routers: routerSpecs, rules: groupRules, groupAddresses };
+};
+
+const findSnatPort = async (
+  reader: Reader,
+  networkId: string,
+  hostId: HostId,
+): Promise<PortRecord | undefined> =>
+  (await ports.find(reader, 'snatOn', networkId)).find((port) => port.hostId === hostId);
+
+export const openTopologySource = (store: Store, onChange: TopologySource['onChange']): TopologySource => ({
+  onChange,
+  read: (networkId, hostId) => topologyAround(store.reader(), networkId, hostId),
+  ensureSnatPort: (networkId, hostId) =>
+    store.transact(networkId, async (tx) => {
+      const port = await findSnatPort(tx, networkId, hostId);
+      if (port) return addMissingVersions(tx, port);
+      return insertServicePort(tx, { networkId, hostId, deviceId: hostId, deviceOwner: deviceOwners.snat });
+    }),
+  releaseSnatPort: (networkId, hostId) =>
+    store.transact(networkId, async (tx) => {
+      const port = await findSnatPort(tx, networkId, hostId);
+      if (port) await removePort(tx, port);
+    }),
+  setPlugged: ({ id }, hostId, isPlugged) =>
+    store.transact(id, async (tx) => {
+      const port = await ports.get(tx, id);
+      if (port?.hostId === hostId && port.isPlugged !== isPlugged) ports.update(tx, port, { isPlugged });
+    }),
+  publishHost: (host) =>
+    store.transact(host.hostId, async (tx) => {
+      if (!isDeepStrictEqual(await getHost(tx, host.hostId), host)) setHost(tx, host.hostId, host);
+    }),
+  hosts: () => listHosts(store.reader()),
+});
