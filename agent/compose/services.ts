@@ -7,6 +7,7 @@ import type { Http } from '../http/port.ts';
 import { openHttp } from '../http/server.ts';
 import { type Identity, openIdentity } from '../identity/open-identity.ts';
 import { openImages } from '../image/open-images.ts';
+import { serveNetworkApi } from '../network/api/serve.ts';
 import { type NetworkService, openNetwork } from '../network/open-network.ts';
 import { openAccessLog } from '../object/access-log/open-access-log.ts';
 import { openObjects } from '../object/open-objects.ts';
@@ -14,6 +15,7 @@ import { openPanel } from '../panel/serve.ts';
 import { verifySignature } from '../peer/host-key.ts';
 import { sub } from '../store/namespace.ts';
 import type { Core } from './core.ts';
+import { openDataPlane } from './data-plane.ts';
 import { portsOf } from './host-config.ts';
 import { profiles } from './profiles.ts';
 import { openS3Door } from './s3-door.ts';
@@ -68,6 +70,8 @@ export const openServices = async (core: Core): Promise<Services> => {
   const images = openImages({ runtime, tables, content, journal, http }, liveConfig);
   const network = openNetwork({ runtime, tables, gossip, members, formats });
   closing('network', () => network.stop());
+  serveNetworkApi({ http, store: network.store, journal, members });
+  const fabric = await openDataPlane(core, network.topology);
   const compute = await openCompute(
     {
       runtime,
@@ -79,6 +83,7 @@ export const openServices = async (core: Core): Promise<Services> => {
       sagas,
       formats,
       network,
+      fabric,
       keyValue: sub(keyValue, 'compute'),
       journal,
       http,

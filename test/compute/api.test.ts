@@ -66,7 +66,11 @@ skipIf(test, lacking('python3-tempest'))(
       body: { server: { name: 'renamed', accessIPv4: '192.0.2.1', accessIPv6: '2001:db8::1' } },
     });
     await ask('v2_1.servers.list_addresses', 'GET', `/v2.1/servers/${id}/ips`);
-    await ask('v2_1.servers.list_addresses_by_network', 'GET', `/v2.1/servers/${id}/ips/user`);
+    await ask(
+      'v2_1.servers.list_addresses_by_network',
+      'GET',
+      `/v2.1/servers/${id}/ips/auto_allocated_network`,
+    );
     await ask('v2_1.servers.list_server_metadata', 'GET', `/v2.1/servers/${id}/metadata`);
     const metadata = { metadata: { a: '1' } };
     await ask('v2_1.servers.set_server_metadata', 'PUT', `/v2.1/servers/${id}/metadata`, { body: metadata });
@@ -247,7 +251,7 @@ test('api: what cannot be created is refused with one clear error, and nothing c
     [{ key_name: 'none' }, /Invalid key_name/],
     [{ networks: [{ uuid }] }, /Network .* could not be found/],
     [{ networks: [{ uuid: 'a-b-c' }] }, /not in proper format/],
-    [{ networks: [{ port: uuid }] }, /Port id/],
+    [{ networks: [{ port: uuid }] }, /Port .* could not be found/],
     [{ security_groups: [{ name: 'web' }] }, /Security group web not found/],
     [{ user_data: '%%%' }, /Userdata/],
     [{ min_count: 2, max_count: 1 }, /min_count/],

@@ -1,4 +1,5 @@
 /** A cloud of compute in one process: hosts that talk by function calls, tables and images in memory, real HTTP. */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,6 +13,7 @@ import { openRecords, type Records } from '../../agent/compute/records.ts';
 import { openSagas, type RunningSagas } from '../../agent/flow/sagas.ts';
 import { type Formats, fixedFormats } from '../../agent/membership/formats.ts';
 import type { Member, MemberState, Members } from '../../agent/membership/port.ts';
+import { serveNetworkApi } from '../../agent/network/api/serve.ts';
 import { openNetwork } from '../../agent/network/open-network.ts';
 import type { Rpc, RpcHandler } from '../../agent/peer/port.ts';
 import type { KeyValue } from '../../agent/store/key-value.ts';
@@ -236,6 +238,8 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
     const network = openNetwork({ runtime, tables, gossip, members: members(id), formats });
     let compute: Compute | undefined;
     const api = await startApi(async (http) => {
+      const journal = { append: () => undefined, read: async () => ({ records: [], next: {} }) };
+      serveNetworkApi({ http, store: network.store, journal, members: members(id) });
       compute = await openCompute(
         {
           runtime: { ...runtime, ...time },
@@ -249,7 +253,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
           content,
           sagas,
           keyValue: sub(keyValue, 'compute'),
-          journal: { append: () => undefined, read: async () => ({ records: [], next: {} }) },
+          journal,
           http,
         },
         {
