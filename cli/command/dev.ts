@@ -2,6 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { killAgent, startAgent, stopAgent } from '../dev/agent-process.ts';
+import { closePublicBridge } from '../dev/public-bridge.ts';
+import { tryPublicBridge } from '../dev/public-network.ts';
 import { ensureRehearsal, hostNamed, openRehearsal, type Rehearsal } from '../dev/rehearsal.ts';
 import { bringUp } from '../dev/up.ts';
 import { healthOf, statusOf } from '../dev/watch.ts';
@@ -45,12 +47,12 @@ const watch = async (rehearsal: Rehearsal, stop: AbortSignal): Promise<void> => 
 };
 
 /** The agents live in sessions of their own, so a Ctrl-C reaches only this process, which then stops them in order. */
-const inForeground = async (rehearsal: Rehearsal): Promise<void> => {
+const inForeground = async (rehearsal: Rehearsal, nat: boolean): Promise<void> => {
   const stop = new AbortController();
   const stopped = new Promise<void>((resolve) => stop.signal.addEventListener('abort', () => resolve()));
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => stop.abort());
   try {
-    await Promise.race([bringUp(rehearsal, say).then(() => welcome(rehearsal)), stopped]);
+    await Promise.race([bringUp(rehearsal, say, nat).then(() => welcome(rehearsal)), stopped]);
     await watch(rehearsal, stop.signal);
   } finally {
     say('Stopping ...');
@@ -61,29 +63,33 @@ const inForeground = async (rehearsal: Rehearsal): Promise<void> => {
 
 const takeDown = async (rehearsal: Rehearsal): Promise<void> => {
   await Promise.all(rehearsal.hosts.map(stopAgent));
+  closePublicBridge(rehearsal);
 };
 
 const onData = (command: Command): Command =>
-  command.option('--data <dir>', 'folder of the rehearsal', defaultData);
+  command.option('--data <dir>', 'folder of the dev cluster', defaultData);
 
 export const devCommands = (program: Command): void => {
-  const dev = program.command('dev').description('rehearse a cluster on this machine');
+  const dev = program.command('dev').description('run a dev cluster on this machine');
 
-  onData(dev.command('up').description('start it, made anew when the folder is empty'))
-    .option('--hosts <count>', 'how many', '3')
-    .option('--port <port>', `first port; ten a host`, defaultPort)
+  onData(dev.command('up').description('start the dev cluster, creating it if the folder is empty'))
+    .option('--hosts <count>', 'number of hosts', '3')
+    .option('--port <port>', 'first port; each host takes ten', defaultPort)
+    .option('--nat', 'let servers reach beyond this machine, by NAT and DNS forwarding (needs root)', false)
     .option('--detach', 'leave it running in the background')
-    .action(async (options: { data: string; hosts: string; port: string; detach?: boolean }) => {
-      const rehearsal = ensureRehearsal(options.data, {
-        hosts: Number(options.hosts),
-        port: Number(options.port),
-      });
-      if (!options.detach) return inForeground(rehearsal);
-      await bringUp(rehearsal, say);
-      welcome(rehearsal);
-    });
+    .action(
+      async (options: { data: string; hosts: string; port: string; detach?: boolean; nat: boolean }) => {
+        const rehearsal = ensureRehearsal(options.data, {
+          hosts: Number(options.hosts),
+          port: Number(options.port),
+        });
+        if (!options.detach) return inForeground(rehearsal, options.nat);
+        await bringUp(rehearsal, say, options.nat);
+        welcome(rehearsal);
+      },
+    );
 
-  onData(dev.command('status').description('each host and its process'))
+  onData(dev.command('status').description('list the hosts and their processes'))
     .option('--output <format>', 'table or json')
     .action(async (options: { data: string }, command: Command) => {
       printList(settingsOf(command).format, await statusOf(openRehearsal(options.data)), [
@@ -97,14 +103,19 @@ export const devCommands = (program: Command): void => {
       ]);
     });
 
-  onData(dev.command('kill <name>').description('SIGKILL one agent, as a power cut would')).action(
-    async (name: string, options: { data: string }) =>
-      killAgent(hostNamed(openRehearsal(options.data), name)),
+  onData(
+    dev.command('kill <name>').description('kill one agent with SIGKILL; its servers keep running'),
+  ).action(async (name: string, options: { data: string }) =>
+    killAgent(hostNamed(openRehearsal(options.data), name)),
   );
 
   onData(dev.command('start <name>').description('start one agent again')).action(
-    async (name: string, options: { data: string }) =>
-      startAgent(hostNamed(openRehearsal(options.data), name)),
+    async (name: string, options: { data: string }) => {
+      const cluster = openRehearsal(options.data);
+      const host = hostNamed(cluster, name);
+      tryPublicBridge(cluster, say);
+      await startAgent(host);
+    },
   );
 
   onData(dev.command('down').description('stop all agents and their servers; the data stays')).action(

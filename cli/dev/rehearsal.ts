@@ -56,7 +56,7 @@ export const openRehearsal = (folder: string): Rehearsal => {
   if (!existsSync(fileOf(directory)))
     throw new ShoalError(
       'NOT_FOUND',
-      `Cannot find a rehearsal in "${folder}": shoal dev up --data ${folder} makes one`,
+      `Cannot find a dev cluster in "${folder}": shoal dev up --data ${folder} makes one`,
     );
   return describe(directory, read(directory));
 };
@@ -68,7 +68,7 @@ export const ensureRehearsal = (
 ): Rehearsal => {
   const { hosts, port } = wanted;
   if (!Number.isInteger(hosts) || hosts < 1 || hosts > hostsMax)
-    throw new ShoalError('BAD_REQUEST', `Cannot rehearse ${hosts} hosts: --hosts takes 1 to ${hostsMax}`);
+    throw new ShoalError('BAD_REQUEST', `Cannot start ${hosts} hosts: --hosts takes 1 to ${hostsMax}`);
   if (!Number.isInteger(port) || port < 1024 || port + hosts * portsPerHost > 65_535)
     throw new ShoalError(
       'BAD_REQUEST',
@@ -92,7 +92,7 @@ export const hostNamed = (rehearsal: Rehearsal, name: string): RehearsalHost => 
   if (!host)
     throw new ShoalError(
       'NOT_FOUND',
-      `Cannot find host "${name}": this rehearsal has ${rehearsal.hosts.map((known) => known.name).join(', ')}`,
+      `Cannot find host "${name}": this dev cluster has ${rehearsal.hosts.map((known) => known.name).join(', ')}`,
     );
   return host;
 };

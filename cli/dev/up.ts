@@ -7,6 +7,7 @@ import { connect } from '../client.ts';
 import { hostArguments, runAgentCommand, startAgent } from './agent-process.ts';
 import { writeCloudsFile } from './clouds-file.ts';
 import { patiently } from './patience.ts';
+import { connectHost, createPublicNetwork, tryPublicBridge } from './public-network.ts';
 import type { Rehearsal, RehearsalHost } from './rehearsal.ts';
 import { writeS3File } from './s3-file.ts';
 import { ensureSystemPrograms } from './system-programs.ts';
@@ -25,25 +26,40 @@ const joinCluster = async (rehearsal: Rehearsal, host: RehearsalHost): Promise<v
   await runAgentCommand(['join', invite.token, ...hostArguments(rehearsal, host)]);
 };
 
-export const bringUp = async (rehearsal: Rehearsal, say: (line: string) => void): Promise<void> => {
+export const bringUp = async (
+  rehearsal: Rehearsal,
+  say: (line: string) => void,
+  nat: boolean,
+): Promise<void> => {
   ensureSystemPrograms(say);
   const [first, ...others] = rehearsal.hosts;
   if (!first) return;
   for (const host of rehearsal.hosts) await mkdir(host.dataDir, { recursive: true, mode: 0o700 });
   if (!belongs(first)) {
-    say(`Making a cluster with ${first.name} ...`);
+    say(`Creating a cluster with ${first.name} ...`);
     await runAgentCommand(['init', '--cluster', 'shoal', ...hostArguments(rehearsal, first)]);
   }
   writeCloudsFile(rehearsal);
+  const bridge = tryPublicBridge(rehearsal, say, nat);
+  const start = (host: RehearsalHost): Promise<void> => {
+    if (bridge) connectHost(host, bridge);
+    return startAgent(host);
+  };
   // Hosts that know each other need each other for quorums: they start together.
   const known = rehearsal.hosts.filter(belongs);
   if (known.length > 1) say(`Starting ${known.map((host) => host.name).join(', ')} ...`);
-  await Promise.all(known.map(startAgent));
+  await Promise.all(known.map(start));
   for (const host of others.filter((other) => !belongs(other))) {
     say(`Joining ${host.name} ...`);
     await joinCluster(rehearsal, host);
-    await startAgent(host);
+    await start(host);
   }
   await waitUntilHealthy(rehearsal, say);
   await patiently(() => writeS3File(rehearsal));
+  if (!bridge) return;
+  // This fails where agents cannot build networks; everything else works there.
+  await patiently(() => createPublicNetwork(rehearsal, bridge)).then(
+    () => say(`Floating IPs come from the network "public", ${bridge.prefix}.0/24.`),
+    (error: Error) => say(`Cannot create the network "public": ${error.message}`),
+  );
 };

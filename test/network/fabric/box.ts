@@ -18,7 +18,8 @@ export const openBox = async () => {
     env: commandEnv,
   });
   await once(holder.stdout, 'data');
-  const children = [holder];
+  const children = [];
+  let counters = 0;
   const box = {
     pid: holder.pid,
     sh: async (script) => (await run(inside(holder, ['sh', '-ec', script]))).trim(),
@@ -29,7 +30,7 @@ export const openBox = async () => {
       ),
     start(...command) {
       const [program, ...args] = inside(holder, command);
-      children.push(spawn(program, args, { env: commandEnv }));
+      children.push(spawn(program, args, { env: commandEnv, detached: true }));
       return children.at(-1);
     },
     /** Waits up to `seconds` for one answer. */
@@ -50,14 +51,17 @@ export const openBox = async () => {
       box.sh(`socat -t${seconds} - TCP:${target},connect-timeout=${seconds}`).catch(() => ''),
     /** Counts arriving frames that match an nftables expression. */
     async counter(match) {
-      const name = `netdev count${children.push(holder)}`;
+      const name = `netdev count${++counters}`;
       await box.sh(
         `nft 'table ${name} { chain in { type filter hook ingress device eth0 priority 0; ${match} counter; }; }'`,
       );
       return async () => Number(/packets (\d+)/.exec(await box.sh(`nft list table ${name}`))[1]);
     },
     close() {
-      for (const child of children) child.kill('SIGKILL');
+      holder.kill();
+      // Whole process groups, because a listener forks for each connection.
+      for (const child of children)
+        if (child.exitCode === null && !child.signalCode) process.kill(-child.pid, 'SIGKILL');
     },
   };
   return box;

@@ -39,11 +39,14 @@ const ipv4Options = (network: NetworkSpec, subnet: SubnetSpec, router: string | 
   ];
 };
 
-const leaseOf = (network: NetworkSpec, port: PortSpec): { host: string; options: string[] } => {
-  const served = port.fixedIps.flatMap(({ subnetId, address }) => {
+const servedAddresses = (network: NetworkSpec, port: PortSpec): { subnet: SubnetSpec; address: string }[] =>
+  port.fixedIps.flatMap(({ subnetId, address }) => {
     const subnet = network.subnets.find(({ id, enableDhcp }) => id === subnetId && enableDhcp);
     return subnet ? { subnet, address } : [];
   });
+
+const leaseOf = (network: NetworkSpec, port: PortSpec): { host: string; options: string[] } => {
+  const served = servedAddresses(network, port);
   const ipv4 = served.find(({ subnet }) => subnet.ipVersion === 4);
   const ipv6 = served.filter(({ subnet }) => subnet.ipVersion === 6);
   const stateful = ipv6.filter(
@@ -64,12 +67,20 @@ const leaseOf = (network: NetworkSpec, port: PortSpec): { host: string; options:
   };
 };
 
-/** `shared-network` lets dnsmasq serve a subnet in which it has no address. */
-const rangeOf = ({ cidr, ipVersion }: SubnetSpec, dev: string): string[] => {
-  const [start, length] = ipaddr.parseCIDR(cidr);
-  const size = ipVersion === 4 ? ipaddr.IPv4.subnetMaskFromPrefixLength(length) : length;
-  return [`shared-network=${dev},${start}`, `dhcp-range=${start},static,${size},${leaseTime}`];
+/** The start and the size of the range around a subnet's address. dnsmasq takes no IPv6 range larger than a /64. */
+export const rangeAround = (address: string, subnet: SubnetSpec): [start: string, size: string] => {
+  const [start, length] = ipaddr.parseCIDR(subnet.cidr);
+  if (subnet.ipVersion === 4) return [`${start}`, `${ipaddr.IPv4.subnetMaskFromPrefixLength(length)}`];
+  const size = String(Math.max(64, length));
+  return [`${ipaddr.IPv6.networkAddressFromCIDR(`${address}/${size}`)}`, size];
 };
+
+/** `shared-network` lets dnsmasq serve a subnet in which it has no address. */
+const rangesOf = (network: NetworkSpec, port: PortSpec, dev: string): string[] =>
+  servedAddresses(network, port).flatMap(({ address, subnet }) => {
+    const [start, size] = rangeAround(address, subnet);
+    return [`shared-network=${dev},${start}`, `dhcp-range=${start},static,${size},${leaseTime}`];
+  });
 
 export const planDhcp = (
   network: NetworkSpec,
@@ -88,7 +99,7 @@ export const planDhcp = (
         `local=/${domain}/`,
       ],
       ...(forwardsDns ? [`server=127.0.0.1#${dnsRelayPort}`] : []),
-      ...network.subnets.filter((subnet) => subnet.enableDhcp).flatMap((subnet) => rangeOf(subnet, dev)),
+      ...new Set(localPorts.flatMap((port) => rangesOf(network, port, dev))),
       ...leases.map(({ host }) => host),
     ],
     dhcpOptions: leases.flatMap(({ options }) => options),

@@ -1,9 +1,8 @@
 /** This host's copy of a router. It routes what local guests send; the other host's copy routes the replies. */
-import ipaddr from 'ipaddr.js';
 import type { Ipv6Mode, PortSpec, RouterSpec, SubnetSpec } from '../../topology.ts';
 import { asCidr, contains, defaultRoute, edgeTransit, linkLocalOf, versionOf } from './addresses.ts';
 import { type AttachedPlan, type Attachment, innerLink } from './attachment.ts';
-import { nameserversOf } from './dhcp.ts';
+import { nameserversOf, rangeAround } from './dhcp.ts';
 import { type Gateway, routerNamespace } from './gateway.ts';
 import { addressEntries, type HostView, neighborEntries, networkOf } from './host-view.ts';
 import { type DnsmasqPlan, type NextHop, routeEntry, routingSysctls } from './namespace-plan.ts';
@@ -40,7 +39,7 @@ const advertisements = (links: readonly RouterLink[]): { dnsmasq?: DnsmasqPlan }
   );
   if (advertised.length === 0) return {};
   const config = advertised.flatMap(({ name, network, subnet, mode }) => {
-    const [prefix, length] = ipaddr.parseCIDR(subnet.cidr);
+    const [prefix, length] = rangeAround(subnet.gatewayIp ?? subnet.cidr.replace(/\/.*/, ''), subnet);
     return [
       `dhcp-range=set:${subnet.id},${prefix},${advertModes[mode]},${length},1d`,
       `ra-param=${name},mtu:${network.mtu},${advertIntervalSeconds},${routerLifetimeSeconds}`,

@@ -17,7 +17,7 @@ export const planServices = (view: HostView, network: NetworkSpec): AttachedPlan
   const address = [`${serviceAddress}/32 dev ${dev}`];
   const route = [routeEntry(defaultRoute[4], [{ dev }])];
   if (network.subnets.some(({ ipVersion }) => ipVersion === 6)) {
-    address.push(`${serviceLinkLocal}/64 dev ${dev}`, `${serviceAddress6}/128 dev ${dev}`);
+    address.push(`${serviceLinkLocal}/64 dev ${dev}`, `${serviceAddress6}/64 dev ${dev}`);
     route.push(routeEntry(defaultRoute[6], [{ dev }]));
   }
   // DNS must not be a way out of an isolated network.
