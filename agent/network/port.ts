@@ -56,8 +56,8 @@ export interface PortDetails extends PortRecord {
 interface ServerPorts {
   /**
    * Checks that the caller may use the networks, ports, addresses and security groups (names or ids).
-   * `default` is the project's auto-allocated network, else the only network that it owns or that is shared
-   * (CONFLICT if there are several), else a newly auto-allocated one.
+   * `default` is the project's auto-allocated network, else the only network that it owns or that is shared,
+   * else a newly auto-allocated one.
    */
   plan(
     caller: Caller,

@@ -31,9 +31,8 @@ import { changeRoutes, createRouter, deleteRouter, updateRouter } from '../resou
 import { createRule, deleteRule } from '../resources/rules.ts';
 import {
   createSecurityGroup,
-  defaultGroupId,
   deleteSecurityGroup,
-  ensureDefaultGroup,
+  prepareGroupListing,
   updateSecurityGroup,
 } from '../resources/security-groups.ts';
 import { createSubnetPool, deleteSubnetPool, updateSubnetPool } from '../resources/subnet-pools.ts';
@@ -53,13 +52,11 @@ import {
   subnetView,
 } from './views.ts';
 
-/** As in Neutron, the first listing of a project's groups creates its default group. */
-const withDefaultGroup = async ({ store, caller, request: { query } }: Call): Promise<void> => {
-  const projectId =
-    (caller.isAdmin && (query.get('project_id') ?? query.get('tenant_id'))) || caller.projectId;
-  if (!(await defaultGroupId(store.reader(), projectId)))
-    await store.transact(projectId, (tx) => ensureDefaultGroup(tx, projectId));
-};
+const withDefaultGroup = ({ store, caller, request: { query } }: Call): Promise<void> =>
+  prepareGroupListing(
+    store,
+    (caller.isAdmin && (query.get('project_id') ?? query.get('tenant_id'))) || caller.projectId,
+  );
 
 const serveRouters = (serve: Serve): void => {
   const api = { kind: 'router', collection: routers } as const;

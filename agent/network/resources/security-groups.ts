@@ -1,3 +1,4 @@
+import { hasCode } from '../../../proto/error.ts';
 import type { CreateBody, UpdateBody } from '../../../proto/rest/network/bodies.ts';
 import { conflict, invalidInput } from '../errors.ts';
 import { differs, union } from '../model/access.ts';
@@ -6,7 +7,7 @@ import { admitResource, newResource } from '../model/new-resource.ts';
 import type { Caller } from '../port.ts';
 import type { SecurityGroupRecord } from '../records.ts';
 import { shardOf } from '../store/keys.ts';
-import type { Key, Reader, Transaction } from '../store/port.ts';
+import type { Key, Reader, Store, Transaction } from '../store/port.ts';
 import { parseRule } from './rule-match.ts';
 
 const defaultName = 'default';
@@ -25,7 +26,7 @@ const insertGroup = async (tx: Transaction, group: SecurityGroupRecord): Promise
   return securityGroups.insert(tx, group);
 };
 
-export const defaultGroupId = (reader: Reader, projectId: string): Promise<string | undefined> =>
+const defaultGroupId = (reader: Reader, projectId: string): Promise<string | undefined> =>
   reader.get(defaultKey(projectId));
 
 /** Returns the id of the project's default group, which is created on first use. */
@@ -39,6 +40,17 @@ export const ensureDefaultGroup = async (tx: Transaction, projectId: string): Pr
   });
   tx.set(defaultKey(projectId), id);
   return id;
+};
+
+/** As in Neutron, the first listing of a project's groups creates its default group. */
+export const prepareGroupListing = async (store: Store, projectId: string): Promise<void> => {
+  if (await defaultGroupId(store.reader(), projectId)) return;
+  try {
+    await store.transact(projectId, (tx) => ensureDefaultGroup(tx, projectId));
+  } catch (thrown) {
+    // Until all hosts are upgraded nothing can be written, and the list is empty.
+    if (!hasCode(thrown, 'CONFLICT')) throw thrown;
+  }
 };
 
 const checkBody = ({ name, stateful }: UpdateBody<'security_group'>, currentName: string): void => {

@@ -10,6 +10,7 @@ import {
   createSecurityGroup,
   deleteSecurityGroup,
   ensureDefaultGroup,
+  prepareGroupListing,
   updateSecurityGroup,
 } from '../resources/security-groups.ts';
 import type { Store, Transaction } from '../store/port.ts';
@@ -35,7 +36,7 @@ export const openSecurityGroups = (store: Store): Network['securityGroups'] => {
 
   return {
     async list(caller, allProjects) {
-      await change(caller, (tx) => ensureDefaultGroup(tx, caller.projectId));
+      await prepareGroupListing(store, caller.projectId);
       const groups = await (allProjects && caller.isAdmin
         ? securityGroups.all(store.reader())
         : securityGroups.find(store.reader(), 'project', caller.projectId));
