@@ -3,12 +3,14 @@
  * that caught it. Which checker catches which: docs/design/0006-simulator.md.
  */
 import test from 'ava';
+import { unvalidatedAddresses } from './bugs/addresses.ts';
 import { clearingBugs } from './bugs/clearing.ts';
 import { clusterBugs } from './bugs/cluster.ts';
 import { flowBugs } from './bugs/flow.ts';
 import { membershipBugs } from './bugs/membership.ts';
 import { registerBugs } from './bugs/register.ts';
 import { ringBugs } from './bugs/ring.ts';
+import { addressesScenario } from './scenario/addresses.ts';
 import { clusterScenario } from './scenario/cluster.ts';
 import { flowScenario } from './scenario/flow.ts';
 import { lossScenario } from './scenario/loss.ts';
@@ -161,6 +163,12 @@ const entries = <Name extends string>(seeds: Readonly<Record<Name, number>>): re
   Object.entries(seeds) as [Name, number][];
 
 const planted: Readonly<Record<string, Planted>> = {
+  'an IP address claimed without validating the read': {
+    broken: addressesScenario(unvalidatedAddresses),
+    sound: addressesScenario(),
+    seed: 2,
+    seen: /duplicate IP/,
+  },
   ...Object.fromEntries(entries(register).map(([bug, seed]) => [bug, inRegister(bug, seed)])),
   ...Object.fromEntries(entries(membership).map(([bug, seed]) => [bug, inMembership(bug, seed)])),
   ...Object.fromEntries(entries(ring).map(([bug, seed]) => [bug, inRing(bug, seed)])),

@@ -1,4 +1,5 @@
 /** All scenarios of the agent itself, in the order in which they are run. */
+import { addressesScenario } from './scenario/addresses.ts';
 import { clusterScenario } from './scenario/cluster.ts';
 import { flowScenario } from './scenario/flow.ts';
 import { lossScenario } from './scenario/loss.ts';
@@ -24,6 +25,7 @@ export const scenarios: readonly Scenario[] = [
   watchScenario(),
   lossScenario(),
   flowScenario(),
+  addressesScenario(),
 ];
 
 export const scenarioOf = (name: string): Scenario | undefined =>

@@ -1,0 +1,39 @@
+/** The Network service behind a real HTTP server, with tables in memory. */
+import type { ExecutionContext } from 'ava';
+import { fixedFormats } from '../../agent/membership/formats.ts';
+import { serveNetworkApi } from '../../agent/network/api/serve.ts';
+import { openNetwork } from '../../agent/network/open-network.ts';
+import { collectionPath } from '../../proto/rest/network.ts';
+import { fakeRuntime, startApi } from '../fake/http.ts';
+import { fakeTables } from '../fake/tables.ts';
+import { hostId } from '../membership/fake-network.ts';
+import { testMembers } from '../table/network.ts';
+
+export const startNetworkApi = async (t: ExecutionContext, formatLevel?: number) => {
+  const parts = {
+    runtime: fakeRuntime(),
+    tables: fakeTables(),
+    gossip: { publish() {}, subscribe() {} },
+    journal: { append() {} },
+    members: testMembers(hostId(0), [hostId(0)]),
+    formats: fixedFormats(formatLevel),
+  };
+  const service = openNetwork(parts);
+  const api = await startApi((http) => serveNetworkApi({ ...parts, store: service.store, http }));
+  t.teardown(api.stop);
+
+  const call = async (method: string, path: string, body?: unknown, token = 'member:a') => {
+    const answer = await fetch(`${api.url}/network/v2.0${path}`, {
+      method,
+      headers: { 'x-auth-token': token, 'content-type': 'application/json' },
+      body: JSON.stringify(body),
+    });
+    return { status: answer.status, body: JSON.parse((await answer.text()) || 'null') };
+  };
+  const create = async (kind: string, fields: object, token?: string) => {
+    const { status, body } = await call('POST', collectionPath(kind), { [kind]: fields }, token);
+    t.is(status, 201, JSON.stringify(body));
+    return body[kind];
+  };
+  return { service, call, create };
+};

@@ -1,0 +1,121 @@
+import { setImmediate as nextTick } from 'node:timers/promises';
+import test from 'ava';
+import { networks, ports, securityGroups } from '../../agent/network/model/collections.ts';
+import { setLimits } from '../../agent/network/model/quotas.ts';
+import { chooseDefaultNetwork } from '../../agent/network/resources/auto-topology.ts';
+import { createNetwork, deleteNetwork } from '../../agent/network/resources/networks.ts';
+import { createPort } from '../../agent/network/resources/ports.ts';
+import { createSubnet } from '../../agent/network/resources/subnets.ts';
+import { shards } from '../../agent/network/store/keys.ts';
+import { openStore } from '../../agent/network/store/open-store.ts';
+import { fakeRuntime } from '../fake/http.ts';
+import { fakeTables } from '../fake/tables.ts';
+import { brokenInvariants } from './invariants.ts';
+
+const caller = { projectId: 'a', isAdmin: false };
+const times = (count, make) => Array.from({ length: count }, (_, index) => make(index));
+
+/** Hosts that share tables. `before` runs ahead of each register operation of a host. */
+const openCluster = async (cidr = '10.0.0.0/24') => {
+  const inner = fakeTables();
+  const opened = new Map();
+  const addHost = (before: (method: string) => unknown = () => nextTick(), runtime = fakeRuntime()) => {
+    const registers = (schema) => {
+      if (!opened.has(schema.name)) opened.set(schema.name, inner.registers(schema));
+      const wrap =
+        (method) =>
+        async (...args) => {
+          await before(method);
+          return opened.get(schema.name)[method](...args);
+        };
+      return { get: wrap('get'), change: wrap('change'), range: wrap('range') };
+    };
+    const store = openStore({ runtime, tables: { ...inner, registers }, checkWritable() {}, announce() {} });
+    return { ...store, run: (work) => store.transact('a', work) };
+  };
+  const host = addHost(() => {});
+  const { id } = await host.run((tx) => createNetwork(tx, caller, {}));
+  await host.run((tx) => createSubnet(tx, caller, { network_id: id, cidr }));
+  return { host, addHost, networkId: id, newPort: (tx) => createPort(tx, caller, { network_id: id }) };
+};
+
+const refusals = async (calls) =>
+  (await Promise.allSettled(calls)).flatMap((each) =>
+    each.status === 'rejected' ? [each.reason.details.type] : [],
+  );
+
+test('transactions: racing hosts fill a subnet exactly, and make one default group', async (t) => {
+  const { host, addHost, newPort } = await openCluster('10.0.0.0/28');
+  t.deepEqual(
+    await refusals(times(16, () => addHost().run(newPort))),
+    Array(3).fill('IpAddressGenerationFailure'),
+  );
+  t.is((await securityGroups.all(host.reader())).length, 1);
+  t.deepEqual(await brokenInvariants(host.reader()), []);
+});
+
+test('transactions: racing hosts fill a quota exactly', async (t) => {
+  const { host, addHost, newPort } = await openCluster();
+  await host.run((tx) => setLimits(tx, 'a', { port: 5 }));
+  t.deepEqual(await refusals(times(9, () => addHost().run(newPort))), Array(4).fill('OverQuota'));
+});
+
+test('transactions: racing hosts agree on one default network', async (t) => {
+  const { host, addHost } = await openCluster();
+  const ids = await Promise.all(times(6, () => addHost().run((tx) => chooseDefaultNetwork(tx, 'b'))));
+  const made = await networks.find(host.reader(), 'project', 'b');
+  t.deepEqual(
+    [...new Set(ids)],
+    made.map(({ id }) => id),
+  );
+  t.is(made.length, 1);
+});
+
+test('transactions: of deleting a network and creating a port on it, exactly one succeeds', async (t) => {
+  const seen = new Set();
+  for (let delay = 0; delay < 30; delay++) {
+    const { host, addHost, newPort, networkId } = await openCluster();
+    const remove = async () => {
+      for (let tick = 0; tick < delay; tick++) await nextTick();
+      await addHost().run(async (tx) => deleteNetwork(tx, await networks.require(tx, networkId)));
+    };
+    seen.add(String(await refusals([remove(), addHost().run(newPort)])));
+    t.deepEqual(await brokenInvariants(host.reader()), []);
+  }
+  t.deepEqual([...seen].sort(), ['NetworkInUse', 'NetworkNotFound']);
+});
+
+test('transactions: a host that dies at any write leaves a whole port or nothing', async (t) => {
+  const later = fakeRuntime();
+  const runtime = { ...later, clock: { ...later.clock, wallMs: () => Date.now() + 3_600_000 } };
+  const outcomes = new Set();
+  for (let writesMax = 0, writes = 1; writes >= writesMax; writesMax++) {
+    const { host, addHost, newPort } = await openCluster();
+    await host.run(newPort);
+    writes = 0;
+    const dying = addHost((method) => {
+      if (method === 'change' && ++writes > writesMax) throw new Error('killed');
+    });
+    const [{ status }] = await Promise.allSettled([dying.run(newPort)]);
+    t.deepEqual(await brokenInvariants(host.reader()), []);
+    const survivor = addHost(() => {}, runtime);
+    for (const shard of shards) await survivor.sweep(shard);
+    outcomes.add(`${status} ${(await ports.all(host.reader())).length}`);
+    await survivor.run(newPort);
+    t.deepEqual(await brokenInvariants(host.reader()), []);
+  }
+  t.deepEqual([...outcomes], ['rejected 1', 'fulfilled 2']);
+});
+
+test('transactions: creating a port takes the same operations among 300 ports as among one, and no scan', async (t) => {
+  const { host, addHost, newPort } = await openCluster('10.0.0.0/22');
+  const operationsAfter = async (count) => {
+    await Promise.all(times(count, () => host.run(newPort)));
+    const methods = [];
+    await addHost((method) => methods.push(method)).run(newPort);
+    return methods.sort();
+  };
+  const few = await operationsAfter(1);
+  t.deepEqual(await operationsAfter(300), few);
+  t.false(few.includes('range'));
+});
