@@ -261,3 +261,17 @@ test('server: the agent is killed and comes back: the machine was never touched'
   await untilStatus(back, id, 'SHUTOFF');
   t.is(back.hypervisor.disk.get(id)?.starts, 1);
 });
+
+test('servers: scheduler hints put a server on the host of another, or keep it away', async (t) => {
+  const cloud = await startCloud(t);
+  const large = await cloud.addHost('large');
+  const small = await cloud.addHost('small', { capacity: { vcpus: 4, memoryMiB: 512, diskGiB: 10 } });
+  const server = { name: 'one', imageRef: cloud.image.id, flavorRef: '42' };
+  const post = (hints) =>
+    large.call('POST', '/v2.1/servers', { body: { server, 'os:scheduler_hints': hints } });
+  const boot = async (hints) => (await untilStatus(large, (await post(hints)).body.server.id, 'ACTIVE')).id;
+  const apart = await boot({ different_host: [await boot({})] });
+  const together = await boot({ same_host: apart });
+  t.deepEqual(await small.hypervisor.list(), [apart, together]);
+  t.is((await post({ same_host: [7] })).status, 400);
+});

@@ -2,12 +2,15 @@
  * Which hosts to ask for room, best first. Pure: filters drop hosts that cannot, weighers order those that can. What
  * gossip tells may be seconds old, so this is advice; the claim at the host decides.
  */
+
 import type { Member } from '../../membership/port.ts';
 import type { Room } from '../host/claims.ts';
+import { fitsHints, type HostHints } from './hints.ts';
 
 export interface Placement extends Room {
   /** Only hosts of this zone. Null: any. */
   readonly zone: string | null;
+  readonly hints?: HostHints | undefined;
   /** Whether a host can carry the server's networks. By default all can. */
   reachesNetworks?(hostId: Member['hostId']): boolean;
 }
@@ -44,6 +47,7 @@ const freeOf = ({ hostId, vitals }: Member, promised: Promised): Room => {
 const filters: readonly Filter[] = [
   { why: 'are not alive', passes: ({ state }) => state === 'alive' },
   { why: 'lie in another zone', passes: ({ card }, { zone }) => zone === null || card?.zone === zone },
+  { why: 'do not fit the scheduler hints', passes: ({ hostId }, { hints }) => fitsHints(hostId, hints) },
   { why: 'have no hypervisor', passes: ({ vitals }) => (vitals?.hypervisors.length ?? 0) > 0 },
   {
     why: 'are not connected to the network',

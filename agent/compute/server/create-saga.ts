@@ -19,6 +19,7 @@ import type { Runtime } from '../../runtime/ports.ts';
 import type { HostCalls } from '../host/host-calls.ts';
 import { roomOf } from '../host/keeper-steps.ts';
 import { candidatesMax } from '../limits.ts';
+import type { HostHints } from '../place/hints.ts';
 import { rankHosts } from '../place/place.ts';
 import type { Promises } from '../place/promises.ts';
 import { bootKey, indexPartition, type Records, type Server, type ServerBoot } from '../records.ts';
@@ -28,9 +29,10 @@ import { failed } from './server-state.ts';
 export interface CreateState {
   readonly server: Server;
   readonly boot: ServerBoot;
-  /** Absent in sagas of format 1, like `isAdmin`. */
+  /** Absent in sagas of format 1, like `isAdmin` and `hints`. */
   readonly nics?: readonly NicPlan[];
   readonly isAdmin?: boolean;
+  readonly hints?: HostHints;
   /** The client may know of the server, so an undo keeps its record. */
   readonly isRecorded: boolean;
   readonly candidates: readonly string[];
@@ -114,7 +116,12 @@ export const createSaga = (parts: {
           // Not before: a client that knows of it may delete it, and `record` running twice would bring it back.
           parts.recorded(state.server.id, undefined);
           const reachesNetworks = await ports.hostFilter(state.nics?.map(({ networkId }) => networkId) ?? []);
-          const placement = { ...roomOf(state.server), zone: state.server.availabilityZone, reachesNetworks };
+          const placement = {
+            ...roomOf(state.server),
+            zone: state.server.availabilityZone,
+            hints: state.hints,
+            reachesNetworks,
+          };
           const known = members.list();
           const ranking = rankHosts(known, placement, promises.current(), runtime.chance.random);
           const candidates = ranking.candidates.slice(0, candidatesMax).map(({ hostId }) => hostId);

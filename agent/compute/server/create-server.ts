@@ -15,6 +15,7 @@ import type { Flavors } from '../flavors.ts';
 import type { BootImages } from '../host/image-files.ts';
 import type { KeyPairs } from '../key-pair/key-pairs.ts';
 import { recordTimeoutMs, serversPerProjectMax } from '../limits.ts';
+import { type HostHints, resolveHints } from '../place/hints.ts';
 import type { Flavor, Server, ServerBoot } from '../records.ts';
 import { type CreateState, createSagaName } from './create-saga.ts';
 import { badRequestOn, type Ports } from './server-ports.ts';
@@ -101,6 +102,12 @@ export const openCreateServer = (parts: {
     throw bad('The requested availability zone is not available');
   };
 
+  const hintsOf = (principal: Principal, body: CreateServer): Promise<HostHints> =>
+    resolveHints({ ...body['OS-SCH-HNT:scheduler_hints'], ...body['os:scheduler_hints'] }, async (id) => {
+      const server = await parts.servers.show(principal, id).catch(badRequestOn('NOT_FOUND'));
+      return server.host;
+    });
+
   const checkQuota = async (projectId: string, wanted: number): Promise<void> => {
     const has = (await parts.servers.listProject(projectId)).length;
     if (has + wanted > serversPerProjectMax)
@@ -147,11 +154,8 @@ export const openCreateServer = (parts: {
   };
 
   /** Throws BAD_REQUEST, FORBIDDEN at a bound, and what keeps the record from being written. */
-  return async (
-    principal: Principal,
-    { server: asked }: CreateServer,
-    signal: AbortSignal,
-  ): Promise<Created> => {
+  return async (principal: Principal, body: CreateServer, signal: AbortSignal): Promise<Created> => {
+    const asked = body.server;
     const projectId = projectOf(principal);
     const { min, max } = countsOf(asked);
     const imageId = imageRefOf(asked);
@@ -169,6 +173,7 @@ export const openCreateServer = (parts: {
       ? await refer(parts.keyPairs.show(principal.user.id, asked.key_name), 'Invalid key_name provided.')
       : null;
     await checkQuota(projectId, max);
+    const hints = await hintsOf(principal, body);
     const caller = { projectId, isAdmin: isAdmin(principal) };
     const plans = await planNics(caller, nicRequests, securityGroupsOf(asked));
 
@@ -214,6 +219,7 @@ export const openCreateServer = (parts: {
         boot,
         nics,
         isAdmin: caller.isAdmin,
+        hints,
         isRecorded: false,
         candidates: [],
         reasons: '',

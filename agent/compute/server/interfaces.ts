@@ -7,7 +7,7 @@ import type { NicRequest, PortDetails } from '../../network/port.ts';
 import type { HostCalls } from '../host/host-calls.ts';
 import type { Server } from '../records.ts';
 import { requireHost } from './host-status.ts';
-import { badRequestOn, bindingOf, type Ports } from './server-ports.ts';
+import { bindingOf, type Ports } from './server-ports.ts';
 import { checkNicCount } from './server-request.ts';
 import type { Servers } from './servers.ts';
 
@@ -53,9 +53,7 @@ export const openInterfaces = (parts: {
       const host = requireIdle(server);
       checkNicCount((await ports.ofDevice(serverId)).length + 1);
       const caller = { projectId: server.projectId, isAdmin: isAdmin(principal) };
-      const [plan] = await (nic === 'default'
-        ? ports.plan(caller, nic, []).catch(badRequestOn('CONFLICT'))
-        : ports.plan(caller, [nic], []));
+      const [plan] = await ports.plan(caller, nic === 'default' ? nic : [nic], []);
       if (!plan) throw new Error('one NIC was requested and none was planned');
       const canCarry = await ports.hostFilter([plan.networkId]);
       if (!canCarry(host)) throw conflict(server, `its host is not connected to network ${plan.networkId}`);
