@@ -27,10 +27,10 @@ export const HostSettings = Type.Object({
   }),
   address: Type.Refine(
     Type.String({
-      description: 'IP address that the agent listens on and advertises. `0.0.0.0` and `::` are refused.',
+      description: 'IPv4 address that the agent listens on and advertises. `0.0.0.0` is refused.',
     }),
     isHostAddress,
-    (text) => `must be an IP address that other hosts can reach this host at, not ${JSON.stringify(text)}`,
+    (text) => `must be an IPv4 address that other hosts can reach this host at, not ${JSON.stringify(text)}`,
   ),
   port: Type.Integer({
     minimum: 1,

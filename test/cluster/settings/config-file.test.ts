@@ -98,11 +98,19 @@ test('config: sizes are read with binary or decimal units', (t) => {
 });
 
 test('config: an address that no other host could reach is refused, in the file and as an option', (t) => {
-  for (const address of ['0.0.0.0', '::', '0:0::0', '::ffff:0.0.0.0', '224.0.0.1', '', '192.0.2.1:9700']) {
-    t.throws(() => read(textWith({ address })), { message: /line 6.*must be an IP address/ });
+  for (const address of [
+    '0.0.0.0',
+    '::',
+    '2001:db8::1',
+    '::ffff:0.0.0.0',
+    '224.0.0.1',
+    '',
+    '192.0.2.1:9700',
+  ]) {
+    t.throws(() => read(textWith({ address })), { message: /line 6.*must be an IPv4 address/ });
     t.throws(() => planConfig({ data: folder, hostName: 'a', address }), { message: /--address/ });
   }
-  t.is(read(textWith({ address: '2001:db8::1' })).config.address, '2001:db8::1');
+  t.is(read(textWith({ address: '127.0.0.1' })).config.address, '127.0.0.1');
 });
 
 test('config: the reference matches the schema (update it with test/cluster/settings/reference.ts)', (t) => {
