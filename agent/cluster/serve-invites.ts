@@ -6,6 +6,7 @@ import type { Journal } from '../journal/port.ts';
 import type { Formats } from '../membership/formats.ts';
 import type { Invites } from '../peer/join/invites.ts';
 import type { InviteBook } from './invite-book.ts';
+import { explainQuorum } from './quorum-advice.ts';
 import { recorder } from './recorder.ts';
 
 export const serveInvites = (parts: {
@@ -23,17 +24,19 @@ export const serveInvites = (parts: {
     if (uses > 1) formats.require(2, 'create an invite for several hosts');
     const issued = issuer.issue({ lifeMs: expiresInSeconds * secondMs });
     const hostLifeMs = hostExpiresInSeconds ? hostExpiresInSeconds * secondMs : null;
-    const invite = await book.add(issued, { uses, hostLifeMs });
+    const invite = await book.add(issued, { uses, hostLifeMs }).catch(explainQuorum('create an invite'));
     const target = new Date(invite.expiresAtMs).toISOString();
     record(request, { action: 'invite.create', target, detail: { id: invite.id, uses } });
     return { body: { invite: { token: issued.token, ...invite } } };
   });
 
-  http.serve(inviteRoutes.listInvites, async () => ({ body: { invites: await book.list() } }));
+  http.serve(inviteRoutes.listInvites, async () => ({
+    body: { invites: await book.list().catch(explainQuorum('list invites')) },
+  }));
 
   http.serve(inviteRoutes.revokeInvite, async (request) => {
     const id = request.params.invite ?? '';
-    await book.revoke(id);
+    await book.revoke(id).catch(explainQuorum('revoke an invite'));
     record(request, { action: 'invite.revoke', target: id });
     return {};
   });

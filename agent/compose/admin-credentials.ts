@@ -1,8 +1,8 @@
 /** The routes of the admin socket that hand out credentials. */
-import { hasCode, ShoalError } from '../../proto/error.ts';
 import { adminRoutes } from '../../proto/rest/cluster/admin.ts';
 import { serial } from '../base/serial.ts';
 import type { AdminSocket } from '../cluster/admin-socket.ts';
+import { explainQuorum } from '../cluster/quorum-advice.ts';
 import { recorder } from '../cluster/recorder.ts';
 import type { AdminAccess } from '../identity/admin-access.ts';
 import type { Core } from './core.ts';
@@ -11,16 +11,6 @@ import { apiUrlOf } from './host.ts';
 
 /** People run this by hand. */
 const resetsWaitingMax = 8;
-
-const explainQuorum = (cause: unknown): never => {
-  if (!hasCode(cause, 'QUORUM_MISSED', 'TIMEOUT')) throw cause;
-  throw new ShoalError(
-    cause.code,
-    'Cannot store credentials without a quorum. Start the hosts that are down, or remove lost hosts with ' +
-      '"shoal host remove --force NAME", which needs no credentials. Then repeat this command',
-    { cause },
-  );
-};
 
 export const serveAdminCredentials = (core: Core, socket: AdminSocket, access: AdminAccess): void => {
   const { config, directory } = core;
@@ -31,7 +21,7 @@ export const serveAdminCredentials = (core: Core, socket: AdminSocket, access: A
   socket.serve(adminRoutes.resetAdminPassword, (request) =>
     resets.run(async () => {
       const { password = newPassword() } = request.body;
-      await access.resetPassword(password).catch(explainQuorum);
+      await access.resetPassword(password).catch(explainQuorum('reset the password'));
       record(request, { action: 'admin.reset-password', target: 'admin' });
       const file = await writeCredentials(directory, apiUrlOf(config), config.region, password);
       return { body: { password, file } };
@@ -41,7 +31,7 @@ export const serveAdminCredentials = (core: Core, socket: AdminSocket, access: A
   socket.serve(adminRoutes.createCloudsYaml, async (request) => {
     const credential = await access
       .createCredential(`shoal admin clouds-yaml on ${config.name}`)
-      .catch(explainQuorum);
+      .catch(explainQuorum('create credentials'));
     record(request, { action: 'application_credential.create', target: credential.id });
     const text = await cloudsYaml(apiUrlOf(config), config.region, credential);
     return { body: { credentialId: credential.id, cloudsYaml: text } };
