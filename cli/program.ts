@@ -1,9 +1,11 @@
 /** All commands and their options. `npm run docs` generates the CLI reference from them. */
 import { Command } from 'commander';
+import { adminCommands } from './command/admin.ts';
 import { agentCommands } from './command/agent.ts';
 import { configCommands } from './command/config.ts';
 import { devCommands } from './command/dev.ts';
 import { eventCommands } from './command/event.ts';
+import { healthCommands } from './command/health.ts';
 import { hostCommands } from './command/host.ts';
 import { identityCommands } from './command/identity.ts';
 import { imageCommands } from './command/image.ts';
@@ -26,6 +28,8 @@ for (const add of [
   agentCommands,
   inviteCommands,
   hostCommands,
+  healthCommands,
+  adminCommands,
   configCommands,
   layoutCommands,
   repairCommands,

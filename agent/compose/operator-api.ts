@@ -9,7 +9,7 @@ import type { Core } from './core.ts';
 import type { Services } from './services.ts';
 import { stateOf } from './state.ts';
 
-export const openOperatorApi = (core: Core, { http }: Services, isReady: () => boolean): void => {
+export const openOperatorApi = (core: Core, { http, compute }: Services, isReady: () => boolean): void => {
   const { runtime, directory, peer, members, ring, tables, chunks, chunkDirectories, journal } = core;
   const { rpc, roster } = peer;
   const invites = openInviteBook({ tables, clock: runtime.clock });
@@ -34,6 +34,7 @@ export const openOperatorApi = (core: Core, { http }: Services, isReady: () => b
       },
     },
     layout: ring,
+    serversOn: compute.serversOn,
     roster,
     clock: runtime.clock,
     events: { journal, runtime },

@@ -54,7 +54,7 @@ export interface RingOperator {
    * Before a host is taken off the roster, so that `isLeft` of the others are on it. Throws CONFLICT where the live layouts
    * need it: with it cut off they could never be followed, nor their rows be read.
    */
-  checkSpare(host: HostId, isLeft: (host: HostId) => boolean): void;
+  checkSpare(host: HostId, isLeft: (host: HostId) => boolean, name?: string): void;
   /**
    * Removes a host, without the vote of the acceptors where too few of them are there. Older owner
    * sets then count without it: what only that host held is given up. Throws NOT_FOUND, CONFLICT.
@@ -97,12 +97,12 @@ export const ringOperator = (world: {
       const isOut = !isLive || live.at(-1)?.forced.includes(removeHost);
       if (isOut && (isLive || !isFirst)) return;
       if (!newest || !isLive)
-        throw new ShoalError('NOT_FOUND', `Cannot force "${removeHost}" out: no live layout has it`);
+        throw new ShoalError('NOT_FOUND', `Cannot force "${removeHost}" out: it is not in the layout`);
       const rest = newest.members.filter((member) => member.hostId !== removeHost);
       if (removeHost === self || !rest.some((member) => member.capacityBytes > 0))
         throw new ShoalError(
           'CONFLICT',
-          `Cannot force "${removeHost}" out: no other host here would hold data`,
+          `Cannot force "${removeHost}" out: no host with storage would be left`,
         );
       const proposal = { atMs: world.clock.wallMs(), by: self };
       const layout = forcedLayout(newest, removeHost, proposal, index.assignment(newest.version));
@@ -118,7 +118,7 @@ export const ringOperator = (world: {
       if (!(await world.impose(agreed ?? layout)))
         throw new ShoalError(
           'CONFLICT',
-          `Cannot force "${removeHost}" out: another layout came first, look again`,
+          `Cannot force "${removeHost}" out: the layout changed meanwhile. Repeat the command with this id`,
         );
       if (isForced) return;
     }
@@ -130,7 +130,8 @@ export const ringOperator = (world: {
     plan() {
       const newest = world.newest();
       const before = newest && index.assignment(newest.version);
-      if (!newest || !before) throw new ShoalError('BUSY', 'Cannot plan a layout: none is known here yet');
+      if (!newest || !before)
+        throw new ShoalError('BUSY', 'Cannot plan a layout: this host has not received one yet');
       const plan = world.planNext(newest);
       const { draft } = plan;
       const isPossible = draft?.members.some(({ capacityBytes }) => capacityBytes > 0);
@@ -152,17 +153,17 @@ export const ringOperator = (world: {
       if (!Number.isInteger(replicas) || replicas < 1 || replicas > replicasMost)
         throw new ShoalError(
           'BAD_REQUEST',
-          `Cannot keep ${replicas} replicas: it is a whole number from 1 to ${replicasMost}`,
+          `Cannot keep ${replicas} replicas: give a whole number from 1 to ${replicasMost}`,
         );
       await wishes.wish('replicas', replicas, by);
     },
     drain: (host, drained, by) => wishes.wish(drainOf(host), Number(drained), by),
-    checkSpare(host, isLeft) {
+    checkSpare(host, isLeft, name = host) {
       const why = need(host, isLeft);
       if (why !== undefined)
         throw new ShoalError(
           'CONFLICT',
-          `Cannot remove host ${host}: ${why}. Drain it first and wait until the layout has settled; where that cannot be, give it up by force`,
+          `Cannot remove host ${name}: ${why}. Drain it first with "shoal host drain ${name} --wait", or use --force if it is lost for good`,
         );
     },
     force,

@@ -1,14 +1,70 @@
-/** shoal host list|show|remove|drain|undrain|expire, shoal health. */
+/** shoal host list|show|servers|remove|drain|undrain|expire. */
 import type { Command } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
+import type { HostServer } from '../../proto/rest/cluster/host.ts';
 import { clusterRoutes } from '../../proto/rest/cluster.ts';
-import { bytes, printList, printOne } from '../output.ts';
+import type { Operator } from '../admin-socket.ts';
+import { bytes, printList, printOne, table } from '../output.ts';
 import { online, settingsOf } from './options.ts';
+import { type Wait, waitOption, waitUntil } from './wait.ts';
+
+/** Without a quorum the list of servers never comes, and must not hold up a recovery. */
+const serversTimeoutMs = 5_000;
+
+const serverColumns = [
+  { title: 'ID', value: (row: HostServer) => row.id },
+  { title: 'NAME', value: (row: HostServer) => row.name },
+  { title: 'STATUS', value: (row: HostServer) => row.status },
+];
+
+/** A warning that names the servers on a host. Empty if it has none. */
+const serverWarning = async (operator: Operator, host: string, heading: string): Promise<string> => {
+  try {
+    const signal = AbortSignal.timeout(serversTimeoutMs);
+    const { servers } = await operator.call(clusterRoutes.listHostServers, { params: { host }, signal });
+    return servers.length === 0 ? '' : `${heading}\n${table(servers, serverColumns)}\n`;
+  } catch {
+    return `Could not check whether ${host} has servers.\n`;
+  }
+};
+
+const removeHost = async (
+  host: string,
+  { force, abandonServers }: { force?: true; abandonServers?: true },
+  command: Command,
+): Promise<void> => {
+  const { operator } = settingsOf(command);
+  const warning =
+    force || abandonServers ? await serverWarning(operator, host, 'These servers are lost with it:') : '';
+  await operator.call(clusterRoutes.removeHost, {
+    params: { host },
+    query: { force: force && 'true', abandonServers: abandonServers && 'true' },
+  });
+  process.stderr.write(
+    `${host} is removed. "shoal health" is green when all data is fully replicated.\n${warning}`,
+  );
+};
+
+/** Undefined once the host holds no data that the cluster needs. */
+const whyNotDrained = async (operator: Operator, host: string): Promise<string | undefined> => {
+  const { layout } = await operator.call(clusterRoutes.showLayout);
+  if (layout.members.some(({ name, hostId }) => host === name || host === hostId))
+    return (await operator.call(clusterRoutes.planLayout)).plan.hold ?? `${host} is still in the layout`;
+  return layout.settled ? undefined : `rebalancing to layout ${layout.newest}`;
+};
+
+const drainHost = async (host: string, { wait }: { wait?: Wait }, command: Command): Promise<void> => {
+  const { operator } = settingsOf(command);
+  await operator.call(clusterRoutes.changeHost, { params: { host }, json: { drained: true } });
+  const warning = await serverWarning(operator, host, 'Draining does not move servers. These stay on it:');
+  process.stderr.write(`${host} takes no new servers, and its data moves to the other hosts.\n${warning}`);
+  if (wait !== undefined) await waitUntil(wait, () => whyNotDrained(operator, host));
+};
 
 export const hostCommands = (program: Command): void => {
-  const host = program.command('host').description('the servers of the cluster');
+  const host = program.command('host').description('manage the hosts of the cluster');
 
-  online(host.command('list').description('all hosts with their state and load')).action(
+  online(host.command('list').description('list all hosts with their state and load')).action(
     async (_, command: Command) => {
       const { operator, format } = settingsOf(command);
       const { hosts } = await operator.call(clusterRoutes.listHosts);
@@ -25,47 +81,45 @@ export const hostCommands = (program: Command): void => {
     },
   );
 
-  online(host.command('show <host>').description('one host, by name or id')).action(
+  online(host.command('show <host>').description('show one host, by name or id')).action(
     async (name: string, _, command: Command) => {
       const { operator, format } = settingsOf(command);
       printOne(format, (await operator.call(clusterRoutes.showHost, { params: { host: name } })).host);
     },
   );
 
-  online(host.command('remove <host>').description('take a host out of the cluster for good'))
-    .option(
-      '--force',
-      'also when too few hosts are left to agree on it; data that only lost hosts held is given up',
-    )
-    .action(async (name: string, options: { force?: boolean }, command: Command) => {
-      const { operator } = settingsOf(command);
-      await operator.call(clusterRoutes.removeHost, {
-        params: { host: name },
-        ...(options.force && { query: { force: 'true' } }),
-      });
-      process.stderr.write(`${name} is off the roster; its share moves to the others: shoal layout show\n`);
-    });
-
-  for (const { verb, drained, says, told } of [
-    {
-      verb: 'drain',
-      drained: true,
-      says: 'take no new load on a host and move its share to the others; it serves on',
-      told: 'takes no new load, its share moves to the others: shoal layout show',
+  online(host.command('servers <host>').description('list the servers on a host, of all projects')).action(
+    async (name: string, _, command: Command) => {
+      const { operator, format } = settingsOf(command);
+      const { servers } = await operator.call(clusterRoutes.listHostServers, { params: { host: name } });
+      printList(format, servers, serverColumns);
     },
-    { verb: 'undrain', drained: false, says: 'take a drained host back', told: 'is taken back' },
-  ])
-    online(host.command(`${verb} <host>`).description(says)).action(
-      async (name: string, _, command: Command) => {
-        const { operator } = settingsOf(command);
-        await operator.call(clusterRoutes.changeHost, { params: { host: name }, json: { drained } });
-        process.stderr.write(`${name} ${told}\n`);
-      },
-    );
+  );
 
-  online(host.command('expire <host>').description('let a host in for so long and no longer'))
-    .option('--in <seconds>', 'from now on')
-    .option('--never', 'until it is removed')
+  online(host.command('remove <host>').description('remove a host from the cluster permanently'))
+    .option('--abandon-servers', 'also if it has servers; their disks are lost')
+    .option('--force', 'also without a quorum; its servers, and data that only lost hosts held, are lost')
+    .action(removeHost);
+
+  online(
+    host
+      .command('drain <host>')
+      .description("move a host's data to the other hosts and place no new servers on it"),
+  )
+    .addOption(waitOption('its data has moved'))
+    .action(drainHost);
+
+  online(host.command('undrain <host>').description('let a drained host take data and servers again')).action(
+    async (name: string, _, command: Command) => {
+      const { operator } = settingsOf(command);
+      await operator.call(clusterRoutes.changeHost, { params: { host: name }, json: { drained: false } });
+      process.stderr.write(`${name} takes data and servers again.\n`);
+    },
+  );
+
+  online(host.command('expire <host>').description("set when a host's membership expires"))
+    .option('--in <seconds>', 'seconds from now')
+    .option('--never', 'cancel the expiry')
     .action(async (name: string, options: { in?: string; never?: boolean }, command: Command) => {
       const { operator } = settingsOf(command);
       if ((options.in === undefined) === (options.never === undefined))
@@ -76,19 +130,9 @@ export const hostCommands = (program: Command): void => {
         json: { expiresInSeconds },
       });
       process.stderr.write(
-        expiresInSeconds === null ? `${name} does not expire\n` : `${name} is out in ${expiresInSeconds} s\n`,
+        expiresInSeconds === null
+          ? `${name} does not expire\n`
+          : `${name} expires in ${expiresInSeconds} s\n`,
       );
     });
-
-  online(program.command('health').description('is everything fully replicated?')).action(
-    async (_, command: Command) => {
-      const { operator, format } = settingsOf(command);
-      const { health } = await operator.call(clusterRoutes.showHealth);
-      if (format === 'json') return printOne(format, health);
-      process.stdout.write(
-        `${health.status}: ${health.hosts.alive} of ${health.hosts.total} hosts alive, layout ${health.layout.newest}${health.layout.settled ? ' settled' : ' settling'}${health.layout.paused ? ', paused' : ''}\n`,
-      );
-      for (const finding of health.findings) process.stdout.write(`  ${finding}\n`);
-    },
-  );
 };

@@ -34,14 +34,14 @@ export const settingsOf = (command: Command): Settings => {
     ...(options.cloud !== undefined && { cloud: options.cloud }),
     ...(options.data !== undefined && { data: options.data }),
   };
-  let connecting: Promise<Operator> | undefined;
+  let connected: Operator | undefined;
   return {
     format: output,
     client: () => connect(choice),
     operator: {
       async call(route, callOptions) {
-        connecting ??= connectOperator(choice);
-        return (await connecting).call(route, callOptions);
+        connected ??= await connectOperator(choice);
+        return connected.call(route, callOptions);
       },
     },
   };

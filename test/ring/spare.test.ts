@@ -30,7 +30,7 @@ test('spare: the second of three may not go before the layout without the first 
 
 test('spare: owners count in each live layout by themselves, and only where the host is one of them', (t) => {
   const old = set(2, [a, d], 2);
-  t.regex(needOf(a, left(a, b, c, d), three, [old]) ?? '', /of 2 owners of some rows in layout 2/);
+  t.regex(needOf(a, left(a, b, c, d), three, [old]) ?? '', /some data in layout 2 would lose its quorum/);
   t.is(
     needOf(b, left(a, b, c), three, [old, set(3, [a, b, c], 2)]),
     undefined,

@@ -38,6 +38,9 @@ export const Host = Type.Object({
 });
 export type Host = Static<typeof Host>;
 
+const HostServer = Type.Object({ id: Type.String(), name: Type.String(), status: Type.String() });
+export type HostServer = Static<typeof HostServer>;
+
 /** Ten years: longer is for ever. */
 export const hostSeconds = Type.Integer({ minimum: 1, maximum: 315_360_000 });
 
@@ -50,6 +53,16 @@ export const hostRoutes = {
     path: '/v1/ping',
     policy: 'public',
     answer: Type.Object({ ready: Type.Boolean() }),
+    status: 200,
+  }),
+  /** The servers of all projects on a host, also if the host is down. */
+  listHostServers: route({
+    api: 'cluster',
+    name: 'listHostServers',
+    method: 'GET',
+    path: '/v1/hosts/:host/servers',
+    policy: 'admin',
+    answer: Type.Object({ servers: Type.Array(HostServer) }),
     status: 200,
   }),
   listHosts: route({
@@ -90,14 +103,14 @@ export const hostRoutes = {
     ),
     status: 204,
   }),
-  /** Takes it off the roster and out of the next layout. `?force=true`: also when too few layout acceptors are left to agree. */
+  /** Removes a host. `abandonServers=true`: also if it has servers. `force=true`: also without a quorum. */
   removeHost: route({
     api: 'cluster',
     name: 'removeHost',
     method: 'DELETE',
     path: '/v1/hosts/:host',
     policy: 'admin',
-    query: Type.Object({ force: Type.Optional(Type.String()) }),
+    query: Type.Object({ force: Type.Optional(Type.String()), abandonServers: Type.Optional(Type.String()) }),
     status: 204,
   }),
 } as const;

@@ -1,0 +1,83 @@
+/** shoal admin reset-password|clouds-yaml. They work only on a host, through its admin socket. */
+import { copyFileSync } from 'node:fs';
+import { type FileHandle, open, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import type { Command } from 'commander';
+import { ShoalError } from '../../proto/error.ts';
+import { adminRoutes } from '../../proto/rest/cluster/admin.ts';
+import { installedData } from '../clouds.ts';
+import { writeCloudsFile } from '../dev/clouds-file.ts';
+import { connectLocal, devClusterIn } from '../operator.ts';
+import { printOne } from '../output.ts';
+import { settingsOf } from './options.ts';
+
+/** A dev cluster derives its clouds.yaml from that of its first host. */
+const updateDevCluster = (directory: string, file: string): void => {
+  const cluster = devClusterIn(directory);
+  if (!cluster?.hosts[0]) return;
+  copyFileSync(file, join(cluster.hosts[0].dataDir, 'clouds.yaml'));
+  writeCloudsFile(cluster);
+};
+
+const readPassword = async (): Promise<string> => {
+  const password = (await text(process.stdin)).replace(/\r?\n$/, '');
+  if (password === '')
+    throw new ShoalError('BAD_REQUEST', 'Cannot set the password: standard input is empty');
+  return password;
+};
+
+const resetPassword = async (
+  options: { data: string; passwordStdin?: true },
+  command: Command,
+): Promise<void> => {
+  const { format } = settingsOf(command);
+  const operator = await connectLocal(options.data);
+  const json = options.passwordStdin ? { password: await readPassword() } : {};
+  const { password, file } = await operator.call(adminRoutes.resetAdminPassword, { json });
+  updateDevCluster(options.data, file);
+  if (format === 'json') return printOne(format, { password, file });
+  process.stderr.write(`The password of admin is reset and saved in ${file}.\n`);
+  if (!options.passwordStdin) process.stdout.write(`${password}\n`);
+};
+
+const createPrivateFile = (file: string): Promise<FileHandle> =>
+  open(file, 'wx', 0o600).catch((cause: NodeJS.ErrnoException) => {
+    const why =
+      cause.code === 'EEXIST' ? 'it exists already. Delete it or choose another name' : cause.message;
+    throw new ShoalError('BAD_REQUEST', `Cannot write ${file}: ${why}`, { cause });
+  });
+
+const writeCloudsYaml = async ({ data, file }: { data: string; file?: string }): Promise<void> => {
+  const operator = await connectLocal(data);
+  const create = async (): Promise<string> => {
+    const { credentialId, cloudsYaml } = await operator.call(adminRoutes.createCloudsYaml);
+    process.stderr.write(
+      `To revoke these credentials: openstack application credential delete ${credentialId}\n`,
+    );
+    return cloudsYaml;
+  };
+  if (file === undefined) return void process.stdout.write(await create());
+  // The file comes first, so that a wrong path leaves no credential behind.
+  await using handle = await createPrivateFile(file);
+  try {
+    await handle.writeFile(await create());
+  } catch (error) {
+    await rm(file);
+    throw error;
+  }
+};
+
+export const adminCommands = (program: Command): void => {
+  const admin = program.command('admin').description('get admin credentials on a host, without logging in');
+  const verb = (name: string, description: string): Command =>
+    admin.command(name).description(description).option('--data <dir>', 'data directory', installedData);
+
+  verb('reset-password', 'give the user admin a new password, print it, and end its sessions')
+    .option('--password-stdin', 'read the password from standard input instead of generating one')
+    .option('--output <format>', 'table or json')
+    .action(resetPassword);
+  verb('clouds-yaml', 'print a clouds.yaml with a new application credential of the user admin')
+    .option('--file <path>', 'write it to a new file that only you can read')
+    .action(writeCloudsYaml);
+};

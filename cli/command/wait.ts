@@ -1,0 +1,33 @@
+/** The `--wait [seconds]` option of the operator's commands. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { InvalidArgumentError, Option } from 'commander';
+import { hasCode, ShoalError } from '../../proto/error.ts';
+
+const pollMs = 500;
+
+/** Seconds, or true for no limit. */
+export type Wait = number | true;
+
+export const waitOption = (until: string): Option =>
+  new Option('--wait [seconds]', `wait until ${until}; fail after this many seconds`).argParser((text) => {
+    if (!/^\d+$/.test(text)) throw new InvalidArgumentError('Give a whole number of seconds.');
+    return Number(text);
+  });
+
+/**
+ * Polls until `pending` returns undefined instead of a reason, and prints each new reason. An agent that is still
+ * starting is waited for too. Throws TIMEOUT.
+ */
+export const waitUntil = async (wait: Wait, pending: () => Promise<string | undefined>): Promise<void> => {
+  const endMs = wait === true ? Number.POSITIVE_INFINITY : performance.now() + wait * 1_000;
+  for (let printed = ''; ; await sleep(pollMs)) {
+    const reason = await pending().catch((error: unknown) => {
+      if (hasCode(error, 'UNREACHABLE')) return error.message;
+      throw error;
+    });
+    if (reason === undefined) return;
+    if (performance.now() >= endMs) throw new ShoalError('TIMEOUT', `Gave up after ${wait} s: ${reason}`);
+    if (reason !== printed) process.stderr.write(`Waiting: ${reason}\n`);
+    printed = reason;
+  }
+};

@@ -1,0 +1,244 @@
+/** The admin socket of a real agent, whose data directory has a longer path than a socket address can hold. */
+
+import { once } from 'node:events';
+import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { get } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import {
+  CreateBucketCommand,
+  PutBucketNotificationConfigurationCommand,
+  PutObjectCommand,
+  S3Client,
+} from '@aws-sdk/client-s3';
+import test from 'ava';
+import { parse } from 'yaml';
+import { startAgent } from '../../agent/compose.ts';
+import { connectAdminSocket } from '../../cli/admin-socket.ts';
+import { errorTable } from '../../proto/error.ts';
+import { adminRoutes } from '../../proto/rest/cluster/admin.ts';
+import { clusterRoutes } from '../../proto/rest/cluster.ts';
+import { run, shoalBin } from '../e2e/cloud.ts';
+import { receiver } from '../object/events/receiver.ts';
+import { recordingRuntime } from '../peer/cluster.ts';
+import { takePorts } from '../ports.ts';
+import { until } from '../until.ts';
+
+const root = await mkdtemp(join(tmpdir(), 'shoal-socket-'));
+const data = join(root, 'a long name '.repeat(12));
+const shoal = (...words) => run(process.execPath, [shoalBin, ...words, '--data', data]);
+const port = await takePorts(10);
+await shoal('init', '--address', '127.0.0.1', '--port', String(port));
+await writeFile(
+  join(data, 'config.json'),
+  (await readFile(join(data, 'config.json'), 'utf8')).replace('{', '{"encryptAtrest": true,'),
+);
+const { runtime, lines } = recordingRuntime();
+const agent = await startAgent({ runtime }, data);
+const socket = await connectAdminSocket(data);
+await until('it is ready', async () => (await fetch(`${agent.apiUrl}/cluster/v1/ready`)).ok);
+test.after.always(async () => {
+  await agent.stop();
+  await rm(root, { recursive: true });
+});
+
+const set = (name, value) => socket.call(clusterRoutes.setSetting, { params: { name }, json: { value } });
+const call = (token, method, path, body) =>
+  fetch(agent.apiUrl + path, {
+    method,
+    headers: {
+      'x-auth-token': token,
+      'content-type': Buffer.isBuffer(body) ? 'application/octet-stream' : 'application/json',
+    },
+    body: Buffer.isBuffer(body) ? body : JSON.stringify(body),
+  });
+const authenticate = async (method, proof, scope) => {
+  const auth = { identity: { methods: [method], [method]: proof }, scope };
+  const response = await call('', 'POST', '/identity/v3/auth/tokens', { auth });
+  return {
+    status: response.status,
+    id: response.headers.get('x-subject-token'),
+    ...(await response.json()).token,
+  };
+};
+const admin = { name: 'admin', domain: { name: 'Default' } };
+const savedPassword = async () =>
+  parse(await readFile(join(data, 'clouds.yaml'), 'utf8')).clouds.shoal.auth.password;
+const logIn = async (password) =>
+  authenticate(
+    'password',
+    { user: { ...admin, password: password ?? (await savedPassword()) } },
+    { project: admin },
+  );
+
+test.serial(
+  'admin socket: only its owner can open it, and the network port offers none of its powers',
+  async (t) => {
+    t.is((await stat(join(data, 'admin'))).mode & 0o777, 0o700);
+    t.is((await stat(join(data, 'admin/api.sock'))).mode & 0o777, 0o600);
+    t.is((await call('local', 'GET', '/cluster/v1/hosts')).status, 401);
+    const { id } = await logIn();
+    t.is((await call(id, 'GET', '/cluster/v1/hosts')).status, 200);
+    for (const { path } of Object.values(adminRoutes))
+      t.is((await call(id, 'POST', `/cluster${path}`, {})).status, 404);
+  },
+);
+
+test.serial('config: a misspelt key is in the log and in health, and fails the check', async (t) => {
+  const warning = /"encryptAtrest"\. Did you mean "encryptAtRest"\?/;
+  t.true(lines.some(({ message }) => warning.test(message)));
+  const [health, check] = await Promise.all([shoal('health'), shoal('config', 'check')]);
+  t.regex(health.out, /^yellow/);
+  t.regex(health.out, warning);
+  t.is(check.status, errorTable.BAD_REQUEST.exit);
+  t.regex(check.err, warning);
+});
+
+test.serial('config set: identity settings apply without a restart', async (t) => {
+  await set('tokenSeconds', '600');
+  const { id, issued_at, expires_at } = await logIn();
+  t.is(Math.floor((Date.parse(expires_at) - Date.parse(issued_at)) / 1_000), 600);
+  const rescope = async () => (await authenticate('token', { id }, { system: { all: true } })).status;
+  t.is(await rescope(), 201);
+  await set('allowRescope', 'false');
+  t.is(await rescope(), 403);
+});
+
+test.serial('config set: webhooks and S3 domains apply without a restart', async (t) => {
+  const { id, user, project } = await logIn();
+  const created = await call(id, 'POST', `/identity/v3/users/${user.id}/credentials/OS-EC2`, {
+    tenant_id: project.id,
+  });
+  const { access, secret } = (await created.json()).credential;
+  const endpoint = `http://127.0.0.1:${port + 1}`;
+  const s3 = new S3Client({
+    endpoint,
+    region: 'us-east-1',
+    credentials: { accessKeyId: access, secretAccessKey: secret },
+  });
+  t.teardown(() => s3.destroy());
+  const Bucket = 'photos';
+  await s3.send(new CreateBucketCommand({ Bucket, ObjectOwnership: 'ObjectWriter' }));
+  const QueueConfigurations = [{ QueueArn: 'arn:shoal:sqs::reef:webhook', Events: ['s3:ObjectCreated:*'] }];
+  const subscribe = () =>
+    s3.send(
+      new PutBucketNotificationConfigurationCommand({
+        Bucket,
+        NotificationConfiguration: { QueueConfigurations },
+      }),
+    );
+  const upload = (Key) => s3.send(new PutObjectCommand({ Bucket, Key, Body: 'x', ACL: 'public-read' }));
+
+  const [first, second] = [await receiver(t), await receiver(t)];
+  await t.throwsAsync(subscribe, { name: 'InvalidArgument' });
+  await set('webhooks', JSON.stringify([{ name: 'reef', url: first.url }]));
+  await subscribe();
+  await upload('one');
+  await until('the first receiver has an event', () => first.told().length > 0);
+  await set('webhooks', JSON.stringify([{ name: 'reef', url: second.url }]));
+  await upload('two');
+  await until('the next event is delivered', () => first.told().length + second.told().length > 1);
+  t.deepEqual(second.told(), ['ObjectCreated:Put two']);
+
+  const statusByDomain = async () => {
+    const [response] = await once(
+      get(`${endpoint}/one`, { headers: { host: 'photos.s3.example.org' } }),
+      'response',
+    );
+    return response.resume().statusCode;
+  };
+  t.is(await statusByDomain(), 404);
+  await set('s3Domains', '["s3.example.org"]');
+  t.is(await statusByDomain(), 200);
+});
+
+test.serial('config set: storage settings apply without a restart', async (t) => {
+  const { id, project } = await logIn();
+  const container = `/object-store/v1/AUTH_${project.id}/box`;
+  await call(id, 'PUT', container);
+  const isStoredInClear = async (text) => {
+    t.is((await call(id, 'PUT', `${container}/${text}`, Buffer.alloc(100_000, text))).status, 201);
+    const entries = await readdir(join(data, 'chunks'), { recursive: true, withFileTypes: true });
+    const files = entries
+      .filter((entry) => entry.isFile())
+      .map(({ parentPath, name }) => readFile(join(parentPath, name)));
+    return (await Promise.all(files)).some((bytes) => bytes.includes(text));
+  };
+  t.true(await isStoredInClear('before'));
+  await set('encryptAtRest', 'true');
+  t.false(await isStoredInClear('afterwards'));
+
+  const uploadRawAsQcow2 = async () => {
+    const image = await call(id, 'POST', '/image/v2/images', {
+      disk_format: 'qcow2',
+      container_format: 'bare',
+    });
+    return (await call(id, 'PUT', `/image/v2/images/${(await image.json()).id}/file`, Buffer.alloc(4096)))
+      .status;
+  };
+  t.is(await uploadRawAsQcow2(), 415);
+  await set('lenientFormats', 'true');
+  t.is(await uploadRawAsQcow2(), 204);
+
+  await set('rateLimits.account', '0.001');
+  await call(id, 'PUT', container);
+  t.is((await call(id, 'PUT', container)).status, 498);
+});
+
+test.serial(
+  'admin: a password reset unlocks the account, and ends the old password and its tokens',
+  async (t) => {
+    const [old, { id }] = [await savedPassword(), await logIn()];
+    await set('lockoutFailures', '1');
+    await logIn('wrong');
+    t.is((await logIn()).status, 401);
+    await socket.call(adminRoutes.resetAdminPassword, { json: { password: 'ü: "#new' } });
+    t.is(await savedPassword(), 'ü: "#new');
+    t.is((await logIn()).status, 201);
+    t.is((await call(id, 'GET', '/cluster/v1/hosts')).status, 401);
+    t.is((await logIn(old)).status, 401);
+  },
+);
+
+test.serial(
+  'admin: a password reset restores a user, project or role that was disabled or deleted',
+  async (t) => {
+    const reset = () => socket.call(adminRoutes.resetAdminPassword, { json: {} });
+    await reset();
+    for (const [method, kind] of [
+      ['PATCH', 'user'],
+      ['PATCH', 'project'],
+      ['DELETE', 'user'],
+      ['DELETE', 'project'],
+      ['DELETE', 'role'],
+    ]) {
+      const token = await logIn();
+      const { id } = token[kind] ?? token.roles.find(({ name }) => name === 'admin');
+      t.true(
+        (await call(token.id, method, `/identity/v3/${kind}s/${id}`, { [kind]: { enabled: false } })).ok,
+      );
+      await t.throwsAsync(socket.call(adminRoutes.createCloudsYaml), { message: /reset-password/ });
+      await reset();
+      t.is((await call((await logIn()).id, 'GET', '/cluster/v1/hosts')).status, 200, `${method} ${kind}`);
+    }
+  },
+);
+
+test.serial('admin: clouds-yaml writes credentials that work, and overwrites no file', async (t) => {
+  const file = join(root, 'clouds.yaml');
+  t.is((await shoal('admin', 'clouds-yaml', '--file', file)).status, 0);
+  t.regex((await shoal('admin', 'clouds-yaml', '--file', file)).err, /exists already/);
+  const { auth } = parse(await readFile(file, 'utf8')).clouds.shoal;
+  const { id } = await authenticate('application_credential', {
+    id: auth.application_credential_id,
+    secret: auth.application_credential_secret,
+  });
+  t.is((await call(id, 'GET', '/cluster/v1/hosts')).status, 200);
+});
+
+test.serial('admin socket: without an agent, a command says how to start one', async (t) => {
+  await agent.stop();
+  const { status, err } = await shoal('host', 'list');
+  t.is(status, errorTable.UNREACHABLE.exit);
+  t.regex(err, /not running.*systemctl start shoal/);
+});
