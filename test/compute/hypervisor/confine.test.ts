@@ -1,12 +1,15 @@
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { planCgroups } from '../../../agent/compute/hypervisor/confine/cgroup.ts';
+import { planCgroups, removeCgroups } from '../../../agent/compute/hypervisor/confine/cgroup.ts';
 import { connectIn } from '../../../agent/compute/hypervisor/machine-folder.ts';
 import { MiB } from '../../../proto/units.ts';
+import { fakeRuntime } from '../../fake/http.ts';
+import { skipIf } from '../../skip.ts';
 
 const size = { vcpus: 2, memoryMiB: 1024 };
 const bytes = String(1552 * MiB);
@@ -22,6 +25,24 @@ test("cgroups: in v2 a machine is outside the agent's service", (t) => {
   t.like(planCgroups('0::/system.slice/shoal.service\n', 'm', size), [
     { path: 'shoal.machines/m', settings: { 'memory.max': bytes, 'cpu.max': '225000 100000' } },
   ]);
+});
+
+const asRoot = skipIf(test, process.getuid?.() !== 0 && 'it needs root');
+
+asRoot('cgroups: an agent without /sys/fs/cgroup creates groups, and one with it removes them', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'shoal-cgroup-'));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  const script = `
+    import { createCgroups } from './agent/compute/hypervisor/confine/cgroup.ts';
+    await createCgroups({ log: console }, process.argv[1], { vcpus: 1, memoryMiB: 64 });`;
+  const withFreshSys = ['--mount', '--net', 'sh', '-ec', 'mount -t sysfs sysfs /sys; exec "$@"', 'sh'];
+  execFileSync('unshare', [...withFreshSys, process.execPath, '-e', script, folder], { timeout: 120_000 });
+  const groups = readFileSync(join(folder, 'cgroups'), 'utf8')
+    .split('\n')
+    .map((path) => join('/sys/fs/cgroup', path));
+  t.true(groups.every(existsSync));
+  await removeCgroups(fakeRuntime(), folder);
+  t.false(groups.some(existsSync));
 });
 
 test('sockets: the agent does not follow a link in place of a socket', async (t) => {

@@ -5,14 +5,14 @@
  * to children, so the machines are under a top-level group of their own.
  */
 import { createHash } from 'node:crypto';
-import { existsSync } from 'node:fs';
-import { mkdir, readFile, rm, rmdir, writeFile } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { mkdir, readdir, readFile, rm, rmdir, writeFile } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import { MiB } from '../../../../proto/units.ts';
 import type { Runtime } from '../../../runtime/ports.ts';
-import { processPollMs } from '../limits.ts';
+import { processPollMs, programTimeoutMs } from '../limits.ts';
 import { machineFiles } from '../machine-folder.ts';
 import type { MachineDefinition } from '../port.ts';
+import { runProgram } from '../program.ts';
 
 export type MachineSize = Pick<MachineDefinition, 'vcpus' | 'memoryMiB'>;
 
@@ -57,11 +57,36 @@ export const planCgroups = (membership: string, name: string, size: MachineSize)
   return [{ path: join(v2Parent, name), settings }];
 };
 
-/** `ip netns exec` mounts a fresh /sys without cgroups. They are then still visible in init's mount namespace. */
-const findMount = (): string =>
-  ['/sys/fs/cgroup', '/proc/1/root/sys/fs/cgroup'].find((mount) =>
-    ['cgroup.procs', 'memory', 'cpu'].some((name) => existsSync(join(mount, name))),
-  ) ?? '/sys/fs/cgroup';
+/** Mounts the v1 hierarchies that this process belongs to. */
+const mountV1Script = `
+lists=$(cut -d: -f2 /proc/self/cgroup | grep -Ew 'cpu|memory')
+mount -n -t tmpfs -o mode=755 cgroup "$0"
+for list in $lists; do mkdir "$0/$list"; mount -n -t cgroup -o "$list" cgroup "$0/$list"; done`;
+
+/**
+ * `ip netns exec` gives the agent a mount namespace of its own, with a fresh /sys and no cgroups. v1 is then mounted
+ * there. Mounting v2 would reset its options for the whole host, so init's mount is used instead.
+ */
+const locateMount = async (): Promise<string> => {
+  const usual = '/sys/fs/cgroup';
+  if ((await readdir(usual).catch(() => [])).length > 0) return usual;
+  const { status } = await runProgram('sh', ['-ec', mountV1Script, usual], { timeoutMs: programTimeoutMs });
+  return status === 0 ? usual : `/proc/1/root${usual}`;
+};
+
+let mount: Promise<string> | undefined;
+const groupFolder = async (path: string): Promise<string> => {
+  mount ??= locateMount();
+  return join(await mount, path);
+};
+
+/** Node's recursive mkdir never returns on sysfs, which answers ENOENT although the parent exists. */
+const makeGroup = async (group: string): Promise<void> => {
+  for (const folder of [dirname(group), group])
+    await mkdir(folder).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'EEXIST') throw error;
+    });
+};
 
 /** Returns the folders of the groups that the machine should join. A limit that cannot be set is only logged. */
 export const createCgroups = async (
@@ -76,9 +101,9 @@ export const createCgroups = async (
   await writeFile(join(folder, machineFiles.cgroups), groups.map(({ path }) => path).join('\n'));
   const created: string[] = [];
   for (const { path, settings } of groups) {
-    const group = join(findMount(), path);
+    const group = await groupFolder(path);
     try {
-      await mkdir(group, { recursive: true });
+      await makeGroup(group);
       for (const [file, value] of Object.entries(settings))
         await writeFile(join(group, file), value, { flag: 'r+' });
       created.push(group);
@@ -95,7 +120,7 @@ export const removeCgroups = async (runtime: Runtime, folder: string): Promise<v
   const paths = (await readFile(record, 'utf8').catch(() => '')).split('\n');
   for (const path of paths.filter((line) => line.includes(basename(folder))))
     for (let attempt = 0; attempt < removeAttemptsMax; attempt++) {
-      const code = await rmdir(join(findMount(), path)).catch((error: NodeJS.ErrnoException) => error.code);
+      const code = await rmdir(await groupFolder(path)).catch((error: NodeJS.ErrnoException) => error.code);
       if (code !== 'EBUSY') break;
       await runtime.timers.sleep(processPollMs);
     }
