@@ -6,7 +6,7 @@ import { computeRoutes } from '../../proto/rest/compute.ts';
 import type { Route } from '../../proto/rest/route.ts';
 import type { ContentStore } from '../chunk/port.ts';
 import type { Reconciler, Sagas } from '../flow/port.ts';
-import type { ApiServer, ErrorShape, Handler } from '../http/port.ts';
+import type { ApiServer, ErrorShape, Handler, Http } from '../http/port.ts';
 import { novaShape } from '../http/shape.ts';
 import type { Journal } from '../journal/port.ts';
 import type { Formats } from '../membership/formats.ts';
@@ -20,6 +20,7 @@ import type { LedKeys, Tables } from '../table/port.ts';
 import type { Context, Serve } from './api/context.ts';
 import { handlers } from './api/handlers.ts';
 import { microversionHeaders, oldest, readMicroversion } from './api/microversion.ts';
+import { openConsoles } from './console/consoles.ts';
 import { openFlavors } from './flavors.ts';
 import { openClaims, type Room } from './host/claims.ts';
 import { type DiskSpace, openDiskSpace } from './host/disk-space.ts';
@@ -59,7 +60,7 @@ export interface ComputeParts {
   /** This host's own, for its claims. */
   readonly keyValue: KeyValue;
   readonly journal: Journal;
-  readonly http: ApiServer;
+  readonly http: Http;
 }
 
 export interface ComputeSettings extends RoomSettings {
@@ -169,7 +170,8 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
   const uses = { servers: serverUses, flavors: flavorUses, keyPairs };
   const create = openCreateServer({ ...shared, recordings, ...uses });
   const interfaces = openInterfaces({ ...shared, ...uses });
-  serveRoutes(parts.http, { members, journal, network, interfaces, create, ...uses });
+  const consoles = openConsoles(parts, hypervisor);
+  serveRoutes(parts.http, { members, consoles, journal, network, interfaces, create, ...uses });
 
   return {
     bootstrap: () => flavorUses.bootstrap(),
@@ -190,6 +192,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
       }));
     },
     async stop() {
+      consoles.close();
       await sweeper?.stop();
       await keeper?.stop();
       if (!('refusal' in hypervisor)) await hypervisor.close();

@@ -1,8 +1,9 @@
-/** shoal server create|list|show|delete|ssh|console-log. */
+/** shoal server create|list|show|delete|ssh|console|console-log. */
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { Client } from '../client.ts';
 import { printList, printOne } from '../output.ts';
+import { runConsole } from '../server/console.ts';
 import { type CreateOptions, createServer } from '../server/create.ts';
 import { releaseFloatingIp } from '../server/floating-ip.ts';
 import { plainText } from '../server/plain-text.ts';
@@ -85,6 +86,13 @@ export const serverCommands = (program: Command): void => {
       const { api, found } = await one(command, wanted);
       process.exitCode = await runSsh(api, found, remote, options);
     });
+
+  online(server.command('console <server>').description('type on its serial console; Ctrl+] leaves')).action(
+    async (wanted: string, _, command: Command) => {
+      const { api, found } = await one(command, wanted);
+      await runConsole(api, found.id);
+    },
+  );
 
   online(server.command('console-log <server>').description('what it wrote to its serial console'))
     .option('--lines <count>', 'only the last so many')

@@ -4,6 +4,7 @@
  */
 
 import { aboutRoutes } from './compute/about.ts';
+import { consoleRoutes } from './compute/console.ts';
 import { flavorRoutes } from './compute/flavor.ts';
 import { fleetRoutes } from './compute/fleet.ts';
 import { interfaceRoutes } from './compute/interface.ts';
@@ -19,6 +20,7 @@ export const computeRoutes = {
   ...serverRoutes,
   ...metadataRoutes,
   ...interfaceRoutes,
+  ...consoleRoutes,
   ...proxyRoutes,
   ...fleetRoutes,
 } as const;

@@ -1,5 +1,6 @@
 /** Installs the programs that the tests drive and builds the guest image. No later step needs the network. */
 import { installPackages, systemPackages } from '../../cli/system-packages.ts';
+import { debianImage } from '../guest/debian.ts';
 import { guestImage } from '../guest/guest.ts';
 
 const { runtime, guest, test } = systemPackages;
@@ -10,3 +11,5 @@ if (missing.length > 0) {
   if (process.env.CI) process.exit(1);
 }
 if (!missing.some((name) => name in guest)) await guestImage((line) => console.log(`Guest image: ${line}`));
+if (process.getuid?.() === 0 && process.argv.some((arg) => arg === '--full' || arg.includes('cloud-init')))
+  await debianImage((line) => console.log(`Debian image: ${line}`));

@@ -14,6 +14,7 @@ import {
 import type { Journal } from '../../journal/port.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Caller, Network } from '../../network/port.ts';
+import type { Consoles } from '../console/consoles.ts';
 import type { Flavors } from '../flavors.ts';
 import type { KeyPairs } from '../key-pair/key-pairs.ts';
 import type { Created } from '../server/create-server.ts';
@@ -29,6 +30,7 @@ export interface Context {
   readonly members: Members;
   readonly journal: Journal;
   readonly servers: Servers;
+  readonly consoles: Consoles;
   readonly interfaces: Interfaces;
   readonly network: Network;
   readonly flavors: Flavors;

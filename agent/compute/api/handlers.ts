@@ -4,6 +4,7 @@ import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import type { Serve } from './context.ts';
 import * as action from './serve-action.ts';
 import * as cloud from './serve-cloud.ts';
+import * as consoles from './serve-consoles.ts';
 import * as flavors from './serve-flavors.ts';
 import * as floatingIps from './serve-floating-ips.ts';
 import * as interfaces from './serve-interfaces.ts';
@@ -32,6 +33,7 @@ export const handlers = {
   updateServer: servers.updateServer,
   deleteServer: servers.deleteServer,
   actOnServer: action.actOnServer,
+  createRemoteConsole: consoles.createRemoteConsole,
   listAddresses: servers.listAddresses,
   showAddresses: servers.showAddresses,
   listMetadata: servers.listMetadata,

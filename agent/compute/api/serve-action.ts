@@ -6,6 +6,7 @@ import { textOf } from '../../base/text.ts';
 import { principalOf } from '../../http/port.ts';
 import type { RequestName } from '../server/server-state.ts';
 import { type Act, param, record, type Serve } from './context.ts';
+import { getRemoteConsole } from './serve-consoles.ts';
 import { addFloatingIp, removeFloatingIp } from './serve-floating-ips.ts';
 import { addSecurityGroup, removeSecurityGroup } from './serve-security-groups.ts';
 
@@ -58,13 +59,15 @@ const actions: Readonly<Record<string, Act>> = {
   pause: request('pause'),
   unpause: request('unpause'),
   'os-getConsoleOutput': getConsole,
+  'os-getVNCConsole': getRemoteConsole('vnc'),
+  'os-getSerialConsole': getRemoteConsole('serial'),
 };
 
 /** Nova's other actions: known, and not served yet. */
 const unserved: ReadonlySet<string> = new Set(
   `addFixedIp changePassword confirmResize createBackup createImage evacuate
-  forceDelete injectNetworkInfo lock migrate os-getRDPConsole os-getSPICEConsole os-getSerialConsole
-  os-getVNCConsole os-migrateLive os-resetState rebuild removeFixedIp
+  forceDelete injectNetworkInfo lock migrate os-getRDPConsole os-getSPICEConsole
+  os-migrateLive os-resetState rebuild removeFixedIp
   rescue resetNetwork resize restore resume revertResize shelve shelveOffload suspend trigger_crash_dump
   unlock unrescue unshelve`.split(/\s+/),
 );

@@ -1,0 +1,41 @@
+/** Nova's calls that give the URL of a remote console. */
+import { ShoalError } from '../../../proto/error.ts';
+import type { computeRoutes } from '../../../proto/rest/compute.ts';
+import { type ApiRequest, principalOf } from '../../http/port.ts';
+import type { ConsoleKind } from '../hypervisor/port.ts';
+import { requireHost } from '../server/host-status.ts';
+import { type Act, type Context, param, record, type Serve, textArgument } from './context.ts';
+
+const kindOf = (protocol: string, type: string): ConsoleKind => {
+  if (protocol === 'vnc' && type === 'novnc') return 'vnc';
+  if (protocol === 'serial' && type === 'serial') return 'serial';
+  throw new ShoalError(
+    'BAD_REQUEST',
+    `Unavailable console type ${type} for protocol ${protocol}. Use novnc with vnc, or serial with serial.`,
+  );
+};
+
+const createUrl = async (context: Context, request: ApiRequest, kind: ConsoleKind): Promise<string> => {
+  const server = await context.servers.show(principalOf(request), param(request, 'serverId'));
+  requireHost(context.members, server, 'open a console of');
+  const url = await context.consoles.createUrl(server, kind, request.origin);
+  record(context, request, 'server.console', server.id, { kind });
+  return url;
+};
+
+export const getRemoteConsole =
+  (protocol: ConsoleKind): Act =>
+  async (context, request, value) => {
+    const type = textArgument(value, 'type');
+    const url = await createUrl(context, request, kindOf(protocol, type));
+    return { status: 200, body: { console: { type, url } } };
+  };
+
+export const createRemoteConsole: Serve<(typeof computeRoutes)['createRemoteConsole']> = async (
+  context,
+  request,
+) => {
+  const { protocol, type } = request.body.remote_console;
+  const url = await createUrl(context, request, kindOf(protocol, type));
+  return { body: { remote_console: { protocol, type, url } } };
+};

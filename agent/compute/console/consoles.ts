@@ -1,0 +1,79 @@
+/**
+ * Remote consoles through any host.
+ *
+ *   client ── WebSocket ──> any host ── rpc ──> the server's host ──> hypervisor
+ */
+import type { Duplex } from 'node:stream';
+import { asShoalError, ShoalError } from '../../../proto/error.ts';
+import type { HostId } from '../../../proto/ids.ts';
+import { STATUS_CODES } from '../../base/node-http.ts';
+import type { Http } from '../../http/port.ts';
+import type { Members } from '../../membership/port.ts';
+import type { Rpc } from '../../peer/port.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import type { ConsoleKind, Hypervisor, Refusal } from '../hypervisor/port.ts';
+import type { Server } from '../records.ts';
+import { callTimeoutMs } from './limits.ts';
+import { servePage } from './page.ts';
+import { openRemoteStream } from './remote-stream.ts';
+import { serveSessions } from './sessions.ts';
+import { invalidToken, issuerOf } from './tokens.ts';
+
+interface ConsoleParts {
+  readonly runtime: Runtime;
+  readonly rpc: Rpc;
+  readonly members: Members;
+  readonly http: Pick<Http, 'serveRaw' | 'serveUpgrade'>;
+}
+
+export interface Consoles {
+  /** A URL with a short-lived token: a page for VNC, a WebSocket for serial. CONFLICT unless the server runs. */
+  createUrl(server: Server, kind: ConsoleKind, origin: string): Promise<string>;
+  close(): void;
+}
+
+const refuse = (socket: Duplex, { status, message }: ShoalError): void => {
+  const head = [
+    `HTTP/1.1 ${status} ${STATUS_CODES[status]}`,
+    'Connection: close',
+    'Content-Type: text/plain; charset=utf-8',
+    `Content-Length: ${Buffer.byteLength(message)}`,
+  ];
+  socket.end([...head, '', message].join('\r\n'), () => socket.destroy());
+};
+
+export const openConsoles = (parts: ConsoleParts, hypervisor: Hypervisor | Refusal): Consoles => {
+  const { runtime, rpc, members, http } = parts;
+  const closeSessions = 'refusal' in hypervisor ? undefined : serveSessions(runtime, rpc, hypervisor);
+
+  http.serveRaw('/console', ({ path }) => servePage(path));
+  http.serveUpgrade('/console/socket', async (request, socket, head) => {
+    try {
+      const token = new URLSearchParams(request.url?.split('?')[1]).get('token') ?? '';
+      if (!members.get(issuerOf(token))) throw invalidToken();
+      const { bridge } = await import('./websocket.ts');
+      bridge(request, socket, head, await openRemoteStream(rpc, token));
+    } catch (thrown) {
+      refuse(socket, asShoalError(thrown));
+    }
+  });
+
+  return {
+    async createUrl({ id, host }, kind, origin) {
+      if (host === null) throw new ShoalError('CONFLICT', `Instance ${id} is not ready`);
+      const token = await rpc.request(
+        host as HostId,
+        'console.token',
+        { serverId: id, kind },
+        { timeoutMs: callTimeoutMs },
+      );
+      const query = new URLSearchParams({ token: String(token) });
+      const path = `/console/socket?${query}`;
+      if (kind === 'serial') return `${origin.replace(/^http/, 'ws')}${path}`;
+      // Clients of Nova look for the WebSocket's address in `path`.
+      query.set('path', path);
+      return `${origin}/console/vnc.html?${query}`;
+    },
+    close: () => closeSessions?.(),
+  };
+};

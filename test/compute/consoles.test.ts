@@ -1,0 +1,103 @@
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import test, { type ExecutionContext } from 'ava';
+import { WebSocket } from 'ws';
+import {
+  messageBytesMax,
+  sessionsPerServerMax,
+  tokenLifetimeMs,
+  tokensPerServerMax,
+} from '../../agent/compute/console/limits.ts';
+import { servePage } from '../../agent/compute/console/page.ts';
+import { openTokens } from '../../agent/compute/console/tokens.ts';
+import type { HostId } from '../../proto/ids.ts';
+import { fakeRuntime } from '../fake/http.ts';
+import { until } from '../until.ts';
+import { createServer, startCloud, untilStatus } from './cloud.ts';
+
+/** A server on `back`, which clients reach through `front`. Its consoles echo their input. */
+const setUp = async (t: ExecutionContext) => {
+  const cloud = await startCloud(t);
+  const front = await cloud.addHost('one', { hypervisor: { refusal: 'no machines here' } });
+  const back = await cloud.addHost('two');
+  const id = await createServer(front, cloud);
+  await untilStatus(front, id, 'ACTIVE');
+  const post = (path: string, body: object, token = 'member:p1') =>
+    front.call('POST', `/v2.1/servers/${id}/${path}`, { body, token });
+  const ask = (protocol: string, type: string, token?: string) =>
+    post('remote-consoles', { remote_console: { protocol, type } }, token);
+  return { front, back, id, post, ask, url: (await ask('serial', 'serial')).body.remote_console.url };
+};
+
+const connect = async (url: string) => {
+  const socket = new WebSocket(url, 'binary');
+  await once(socket, 'open');
+  return socket;
+};
+
+test('console: bytes pass whole and in order through either host', async (t) => {
+  const { url, back } = await setUp(t);
+  for (const address of [url, url.replace(new URL(url).host, new URL(back.url).host)]) {
+    const socket = await connect(address);
+    const sent = Array.from({ length: 40 }, (_, index) => randomBytes(index * 1_000));
+    const received: Buffer[] = [];
+    socket.on('message', (bytes: Buffer) => received.push(bytes));
+    for (const bytes of sent) socket.send(bytes);
+    await until('the echo', () => Buffer.concat(received).length >= Buffer.concat(sent).length);
+    t.true(Buffer.concat(received).equals(Buffer.concat(sent)));
+    socket.send(Buffer.alloc(messageBytesMax + 1));
+    await once(socket, 'close');
+  }
+});
+
+test("console: only the project's members get a URL, and only for a running server", async (t) => {
+  const { front, id, ask, post, url } = await setUp(t);
+  const serial = { 'os-getSerialConsole': { type: 'serial' } };
+  t.regex((await post('action', serial)).body.console.url, /^ws:/);
+  t.is((await post('action', serial, 'reader:p1')).status, 403);
+  t.is((await post('action', { 'os-getVNCConsole': null })).status, 400);
+  t.is((await ask('serial', 'serial', 'member:p2')).status, 404);
+  t.is((await ask('serial', 'serial', 'reader:p1')).status, 403);
+  t.is((await ask('spice', 'spice-html5')).status, 400);
+  t.is((await ask('vnc', 'serial')).status, 400);
+  for (const wrong of [`${url}x`, url.replace('token=', 'token=%ff'), url.split('?')[0]])
+    await t.throwsAsync(connect(wrong), { message: /401/ });
+  await post('action', { 'os-stop': null });
+  await untilStatus(front, id, 'SHUTOFF');
+  t.is((await ask('vnc', 'novnc')).status, 409);
+  await t.throwsAsync(connect(url), { message: /409/ });
+});
+
+test("console: sessions are limited, freed when a client leaves, and end with the server's host", async (t) => {
+  const { url, back } = await setUp(t);
+  const [first] = await Promise.all(Array.from({ length: sessionsPerServerMax }, () => connect(url)));
+  await t.throwsAsync(connect(url), { message: /429/ });
+  first.terminate();
+  const last = await until('a free session', () => connect(url).catch(() => undefined));
+  await Promise.all([once(last, 'close'), back.kill()]);
+  await t.throwsAsync(connect(url), { message: /503/ });
+});
+
+test("console: a token expires, and many tokens push out only the same server's", (t) => {
+  let nowMs = 0;
+  const tokens = openTokens(
+    { ...fakeRuntime(), clock: { wallMs: () => 0, monotonicMs: () => nowMs } },
+    'host' as HostId,
+  );
+  const other = tokens.issue({ serverId: 'b', kind: 'serial' });
+  const [oldest, second] = Array.from({ length: tokensPerServerMax + 1 }, () =>
+    tokens.issue({ serverId: 'a', kind: 'vnc' }),
+  );
+  nowMs = tokenLifetimeMs - 1;
+  t.throws(() => tokens.verify(oldest), { code: 'NOT_AUTHENTICATED' });
+  t.like(tokens.verify(second), { serverId: 'a', kind: 'vnc' });
+  t.like(tokens.verify(other), { serverId: 'b', kind: 'serial' });
+  nowMs += 1;
+  t.throws(() => tokens.verify(other), { code: 'NOT_AUTHENTICATED' });
+});
+
+test('console: the page serves its own files and no others', async (t) => {
+  for (const path of ['vnc.html', 'novnc/core/rfb.js']) t.is((await servePage(path)).status, 200);
+  for (const path of ['', '../page.ts', 'novnc/package.json', 'novnc/core/../../../ws/index.js'])
+    await t.throwsAsync(servePage(path), { code: 'NOT_FOUND' });
+});
