@@ -5,6 +5,7 @@
  *
  *     crowd-member.ts DIRECTORY SEED...      a directory in it for each; says `up`, runs until it is disconnected
  */
+
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -24,6 +25,7 @@ import { startLibp2p } from '../../agent/peer/transport/libp2p.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import { codec } from '../../proto/codec.ts';
+import { formatHostVersion, newestFormat } from '../../proto/format.ts';
 import type { ClusterId, HostId } from '../../proto/ids.ts';
 
 const [directory = '', ...seeds] = process.argv.slice(2);
@@ -99,7 +101,8 @@ const open = async (own: string): Promise<() => Promise<void>> => {
   const position = { version: state.version, digest: state.digest };
   rpc.handle('peer.hello', () => ({ roster: position, addresses: { peer: peerAddresses } }));
   const card: MemberCard = {
-    ...{ name: state.members.get(key.hostId)?.name ?? key.hostId, zone: 'crowd', version: 'bench' },
+    ...{ name: state.members.get(key.hostId)?.name ?? key.hostId, zone: 'crowd' },
+    version: formatHostVersion({ release: 'bench', reads: newestFormat, writes: newestFormat }),
     ...{ peerAddresses, bulkAddress: '127.0.0.1:1', apiUrl: 'http://127.0.0.1:1', s3Url: null },
     capacityBytes: 0,
   };

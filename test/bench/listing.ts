@@ -32,7 +32,7 @@ interface Group {
   readonly rows: number;
 }
 const small: Group = { table, partitionKey: 'small', rows: 1_000 };
-const split: Group = { table: splitTable, partitionKey: 'split', rows: sized(1_000_000, 2_500) };
+const split: Group = { table: splitTable, partitionKey: 'split', rows: sized(1_000_000, 1_000) };
 
 interface Put {
   readonly perSecond: number;
