@@ -1,9 +1,9 @@
 /** The key that `server create --ssh` installs and `server ssh` offers. Its private half never leaves this machine. */
-import { createHash, randomBytes } from 'node:crypto';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { generateKey } from '../../agent/compute/key-pair/ssh-key.ts';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import { computeRoutes } from '../../proto/rest/compute.ts';
 import type { Client } from '../client.ts';
@@ -28,13 +28,13 @@ const createKey = (): void => {
   mkdirSync(configFolder(), { recursive: true, mode: 0o700 });
   const draft = mkdtempSync(join(configFolder(), 'key-'));
   try {
-    const { text, privateKey } = generateKey('ed25519', 'shoal', randomBytes(4));
-    writeFileSync(join(draft, keyName), privateKey, { mode: 0o600 });
-    writeFileSync(join(draft, `${keyName}.pub`), text);
+    execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-C', 'shoal', '-f', join(draft, keyName)]);
     renameSync(draft, dirname(privateKeyFile()));
   } catch (thrown) {
     rmSync(draft, { recursive: true });
-    if (!existsSync(privateKeyFile())) throw thrown;
+    if (existsSync(privateKeyFile())) return;
+    if ((thrown as NodeJS.ErrnoException).syscall !== 'spawnSync ssh-keygen') throw thrown;
+    throw new ShoalError('NOT_FOUND', 'Cannot create an SSH key without ssh-keygen. Install openssh-client');
   }
 };
 
