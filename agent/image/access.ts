@@ -3,6 +3,10 @@ import { ShoalError } from '../../proto/error.ts';
 import { isAdmin, type Principal } from '../http/port.ts';
 import type { ImageRow } from './records.ts';
 
+/** The agent itself, acting for a caller whose permissions were checked earlier. */
+export const system = Symbol('system');
+export type Caller = Principal | typeof system;
+
 export const projectIdOf = (principal: Principal): string | null =>
   principal.scope.kind === 'project' ? principal.scope.id : null;
 
@@ -12,17 +16,18 @@ export const noImage = (id: string): ShoalError =>
 export const isOwner = (principal: Principal, row: ImageRow): boolean => projectIdOf(principal) === row.owner;
 
 /** By id. A community image is listed only when asked for, but anyone who knows it may use it. */
-export const maySee = (principal: Principal, row: ImageRow): boolean =>
+export const maySee = (principal: Caller, row: ImageRow): boolean =>
   row.status !== 'deleted' &&
-  (isAdmin(principal) ||
+  (principal === system ||
+    isAdmin(principal) ||
     isOwner(principal, row) ||
     row.visibility === 'public' ||
     row.visibility === 'community');
 
 /** Throws NOT_FOUND where it may not even be seen, else FORBIDDEN. */
-export const checkMayChange = (principal: Principal, row: ImageRow): void => {
+export const checkMayChange = (principal: Caller, row: ImageRow): void => {
   if (!maySee(principal, row)) throw noImage(row.id);
-  if (!isAdmin(principal) && !isOwner(principal, row))
+  if (principal !== system && !isAdmin(principal) && !isOwner(principal, row))
     throw new ShoalError(
       'FORBIDDEN',
       `You are not permitted to modify image ${row.id}: it belongs to another project.`,

@@ -5,7 +5,7 @@ import type { ContentStore } from '../chunk/port.ts';
 import type { Principal } from '../http/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { walkRows } from '../table/rows/walk-rows.ts';
-import { checkMayChange, checkMaySay, maySee, noImage, projectIdOf } from './access.ts';
+import { type Caller, checkMayChange, checkMaySay, maySee, noImage, projectIdOf, system } from './access.ts';
 import { deletionGraceMs, deletionsFinishedMax, listPageRows, tagsMax } from './limits.ts';
 import type { Manifests } from './manifest.ts';
 import { applyPatch, type Change, type PatchDraft } from './patch.ts';
@@ -37,7 +37,7 @@ export const openImageRows = ({
   };
 
   /** Throws NOT_FOUND. */
-  const show = async (principal: Principal, id: string): Promise<ImageRow> => {
+  const show = async (principal: Caller, id: string): Promise<ImageRow> => {
     const row = await get(id);
     if (!maySee(principal, row)) throw noImage(id);
     return row;
@@ -45,7 +45,7 @@ export const openImageRows = ({
 
   /** Applies a pure change to a row that the caller may change. Throws NOT_FOUND, FORBIDDEN and what `next` throws. */
   const change = async (
-    principal: Principal,
+    principal: Caller,
     id: string,
     next: (row: ImageRow) => ImageRow,
   ): Promise<ImageRow> => {
@@ -147,9 +147,9 @@ export const openImageRows = ({
       }),
 
     /** Throws NOT_FOUND, FORBIDDEN (protected). An upload that is under way finds out by itself. */
-    async delete(principal: Principal, id: string): Promise<ImageRow> {
+    async delete(principal: Caller, id: string): Promise<ImageRow> {
       const row = await change(principal, id, (old) => {
-        if (old.protected)
+        if (old.protected && principal !== system)
           throw new ShoalError('FORBIDDEN', `Image ${old.id} is protected and cannot be deleted.`);
         return { ...old, status: 'deleted', upload: null };
       });

@@ -1,9 +1,8 @@
 /** Image v2: joins records, use cases and routes, and gives compute its way to an image's bytes. */
-import { ShoalError } from '../../proto/error.ts';
 import { imageRoutes } from '../../proto/rest/image.ts';
 import type { Route } from '../../proto/rest/route.ts';
-import type { Content, ContentStore } from '../chunk/port.ts';
-import type { ApiServer, Handler, Principal } from '../http/port.ts';
+import type { ContentStore } from '../chunk/port.ts';
+import type { ApiServer, Handler } from '../http/port.ts';
 import { glanceShape } from '../http/shape.ts';
 import type { Journal } from '../journal/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
@@ -11,9 +10,11 @@ import type { Tables } from '../table/port.ts';
 import { openImageRows } from './images.ts';
 import { imageClaims, judgeImage } from './judge-image.ts';
 import { openManifests } from './manifest.ts';
-import { type ImageRow, openRecords } from './records.ts';
+import type { Images } from './port.ts';
+import { openRecords } from './records.ts';
 import * as file from './serve-file.ts';
 import * as images from './serve-images.ts';
+import { imageService } from './service.ts';
 import { openUploads } from './upload.ts';
 
 export interface ImageParts {
@@ -27,14 +28,6 @@ export interface ImageParts {
 export interface ImageSettings {
   /** Take bytes of another, harmless format than the declared one. Default false, as Glance's default. */
   readonly lenientFormats?: boolean;
-}
-
-/** For compute. */
-export interface Images {
-  /** The record, if the caller may use it. Throws NOT_FOUND. */
-  get(principal: Principal, id: string): Promise<ImageRow>;
-  /** The record and its bytes, for an agent that acts on a server's behalf. Throws NOT_FOUND, CONFLICT (no bytes yet). */
-  open(id: string): Promise<{ readonly record: ImageRow; readonly content: Content }>;
 }
 
 const handlers = {
@@ -92,13 +85,5 @@ export const openImages = (
   };
   for (const name of Object.keys(imageRoutes) as (keyof typeof imageRoutes)[])
     serve(imageRoutes[name] as Route, handlers[name] as images.Serve);
-  return {
-    get: rows.show,
-    async open(id) {
-      const record = await rows.get(id);
-      if (!record.data)
-        throw new ShoalError('CONFLICT', `Image ${id} has no bytes yet: its status is ${record.status}`);
-      return { record, content: await manifests.get(record.id, record.data.upload) };
-    },
-  };
+  return imageService(context);
 };

@@ -177,15 +177,16 @@ const sortValue = (row: ImageRow, view: View, key: string): unknown =>
   key === 'created_at' ? row.createdAtMs : key === 'updated_at' ? row.updatedAtMs : view[key];
 
 /** Throws BAD_REQUEST. */
-const parseLimit = (query: URLSearchParams): number => {
+const parseLimit = (query: URLSearchParams, limitDefault: number): number => {
   const text = query.get('limit');
-  if (text === null) return listImagesDefault;
+  if (text === null) return limitDefault;
   if (!/^[+-]?\d{1,15}$/.test(text)) refuse('limit param must be an integer');
   if (Number(text) < 0) refuse('limit param must be positive');
   return Math.min(Number(text), listImagesMax);
 };
 
 export interface ImagePage {
+  readonly rows: readonly ImageRow[];
   readonly images: readonly View[];
   /** Marker of the next page, when there may be one. */
   readonly next?: string;
@@ -197,10 +198,11 @@ export const pageOf = (
   query: URLSearchParams,
   principal: Principal,
   nowMs: number,
+  limitDefault = listImagesDefault,
 ): ImagePage => {
   const test = parseFilters(query, principal);
   const orders = parseSort(query);
-  const limit = parseLimit(query);
+  const limit = parseLimit(query, limitDefault);
   const shown = rows
     .map((row) => ({ row, view: imageView(row, nowMs) }))
     .filter(({ row, view }) => test(row, view));
@@ -220,6 +222,7 @@ export const pageOf = (
   const images = shown.slice(at + 1, at + 1 + limit);
   const last = images.at(-1);
   return {
+    rows: images.map(({ row }) => row),
     images: images.map(({ view }) => view),
     ...(last && images.length === limit ? { next: last.row.id } : {}),
   };

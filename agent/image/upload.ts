@@ -8,21 +8,15 @@ import { ShoalError } from '../../proto/error.ts';
 import { newUuid, type Uuid } from '../../proto/ids.ts';
 import { claimed } from '../chunk/gc/claimed.ts';
 import type { Content, ContentStore } from '../chunk/port.ts';
-import type { Principal } from '../http/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
+import type { Caller } from './access.ts';
 import type { ImageRows } from './images.ts';
 import { inspectStream } from './inspect.ts';
 import { claimImage, isUpload } from './judge-image.ts';
 import { imageBytesMax, uploadRenewMs } from './limits.ts';
 import type { Manifests } from './manifest.ts';
+import type { ImageUpload } from './port.ts';
 import { chunkUser, type ImageRow, imagePartition, isSaving, type Records, statusOf } from './records.ts';
-
-export interface ImageUpload {
-  readonly source: AsyncIterable<Uint8Array>;
-  /** What the client announced. */
-  readonly bytes?: number;
-  readonly signal: AbortSignal;
-}
 
 const lost = (id: Uuid): ShoalError =>
   new ShoalError(
@@ -53,7 +47,7 @@ export const openUploads = (
   const { clock, timers } = runtime;
 
   /** Throws CONFLICT unless nobody sends or sent. */
-  const begin = (principal: Principal, id: string, upload: Uuid): Promise<ImageRow> =>
+  const begin = (principal: Caller, id: string, upload: Uuid): Promise<ImageRow> =>
     rows.change(principal, id, (old) => {
       if (isUpload(old, upload)) return old;
       const nowMs = clock.wallMs();
@@ -171,7 +165,7 @@ export const openUploads = (
 
   return {
     /** Throws NOT_FOUND, FORBIDDEN, CONFLICT, BAD_REQUEST, UNSUPPORTED_MEDIA, TOO_LARGE, ABORTED, GONE. */
-    async upload(principal: Principal, id: string, asked: ImageUpload): Promise<ImageRow> {
+    async upload(principal: Caller, id: string, asked: ImageUpload): Promise<ImageRow> {
       const upload = newUuid();
       const row = await begin(principal, id, upload);
       let kept: Content | undefined;

@@ -1,6 +1,7 @@
 /** An image service on fakes behind real HTTP, and requests to it. */
 import type { ExecutionContext } from 'ava';
-import { type ImageSettings, type Images, openImages } from '../../agent/image/open-images.ts';
+import { type ImageSettings, openImages } from '../../agent/image/open-images.ts';
+import type { Images } from '../../agent/image/port.ts';
 import type { Tables } from '../../agent/table/port.ts';
 import { fakeContent } from '../fake/content.ts';
 import { fakeAuthenticate, fakeRuntime, startApi } from '../fake/http.ts';
