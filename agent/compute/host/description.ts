@@ -1,0 +1,127 @@
+/**
+ * The part of a server's record that describes its disks and its moves between hosts. The host defines the machine
+ * from the record at every start, so most operations are a change of the record:
+ *
+ *   attach, detach   add a disk as `attaching`, or mark it `detaching`
+ *   rebuild          mark the root disk `detaching`, put a new one first, reboot hard
+ *   rescue           put a rescue disk first, reboot hard
+ *   resize           a cold move with another flavor
+ *   convert          put a replicated copy of a local disk in its place, and mark the local one `detaching`
+ *   shelve           convert the local disks, then set `host` to null
+ *
+ * Every field is optional, because records of format 1 have none of them.
+ */
+import { GiB } from '../../../proto/units.ts';
+
+/** What a disk holds when the host creates it. */
+export type DiskOrigin =
+  | { readonly kind: 'image'; readonly imageId: string }
+  /** A copy of another disk in the server's list, made while the machine is stopped. */
+  | { readonly kind: 'disk'; readonly diskId: string }
+  /** Empty. The host formats it if its role is `swap` or `ephemeral`. */
+  | { readonly kind: 'blank' };
+
+interface DiskFields {
+  /** A UUID that is never used again. For `replicated` and `volume`, the id of the replicated disk. */
+  readonly id: string;
+  readonly role: 'root' | 'ephemeral' | 'swap' | 'rescue' | 'data';
+  /** Raising it grows the disk, also under a running guest. A disk is never smaller than its origin. */
+  readonly sizeBytes: number;
+  /**
+   * attaching  the host creates the disk if it is the server's own, plugs it in, and sets `attached`
+   * detaching  the host unplugs it, deletes it if it is the server's own, and removes the entry
+   * kept       the disk exists, but the machine does not see it
+   */
+  readonly state: 'attaching' | 'attached' | 'detaching' | 'kept';
+}
+
+/** A disk that belongs to the server and is deleted with it. */
+export interface OwnDisk extends DiskFields {
+  readonly storage: 'local' | 'replicated';
+  readonly origin: DiskOrigin;
+}
+
+/** A Block Storage volume. It must exist before the server gets it. */
+export interface VolumeDisk extends DiskFields {
+  readonly storage: 'volume';
+  /** The guest sees its first 20 characters as the disk's serial number. */
+  readonly volumeId: string;
+  readonly attachmentId: string;
+  /** As the API reports it, such as `/dev/vdb`. */
+  readonly device: string;
+  readonly deleteOnTermination: boolean;
+  readonly isReadOnly?: boolean;
+  readonly tag?: string;
+}
+
+export type ServerDisk = OwnDisk | VolumeDisk;
+
+/**
+ * How the host reports to Block Storage. Both calls are repeated after a crash, and the record changes after them.
+ * @public
+ */
+export interface VolumeAttachments {
+  /** The machine has the volume, on the host that the server's record names. */
+  complete(server: { readonly id: string; readonly host: string | null }, disk: VolumeDisk): Promise<void>;
+  /** The machine has given the volume up, or could not take it. */
+  release(server: { readonly id: string }, disk: VolumeDisk): Promise<void>;
+}
+
+/** A move to another host that is under way. Only the code in `move/` changes it. */
+export interface Move<Flavor = unknown> {
+  /** The UUID of its migration record. */
+  readonly id: string;
+  readonly kind: 'live' | 'cold' | 'evacuation';
+  readonly source: string;
+  /** It holds a claim for the server. */
+  readonly target: string;
+  /**
+   * preparing  `host` is the source, and the target gets ready
+   * copying    `host` is the source, and memory or local disks are being copied
+   * arriving   `host` is the target, which has yet to run the machine
+   * verifying  a cold move waits for its user to confirm or revert it
+   */
+  readonly phase: 'preparing' | 'copying' | 'arriving' | 'verifying';
+  /** The flavor that the server has on each side of a resize. */
+  readonly resize?: { readonly from: Flavor; readonly to: Flavor };
+}
+
+export interface MachineDescription<Flavor = unknown> {
+  /** The machine boots from the first that it has. Absent: one local root disk, made from the server's image. */
+  readonly disks?: readonly ServerDisk[];
+  readonly move?: Move<Flavor> | undefined;
+}
+
+interface Described extends MachineDescription {
+  readonly image: { readonly id: string } | null;
+  readonly flavor: { readonly diskGiB: number; readonly extraSpecs: Readonly<Record<string, string>> };
+  readonly metadata: Readonly<Record<string, string>>;
+  readonly vmState: string;
+}
+
+/** The id of the one disk of a server without a list. */
+export const defaultDiskId = 'root';
+
+/** Start every change of the list from this, so that a server without one keeps its root disk. */
+export const disksOf = (server: Described): readonly ServerDisk[] =>
+  server.disks ?? [
+    {
+      id: defaultDiskId,
+      role: 'root',
+      storage: 'local',
+      origin: { kind: 'image', imageId: server.image?.id ?? '' },
+      sizeBytes: server.flavor.diskGiB * GiB,
+      state: server.vmState === 'building' ? 'attaching' : 'attached',
+    },
+  ];
+
+export const hasLocalDisks = (server: Described): boolean =>
+  disksOf(server).some(({ storage }) => storage === 'local');
+
+/** A key of server metadata and of flavor extra specs. The value `false` opts out, and the server's own wins. */
+export const failoverKey = 'shoal:failover';
+
+/** Whether the server restarts on another host when its own dies. */
+export const failsOver = (server: Described): boolean =>
+  !hasLocalDisks(server) &&
+  (server.metadata[failoverKey] ?? server.flavor.extraSpecs[failoverKey])?.toLowerCase() !== 'false';
