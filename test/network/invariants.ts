@@ -1,9 +1,10 @@
 /** What must hold for the Network records whenever no transaction is running. */
 import { isDeepStrictEqual } from 'node:util';
 import { networks, ports, subnets } from '../../agent/network/model/collections.ts';
-import { limitsOf, usageOf } from '../../agent/network/model/quotas.ts';
-import { shards } from '../../agent/network/store/keys.ts';
+import { limitsOf } from '../../agent/network/model/quotas.ts';
 import type { Reader, TableName } from '../../agent/network/store/port.ts';
+import { shards } from '../../agent/table/transaction/keys.ts';
+import { usageOf } from '../../agent/table/transaction/usage.ts';
 
 const countBits = (hex: string) => BigInt(`0x${hex}`).toString(2).replaceAll('0', '').length;
 

@@ -6,8 +6,8 @@ import { chooseDefaultNetwork } from '../../agent/network/resources/auto-topolog
 import { createNetwork, deleteNetwork } from '../../agent/network/resources/networks.ts';
 import { createPort } from '../../agent/network/resources/ports.ts';
 import { createSubnet } from '../../agent/network/resources/subnets.ts';
-import { shards } from '../../agent/network/store/keys.ts';
 import { openStore } from '../../agent/network/store/open-store.ts';
+import { shards } from '../../agent/table/transaction/keys.ts';
 import { fakeRuntime } from '../fake/http.ts';
 import { fakeTables } from '../fake/tables.ts';
 import { brokenInvariants } from './invariants.ts';

@@ -1,6 +1,7 @@
 /** MAC addresses. A generated one is unique in the cluster; one that a user chooses is unique in its network. */
+
+import { shardOf } from '../../table/transaction/keys.ts';
 import { conflict, invalidInput } from '../errors.ts';
-import { shardOf } from '../store/keys.ts';
 import type { Key, Transaction } from '../store/port.ts';
 import { formatIp, parseCidr } from './ip.ts';
 

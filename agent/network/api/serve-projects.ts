@@ -1,9 +1,10 @@
 /** The calls whose path names a project: quotas and the auto-allocated topology. */
 import { Quota } from '../../../proto/rest/network/bodies.ts';
 import { networkRoutes as routes } from '../../../proto/rest/network.ts';
+import { usageOf } from '../../table/transaction/usage.ts';
 import { forbidden } from '../errors.ts';
 import { owns } from '../model/access.ts';
-import { defaultLimits, limitsOf, listQuotas, resetLimits, setLimits, usageOf } from '../model/quotas.ts';
+import { defaultLimits, limitsOf, listQuotas, resetLimits, setLimits } from '../model/quotas.ts';
 import { deleteAutoTopology, ensureAutoTopology } from '../resources/auto-topology.ts';
 import { bodyChecker, unwrap } from './body.ts';
 import type { Serve } from './context.ts';

@@ -1,11 +1,11 @@
 /** The resources of one kind. Each index holds whole copies of the records, so a lookup is one range read. */
 import type { ShoalError } from '../../../proto/error.ts';
 import type { ResourceKind } from '../../../proto/rest/network/bodies.ts';
+import { shardOf, shards } from '../../table/transaction/keys.ts';
+import { addUsage } from '../../table/transaction/usage.ts';
 import { notFound } from '../errors.ts';
 import type { Resource } from '../records.ts';
-import { shardOf, shards } from '../store/keys.ts';
 import type { Key, Reader, Transaction } from '../store/port.ts';
-import { addUsage } from './quotas.ts';
 
 interface Schema<R, Index extends string> {
   readonly kind: ResourceKind;

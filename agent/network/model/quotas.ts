@@ -1,7 +1,8 @@
 /** Quotas. Usage is counted in the transaction that creates or deletes a resource, so it is exact. */
 import type { QuotaBody, ResourceKind } from '../../../proto/rest/network/bodies.ts';
+import { shardOf, shards } from '../../table/transaction/keys.ts';
+import { usageOf } from '../../table/transaction/usage.ts';
 import { conflict, invalidInput } from '../errors.ts';
-import { shardOf, shards } from '../store/keys.ts';
 import type { Key, Reader, Transaction } from '../store/port.ts';
 
 /** -1 is unlimited. There are no RBAC policies, but clients set all limits at once. */
@@ -30,19 +31,6 @@ export const limitsOf = async (reader: Reader, projectId: string): Promise<Limit
   ...defaultLimits,
   ...(await reader.get<QuotaRecord>(quotaKey(projectId)))?.limits,
 });
-
-export const usageOf = async (reader: Reader, projectId: string, kind: string): Promise<number> =>
-  (await reader.get<number>(['usage', projectId, kind])) ?? 0;
-
-export const addUsage = async (
-  tx: Transaction,
-  projectId: string,
-  kind: ResourceKind,
-  count: number,
-): Promise<void> => {
-  if (projectId)
-    tx.set(['usage', projectId, kind], (await usageOf(tx, projectId, kind)) + count || undefined);
-};
 
 /** Throws CONFLICT unless the project may have one more. */
 export const checkQuota = async (reader: Reader, projectId: string, kind: ResourceKind): Promise<void> => {

@@ -1,11 +1,12 @@
 /** A project's default network: created on first use, with a router if there is a default external network. */
+
+import { shardOf } from '../../table/transaction/keys.ts';
 import { parseCidr } from '../address/ip.ts';
 import { findFreePrefix } from '../address/prefixes.ts';
 import { usableNetworks } from '../model/access.ts';
 import { networks, ports, routers, subnetsOf } from '../model/collections.ts';
 import type { Caller } from '../port.ts';
 import type { NetworkRecord } from '../records.ts';
-import { shardOf } from '../store/keys.ts';
 import type { Key, Transaction } from '../store/port.ts';
 import { createNetwork, defaultExternalNetwork, deleteNetwork } from './networks.ts';
 import { addInterface, removeInterface } from './router-interfaces.ts';

@@ -1,12 +1,12 @@
 import { hasCode } from '../../../proto/error.ts';
 import type { CreateBody, UpdateBody } from '../../../proto/rest/network/bodies.ts';
+import { shardOf } from '../../table/transaction/keys.ts';
 import { conflict, invalidInput } from '../errors.ts';
 import { differs, union } from '../model/access.ts';
 import { ports, rules, securityGroups } from '../model/collections.ts';
 import { admitResource, newResource } from '../model/new-resource.ts';
 import type { Caller } from '../port.ts';
 import type { SecurityGroupRecord } from '../records.ts';
-import { shardOf } from '../store/keys.ts';
 import type { Key, Reader, Store, Transaction } from '../store/port.ts';
 import { parseRule } from './rule-match.ts';
 

@@ -1,8 +1,8 @@
 /** The VNI, VLAN or physical network that carries a network. Each belongs to one network. */
 import type { CreateBody } from '../../../proto/rest/network/bodies.ts';
+import { shardOf } from '../../table/transaction/keys.ts';
 import { conflict, invalidInput } from '../errors.ts';
 import { canCarry, listHosts } from '../model/hosts.ts';
-import { shardOf } from '../store/keys.ts';
 import type { Key, Transaction } from '../store/port.ts';
 import type { Segment } from '../topology.ts';
 

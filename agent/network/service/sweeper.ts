@@ -3,24 +3,15 @@ import type { HostId } from '../../../proto/ids.ts';
 import type { Reconciler } from '../../flow/port.ts';
 import { startReconciler } from '../../flow/reconciler.ts';
 import type { Members } from '../../membership/port.ts';
-import { rendezvousOrder } from '../../ring/rendezvous.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { shardOf } from '../../table/transaction/keys.ts';
+import { ownShards } from '../../table/transaction/own-shards.ts';
 import { networks, ports } from '../model/collections.ts';
 import { listHosts, setHost } from '../model/hosts.ts';
 import { removePort } from '../resources/port-records.ts';
-import { shardOf, shards } from '../store/keys.ts';
 import type { Store, Transaction } from '../store/port.ts';
 
 const periodMs = 60_000;
-
-/** The shards that this host looks after. The reachable hosts together cover all of them. */
-export const ownShards = (members: Members): string[] => {
-  const reachable = members
-    .list()
-    .map(({ hostId }) => hostId)
-    .filter((hostId) => members.isReachable(hostId));
-  return shards.filter((shard) => rendezvousOrder(reachable, Number(shard))[0] === members.self);
-};
 
 const forgetHost = async (tx: Transaction, hostId: HostId): Promise<void> => {
   for (const { id } of await networks.find(tx, 'flag', 'external'))

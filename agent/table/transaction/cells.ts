@@ -8,12 +8,13 @@
  * The record is written before the first intent and deleted after the last, so an intent without a record is void.
  * Any host may abort a pending transaction at any time; clocks only decide when that is worthwhile.
  */
+import assert from 'node:assert/strict';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { Runtime } from '../../runtime/ports.ts';
-import type { Entry, Registers, Tables } from '../../table/port.ts';
-import { walkRows } from '../../table/rows/walk-rows.ts';
+import type { Entry, Registers, Tables } from '../port.ts';
+import { walkRows } from '../rows/walk-rows.ts';
 import { shardOf } from './keys.ts';
-import { type Key, type TableName, tableNames } from './port.ts';
+import type { Key, StoreSchema } from './port.ts';
 
 /** Register operations that one transaction has in flight; they share messages and disk writes. */
 export const parallelOperationsMax = 64;
@@ -52,27 +53,26 @@ const isOlder = (a: Contender, b: Contender): boolean =>
 
 export class Cells {
   private readonly runtime: Runtime;
-  private readonly tables: Record<TableName, Registers<Cell>>;
+  private readonly tables: ReadonlyMap<string, Registers<Cell>>;
   private readonly records: Registers<TransactionRecord>;
 
-  constructor(runtime: Runtime, tables: Tables) {
-    const opened = tableNames.map((name) => [name, tables.registers({ name: `network.${name}` })]);
+  constructor(runtime: Runtime, tables: Tables, { name, tableNames }: StoreSchema) {
     this.runtime = runtime;
-    this.tables = Object.fromEntries(opened);
-    this.records = tables.registers({ name: 'network.transaction' });
+    this.tables = new Map(tableNames.map((table) => [table, tables.registers({ name: `${name}.${table}` })]));
+    this.records = tables.registers({ name: `${name}.transaction` });
   }
 
   get([table, partitionKey, sortKey]: Key): Promise<Cell | undefined> {
-    return this.tables[table].get(partitionKey, sortKey);
+    return this.table(table).get(partitionKey, sortKey);
   }
 
-  list(table: TableName, partitionKey: string): Promise<Entry<Cell>[]> {
-    return Array.fromAsync(walkRows(this.tables[table], partitionKey, { limit: pageRows }));
+  list(table: string, partitionKey: string): Promise<Entry<Cell>[]> {
+    return Array.fromAsync(walkRows(this.table(table), partitionKey, { limit: pageRows }));
   }
 
   change(key: Key, next: (cell: Cell | undefined) => Cell | undefined): Promise<Cell | undefined> {
     const [table, partitionKey, sortKey] = key;
-    return this.tables[table].change(partitionKey, sortKey, next);
+    return this.table(table).change(partitionKey, sortKey, next);
   }
 
   /** The newest committed version of a cell that was just read. Never waits for a transaction. */
@@ -119,6 +119,12 @@ export class Cells {
     for await (const { row } of walkRows(this.records, shard, { limit: pageRows }))
       if (Math.abs(this.runtime.clock.wallMs() - row.startedAtMs) > abandonedAfterMs)
         await this.finish(row.id);
+  }
+
+  private table(name: string): Registers<Cell> {
+    const table = this.tables.get(name);
+    assert(table, `table ${name} is not in the store's schema`);
+    return table;
   }
 
   private settle(key: Key, transactionId: string, isCommitted: boolean): Promise<Cell | undefined> {

@@ -6,9 +6,9 @@ import { mapLimit } from '../../base/map-limit.ts';
 import type { Chance, Runtime } from '../../runtime/ports.ts';
 import { type Cells, type Contender, parallelOperationsMax, type Version } from './cells.ts';
 import { keyText, memoize, uniqueKeys } from './keys.ts';
-import type { Key, TableName, Transaction } from './port.ts';
+import type { Key, Transaction } from './port.ts';
 
-type Partition = readonly [table: TableName, partitionKey: string];
+type Partition = readonly [table: string, partitionKey: string];
 type Versions = ReadonlyMap<string, Version>;
 
 const areSame = (a: Versions, b: Versions): boolean =>
@@ -44,7 +44,7 @@ export class Attempt implements Transaction, Contender {
     return (this.writes.get(keyText(key)) ?? (await this.readOnce(key)))?.value as Value | undefined;
   }
 
-  async list<Value>(table: TableName, partitionKey: string): Promise<Value[]> {
+  async list<Value>(table: string, partitionKey: string): Promise<Value[]> {
     const rows = new Map<string, { value: unknown }>(await this.scanOnce([table, partitionKey]));
     for (const { key, value } of this.writes.values())
       if (key[0] === table && key[1] === partitionKey) rows.set(key[2], { value });
