@@ -1,0 +1,125 @@
+/**
+ * The Block Storage service, as Compute uses it. Each change is atomic and idempotent. Errors have Cinder's status:
+ * NOT_FOUND, BAD_REQUEST for a wrong state or size, TOO_LARGE for a quota. Every call may throw QUORUM_MISSED.
+ *
+ *   available ──reserve──> reserved ──attach──> in-use ──beginDetach──> detaching ──detach──> available
+ *
+ * A volume has at most one attachment, so the volume's and the server's ids name it.
+ */
+
+export interface Caller {
+  readonly projectId: string;
+  readonly userId: string;
+  readonly isAdmin: boolean;
+}
+
+export type Metadata = Readonly<Record<string, string>>;
+
+export interface Volume {
+  readonly id: string;
+  readonly projectId: string;
+  readonly name: string | null;
+  /** Cinder's status, such as `creating`, `available`, `in-use` or `error`. */
+  readonly status: string;
+  readonly sizeGib: number;
+  /** The replicated disk (`disk/port.ts`) that holds the data. It does not change while the volume is attached. */
+  readonly diskId: string;
+  readonly isBootable: boolean;
+  /** The guest must get a read-only device. */
+  readonly isReadOnly: boolean;
+  /** Of the image that it came from: `image_id`, `image_name`, `min_ram`, `min_disk` and the properties. */
+  readonly imageMetadata: Metadata;
+}
+
+export interface Snapshot {
+  readonly id: string;
+  readonly volumeId: string;
+  readonly status: string;
+  readonly sizeGib: number;
+  readonly isBootable: boolean;
+  readonly imageMetadata: Metadata;
+}
+
+export interface Reservation {
+  readonly serverId: string;
+  /** What `terminate` does with the volume. */
+  readonly deleteOnTermination: boolean;
+}
+
+export interface ServerAttachment extends Reservation {
+  /** Cinder's attachment id. */
+  readonly id: string;
+  readonly volumeId: string;
+  readonly status: 'reserved' | 'attached' | 'detaching';
+  readonly createdAtMs: number;
+}
+
+export type VolumeSource =
+  | { readonly kind: 'blank' }
+  | { readonly kind: 'image' | 'snapshot'; readonly id: string };
+
+export interface VolumeRequest {
+  /** A fresh UUID. */
+  readonly id: string;
+  readonly source: VolumeSource;
+  /** May be left out for a snapshot. */
+  readonly sizeGib?: number | undefined;
+  /** The name or id of a volume type. */
+  readonly type?: string | undefined;
+  readonly name?: string | undefined;
+}
+
+interface Attachments {
+  /** Throws BAD_REQUEST unless the volume is available or this server has it. Again: sets `deleteOnTermination`. */
+  reserve(caller: Caller, volumeId: string, reservation: Reservation): Promise<ServerAttachment>;
+  /**
+   * Makes a reserved volume `in-use`, and undoes `beginDetach`. Call it again when the server changes its host.
+   * Throws CONFLICT unless the server has the volume. `device` is like `/dev/vdb`.
+   */
+  attach(
+    volumeId: string,
+    serverId: string,
+    place: { device: string; hostName: string | null },
+  ): Promise<void>;
+  /** Does nothing unless the server has the volume. */
+  beginDetach(volumeId: string, serverId: string): Promise<void>;
+  /** Frees the volume from any state. Close its disk first. Does nothing unless the server has the volume. */
+  detach(volumeId: string, serverId: string): Promise<void>;
+  /**
+   * Detaches all volumes of a deleted server, and deletes those marked `deleteOnTermination`. As in Nova, one that
+   * has snapshots stays.
+   */
+  terminate(serverId: string): Promise<void>;
+  /** Oldest first. */
+  ofServer(serverId: string): Promise<ServerAttachment[]>;
+  /** This host's share of all servers' attachments, to find those of lost servers. The live hosts cover all. */
+  walk(): AsyncIterable<ServerAttachment>;
+}
+
+export interface Volumes {
+  readonly attachments: Attachments;
+  /** Throws NOT_FOUND unless the caller may see it. */
+  get(caller: Caller, id: string): Promise<Volume>;
+  getSnapshot(caller: Caller, id: string): Promise<Snapshot>;
+  /** Checks source, size, type and quota of all requests together, and changes nothing. */
+  check(caller: Caller, requests: readonly Omit<VolumeRequest, 'id'>[]): Promise<void>;
+  /**
+   * Creates the volume, reserved for the server in the same step, so `terminate` finds it whatever fails later.
+   * Resolves when the disk can be opened. If that fails, it throws and the volume is gone.
+   */
+  create(
+    caller: Caller,
+    request: VolumeRequest,
+    reservation: Reservation,
+    signal?: AbortSignal,
+  ): Promise<Volume>;
+  /** Also of a volume in use. `id` is a fresh UUID. Resolves when the snapshot is available. */
+  createSnapshot(caller: Caller, request: { id: string; volumeId: string; name: string }): Promise<Snapshot>;
+  /** Does nothing if there is no such snapshot. */
+  deleteSnapshot(caller: Caller, id: string): Promise<void>;
+  /**
+   * `resize` runs on any host after the disk of an attached volume has grown, and must make the guest see the size.
+   * It is called again until it resolves; the volume is `extending` until then.
+   */
+  onGrown(resize: (volume: Volume, serverId: string) => Promise<void>): void;
+}
