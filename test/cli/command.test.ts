@@ -32,10 +32,10 @@ test('shoal: a wrong word is one line on standard error and exit status 2', (t) 
   t.is(stderr.trim().split('\n').length, 1);
 });
 
-test('shoal: a rehearsal that is not there is exit status 3', (t) => {
+test('shoal: a dev cluster that is not there is exit status 3', (t) => {
   const { status, stderr } = shoal('dev', 'status', '--data', '/nonexistent');
   t.is(status, errorTable.NOT_FOUND.exit);
-  t.regex(stderr, /^shoal: Cannot find a rehearsal/);
+  t.regex(stderr, /^shoal: Cannot find a dev cluster/);
 });
 
 test('shoal: an agent that does not answer is exit status 6', (t) => {

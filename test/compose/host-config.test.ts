@@ -31,7 +31,7 @@ test('config: seeds, bootstrap nodes and the public DHT are read as they stand, 
 
 test('config: a seed or node that is malformed stops the start with a word that names it and the file', async (t) => {
   for (const [change, words] of [
-    [{ seeds: [seed, '192.0.2.1:9702'] }, /seed "192\.0\.2\.1:9702": it has the form .*config\.json/],
+    [{ seeds: [seed, '192.0.2.1:9702'] }, /seed "192\.0\.2\.1:9702": expected the form .*config\.json/],
     [{ seeds: ['/ip4/192.0.2.1/tcp/9702/p2p/me'] }, /"?me"?.*config\.json/],
     [
       { bootstrap: ['192.0.2.53'] },

@@ -7,8 +7,9 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { initHost, joinHost } from '../../agent/compose/host.ts';
+import { initHost } from '../../agent/compose/host.ts';
 import { portsOf, readConfig } from '../../agent/compose/host-config.ts';
+import { joinHost } from '../../agent/compose/join-host.ts';
 import { type Agent, startAgent } from '../../agent/compose.ts';
 import { openMembers } from '../../agent/membership/members.ts';
 import { loopbackSettings } from '../../agent/membership/settings.ts';
@@ -17,6 +18,7 @@ import { verifySignature } from '../../agent/peer/host-key.ts';
 import { openPeer } from '../../agent/peer/open-peer.ts';
 import { openKeyValue } from '../../agent/store/lmdb-key-value.ts';
 import { sub } from '../../agent/store/namespace.ts';
+import { formatHostVersion, newestFormat } from '../../proto/format.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { LayoutTale } from '../../proto/message/layout.ts';
 import { type CloudUser, openUser } from '../chaos/client.ts';
@@ -60,7 +62,13 @@ const startThree = async (t: ExecutionContext) => {
         body: JSON.stringify({ expiresInSeconds: 300 }),
       });
       const { invite } = JSON.parse(answer.body.toString()) as { invite: { token: string } };
-      await joinHost({ runtime }, invite.token, options);
+      await joinHost({ runtime }, invite.token, {
+        ...options,
+        seeds: [],
+        bootstrap: [],
+        wait: false,
+        onRetry() {},
+      });
     }
     const agent = await startAgent({ runtime }, options.data);
     const host: Host = {
@@ -137,7 +145,8 @@ const becomeLiar = async (t: ExecutionContext, host: Host) => {
   const { rpc, gossip, roster, bulk, key } = peer;
   const keyValue = openKeyValue({ directory: join(host.directory, 'rows') });
   const card = {
-    ...{ name: config.name, zone: config.zone, apiUrl: host.apiUrl, s3Url: null, version: '0.1.0' },
+    ...{ name: config.name, zone: config.zone, apiUrl: host.apiUrl, s3Url: null },
+    version: formatHostVersion({ release: '0.1.0', reads: newestFormat, writes: newestFormat }),
     ...{
       peerAddresses: peer.addresses().peer,
       bulkAddress: peer.addresses().bulk,

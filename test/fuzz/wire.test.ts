@@ -18,6 +18,7 @@ import { type HostKey, newHostKey, openHostKey } from '../../agent/peer/host-key
 import { parseInvite } from '../../agent/peer/join/invite.ts';
 import { joinProtocol } from '../../agent/peer/join/join.ts';
 import { codec } from '../../proto/codec.ts';
+import { newestFormat } from '../../proto/format.ts';
 import { encodeFrame, frameKind } from '../../proto/message/peer-frame.ts';
 import { startPair, type TestHost } from '../peer/cluster.ts';
 import { prng } from '../sim/prng.ts';
@@ -117,7 +118,13 @@ test('reflection: a proof that is sent back, and one that was recorded, let nobo
   const [a] = await startPair(t);
   const invite = parseInvite(a.peer.invites.issue().token);
   const roster = rosterOf(a);
-  const hello = { body: invite.body, signature: invite.signature, name: 'host-9', nonce: 'A'.repeat(43) };
+  const hello = {
+    body: invite.body,
+    signature: invite.signature,
+    name: 'host-9',
+    nonce: 'A'.repeat(43),
+    format: newestFormat,
+  };
   /** What the host says to a newcomer that knows the token's public part, but not its secret. */
   const attempt = async (answer: (proof: string) => string): Promise<readonly unknown[]> => {
     const connection = await dial(t, newHostKey(), a);

@@ -6,7 +6,7 @@ import { hasCode } from '../../proto/error.ts';
 import { KiB } from '../../proto/units.ts';
 import { collect } from '../conform/content.ts';
 import { fakeContent } from '../fake/content.ts';
-import { cluster } from '../table/cluster.ts';
+import { cluster } from './cluster.ts';
 import { joinedParts, openAgent, putPart, uploadOf } from './mortal.ts';
 
 const { signal } = new AbortController();

@@ -7,7 +7,8 @@ import { versionKey } from '../../agent/object/version/versions.ts';
 import { openGuard } from '../../agent/object/write/guard.ts';
 import { newUuid } from '../../proto/ids.ts';
 import { hourMs } from '../../proto/units.ts';
-import { cluster, until } from '../table/cluster.ts';
+import { until } from '../table/cluster.ts';
+import { cluster } from './cluster.ts';
 
 const rowOf = (): ObjectRow => {
   const { isMarker: _, versionId: _id, ...row } = markerOf(newUuid(), Date.now());

@@ -3,7 +3,7 @@ import test, { type ExecutionContext } from 'ava';
 import { removeExpired } from '../../agent/object/lifecycle/expirer.ts';
 import { KiB } from '../../proto/units.ts';
 import { fakeContent } from '../fake/content.ts';
-import { cluster } from '../table/cluster.ts';
+import { cluster } from './cluster.ts';
 import { serveObjects } from './serve.ts';
 
 /** Three hosts with real tables, each with its own API; the chunks are one fake that all see. */

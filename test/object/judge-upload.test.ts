@@ -17,7 +17,7 @@ import { markerOf } from '../../agent/object/version/object-versions.ts';
 import { asVersion, versionKey } from '../../agent/object/version/versions.ts';
 import { newUuid } from '../../proto/ids.ts';
 import { minuteMs } from '../../proto/units.ts';
-import { cluster } from '../table/cluster.ts';
+import { cluster } from './cluster.ts';
 
 const rowOf = (): ObjectRow => {
   const { isMarker: _, versionId: _id, ...row } = markerOf(newUuid(), Date.now());

@@ -14,8 +14,8 @@ import { codes } from '../../proto/policy.ts';
 import { KiB } from '../../proto/units.ts';
 import { startCluster } from '../chunk/cluster.ts';
 import { pieces } from '../conform/content.ts';
-import { cluster as tableCluster } from '../table/cluster.ts';
 import { until } from '../until.ts';
+import { cluster as tableCluster } from './cluster.ts';
 import { type Agent, facts, joinedParts, openAgent, putPart, uploadOf } from './mortal.ts';
 
 const { signal } = new AbortController();

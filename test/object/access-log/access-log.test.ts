@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { memoryKeyValue } from '../../../agent/store/memory-key-value.ts';
 import { fakeContent } from '../../fake/content.ts';
-import { cluster } from '../../table/cluster.ts';
+import { cluster } from '../cluster.ts';
 import { type ServedS3, serveS3, text, texts } from '../s3/serve.ts';
 
 const logging = (target = 'logs', more = '', prefix = 'log/'): string =>

@@ -3,7 +3,7 @@ import test, { type ExecutionContext } from 'ava';
 import { eventsQueuedMax } from '../../../agent/object/limits.ts';
 import type { Rows, Tables } from '../../../agent/table/port.ts';
 import { fakeContent } from '../../fake/content.ts';
-import { cluster } from '../../table/cluster.ts';
+import { cluster } from '../cluster.ts';
 import { serveS3 } from '../s3/serve.ts';
 import { receiver, rules, until } from './receiver.ts';
 

@@ -4,7 +4,7 @@ import test, { type ExecutionContext } from 'ava';
 import type { Rows, Tables } from '../../../agent/table/port.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import { fakeContent } from '../../fake/content.ts';
-import { cluster } from '../../table/cluster.ts';
+import { cluster } from '../cluster.ts';
 import { serveS3 } from './serve.ts';
 
 const threeHosts = async (
