@@ -147,7 +147,7 @@ test('watermark: a store that was copied waits for most of its witnesses, and is
   const moved = await town.start(0);
   const verdict = moved.isOutdated(moved.signal);
   await until('it says what it waits for', () =>
-    moved.lines.some(({ message }) => /copied here/.test(`${message}`)),
+    moved.lines.some(({ message }) => /directory is a copy/.test(`${message}`)),
   );
   await town.start(2);
   t.false(await verdict);
