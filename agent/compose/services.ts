@@ -88,7 +88,7 @@ export const openServices = async (core: Core): Promise<Services> => {
       journal,
       http,
     },
-    { directory },
+    { directory, accel: config.accel },
   );
   closing('compute', () => compute.stop());
   core.serverDisks.promisedBytes = compute.promisedBytes;

@@ -60,6 +60,13 @@ export const HostSettings = Type.Object({
       description: "DHT nodes to start from, as `HOST:PORT`. Every host's discovery port is one.",
     }),
   ),
+  accel: Type.Optional(
+    Type.Enum(['auto', 'kvm', 'tcg'], {
+      default: 'auto',
+      description:
+        'How servers run. `auto` uses KVM where it works, else emulation (TCG). With `kvm`, a host without KVM runs no servers.',
+    }),
+  ),
   network: Type.Optional(NetworkSettings),
   publicDht: Type.Optional(
     Type.Boolean({ default: false, description: "Also announce and find hosts in hyperswarm's public DHT." }),
