@@ -71,6 +71,11 @@ interface ServerPorts {
   attach(caller: Caller, nic: NicPlan, binding: Binding): Promise<PortDetails>;
   /** Changes the binding of all ports that the device has. Never creates or claims a port. */
   rebind(binding: Binding): Promise<void>;
+  /**
+   * Lets another host plug the device's ports too, for a live migration. The move ends with `rebind` to another
+   * host, or with null as the target.
+   */
+  prepareMove(deviceId: string, targetHostId: HostId | null): Promise<void>;
   /** Deletes a port that `attach` created and unbinds any other. Does nothing unless the device has the port. */
   release(portId: string, deviceId: string): Promise<void>;
   get(portId: string): Promise<PortDetails | undefined>;

@@ -48,6 +48,8 @@ export interface PortSpec {
   readonly adminStateUp: boolean;
   /** The host that it is bound to. Null for unbound ports and for router ports. */
   readonly hostId: HostId | null;
+  /** Set during a live migration to that host. Both hosts then wire the port up and receive its traffic. */
+  readonly targetHostId?: HostId | null;
   readonly deviceId: string;
   /** The host name of its server; empty if it has none. */
   readonly dnsName: string;
@@ -57,6 +59,9 @@ export interface PortSpec {
   readonly addressPairs: readonly { readonly address: string; readonly macAddress: string }[];
   readonly dhcpOptions: readonly DhcpOption[];
 }
+
+export const hostsOfPort = ({ hostId, targetHostId }: PortSpec): HostId[] =>
+  [hostId, targetHostId].flatMap((host) => host ?? []);
 
 export interface NetworkSpec {
   readonly id: string;

@@ -229,3 +229,24 @@ test('network sweep: a host that left the roster loses its SNAT port, and a dead
   );
   t.deepEqual(await brokenInvariants(service.store.reader()), []);
 });
+
+test('server ports: a move gives the target host the port, and ends with a rebind or an abort', async (t) => {
+  const { service, create } = await startNetworkApi(t);
+  const network = await create('network', {});
+  await create('subnet', { network_id: network.id, ip_version: 4, cidr: '10.0.0.0/24' });
+  const caller = { projectId: 'a', isAdmin: false };
+  const binding = { deviceId: 'server', zone: 'z', hostId: 'source', dnsName: 'web' };
+  const [nic] = await service.ports.plan(caller, [{ networkId: network.id }], []);
+  const { id } = await service.ports.attach(caller, nic, binding);
+  const targetHasRules = async () =>
+    Object.keys((await service.topology.read(network.id, 'target')).rules).length > 0;
+
+  await service.ports.prepareMove('server', 'target');
+  await service.ports.rebind(binding);
+  t.true(await targetHasRules());
+  await service.ports.prepareMove('server', null);
+  t.false(await targetHasRules());
+  await service.ports.prepareMove('server', 'target');
+  await service.ports.rebind({ ...binding, hostId: 'target' });
+  t.like(await service.ports.get(id), { hostId: 'target', targetHostId: null, status: 'ACTIVE' });
+});

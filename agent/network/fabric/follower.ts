@@ -5,7 +5,7 @@
 import type { HostId } from '../../../proto/ids.ts';
 import { coalesce } from '../../base/coalesce.ts';
 import { mapLimit } from '../../base/map-limit.ts';
-import type { PortRef, PortSpec, Topology, TopologySource } from '../topology.ts';
+import { hostsOfPort, type PortRef, type PortSpec, type Topology, type TopologySource } from '../topology.ts';
 import type { FabricState } from './state.ts';
 
 const parallelReads = 4;
@@ -18,7 +18,7 @@ export interface Follower {
   changed(ids: readonly string[]): void;
   /** All copies as one. Where they overlap, the one read last counts. */
   merged(): Topology;
-  /** Its record, if it is bound to this host. */
+  /** Its record, if it is bound or moving to this host. */
   boundPort(port: PortRef): PortSpec | undefined;
   problems(): string[];
 }
@@ -72,7 +72,7 @@ export const openFollower = (
   const boundPort = ({ id, networkId }: PortRef): PortSpec | undefined =>
     state.topologies[networkId]?.networks
       .find((network) => network.id === networkId)
-      ?.ports.find((port) => port.id === id && port.hostId === self);
+      ?.ports.find((port) => port.id === id && hostsOfPort(port).includes(self));
 
   const refreshHosts = coalesce(async (_: 'hosts') => {
     state.hosts = await source.hosts();
@@ -109,7 +109,8 @@ export const openFollower = (
       if (state.plugs[plug.id] === plug && !boundPort(plug)) delete state.plugs[plug.id];
     if (plugsOn(networkId).length === 0) delete state.topologies[networkId];
     updated();
-    const isKnown = ({ hostId }: PortSpec): boolean => state.hosts.some((host) => host.hostId === hostId);
+    const isKnown = (port: PortSpec): boolean =>
+      hostsOfPort(port).every((hostId) => state.hosts.some((host) => host.hostId === hostId));
     if (!before || topology?.networks.some(({ ports }) => !ports.every(isKnown))) await readHosts();
     await settleSnatPorts([before, topology].flatMap((copy) => (copy ? [...externalNetworksOf(copy)] : [])));
   });

@@ -6,6 +6,7 @@ import { startReconciler } from '../../flow/reconciler.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { TopologySource } from '../topology.ts';
+import { openFence } from './fence.ts';
 import { openFollower } from './follower.ts';
 import { openGuestServices } from './guest-services/guest-services.ts';
 import { type HostView, type LocalPort, type Tunnel, tapName } from './plan/host-view.ts';
@@ -61,6 +62,7 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
       return port ? { ...port, device: plug.device } : [];
     });
   const services = openGuestServices({ localPorts, resolvers: settings.resolvers });
+  const fence = openFence(runtime, follower.merged);
   let interfaces = await readHostInterfaces(settings.providers);
   let failures: string[] = [];
   let keepSwitchUntilMs = 0;
@@ -111,6 +113,7 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
         ...unsaved,
         ...[...applied.failures].map(([name, [first]]) => `Cannot configure ${name}: ${first}`),
       ];
+      await fence.follow(applied.namespaces.get(switchNamespace));
       await services.follow(plan, applied.namespaces);
       return applied;
     } catch (error) {
@@ -168,6 +171,7 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
       await apply();
       await source.setPlugged(plug, self, false);
     },
+    fence: fence.renew,
     serveMetadata: services.serveMetadata,
     problems: () => [...interfaces.problems, ...follower.problems(), ...failures],
     async stop() {

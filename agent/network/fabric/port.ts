@@ -21,11 +21,16 @@ export interface Fabric {
    */
   namespace(): Promise<string>;
   /**
-   * Wires up a port that is bound to this host. When it resolves, its security groups are in force and DHCP
+   * Wires up a port that is bound or moving to this host. When it resolves, its security groups are in force and DHCP
    * answers. Idempotent, and remembered across restarts. Throws NOT_FOUND if the port is not bound here.
    */
   plug(port: PortRef, device: PortDevice): Promise<{ readonly linkName: string }>;
   /** Idempotent. A port that is deleted or unbound is also unplugged without this call. */
   unplug(portId: string): Promise<void>;
+  /**
+   * Lets these ports pass traffic for `remainingMs` more, and then none until the next call, even if the agent dies.
+   * Each call replaces the last, so `fence([], 0)` lifts the fence. The ports need not be plugged yet.
+   */
+  fence(portIds: readonly string[], remainingMs: number): Promise<void>;
   serveMetadata(handler: MetadataHandler): void;
 }

@@ -23,7 +23,10 @@ const fieldsOf = ({ zone, ...binding }: Binding): Partial<PortRecord> => ({
 const bind = (tx: Transaction, port: PortRecord, binding: Binding): PortRecord =>
   ports.update(tx, port, {
     ...fieldsOf(binding),
-    isPlugged: port.isPlugged && port.hostId === binding.hostId,
+    ...(port.hostId !== binding.hostId && {
+      isPlugged: binding.hostId !== null && binding.hostId === port.targetHostId,
+      targetHostId: null,
+    }),
   });
 
 const checkFree = (port: PortRecord): void => {
@@ -101,6 +104,11 @@ export const openServerPorts = (store: Store, ownShards: () => readonly string[]
     rebind: (binding) =>
       store.transact(binding.deviceId, async (tx) => {
         for (const port of await ports.find(tx, 'server', binding.deviceId)) bind(tx, port, binding);
+      }),
+    prepareMove: (deviceId, targetHostId) =>
+      store.transact(deviceId, async (tx) => {
+        for (const port of await ports.find(tx, 'server', deviceId))
+          ports.update(tx, port, { targetHostId: port.hostId === targetHostId ? null : targetHostId });
       }),
     release: (portId, deviceId) =>
       store.transact(deviceId, async (tx) => {

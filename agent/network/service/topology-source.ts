@@ -7,7 +7,13 @@ import { deviceOwners, isGatewayPort, isInterfacePort } from '../model/port-kind
 import type { NetworkRecord, PortRecord, RouterRecord } from '../records.ts';
 import { addMissingVersions, insertServicePort, removePort } from '../resources/port-records.ts';
 import type { Reader, Store } from '../store/port.ts';
-import type { NetworkSpec, RouterSpec, Topology, TopologySource } from '../topology.ts';
+import {
+  hostsOfPort,
+  type NetworkSpec,
+  type RouterSpec,
+  type Topology,
+  type TopologySource,
+} from '../topology.ts';
 
 const unique = (ids: readonly string[]): string[] => [...new Set(ids)];
 
@@ -77,7 +83,7 @@ const topologyAround = async (reader: Reader, networkId: string, hostId: HostId)
   const networkSpecs = await Promise.all(records.map((network) => networkSpecOf(reader, network)));
   const localPorts = networkSpecs
     .flatMap((network) => network.ports)
-    .filter((port) => port.hostId === hostId);
+    .filter((port) => hostsOfPort(port).includes(hostId));
   const groupRules = await byId(
     localPorts.flatMap((port) => port.securityGroupIds),
     (id) => rules.find(reader, 'group', id),

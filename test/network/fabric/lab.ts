@@ -146,17 +146,22 @@ export const openLab = async (hostIds, settings = {}) => {
       boxes.push(await openBox());
       return boxes.at(-1);
     },
-    /** A guest with its IPv4 address and default route configured. */
+    /** Gives a port that was just plugged to the box, with its IPv4 address and default route. */
+    async wire(hostId, port, box) {
+      const network = topology.networks.find(({ id }) => id === port.networkId);
+      await sh(`nsenter --net=${await lab.hosts[hostId].namespace()} ip link set eth0 netns ${box.pid}`);
+      await box.sh(`echo 0 >/proc/sys/net/ipv6/conf/eth0/accept_dad
+        ip link set eth0 address ${port.macAddress} mtu ${network.mtu} up
+        ip address add ${port.fixedIps[0].address}/24 dev eth0
+        ip route add default via ${network.subnets[0].gatewayIp}`);
+    },
     async guest(hostId, network, addresses, fields = {}) {
       const port = portOn(network, addresses, { hostId, ...fields });
       network.ports.push(port);
       const box = await lab.box();
       const connect = async () => {
         await plug(port);
-        await sh(`nsenter --net=${await lab.hosts[hostId].namespace()} ip link set eth0 netns ${box.pid}`);
-        await box.sh(`echo 0 >/proc/sys/net/ipv6/conf/eth0/accept_dad
-          ip link set eth0 address ${port.macAddress} mtu ${network.mtu} up
-          ip address add ${addresses[0]}/24 dev eth0; ip route add default via ${network.subnets[0].gatewayIp}`);
+        await lab.wire(hostId, port, box);
       };
       await connect();
       guests.push({ ...box, port, connect });

@@ -47,8 +47,10 @@ const antiSpoofing = (port: PortSpec): Lines => {
     allowed.filter(({ address }) => versionOf(address) === version);
   const foreignTarget = ofVersion(6).map(({ address }) => targetOutside(asCidr(address)));
   return [
-    'ether type != { ip, ip6, arp } drop',
     withSet('ether saddr !=', macs, 'drop'),
+    // QEMU announces a machine that has migrated with RARP.
+    'ether type 0x8035 accept',
+    'ether type != { ip, ip6, arp } drop',
     'udp dport { 68, 546 } drop',
     'icmpv6 type { nd-router-advert, nd-redirect } drop',
     `${neighborAdvert} ${foreignTarget.join(' ')} drop`,
@@ -86,6 +88,16 @@ const toServices = (port: PortSpec): Lines => [
   ...ownAddresses(port).map((address) => `${familyOf(address)} saddr ${address} accept`),
   'drop',
 ];
+
+/** The bridge floods frames for a moving port, and other guests must not get them. */
+const floodedOnlyTo = (view: HostView, { id, networkId, macAddress }: PortSpec): string | false =>
+  withSet(
+    `ether daddr ${macAddress} oifname`,
+    view.localPorts.flatMap((port) =>
+      port.networkId === networkId && port.id !== id ? `"${tapName(port.id)}"` : [],
+    ),
+    'drop',
+  );
 
 export const bridgeFilter = (view: HostView): string => {
   const secured = view.localPorts.filter((port) => port.portSecurity);
@@ -146,6 +158,7 @@ export const bridgeFilter = (view: HostView): string => {
       'iifname "sv*" drop',
       'oifname "sv*" drop',
       `arp daddr ip ${serviceAddress} drop`,
+      ...view.localPorts.filter((port) => port.targetHostId).map((port) => floodedOnlyTo(view, port)),
       'iifname "rt*" oifname "vx*" arp operation reply drop',
       'iifname "rt*" oifname "vx*" icmpv6 type { nd-neighbor-advert, nd-router-advert } drop',
       // Linux takes only a unicast reply as proof that a neighbor is reachable.

@@ -13,8 +13,8 @@ import { acceptIcmp, hookChain, table } from './nftables.ts';
 /** Routing tables up to 255 are the kernel's. */
 const firstTable = 1_000;
 
-const servedIps = ({ localIps, virtualIps, isHolder }: Gateway): string[] =>
-  [...localIps, ...(isHolder ? virtualIps : [])].map(({ address }) => address);
+const servedIps = ({ localIps, movingIps, virtualIps, isHolder }: Gateway): string[] =>
+  [...localIps, ...movingIps, ...(isHolder ? virtualIps : [])].map(({ address }) => address);
 
 const ruleset = (snatAddress: string | undefined): string =>
   table('inet shoal', [
@@ -84,6 +84,7 @@ export const planEdge = (view: HostView, port: PortSpec, gateways: readonly Gate
     sysctls: routingSysctls,
     links: [innerLink(attachment), ...transitLinks],
     entries: { address, route, proxy, rule4: rules, rule6: rules },
+    exclusiveProxies: gateways.flatMap(({ localIps }) => localIps.map((ip) => `${ip.address} dev ${dev}`)),
     ruleset: ruleset(ownIp(4)?.address),
   };
   return { plan, attachments: [attachment] };

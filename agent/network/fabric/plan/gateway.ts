@@ -1,5 +1,12 @@
 /** How one router reaches its external network from this host. */
-import type { FloatingIpSpec, NetworkSpec, PortSpec, RouterSpec, StaticRoute } from '../../topology.ts';
+import {
+  type FloatingIpSpec,
+  hostsOfPort,
+  type NetworkSpec,
+  type PortSpec,
+  type RouterSpec,
+  type StaticRoute,
+} from '../../topology.ts';
 import { contains, routerTransit } from './addresses.ts';
 import { type HostView, hostsOf, networkOf } from './host-view.ts';
 
@@ -15,6 +22,8 @@ export interface Gateway {
   readonly isHolder: boolean;
   /** The floating IPs of ports on this host. */
   readonly localIps: readonly FloatingIpSpec[];
+  /** The floating IPs of ports that are moving to or from this host. Both hosts answer for them. */
+  readonly movingIps: readonly FloatingIpSpec[];
   /** The floating IPs of unbound ports: virtual IPs, which a guest on any host may hold as an address pair. */
   readonly virtualIps: readonly FloatingIpSpec[];
   /** The router's routes whose next hop is on the external network. */
@@ -28,7 +37,12 @@ export const gatewayOf = (view: HostView, router: RouterSpec): Gateway | undefin
   if (!gateway?.port.adminStateUp || !view.snatPorts[gateway.port.networkId]) return undefined;
   const network = networkOf(view, gateway.port);
   const inside = router.interfaces.map((port) => networkOf(view, port));
-  const hostOfPort = new Map(inside.flatMap(({ ports }) => ports.map((port) => [port.id, port.hostId])));
+  const bound = new Map(inside.flatMap(({ ports }) => ports.map((port) => [port.id, port])));
+  const ownIps = (isMoving: boolean): FloatingIpSpec[] =>
+    router.floatingIps.filter(({ portId }) => {
+      const port = bound.get(portId);
+      return port && hostsOfPort(port).includes(view.self) && Boolean(port.targetHostId) === isMoving;
+    });
   const hosts = inside[0] ? hostsOf(view, inside[0]) : [];
   const index = view.indexOf(router.id);
   return {
@@ -38,8 +52,9 @@ export const gatewayOf = (view: HostView, router: RouterSpec): Gateway | undefin
     transitLink: `tr${index}`,
     transitAddress: routerTransit(index),
     isHolder: hosts.find((host) => host === view.self || view.isReachable(host)) === view.self,
-    localIps: router.floatingIps.filter(({ portId }) => hostOfPort.get(portId) === view.self),
-    virtualIps: router.floatingIps.filter(({ portId }) => !hostOfPort.has(portId)),
+    localIps: ownIps(false),
+    movingIps: ownIps(true),
+    virtualIps: router.floatingIps.filter(({ portId }) => !bound.has(portId)),
     routes: router.routes.filter(({ nexthop }) =>
       network.subnets.some(({ cidr }) => contains(cidr, nexthop)),
     ),

@@ -1,6 +1,13 @@
 /** Everything that a plan is made from, and the questions that several parts of the plan ask of it. */
 import type { HostId } from '../../../../proto/ids.ts';
-import type { NetworkHost, NetworkSpec, PortSpec, RouterSpec, Topology } from '../../topology.ts';
+import {
+  hostsOfPort,
+  type NetworkHost,
+  type NetworkSpec,
+  type PortSpec,
+  type RouterSpec,
+  type Topology,
+} from '../../topology.ts';
 import type { PortDevice } from '../port.ts';
 
 export type Tunnel = NonNullable<NetworkHost['tunnel']>;
@@ -58,7 +65,7 @@ export const hostsOf = (view: HostView, network: NetworkSpec): HostId[] => {
   for (const member of joined)
     for (const router of routersOn(view, member))
       for (const port of router.interfaces) joined.add(networkOf(view, port));
-  const hosts = new Set([...joined].flatMap(({ ports }) => ports.flatMap((port) => port.hostId ?? [])));
+  const hosts = new Set([...joined].flatMap(({ ports }) => ports.flatMap(hostsOfPort)));
   return [...hosts].filter((host) => host === view.self || view.peers.has(host)).sort();
 };
 

@@ -44,6 +44,8 @@ export interface NamespacePlan {
   readonly links: readonly Link[];
   /** In iproute2's syntax, exactly as `system/entries.ts` reads them back. */
   readonly entries: Partial<Record<EntryKind, readonly string[]>>;
+  /** The proxy entries that no other host has. One that was shared until now is announced again. */
+  readonly exclusiveProxies?: readonly string[];
   readonly ruleset: string;
   readonly dnsmasq?: DnsmasqPlan;
   /** Set if the agent serves metadata and forwards DNS for this network in the namespace. */

@@ -8,6 +8,9 @@ const block = (head: string, lines: Lines): string => [`${head} {`, ...lines.fil
 
 export const table = (name: string, parts: Lines): string => block(`table ${name}`, parts);
 
+/** `delete` alone fails if there is no such table. */
+export const dropTable = (name: string): string[] => [`add table ${name}`, `delete table ${name}`];
+
 export const chain = (name: string, rules: Lines): string => block(`chain ${name}`, rules);
 
 /** Its policy is to accept: a chain that drops by policy also drops for a moment while it is being replaced. */

@@ -1,5 +1,5 @@
 /**
- * The data plane of one host as a pure function of the records (docs/design/0020-data-plane.md).
+ * The data plane of one host as a pure function of the records (docs/design/data-plane.md).
  *
  *   guest ─ tap ─┬─ bridge ─ vx ═ other hosts        bridge ─ up ─ provider interface
  *                ├─ sv ─ [services]                    │

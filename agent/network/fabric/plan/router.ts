@@ -68,7 +68,9 @@ const routes = (router: RouterSpec, links: readonly RouterLink[], gateway: Gatew
 };
 
 const translation = (view: HostView, gateway: Gateway): Lines => {
-  const { localIps, virtualIps, enableSnat, transitAddress } = gateway;
+  const { localIps, enableSnat, transitAddress } = gateway;
+  // Their traffic may enter and leave through different hosts, so it is translated without state.
+  const statelessIps = [...gateway.virtualIps, ...gateway.movingIps];
   const inward = (ips: typeof localIps): string[] => ips.map((ip) => `${ip.address} : ${ip.fixedAddress}`);
   const outward = (ips: typeof localIps): string[] => ips.map((ip) => `${ip.fixedAddress} : ${ip.address}`);
   // Each association has its own conntrack zone, so its translations end when it does.
@@ -78,11 +80,10 @@ const translation = (view: HostView, gateway: Gateway): Lines => {
     hookChain('filter', 'prerouting', -300, [
       withSet('iifname "tr*" ct zone set ip daddr map', zones('address')),
       withSet('iifname "rt*" ct zone set ip saddr map', zones('fixedAddress')),
-      // Traffic of a virtual IP enters and leaves through different hosts, so it is translated without state.
-      withSet('iifname "tr*" ip daddr set ip daddr map', inward(virtualIps), 'notrack'),
+      withSet('iifname "tr*" ip daddr set ip daddr map', inward(statelessIps), 'notrack'),
       withSet(
         'iifname "rt*" ip saddr',
-        virtualIps.map((ip) => ip.fixedAddress),
+        statelessIps.map((ip) => ip.fixedAddress),
         'notrack',
       ),
     ]),
@@ -94,7 +95,7 @@ const translation = (view: HostView, gateway: Gateway): Lines => {
       enableSnat && 'meta nfproto ipv4 iifname "gw*" drop',
       // NAT skips invalid packets, which would leave with their private address.
       enableSnat && 'meta nfproto ipv4 oifname "tr*" ct state invalid drop',
-      withSet('oifname "tr*" ip saddr set ip saddr map', outward(virtualIps)),
+      withSet('oifname "tr*" ip saddr set ip saddr map', outward(statelessIps)),
     ]),
     hookChain('nat', 'postrouting', 100, [
       withSet('oifname "tr*" snat ip to ip saddr map', outward(localIps)),

@@ -1,5 +1,6 @@
 /** The switch namespace: one bridge per network, with its tunnel or uplink, its taps and its attachments. */
-import type { NetworkSpec } from '../../topology.ts';
+import type { HostId } from '../../../../proto/ids.ts';
+import { hostsOfPort, type NetworkSpec } from '../../topology.ts';
 import { contains, versionOf } from './addresses.ts';
 import type { AttachedPlan } from './attachment.ts';
 import { bridgeFilter } from './bridge-filter.ts';
@@ -59,13 +60,19 @@ const pinned = (macAddress: string, dev: string): string => `${macAddress} dev $
 const tunnelEntries = (view: HostView, network: NetworkSpec): string[] => {
   if (network.segment.type !== 'vxlan') return [];
   const dev = tunnelName(view, network);
-  const flooded = hostsOf(view, network).map((hostId) => ({ hostId, macAddress: floodMac }));
-  return [...flooded, ...network.ports].flatMap(({ hostId, macAddress }) => {
+  const remote = (macAddress: string, hostId: HostId | null): string[] => {
     const peer = hostId && view.peers.get(hostId);
-    if (!peer) return [];
-    const remote = `${macAddress} dev ${dev} self ${destinationOf(view, peer)}`;
-    return macAddress === floodMac ? [remote] : [remote, pinned(macAddress, dev)];
-  });
+    return peer ? [`${macAddress} dev ${dev} self ${destinationOf(view, peer)}`] : [];
+  };
+  const remotePorts = network.ports.filter((port) =>
+    hostsOfPort(port).every((hostId) => view.peers.has(hostId)),
+  );
+  return [
+    ...hostsOf(view, network).flatMap((hostId) => remote(floodMac, hostId)),
+    // Frames for a moving port are flooded, so that they reach both of its hosts.
+    ...remotePorts.flatMap((port) => (port.targetHostId ? [] : remote(port.macAddress, port.hostId))),
+    ...remotePorts.map((port) => pinned(port.macAddress, dev)),
+  ];
 };
 
 export const planSwitch = (view: HostView, attached: readonly AttachedPlan[]): NamespacePlan => ({
@@ -112,7 +119,10 @@ export const planSwitch = (view: HostView, attached: readonly AttachedPlan[]): N
       ...attached.flatMap(({ attachments }) =>
         attachments.map(({ macAddress, name }) => pinned(macAddress, name)),
       ),
-      ...view.localPorts.map((port) => pinned(port.macAddress, tapName(port.id))),
+      // The bridge learns where a moving port is from the frames that it sends.
+      ...view.localPorts.flatMap((port) =>
+        port.targetHostId ? [] : pinned(port.macAddress, tapName(port.id)),
+      ),
     ],
   },
   ruleset: `${bridgeFilter(view)}\n${securityGroups(view)}`,

@@ -99,6 +99,19 @@ const types: Record<EntryKind, EntryType> = {
   },
 };
 
+/** Tells the neighbors about the addresses that this host has stopped sharing. Resolves with what failed. */
+export const reclaimProxies = (
+  namespace: Namespace,
+  before: NamespacePlan,
+  plan: NamespacePlan,
+): Promise<string[]> => {
+  const shared = new Set(before.entries.proxy).difference(new Set(before.exclusiveProxies));
+  const lines = (plan.exclusiveProxies ?? []).flatMap((entry) =>
+    shared.has(entry) ? addProxy(entry, plan) : [],
+  );
+  return runBatch(inside(namespace, ['ip']), lines);
+};
+
 /** Only the kinds of entries that the plan lists are touched. Resolves with what failed. */
 export const applyEntries = async (namespace: Namespace, plan: NamespacePlan): Promise<string[]> => {
   const failures: string[] = [];

@@ -4,11 +4,11 @@ import { realpathSync } from 'node:fs';
 import { rmdir } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { NamespacePlan } from '../plan/namespace-plan.ts';
-import { hookChain, table } from '../plan/nftables.ts';
+import { dropTable, hookChain, table } from '../plan/nftables.ts';
 import type { HostPlan } from '../plan/plan-host.ts';
 import { inside, type Namespace, nftCommand, run } from './command.ts';
 import { applyDnsmasq, findDnsmasq } from './dnsmasq.ts';
-import { applyEntries } from './entries.ts';
+import { applyEntries, reclaimProxies } from './entries.ts';
 import { applyLinks, type LinkContext } from './links.ts';
 import { openNamespaces } from './namespaces.ts';
 
@@ -24,6 +24,9 @@ export interface Kernel {
   /** Makes the next `apply` compare everything, to repair what others changed. */
   forget(): void;
 }
+
+/** Not `flush ruleset`, which would also lift the fence. */
+const dropPlannedTables = ['inet shoal', 'bridge shoal'].flatMap(dropTable);
 
 /** A setting that the kernel lacks, such as one of IPv6, is skipped. */
 const setSysctls = (namespace: Namespace, { sysctls }: NamespacePlan): Promise<string> =>
@@ -49,7 +52,7 @@ export const openKernel = (dataDirectory: string): Kernel => {
     ]);
     const rules = Object.entries({ inet: tunnelFilter, bridge: uplinkFilter }).flatMap(([family, filter]) => {
       const name = `${family} shoal_${tag}`;
-      return [`add table ${name}`, `delete table ${name}`, ...(tunnelFilter ? [table(name, [filter])] : [])];
+      return [...dropTable(name), ...(tunnelFilter ? [table(name, [filter])] : [])];
     });
     if (!isDeepStrictEqual(rules, appliedHostRules)) await run(nftCommand, rules);
     appliedHostRules = rules;
@@ -65,7 +68,7 @@ export const openKernel = (dataDirectory: string): Kernel => {
     const isSame = (part: keyof NamespacePlan): boolean => isDeepStrictEqual(plan[part], before?.[part]);
     applied.delete(plan.name);
     // The rules come first: a new link is filtered from its first packet.
-    if (!isSame('ruleset')) await run(inside(namespace, nftCommand), ['flush ruleset', plan.ruleset]);
+    if (!isSame('ruleset')) await run(inside(namespace, nftCommand), [...dropPlannedTables, plan.ruleset]);
     if (!isSame('sysctls')) await setSysctls(namespace, plan);
     const failures: string[] = [];
     if (!isSame('links') || !isSame('entries')) {
@@ -77,6 +80,7 @@ export const openKernel = (dataDirectory: string): Kernel => {
       }
       failures.push(...links.failures, ...(await applyEntries(namespace, plan)));
     }
+    if (before) failures.push(...(await reclaimProxies(namespace, before, plan)));
     if (!before || !isSame('dnsmasq') || !(await findDnsmasq(namespace, folder)))
       await applyDnsmasq(namespace, folder, plan.dnsmasq);
     if (failures.length === 0) applied.set(plan.name, { pid: namespace.pid, plan });
