@@ -10,12 +10,13 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { open, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { probeUidRange, runAs } from '../../../base/unprivileged.ts';
 import type { Runtime } from '../../../runtime/ports.ts';
 import { programTimeoutMs } from '../limits.ts';
 import { machineFiles } from '../machine-folder.ts';
 import { runProgram } from '../program.ts';
 import { createCgroups, type MachineSize } from './cgroup.ts';
-import { grantFiles, machineUid, probeUidRange, runAs } from './machine-user.ts';
+import { grantFiles, machineUid } from './machine-user.ts';
 
 interface Launch {
   readonly folder: string;

@@ -2,40 +2,8 @@
 import { randomInt } from 'node:crypto';
 import { chmod, chown, readdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { programTimeoutMs } from '../limits.ts';
+import type { UidRange } from '../../../base/unprivileged.ts';
 import { machineFiles } from '../machine-folder.ts';
-import { runProgram } from '../program.ts';
-
-export interface UidRange {
-  readonly first: number;
-  readonly last: number;
-}
-
-/**
- * The first range lies above those of accounts and containers, and is so large that agents which share a kernel can
- * draw from it at random. The second is for an agent in a container that maps only 65,536 ids.
- */
-const uidRanges: readonly UidRange[] = [
-  { first: 0x7000_0000, last: 0x7ffd_ffff },
-  { first: 40_000, last: 59_999 },
-];
-
-/** A command prefix that drops all privileges for good. */
-export const runAs = (uid: number, groups: readonly number[] = []): string[] => [
-  ...['setpriv', `--reuid=${uid}`, `--regid=${uid}`, '--no-new-privs', '--inh-caps=-all'],
-  groups.length > 0 ? `--groups=${groups.join(',')}` : '--clear-groups',
-];
-
-/** Undefined if this process cannot switch users. */
-export const probeUidRange = async (): Promise<UidRange | undefined> => {
-  for (const range of uidRanges) {
-    const { status } = await runProgram('env', [...runAs(range.last), 'true'], {
-      timeoutMs: programTimeoutMs,
-    });
-    if (status === 0) return range;
-  }
-  return undefined;
-};
 
 /** Undefined if the machine has no user of its own. */
 export const machineUid = async (folder: string): Promise<number | undefined> => {
