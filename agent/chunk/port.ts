@@ -57,6 +57,11 @@ export interface WriteOptions {
    * they are owed until `write` resolves, and stay where it dies between that and the caller's row.
    */
   readonly claim?: Claim | undefined;
+  /**
+   * The source yields whole chunks, and none of them may be cut short when buffers are scarce. Equal bytes then always
+   * give equal chunks.
+   */
+  readonly wholeChunks?: boolean;
   /** Of the bytes that came. */
   readonly digests: readonly DigestName[];
   /** Where it is kept encrypted. Reading it takes the same. */

@@ -29,6 +29,7 @@ export async function* cut(
   sizeBytes: number,
   signal: AbortSignal,
   { buffers, clock, timers }: CutWorld,
+  alwaysWaits = false,
 ): AsyncGenerator<Uint8Array, void> {
   let buffer: Uint8Array | undefined;
   let filled = 0;
@@ -55,7 +56,7 @@ export async function* cut(
     });
   const grow = async (old: Uint8Array, wishBytes: number): Promise<Uint8Array | undefined> => {
     const isQuick = waitedMs <= quickMs + (filled / quickBytesPerSecond) * 1_000;
-    const waits = isQuick || cutBytes >= impatientBytesMax;
+    const waits = alwaysWaits || isQuick || cutBytes >= impatientBytesMax;
     const longer = await buffers.grow(old, wishBytes, waits, signal).catch((thrown: unknown) => {
       throw signal.aborted ? abortReason(signal) : thrown;
     });

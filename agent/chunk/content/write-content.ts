@@ -120,7 +120,8 @@ export const contentWriter = ({
     const held = new Set<Uint8Array>();
     async function* pieces(): AsyncGenerator<Cut, void> {
       const world = { buffers: long, clock, timers };
-      for await (const bytes of cut(bounded(source, bytesMax), chunkBytesMax, stop.signal, world)) {
+      const cuts = cut(bounded(source, bytesMax), chunkBytesMax, stop.signal, world, options.wholeChunks);
+      for await (const bytes of cuts) {
         held.add(bytes);
         // The digest's and the sender's.
         const letGo = after(2, () => {
