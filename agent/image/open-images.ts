@@ -15,6 +15,7 @@ import { openRecords } from './records.ts';
 import * as file from './serve-file.ts';
 import * as images from './serve-images.ts';
 import { imageService } from './service.ts';
+import type { ImageSettings } from './settings.ts';
 import { openUploads } from './upload.ts';
 
 export interface ImageParts {
@@ -23,11 +24,6 @@ export interface ImageParts {
   readonly content: ContentStore;
   readonly journal: Journal;
   readonly http: ApiServer;
-}
-
-export interface ImageSettings {
-  /** Take bytes of another, harmless format than the declared one. Default false, as Glance's default. */
-  readonly lenientFormats?: boolean;
 }
 
 const handlers = {

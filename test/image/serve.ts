@@ -1,7 +1,8 @@
 /** An image service on fakes behind real HTTP, and requests to it. */
 import type { ExecutionContext } from 'ava';
-import { type ImageSettings, openImages } from '../../agent/image/open-images.ts';
+import { openImages } from '../../agent/image/open-images.ts';
 import type { Images } from '../../agent/image/port.ts';
+import type { ImageSettings } from '../../agent/image/settings.ts';
 import type { Tables } from '../../agent/table/port.ts';
 import { fakeContent } from '../fake/content.ts';
 import { fakeAuthenticate, fakeRuntime, startApi } from '../fake/http.ts';

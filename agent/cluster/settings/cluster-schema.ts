@@ -7,6 +7,7 @@
  * only read when the agent starts.
  */
 import { Type } from 'typebox';
+import { ImageSettings } from '../../image/settings.ts';
 
 /** Each needs a wildcard DNS record. */
 const domainsMax = 16;
@@ -65,6 +66,7 @@ export const ClusterSettings = Type.Object({
       description: 'Accept an image in another format than the declared one, if that format is harmless.',
     }),
   ),
+  ...ImageSettings.properties,
   encryptAtRest: Type.Optional(
     Type.Boolean({
       default: false,
