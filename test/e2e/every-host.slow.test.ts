@@ -112,8 +112,8 @@ test.serial(
 
     const second = await join2(token, 'second');
     t.is(second.status, errorTable.INVITE_REFUSED.exit);
-    t.regex(second.err, /^shoal: Cannot use invite \S+: host \S+ has used it\n$/);
-    t.true(await said(/"join refused".*has used it/));
+    t.regex(second.err, /^shoal: Cannot join with this invite: it is used up\. .*\n$/);
+    t.true(await said(/"join refused".*it is used up/));
 
     const brief = (await cloud.shoalOk('invite', '--expires', '1')).trim();
     await sleep(1_100);
