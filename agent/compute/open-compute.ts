@@ -2,12 +2,9 @@
 
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { computeRoutes } from '../../proto/rest/compute.ts';
-import type { Route } from '../../proto/rest/route.ts';
 import type { ContentStore } from '../chunk/port.ts';
 import type { Reconciler, Sagas } from '../flow/port.ts';
-import type { ApiServer, ErrorShape, Handler, Http } from '../http/port.ts';
-import { novaShape } from '../http/shape.ts';
+import type { Http } from '../http/port.ts';
 import type { Journal } from '../journal/port.ts';
 import type { Formats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
@@ -17,9 +14,7 @@ import type { Rpc } from '../peer/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { KeyValue } from '../store/key-value.ts';
 import type { LedKeys, Tables } from '../table/port.ts';
-import type { Context, Serve } from './api/context.ts';
-import { handlers } from './api/handlers.ts';
-import { microversionHeaders, oldest, readMicroversion } from './api/microversion.ts';
+import { serveRoutes } from './api/serve-routes.ts';
 import { openConsoles } from './console/consoles.ts';
 import { openFlavors } from './flavors.ts';
 import { openClaims, type Room } from './host/claims.ts';
@@ -40,7 +35,6 @@ import { createSaga } from './server/create-saga.ts';
 import { openCreateServer, openRecordings } from './server/create-server.ts';
 import { asObserved } from './server/host-status.ts';
 import { openInterfaces } from './server/interfaces.ts';
-import { asNovaError } from './server/server-ports.ts';
 import { statusOf } from './server/server-state.ts';
 import { openServers } from './server/servers.ts';
 import { startSweeper } from './server/sweeper.ts';
@@ -87,45 +81,6 @@ export interface Compute extends Pick<DiskSpace, 'promisedBytes'> {
   /** Machines run on. */
   stop(): Promise<void>;
 }
-
-const shape: ErrorShape = (error, request) => {
-  const answer = novaShape(error, request);
-  return { ...answer, headers: { ...microversionHeaders(oldest), ...answer.headers } };
-};
-
-/** Nova serves every call under /v2 too, for clients of its first years. */
-const underV2 = (route: Route): Route => ({
-  ...route,
-  name: `${route.name}V2`,
-  path: route.path.replace(/^\/v2\.1/, '/v2'),
-});
-
-const serveRoutes = (http: ApiServer, context: Context): void => {
-  http.shapeErrors('compute', shape);
-  const serve = (route: Route, handler: Serve): void => {
-    const served: Handler<Route> = async (request) => {
-      const version = readMicroversion(request.headers);
-      const answer = await handler(context, request, version).catch((thrown: unknown) => {
-        throw asNovaError(thrown);
-      });
-      return {
-        ...answer,
-        headers: {
-          ...microversionHeaders(version.text),
-          'X-Compute-Request-Id': request.requestId,
-          ...answer.headers,
-        },
-      };
-    };
-    http.serve(route, served);
-  };
-  for (const name of Object.keys(computeRoutes) as (keyof typeof computeRoutes)[]) {
-    const handler = handlers[name] as Serve;
-    const route: Route = computeRoutes[name];
-    serve(route, handler);
-    if (route.path.startsWith('/v2.1')) serve(underV2(route), handler);
-  }
-};
 
 export const openCompute = async (parts: ComputeParts, settings: ComputeSettings): Promise<Compute> => {
   const { runtime, rpc, members, journal, network } = parts;

@@ -14,6 +14,7 @@
  */
 
 import type { Registers, Rows, Tables } from '../table/port.ts';
+import type { MachineDescription } from './host/description.ts';
 import type { StoredImage } from './host/image-files.ts';
 
 export interface Flavor {
@@ -39,7 +40,7 @@ export interface KeyPair {
 }
 
 /** Nova's vm_state, as far as it occurs here. `unknown` is never stored: see `asObserved`. */
-export type VmState = 'building' | 'active' | 'stopped' | 'paused' | 'error' | 'unknown';
+export type VmState = 'building' | 'active' | 'stopped' | 'paused' | 'resized' | 'error' | 'unknown';
 
 /** Nova's task_state: what the keeper is about to do. Null: nothing, other requests may come. */
 export type TaskState =
@@ -51,6 +52,11 @@ export type TaskState =
   | 'rebooting_hard'
   | 'pausing'
   | 'unpausing'
+  | 'migrating'
+  | 'resize_migrating'
+  | 'resize_finish'
+  | 'resize_reverting'
+  | 'rebuild_spawning'
   | 'deleting';
 
 export interface Fault {
@@ -59,7 +65,7 @@ export interface Fault {
   readonly createdAtMs: number;
 }
 
-export interface Server {
+export interface Server extends MachineDescription<Flavor> {
   readonly id: string;
   readonly projectId: string;
   readonly userId: string;
@@ -71,6 +77,7 @@ export interface Server {
   readonly createdAtMs: number;
   readonly updatedAtMs: number;
   readonly launchedAtMs: number | null;
+  /** Its id is empty if the server boots from a volume. */
   readonly image: { readonly id: string; readonly name: string | null };
   /** As it was: a flavor that is deleted later does not change its servers. */
   readonly flavor: Flavor;

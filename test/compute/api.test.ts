@@ -124,7 +124,7 @@ test('api: versions as Nova lists them, v2.0 first, and /v2 serves the same', as
     ['v2.0', 'v2.1'],
   );
   const one = await host.call('GET', '/v2.1', { token: '' });
-  t.like(one.body.version as unknown as object, { id: 'v2.1', version: '2.2', min_version: '2.1' });
+  t.like(one.body.version as unknown as object, { id: 'v2.1', version: '2.93', min_version: '2.1' });
   t.like((await host.call('GET', '/v2/', { token: '' })).body.version as unknown as object, { id: 'v2.0' });
   t.is((await host.call('GET', '/v2/flavors')).status, 200);
 });
@@ -148,11 +148,11 @@ skipIf(test, lacking('python3-tempest'))(
       (await ask({ 'OpenStack-API-Version': 'volume 3.1, compute latest' })).headers.get(
         'openstack-api-version',
       ),
-      'compute 2.2',
+      'compute 2.93',
     );
-    const above = await ask({ 'X-OpenStack-Nova-API-Version': '2.90' });
+    const above = await ask({ 'X-OpenStack-Nova-API-Version': '2.94' });
     t.is(above.status, 406);
-    t.regex(above.text, /Version 2.90 is not supported by the API. Minimum is 2.1 and maximum is 2.2/);
+    t.regex(above.text, /Version 2.94 is not supported by the API. Minimum is 2.1 and maximum is 2.93/);
     t.is((await ask({ 'OpenStack-API-Version': 'compute two' })).status, 400);
   },
 );

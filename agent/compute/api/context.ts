@@ -1,7 +1,9 @@
 /** What the handlers of compute share. */
 
+import type { TSchema } from 'typebox';
 import { ShoalError } from '../../../proto/error.ts';
 import type { CreateServer } from '../../../proto/rest/compute/server.ts';
+import type { VersionRange } from '../../../proto/rest/compute/versions.ts';
 import type { Route } from '../../../proto/rest/route.ts';
 import {
   type ApiAnswer,
@@ -54,7 +56,24 @@ export const viewerOf = (context: Context, request: ApiRequest): Viewer => ({
 export const param = (request: ApiRequest, name: string): string => request.params[name] ?? '';
 
 /** One action on a server. `value` is what the body has under the action's name. */
-export type Act = (context: Context, request: ApiRequest, value: unknown) => Promise<ApiAnswer>;
+export type Act<Value = unknown> = (
+  context: Context,
+  request: ApiRequest,
+  value: Value,
+  version: Microversion,
+) => Promise<ApiAnswer>;
+
+/** An entry of the table in `serve-action.ts`. Outside its range of microversions the action answers 404. */
+export interface Action extends VersionRange {
+  readonly run: Act<never>;
+  /** Of the value under the action's name. Absent: any value. */
+  readonly body?: TSchema;
+  readonly isAdminOnly?: boolean;
+  /** Members may do it to a locked server. Admins may do everything. */
+  readonly ignoresLock?: boolean;
+  /** Its name in `os-instance-actions`. Absent: it is not listed there. */
+  readonly listedAs?: string;
+}
 
 export const textArgument = (value: unknown, name: string): string => {
   const text = (value as Record<string, unknown> | null)?.[name];

@@ -1,11 +1,13 @@
 /** `POST /servers/ID/action`: one key names what to do. */
 
 import { ShoalError } from '../../../proto/error.ts';
+import { isServedAt } from '../../../proto/rest/compute/versions.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { textOf } from '../../base/text.ts';
-import { principalOf } from '../../http/port.ts';
+import { isAdmin, principalOf } from '../../http/port.ts';
 import type { RequestName } from '../server/server-state.ts';
-import { type Act, param, record, type Serve } from './context.ts';
+import { type Act, type Action, param, record, type Serve } from './context.ts';
+import { checkBody } from './microversion.ts';
 import { getRemoteConsole } from './serve-consoles.ts';
 import { addFloatingIp, removeFloatingIp } from './serve-floating-ips.ts';
 import { addSecurityGroup, removeSecurityGroup } from './serve-security-groups.ts';
@@ -19,11 +21,11 @@ const request =
     return { status: 202 };
   };
 
-const reboot: Act = (context, call, value) => {
+const reboot: Act = (context, call, value, version) => {
   const type = textOf((value as { type?: unknown } | null)?.type ?? '').toUpperCase();
   if (type !== 'SOFT' && type !== 'HARD')
     throw new ShoalError('BAD_REQUEST', "Argument 'type' for reboot is not HARD or SOFT");
-  return request(type === 'SOFT' ? 'rebootSoft' : 'rebootHard')(context, call, value);
+  return request(type === 'SOFT' ? 'rebootSoft' : 'rebootHard')(context, call, value, version);
 };
 
 const lastLines = (text: string, count: number): string => {
@@ -48,19 +50,19 @@ const getConsole: Act = async (context, call, value) => {
   return { status: 200, body: { output: lastLines(output, lines) } };
 };
 
-const actions: Readonly<Record<string, Act>> = {
-  'os-start': request('start'),
-  'os-stop': request('stop'),
-  reboot,
-  addFloatingIp,
-  removeFloatingIp,
-  addSecurityGroup,
-  removeSecurityGroup,
-  pause: request('pause'),
-  unpause: request('unpause'),
-  'os-getConsoleOutput': getConsole,
-  'os-getVNCConsole': getRemoteConsole('vnc'),
-  'os-getSerialConsole': getRemoteConsole('serial'),
+const actions: Readonly<Record<string, Action>> = {
+  'os-start': { run: request('start'), listedAs: 'start' },
+  'os-stop': { run: request('stop'), listedAs: 'stop' },
+  reboot: { run: reboot, listedAs: 'reboot' },
+  pause: { run: request('pause'), listedAs: 'pause' },
+  unpause: { run: request('unpause'), listedAs: 'unpause' },
+  addFloatingIp: { run: addFloatingIp, until: 43, ignoresLock: true },
+  removeFloatingIp: { run: removeFloatingIp, until: 43, ignoresLock: true },
+  addSecurityGroup: { run: addSecurityGroup, ignoresLock: true },
+  removeSecurityGroup: { run: removeSecurityGroup, ignoresLock: true },
+  'os-getConsoleOutput': { run: getConsole, ignoresLock: true },
+  'os-getVNCConsole': { run: getRemoteConsole('vnc'), until: 5, ignoresLock: true },
+  'os-getSerialConsole': { run: getRemoteConsole('serial'), until: 5, ignoresLock: true },
 };
 
 /** Nova's other actions: known, and not served yet. */
@@ -72,13 +74,18 @@ const unserved: ReadonlySet<string> = new Set(
   unlock unrescue unshelve`.split(/\s+/),
 );
 
-export const actOnServer: Serve<(typeof computeRoutes)['actOnServer']> = async (context, call) => {
+export const actOnServer: Serve<(typeof computeRoutes)['actOnServer']> = async (context, call, version) => {
   const [entry] = Object.entries(call.body);
   const [name = '', value] = entry ?? [];
-  const act = Object.hasOwn(actions, name) ? actions[name] : undefined;
-  if (act) return act(context, call, value);
-  // Whose server it is comes before what may be done with it.
-  await context.servers.show(principalOf(call), param(call, 'serverId'));
-  if (unserved.has(name)) throw new ShoalError('NOT_IMPLEMENTED', `The action ${name} is not served yet`);
-  throw new ShoalError('BAD_REQUEST', `There is no such action: ${name}`);
+  const action = Object.hasOwn(actions, name) ? actions[name] : undefined;
+  if (!action && !unserved.has(name)) throw new ShoalError('BAD_REQUEST', `There is no such action: ${name}`);
+  if (action && !isServedAt(action, version.minor))
+    throw new ShoalError('NOT_FOUND', `The action ${name} does not exist in API version ${version.text}`);
+  if (action?.body) checkBody(action.body, value, version, `the action ${name}`);
+  const principal = principalOf(call);
+  await context.servers.show(principal, param(call, 'serverId'));
+  if (!action) throw new ShoalError('NOT_IMPLEMENTED', `The action ${name} is not supported`);
+  if (action.isAdminOnly && !isAdmin(principal))
+    throw new ShoalError('FORBIDDEN', `Policy doesn't allow the action ${name} to be performed.`);
+  return action.run(context, call, value as never, version);
 };

@@ -49,6 +49,7 @@ export const applyRequest = (server: Server, name: RequestName, nowMs: number): 
   if (!request.from.includes(server.vmState)) throw refuse('vm_state', server.vmState);
   if (server.taskState !== null && !request.over?.includes(server.taskState))
     throw refuse('task_state', server.taskState);
+  if (server.move) throw refuse('task_state', 'migrating');
   if (server.host === null) throw new ShoalError('CONFLICT', `Instance ${server.id} is not ready`);
   return { ...server, wanted: request.wanted, taskState: request.task, updatedAtMs: nowMs };
 };
@@ -58,15 +59,26 @@ export const applyDelete = (server: Server, nowMs: number): Server =>
     ? server
     : { ...server, wanted: 'deleted', taskState: 'deleting', updatedAtMs: nowMs };
 
+const statusByTask: Partial<Record<TaskState, string>> = {
+  migrating: 'MIGRATING',
+  resize_migrating: 'RESIZE',
+  resize_finish: 'RESIZE',
+  resize_reverting: 'REVERT_RESIZE',
+  rebuild_spawning: 'REBUILD',
+};
+
 /** Nova's status for the API. */
 export const statusOf = ({ vmState, taskState }: Pick<Server, 'vmState' | 'taskState'>): string => {
   if (taskState === 'rebooting' && vmState === 'active') return 'REBOOT';
   if (taskState === 'rebooting_hard' && vmState !== 'error') return 'HARD_REBOOT';
+  const ofTask = taskState && statusByTask[taskState];
+  if (ofTask) return ofTask;
   return {
     building: 'BUILD',
     active: 'ACTIVE',
     stopped: 'SHUTOFF',
     paused: 'PAUSED',
+    resized: 'VERIFY_RESIZE',
     error: 'ERROR',
     unknown: 'UNKNOWN',
   }[vmState];
@@ -74,7 +86,7 @@ export const statusOf = ({ vmState, taskState }: Pick<Server, 'vmState' | 'taskS
 
 /** Nova's power states: 0 none, 1 running, 3 paused, 4 shut down. */
 export const powerStateOf = ({ vmState }: Pick<Server, 'vmState'>): number =>
-  ({ building: 0, active: 1, stopped: 4, paused: 3, error: 0, unknown: 0 })[vmState];
+  ({ building: 0, active: 1, stopped: 4, paused: 3, resized: 1, error: 0, unknown: 0 })[vmState];
 
 export const failed = (server: Server, message: string, nowMs: number, code = 500): Server => ({
   ...server,

@@ -2,11 +2,15 @@
 import { type TSchema, Type } from 'typebox';
 import { KiB } from '../../units.ts';
 import { type Route, route } from '../route.ts';
+import type { VersionRange } from './versions.ts';
 
 /** Nova's own bound on a request (`osapi_max_request_body_size`). */
 const bodyBytesMax = 112 * KiB;
 
-export const computeRoute = <const R extends Omit<Route, 'api'>>(definition: R) =>
+/** Outside its range of microversions a route answers 404. */
+export type ComputeRoute = Route & VersionRange;
+
+export const computeRoute = <const R extends Omit<ComputeRoute, 'api'>>(definition: R) =>
   route({ api: 'compute', bodyBytesMax, ...definition });
 
 export const Strict = { additionalProperties: false } as const;

@@ -1,0 +1,65 @@
+/** Registers Compute's routes, and does what all of them share: microversions, the URL forms and Nova's errors. */
+import { Type } from 'typebox';
+import { ShoalError } from '../../../proto/error.ts';
+import type { ComputeRoute } from '../../../proto/rest/compute/schema.ts';
+import { isServedAt } from '../../../proto/rest/compute/versions.ts';
+import { computeRoutes } from '../../../proto/rest/compute.ts';
+import type { Route } from '../../../proto/rest/route.ts';
+import type { ApiAnswer, ApiRequest, ApiServer, Handler } from '../../http/port.ts';
+import { novaShape } from '../../http/shape.ts';
+import { asNovaError } from '../server/server-ports.ts';
+import type { Context, Serve } from './context.ts';
+import { handlers } from './handlers.ts';
+import { checkBody, microversionHeaders, readMicroversion } from './microversion.ts';
+
+/** Nova also serves every call under /v2, and with the project's id after the version. */
+const pathsOf = (path: string): string[] => {
+  if (!path.startsWith('/v2.1')) return [path];
+  const rest = path.slice('/v2.1'.length);
+  const prefixes = rest === '' ? ['/v2.1', '/v2'] : ['/v2.1', '/v2', '/v2.1/:urlProject', '/v2/:urlProject'];
+  return prefixes.map((prefix) => `${prefix}${rest}`);
+};
+
+const checkUrlProject = ({ params: { urlProject }, principal, path }: ApiRequest): void => {
+  const own = principal?.scope.kind === 'project' ? principal.scope.id : undefined;
+  if (urlProject === undefined || urlProject === own) return;
+  if (!/^[0-9a-f-]+$/.test(urlProject)) throw new ShoalError('NOT_FOUND', `There is no such path: ${path}`);
+  throw new ShoalError(
+    'BAD_REQUEST',
+    `Malformed request URL: it names the project ${urlProject}, but the token is for ${own ?? 'no project'}`,
+  );
+};
+
+const handlerOf =
+  (context: Context, route: ComputeRoute, serve: Serve): Handler<Route> =>
+  async (request) => {
+    const version = readMicroversion(request.headers);
+    let answer: ApiAnswer;
+    try {
+      if (!isServedAt(route, version.minor))
+        throw new ShoalError('NOT_FOUND', `This call does not exist in API version ${version.text}`);
+      checkUrlProject(request);
+      if (route.body) checkBody(route.body, request.body ?? null, version);
+      answer = await serve(context, request, version);
+    } catch (thrown) {
+      const error = asNovaError(thrown);
+      // The HTTP layer logs server errors. A client's error is answered here, in the version that it asked for.
+      if (!(error instanceof ShoalError) || error.status >= 499) throw error;
+      answer = novaShape(error, request);
+    }
+    const headers = { ...microversionHeaders(version.text), 'X-Compute-Request-Id': request.requestId };
+    return { ...answer, headers: { ...headers, ...answer.headers } };
+  };
+
+/** The schema of a body depends on the microversion, so the HTTP layer only parses it. */
+const anyJson = Type.Unknown();
+
+export const serveRoutes = (http: ApiServer, context: Context): void => {
+  http.shapeErrors('compute', novaShape);
+  for (const name of Object.keys(computeRoutes) as (keyof typeof computeRoutes)[]) {
+    const route: ComputeRoute = computeRoutes[name];
+    const handler = handlerOf(context, route, handlers[name] as Serve);
+    for (const path of pathsOf(route.path))
+      http.serve<Route>({ ...route, path, ...(route.body && { body: anyJson }) }, handler);
+  }
+};
