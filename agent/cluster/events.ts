@@ -1,5 +1,7 @@
 /** The journal as the operator API pages through it: an opaque cursor, and a long poll for what comes next. */
+import { gunzipSync, gzipSync } from 'node:zlib';
 import { ShoalError } from '../../proto/error.ts';
+import { KiB, MiB } from '../../proto/units.ts';
 import type { ApiAnswer, ApiRequest } from '../http/port.ts';
 import type { Journal, JournalCursor } from '../journal/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
@@ -10,12 +12,19 @@ export interface EventsOf {
   readonly runtime: Runtime;
 }
 
-const encodeCursor = (cursor: JournalCursor): string =>
-  Buffer.from(JSON.stringify(cursor)).toString('base64url');
+/** A cursor names several logs of each host. A long one is compressed, so that it fits into a request line. */
+const plainCursorBytesMax = 4 * KiB;
+
+const encodeCursor = (cursor: JournalCursor): string => {
+  const json = Buffer.from(JSON.stringify(cursor));
+  return (json.length > plainCursorBytesMax ? gzipSync(json) : json).toString('base64url');
+};
 
 const decodeCursor = (text: string): JournalCursor => {
   try {
-    const cursor: unknown = JSON.parse(Buffer.from(text, 'base64url').toString());
+    const bytes = Buffer.from(text, 'base64url');
+    const json = bytes.indexOf('{') === 0 ? bytes : gunzipSync(bytes, { maxOutputLength: MiB });
+    const cursor: unknown = JSON.parse(json.toString());
     if (
       typeof cursor === 'object' &&
       cursor !== null &&

@@ -93,7 +93,11 @@ export const openCore = async (node: Node): Promise<Core> => {
   );
   closing('chunks', () => chunks.stop());
 
-  const place = { directory, clusterId: cluster.clusterId as ClusterId };
+  const place = {
+    directory,
+    clusterId: cluster.clusterId as ClusterId,
+    retentionDays: () => node.settings.current().journalRetentionDays,
+  };
   const journal = await openJournal({ runtime, key, rpc, roster, discovery: peer.discovery }, place);
   closing('journal', () => journal.stop());
   // Each change once: by the host that signed it.

@@ -27,8 +27,10 @@ export const eventBytesMax = 16 * KiB;
 export const unpackedBytesMax = 4 * (blockBytesMax + eventBytesMax);
 /** One page of events. */
 export const readEventsMax = 1_000;
-/** Logs held here: each host has one for every data directory it ever had. Beyond it no new ones are fetched. */
-export const logsMax = 512;
+/** Logs held here: up to four for each of 512 hosts (see retention.ts). Beyond it no new ones are fetched. */
+export const logsMax = 2_048;
+/** The default of the setting `journalRetentionDays`. */
+export const retentionDaysDefault = 90;
 /** Of one host: so many times it has lost its disk below a kept key. A host that makes logs up harms itself. */
 export const logsPerHostMax = 16;
 /** How often a neighbour is asked which logs there are. */

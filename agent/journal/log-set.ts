@@ -20,6 +20,8 @@ import type { HostKey } from '../peer/host-key.ts';
 import type { Clock, Log } from '../runtime/ports.ts';
 import { logsMax, logsPerHostMax } from './limits.ts';
 import { type HostLog, isLogName, logId, openLog, signLogName } from './log.ts';
+import { readNewest } from './merge.ts';
+import { isDueForRotation, isExpired, type Retention } from './retention.ts';
 
 export interface LogSet {
   list(): readonly HostLog[];
@@ -27,8 +29,17 @@ export interface LogSet {
   own(): HostLog;
   /** Opens those that are not held yet and that their hosts have signed, up to `logsMax`, `logsPerHostMax` of each. */
   adopt(names: readonly LogName[]): Promise<void>;
+  /** Starts a new own log when it is time, deletes the logs past their retention and frees their space. */
+  expire(isOnRoster: (host: string) => boolean): Promise<void>;
   close(): Promise<void>;
 }
+
+/** Makes RocksDB rewrite all its files, those of large values included. Otherwise deleted data may stay for long. */
+const fullCompaction = {
+  blobGarbageCollectionPolicy: 1,
+  blobGarbageCollectionAgeCutoff: 1,
+  bottommostLevelCompaction: 2,
+};
 
 export const checkLogNames = checker('journal logs', LogNames);
 
@@ -42,7 +53,7 @@ export const openLogSet = async (
     /** Others should hear which logs there are now. */
     readonly changed: () => void;
   },
-  settings: { readonly directory: string; readonly clusterId: ClusterId },
+  settings: { readonly directory: string; readonly clusterId: ClusterId; retention(): Retention },
 ): Promise<LogSet> => {
   const { clock, key, log } = world;
   const { clusterId, directory } = settings;
@@ -58,7 +69,8 @@ export const openLogSet = async (
 
   const newName = (): LogName => signLogName(key, clusterId, Math.floor(clock.wallMs()));
   const isTrue = (name: LogName): boolean => isLogName(clusterId, name);
-  const names = (): LogName[] => [...logs.values()].map((one) => one.name);
+  const names = (): LogName[] =>
+    [own, ...logs.values().filter(({ id }) => id !== own.id)].map(({ name }) => name);
   const writeNames = (all: readonly LogName[]): Promise<void> =>
     writeFileAtomic(namesPath, JSON.stringify(all));
 
@@ -72,18 +84,39 @@ export const openLogSet = async (
     return opened;
   };
 
+  const rotate = async (): Promise<void> => {
+    const next = newName();
+    await writeNames([next, ...names()]);
+    own = await open(next, true);
+    world.changed();
+  };
+
+  /** The caller rewrites `logs.json` afterwards. After a crash the name opens an empty log, which expires again. */
+  const remove = async ({ id, core }: HostLog): Promise<void> => {
+    const { core: pointer } = core.core.storage;
+    // `deleteCore` only deletes the blocks of named sessions, so the log's own blocks get a name first.
+    const naming = core.core.storage.write();
+    naming.setSessions([{ name: 'expired', dataPointer: pointer.dataPointer }]);
+    await naming.flush();
+    logs.delete(id);
+    await core.close();
+    await storage.deleteCore(pointer);
+  };
+
+  /** A removed host starts no further log, so its logs go by the time of their last event. */
+  const isAbandoned = async (one: HostLog, { nowMs, keepMs }: Retention): Promise<boolean> => {
+    const [last] = (await readNewest([one], 1)).records;
+    return nowMs - (last?.atMs ?? one.name.epoch) > keepMs;
+  };
+
   /** hypercore closes a log with two versions; what is held stays readable, and our own goes on under a new name. */
   const contradicted = (name: LogName, isOwn: boolean): Promise<void> =>
     changes
       .run(async () => {
-        if (closed) return;
+        if (closed || !logs.has(logId(name))) return;
         await logs.get(logId(name))?.core.close();
         await open(name, false, true);
-        if (!isOwn) return;
-        const next = newName();
-        await writeNames([next, ...names()]);
-        own = await open(next, true);
-        world.changed();
+        if (isOwn) await rotate();
       })
       .catch((thrown) => log.error('contradicted log not reopened', { host: name.host, error: thrown }));
 
@@ -137,8 +170,10 @@ export const openLogSet = async (
       changes.run(async () => {
         const held = new Map<string, number>();
         for (const { name } of logs.values()) held.set(name.host, (held.get(name.host) ?? 0) + 1);
-        const fresh = wanted
-          .filter((name) => !logs.has(logId(name)) && isTrue(name))
+        const unknown = wanted.filter((name) => !logs.has(logId(name)) && isTrue(name));
+        const all = [...names(), ...unknown];
+        const fresh = unknown
+          .filter((name) => !isExpired(name, all, settings.retention()))
           .filter(({ host }) => {
             const count = (held.get(host) ?? 0) + 1;
             held.set(host, count);
@@ -148,6 +183,22 @@ export const openLogSet = async (
         if (fresh.length === 0 || closed) return;
         await writeNames([...names(), ...fresh]);
         for (const name of fresh) await open(name, false);
+      }),
+    expire: (isOnRoster) =>
+      changes.run(async () => {
+        if (closed) return;
+        const retention = settings.retention();
+        if (own.length() > 0 && isDueForRotation(own.name, retention)) await rotate();
+        const all = names();
+        for (const one of [...logs.values()].filter(({ id }) => id !== own.id))
+          if (
+            isExpired(one.name, all, retention) ||
+            (!isOnRoster(one.name.host) && (await isAbandoned(one, retention)))
+          )
+            await remove(one);
+        if (logs.size === all.length) return;
+        await writeNames(names());
+        await storage.compact(fullCompaction);
       }),
     close: () =>
       changes.run(async () => {

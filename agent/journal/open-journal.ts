@@ -11,12 +11,13 @@ import type { SwarmConnection } from 'hyperswarm';
 import { ShoalError } from '../../proto/error.ts';
 import type { ClusterId, HostId } from '../../proto/ids.ts';
 import type { LogName } from '../../proto/message/journal.ts';
+import { dayMs } from '../../proto/units.ts';
 import type { Discovery } from '../peer/discovery/discovery.ts';
 import type { HostKey } from '../peer/host-key.ts';
 import type { Rpc } from '../peer/port.ts';
 import type { Roster } from '../peer/roster/roster.ts';
 import type { Runtime } from '../runtime/ports.ts';
-import { connectionFarewellMs, exchangeMs, readEventsMax } from './limits.ts';
+import { connectionFarewellMs, exchangeMs, readEventsMax, retentionDaysDefault } from './limits.ts';
 import { checkLogNames, openLogSet } from './log-set.ts';
 import { readAfter, readNewest } from './merge.ts';
 import type { Journal } from './port.ts';
@@ -25,6 +26,8 @@ import { journalWriter } from './writer.ts';
 export interface OpenJournal extends Journal {
   /** Resolves when everything appended so far is on disk. */
   flush(): Promise<void>;
+  /** Deletes the events past their retention. It also runs by itself. */
+  expire(): Promise<void>;
   stop(): Promise<void>;
 }
 
@@ -38,7 +41,12 @@ export const openJournal = async (
     /** Absent: the journal is kept here only. */
     readonly discovery: Discovery | undefined;
   },
-  settings: { readonly directory: string; readonly clusterId: ClusterId },
+  settings: {
+    readonly directory: string;
+    readonly clusterId: ClusterId;
+    /** 0 keeps everything. */
+    readonly retentionDays?: () => number | undefined;
+  },
 ): Promise<OpenJournal> => {
   const { discovery, key, roster, rpc } = world;
   const { chance, clock, timers } = world.runtime;
@@ -59,7 +67,14 @@ export const openJournal = async (
         for (const hostId of connections.values()) exchange(hostId);
       },
     },
-    { directory: join(settings.directory, 'journal'), clusterId: settings.clusterId },
+    {
+      directory: join(settings.directory, 'journal'),
+      clusterId: settings.clusterId,
+      retention: () => ({
+        nowMs: clock.wallMs(),
+        keepMs: (settings.retentionDays?.() ?? retentionDaysDefault) * dayMs || Number.POSITIVE_INFINITY,
+      }),
+    },
   );
   const writer = journalWriter({ log, timers, append: (blocks) => logs.own().core.append(blocks) });
 
@@ -106,10 +121,26 @@ export const openJournal = async (
       }
   };
 
+  const expire = (): Promise<void> => logs.expire((host) => roster.has(host as HostId));
+
+  const read: Journal['read'] = async ({ after, limit }) => {
+    if (!Number.isInteger(limit) || limit < 1 || limit > readEventsMax)
+      throw new ShoalError('BAD_REQUEST', `Cannot read ${limit} events: ask for 1 to ${readEventsMax}`);
+    const held = logs.list();
+    try {
+      return await (after ? readAfter(held, after, limit) : readNewest(held, limit));
+    } catch (thrown) {
+      if (held.every((one) => logs.list().includes(one))) throw thrown;
+      // A log expired while it was read.
+      return read({ limit, ...(after && { after }) });
+    }
+  };
+
   let stopTimer: () => void = () => {};
   const again = (): void => {
     stopTimer = timers.after(exchangeMs * (0.5 + chance.random()), () => {
       checkForks();
+      expire().catch((error) => log.error('old journal events not deleted', { error }));
       const hosts = [...connections.values()];
       const hostId = hosts[Math.floor(chance.random() * hosts.length)];
       if (hostId) exchange(hostId);
@@ -120,11 +151,8 @@ export const openJournal = async (
 
   return {
     append: (event) => writer.push({ ...event, atMs: clock.wallMs() }),
-    async read({ after, limit }) {
-      if (!Number.isInteger(limit) || limit < 1 || limit > readEventsMax)
-        throw new ShoalError('BAD_REQUEST', `Cannot read ${limit} events: ask for 1 to ${readEventsMax}`);
-      return after ? readAfter(logs.list(), after, limit) : readNewest(logs.list(), limit);
-    },
+    read,
+    expire,
     flush: writer.flush,
     async stop() {
       stopTimer();

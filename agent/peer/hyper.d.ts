@@ -105,12 +105,26 @@ declare module 'hypercore' {
     readonly remoteFork: number;
     readonly remoteLength: number;
   }
+  /** Where a core's data is in its storage. */
+  interface CorePointer {
+    readonly dataPointer: number;
+  }
   /** RocksDB that any number of cores share. */
   export interface CoreStorage {
+    deleteCore(pointer: CorePointer): Promise<void>;
+    /** The options are those of rocksdb-native's `compactRange`. */
+    compact(options: Readonly<Record<string, number>>): Promise<void>;
     close(): Promise<void>;
   }
   /** A core without sessions; sessions of it leave the storage open when they close. */
   export interface Core {
+    readonly storage: {
+      readonly core: CorePointer;
+      write(): {
+        setSessions(sessions: readonly { readonly name: string; readonly dataPointer: number }[]): void;
+        flush(): Promise<unknown>;
+      };
+    };
     ready(): Promise<void>;
   }
   interface CoreOptions {
@@ -132,6 +146,7 @@ declare module 'hypercore' {
       stream: Duplex,
       options: { readonly ondiscoverykey: (discoveryKey: Uint8Array) => void | Promise<void> },
     ): Duplex;
+    readonly core: Core;
     readonly key: Uint8Array;
     readonly length: number;
     readonly fork: number;
