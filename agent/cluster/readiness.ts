@@ -11,7 +11,7 @@ export interface ReadinessParts {
   isReady(): boolean;
 }
 
-const partitionsWithQuorum = ({ members, ring }: ReadinessParts): number =>
+export const partitionsWithQuorum = ({ members, ring }: ReadinessParts): number =>
   Array.from({ length: ring.partitionCount }, (_, partition) => ring.ownerSets(partition)).filter((sets) =>
     sets.every(({ owners, quorum }) => owners.filter((host) => members.isReachable(host)).length >= quorum),
   ).length;

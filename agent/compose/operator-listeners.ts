@@ -4,6 +4,7 @@ import { serveReadiness } from '../cluster/readiness.ts';
 import type { Http } from '../http/port.ts';
 import { serveAdminCredentials } from './admin-credentials.ts';
 import type { Core } from './core.ts';
+import { openMetrics } from './metrics.ts';
 import { openOperatorApi } from './operator-api.ts';
 import type { Services } from './services.ts';
 
@@ -24,6 +25,7 @@ export const openOperatorListeners = (
   };
   openOperatorApi(core, { ...services, http: both }, isReady);
   serveReadiness(http, { ...core, isReady });
+  openMetrics(core, services, isReady);
   serveAdminCredentials(core, socket, identity.adminAccess);
   return socket;
 };

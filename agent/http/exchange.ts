@@ -6,11 +6,12 @@
  *                 what is thrown becomes an answer in the API's own words
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { asShoalError, ShoalError } from '../../proto/error.ts';
+import { asShoalError, type ErrorCode, ShoalError } from '../../proto/error.ts';
 import { newRequestId, newTransactionId, type RequestId } from '../../proto/ids.ts';
 import { type ApiName, apiPrefix } from '../../proto/rest/route.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { type OpenAnswer, openAnswer, sendAnswer } from './answer.ts';
+import { type Answered, answers } from './answers.ts';
 import { type Body, drainBody, RequestBody } from './body.ts';
 import { Head } from './head.ts';
 import { retryAfterSeconds } from './limits.ts';
@@ -42,6 +43,8 @@ export interface Desk {
   readonly requestsMax: number;
   /** On every answer besides its own. Default those of OpenStack. */
   readonly standardHeaders?: StandardHeaders;
+  /** What metrics call the requests outside the APIs. Default `other`. */
+  readonly name?: string;
 }
 
 const hostPattern = /^[\w.-]+(:\d{1,5})?$|^\[[\da-fA-F:.]+\](:\d{1,5})?$/;
@@ -192,15 +195,25 @@ export const exchanger = (desk: Desk) => {
     const standard = standardHeaders(api, exchange.requestId);
     const prepare = (answer: ApiAnswer, status: number) =>
       openAnswer(answer.body, status, new Head().setAll(standard).setAll(answer.headers), isHead);
+    const startMs = desk.runtime.clock.monotonicMs();
     let ready: OpenAnswer;
+    let error: ErrorCode | undefined;
     try {
       admit();
       const { answer, status } = await work(exchange);
       ready = await prepare(answer, answer.status ?? status);
     } catch (thrown) {
+      error = asShoalError(thrown).code;
       const answer = fail(desk, api, exchange, thrown);
       ready = await prepare(answer, answer.status ?? 500);
     }
+    answers.publish({
+      api: api ?? desk.name ?? 'other',
+      method: raw.method ?? '',
+      status: ready.status,
+      error,
+      durationMs: desk.runtime.clock.monotonicMs() - startMs,
+    } satisfies Answered);
     // A client that was not told to go on may send its body or not: the connection cannot be used again.
     if (body.expecting) ready.head.set('Connection', 'close');
     const { unread } = body;

@@ -34,6 +34,7 @@ export const openListener = (
     runtime: { ...runtime, log },
     shapeOf: () => settings.shape,
     authenticate: () => undefined,
+    name: settings.part,
     requestsMax,
     standardHeaders: settings.standardHeaders,
   });

@@ -45,6 +45,7 @@ export const buildDeb = (file?: string): string => {
   renameSync(join(home, 'LICENSE'), join(root, 'usr/share/doc/shoal/copyright'));
   symlinkSync('../lib/shoal/dist/cli/packaging/shoal', join(root, 'usr/bin/shoal'));
   cpSync(join(import.meta.dirname, 'systemd'), join(root, 'lib/systemd/system'), { recursive: true });
+  cpSync(join(import.meta.dirname, 'prometheus'), join(root, 'usr/share/shoal'), { recursive: true });
   cpSync(join(import.meta.dirname, 'debian'), join(root, 'DEBIAN'), { recursive: true });
 
   const architecture = output('dpkg', '--print-architecture');

@@ -73,6 +73,22 @@ export const ClusterSettings = Type.Object({
       description: 'Encrypt all new objects, with a key per project. Existing objects stay as they are.',
     }),
   ),
+  metricsSecret: Type.Optional(
+    Type.String({
+      minLength: 16,
+      maxLength: 256,
+      pattern: '^[!-~]+$',
+      writeOnly: true,
+      description: 'Bearer token with which Prometheus reads `/metrics`: 16 to 256 characters, no spaces.',
+    }),
+  ),
+  journalRetentionDays: Type.Optional(
+    Type.Number({
+      minimum: 0,
+      default: 90,
+      description: 'How long the audit journal keeps an event, at least. 0 keeps it for ever.',
+    }),
+  ),
   s3Domains: Type.Optional(
     Type.Array(Type.String(), {
       maxItems: domainsMax,

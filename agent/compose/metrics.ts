@@ -1,0 +1,35 @@
+/** Connects the metrics to the modules that they describe. */
+import { serveMetrics } from '../cluster/metrics/serve-metrics.ts';
+import { partitionsWithQuorum, whyNotReady } from '../cluster/readiness.ts';
+import type { Core } from './core.ts';
+import type { Services } from './services.ts';
+import { stateOf } from './state.ts';
+import { version } from './version.ts';
+
+export const openMetrics = (
+  core: Core,
+  { http, identity, compute }: Services,
+  isReady: () => boolean,
+): void => {
+  const { members, ring, chunks, settings } = core;
+  const directories = [core.directory, ...core.chunkDirectories];
+  const state = stateOf({ ...core, clock: core.runtime.clock, directories });
+  const readiness = { members, ring, isReady };
+  const stop = serveMetrics({
+    http,
+    authenticate: identity.authenticate,
+    scrapeSecret: () => settings.current().metricsSecret,
+    snapshot: () => ({
+      version,
+      members,
+      directories,
+      isReady: whyNotReady(readiness) === undefined,
+      layout: ring.describe(),
+      partitionsWithoutQuorum: ring.newest === 0 ? 0 : ring.partitionCount - partitionsWithQuorum(readiness),
+      state: state(),
+      chunks: chunks.status(),
+      compute: compute.vitals(),
+    }),
+  });
+  core.closing('metrics', stop);
+};
