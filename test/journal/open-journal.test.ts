@@ -63,7 +63,7 @@ test('journal: a host that makes up logs, of others or of its own without end, f
   const clusterId = honest.peer.cluster.clusterId as ClusterId;
   const tell = async (names: readonly LogName[]): Promise<readonly LogName[]> =>
     (await liar.peer.rpc.request(honest.peer.self, 'journal.logs', names)) as LogName[];
-  const made = Array.from({ length: 3 * logsPerHostMax }, (_, epoch) => epoch);
+  const made = Array.from({ length: 3 * logsPerHostMax }, (_, at) => Date.now() + at);
   const ofHost = (names: readonly LogName[], host: TestHost): number =>
     names.filter((name) => name.host === host.peer.self).length;
   const forged = made.map((epoch) => ({

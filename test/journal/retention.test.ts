@@ -97,12 +97,12 @@ test('retention: the number of logs is bounded, and 0 keeps everything', async (
 test('retention: the log of a removed host goes once its last event is old', async (t) => {
   const { hosts } = await startCluster(t, 2, { discovery });
   const time = { day: 0, keep: 10 };
-  let removed;
-  const roster = { ...hosts[0].peer.roster, has: (host) => host !== removed };
+  const removed = new Set();
+  const roster = { ...hosts[0].peer.roster, has: (host) => !removed.has(host) };
   const journal = await journalOf(t, hosts[0], time, roster);
   await write(await journalOf(t, hosts[1], time), 'farewell');
   await shows(journal, 'farewell');
-  removed = hosts[1].peer.self;
+  removed.add(hosts[1].peer.self);
   time.day = 9;
   await journal.expire();
   t.deepEqual(await targets(journal), ['farewell']);
