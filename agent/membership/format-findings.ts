@@ -1,4 +1,5 @@
 import { parseHostVersion } from '../../proto/format.ts';
+import { notUpgradedYet } from '../../proto/rest/cluster/upkeep.ts';
 import type { Member } from './port.ts';
 
 /** Health findings for a cluster whose hosts read different formats. */
@@ -13,7 +14,7 @@ export const formatFindings = (members: readonly Member[]): string[] => {
     .map(({ name, reads }) =>
       reads < inUse
         ? `Host ${name} is shut out: it reads format ${reads} and the cluster uses format ${inUse}. Upgrade or remove it`
-        : `Host ${name} is not upgraded yet: features of format ${newest} stay off until it is upgraded or removed`,
+        : `Host ${name} ${notUpgradedYet}: features of format ${newest} stay off until it is upgraded or removed`,
     )
     .sort();
 };

@@ -1,6 +1,7 @@
 /** shoal health. */
 import type { Command } from 'commander';
 import type { Health } from '../../proto/rest/cluster/upkeep.ts';
+import { notUpgradedYet } from '../../proto/rest/cluster/upkeep.ts';
 import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import { type Format, printOne } from '../output.ts';
 import { online, settingsOf } from './options.ts';
@@ -22,13 +23,15 @@ export const healthCommands = (program: Command): void => {
     program.command('health').description('show whether all hosts are up and all data is fully replicated'),
   )
     .addOption(waitOption('health is green'))
-    .action(async ({ wait }: { wait?: Wait }, command: Command) => {
+    .option('--upgrading', 'with --wait: do not wait for hosts that are not upgraded yet')
+    .action(async ({ wait, upgrading }: { wait?: Wait; upgrading?: true }, command: Command) => {
       const { operator, format } = settingsOf(command);
       const ask = async (): Promise<Health> => (await operator.call(clusterRoutes.showHealth)).health;
       if (wait === undefined) return printHealth(format, await ask());
       await waitUntil(wait, async () => {
         const health = await ask();
-        if (health.status !== 'green') return health.findings[0] ?? health.status;
+        const pending = health.findings.find((finding) => !(upgrading && finding.includes(notUpgradedYet)));
+        if (pending !== undefined) return pending;
         printHealth(format, health);
         return undefined;
       });

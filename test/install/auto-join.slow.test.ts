@@ -5,31 +5,23 @@ import { join } from 'node:path';
 import test from 'ava';
 import { sourceRoot } from '../../cli/packaging/build.ts';
 import { skipIf } from '../skip.ts';
-import { shellWith, startMachine } from './machine.ts';
+import { startLan } from './lan.ts';
 
 const asRoot = skipIf(test, process.getuid() !== 0 && 'it needs root');
 const count = Number(process.env.SHOAL_TEST_HOSTS ?? 4);
 
-const startLan = async (t, work, size) => {
-  const bridge = await startMachine();
-  t.teardown(bridge.stop);
-  await bridge.sh('ip link add br0 up type bridge mcast_snooping 0');
+const startHosts = async (t, work, size) => {
+  const plugIn = await startLan(t);
   const hosts = [];
   for (let n = 1; n <= size; n++) {
     const home = join(work, `host-${n}`);
-    const address = `10.99.0.${n}`;
-    const host = await startMachine([
+    const host = await plugIn(`10.99.0.${n}`, [
       `PREFIX=${home}/opt`,
       `BIN=${home}/bin`,
       `DATA=${home}/data`,
       `PATH=${home}/bin:${process.env.PATH}`,
     ]);
-    t.teardown(host.stop);
-    await shellWith('nsenter', '--target', bridge.pid, '--net').sh(
-      `ip link add port${n} up master br0 type veth peer name eth0 netns ${host.pid}`,
-    );
-    await host.sh(`ip address add ${address}/24 dev eth0; ip link set eth0 up`);
-    hosts.push({ ...host, home, address });
+    hosts.push({ ...host, home });
   }
   return hosts;
 };
@@ -39,7 +31,7 @@ asRoot(
   async (t) => {
     const work = mkdtempSync(join(tmpdir(), 'shoal-lan-'));
     t.teardown(() => rmSync(work, { recursive: true }));
-    const [first, ...others] = await startLan(t, work, count + 1);
+    const [first, ...others] = await startHosts(t, work, count + 1);
     const startFirst = () => first.sh('setsid shoal agent --data $DATA >>$DATA/agent.log 2>&1 & echo $!');
 
     await first.sh(`${sourceRoot}/install.sh`);

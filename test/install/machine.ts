@@ -23,16 +23,25 @@ export const shellWith = (...prefix) => {
 
 export const childOf = (pid) => readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim();
 
-/** Has its own network, processes and /run (so no systemd). Stopping it ends all its processes. */
+/** Has its own network, host name, processes and /run (so no systemd). Stopping it ends all its processes. */
 export const startMachine = async (environment = []) => {
   const boot = 'mount -t tmpfs run /run && ip link set lo up && echo up && read -r _';
-  const holder = spawn('unshare', ['--net', '--pid', '--kill-child', '--mount-proc', 'bash', '-c', boot]);
+  const holder = spawn('unshare', [
+    '--net',
+    '--uts',
+    '--pid',
+    '--kill-child',
+    '--mount-proc',
+    'bash',
+    '-c',
+    boot,
+  ]);
   const ended = once(holder, 'exit');
   await Promise.race([once(holder.stdout, 'data'), ended]);
   const pid = childOf(holder.pid);
   return {
     pid,
-    ...shellWith(...environment, 'nsenter', '--target', pid, '--net', '--pid', '--mount'),
+    ...shellWith(...environment, 'nsenter', '--target', pid, '--net', '--uts', '--pid', '--mount'),
     async stop() {
       holder.stdin.end();
       await ended;

@@ -30,7 +30,7 @@ export const checkOutOldRelease = (t) => {
   const tree = mkdtempSync(join(tmpdir(), 'shoal-old-'));
   t.teardown(() => rmSync(tree, { recursive: true }));
   const archive = join(tree, 'source.tar');
-  execFileSync('git', ['archive', '-o', archive, oldCommit, 'agent', 'proto', 'package.json'], {
+  execFileSync('git', ['archive', '-o', archive, oldCommit, 'agent', 'cli', 'proto', 'package.json'], {
     cwd: current,
   });
   execFileSync('tar', ['-xf', archive], { cwd: tree });

@@ -17,6 +17,8 @@ export const Health = Type.Object({
   /** As the answering host and those it could ask see it. */
   repair: Type.Object({ queued: Type.Number(), damaged: Type.Number() }),
 });
+/** Part of the one finding that is normal during a rolling upgrade. */
+export const notUpgradedYet = 'is not upgraded yet';
 export type Health = Static<typeof Health>;
 
 /** What a host lacks and mends. */

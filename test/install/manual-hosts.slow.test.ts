@@ -1,0 +1,51 @@
+/** The planned procedures of the operator's manual, one after the other on one cluster. */
+import test from 'ava';
+import { skipIf } from '../skip.ts';
+import { installCluster, openManual, proceduresOf } from './manual.ts';
+
+const asRoot = skipIf(test, process.getuid() !== 0 && 'it needs root');
+const three = ['node1', 'node2', 'node3'];
+
+asRoot('manual: install, add, restart, drain, replace, change of address, move the data', async (t) => {
+  const manual = await openManual(t);
+  const left = proceduresOf('hosts');
+  const follow = (heading) => {
+    left.delete(heading);
+    return manual.follow('hosts', heading);
+  };
+  const hostOf = async (name) =>
+    JSON.parse(await manual.on('node1', `shoal host show ${name} --output json`));
+  await installCluster(manual);
+  t.regex(await follow('Look at the cluster'), /^green: 3 of 3/);
+
+  await follow('Add a host');
+  t.true((await hostOf('node4')).partitions > 0);
+  await manual.store('node1');
+  await follow('Restart a host');
+  await follow('Drain and remove a host');
+  await manual.check(three);
+
+  const layout = async () => JSON.parse(await manual.on('node1', 'shoal health --output json')).layout.newest;
+  const before = await layout();
+  await follow('Replace a host');
+  t.is(await layout(), before + 1, 'the data moves only once');
+  await follow('Add a host for a limited time');
+
+  await manual.on('node2', 'ip address flush eth0; ip address add 192.0.2.102/24 dev eth0');
+  await follow("Change a host's address");
+  t.is(new URL((await hostOf('node2')).apiUrl).hostname, '192.0.2.102');
+  await manual.on('node2', 'mkdir /mnt/new');
+  await manual.follow('data-directory', 'Move it to another disk');
+
+  await manual.follow('monitoring', 'Prometheus');
+  t.regex(
+    await manual.on(
+      'node1',
+      'curl -sSf --noproxy "*" -H "Authorization: Bearer $(cat shoal-secret)" 192.0.2.102:9700/metrics',
+    ),
+    /^shoal_hosts\{state="alive"\} 3$/m,
+  );
+  t.regex(await manual.follow('monitoring', 'The audit journal'), /host\.remove/);
+  await manual.check(['node1', 'node2', 'node5']);
+  t.deepEqual([...left.keys()], [], 'every procedure of the page has run');
+});
