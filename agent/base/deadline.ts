@@ -30,7 +30,7 @@ export const deadline = (
   const stop = new AbortController();
   const abort = (): void => stop.abort(signal?.reason);
   const cancel = after(timeoutMs, () =>
-    stop.abort(new ShoalError('TIMEOUT', `Cannot ${action}: no end after ${timeoutMs} ms`)),
+    stop.abort(new ShoalError('TIMEOUT', `Cannot ${action}: timed out after ${timeoutMs} ms`)),
   );
   if (signal?.aborted) abort();
   signal?.addEventListener('abort', abort, { once: true });

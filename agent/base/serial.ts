@@ -25,7 +25,10 @@ export const serial = (name: string, waitersMax: number): Serial => {
       return;
     }
     if (waiters.length >= waitersMax)
-      throw new ShoalError('BUSY', `Cannot queue for ${name}: ${waitersMax} wait already, try again later`);
+      throw new ShoalError(
+        'BUSY',
+        `Cannot queue for ${name}: ${waitersMax} requests are already waiting. Try again later`,
+      );
     await new Promise<void>((resolve, reject) => {
       const enter = (): void => {
         signal?.removeEventListener('abort', leave);

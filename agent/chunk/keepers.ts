@@ -156,7 +156,7 @@ export const openKeepers = (
     // The bytes are at hand: mend at once, and queue only what fails.
     missing: (id, bytes) =>
       later(
-        'mending after a read',
+        'repair after a read',
         files.put(id, bytes).then(
           () => queue.done([id]),
           () => enqueue([id], 'missing'),
@@ -221,7 +221,7 @@ export const openKeepers = (
       ...parts,
       compare: (host, partitions, signal) =>
         compare(host, partitions, (ids) => enqueue(ids, 'missing'), signal),
-      failed: (host, thrown) => log.info('an owner could not be compared with', { host, thrown }),
+      failed: (host, thrown) => log.info('cannot compare chunks with another replica', { host, thrown }),
     },
     { everyMs: compareEveryMs },
   );

@@ -45,7 +45,7 @@ const wholeNumber = (query: URLSearchParams, name: string, fallback: number, max
   if (text === null) return fallback;
   const value = Number(text);
   if (!/^\d+$/.test(text) || value > max)
-    throw new ShoalError('BAD_REQUEST', `Cannot use ${name}=${text}: it is a whole number up to ${max}`);
+    throw new ShoalError('BAD_REQUEST', `Cannot use ${name}=${text}: expected a whole number up to ${max}`);
   return value;
 };
 

@@ -52,12 +52,15 @@ export const lockData = (directory: string): DataLock => {
   if (!take(file, uncleanEnds)) {
     const pid = lockHolder(directory);
     if (pid !== undefined && pid !== process.pid)
-      throw new ShoalError('CONFLICT', `Cannot run an agent in ${directory}: process ${pid} runs one there`);
+      throw new ShoalError('CONFLICT', `Cannot run an agent in ${directory}: it is in use by process ${pid}`);
     const [, , ends] = readFileSync(file, 'utf8').split(' ');
     rmSync(file, { force: true });
     uncleanEnds = 1 + (Number(ends) || 0);
     if (!take(file, uncleanEnds))
-      throw new ShoalError('CONFLICT', `Cannot run an agent in ${directory}: another one starts there now`);
+      throw new ShoalError(
+        'CONFLICT',
+        `Cannot run an agent in ${directory}: another agent is starting there`,
+      );
   }
   return { uncleanEnds, release: () => rmSync(file, { force: true }) };
 };

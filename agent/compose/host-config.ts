@@ -68,7 +68,10 @@ const chunkDirectoriesOf = (given: readonly string[]): string[] => {
     );
   for (const path of paths)
     if (!statSync(path, { throwIfNoEntry: false })?.isDirectory())
-      throw new ShoalError('BAD_REQUEST', `Cannot use --chunks ${path}: it is no folder, make or mount it`);
+      throw new ShoalError(
+        'BAD_REQUEST',
+        `Cannot use --chunks ${path}: it is not a directory. Create or mount it`,
+      );
   return paths;
 };
 
@@ -78,13 +81,13 @@ export const planConfig = (options: HostOptions): Omit<HostConfig, 'hostId'> => 
   if (!/^[A-Za-z0-9][A-Za-z0-9.-]{0,62}$/.test(name))
     throw new ShoalError(
       'BAD_REQUEST',
-      `Cannot name a host ${JSON.stringify(name)}: letters, digits, dots and dashes, 63 at most`,
+      `Cannot name a host ${JSON.stringify(name)}: use at most 63 letters, digits, dots and dashes`,
     );
   const profile = options.profile ?? 'lan';
   if (!(profile in profiles))
     throw new ShoalError(
       'BAD_REQUEST',
-      `Cannot use --profile ${profile}: it is one of ${Object.keys(profiles).join(', ')}`,
+      `Cannot use --profile ${profile}: expected one of ${Object.keys(profiles).join(', ')}`,
     );
   const chunkDirectories = options.chunks && chunkDirectoriesOf(options.chunks);
   const planned: Omit<HostConfig, 'hostId'> = {

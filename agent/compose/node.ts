@@ -71,11 +71,7 @@ export const openNode = async (context: AgentContext): Promise<Node | OutdatedSt
       async setAside() {
         // The rows go last: if the agent is killed in between, it finds them outdated again.
         await forgetRosterVotes(directory, place.clusterId);
-        await setRowsAside(
-          { runtime },
-          place,
-          'they are older than what it did, as after a backup was put back',
-        );
+        await setRowsAside({ runtime }, place, 'they are out of date, as after restoring a backup');
       },
     };
   isSure = true;

@@ -34,14 +34,16 @@ export const openSpareRoom = (
       await writeFile(path, chance.bytes(spareRoomBytes));
   };
   const keep = (): void => {
-    take().catch((thrown) => log.warn('no room is kept for the next start', { path, error: thrown }));
+    take().catch((thrown) =>
+      log.warn('cannot reserve disk space for the next start', { path, error: thrown }),
+    );
     timers.after(spareRoomLookMs, keep);
   };
   return {
     give() {
       if (keptBytes() === undefined || freeBytes() >= spareRoomBytes) return;
       rmSync(path);
-      log.warn('the disk is full: this start takes the room that was kept for it', { path });
+      log.warn('the disk is full: using the space that was reserved for this start', { path });
     },
     keep,
   };

@@ -34,7 +34,7 @@ export const startReconciler = (
       } catch (thrown) {
         if (stopping.signal.aborted) break;
         failures += 1;
-        log.warn('Cannot reconcile, looking again later', { failures, error: String(thrown) });
+        log.warn('Cannot reconcile, retrying later', { failures, error: String(thrown) });
       }
       if (!poked && !stopping.signal.aborted)
         await nap.rest(settings.periodMs * Math.min(2 ** failures, reconcileBackoffPeriodsMax));

@@ -193,7 +193,7 @@ export const openSagas = (parts: {
     },
 
     async stop() {
-      stopping.abort(new ShoalError('ABORTED', 'The agent stops'));
+      stopping.abort(new ShoalError('ABORTED', 'The agent is stopping'));
       await Promise.all(running.values());
     },
   };

@@ -39,7 +39,7 @@ export const parseCompliance = (value: unknown): Compliance => {
   const [first] = Value.Errors(ComplianceConfig, value);
   if (first)
     throw badRequest(
-      `Cannot take the config of ${complianceGroup}: ${first.instancePath.slice(1) || 'it'} ${first.message}`,
+      `Invalid config for ${complianceGroup}: ${first.instancePath.slice(1) || 'it'} ${first.message}`,
     );
   const config = value as Compliance;
   try {

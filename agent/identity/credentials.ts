@@ -66,7 +66,7 @@ export const openCredentials = ({ tables }: { readonly tables: Tables }): Creden
       if ((await index.tally(row.userId)).rows >= credentialsMax)
         throw new ShoalError(
           'FORBIDDEN',
-          `Cannot keep more than ${credentialsMax} credentials of one user: delete what is not used`,
+          `Cannot keep more than ${credentialsMax} credentials of one user: delete unused ones`,
         );
       await index.put(row.userId, row.id, { given: true });
       let isMine = false;

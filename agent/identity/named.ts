@@ -116,7 +116,10 @@ export const openNamed = <Row extends Named>(
       if (await settle(scope, after.id, key)) throw taken(row, scope);
       beaten = after.nonce;
     }
-    throw new ShoalError('CONTENDED', `Cannot take the name "${row.name}": too many ask for it at once`);
+    throw new ShoalError(
+      'CONTENDED',
+      `Cannot take the name "${row.name}": too many concurrent requests for it. Try again`,
+    );
   };
 
   const release = async (scope: string, name: string, id: string): Promise<void> => {
@@ -173,7 +176,10 @@ export const openNamed = <Row extends Named>(
         if (renamed) await release(scope, seen.row.name, id);
         return row;
       }
-      throw new ShoalError('CONTENDED', `Cannot change ${kind} "${id}": too many change it at once`);
+      throw new ShoalError(
+        'CONTENDED',
+        `Cannot change ${kind} "${id}": too many concurrent changes. Try again`,
+      );
     },
     async delete(scope, id, check) {
       for (let tries = 0; tries < changeTriesMax; tries += 1) {
@@ -187,7 +193,10 @@ export const openNamed = <Row extends Named>(
         await places.change(id, '', () => undefined);
         return seen.row;
       }
-      throw new ShoalError('CONTENDED', `Cannot delete ${kind} "${id}": too many change it at once`);
+      throw new ShoalError(
+        'CONTENDED',
+        `Cannot delete ${kind} "${id}": too many concurrent changes. Try again`,
+      );
     },
     async settleId(scope, id) {
       const tag = nonce();

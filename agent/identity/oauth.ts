@@ -108,7 +108,10 @@ export const openOauth = ({
     const dead = all.filter(({ expiresAtMs }) => expiresAtMs <= nowMs());
     await mapLimit(dead, readsMax, ({ id }) => unlessGone(requests.delete(id)));
     if (all.length - dead.length >= oauthRequestsMax)
-      throw new ShoalError('BUSY', `Cannot make a request token: ${oauthRequestsMax} wait for their users`);
+      throw new ShoalError(
+        'BUSY',
+        `Cannot make a request token: ${oauthRequestsMax} are waiting for authorization`,
+      );
   };
 
   /** An access token, by user and id as its copies are kept. */

@@ -19,7 +19,7 @@ const limited = (): (<Value>(work: () => Promise<Value>) => Promise<Value>) => {
       if (waiting.length >= hashQueueMax)
         throw new ShoalError(
           'BUSY',
-          `Cannot check a password: ${hashQueueMax} others wait already, try again`,
+          `Cannot check a password: ${hashQueueMax} logins are already waiting. Try again`,
         );
       await new Promise<void>((resolve) => waiting.push(resolve));
     } else running += 1;

@@ -164,7 +164,7 @@ const unpack = (fields: Packed): SignedToken => {
 };
 
 const unreadable = (cause?: unknown): ShoalError =>
-  new ShoalError('NOT_AUTHENTICATED', 'Cannot take the token: no host of this cluster has signed it', {
+  new ShoalError('NOT_AUTHENTICATED', 'Invalid token: no host of this cluster has signed it', {
     cause,
   });
 

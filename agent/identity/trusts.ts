@@ -76,7 +76,7 @@ export const openTrusts = ({ tables, clock }: { readonly tables: Tables; readonl
         if (ended.length === 0 || (await isFull()))
           throw new ShoalError(
             'FORBIDDEN',
-            `Cannot keep more than ${trustsMax} trusts of one user: delete what is not used`,
+            `Cannot keep more than ${trustsMax} trusts of one user: delete unused ones`,
           );
       }
       await Promise.all(rootsOf(row).map((root) => index.put(rootKey(root), row.id, { given: true })));

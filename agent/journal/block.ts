@@ -34,6 +34,7 @@ const unpack = (packed: Uint8Array): readonly unknown[] => {
 export const decodeBlock = (block: Uint8Array): readonly unknown[] => {
   const held = blocks.decode(block);
   const events = held instanceof Uint8Array ? unpack(held) : held;
-  if (!Array.isArray(events)) throw new ShoalError('DAMAGED', 'Cannot read a journal block: it is no list');
+  if (!Array.isArray(events))
+    throw new ShoalError('DAMAGED', 'Cannot read a journal block: it is not a list');
   return events;
 };

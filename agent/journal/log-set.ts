@@ -118,14 +118,16 @@ export const openLogSet = async (
         await open(name, false, true);
         if (isOwn) await rotate();
       })
-      .catch((thrown) => log.error('contradicted log not reopened', { host: name.host, error: thrown }));
+      .catch((thrown) =>
+        log.error('cannot reopen a journal log after a conflict', { host: name.host, error: thrown }),
+      );
 
   const read = async (): Promise<readonly LogName[]> => {
     try {
       const stored = await readFileIfExists(namesPath);
       return stored ? checkLogNames(JSON.parse(Buffer.from(stored).toString())).filter(isTrue) : [];
     } catch (thrown) {
-      log.error('list of logs dropped', { path: namesPath, error: thrown });
+      log.error('ignoring the unreadable list of journal logs', { path: namesPath, error: thrown });
       return [];
     }
   };

@@ -123,7 +123,7 @@ export const openLog = async (
       try {
         return { ...checkEvent(event), host, sequence } as JournalRecord;
       } catch (thrown) {
-        world.log.warn('journal record is no event', { host, sequence, error: thrown });
+        world.log.warn('ignoring a malformed journal record', { host, sequence, error: thrown });
         return undefined;
       }
     },

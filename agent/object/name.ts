@@ -31,7 +31,7 @@ const checkContainerName = (name: string): string => {
   if (bytesOf(name) > containerNameBytesMax)
     refuse(`Container name length of ${bytesOf(name)} longer than ${containerNameBytesMax}`);
   if (name === '' || name.includes('/'))
-    refuse(`Cannot use ${JSON.stringify(name)} as a container name: it has no slash and is not empty`);
+    refuse(`Cannot use ${JSON.stringify(name)} as a container name: it must not be empty or contain a slash`);
   return name;
 };
 
@@ -39,7 +39,7 @@ const checkObjectName = (name: string): string => {
   checkText(name);
   if (bytesOf(name) > objectNameBytesMax)
     refuse(`Object name length of ${bytesOf(name)} longer than ${objectNameBytesMax}`);
-  if (name === '') refuse('Cannot use "" as an object name: it is not empty');
+  if (name === '') refuse('Cannot use "" as an object name: it must not be empty');
   return name;
 };
 
@@ -49,7 +49,7 @@ export const projectOf = (account: string): string => {
   if (project === '' || !/^[\w.-]{1,64}$/.test(project))
     throw new ShoalError(
       'NOT_FOUND',
-      `There is no account ${JSON.stringify(account)}: it is AUTH_<project id>`,
+      `There is no account ${JSON.stringify(account)}: expected AUTH_<project id>`,
     );
   return project;
 };

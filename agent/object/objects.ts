@@ -143,7 +143,10 @@ export const openObjectRows = (parts: ObjectParts) => {
                 `Cannot store ${written.length} bytes: ${upload.bytes} were announced`,
               )
             : upload.md5 !== undefined && upload.md5 !== md5
-              ? new ShoalError('UNPROCESSABLE', `The MD5 of what came is ${md5}, the ETag says ${upload.md5}`)
+              ? new ShoalError(
+                  'UNPROCESSABLE',
+                  `The MD5 of the uploaded data is ${md5}, but the ETag says ${upload.md5}`,
+                )
               : undefined;
         if (fault) {
           await releaseContent(written.content, id);
@@ -250,7 +253,7 @@ export const openObjectRows = (parts: ObjectParts) => {
       }
       throw new ShoalError(
         'CONTENDED',
-        `Cannot copy ${JSON.stringify(from.name)}: it is overwritten all the time`,
+        `Cannot copy ${JSON.stringify(from.name)}: it keeps being overwritten. Try again`,
       );
     },
 

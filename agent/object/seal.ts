@@ -99,7 +99,10 @@ export const openSeals = (
       customerKey !== undefined &&
       timingSafeEqual(checkOf(customerKey, seal.nonce), Buffer.from(seal.check, 'base64'));
     if (!isRight || !customerKey)
-      throw new ShoalError('FORBIDDEN', 'The object is encrypted with a key that did not come with the call');
+      throw new ShoalError(
+        'FORBIDDEN',
+        'The object is encrypted with a key that the request did not include',
+      );
     return { seal, key: derive(customerKey, seal.nonce) };
   },
 });

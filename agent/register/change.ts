@@ -101,7 +101,7 @@ export const changeRegister = async (world: RegisterWorld, options: ChangeOption
     if (step.kind === 'chosen') return step;
     if (step.kind === 'refused') throw step.thrown;
     if (step.kind === 'unknown') throw missed(name, 'it changed too often since the first attempt');
-    if (step.kind === 'missed') throw missed(name, 'too few of its owners answered', cause);
+    if (step.kind === 'missed') throw missed(name, 'too few of its replicas answered', cause);
     promised = null;
     above = step.ballot;
     if (step.base) earlier.push(step.base);
@@ -110,8 +110,12 @@ export const changeRegister = async (world: RegisterWorld, options: ChangeOption
     const capMs = Math.min(backoffCapMs, Math.max(backoffCapMsMin, backoffCapRounds * roundMs));
     await world.timers.sleep(backoffMs(tries, { baseMs, capMs, random }), signal);
   }
-  if (earlier.length > 0) throw missed(name, `all ${changeAttemptsMax} attempts met others`);
-  throw new ShoalError('CONTENDED', `Cannot change ${name}: all ${changeAttemptsMax} attempts met others`);
+  if (earlier.length > 0)
+    throw missed(name, `all ${changeAttemptsMax} attempts conflicted with concurrent changes`);
+  throw new ShoalError(
+    'CONTENDED',
+    `Cannot change ${name}: all ${changeAttemptsMax} attempts conflicted with concurrent changes`,
+  );
 };
 
 /** Linearizable; writes only where the owners do not agree. Throws QUORUM_MISSED, CONTENDED, the signal's reason. */
@@ -149,7 +153,7 @@ export const readRegister = async (
         },
       );
   });
-  if (decision.kind === 'wait') throw missed(access.name, 'too few of its owners answered', cause);
+  if (decision.kind === 'wait') throw missed(access.name, 'too few of its replicas answered', cause);
   if (decision.kind === 'chosen') return decision.accepted;
   const { accepted } = await changeRegister(world, { ...access, next: (current) => current });
   return accepted;
@@ -213,4 +217,4 @@ const waitFor = <T>(
 };
 
 const missed = (name: string, why: string, cause?: unknown): ShoalError =>
-  new ShoalError('QUORUM_MISSED', `Cannot settle ${name}: ${why}`, cause === undefined ? {} : { cause });
+  new ShoalError('QUORUM_MISSED', `Cannot agree on ${name}: ${why}`, cause === undefined ? {} : { cause });

@@ -65,7 +65,7 @@ export const layoutChain = (world: ChainWorld) => {
     if (next.forced.length > 0)
       return isForcedRightly(previous, next, world.isRostered)
         ? undefined
-        : 'it gives up a host that is on the roster here';
+        : 'it removes a host that is still on the roster here';
     const stranger = hostIdsOf(next).find((host) => !isMember(previous, host) && !world.wasRostered(host));
     return stranger ? `its new member ${stranger} was never on the roster here` : faultOf(previous, next);
   };
@@ -116,7 +116,7 @@ export const layoutChain = (world: ChainWorld) => {
       if (world.newest()?.version !== version - 1) return refuse(version, 'it is decided');
       const { lives = {} } = state;
       if (version < world.votesFrom() && !lives[rpc.self])
-        return refuse(version, 'this host lost its disk and has not recalled its votes yet');
+        return refuse(version, 'this host lost its disk and has not recovered its votes yet');
       checkOneValue(state, request);
       const answer = handleRequest(state, request);
       const life = vote.life ?? 0;
@@ -141,7 +141,7 @@ export const layoutChain = (world: ChainWorld) => {
       (signature !== undefined &&
         isVote(world.signer, decodeLayout(on.value), on.ballot, { host: to, signature }));
     if (!isSound(reply, runtime.clock.wallMs()) || !isTrue)
-      throw new ShoalError('INTERNAL', `Cannot believe host ${to}: it does not sign what it tells`);
+      throw new ShoalError('INTERNAL', `Cannot use the answer of host ${to}: it is not signed`);
     return { reply, lives, vote: on && signature ? { host: to, signature, on } : undefined };
   };
 
@@ -166,7 +166,7 @@ export const layoutChain = (world: ChainWorld) => {
             if (reply.kind !== 'conflict' && !counts(to, lives))
               throw new ShoalError(
                 'STALE_LAYOUT',
-                `Cannot count the vote of ${to}: a voter was reborn meanwhile`,
+                `Cannot count the vote of ${to}: a voter lost its disk meanwhile`,
               );
             if (vote) votes.push(vote);
             return reply;

@@ -76,7 +76,7 @@ export const foundLayout = (
   proposal: Proposal,
 ): Layout => {
   if (member.capacityBytes === 0)
-    throw new ShoalError('BAD_REQUEST', 'Cannot found a layout: its first host must offer storage');
+    throw new ShoalError('BAD_REQUEST', 'Cannot create the first layout: its first host must offer storage');
   return {
     version: 1,
     previous: null,

@@ -138,7 +138,7 @@ export const openRing = (world: RingWorld, options: RingOptions = {}): OwnRing =
     wishes: () => wishes.held,
     hear(from, tale, isTrusted) {
       const before = newestVersion();
-      wishes.hear(tale.wishes).catch(report('wishes not stored'));
+      wishes.hear(tale.wishes).catch(report('cannot store the requested layout changes'));
       keeper
         .hear(from, tale, isTrusted)
         .then(() => {
@@ -224,7 +224,7 @@ export const openRing = (world: RingWorld, options: RingOptions = {}): OwnRing =
   const unwatch = [
     members.onChange(() => look()),
     roster.onChange(() => {
-      wishes.prune().catch(report('wishes not stored'));
+      wishes.prune().catch(report('cannot store the requested layout changes'));
       look();
     }),
   ];
@@ -263,7 +263,7 @@ export const openRing = (world: RingWorld, options: RingOptions = {}): OwnRing =
       if (layoutVersion < newestVersion())
         throw new ShoalError(
           'STALE_LAYOUT',
-          `Cannot serve layout ${layoutVersion}: the newest is ${newestVersion()}, take the owners anew`,
+          `Cannot serve layout ${layoutVersion}: the newest is ${newestVersion()}. Look up the replicas again`,
           { details: { newest: newestVersion() } },
         );
     },

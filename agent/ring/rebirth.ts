@@ -97,8 +97,8 @@ export const rebirth = (world: RebirthWorld) => {
     if (isTaken || heard < need)
       throw new ShoalError(
         'QUORUM_MISSED',
-        `Cannot recall the votes on layout ${version}: this host lost its disk, and ${heard} of the other voters ` +
-          `told what they know, it takes ${need} of ${others.length}`,
+        `Cannot recover the votes on layout ${version}: this host lost its disk, and ${heard} of the other voters ` +
+          `answered, but it needs ${need} of ${others.length}`,
         { cause },
       );
     const lives: Record<string, number> = { [self]: life };
@@ -108,7 +108,7 @@ export const rebirth = (world: RebirthWorld) => {
     const found = highest as Accepted | null;
     const { held } = await store.vote(version, (state) => {
       if (world.newest()?.version !== previous.version)
-        throw new ShoalError('STALE_LAYOUT', `Cannot recall the votes on layout ${version}: it is decided`);
+        throw new ShoalError('STALE_LAYOUT', `Cannot recover the votes on layout ${version}: it is decided`);
       // It recalled them before, and voted since. Others know it by a later number now, and count no answer of an older one.
       if (state?.lives?.[self])
         return {
@@ -134,7 +134,7 @@ export const rebirth = (world: RebirthWorld) => {
       const random = (): number => runtime.chance.random();
       const waitMs = backoffMs(failures++, { baseMs: retryBaseMs, capMs: retryCapMs, random });
       notBeforeMs = runtime.clock.monotonicMs() + waitMs;
-      log.warn('votes not recalled', { error: asShoalError(error).message });
+      log.warn('cannot recover the layout votes yet', { error: asShoalError(error).message });
     } finally {
       isBusy = false;
     }

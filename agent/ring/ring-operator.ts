@@ -111,7 +111,7 @@ export const ringOperator = (world: {
       if (!agreed && world.newest() !== newest) continue;
       const isForced = !agreed || agreed.forced.includes(removeHost);
       if (isForced)
-        world.log.error('layout FORCED by an operator: what only the removed host held is given up', {
+        world.log.error('layout FORCED by an operator: data that only the removed host held is lost', {
           version: layout.version,
           removeHost,
         });

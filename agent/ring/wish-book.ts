@@ -67,7 +67,7 @@ export const wishBook = (world: WishBookWorld) => {
           // It keeps none about a host that it knows to be gone.
           return mergeWishes(there, wishes) === there ? 1 : 0;
         } catch (thrown) {
-          log.warn('layout wish not told', { host, error: asShoalError(thrown).message });
+          log.warn('cannot send a requested layout change', { host, error: asShoalError(thrown).message });
           return 0;
         }
       }),

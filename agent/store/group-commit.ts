@@ -68,7 +68,7 @@ export const groupCommit = (
         return Promise.reject(
           new ShoalError(
             'BUSY',
-            `Cannot write to the store: ${queue.length} transactions wait, try again later`,
+            `Cannot write to the store: ${queue.length} transactions are waiting. Try again later`,
           ),
         );
       return new Promise<T>((resolve, reject) => {

@@ -15,6 +15,7 @@ export const findByNameOrId = <Thing extends { readonly id: string; readonly nam
       `Cannot tell which ${kind} is "${wanted}": ${named.length} have that name, give an id`,
     );
   const [only] = named;
-  if (!only) throw new ShoalError('NOT_FOUND', `Cannot find ${kind} "${wanted}": no id or name is like it`);
+  if (!only)
+    throw new ShoalError('NOT_FOUND', `Cannot find ${kind} "${wanted}": nothing has that name or id`);
   return only;
 };

@@ -67,15 +67,13 @@ const joinProject = async (api: Client, user: Row, projectName: string): Promise
 const fourVerbs = (noun: Command, columns: readonly Column<Row>[], options: (create: Command) => Command) => {
   const kind = noun.name() as Noun;
 
-  online(noun.command('list').description(`all ${kind}s that may be seen`)).action(
-    async (_, command: Command) => {
-      const { client, format } = settingsOf(command);
-      printList(format, await listRows(await client(), kind), columns);
-    },
-  );
+  online(noun.command('list').description(`list the ${kind}s`)).action(async (_, command: Command) => {
+    const { client, format } = settingsOf(command);
+    printList(format, await listRows(await client(), kind), columns);
+  });
 
-  options(online(noun.command('create <name>').description(`make a ${kind}`)))
-    .option('--description <text>', 'what it is for')
+  options(online(noun.command('create <name>').description(`create a ${kind}`)))
+    .option('--description <text>', 'description')
     .option('--domain <domain>', 'name or id (default: that of the token)')
     .action(async (wanted: string, asked: CreateOptions, command: Command) => {
       const { client, format } = settingsOf(command);
@@ -88,7 +86,7 @@ const fourVerbs = (noun: Command, columns: readonly Column<Row>[], options: (cre
       printOne(format, { ...row });
     });
 
-  online(noun.command(`show <${kind}>`).description(`one ${kind}, by name or id`)).action(
+  online(noun.command(`show <${kind}>`).description(`show one ${kind}, by name or id`)).action(
     async (wanted: string, _, command: Command) => {
       const { client, format } = settingsOf(command);
       printOne(format, { ...(await find(await client(), kind, wanted)) });
@@ -118,7 +116,7 @@ const oneOf = (options: GrantOptions, names: readonly (keyof GrantOptions)[]): k
   const [given, ...more] = names.filter((option) => options[option] !== undefined);
   const flags = names.map((option) => `--${option === 'onDomain' ? 'on-domain' : option}`).join(', ');
   if (given === undefined || more.length > 0)
-    throw new ShoalError('BAD_REQUEST', `Cannot tell whom or what is meant: give one of ${flags}`);
+    throw new ShoalError('BAD_REQUEST', `Give exactly one of ${flags}`);
   return given;
 };
 
@@ -141,31 +139,31 @@ const grant = async (api: Client, method: Method, roleName: string, options: Gra
 };
 
 export const identityCommands = (program: Command): void => {
-  const user = program.command('user').description('who may log in');
+  const user = program.command('user').description('manage users');
   fourVerbs(user, [id, name, enabled, domain], (create) =>
     create
-      .option('--project <project>', 'default project, with the role member there')
-      .option('--password-file <file>', 'what it holds is the password; - for standard input'),
+      .option('--project <project>', 'default project; the user gets the role member on it')
+      .option('--password-file <file>', 'read the password from a file, or from standard input with -'),
   );
 
-  const project = program.command('project').description('what servers, images and objects belong to');
+  const project = program.command('project').description('manage projects');
   fourVerbs(project, [id, name, enabled, domain, description], (create) =>
-    create.option('--parent <project>', 'the project that it stands below'),
+    create.option('--parent <project>', 'parent project'),
   );
 
-  const role = program.command('role').description('what users may do, and where');
+  const role = program.command('role').description('manage roles and their assignments');
   fourVerbs(role, [id, name, domain, description], (create) => create);
   for (const [verb, method, about] of [
-    ['add', 'PUT', 'give a role'],
-    ['remove', 'DELETE', 'take a role'],
+    ['add', 'PUT', 'assign a role to a user or group'],
+    ['remove', 'DELETE', 'remove a role assignment'],
   ] as const)
     online(role.command(`${verb} <role>`).description(about))
-      .option('--user <user>', 'whose, by name or id')
-      .option('--group <group>', 'or the role of a group')
-      .option('--project <project>', 'on a project')
-      .option('--on-domain <domain>', 'on a domain')
-      .option('--system', 'on the whole cloud')
-      .option('--inherited', 'for all projects below instead of the place itself')
+      .option('--user <user>', 'user, by name or id')
+      .option('--group <group>', 'group, instead of a user')
+      .option('--project <project>', 'assign it on this project')
+      .option('--on-domain <domain>', 'assign it on this domain')
+      .option('--system', 'assign it on the whole system')
+      .option('--inherited', 'apply it to all projects below the target instead of the target itself')
       .action(async (wanted: string, options: GrantOptions, command: Command) =>
         grant(await settingsOf(command).client(), method, wanted, options),
       );

@@ -38,12 +38,12 @@ const formatOf = async (file: string): Promise<string> => {
 };
 
 export const imageCommands = (program: Command): void => {
-  const image = program.command('image').description('disks to boot servers from');
+  const image = program.command('image').description('manage the images that servers boot from');
 
-  online(image.command('create <name>').description('make an image of a disk file'))
-    .requiredOption('--file <file>', 'the disk')
-    .option('--disk-format <format>', 'qcow2 or raw (default: looked up in the file)')
-    .option('--public', 'for all projects')
+  online(image.command('create <name>').description('upload a disk file as an image'))
+    .requiredOption('--file <file>', 'disk file to upload')
+    .option('--disk-format <format>', 'qcow2 or raw (default: detected)')
+    .option('--public', 'make it visible to all projects')
     .action(
       async (
         name: string,
@@ -53,7 +53,7 @@ export const imageCommands = (program: Command): void => {
         const { client, format } = settingsOf(command);
         const found = statSync(options.file, { throwIfNoEntry: false });
         if (!found?.isFile())
-          throw new ShoalError('NOT_FOUND', `Cannot make image "${name}": "${options.file}" is not a file`);
+          throw new ShoalError('NOT_FOUND', `Cannot create image "${name}": "${options.file}" is not a file`);
         const api = await client();
         const { id } = await api.json<ImageRow>('image', 'POST', '/v2/images', {
           json: {
@@ -77,7 +77,7 @@ export const imageCommands = (program: Command): void => {
       },
     );
 
-  online(image.command('list').description('all images that the project may use')).action(
+  online(image.command('list').description('list the images that the project may use')).action(
     async (_, command: Command) => {
       const { client, format } = settingsOf(command);
       printList(format, await listImages(await client()), [
@@ -91,7 +91,7 @@ export const imageCommands = (program: Command): void => {
     },
   );
 
-  online(image.command('show <image>').description('one image, by name or id')).action(
+  online(image.command('show <image>').description('show one image, by name or id')).action(
     async (wanted: string, _, command: Command) => {
       const { client, format } = settingsOf(command);
       const api = await client();

@@ -60,12 +60,12 @@ const sizeOf = (file: string): number => {
 };
 
 export const objectCommands = (program: Command): void => {
-  const object = program.command('object').description('stored files');
+  const object = program.command('object').description('upload, download and list objects');
 
   online(
     object
       .command('put <container> <file> [name]')
-      .description('store a file; the container is made when missing'),
+      .description('upload a file, creating the container if needed'),
   ).action(async (container: string, file: string, name: string | undefined, _, command: Command) => {
     const client = await settingsOf(command).client();
     const size = sizeOf(file);
@@ -85,7 +85,7 @@ export const objectCommands = (program: Command): void => {
   online(
     object
       .command('get <container> <name> [file]')
-      .description('fetch an object into a file, or `-` for standard output'),
+      .description('download an object to a file, or to standard output with -'),
   ).action(async (container: string, name: string, file: string | undefined, _, command: Command) => {
     const client = await settingsOf(command).client();
     const response = await client.fetch('object', 'GET', path(client, container, name));
@@ -108,8 +108,8 @@ export const objectCommands = (program: Command): void => {
     }
   });
 
-  online(object.command('list [container]').description('the containers, or the objects of one'))
-    .option('--prefix <text>', 'only names that start with it')
+  online(object.command('list [container]').description('list the containers, or the objects in one'))
+    .option('--prefix <text>', 'list only names with this prefix')
     .action(async (container: string | undefined, options: { prefix?: string }, command: Command) => {
       const { client, format } = settingsOf(command);
       const api = await client();
@@ -132,7 +132,7 @@ export const objectCommands = (program: Command): void => {
     });
 
   online(
-    object.command('delete <container> [name]').description('delete an object, or a container that is empty'),
+    object.command('delete <container> [name]').description('delete an object, or an empty container'),
   ).action(async (container: string, name: string | undefined, _, command: Command) => {
     const client = await settingsOf(command).client();
     await client.fetch('object', 'DELETE', path(client, container, name));

@@ -20,7 +20,7 @@ const wholeNumber = (text: string): number => {
 };
 
 export const serverCommands = (program: Command): void => {
-  const server = program.command('server').description('virtual machines');
+  const server = program.command('server').description('manage virtual machines');
 
   online(server.command('create <name>').description('boot a server from an image'))
     .requiredOption('--image <image>', 'name or id')
@@ -33,36 +33,38 @@ export const serverCommands = (program: Command): void => {
     .option('--floating-ip [network]', 'give it a new floating IP from an external network')
     .option('--config-drive', 'also provide its metadata on a disk')
     .option('--ssh', 'prepare for "server ssh": install a key, open port 22, add a floating IP')
-    .option('--wait', 'until it runs')
+    .option('--wait', 'wait until it is running')
     .action(async (name: string, options: CreateOptions, command: Command) => {
       const { client, format } = settingsOf(command);
       printOne(format, { ...(await createServer(await client(), name, options)) });
     });
 
-  online(server.command('list').description("the project's servers")).action(async (_, command: Command) => {
-    const { client, format } = settingsOf(command);
-    printList(format, await listServers(await client()), [
-      { title: 'ID', value: (row) => row.id },
-      { title: 'NAME', value: (row) => row.name },
-      { title: 'STATUS', value: (row) => row.status },
-      {
-        title: 'ADDRESSES',
-        value: (row) =>
-          Object.values(row.addresses)
-            .flat()
-            .map((address) => address.addr)
-            .join(', '),
-      },
-      { title: 'HOST', value: (row) => row['OS-EXT-SRV-ATTR:host'] },
-    ]);
-  });
+  online(server.command('list').description("list the project's servers")).action(
+    async (_, command: Command) => {
+      const { client, format } = settingsOf(command);
+      printList(format, await listServers(await client()), [
+        { title: 'ID', value: (row) => row.id },
+        { title: 'NAME', value: (row) => row.name },
+        { title: 'STATUS', value: (row) => row.status },
+        {
+          title: 'ADDRESSES',
+          value: (row) =>
+            Object.values(row.addresses)
+              .flat()
+              .map((address) => address.addr)
+              .join(', '),
+        },
+        { title: 'HOST', value: (row) => row['OS-EXT-SRV-ATTR:host'] },
+      ]);
+    },
+  );
 
   const one = async (command: Command, wanted: string): Promise<{ api: Client; found: ServerRow }> => {
     const api = await settingsOf(command).client();
     return { api, found: findByNameOrId('server', await listServers(api), wanted) };
   };
 
-  online(server.command('show <server>').description('one server, by name or id')).action(
+  online(server.command('show <server>').description('show one server, by name or id')).action(
     async (wanted: string, _, command: Command) => {
       const { api, found } = await one(command, wanted);
       printOne(settingsOf(command).format, { ...(await showServer(api, found.id)) });
@@ -87,15 +89,15 @@ export const serverCommands = (program: Command): void => {
       process.exitCode = await runSsh(api, found, remote, options);
     });
 
-  online(server.command('console <server>').description('type on its serial console; Ctrl+] leaves')).action(
-    async (wanted: string, _, command: Command) => {
-      const { api, found } = await one(command, wanted);
-      await runConsole(api, found.id);
-    },
-  );
+  online(
+    server.command('console <server>').description('connect to its serial console; Ctrl+] disconnects'),
+  ).action(async (wanted: string, _, command: Command) => {
+    const { api, found } = await one(command, wanted);
+    await runConsole(api, found.id);
+  });
 
-  online(server.command('console-log <server>').description('what it wrote to its serial console'))
-    .option('--lines <count>', 'only the last so many')
+  online(server.command('console-log <server>').description('print its serial console log'))
+    .option('--lines <count>', 'print only the last lines')
     .option('--raw', 'keep control sequences, unless the output is a terminal')
     .action(async (wanted: string, options: { lines?: string; raw?: boolean }, command: Command) => {
       const { api, found } = await one(command, wanted);

@@ -98,7 +98,7 @@ export const startAgent = async (host: RehearsalHost): Promise<void> => {
       );
     const child = spawnAgent(host);
     if (child.pid === undefined)
-      throw new ShoalError('INTERNAL', `Cannot start ${host.name}: no process was made`);
+      throw new ShoalError('INTERNAL', `Cannot start ${host.name}: its process could not be started`);
     writeFileSync(pidFile(host), String(child.pid));
   }
   const end = Date.now() + startMaxMs;
@@ -131,7 +131,7 @@ const ended = async (host: RehearsalHost, maxMs: number): Promise<boolean> => {
 /** SIGKILL, as a power cut would. */
 export const killAgent = async (host: RehearsalHost): Promise<void> => {
   const pid = pidOf(host);
-  if (pid === null) throw new ShoalError('CONFLICT', `Cannot kill ${host.name}: its agent does not run`);
+  if (pid === null) throw new ShoalError('CONFLICT', `Cannot kill ${host.name}: its agent is not running`);
   process.kill(pid, 'SIGKILL');
   await ended(host, stopMaxMs);
 };

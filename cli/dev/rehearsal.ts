@@ -56,7 +56,7 @@ export const openRehearsal = (folder: string): Rehearsal => {
   if (!existsSync(fileOf(directory)))
     throw new ShoalError(
       'NOT_FOUND',
-      `Cannot find a dev cluster in "${folder}": shoal dev up --data ${folder} makes one`,
+      `Cannot find a dev cluster in "${folder}": shoal dev up --data ${folder} creates one`,
     );
   return describe(directory, read(directory));
 };

@@ -107,10 +107,7 @@ export const waitUntilHealthy = async (rehearsal: Rehearsal, say: (line: string)
       : 'no host answers';
     const waitedMs = Date.now() - start;
     if (waitedMs > healthyMaxMs)
-      throw new ShoalError(
-        'TIMEOUT',
-        `Cannot wait longer for the cluster: after ${healthyMaxMs / 1000} s ${missing}`,
-      );
+      throw new ShoalError('TIMEOUT', `The cluster is not healthy after ${healthyMaxMs / 1000} s ${missing}`);
     if (waitedMs > silentMs && missing !== said) {
       say(`Waiting: ${missing}`);
       said = missing;

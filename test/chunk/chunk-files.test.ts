@@ -100,7 +100,7 @@ test('chunk files: a full disk refuses before it is full, and keeps nothing', as
   const { id, bytes } = some();
   const error = await t.throwsAsync(files.put(id, bytes));
   t.true(hasCode(error, 'DISK_FULL'));
-  t.regex(error?.message ?? '', /no room for 1000 bytes above its reserve/);
+  t.regex(error?.message ?? '', /no space for 1000 bytes above its reserve/);
   t.deepEqual(await readdir(join(disk.path, 'v1', 'temp')), []);
   t.is((await files.space()).freeBytes, 0);
 });

@@ -69,7 +69,7 @@ test('upload buffers: a quick source waits for a place, and one that goes away m
   const waiting = Array.fromAsync(cut(pieces(3), chunkBytesMax, idle, here));
   await turn();
   stop.abort();
-  await t.throwsAsync(lost, { message: /the caller went away/ });
+  await t.throwsAsync(lost, { message: /the client disconnected/ });
   if (held) here.buffers.give(held);
   t.deepEqual(
     (await waiting).map(({ length }) => length),

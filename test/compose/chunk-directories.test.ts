@@ -27,7 +27,7 @@ test('shoal init: chunks are kept in the directories that it is given, and in no
 
   const refused = await init();
   t.is(refused.status, errorTable.BAD_REQUEST.exit);
-  t.regex(refused.err, /Cannot use --chunks \S+a: it is no folder, make or mount it/);
+  t.regex(refused.err, /Cannot use --chunks \S+a: it is not a directory\. Create or mount it/);
 
   for (const disk of disks) await mkdir(disk);
   const made = await init();

@@ -23,7 +23,7 @@ test('data lock: a living holder is named and keeps it', (t) => {
   writeFileSync(join(directory, 'agent.lock'), `${process.ppid} ${startOf(process.ppid)}`);
   t.throws(() => lockData(directory), {
     code: 'CONFLICT',
-    message: new RegExp(`process ${process.ppid} runs one there`),
+    message: new RegExp(`in use by process ${process.ppid}`),
   });
 });
 

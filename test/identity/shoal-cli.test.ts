@@ -48,7 +48,7 @@ test('shoal user, project, role: made, given, listed, shown and deleted, by name
 
   const both = await shoal('role add diver --user nemo --group divers --project reef');
   t.is(both.status, errorTable.BAD_REQUEST.exit);
-  t.regex(both.err, /^shoal: Cannot tell whom or what is meant: give one of --user, --group\n$/);
+  t.regex(both.err, /^shoal: Give exactly one of --user, --group\n$/);
   t.is((await shoal('user show marlin')).status, errorTable.NOT_FOUND.exit);
   t.regex((await shoal('project delete reef')).err, /not a leaf/);
   for (const words of [

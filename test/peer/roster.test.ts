@@ -295,7 +295,7 @@ test('roster: one that is left of three gives up the others by force; who still 
   const [a, b, c] = await startThree(town);
   const d = await town.join(a, 'host-4', { isVoter: false });
   for (const man of [a, d]) for (const dead of [b, c]) town.cut(man, dead);
-  await t.throwsAsync(a.roster.remove(b.self), { code: 'QUORUM_MISSED', message: /by force/ });
+  await t.throwsAsync(a.roster.remove(b.self), { code: 'QUORUM_MISSED', message: /with --force/ });
   await a.roster.remove(b.self, { force: true });
   await a.roster.remove(c.self, { force: true });
   t.is(names(a), '1 4');
@@ -338,7 +338,7 @@ test('roster: what a majority decided replaces what was forced meanwhile on the 
   town.heal();
   await town.meet(a, b, c);
   for (const man of [a, b, c]) t.is(names(man), '1 2 3 4');
-  t.true(c.lines.some((line) => line.message.startsWith('a forced roster step is given up')));
+  t.true(c.lines.some((line) => line.message.startsWith('a forced roster change was discarded')));
 });
 
 test('roster: of two forced steps on one version all hosts take the same', async (t) => {

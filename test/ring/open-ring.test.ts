@@ -402,7 +402,7 @@ test('ring: nobody votes for a force that no operator used, or for a member that
     const members = newest.members.filter((member) => member.hostId !== a.self);
     return nextLayout(newest, { members, atMs: 1, by: b.self, reason: 'mine', forced: [a.self] });
   };
-  await t.throwsAsync(acceptAt(b, a, forced), { message: /it gives up a host that is on the roster/ });
+  await t.throwsAsync(acceptAt(b, a, forced), { message: /it removes a host that is still on the roster/ });
   await t.throwsAsync(
     acceptAt(b, a, (newest) => withOneMore(newest, hostId(77))),
     { message: /was never on the roster here/ },
@@ -441,7 +441,7 @@ test('ring: a minority changes nothing; the operator can force the dead majority
     a.ring.ownerSets(0).map(({ owners, quorum }) => ({ owners, quorum })),
     [{ owners: [a.self], quorum: 1 }],
   );
-  t.is(house.logged('layout FORCED by an operator: what only the removed host held is given up').length, 1);
+  t.is(house.logged('layout FORCED by an operator: data that only the removed host held is lost').length, 1);
 });
 
 test('ring: while a forced version settles, older owner sets count without the host that is gone', async (t) => {
@@ -483,9 +483,9 @@ test('ring: a host that lost its disk votes when enough others have told it what
   house.loseDisk(c.self);
   const reborn = await house.start(2);
   await until('it knows the layout again', () => reborn.ring.newest === a.ring.newest);
-  await until('it asked the others', () => house.logged('votes not recalled').length > 0);
+  await until('it asked the others', () => house.logged('cannot recover the layout votes yet').length > 0);
   t.false(reborn.ring.isVoter, 'one of the two others is not enough');
-  await t.throwsAsync(ask(a), { code: 'STALE_LAYOUT', message: /has not recalled its votes yet/ });
+  await t.throwsAsync(ask(a), { code: 'STALE_LAYOUT', message: /has not recovered its votes yet/ });
   await house.start(1);
   await until('it votes', () => reborn.ring.isVoter);
   t.like(await ask(a), { kind: 'state', accepted: null });
@@ -513,7 +513,7 @@ test('ring: two of three that lost their disks at once never vote again, until a
   }
   const again = [await house.start(1), await house.start(2)] as const;
   await until('both know the layout again', () => again.every(({ ring }) => ring.newest === a.ring.newest));
-  await until('both asked', () => house.logged('votes not recalled').length > 3);
+  await until('both asked', () => house.logged('cannot recover the layout votes yet').length > 3);
   t.false(again.some(({ ring }) => ring.isVoter));
   const [kept, lost] = again;
   house.roster.remove(lost.self);

@@ -67,7 +67,7 @@ test('keys: two partition keys with one digest do not share their rows', async (
   await store.transact((writer) => writeRow(writer, place, Uint8Array.of(1), undefined, lww(1, 'x')));
   const twin = { ...findPlace('thing', 'q'), group: place.group };
   t.truthy(store.get(groupKey(1, twin.group)));
-  t.throws(() => readGroup(store, twin), { code: 'BAD_REQUEST', message: /taken by another/ });
+  t.throws(() => readGroup(store, twin), { code: 'BAD_REQUEST', message: /collides with another/ });
 });
 
 test('row: merging is the same in any order, also for two values under one stamp', (t) => {

@@ -91,7 +91,7 @@ export const contentStore = ({
   const giveBack = async ({ debts }: Kept, user: string): Promise<void> => {
     await debts
       .pay(user)
-      .catch((thrown: unknown) => log.info('references are given back later', { user, thrown }));
+      .catch((thrown: unknown) => log.info('chunk references will be released later', { user, thrown }));
   };
 
   const write = contentWriter({ clock, timers, buffers, digestPool, copies, stripes, giveBack });

@@ -16,7 +16,7 @@ import type { UploadBuffers } from './upload-buffers.ts';
 export const abortReason = (signal: AbortSignal): ShoalError =>
   signal.reason instanceof ShoalError
     ? signal.reason
-    : new ShoalError('ABORTED', 'Cannot go on: the caller went away', { cause: signal.reason });
+    : new ShoalError('ABORTED', 'Cannot continue: the client disconnected', { cause: signal.reason });
 
 interface CutWorld {
   readonly buffers: UploadBuffers;

@@ -107,7 +107,10 @@ export const openChunkFiles = async (
     for (const directory of directories) {
       if (directory.retired === undefined || knownRetired.has(directory)) continue;
       knownRetired.add(directory);
-      log.error('a data directory was retired', { directory: directory.path, why: directory.retired });
+      log.error('a chunk directory has failed and is no longer used', {
+        directory: directory.path,
+        why: directory.retired,
+      });
       for (const listener of retireListeners) listener();
     }
   };
@@ -177,7 +180,7 @@ export const openChunkFiles = async (
   const writeLocked = async (id: ChunkId, bytes: Uint8Array, signal?: AbortSignal): Promise<void> => {
     let failure: unknown = new ShoalError(
       'DISK_FULL',
-      `Cannot store chunk ${id}: all data directories are retired`,
+      `Cannot store chunk ${id}: all chunk directories have failed`,
     );
     for (const directory of preferred(id).filter(inUse)) {
       try {

@@ -168,7 +168,7 @@ export const openDataDirectory = async (
   const full = (id: ChunkId, bytes: Uint8Array, cause?: unknown): ShoalError =>
     new ShoalError(
       'DISK_FULL',
-      `Cannot store chunk ${id}: ${JSON.stringify(root)} has no room for ${bytes.length} bytes above its reserve of ${reservedBytes()}`,
+      `Cannot store chunk ${id}: ${JSON.stringify(root)} has no space for ${bytes.length} bytes above its reserve of ${reservedBytes()}`,
       { ...(cause === undefined ? {} : { cause }) },
     );
 

@@ -136,7 +136,7 @@ export const debts = (
         const settling = typeof owed === 'string' || due.has(user) ? pay(user) : judge(owed);
         await settling.catch((thrown: unknown) => {
           if (left.size < debtsWaitingMax) left.set(user, waiting.get(user) ?? clock.monotonicMs());
-          log.info('references could not be given back yet', { user, thrown });
+          log.info('cannot release chunk references yet', { user, thrown });
         });
       }
       if (!signal.aborted) waiting = left;

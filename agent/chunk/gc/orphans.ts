@@ -112,14 +112,14 @@ export const orphans = (
     if (stands === undefined) return;
     if (!stands) await references.remove([id], user);
     candidates.delete(key);
-    if (!stands) log.info('a reference that no row stands for was given back', { chunk: id, user });
+    if (!stands) log.info('released an orphaned chunk reference', { chunk: id, user });
   };
 
   /** What cannot be asked now must not hide what comes after it: the next turn begins at the same place. */
   const tried = (chunk: string, signal: AbortSignal, work: Promise<void>): Promise<void> =>
     work.catch((thrown: unknown) => {
       if (signal.aborted) throw thrown;
-      log.info('references are looked at again next time', { chunk, thrown });
+      log.info('the check for orphaned references will be retried', { chunk, thrown });
     });
 
   return {

@@ -139,7 +139,7 @@ export const chunkSyncer = ({
         answered.add(host);
       } catch (thrown) {
         signal.throwIfAborted();
-        runtime.log.info('an owner could not be compared with', { host, thrown });
+        runtime.log.info('cannot compare chunks with another replica', { host, thrown });
       }
     if (later > 0) return `${later} chunks could not be fetched`;
     const open = wanted.filter(({ sets }) =>

@@ -212,7 +212,7 @@ export const nowhere = (id: ChunkId, failures: readonly unknown[], owners: numbe
     ? new ShoalError('UNREACHABLE', `Cannot read chunk ${id}: a host that may have it does not answer`, {
         cause: unasked,
       })
-    : new ShoalError('DAMAGED', `Cannot read chunk ${id}: none of its owners has a good copy`, {
+    : new ShoalError('DAMAGED', `Cannot read chunk ${id}: no replica is intact`, {
         cause: failures[0],
       });
 };

@@ -201,13 +201,13 @@ const refusal = (
   const causes = [...failed.values()];
   const full = causes.find((cause) => hasCode(cause, 'DISK_FULL'));
   if (full && causes.every((cause) => hasCode(cause, 'DISK_FULL')))
-    return new ShoalError('DISK_FULL', `Cannot store chunk ${id}: the disks of its owners are full`, {
+    return new ShoalError('DISK_FULL', `Cannot store chunk ${id}: the disks of its replicas are full`, {
       cause: full,
     });
   const got = set?.owners.filter((host) => acknowledged.has(host)).length ?? 0;
   return new ShoalError(
     'QUORUM_MISSED',
-    `Cannot store chunk ${id}: ${got} of ${set?.owners.length ?? 0} owners have it, ${set?.quorum ?? 1} must`,
+    `Cannot store chunk ${id}: ${got} of ${set?.owners.length ?? 0} replicas have it, but ${set?.quorum ?? 1} are needed`,
     { details: { got, need: set?.quorum ?? 1 }, cause: causes[0] },
   );
 };

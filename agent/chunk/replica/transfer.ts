@@ -46,7 +46,7 @@ const receive = async (
   if (shelf.isWhole(id, bytes)) return bytes;
   throw new ShoalError(
     'DAMAGED',
-    `Cannot receive ${shelf.name} ${id}: the ${bytes.length} bytes that came are not it`,
+    `Cannot receive ${shelf.name} ${id}: the ${bytes.length} bytes received do not match its hash`,
   );
 };
 

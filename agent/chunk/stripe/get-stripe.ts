@@ -207,7 +207,10 @@ export const getStripe = ({
       length,
     );
     if (stripeIdOf(bytes, code) === stripe) return bytes;
-    throw new ShoalError('DAMAGED', `Cannot read stripe ${stripe}: its fragments are whole, and not its own`);
+    throw new ShoalError(
+      'DAMAGED',
+      `Cannot read stripe ${stripe}: its fragments are intact but do not match its hash`,
+    );
   };
 
   const elsewhere = async (...which: Parameters<typeof gather>): Promise<Uint8Array> => {

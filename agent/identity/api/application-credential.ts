@@ -140,7 +140,7 @@ export const serveApplicationCredential = (
     mustBeUnrestricted(caller, 'identity:create_application_credential');
     const { scope, user } = caller;
     if (scope.kind !== 'project')
-      throw badRequest('Invalid application credential: it takes a token scoped to a project');
+      throw badRequest('Invalid application credential: it needs a project-scoped token');
     if ((await directory.applications.list(user.id)).length >= credentialsMax)
       throw new ShoalError(
         'FORBIDDEN',

@@ -47,7 +47,7 @@ export const showEndpoint = (origin: string, row: EndpointRow) => ({
 const byHand = (what: string, id: string): ShoalError =>
   new ShoalError(
     'FORBIDDEN',
-    `Cannot change ${what} ${id}: it is shoal's own and follows from what the cluster is`,
+    `Cannot change ${what} ${id}: it is built in and derived from the cluster's settings`,
   );
 
 export const serveCatalog = (context: IdentityContext): void => {

@@ -39,7 +39,9 @@ const boundsOf = ({ applicationCredential, trust }: Principal): Partial<KeyPair>
 const blobOf = (type: string, blob: unknown, caller: Principal): string => {
   const text = asText(blob);
   if (type !== 'ec2' && caller.trust)
-    throw forbidden('identity:create_credential, a trust is for one project and such a credential for none');
+    throw forbidden(
+      'identity:create_credential, a trust-scoped token cannot create a credential without a project',
+    );
   if (type !== 'ec2') return text;
   if (!keyPairOf({ type, blob: text }))
     throw badRequest('Invalid blob in credential: a JSON object with access and secret is needed.');
@@ -207,7 +209,7 @@ export const serveCredential = (context: IdentityContext): void => {
     if (!(await directory.project(projectId))) throw notFound('project', projectId);
     const { scope } = caller;
     if (boundsOf(caller) && !(scope.kind === 'project' && scope.id === projectId))
-      throw forbidden('identity:ec2_create_credential, the token was lent for another project');
+      throw forbidden('identity:ec2_create_credential, the token was delegated for another project');
     const blob = {
       access: toHex(runtime.chance.bytes(keyBytes)),
       secret: toHex(runtime.chance.bytes(keyBytes)),

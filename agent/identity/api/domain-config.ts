@@ -58,7 +58,8 @@ const parseConfig = (config: Options): DomainConfig => {
   const entries = Object.entries(config);
   if (entries.length === 0) throw badRequest('Invalid domain specific configuration: No options specified');
   for (const [group, options] of entries) {
-    if (!isObject(options)) throw badRequest(`Invalid domain specific configuration: ${group} is no group`);
+    if (!isObject(options))
+      throw badRequest(`Invalid domain specific configuration: ${group} is not a group`);
     for (const option of Object.keys(options)) mustBeKnown(group, option);
     mustBeKnown(group);
     if (group === complianceGroup) parseCompliance(options);

@@ -8,7 +8,7 @@ export const parseEnd = (what: string, text: string | null | undefined, nowMs: n
     /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,6})\d*)?(Z|[+-]\d\d:?\d\d)?$/i.exec(text.trim()) ?? [];
   const atMs = Date.parse(`${whole}${zone}`) + Number(digits.padEnd(6, '0')) / 1000;
   if (Number.isNaN(atMs))
-    throw badRequest(`Invalid input for field expires_at: ${text} is no time like 2027-01-31T12:00:00Z.`);
+    throw badRequest(`Invalid input for field expires_at: ${text} is not a time like 2027-01-31T12:00:00Z.`);
   if (atMs <= nowMs) throw badRequest(`Invalid ${what}: expires_at must be in the future.`);
   return atMs;
 };

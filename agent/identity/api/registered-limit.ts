@@ -48,7 +48,7 @@ export const serveRegisteredLimit = (context: IdentityContext): void => {
     const own = catalog.builtIn(origin);
     if (own.services.some(({ id }) => id === serviceId))
       throw forbidden(
-        `identity:create_registered_limits, service ${serviceId} is shoal's own and reads none`,
+        `identity:create_registered_limits, service ${serviceId} is built in and does not use registered limits`,
       );
     if (!(await store.services.get(serviceId))) throw badRequest(`Could not find service: ${serviceId}.`);
     if (regionId !== null && regionId !== own.region.id && !(await store.regions.get(regionId)))
@@ -57,7 +57,7 @@ export const serveRegisteredLimit = (context: IdentityContext): void => {
   const isUsed = async ({ resource }: RegisteredLimitRow): Promise<boolean> =>
     (await unified.limits.list()).some((one) => isSameResource(one.resource, resource));
   const inUse = (id: string) =>
-    forbidden(`update or delete registered limit ${id}, there are limits of projects that stand on it`);
+    forbidden(`update or delete registered limit ${id}, project limits depend on it`);
   /**
    * A change after which nobody may have a limit on what `before` was about. Whoever makes one at the same time looks again after
    * it (`limit.ts`) and sees that this is gone, or is seen by the second look here.
@@ -115,7 +115,7 @@ export const serveRegisteredLimit = (context: IdentityContext): void => {
           all.push(row);
         }
         if (all.length <= registeredLimitsMax) return all;
-        throw forbidden(`identity:create_registered_limits, ${registeredLimitsMax} is the most there may be`);
+        throw forbidden(`identity:create_registered_limits, at most ${registeredLimitsMax} are allowed`);
       }),
     );
     return { body: { registered_limits: rows.map((row) => show(origin, row)) } };

@@ -18,7 +18,7 @@ export const matchesEnd = (query: URLSearchParams) => {
     const limitMs = Date.parse(time);
     if (!compare || Number.isNaN(limitMs))
       throw badRequest(
-        `Cannot filter by password_expires_at ${text}: say lt:2027-01-01T00:00:00Z or the like`,
+        `Cannot filter by password_expires_at ${text}: expected a form like lt:2027-01-01T00:00:00Z`,
       );
     return { compare, limitMs };
   });

@@ -122,7 +122,7 @@ export const serveTrust = (context: IdentityContext): void => {
     const line = caller.trust ? await lineOf(source, caller.trust.id) : [];
     if (!line) throw notFound('trust', caller.trust?.id ?? '');
     if (line[0] && line[0].projectId !== projectId)
-      throw new ShoalError('FORBIDDEN', 'A redelegated trust is for the project of the first one');
+      throw new ShoalError('FORBIDDEN', 'A redelegated trust must be for the project of the original trust');
     const row: TrustRow = {
       ...{ id: newHexId(), trustorId, trusteeId, projectId },
       ...wish,

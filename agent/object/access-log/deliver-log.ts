@@ -29,7 +29,10 @@ export const deliverLog = async (
   const key = logName(logging, { project, region, bucket }, { day, atMs: nowMs, unique });
   const { prefix } = logging;
   if (!mayDeliver(container, { project, source: bucket, target: logging.bucket, prefix, key, nowMs }))
-    throw new ShoalError('FORBIDDEN', `Cannot deliver to "${logging.bucket}": it does not let logs in`);
+    throw new ShoalError(
+      'FORBIDDEN',
+      `Cannot deliver to "${logging.bucket}": it does not allow log delivery`,
+    );
   const bytes = Buffer.from(text);
   const target = {
     place: placeOf({ project, container: logging.bucket, object: key }, container),

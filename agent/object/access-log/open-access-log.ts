@@ -59,7 +59,7 @@ export const openAccessLog = (
     const nowMs = clock.monotonicMs();
     if (nowMs - toldAtMs < accessLogDropsToldMs) return;
     toldAtMs = nowMs;
-    tell('access-log.drop', of, { lines: dropped, why: 'too many lines wait' });
+    tell('access-log.drop', of, { lines: dropped, why: 'too many lines are waiting' });
     dropped = 0;
   };
 

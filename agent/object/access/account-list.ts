@@ -25,14 +25,14 @@ export const parseAccountList = (text: string): AccountList | undefined => {
   try {
     if (text.trim() !== '') value = JSON.parse(text);
   } catch {
-    refuse('it is no JSON');
+    refuse('it is not JSON');
   }
   if (typeof value !== 'object' || value === null || Array.isArray(value))
-    return refuse('it is no JSON object');
+    return refuse('it is not a JSON object');
   const list: { [Level in AccountLevel]?: readonly string[] } = {};
   for (const [level, names] of Object.entries(value)) {
     if (!isLevel(level)) return refuse(`${JSON.stringify(level)} is none of ${accountLevels.join(', ')}`);
-    if (!isNames(names)) return refuse(`${level} is no list of names`);
+    if (!isNames(names)) return refuse(`${level} is not a list of names`);
     if (names.length > 0) list[level] = names;
   }
   return Object.keys(list).length === 0 ? undefined : list;

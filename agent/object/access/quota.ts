@@ -62,7 +62,7 @@ export const changeQuotas = (
 ): Pick<AccountRow, 'metadata' | 'quotas'> => {
   for (const [name, value] of Object.entries(asked))
     if (value !== '' && numberOf(value) === undefined)
-      throw new ShoalError('BAD_REQUEST', `Invalid ${name} ${JSON.stringify(value)}: it is a number`);
+      throw new ShoalError('BAD_REQUEST', `Invalid ${name} ${JSON.stringify(value)}: expected a number`);
   const all = Object.entries({ ...quotas, [legacyName]: metadata[legacyName] ?? '', ...asked });
   const kept = all.filter(([name, value]) => name !== legacyName && value !== '');
   const { [legacyName]: _old, ...others } = metadata;

@@ -36,7 +36,7 @@ export const openRates = (
     const turnMs = Math.max(turns.get(key) ?? 0, nowMs - rateBufferMs);
     const waitMs = Math.max(0, turnMs - nowMs);
     if (waitMs > rateWaitMs)
-      throw new ShoalError('RATE_LIMITED', `Cannot write that often: ${perSecond} a second are let through`);
+      throw new ShoalError('RATE_LIMITED', `Too many writes: the limit is ${perSecond} a second`);
     turns.delete(key);
     turns.set(key, turnMs + 1000 / perSecond);
     const [oldest] = turns.keys();

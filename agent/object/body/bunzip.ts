@@ -19,7 +19,10 @@ export async function* bunzip(
   source: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   if (running >= bunzipProcessesMax)
-    throw new ShoalError('BUSY', `Cannot undo bzip2: ${bunzipProcessesMax} archives are in work, try again`);
+    throw new ShoalError(
+      'BUSY',
+      `Cannot decompress bzip2: ${bunzipProcessesMax} archives are in progress. Try again`,
+    );
   running += 1;
   const child = spawn(process.execPath, [`--max-old-space-size=${bunzipHeapMiBMax}`, program], {
     stdio: ['pipe', 'pipe', 'ignore'],

@@ -18,7 +18,7 @@ export const parsePolicy = (text: string | undefined, kept: readonly Code[]): st
   const names = policyNames(kept);
   if (names.includes(name)) return name;
   const isKnown = codes.some((code) => codeName(code) === name);
-  const why = isKnown ? 'there are too few hosts for it, there is' : 'there is';
+  const why = isKnown ? 'it needs more hosts. Available:' : 'expected one of';
   throw new ShoalError(
     'BAD_REQUEST',
     `Invalid X-Storage-Policy ${JSON.stringify(text)}: ${why} ${names.join(', ')}`,

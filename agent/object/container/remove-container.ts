@@ -16,6 +16,6 @@ export const removeContainer = async (
   };
   // The container is gone whatever happens here; what stays costs room only.
   await Promise.all([objects.clear(id), multiparts.clear(id), retire()]).catch((thrown) =>
-    runtime.log.warn('what was in a container is not cleared', { id, error: String(thrown) }),
+    runtime.log.warn('cannot clear the rows of a deleted container', { id, error: String(thrown) }),
   );
 };

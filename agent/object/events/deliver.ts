@@ -92,7 +92,7 @@ export const openDelivery = (
 
   const giveUp = (queue: string, { project, bucket, key, name }: EventRow, why: string): void => {
     const detail = { queue, event: name ?? 'TestEvent', key, why };
-    log.warn('event given up', detail);
+    log.warn('event dropped', detail);
     journal.append({
       ...{ requestId: null, actor: null, action: 'event.drop', outcome: 'failed', detail },
       target: `${project}/${bucket}`,

@@ -93,7 +93,7 @@ export const openTell = (
     backlog.toldAtMs = nowMs;
     const detail = { queue, dropped: backlog.dropped };
     backlog.dropped = 0;
-    log.warn('events not kept: their queue is full', detail);
+    log.warn('events dropped: their queue is full', detail);
     journal.append({
       ...{ requestId: null, actor: null, action: 'event.drop', outcome: 'failed', detail },
       target: `${project}/${container}`,

@@ -38,12 +38,12 @@ export const openObjectMoves = (
   ): Promise<void> {
     const { versionId } = row;
     if (row.long)
-      throw new ShoalError('PRECONDITION_FAILED', 'The parts of a long object stay where they came to');
-    if (versionId !== undefined && !place.isGuarded)
       throw new ShoalError(
         'PRECONDITION_FAILED',
-        'Changes of its container are not decided at registers yet',
+        'The parts of a very large object cannot change their storage class',
       );
+    if (versionId !== undefined && !place.isGuarded)
+      throw new ShoalError('PRECONDITION_FAILED', 'Its container is not ready for conditional writes yet');
     const heldBy = newUuid();
     const moved = await content.rekeep(
       row.content,

@@ -45,7 +45,7 @@ const fault = (item: unknown): string | undefined => {
   if ('data' in entry) {
     if (Object.keys(entry).length > 1) return 'has data and other keys';
     if (typeof entry.data !== 'string' || !/^[A-Za-z0-9+/]+={0,2}$/.test(entry.data))
-      return 'has data that is no base64';
+      return 'has data that is not base64';
     return undefined;
   }
   const { path, etag, size_bytes: size, range } = entry;

@@ -152,7 +152,10 @@ export const openMultiparts = ({
           part.bytes !== written.length
             ? new ShoalError('ABORTED', `Cannot store ${written.length} bytes: ${part.bytes} were announced`)
             : part.md5 !== undefined && part.md5 !== md5
-              ? new ShoalError('UNPROCESSABLE', `The MD5 of what came is ${md5}, the header says ${part.md5}`)
+              ? new ShoalError(
+                  'UNPROCESSABLE',
+                  `The MD5 of the uploaded data is ${md5}, but the header says ${part.md5}`,
+                )
               : undefined;
         if (fault) {
           await content.release(written.content, chunkUser(id));

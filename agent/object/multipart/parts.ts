@@ -14,7 +14,7 @@ import { partsOf } from './long-parts.ts';
 export const noUpload = (upload: string): ShoalError =>
   new ShoalError(
     'NOT_FOUND',
-    `There is no upload in parts ${JSON.stringify(upload)}: it was completed or aborted.`,
+    `There is no multipart upload ${JSON.stringify(upload)}: it was completed or aborted.`,
   );
 
 /** What the row says of a chunk and of a part: an id of 64 digits, a UUID, an MD5, numbers and the names of fields. */
@@ -59,7 +59,7 @@ export const openParts = ({
       const used = new Set(row && partsOf(row)?.map((part) => part.upload));
       await mapLimit(walk(upload), partsReleasedMax, (part) =>
         row?.long ? dropUnused(upload, part, used) : drop(upload, part, used.has(part.upload)),
-      ).catch((thrown) => log.warn('parts not given back', { upload, error: String(thrown) }));
+      ).catch((thrown) => log.warn('cannot free the parts of an upload', { upload, error: String(thrown) }));
     },
 
     /** Throws NOT_FOUND when its upload is closing or gone; the part is given back then. */

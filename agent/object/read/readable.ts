@@ -262,7 +262,7 @@ const openStatic = async (
   depth: number,
 ): Promise<Readable> => {
   if (depth >= manifestDepthMax)
-    throw conflict(`Large objects within each other: at most ${manifestDepthMax}`);
+    throw conflict(`Large objects can be nested at most ${manifestDepthMax} deep`);
   const segments = await manifestOf(reader, row);
   const bytes = row.large?.bytes ?? 0;
   return {

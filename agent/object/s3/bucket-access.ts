@@ -60,7 +60,9 @@ const find = async (
 const checkOwner = ({ headers, bucket }: S3Ask, { name, project }: Bucket): void => {
   const expected = headers[`x-amz-${name === bucket ? '' : 'source-'}expected-bucket-owner`];
   if (expected === undefined || expected === project) return;
-  const cause = new ShoalError('FORBIDDEN', 'The bucket is another’s', { details: { isDenied: true } });
+  const cause = new ShoalError('FORBIDDEN', 'The bucket belongs to another account', {
+    details: { isDenied: true },
+  });
   throw s3Error('AccessDenied', undefined, { cause });
 };
 

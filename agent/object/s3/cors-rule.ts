@@ -40,7 +40,7 @@ const readRule = (node: XmlNode): CorsRule => {
   if (age !== undefined && !/^\d{1,9}$/.test(age)) throw s3Error('MalformedXML');
   // What a page may see goes out in a header as it is.
   if (!rule.exposed.every((name) => /^[\w-]+\*?$/.test(name)))
-    throw s3Error('InvalidRequest', 'ExposeHeader has a name that is no name of a header.');
+    throw s3Error('InvalidRequest', 'ExposeHeader contains an invalid header name.');
   return {
     ...rule,
     id: textOf(node, 'ID'),

@@ -43,16 +43,16 @@ const readCondition = (value: unknown): FieldCondition[] | LengthRange => {
     return Object.entries(value).map(([name, text]) =>
       isText(text)
         ? { name: name.toLowerCase(), isPrefix: false, value: text }
-        : malformed('values of conditions are strings'),
+        : malformed('the values of conditions must be strings'),
     );
   if (!Array.isArray(value) || value.length !== 3)
-    return malformed('a condition is an object or a list of three');
+    return malformed('a condition must be an object or a list of three');
   const [operator, name, text]: readonly unknown[] = value;
   const kind = textOf(operator).toLowerCase();
   if (kind === 'content-length-range') return { bytesMin: readBytes(name), bytesMax: readBytes(text) };
   if (!['eq', 'starts-with'].includes(kind)) return malformed(`unknown operation ${kind.slice(0, 64)}`);
   if (!isText(name) || !isText(text) || !name.startsWith('$'))
-    return malformed('a condition names a field: $name');
+    return malformed('a condition must name a field as $name');
   return [{ name: name.slice(1).toLowerCase(), isPrefix: kind === 'starts-with', value: text }];
 };
 
@@ -60,7 +60,7 @@ const decode = (text: string): unknown => {
   try {
     return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(Buffer.from(text, 'base64')));
   } catch {
-    return malformed('it is no JSON in base64');
+    return malformed('it is not base64-encoded JSON');
   }
 };
 
@@ -83,8 +83,8 @@ export const checkFormPolicy = (
 ): LengthRange | undefined => {
   const document = decode(policy);
   if (!isRecord(document) || !isText(document.expiration) || !Array.isArray(document.conditions))
-    return malformed('it has an expiration and conditions');
-  const endsAtMs = parseSignedTime(document.expiration) ?? malformed('its expiration is no time');
+    return malformed('it must have an expiration and conditions');
+  const endsAtMs = parseSignedTime(document.expiration) ?? malformed('its expiration is not a valid time');
   if (nowMs >= endsAtMs) denied('Policy expired.');
   const conditions = document.conditions.map(readCondition);
   const named = conditions.filter((one) => Array.isArray(one)).flat();

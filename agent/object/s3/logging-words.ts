@@ -39,7 +39,7 @@ export const parseLogging = (node: XmlNode): AccessLogging | undefined => {
   if (enabled.children.some(({ name }) => !parts.includes(name))) return malformed();
   const prefix = wantedText(enabled, 'TargetPrefix');
   if (Buffer.byteLength(prefix) > logPrefixBytesMax || prefix.includes('\0'))
-    throw s3Error('InvalidArgument', `A prefix of logs has at most ${logPrefixBytesMax} bytes and no NUL`, {
+    throw s3Error('InvalidArgument', `A log prefix must have at most ${logPrefixBytesMax} bytes and no NUL`, {
       fields: { ArgumentName: 'TargetPrefix', ArgumentValue: prefix.slice(0, 64) },
     });
   return {

@@ -61,7 +61,7 @@ export const parseNotifications = (
 ): readonly EventRule[] => {
   const strange = node.children.find(({ name }) => !kinds.some((kind) => name === `${kind}Configuration`));
   if (strange)
-    throw s3Error('NotImplemented', `shoal tells webhooks of events, ${strange.name} means something else`);
+    throw s3Error('NotImplemented', `Only webhook destinations are supported, not ${strange.name}`);
   const rules = kinds.flatMap((kind) =>
     childrenOf(node, `${kind}Configuration`).map(parseRule(kind, hasHook)),
   );

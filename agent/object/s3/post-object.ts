@@ -137,7 +137,7 @@ export const postObject = async (context: S3Context, ask: S3Ask): Promise<ApiAns
     const given = fields.get('key');
     if (!given) throw lost("Bucket POST must contain a field named 'key'.");
     const key = checkKey(given.replaceAll(/\$\{filename\}/g, () => file.name.replace(/^.*[\\/]/s, '')));
-    if (key === '' || key.includes('\0')) throw lost('The key is none');
+    if (key === '' || key.includes('\0')) throw lost('The key is not valid');
     const principal = await context.signForm(fields, ask);
     ask.trail.principal = principal;
     const filled = new Map([...fields, ['key', key], ['bucket', ask.bucket]]);

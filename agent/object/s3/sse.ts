@@ -50,13 +50,13 @@ const keyDefault = 'alias/aws/s3';
 
 /** What is asked for, of an object or a bucket. Throws InvalidArgument, NotImplemented. */
 const managedWish = (algorithm: string, keyName: string | undefined): ManagedWish => {
-  if (algorithm === 'aws:kms:dsse') throw s3Error('NotImplemented', 'Nothing is encrypted twice here');
+  if (algorithm === 'aws:kms:dsse') throw s3Error('NotImplemented', 'Dual-layer encryption is not supported');
   if (algorithm !== 'AES256' && algorithm !== 'aws:kms')
     return invalid('The encryption method specified is not supported');
   if (algorithm === 'AES256')
     return keyName === undefined
       ? { kind: 'managed' }
-      : invalid('A key of a key management service does not go with the algorithm AES256');
+      : invalid('A KMS key cannot be used with the algorithm AES256');
   if (keyName !== undefined && !/^[\w/:.+=@-]{1,2048}$/.test(keyName)) return invalid('Invalid KMS key id');
   return { kind: 'managed', keyName: keyName ?? keyDefault };
 };
@@ -68,7 +68,7 @@ export const sealAsked = (headers: Headers): SealWish | undefined => {
   if (headers[`${prefix}-context`] !== undefined)
     throw s3Error('NotImplemented', undefined, { fields: { Header: `${prefix}-context` } });
   if (algorithm === undefined)
-    return keyName === undefined ? customer : invalid(`${keyHeader} goes with ${prefix}: aws:kms`);
+    return keyName === undefined ? customer : invalid(`${keyHeader} requires ${prefix}: aws:kms`);
   if (customer)
     return invalid('Server Side Encryption with a customer key and with a managed one exclude each other.');
   return managedWish(algorithm, keyName);

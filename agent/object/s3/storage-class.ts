@@ -12,7 +12,7 @@ const header = 'x-amz-storage-class';
 export const noStorageClass = (text: string | undefined, kept: readonly Code[]): ShoalError =>
   s3Error(
     'InvalidStorageClass',
-    `The storage class that you specified is not valid: ${text} is not kept by a cluster of this size, ${storageClasses(kept).join(', ')} are`,
+    `The storage class that you specified is not valid: ${text} needs more hosts. This cluster offers ${storageClasses(kept).join(', ')}`,
   );
 
 /** Throws InvalidStorageClass, also where there are too few hosts for it. */

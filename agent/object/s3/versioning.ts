@@ -26,7 +26,7 @@ export const putVersioning = async (context: S3Context, ask: S3Ask): Promise<Api
     name: 's3:PutBucketVersioning',
     use: 'writeContainer',
   });
-  if (textOf(node, 'MfaDelete') === 'Enabled') throw s3Error('NotImplemented', 'shoal has no MFA delete');
+  if (textOf(node, 'MfaDelete') === 'Enabled') throw s3Error('NotImplemented', 'MFA delete is not supported');
   const status = textOf(node, 'Status');
   if (status !== 'Enabled' && status !== 'Suspended') throw s3Error('MalformedXML');
   await context.containers.update(project, name, (row) => {

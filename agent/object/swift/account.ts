@@ -132,7 +132,7 @@ export const updateAccount = async (context: Context, request: Ask): Promise<Api
   await authorize(context, 'writeAccount', path, caller);
   const quotas = quotasAsked(request.headers, policyNames(context.codes()));
   if (Object.keys(quotas).length > 0 && !isReseller(caller.principal))
-    throw new ShoalError('FORBIDDEN', 'Cannot set the quota of an account: it takes the role ResellerAdmin');
+    throw new ShoalError('FORBIDDEN', 'Cannot set the quota of an account: it needs the role ResellerAdmin');
   const atMs = context.runtime.clock.wallMs();
   const list = headerText(request.headers, 'x-account-access-control');
   await context.records.accounts.change(path.project, accountKey, (old) => {
@@ -152,7 +152,7 @@ const refuseAccountChange = async (context: Context, request: Ask): Promise<ApiA
   await authorize(context, 'writeAccount', path, caller);
   throw new ShoalError(
     'METHOD_NOT_ALLOWED',
-    `Cannot ${request.method} an account: it comes with its project`,
+    `Cannot ${request.method} an account: it is created and deleted with its project`,
     {
       details: { allow: ['GET', 'HEAD', 'POST'] },
     },

@@ -22,7 +22,7 @@ export const archiveAsked = ({ query }: Ask): ArchiveKind | undefined => {
   if (text === undefined) return undefined;
   const kind = archiveKinds.find((name) => name === text);
   if (!kind)
-    throw new ShoalError('BAD_REQUEST', `Unsupported archive format: one of ${archiveKinds.join(', ')} is`);
+    throw new ShoalError('BAD_REQUEST', `Unsupported archive format: use one of ${archiveKinds.join(', ')}`);
   return kind;
 };
 

@@ -69,7 +69,7 @@ const checkJson = ({ query, headers }: Ask): void => {
   const isAsked = format === null || format === undefined || format === '' || format === 'json';
   const accepts = format === 'json' || acceptsJson(headers.accept);
   if (!isAsked || !accepts)
-    throw new ShoalError('NOT_ACCEPTABLE', 'Cannot list versions so: they are told as application/json');
+    throw new ShoalError('NOT_ACCEPTABLE', 'Cannot list versions in this format: ask for application/json');
 };
 
 /** `?versions`: every version. */

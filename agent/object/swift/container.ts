@@ -43,7 +43,7 @@ const versionsAsked = (headers: Ask['headers'], old: ContainerRow | undefined): 
   if (!/^(true|1|yes|on|t|y|false|0|no|off|f|n)$/i.test(text))
     throw new ShoalError(
       'BAD_REQUEST',
-      `Cannot read X-Versions-Enabled ${JSON.stringify(text)}: true or false`,
+      `Cannot read X-Versions-Enabled ${JSON.stringify(text)}: expected true or false`,
     );
   return isTrue(text) ? 'enabled' : old?.versions && 'suspended';
 };
@@ -100,7 +100,7 @@ const refusePolicy = (asked: string | undefined, old: ContainerRow | undefined):
   if (!asked || !old || asked === policyOf(old)) return;
   throw new ShoalError(
     'CONFLICT',
-    `Cannot change the storage policy of a container: it is ${policyOf(old)} for good`,
+    `Cannot change the storage policy of a container: it was created with ${policyOf(old)}`,
   );
 };
 
@@ -108,7 +108,10 @@ const refusePolicy = (asked: string | undefined, old: ContainerRow | undefined):
 const refuseSync = ({ headers }: Ask): void => {
   for (const name of ['x-container-sync-to', 'x-container-sync-key'])
     if (headers[name])
-      throw new ShoalError('NOT_IMPLEMENTED', `Cannot take the header ${name}: containers are not synced`);
+      throw new ShoalError(
+        'NOT_IMPLEMENTED',
+        `Cannot use the header ${name}: container sync is not supported`,
+      );
 };
 
 export const createContainer = async (context: Context, request: Ask): Promise<ApiAnswer> => {

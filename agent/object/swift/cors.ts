@@ -58,7 +58,10 @@ export const preflight = async (context: Context, request: Ask): Promise<ApiAnsw
   const row = await findRow(context, request);
   const allowed = allowedOrigin(row, origin);
   if (allowed === undefined || method === undefined || !allow.split(', ').includes(method))
-    throw new ShoalError('NOT_AUTHENTICATED', `The origin ${origin} may not use this container so.`);
+    throw new ShoalError(
+      'NOT_AUTHENTICATED',
+      `The origin ${origin} is not allowed to make this request to the container.`,
+    );
   const wanted = request.headers['access-control-request-headers'];
   const maxAge = row?.metadata['access-control-max-age'];
   return {

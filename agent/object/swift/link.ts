@@ -37,7 +37,10 @@ export const linkAsked = async (
   const [target, account, etag] = names.map((name) => headerText(request.headers, name));
   if (target === undefined) {
     if (account === undefined && etag === undefined) return undefined;
-    throw new ShoalError('BAD_REQUEST', 'X-Symlink-Target-Account and -Etag go with X-Symlink-Target');
+    throw new ShoalError(
+      'BAD_REQUEST',
+      'X-Symlink-Target-Account and X-Symlink-Target-Etag require X-Symlink-Target',
+    );
   }
   const { 'content-length': length, 'transfer-encoding': encoding } = request.headers;
   if (length !== '0' || encoding !== undefined)

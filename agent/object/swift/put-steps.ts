@@ -52,7 +52,7 @@ export const expectedMd5 = (request: Ask): string | undefined => {
   if (!/^[0-9a-f]{32}$/.test(etag))
     throw new ShoalError(
       'UNPROCESSABLE',
-      `Cannot check the ETag ${JSON.stringify(etag)}: it is an MD5 in hex`,
+      `Cannot check the ETag ${JSON.stringify(etag)}: expected an MD5 in hex`,
     );
   return etag;
 };

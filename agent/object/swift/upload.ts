@@ -25,7 +25,7 @@ const announcedBytes = (request: Ask): number | undefined => {
   if (!/^\d{1,15}$/.test(length))
     throw new ShoalError(
       'BAD_REQUEST',
-      `Cannot read Content-Length ${JSON.stringify(length)}: it is a number`,
+      `Cannot read Content-Length ${JSON.stringify(length)}: expected a number`,
     );
   if (Number(length) > objectBytesMax)
     throw new ShoalError(
@@ -41,7 +41,7 @@ const restore = async (context: Context, request: Ask, versionId: string): Promi
   if (announcedBytes(request) !== 0)
     throw new ShoalError(
       'BAD_REQUEST',
-      'Cannot take a body with version-id: it makes an old version the current one',
+      'A PUT with version-id restores an old version and must have no body',
     );
   const { place } = await openPlace(context, 'writeObject', path, caller);
   if (versionId === nullVersion) throw new ShoalError('BAD_REQUEST', 'Invalid version parameter');

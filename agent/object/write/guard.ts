@@ -134,7 +134,7 @@ export const openGuard = (records: Pick<Records, 'objects' | 'guards' | 'version
       }
       throw new ShoalError(
         'CONTENDED',
-        `Cannot change ${JSON.stringify(place.name)}: ${decisionsMax} others were first, try again`,
+        `Cannot change ${JSON.stringify(place.name)}: ${decisionsMax} concurrent changes came first. Try again`,
       );
     },
   };

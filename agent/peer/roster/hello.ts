@@ -52,7 +52,7 @@ export const startHello = (world: {
     if (answer.steps) {
       const { isBehind } = await roster.learn(answer.steps, world.isGone);
       if (isBehind)
-        log.error('the roster went on for too long without this host: it has to be invited again', {
+        log.error('this host has missed too many roster changes: remove it and join it again', {
           ...{ version: roster.position().version, told: answer.roster.version, by: to },
         });
     }

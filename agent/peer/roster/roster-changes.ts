@@ -56,7 +56,7 @@ export const rosterChanges = ({
         throw new ShoalError(
           'QUORUM_MISSED',
           `Cannot remove host ${hostId}: too few of the ${roster.state().voters.length} hosts that vote on the roster answer; ` +
-            'start them, or give up hosts that are gone for good by force',
+            'start them, or remove lost hosts with --force',
           { cause: thrown },
         );
       await votes.forceOut(hostId);

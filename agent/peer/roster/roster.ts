@@ -113,7 +113,7 @@ export const openRoster = async (
   let vote = host === world.self ? stored.vote : null;
   if (host !== world.self)
     log.warn(
-      'the roster file does not tell what this host voted: it votes when the others have let it anew',
+      'this host has lost its roster votes, and votes again once the other hosts readmit it as a voter',
       {
         host,
       },
@@ -163,7 +163,7 @@ export const openRoster = async (
     if (!isVoted(clusterId, before, step) && !(step.forced && isGone(step)))
       return refuse(
         step,
-        step.forced ? 'the host that it gives up is there' : 'no majority has voted for it',
+        step.forced ? 'the host that it removes is still reachable' : 'no majority has voted for it',
       );
     return { steps: [...kept, step], state: applyStep(clusterId, before, step) };
   };
@@ -191,7 +191,7 @@ export const openRoster = async (
     await writeRoster(directory, { host, base: nextBase, steps: nextSteps, vote: null });
     [base, steps, state, vote] = [nextBase, nextSteps, chain.state, null];
     for (const { version, change } of given)
-      log.error('a forced roster step is given up: a majority decided otherwise', { version, ...change });
+      log.error('a forced roster change was discarded: a majority decided otherwise', { version, ...change });
     for (const { version, change, by, forced } of fresh)
       log[change.kind === 'remove' ? 'warn' : 'info'](`roster: ${change.kind}`, {
         ...{ version, by, forced, host: change.hostId },

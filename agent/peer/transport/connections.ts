@@ -145,7 +145,7 @@ export const watchConnections = (world: {
       for (const listener of listeners) listener(hostId);
       return;
     }
-    const cut = (): void => connection.abort(new Error('strangers may stay for a join only'));
+    const cut = (): void => connection.abort(new Error('a host that is not on the roster may only join'));
     strangers.set(connection, timers.after(strangerMsMax, cut));
     log.debug('stranger connected', { host: hostId, address: connection.remoteAddr.toString() });
   };

@@ -177,7 +177,7 @@ export const openCutoffs = (world: {
       world.doubted(partition);
       throw new ShoalError(
         'BUSY',
-        `Cannot show partition ${partition}: what was collected there is being settled`,
+        `Cannot show partition ${partition}: its garbage collection is in progress`,
       );
     },
     fence(writer, partition, epoch, { layout, upTo, isOld, grows = [], by, clears }) {

@@ -118,7 +118,7 @@ export const outbox = (world: {
       };
       const answer = await request(to, body, timeoutMs);
       if (!checkBatchAnswer.Check(answer) || answer.answers.length !== batch.length)
-        throw new ShoalError('INTERNAL', `Cannot read the answer of host ${to}: it has another shape`);
+        throw new ShoalError('INTERNAL', `Cannot read the answer of host ${to}: it is malformed`);
       for (const [index, waiting] of batch.entries()) {
         const one = answer.answers[index];
         if (one && 'again' in one) again.push(waiting);
@@ -145,7 +145,10 @@ export const outbox = (world: {
         if (!next) break;
         if (clock.monotonicMs() - next.sinceMs > attemptTimeoutMs) {
           next.reject(
-            new ShoalError('TIMEOUT', `Cannot ask host ${to}: ${lane.queue.length} more wait for it`),
+            new ShoalError(
+              'TIMEOUT',
+              `Cannot ask host ${to}: ${lane.queue.length} more requests are waiting for it`,
+            ),
           );
           continue;
         }
@@ -168,7 +171,10 @@ export const outbox = (world: {
     lanes.set(to, lane);
     if (lane.queue.length >= queuedOperationsMax) {
       waiting.reject(
-        new ShoalError('BUSY', `Cannot ask host ${to}: ${lane.queue.length} wait for it already`),
+        new ShoalError(
+          'BUSY',
+          `Cannot ask host ${to}: ${lane.queue.length} requests are already waiting for it`,
+        ),
       );
       return;
     }

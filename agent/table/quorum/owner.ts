@@ -61,7 +61,7 @@ export const owner = (world: OwnerWorld): Owner => {
     throw new ShoalError(
       'BAD_REQUEST',
       `Cannot take a write of table "${table}": its stamp is ${aheadMs} ms ahead of this host's clock, ` +
-        `at most ${aheadMsMax} are taken; set the clocks of both hosts`,
+        `and the limit is ${aheadMsMax}. Check NTP on both hosts`,
     );
   };
 
@@ -77,7 +77,7 @@ export const owner = (world: OwnerWorld): Owner => {
     if (verdict === 'gone' && !held && state.value === null) return false;
     throw new ShoalError(
       'BUSY',
-      `Cannot take a write of table "${place.table}": it was stamped before deleted rows were collected, write it anew`,
+      `Cannot take a write of table "${place.table}": its timestamp is older than the last garbage collection. Try again`,
     );
   };
 
@@ -188,7 +188,7 @@ export const owner = (world: OwnerWorld): Owner => {
         )
           throw new ShoalError(
             'BAD_REQUEST',
-            `Cannot collect partition ${partition}: "${table}" has no heir ${JSON.stringify(partitionKey)} there`,
+            `Cannot collect partition ${partition}: "${table}" has no child range ${JSON.stringify(partitionKey)} there`,
           );
       if (fence?.clears) checkRequest(by, { kind: 'prepare', ballot: fence.clears }, world.clock.wallMs());
       const { hasRisen, stands } = await keyValue.transact((writer) => ({

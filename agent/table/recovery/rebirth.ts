@@ -151,7 +151,7 @@ export const rebirth = async (world: RebirthWorld, life: number, signal: AbortSi
     signal.throwIfAborted();
     if (left.size === 0) return;
     const why = cause instanceof Error ? cause.message : 'too few other owners told theirs';
-    const message = 'rows of a lost disk are not all back yet';
+    const message = 'still recovering the rows of a lost disk';
     if (attempt % 10 === 0) world.log.warn(message, { partitions: left.size, why });
     const waitMs = backoffMs(attempt, { baseMs: syncBackoffBaseMs, capMs: syncBackoffCapMs, random });
     await world.timers.sleep(waitMs, signal);

@@ -110,7 +110,7 @@ export const rowRecall = (world: RecallWorld) => {
     if (held !== undefined && rows.every((row) => asked.has(row))) return held;
     const life = nextLife(keyValue, self, ringLife);
     if (life === undefined)
-      throw new ShoalError('DAMAGED', 'Cannot mend rows any more: this disk damages too many, replace it');
+      throw new ShoalError('DAMAGED', 'Cannot repair more rows: too many are damaged. Replace this disk');
     await keyValue.transact((writer) => noteLife(writer, self, life));
     for (const row of rows) asked.add(row);
     return life;
@@ -191,7 +191,7 @@ export const rowRecall = (world: RecallWorld) => {
         replaceDamaged(writer, partition, back, (row) => bringersOf(findPlace, writer, partition, row));
       });
       for (const row of back) asked.delete(textOf(row));
-      log.info('damaged rows mended', { partition, rows: back.length });
+      log.info('damaged rows repaired', { partition, rows: back.length });
     }
     const mended = new Set(back.map(textOf));
     const left = damaged.filter((row) => !mended.has(textOf(row))).length;

@@ -99,7 +99,7 @@ export const openRowRepair = (
       for (const partition of due) {
         if (stopping.signal.aborted) return;
         const isWell = await treat(partition).catch((thrown: unknown) => {
-          if (!stopping.signal.aborted) log.warn('cannot mend rows yet', { partition, error: thrown });
+          if (!stopping.signal.aborted) log.warn('cannot repair rows yet', { partition, error: thrown });
           return false;
         });
         if (!isWell) stuck.add(partition);
@@ -124,7 +124,7 @@ export const openRowRepair = (
         if (isWell) return;
         await timers.sleep(backoffMs(failures, { ...patience, random }), signal);
       }
-      log.error('rows on this disk stay damaged, and no other host will have them', { partition });
+      log.error('rows on this disk are damaged, and no other host has a replica', { partition });
     },
     get damaged() {
       return [...damaged.values()].reduce((sum, rows) => sum + rows, 0);

@@ -66,7 +66,7 @@ export const wholeness = (
       if (whole || ring.life === 0 || (ring.life && setsAtStake(world, partition).length === 0)) return;
       throw new ShoalError(
         'BUSY',
-        `Cannot answer for partition ${partition}: this host lost its disk and copies its rows first`,
+        `Cannot answer for partition ${partition}: this host lost its disk and is still recovering its rows`,
       );
     },
     async restore(signal) {

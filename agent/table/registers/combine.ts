@@ -31,7 +31,7 @@ export const combine = <Caller, Left>(name: string, waitersMax: number, round: R
         if (running.length >= waitersMax)
           throw new ShoalError(
             'BUSY',
-            `Cannot queue for ${name}: ${waitersMax} wait already, try again later`,
+            `Cannot queue for ${name}: ${waitersMax} requests are already waiting. Try again later`,
           );
         running.push(caller);
         return;

@@ -120,7 +120,7 @@ export const openJointChanges = <Row>(
       throw new ShoalError(
         'CONTENDED',
         `Cannot change row ${JSON.stringify(sortKey)} of table "${place.table}": ` +
-          `${changeRoundsMax} rounds were lost to others, try again later`,
+          `${changeRoundsMax} attempts lost to concurrent changes. Try again later`,
       );
     },
   };

@@ -72,7 +72,7 @@ export const openLead = (world: LeadWorld): Lead => {
         ? new ShoalError(
             'QUORUM_MISSED',
             `Cannot tell whether row ${JSON.stringify(wish.sortKey)} of table "${wish.place.table}" was changed: ` +
-              'the host that ran the change did not answer, and no other could look',
+              'the host that ran the change did not answer, and no other host could check',
             { cause: thrown },
           )
         : thrown;

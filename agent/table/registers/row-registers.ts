@@ -118,7 +118,7 @@ export const rowRegisters = (world: RowRegistersWorld): RowRegisters => {
           if (isSound(reply, world.clock.wallMs())) return reply;
           throw new ShoalError(
             'INTERNAL',
-            `Cannot believe host ${to}: it tells of a ballot beyond all others`,
+            `Cannot use the answer of host ${to}: its ballot is implausibly high`,
           );
         }),
       },

@@ -91,7 +91,10 @@ export const heldTurns = ({
       lanes.set(key, lane);
       noteReturn(lane, host);
       if (lane.waiters.length >= turnWaitersMax)
-        throw new ShoalError('BUSY', `Cannot queue for a register: ${turnWaitersMax} wait already`);
+        throw new ShoalError(
+          'BUSY',
+          `Cannot queue for a register: ${turnWaitersMax} requests are already waiting`,
+        );
       await new Promise<void>((enter) => {
         lane.waiters.push({ host, enter });
         next(key, lane);

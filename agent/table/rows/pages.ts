@@ -210,7 +210,7 @@ const askPages = async (
     }
   throw new ShoalError(
     'QUORUM_MISSED',
-    `Cannot list table "${place.table}": owners answered once and no more`,
+    `Cannot list table "${place.table}": its replicas stopped answering`,
     {
       cause,
     },

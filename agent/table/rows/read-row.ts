@@ -129,7 +129,7 @@ export const readLww = async (
     ...(along.length > 0 && { along: [...along] }),
   };
   await world.poller.poll({
-    action: () => `mend row ${JSON.stringify(sortKey)} of table "${place.table}"`,
+    action: () => `repair row ${JSON.stringify(sortKey)} of table "${place.table}"`,
     sets: view.sets,
     order: 'all',
     counts: together,

@@ -114,7 +114,7 @@ export const openRows = <Row>(
     if (place.aboveMs !== undefined && stamp.wallMs <= place.aboveMs)
       throw new ShoalError(
         'BUSY',
-        `Cannot ${action()}: it was stamped before deleted rows were collected, write it anew`,
+        `Cannot ${action()}: its timestamp is older than the last garbage collection. Try again`,
       );
     await withView(world, place, ({ layout, sets }) =>
       world.poller.poll({

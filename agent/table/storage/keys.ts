@@ -126,7 +126,7 @@ const checkKey = (what: string, key: string, bytesMax: number): Uint8Array => {
   if (bytes.length > bytesMax)
     throw new ShoalError(
       'BAD_REQUEST',
-      `Cannot use a ${what} of ${bytes.length} bytes: it has at most ${bytesMax}`,
+      `Cannot use a ${what} of ${bytes.length} bytes: the limit is ${bytesMax}`,
     );
   return bytes;
 };

@@ -62,7 +62,7 @@ export const readGroup = (reader: KeyValueReader, place: Place): GroupRecord => 
   if (found.table !== table || found.partitionKey !== partitionKey)
     throw new ShoalError(
       'BAD_REQUEST',
-      `Cannot use partition key ${JSON.stringify(partitionKey)}: its digest is taken by another, choose a new one`,
+      `Cannot use partition key ${JSON.stringify(partitionKey)}: its hash collides with another key. Choose another name`,
     );
   return found;
 };

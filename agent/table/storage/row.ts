@@ -69,7 +69,7 @@ export const decodeRow = (bytes: Uint8Array): StoredRow => {
     for (let digit = sumBytes - 1; digit >= 0; digit--)
       sum = sum * 256 + (bytes[headBytes + digit] ?? Number.NaN);
     if (sum !== sumOf(head, state))
-      throw new ShoalError('DAMAGED', 'Cannot read a row: its bytes on disk are not those that were written');
+      throw new ShoalError('DAMAGED', 'Cannot read a row: it fails its checksum');
   }
   return { mark: head.subarray(0, digestBytes), state: states.decode(state) };
 };

@@ -33,7 +33,7 @@ export const mergeRows = async (
     else if (row.state.stamp.wallMs - wallMs > copyAheadMsMax)
       throw new ShoalError(
         'BAD_REQUEST',
-        `Cannot take a row of table "${row.table}": its stamp is of no time`,
+        `Cannot take a row of table "${row.table}": its timestamp is invalid`,
       );
     checkBytes(row.state.kind === 'lww' ? row.state.value : (row.state.accepted?.value ?? null));
     return { place, sortKey: encodeSortKey(row.sortKey), state: row.state };
@@ -84,7 +84,7 @@ export const checkBytes = (value: Uint8Array | null): void => {
   if (value && value.length > valueBytesMax)
     throw new ShoalError(
       'TOO_LARGE',
-      `Cannot store a row of ${value.length} bytes: it has at most ${valueBytesMax}`,
+      `Cannot store a row of ${value.length} bytes: the limit is ${valueBytesMax}`,
     );
 };
 

@@ -93,9 +93,7 @@ test('a class that is none, or that there are too few hosts for, is refused', as
     );
   const refused = await call('PUT', '/reef/a', { body: 'a', headers: cold });
   t.true(
-    refused.text.includes(
-      'STANDARD_IA is not kept by a cluster of this size, STANDARD, REDUCED_REDUNDANCY are',
-    ),
+    refused.text.includes('STANDARD_IA needs more hosts. This cluster offers STANDARD, REDUCED_REDUNDANCY'),
   );
   t.is(
     (await call('PUT', '/reef/a', { body: 'a', headers: { 'x-amz-storage-class': 'STANDARD' } })).status,

@@ -85,7 +85,8 @@ const claimV4 = (
   const { atMs, time } = signed;
   if (day !== time.slice(0, 8))
     return refuse(`invalid credential date ${JSON.stringify(day)}: it is not that of ${time}`);
-  if (!/^[0-9a-f]{64}$/.test(given.signature)) return refuse('the Signature has 64 lower-case hex digits');
+  if (!/^[0-9a-f]{64}$/.test(given.signature))
+    return refuse('the Signature must have 64 lower-case hex digits');
   const signedHeaders = given.signedHeaders.toLowerCase().split(';');
   if (!signedHeaders.includes('host')) return refuse('SignedHeaders must have "host"');
   return {

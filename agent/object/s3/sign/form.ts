@@ -73,6 +73,6 @@ export const openSignForm =
         fields: { AWSAccessKeyId: access, StringToSign: policy, SignatureProvided: signature },
       });
     if (found.principal.accessRules || found.limits)
-      throw s3Error('AccessDenied', 'A key that is limited to some calls signs no forms');
+      throw s3Error('AccessDenied', 'A key with access rules or a session policy cannot sign forms');
     return found.principal;
   };

@@ -48,7 +48,7 @@ const announcedBytes = (text: string | undefined, header: string): number | unde
   if (!/^\d{1,15}$/.test(text))
     throw s3Error(
       'InvalidArgument',
-      `Cannot read ${header} ${JSON.stringify(text.slice(0, 64))}: it is a number`,
+      `Cannot read ${header} ${JSON.stringify(text.slice(0, 64))}: expected a number`,
     );
   return Number(text);
 };
@@ -143,7 +143,7 @@ export const openPayload = (
       checksum: given,
     };
   }
-  if (form.isSealed && !seal) throw s3Error('AccessDenied', 'Chunks are signed, the request is not');
+  if (form.isSealed && !seal) throw s3Error('AccessDenied', 'Signed chunks require a signed request');
   const decoded = headers['x-amz-decoded-content-length'];
   if (!isLength(decoded)) throw s3Error('MissingContentLength');
   const bytes = Number(decoded);

@@ -127,7 +127,8 @@ export const openSts = ({
     policy?: string,
   ): SessionKey => {
     // Else one that ends could go on for ever, and one that is limited shed its limits.
-    if (holder.isTemporary) throw s3Error('AccessDenied', 'A temporary key makes no others');
+    if (holder.isTemporary)
+      throw s3Error('AccessDenied', 'Temporary credentials cannot create further credentials');
     const key = sessions.make(access, seconds, policy);
     journal.append({
       ...{ requestId, actor: actorOf(holder.principal), action: 's3.temporary-key', target: key.access },
@@ -154,7 +155,10 @@ export const openSts = ({
       const [, named, role = 'own'] =
         /^arn:aws:iam::([^:]+):role\/(.+)$/.exec(form.get('RoleArn') ?? '') ?? [];
       if (named !== undefined && named !== account)
-        throw s3Error('AccessDenied', `There is no role of account ${named} for who is of ${account}`);
+        throw s3Error(
+          'AccessDenied',
+          `A user of account ${account} cannot assume a role of account ${named}`,
+        );
       const session = form.get('RoleSessionName') ?? holder.principal.user.name;
       const key = make(ask, signed, secondsIn(form, roleSeconds), policyIn(form));
       return [
