@@ -85,7 +85,7 @@ interface ServerPorts {
   ofProject(projectId: string): Promise<PortDetails[]>;
   /** This host's share of the ports that servers have. The live hosts together cover all of them. */
   walk(): AsyncIterable<PortRecord>;
-  /** Which hosts can carry all these networks. A private network fits every host. */
+  /** Which hosts can carry all these networks, and the external networks of their routers. */
   hostFilter(networkIds: readonly string[]): Promise<(hostId: HostId) => boolean>;
 }
 

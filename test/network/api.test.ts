@@ -250,3 +250,29 @@ test('server ports: a move gives the target host the port, and ends with a rebin
   await service.ports.rebind({ ...binding, hostId: 'target' });
   t.like(await service.ports.get(id), { hostId: 'target', targetHostId: null, status: 'ACTIVE' });
 });
+
+test("server ports: a routed network fits only the hosts that have its router's external network", async (t) => {
+  const { service, call, create } = await startNetworkApi(t);
+  const publish = (hostId, physicalNetworks) =>
+    service.topology.publishHost({
+      hostId,
+      tunnel: { address: '192.0.2.1', port: 4789 },
+      physicalNetworks,
+      supportsVlan: false,
+    });
+  await publish('wired', ['outside']);
+  await publish('bare', []);
+  const segment = { 'provider:network_type': 'flat', 'provider:physical_network': 'outside' };
+  const external = await create('network', { 'router:external': true, ...segment }, 'admin:a');
+  const network = await create('network', {});
+  const subnet = await create('subnet', { network_id: network.id, ip_version: 4, cidr: '10.0.0.0/24' });
+  const fitting = async ({ id }) => ['wired', 'bare'].filter(await service.ports.hostFilter([id]));
+  t.deepEqual(await fitting(network), ['wired', 'bare']);
+
+  const router = await create('router', { external_gateway_info: { network_id: external.id } });
+  await call('PUT', `/routers/${router.id}/add_router_interface`, { subnet_id: subnet.id });
+  t.deepEqual(await fitting(network), ['wired']);
+  await publish('wired', []);
+  t.deepEqual(await fitting(network), ['wired', 'bare']);
+  t.deepEqual(await fitting(external), []);
+});

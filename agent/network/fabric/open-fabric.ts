@@ -95,6 +95,15 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
     return result;
   };
 
+  const missingProviders = (): string[] =>
+    follower
+      .merged()
+      .networks.flatMap(({ id, segment }) =>
+        segment.type === 'vxlan' || Object.hasOwn(settings.providers, segment.physicalNetwork)
+          ? []
+          : `Servers here need network ${id}, but network.providers lacks its physical network ${segment.physicalNetwork}`,
+      );
+
   const store = coalesce<void, void>(save);
   const apply = coalesce<void, Applied>(async () => {
     if (runtime.clock.monotonicMs() - auditedMs > auditPeriodMs) {
@@ -173,7 +182,7 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
     },
     fence: fence.renew,
     serveMetadata: services.serveMetadata,
-    problems: () => [...interfaces.problems, ...follower.problems(), ...failures],
+    problems: () => [...interfaces.problems, ...missingProviders(), ...follower.problems(), ...failures],
     async stop() {
       for (const cancel of subscriptions) cancel();
       await Promise.all([following.stop(), applying.stop()]);

@@ -2,8 +2,7 @@
 import { parseIp } from '../address/ip.ts';
 import { badRequest, conflict } from '../errors.ts';
 import { getNetwork, getOwned } from '../model/access.ts';
-import { networks, ports } from '../model/collections.ts';
-import { canCarry, listHosts } from '../model/hosts.ts';
+import { ports } from '../model/collections.ts';
 import { newResource } from '../model/new-resource.ts';
 import { isServerPort } from '../model/port-kinds.ts';
 import type { Binding, Caller, Network, NicPlan, NicRequest, PortDetails } from '../port.ts';
@@ -12,6 +11,7 @@ import { chooseDefaultNetwork } from '../resources/auto-topology.ts';
 import { removePort, unbound } from '../resources/port-records.ts';
 import { createPort } from '../resources/ports.ts';
 import type { Reader, Store, Transaction } from '../store/port.ts';
+import { hostFilter } from './host-filter.ts';
 import { detailsOf } from './port-details.ts';
 import { findGroupId } from './security-groups.ts';
 
@@ -124,19 +124,6 @@ export const openServerPorts = (store: Store, ownShards: () => readonly string[]
     async *walk() {
       for (const shard of ownShards()) yield* (await ports.all(store.reader(), [shard])).filter(isServerPort);
     },
-    async hostFilter(networkIds) {
-      const reader = store.reader();
-      const physical = (await networks.getMany(reader, networkIds)).filter(
-        ({ segment }) => segment.type !== 'vxlan',
-      );
-      const hosts = physical.length > 0 ? await listHosts(reader) : [];
-      return (id) =>
-        physical.every(({ segment }) =>
-          canCarry(
-            hosts.find(({ hostId }) => hostId === id),
-            segment,
-          ),
-        );
-    },
+    hostFilter: (networkIds) => hostFilter(store.reader(), networkIds),
   };
 };

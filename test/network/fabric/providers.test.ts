@@ -1,0 +1,70 @@
+/** Flat and VLAN networks on an interface that the operator names. */
+import ava from 'ava';
+import { probeKernel } from '../../../agent/network/fabric/system/probe.ts';
+import { lacking, skipIf } from '../../skip.ts';
+import { notIsolated, sh } from './box.ts';
+import { openLab, subnet } from './lab.ts';
+
+const obstacle = notIsolated() || lacking('nftables', 'dnsmasq-base', 'socat', 'iputils-ping');
+const test = skipIf(ava.serial, obstacle);
+const lacksVlan = obstacle || (!(await probeKernel()).supportsVlan && 'the kernel has no 802.1Q devices');
+
+/** A host whose physical network `lan` is a plain interface or a bridge, and a machine at the other end of the cable. */
+const openHost = async (t, hostInterface) => {
+  await sh('ip link add name nic type veth peer name eth0');
+  if (hostInterface !== 'nic')
+    await sh(`ip link add name ${hostInterface} up type bridge; ip link set nic up master ${hostInterface}`);
+  const lab = await openLab(['a'], { providers: { lan: hostInterface } });
+  t.teardown(async () => {
+    await sh(`ip link delete nic; ip link delete ${hostInterface} || true`);
+    await lab.close();
+  });
+  const outside = await lab.box();
+  await sh(`ip link set eth0 netns ${outside.pid}`);
+  await outside.sh('ip link set eth0 up; ip address add 192.0.2.1/24 dev eth0');
+  const network = (cidr, segment) =>
+    lab.network([subnet(cidr)], { segment: { physicalNetwork: 'lan', ...segment }, mtu: 1500 });
+  return { lab, outside, network };
+};
+
+test('a flat network on a plain interface carries guests, and a missing physical network is reported', async (t) => {
+  const { lab, outside, network } = await openHost(t, 'nic');
+  const guest = await lab.guest('a', network('192.0.2.0/24', { type: 'flat' }), ['192.0.2.5']);
+  t.true(await outside.ping('-M do -s 1472 192.0.2.5'));
+  t.true(await guest.ping('192.0.2.1'));
+  t.deepEqual(lab.hosts.a.problems(), []);
+
+  const external = network('198.51.100.0/24', { type: 'flat', physicalNetwork: 'elsewhere' });
+  const inside = lab.network([subnet('10.0.0.0/24')]);
+  lab.router([inside], external, ['198.51.100.10']);
+  await lab.guest('a', inside, ['10.0.0.5']);
+  t.regex(lab.hosts.a.problems().join(), /physical network elsewhere/);
+});
+
+for (const hostInterface of ['nic', 'bridge0'])
+  skipIf(ava.serial, lacksVlan)(
+    `VLANs on ${hostInterface} are tagged, and kept apart from each other and the flat network`,
+    async (t) => {
+      const { lab, outside, network } = await openHost(t, hostInterface);
+      await outside.sh(
+        'ip link add link eth0 name red up type vlan id 10; ip address add 10.0.0.1/24 dev red',
+      );
+      const red = await lab.guest('a', network('10.0.0.0/24', { type: 'vlan', vlanId: 10 }), ['10.0.0.5']);
+      const blue = await lab.guest('a', network('10.0.0.0/24', { type: 'vlan', vlanId: 20 }), ['10.0.0.6']);
+      const flat = await lab.guest('a', network('192.0.2.0/24', { type: 'flat' }), ['192.0.2.5'], {
+        portSecurity: false,
+      });
+      t.true(await outside.ping('-M do -s 1472 10.0.0.5'));
+      t.true(await flat.ping('192.0.2.1'));
+      t.deepEqual(await Promise.all([blue.ping('10.0.0.1', 1), red.ping('10.0.0.6', 1)]), [false, false]);
+
+      const overheard = await flat.counter('vlan id { 10, 30 }');
+      await outside.sh(
+        'ip link add link eth0 name other up type vlan id 30; ip address add 10.3.0.1/24 dev other',
+      );
+      await flat.sh('ip link add link eth0 name red up type vlan id 10; ip address add 10.0.0.66/24 dev red');
+      t.deepEqual(await Promise.all([flat.ping('10.0.0.1', 1), outside.ping('10.3.0.9', 1)]), [false, false]);
+      t.is(await overheard(), 0);
+      t.deepEqual(lab.hosts.a.problems(), []);
+    },
+  );
