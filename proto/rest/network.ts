@@ -50,6 +50,7 @@ export const resourceRoutes = (kind: ResourceKind) => {
 export const networkRoutes = {
   listVersions: { ...v2('listVersions', 'GET', '', 'public'), path: '' },
   showVersion: v2('showVersion', 'GET', '', 'token'),
+  listAgents: v2('listAgents', 'GET', '/agents', 'token'),
   listExtensions: v2('listExtensions', 'GET', '/extensions', 'token'),
   showExtension: v2('showExtension', 'GET', '/extensions/:id', 'token'),
 

@@ -62,6 +62,8 @@ export const serveNetworkApi = (parts: ApiParts & { readonly http: ApiServer }):
       })),
     },
   }));
+  // Neutron's agents are the processes that networks and routers are scheduled to. Here there are none.
+  serve(routes.listAgents, async () => ({ body: { agents: [] } }));
   serve(routes.listExtensions, async () => ({ body: { extensions } }));
   serve(routes.showExtension, async ({ id }) => {
     const extension = extensions.find(({ alias }) => alias === id);
