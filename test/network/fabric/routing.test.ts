@@ -87,6 +87,9 @@ test('SLAAC gives the address of the port, and IPv6 is routed to the outside', a
   await until('an advertisement', () => db.can('ip address | grep fd01::f816:3eff:fe00:1234'), 60_000);
   await internet.sh('ip route add fd01::/64 via 2001:db8::10');
   t.true(await db.ping('2001:db8::1'));
+  // The copies of a router have the same addresses, and would take each other for duplicates.
+  const copy = processesOf(await tagOf('b')).find((pid) => argumentsOf(pid)[0].endsWith(world.router.id));
+  t.is(await sh(`nsenter -n -t ${copy} sh -c 'cat /proc/sys/net/ipv6/conf/rt*/accept_dad'`), '0\n0\n');
 });
 
 test('a floating IP works both ways and from inside, and moves to another host at once', async (t) => {

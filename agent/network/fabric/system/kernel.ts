@@ -58,6 +58,17 @@ export const openKernel = (dataDirectory: string): Kernel => {
     appliedHostRules = rules;
   };
 
+  /**
+   * All namespaces are prepared before any gets links, because one creates links in another. A new link is then
+   * filtered from its first packet, and takes the sysctls' defaults.
+   */
+  const prepare = async (plan: NamespacePlan, namespace: Namespace): Promise<void> => {
+    const before = applied.get(plan.name)?.plan;
+    if (plan.ruleset !== before?.ruleset)
+      await run(inside(namespace, nftCommand), [...dropPlannedTables, plan.ruleset]);
+    if (!isDeepStrictEqual(plan.sysctls, before?.sysctls)) await setSysctls(namespace, plan);
+  };
+
   const applyNamespace = async (
     plan: NamespacePlan,
     namespace: Namespace,
@@ -67,9 +78,6 @@ export const openKernel = (dataDirectory: string): Kernel => {
     const before = applied.get(plan.name)?.plan;
     const isSame = (part: keyof NamespacePlan): boolean => isDeepStrictEqual(plan[part], before?.[part]);
     applied.delete(plan.name);
-    // The rules come first: a new link is filtered from its first packet.
-    if (!isSame('ruleset')) await run(inside(namespace, nftCommand), [...dropPlannedTables, plan.ruleset]);
-    if (!isSame('sysctls')) await setSysctls(namespace, plan);
     const failures: string[] = [];
     if (!isSame('links') || !isSame('entries')) {
       const links = await applyLinks(namespace, plan.links, context);
@@ -111,7 +119,12 @@ export const openKernel = (dataDirectory: string): Kernel => {
         (applied.get(name)?.pid ?? pid) !== pid;
       if ([...namespaces].some(isReplaced)) applied.clear();
       if (plan.tunnelFilter) await applyHostRules(plan.tunnelFilter);
-      for (const [part, namespace] of targets) {
+      for (const [part, namespace] of targets)
+        await prepare(part, namespace).catch((error: Error) => {
+          applied.delete(part.name);
+          failures.set(part.name, [error.message]);
+        });
+      for (const [part, namespace] of targets.filter(([{ name }]) => !failures.has(name))) {
         const failed = await applyNamespace(part, namespace, context).catch((error: Error) => [
           error.message,
         ]);
