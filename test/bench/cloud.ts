@@ -9,6 +9,7 @@ import { parseEnv } from 'node:util';
 import { Pool } from 'undici';
 import { parse } from 'yaml';
 import { takePorts } from '../ports.ts';
+import { residentBytesOf } from './cluster.ts';
 import { signS3 } from './s3-sign.ts';
 
 export interface Cloud extends AsyncDisposable {
@@ -17,6 +18,8 @@ export interface Cloud extends AsyncDisposable {
   readonly token: string;
   /** What the first host's agent holds of memory that no file backs, now. */
   memoryMiB(): Promise<number>;
+  /** The same, with the pages of files that it maps. */
+  residentBytes(): Promise<number>;
   /** CPU time that all hosts' agents have taken since they began, ms. */
   cpuMs(): Promise<number>;
   /** Below the account: `/CONTAINER/OBJECT`. Throws when the status is not 2xx. Resolves with the bytes that came. */
@@ -164,6 +167,7 @@ export const startCloud = async (hosts = 3): Promise<Cloud> => {
       url: account,
       token,
       memoryMiB: () => memoryMiBOf(pids[0] ?? 0),
+      residentBytes: () => residentBytesOf(pids[0] ?? 0),
       async cpuMs() {
         return (await Promise.all(pids.map(cpuMsOf))).reduce((sum, one) => sum + one, 0);
       },

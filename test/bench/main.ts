@@ -13,6 +13,7 @@ import { benchLimits } from './limits.ts';
 import { benchListing } from './listing.ts';
 import { benchMemory } from './memory.ts';
 import { benchMoving } from './moving.ts';
+import { benchNetwork } from './network.ts';
 import { benchObject, benchS3 } from './object.ts';
 import { benchRegister } from './register.ts';
 import { benchRing } from './ring.ts';
@@ -50,6 +51,7 @@ const benches: Readonly<Record<string, Bench>> = {
     run: benchMemory,
   },
   moving: { about: 'GETs through one host of four, before and while another one joins', run: benchMoving },
+  network: { about: 'throughput between two hosts, creating ports, and idle memory', run: benchNetwork },
   object: {
     about: 'PUT, GET, LIST and DELETE of objects through one host of three, by Swift',
     run: benchObject,
