@@ -57,8 +57,8 @@ test('policy: it is one for good: the same again is taken, another is a conflict
 test('policy: an unknown one, and one for which there are too few hosts, is refused and makes nothing', async (t) => {
   const { call } = await three(t);
   for (const [name, why] of [
-    ['gold', /there is replica-3, ec-2-1/],
-    ['ec-4-2', /too few hosts/],
+    ['gold', /expected one of replica-3, ec-2-1/],
+    ['ec-4-2', /needs more hosts/],
   ] as const) {
     const answer = await call('PUT', '/c', { headers: { 'X-Storage-Policy': name } });
     t.is(answer.status, 400);
