@@ -12,6 +12,7 @@ const serviceOf: Readonly<Record<ApiName, string>> = {
   compute: 'compute',
   image: 'image',
   network: 'network',
+  volume: 'block-storage',
   object: 'object-store',
   cluster: 'shoal-cluster',
 };
@@ -56,7 +57,7 @@ export const checkAccessRules = (
   const below = path.startsWith(`${apiPrefix[api]}/`) ? path.slice(apiPrefix[api].length) : path;
   const allowed = accessRules.some(
     (rule) =>
-      rule.service === serviceOf[api] &&
+      (rule.service === 'volumev3' ? serviceOf.volume : rule.service) === serviceOf[api] &&
       rule.method === method &&
       (matchesPath(rule.path, below) || matchesPath(rule.path, path)),
   );

@@ -82,6 +82,7 @@ export const defaultShapes: Readonly<Record<ApiName, ErrorShape>> = {
   compute: novaShape,
   image: glanceShape,
   network: neutronShape,
+  volume: novaShape,
   object: swiftShape,
   cluster: clusterShape,
 };

@@ -16,6 +16,8 @@ const known = {
   compute: { name: 'nova', path: `${apiPrefix.compute}/v2.1` },
   image: { name: 'glance', path: apiPrefix.image },
   network: { name: 'neutron', path: apiPrefix.network },
+  'block-storage': { name: 'cinder', path: `${apiPrefix.volume}/v3/%(project_id)s` },
+  volumev3: { name: 'cinderv3', path: `${apiPrefix.volume}/v3/%(project_id)s` },
   'object-store': { name: 'swift', path: `${apiPrefix.object}/v1/AUTH_%(project_id)s` },
   'shoal-cluster': { name: 'shoal', path: `${apiPrefix.cluster}/v1` },
 } as const;

@@ -7,7 +7,7 @@ import type { Static, TSchema } from 'typebox';
 export type Method = 'GET' | 'HEAD' | 'PUT' | 'POST' | 'PATCH' | 'DELETE' | 'COPY' | 'OPTIONS';
 
 /** Which API a route belongs to: it decides the prefix and the shape of errors. */
-export type ApiName = 'identity' | 'compute' | 'image' | 'network' | 'object' | 'cluster';
+export type ApiName = 'identity' | 'compute' | 'image' | 'network' | 'volume' | 'object' | 'cluster';
 
 /** Path of each API below a host's address. */
 export const apiPrefix: Readonly<Record<ApiName, string>> = {
@@ -15,6 +15,7 @@ export const apiPrefix: Readonly<Record<ApiName, string>> = {
   compute: '/compute',
   image: '/image',
   network: '/network',
+  volume: '/volume',
   object: '/object-store',
   cluster: '/cluster',
 };

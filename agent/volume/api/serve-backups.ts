@@ -1,0 +1,96 @@
+import { newUuid } from '../../../proto/ids.ts';
+import { actionBodies } from '../../../proto/rest/volume/bodies.ts';
+import { volumeRoutes as routes } from '../../../proto/rest/volume.ts';
+import { invalidBackup } from '../errors.ts';
+import { backups, volumes } from '../model/collections.ts';
+import { createBackup, deleteBackup } from '../resources/backups.ts';
+import { createVolume, zonesOf } from '../resources/create-volume.ts';
+import { requireNoJob, restoreVolume } from '../resources/volumes.ts';
+import { action, type Call, dispatch, flagOf, labelsOf, type Serve } from './call.ts';
+import { listFields } from './list-fields.ts';
+import { inScope, listAnswer } from './listing.ts';
+import { backupDetails, briefView } from './views.ts';
+
+const remove = async ({ change, actor, id }: Call, force: boolean) => {
+  await change('volume_backup.delete', id, async (tx) =>
+    deleteBackup(tx, actor, await backups.require(tx, actor, id), force),
+  );
+  return {};
+};
+
+const resetStatus = action(actionBodies.resetBackup, ({ change, actor, id, body: { status } }) =>
+  change('volume_backup.reset_status', id, async (tx) => {
+    const backup = await backups.require(tx, actor, id);
+    await requireNoJob(tx, id);
+    if (status === 'available' && !backup.archive) throw invalidBackup(`Backup ${id} has no data.`);
+    await backups.save(tx, { ...backup, status });
+    return {};
+  }),
+);
+
+export const serveBackups = (serve: Serve): void => {
+  for (const [route, brief] of [
+    [routes.listBackups, briefView],
+    [routes.listBackupsDetail, undefined],
+  ] as const)
+    serve(route, async (call) => {
+      const found = await inScope(call, backups);
+      const parentIds = new Set(found.map(({ parentId }) => parentId));
+      const views = found.map((backup) => backupDetails(call, backup, parentIds.has(backup.id)));
+      return listAnswer(call, views, { collection: 'backups', fields: listFields.backup, brief });
+    });
+
+  serve(routes.createBackup, async (call) => {
+    const { backup: body } = call.body;
+    const request = {
+      ...labelsOf(body),
+      id: newUuid(),
+      volumeId: body.volume_id,
+      snapshotId: body.snapshot_id || undefined,
+      container: body.container || undefined,
+      zone: body.availability_zone || undefined,
+      isIncremental: flagOf(body.incremental),
+      force: flagOf(body.force),
+    };
+    const backup = await call.change('volume_backup.create', request.id, (tx) =>
+      createBackup(tx, call.actor, request),
+    );
+    return { body: { backup: briefView(backupDetails(call, backup, false)) } };
+  });
+
+  serve(routes.showBackup, async (call) => {
+    const backup = await backups.require(call.reader, call.actor, call.id);
+    const dependents = await backups.find(call.reader, 'parent', call.id);
+    return { body: { backup: backupDetails(call, backup, dependents.length > 0) } };
+  });
+
+  serve(routes.updateBackup, async (call) => {
+    const backup = await call.change('volume_backup.update', call.id, async (tx) =>
+      backups.save(tx, {
+        ...(await backups.require(tx, call.actor, call.id)),
+        ...labelsOf(call.body.backup),
+      }),
+    );
+    return { body: { backup: briefView(backupDetails(call, backup, false)) } };
+  });
+
+  serve(routes.restoreBackup, async ({ change, actor, members, id, body: { restore } }) => {
+    const volumeId = restore?.volume_id || newUuid();
+    const { name } = await change('volume.restore', volumeId, async (tx) => {
+      if (!restore?.volume_id) {
+        const request = { id: volumeId, name: restore?.name, source: { kind: 'backup', id } } as const;
+        return createVolume(tx, actor, request, { zones: zonesOf(members), isRestore: true });
+      }
+      const volume = await volumes.require(tx, actor, volumeId);
+      await restoreVolume(tx, actor, volume, id);
+      return volume;
+    });
+    return { body: { restore: { backup_id: id, volume_id: volumeId, volume_name: name ?? '' } } };
+  });
+
+  serve(routes.deleteBackup, (call) => remove(call, false));
+  serve(
+    routes.actOnBackup,
+    dispatch({ 'os-reset_status': resetStatus, 'os-force_delete': (call) => remove(call, true) }),
+  );
+};

@@ -1,0 +1,126 @@
+/** Quotas and limits. */
+import { volumeRoutes as routes } from '../../../proto/rest/volume.ts';
+import type { Reader, Transaction } from '../../table/transaction/port.ts';
+import { usageOf } from '../../table/transaction/usage.ts';
+import { invalidInput, notFound } from '../errors.ts';
+import { builtInLimits, limitsOf, perTypeResources, resetLimits, setLimits } from '../model/quotas.ts';
+import { allTypes } from '../resources/types.ts';
+import { type Call, flagOf, projectInPath, type Serve } from './call.ts';
+import type { Json } from './views.ts';
+
+/** Clients repeat the project in the body. */
+const otherFields = ['tenant_id', 'id', 'class_name', 'skip_validation', 'force'];
+const limitMax = 2 ** 31 - 1;
+
+/** From the API's names to the stored ones, which stay when a type is renamed. */
+const countersOf = async (reader: Reader): Promise<Map<string, string>> =>
+  new Map([
+    ...Object.keys(builtInLimits).map((name) => [name, name] as const),
+    ...(await allTypes(reader)).flatMap(({ id, name }) =>
+      perTypeResources.map((each) => [`${each}_${name}`, `${each}/${id}`] as const),
+    ),
+  ]);
+
+const quotaView = async (reader: Reader, projectId: string | null, withUsage = false): Promise<Json> => {
+  const [counters, limits] = await Promise.all([countersOf(reader), limitsOf(reader, projectId)]);
+  const entries = [...counters].map(async ([name, counter]) => {
+    const limit = limits[counter] ?? -1;
+    return [
+      name,
+      withUsage && projectId
+        ? { limit, in_use: await usageOf(reader, projectId, counter), reserved: 0 }
+        : limit,
+    ];
+  });
+  return Object.fromEntries(await Promise.all(entries));
+};
+
+const update = async (
+  tx: Transaction,
+  projectId: string | null,
+  body: Json,
+  mustCoverUsage = false,
+): Promise<Json> => {
+  const counters = await countersOf(tx);
+  const limits: Record<string, number> = {};
+  for (const [name, value] of Object.entries(body).filter(([field]) => !otherFields.includes(field))) {
+    const counter = counters.get(name);
+    if (!counter) throw invalidInput(`Bad key(s) in quota set: ${name}.`);
+    if (typeof value === 'object' || !/^(-1|\d+)$/.test(String(value)) || Number(value) > limitMax)
+      throw invalidInput(`The quota ${name} must be an integer from -1 to ${limitMax}.`);
+    const limit = Number(value);
+    if (mustCoverUsage && projectId && limit >= 0 && limit < (await usageOf(tx, projectId, counter)))
+      throw invalidInput(`The quota ${name} must not be less than what is in use.`);
+    limits[counter] = limit;
+  }
+  await setLimits(tx, projectId, limits);
+  return quotaView(tx, projectId);
+};
+
+const requireDefaultClass = ({ id }: Call): void => {
+  if (id !== 'default') throw notFound('Quota class', id);
+};
+
+const absoluteLimits = [
+  ['volumes', 'maxTotalVolumes', 'totalVolumesUsed'],
+  ['snapshots', 'maxTotalSnapshots', 'totalSnapshotsUsed'],
+  ['gigabytes', 'maxTotalVolumeGigabytes', 'totalGigabytesUsed'],
+  ['backups', 'maxTotalBackups', 'totalBackupsUsed'],
+  ['backup_gigabytes', 'maxTotalBackupGigabytes', 'totalBackupGigabytesUsed'],
+] as const;
+
+export const serveQuotas = (serve: Serve): void => {
+  serve(routes.showLimits, async (call) => {
+    const { actor, query, reader } = call;
+    const projectId = projectInPath({
+      ...call,
+      id: (actor.isAdmin && query.get('project_id')) || actor.projectId,
+    });
+    const limits = await limitsOf(reader, projectId);
+    const pairs = absoluteLimits.map(async ([counter, limitName, usageName]) => [
+      [limitName, limits[counter]],
+      [usageName, await usageOf(reader, projectId, counter)],
+    ]);
+    return {
+      body: { limits: { rate: [], absolute: Object.fromEntries((await Promise.all(pairs)).flat()) } },
+    };
+  });
+
+  serve(routes.showQuotas, async (call) => ({
+    body: {
+      quota_set: {
+        id: call.id,
+        ...(await quotaView(call.reader, projectInPath(call), flagOf(call.query.get('usage')))),
+      },
+    },
+  }));
+  serve(routes.showDefaultQuotas, async ({ id, reader }) => ({
+    body: { quota_set: { id, ...(await quotaView(reader, null)) } },
+  }));
+  serve(routes.updateQuotas, async (call) => {
+    const mustCoverUsage = !flagOf(call.query.get('skip_validation'), true);
+    const quotas = await call.change('volume_quota.update', call.id, (tx) =>
+      update(tx, projectInPath(call), call.body.quota_set, mustCoverUsage),
+    );
+    return { body: { quota_set: quotas } };
+  });
+  serve(routes.resetQuotas, async (call) => {
+    await call.change('volume_quota.delete', call.id, async (tx) => resetLimits(tx, projectInPath(call)));
+    return {};
+  });
+
+  serve(routes.showQuotaClass, async (call) => {
+    requireDefaultClass(call);
+    return { body: { quota_class_set: { id: call.id, ...(await quotaView(call.reader, null)) } } };
+  });
+  serve(routes.updateQuotaClass, async (call) => {
+    requireDefaultClass(call);
+    return {
+      body: {
+        quota_class_set: await call.change('volume_quota.update', call.id, (tx) =>
+          update(tx, null, call.body.quota_class_set),
+        ),
+      },
+    };
+  });
+};

@@ -1,0 +1,132 @@
+import type { Static } from 'typebox';
+import { newUuid } from '../../../proto/ids.ts';
+import type { CreateVolume } from '../../../proto/rest/volume/bodies.ts';
+import { volumeRoutes as routes } from '../../../proto/rest/volume.ts';
+import { principalOf } from '../../http/port.ts';
+import { invalidInput, unsupported } from '../errors.ts';
+import { volumes } from '../model/collections.ts';
+import { createVolume, findImage, type Source, zonesOf } from '../resources/create-volume.ts';
+import { allTypes } from '../resources/types.ts';
+import { deleteVolume } from '../resources/volumes.ts';
+import { type Call, dispatch, flagOf, labelsOf, requireAdmin, requireVersion, type Serve } from './call.ts';
+import { listFields } from './list-fields.ts';
+import { inScope, listAnswer } from './listing.ts';
+import { briefView, volumeDetails, volumeView } from './views.ts';
+import { volumeActions } from './volume-actions.ts';
+
+type Creation = Call<Static<typeof CreateVolume>>;
+
+const refuseUnsupported = ({ body: { volume, 'OS-SCH-HNT:scheduler_hints': hints } }: Creation): void => {
+  if (flagOf(volume.multiattach)) throw unsupported('multiattach');
+  for (const field of ['group_id', 'consistencygroup_id', 'source_replica'] as const)
+    if (volume[field]) throw unsupported(field);
+  if (Object.keys(hints ?? {}).length > 0) throw unsupported('A scheduler hint');
+};
+
+/** Cinder also takes an image's name. */
+const imageIdOf = async ({ images, request }: Call, nameOrId: string): Promise<string> => {
+  if (/^[\da-f-]{36}$/i.test(nameOrId)) return nameOrId;
+  const named = await images.list(principalOf(request), new URLSearchParams({ name: nameOrId }));
+  if (named.length > 1) throw invalidInput(`${named.length} images are named '${nameOrId}'. Give an id.`);
+  return named[0]?.id ?? nameOrId;
+};
+
+const sourceOf = async (call: Creation): Promise<Source> => {
+  const {
+    snapshot_id: snapshotId,
+    source_volid: volumeId,
+    backup_id: backupId,
+    imageRef,
+    image_id,
+  } = call.body.volume;
+  const image = imageRef || image_id;
+  if ([snapshotId, volumeId, backupId, image].filter(Boolean).length > 1)
+    throw invalidInput('May specify only one of snapshot_id, source_volid, imageRef and backup_id.');
+  if (snapshotId) return { kind: 'snapshot', id: snapshotId };
+  if (volumeId) return { kind: 'volume', id: volumeId };
+  if (image)
+    return {
+      kind: 'image',
+      image: await findImage(call.images, principalOf(call.request), await imageIdOf(call, image)),
+    };
+  if (!backupId) return { kind: 'blank' };
+  requireVersion(call, 47, 'backup_id');
+  return { kind: 'backup', id: backupId };
+};
+
+export const serveVolumes = (serve: Serve): void => {
+  for (const [route, brief] of [
+    [routes.listVolumes, briefView],
+    [routes.listVolumesDetail, undefined],
+  ] as const)
+    serve(route, async (call) => {
+      const [found, types] = await Promise.all([inScope(call, volumes), allTypes(call.reader)]);
+      const views = found.map((volume) => volumeDetails(call, volume, types));
+      return listAnswer(call, views, { collection: 'volumes', fields: listFields.volume, brief });
+    });
+
+  serve(routes.summarizeVolumes, async (call) => {
+    const found = await inScope(call, volumes);
+    const byKey = Map.groupBy(
+      found.flatMap(({ metadata }) => Object.entries(metadata)),
+      ([key]) => key,
+    );
+    const values = [...byKey].map(([key, pairs]) => [key, [...new Set(pairs.map(([, value]) => value))]]);
+    const summary = {
+      total_count: found.length,
+      total_size: found.reduce((sum, { sizeGib }) => sum + sizeGib, 0),
+      ...(call.version >= 36 && { metadata: Object.fromEntries(values) }),
+    };
+    return { body: { 'volume-summary': summary } };
+  });
+
+  serve(routes.createVolume, async (call) => {
+    refuseUnsupported(call);
+    const { volume: body } = call.body;
+    const request = {
+      ...labelsOf(body),
+      id: newUuid(),
+      source: await sourceOf(call),
+      sizeGib: body.size == null ? undefined : Number(body.size),
+      type: body.volume_type || undefined,
+      zone: body.availability_zone || undefined,
+    };
+    const volume = await call.change('volume.create', request.id, (tx) =>
+      createVolume(tx, call.actor, request, { zones: zonesOf(call.members) }),
+    );
+    return { body: { volume: volumeView(call, volume, await allTypes(call.reader)) } };
+  });
+
+  serve(routes.showVolume, async (call) => {
+    const [volume, types] = await Promise.all([
+      volumes.require(call.reader, call.actor, call.id),
+      allTypes(call.reader),
+    ]);
+    return { body: { volume: volumeDetails(call, volume, types) } };
+  });
+
+  serve(routes.updateVolume, async (call) => {
+    const volume = await call.change('volume.update', call.id, async (tx) =>
+      volumes.save(tx, {
+        ...(await volumes.require(tx, call.actor, call.id)),
+        ...labelsOf(call.body.volume),
+      }),
+    );
+    return { body: { volume: volumeView(call, volume, await allTypes(call.reader)) } };
+  });
+
+  serve(routes.deleteVolume, async (call) => {
+    const { actor, id, query } = call;
+    const options = {
+      cascade: flagOf(query.get('cascade')),
+      force: call.version >= 23 && flagOf(query.get('force')),
+    };
+    if (options.force) requireAdmin(call, 'force a deletion');
+    await call.change('volume.delete', id, async (tx) =>
+      deleteVolume(tx, actor, await volumes.require(tx, actor, id), options),
+    );
+    return {};
+  });
+
+  serve(routes.actOnVolume, dispatch(volumeActions));
+};

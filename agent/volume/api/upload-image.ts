@@ -1,0 +1,72 @@
+/** The action `os-volume_upload_image`. */
+import type { Static } from 'typebox';
+import { ShoalError } from '../../../proto/error.ts';
+import { newUuid } from '../../../proto/ids.ts';
+import type { actionBodies } from '../../../proto/rest/volume/bodies.ts';
+import { type ApiAnswer, principalOf } from '../../http/port.ts';
+import { unsupported } from '../errors.ts';
+import { volumes } from '../model/collections.ts';
+import { discard, jobs } from '../model/jobs.ts';
+import { requireDisk } from '../model/status.ts';
+import type { Metadata } from '../port.ts';
+import { allTypes } from '../resources/types.ts';
+import { uploadVolume } from '../resources/volumes.ts';
+import { type Call, flagOf } from './call.ts';
+import { pick, volumeView } from './views.ts';
+
+/** If this host dies before the upload is recorded, the empty image is deleted after this time. */
+const abandonedImageMs = 120_000;
+
+/** These describe the file that the volume came from, not what the guest needs. */
+const ofOldFile =
+  /^(id|name|owner|status|tags|visibility|protected|checksum|size|virtual_size|image_id|image_name|(disk|container)_format|min_(disk|ram)|os_(hash|glance|hidden).*|img_signature.*|signature_verified|owner_specified\..*)$/;
+
+const propertiesOf = (imageMetadata: Metadata): object => ({
+  ...Object.fromEntries(Object.entries(imageMetadata).filter(([key]) => !ofOldFile.test(key))),
+  ...(/^\d+$/.test(imageMetadata.min_ram ?? '') && { min_ram: Number(imageMetadata.min_ram) }),
+});
+
+export const uploadImage = async (call: Call<Static<typeof actionBodies.upload>>): Promise<ApiAnswer> => {
+  const { actor, body, id, images, reader, store } = call;
+  const format = body.disk_format ?? 'raw';
+  if (format !== 'raw' && format !== 'qcow2') throw unsupported('A disk_format other than raw or qcow2');
+  if ((body.container_format ?? 'bare') !== 'bare') throw unsupported('A container_format other than bare');
+  const upload = { imageId: newUuid(), format, force: flagOf(body.force) } as const;
+  const volume = await volumes.require(reader, actor, id);
+  requireDisk(volume, upload.force, 'be uploaded');
+  const access = { visibility: body.visibility ?? 'private', protected: flagOf(body.protected) };
+  const formats = { disk_format: format, container_format: 'bare' };
+
+  const cleanupId = await store.transact(actor.projectId, (tx) =>
+    discard(tx, actor, [{ kind: 'image', imageId: upload.imageId }], abandonedImageMs),
+  );
+  await images.create(principalOf(call.request), {
+    ...propertiesOf(volume.imageMetadata),
+    ...formats,
+    ...access,
+    id: upload.imageId,
+    name: body.image_name,
+  });
+  await call
+    .change('volume.upload', id, async (tx) => {
+      await jobs.set(tx, cleanupId, undefined);
+      await uploadVolume(tx, actor, await volumes.require(tx, actor, id), upload);
+    })
+    .catch(async (error: unknown) => {
+      if (error instanceof ShoalError && !error.retryable) await images.discard(upload.imageId);
+      throw error;
+    });
+
+  const types = await allTypes(reader);
+  const answer = {
+    ...pick(volumeView(call, volume, types), ['id', 'size', 'updated_at']),
+    ...formats,
+    ...(call.version >= 1 && access),
+    status: 'uploading',
+    display_description: volume.description,
+    volume_type: { id: volume.typeId, name: types.find((type) => type.id === volume.typeId)?.name },
+    image_id: upload.imageId,
+    image_name: body.image_name,
+  };
+  return { body: { 'os-volume_upload_image': answer } };
+};

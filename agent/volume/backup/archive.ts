@@ -1,0 +1,110 @@
+/**
+ * The objects of a backup: one for each 1 MiB block that is not all zeros and not the same in the parent backup, and
+ * a manifest. The manifest lists every block of the volume that has data, in ascending order:
+ *
+ *   block index (4 bytes) | depth of the backup that has the object, 0 for the full one (4) | SHA-256 (32)
+ *
+ * So a restore reads one manifest and each block once, however long the chain is.
+ */
+import { hash } from 'node:crypto';
+import { ShoalError } from '../../../proto/error.ts';
+import { mapLimit } from '../../base/map-limit.ts';
+import type { Extent } from '../disk/port.ts';
+import { type Block, blocksOf } from '../image/blocks.ts';
+import type { Archive, Folder } from '../records.ts';
+import type { Folders } from './folders.ts';
+
+const blockBytes = 2 ** 20;
+const entryBytes = 40;
+const hashOffset = 8;
+const manifestName = 'manifest-v1';
+const parallelPutsMax = 4;
+
+const blockName = (index: number): string => String(index).padStart(8, '0');
+
+const readVerified = async (
+  folders: Folders,
+  object: {
+    readonly folder: Folder;
+    readonly name: string;
+    readonly length: number;
+    readonly sha256: string;
+  },
+  signal: AbortSignal,
+): Promise<Buffer> => {
+  const { folder, name, length, sha256 } = object;
+  const bytes = await folders.get(folder, name, length, signal);
+  if (hash('sha256', bytes) !== sha256)
+    throw new ShoalError(
+      'UNPROCESSABLE',
+      `the object ${folder.container}/${folder.prefix}${name} was changed`,
+    );
+  return bytes;
+};
+
+/** That of the last archive in the chain. */
+const readManifest = async (
+  folders: Folders,
+  chain: readonly Archive[],
+  signal: AbortSignal,
+): Promise<Buffer> => {
+  const last = chain.at(-1);
+  if (!last) return Buffer.alloc(0);
+  const { folder, manifestBytes: length, manifestHash: sha256 } = last;
+  return readVerified(folders, { folder, name: manifestName, length, sha256 }, signal);
+};
+
+/** `parents` is the chain from the full backup on, and empty for a full backup. */
+export const writeArchive = async (
+  folders: Folders,
+  { folder, parents }: { readonly folder: Folder; readonly parents: readonly Archive[] },
+  extents: AsyncIterable<Extent>,
+  signal: AbortSignal,
+): Promise<Archive> => {
+  const inherited = await readManifest(folders, parents, signal);
+  let manifest = Buffer.alloc(entryBytes * 1024);
+  let manifestBytes = 0;
+
+  async function* changedBlocks(): AsyncGenerator<Block> {
+    let cursor = 0;
+    for await (const block of blocksOf(extents, blockBytes)) {
+      while (cursor < inherited.length && inherited.readUInt32BE(cursor) < block.index) cursor += entryBytes;
+      const old = inherited.subarray(cursor, cursor + entryBytes);
+      const digest = hash('sha256', block.bytes, 'buffer');
+      const isSame = digest.equals(old.subarray(hashOffset)) && old.readUInt32BE(0) === block.index;
+      if (manifestBytes === manifest.length) manifest = Buffer.concat([manifest], manifestBytes * 2);
+      manifest.writeUInt32BE(block.index, manifestBytes);
+      manifest.writeUInt32BE(isSame ? old.readUInt32BE(4) : parents.length, manifestBytes + 4);
+      manifest.set(digest, manifestBytes + hashOffset);
+      manifestBytes += entryBytes;
+      if (!isSame) yield block;
+    }
+  }
+
+  const stored = await mapLimit(changedBlocks(), parallelPutsMax, ({ index, bytes }) =>
+    folders.put(folder, blockName(index), bytes, signal),
+  );
+  const complete = manifest.subarray(0, manifestBytes);
+  await folders.put(folder, manifestName, complete, signal);
+  return { folder, manifestBytes, manifestHash: hash('sha256', complete), objectCount: stored.length + 1 };
+};
+
+/** The data of the last archive in the chain. Throws if an object is missing or was changed. */
+export async function* readArchive(
+  folders: Folders,
+  chain: readonly Archive[],
+  signal: AbortSignal,
+): AsyncGenerator<Extent> {
+  const manifest = await readManifest(folders, chain, signal);
+  for (let at = 0; at < manifest.length; at += entryBytes) {
+    const index = manifest.readUInt32BE(at);
+    const { folder } = chain[manifest.readUInt32BE(at + 4)] as Archive;
+    const sha256 = manifest.toString('hex', at + hashOffset, at + entryBytes);
+    const bytes = await readVerified(
+      folders,
+      { folder, name: blockName(index), length: blockBytes, sha256 },
+      signal,
+    );
+    yield { offset: index * blockBytes, bytes };
+  }
+}

@@ -1,0 +1,16 @@
+/** What the API, the port for Compute and the exports share. */
+import type { Images } from '../image/port.ts';
+import type { Members } from '../membership/port.ts';
+import type { Runtime } from '../runtime/ports.ts';
+import type { Store } from '../table/transaction/port.ts';
+import type { Disks } from './disk/port.ts';
+import type { Runner } from './jobs/runner.ts';
+
+export interface Context {
+  readonly runtime: Runtime;
+  readonly members: Members;
+  readonly store: Store;
+  readonly runner: Runner;
+  readonly disks: Disks;
+  readonly images: Images;
+}

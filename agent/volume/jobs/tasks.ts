@@ -1,0 +1,175 @@
+/** The work of each kind of job, outside any transaction. */
+import { ShoalError } from '../../../proto/error.ts';
+import { keyedSerial } from '../../base/serial.ts';
+import type { Images } from '../../image/port.ts';
+import type { Store } from '../../table/transaction/port.ts';
+import { readArchive, writeArchive } from '../backup/archive.ts';
+import type { Folders } from '../backup/folders.ts';
+import type { Disks, NewDisk, SnapshotRef } from '../disk/port.ts';
+import { notFound } from '../errors.ts';
+import { qcow2Stream } from '../image/qcow2-stream.ts';
+import { rawStream } from '../image/raw-stream.ts';
+import { gibBytes } from '../limits.ts';
+import { backups, snapshots, volumes } from '../model/collections.ts';
+import { addMessage, amend } from '../model/job-outcomes.ts';
+import { backupFolder, discard, isBeingRead, newDiskId } from '../model/jobs.ts';
+import type { Archive, DiskSource, FillSource, Garbage, Job, Task, VolumeRecord } from '../records.ts';
+import type { Commit, Perform } from './runner.ts';
+
+/** After that many attempts an extension succeeds even if the guest was not told. */
+const resizeAttemptsMax = 6;
+/** Quotas bound the queue long before this. */
+const queuedCopiesMax = 10_000;
+
+interface TaskParts {
+  readonly store: Store;
+  readonly disks: Disks;
+  readonly images: Pick<Images, 'find' | 'fill' | 'discard' | 'openDisk'>;
+  readonly folders: Folders;
+  /** Tells the server that has the volume, if there is one. */
+  resizeGuest(volume: VolumeRecord): Promise<void>;
+  serveExport(job: Job<'export'>, signal: AbortSignal): Promise<Commit>;
+}
+
+type Performers = {
+  readonly [Kind in Task['kind']]: (
+    job: Job<Kind>,
+    attemptId: string,
+    signal: AbortSignal,
+  ) => Promise<Commit>;
+};
+
+const noChange: Commit = async () => {};
+
+export const performTasks = (parts: TaskParts): Perform => {
+  const { store, disks, images, folders } = parts;
+  /** A project gets one bulk copy at a time on each host. */
+  const copies = keyedSerial('volume copies of', queuedCopiesMax);
+
+  const volumeOf = async (id: string): Promise<VolumeRecord> => {
+    const volume = await volumes.get(store.reader(), id);
+    if (!volume) throw notFound('Volume', id);
+    return volume;
+  };
+
+  /** The archives from the full backup up to this one. */
+  const chainOf = async (backupId: string | null): Promise<Archive[]> => {
+    if (backupId === null) return [];
+    const backup = await backups.get(store.reader(), backupId);
+    if (!backup?.archive) throw notFound('Backup', backupId);
+    return [...(await chainOf(backup.parentId)), backup.archive];
+  };
+
+  const freeze = async (source: DiskSource, attemptId: string): Promise<SnapshotRef> => {
+    if (source.kind === 'snapshot') return source.ref;
+    const ref = { diskId: source.diskId, snapshotId: attemptId };
+    await disks.snapshot(ref);
+    return ref;
+  };
+
+  const baseOf = async (
+    source: FillSource,
+    attemptId: string,
+    signal: AbortSignal,
+  ): Promise<NewDisk['source']> => {
+    if (source.kind === 'blank' || source.kind === 'backup') return undefined;
+    if (source.kind !== 'image') return { snapshot: await freeze(source, attemptId) };
+    const { format, content } = await images.openDisk(source.imageId, signal);
+    return { image: { format, content } };
+  };
+
+  const remove = (item: Garbage): Promise<void> => {
+    if (item.kind === 'disk') return disks.delete(item.diskId);
+    if (item.kind === 'snapshot') return disks.deleteSnapshot(item.ref);
+    return item.kind === 'folder' ? folders.delete(item.folder) : images.discard(item.imageId);
+  };
+
+  const performers: Performers = {
+    async fill(job, attemptId, signal) {
+      const { id, projectId, task } = job;
+      if (task.unmetSpec)
+        throw new ShoalError(
+          'BAD_REQUEST',
+          `its type requires ${task.unmetSpec}, which the storage does not offer`,
+        );
+      const { sizeGib, diskId: oldDiskId } = await volumeOf(id);
+      const diskId = newDiskId(attemptId);
+      const source = await baseOf(task.source, attemptId, signal);
+      await disks.create({ id: diskId, projectId, sizeBytes: sizeGib * gibBytes, source });
+      if (task.source.kind === 'backup') {
+        const extents = readArchive(folders, await chainOf(task.source.backupId), signal);
+        await copies.run(projectId, () => disks.write(diskId, extents, signal), signal);
+      }
+      return async (tx) => {
+        await amend(tx, volumes, id, { ...task.changes, diskId, state: null });
+        if (oldDiskId) await discard(tx, job, [{ kind: 'disk', diskId: oldDiskId }]);
+      };
+    },
+
+    async extend(job) {
+      const { diskId, sizeGib } = await volumeOf(job.id);
+      if (diskId) await disks.grow(diskId, sizeGib * gibBytes);
+      const isResized = await parts.resizeGuest(await volumeOf(job.id)).then(
+        () => true,
+        (cause: unknown) => {
+          if (job.attemptCount >= resizeAttemptsMax) return false;
+          throw new ShoalError('UNREACHABLE', `Cannot tell the server of the new size: ${cause}`, { cause });
+        },
+      );
+      return async (tx) => {
+        await amend(tx, volumes, job.id, { state: null });
+        if (!isResized)
+          await addMessage(tx, job, 'VOLUME', 'The server will see the new size after a hard reboot.');
+      };
+    },
+
+    async snapshot({ id, task }, attemptId) {
+      const ref = await freeze(task.source, attemptId);
+      return (tx) => amend(tx, snapshots, id, { ref, status: 'available' });
+    },
+
+    async upload({ id, projectId, task }, attemptId, signal) {
+      const status = (await images.find(task.imageId))?.status;
+      if (status === 'saving') throw new ShoalError('BUSY', 'An earlier attempt still holds the image');
+      if (status !== 'active') {
+        const sizeBytes = (await volumeOf(id)).sizeGib * gibBytes;
+        const ref = await freeze(task.source, attemptId);
+        const source = (task.format === 'raw' ? rawStream : qcow2Stream)(
+          () => disks.read(ref, signal),
+          sizeBytes,
+        );
+        await copies.run(projectId, () => images.fill(task.imageId, { source, signal }), signal);
+      }
+      return (tx) => amend(tx, volumes, id, { state: null });
+    },
+
+    async backup(job, attemptId, signal) {
+      const ref = await freeze(job.task.source, attemptId);
+      const parents = await chainOf((await backups.get(store.reader(), job.id))?.parentId ?? null);
+      const folder = backupFolder(job, job.task.container, attemptId);
+      const write = (): Promise<Archive> =>
+        writeArchive(folders, { folder, parents }, disks.read(ref, signal), signal);
+      const archive = await copies.run(job.projectId, write, signal);
+      return (tx) => amend(tx, backups, job.id, { archive, status: 'available' });
+    },
+
+    async deleteBackup({ id }) {
+      const archive = (await backups.get(store.reader(), id))?.archive;
+      if (archive) await folders.delete(archive.folder);
+      return (tx) => backups.delete(tx, id);
+    },
+
+    export: (job, _, signal) => parts.serveExport(job, signal),
+
+    async discard({ task }) {
+      for (const item of task.items) {
+        if (await isBeingRead(store.reader(), item))
+          throw new ShoalError('BUSY', 'A copy of the deleted data is still being made');
+        await remove(item);
+      }
+      return noChange;
+    },
+  };
+
+  return (job, attemptId, signal) => (performers[job.task.kind] as Perform)(job, attemptId, signal);
+};

@@ -1,0 +1,19 @@
+/** The bounds of the Block Storage service. docs/api/volume.md lists those that users meet. */
+
+export const gibBytes = 2 ** 30;
+
+/** A backup's manifest is held in memory, with 40 bytes for each MiB of data. */
+export const volumeGibMax = 16_384;
+
+/** A record is stored whole in each of its indexes. */
+export const metadataItemsMax = 128;
+export const imageMetadataBytesMax = 131_072;
+
+/** Cinder's default for `osapi_max_limit`. */
+export const pageItemsMax = 1_000;
+
+/** Older messages of a project are dropped when a new one is added. */
+export const messagesPerProjectMax = 100;
+
+/** Most work takes a moment. A request waits this long for it, so that a script's next call finds it done. */
+export const quickJobMs = 2_000;

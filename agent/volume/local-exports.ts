@@ -1,0 +1,185 @@
+/**
+ * `shoal volume serve`: an unattached volume on an NBD socket of this host, for as long as the command stays connected.
+ * The export is a job. If this host dies, the host that takes the job over has no such command, and frees the volume.
+ */
+import { lstat } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { dirname, isAbsolute } from 'node:path';
+import { ShoalError } from '../../proto/error.ts';
+import { newRequestId, newUuid } from '../../proto/ids.ts';
+import type { ExportedVolume } from '../../proto/rest/volume/export.ts';
+import type { Context } from './context.ts';
+import { invalidVolume, notFound } from './errors.ts';
+import type { Commit } from './jobs/runner.ts';
+import { isPossibleId, volumes } from './model/collections.ts';
+import { enqueue } from './model/jobs.ts';
+import { requireDisk } from './model/status.ts';
+import type { Job, VolumeRecord } from './records.ts';
+import { addAttachment, dropAttachment, exportWriterPrefix } from './resources/attachments.ts';
+
+const socketPathBytesMax = 107;
+
+interface Session {
+  readonly volumeId: string;
+  readonly socketPath: string;
+  /** Aborts when the command has gone. */
+  readonly signal: AbortSignal;
+  readonly ending: AbortController;
+  readonly ready: PromiseWithResolvers<void>;
+  /** Resolves with the reason. */
+  readonly ended: PromiseWithResolvers<string>;
+}
+
+export interface LocalExports {
+  /** Resolves once the socket listens. `ended` resolves with the reason after the volume was freed. */
+  open(
+    nameOrId: string,
+    socketPath: string,
+    signal: AbortSignal,
+  ): Promise<{ readonly volume: ExportedVolume; readonly ended: Promise<string> }>;
+  end(volumeId: string): void;
+  perform(job: Job<'export'>, signal: AbortSignal): Promise<Commit>;
+  /** Removes the sockets that a killed agent left. */
+  releaseLeftovers(): Promise<void>;
+}
+
+const isListening = (path: string): Promise<boolean> =>
+  new Promise((resolve) => {
+    const socket = connect(path);
+    socket.on('error', () => resolve(false));
+    socket.on('connect', () => {
+      socket.destroy();
+      resolve(true);
+    });
+  });
+
+/** Only a socket that nobody listens on may be replaced. */
+const checkSocketPath = async (path: string): Promise<void> => {
+  const refuse = (why: string): ShoalError =>
+    new ShoalError('BAD_REQUEST', `Cannot listen on ${JSON.stringify(path)}: ${why}`);
+  if (!isAbsolute(path) || Buffer.byteLength(path) > socketPathBytesMax)
+    throw refuse(`give an absolute path of at most ${socketPathBytesMax} bytes`);
+  const [folder, found] = await Promise.all(
+    [`${dirname(path)}/`, path].map((each) => lstat(each).catch(() => undefined)),
+  );
+  if (!folder?.isDirectory()) throw refuse('its directory does not exist');
+  if (found && !found.isSocket()) throw refuse('a file with this name exists');
+  if (found && (await isListening(path))) throw refuse('another program listens there');
+};
+
+export const openLocalExports = ({
+  store,
+  disks,
+  members,
+  runner,
+}: Omit<Context, 'images'>): LocalExports => {
+  const sessions = new Map<string, Session>();
+
+  const findVolume = async (nameOrId: string): Promise<VolumeRecord> => {
+    const reader = store.reader();
+    const byId = isPossibleId(nameOrId) ? await volumes.get(reader, nameOrId) : undefined;
+    const [volume, ...others] = byId
+      ? [byId]
+      : (await volumes.all(reader)).filter(({ name }) => name === nameOrId);
+    if (!volume) throw notFound('Volume', nameOrId);
+    if (others.length > 0)
+      throw new ShoalError('CONFLICT', `${others.length + 1} volumes are named "${nameOrId}". Give an id.`);
+    return volume;
+  };
+
+  const reserve = (volumeId: string, id: string): Promise<void> =>
+    store.transact(volumeId, async (tx) => {
+      const volume = await volumes.get(tx, volumeId);
+      if (!volume) throw notFound('Volume', volumeId);
+      const diskId = requireDisk(volume, false, 'be served');
+      if (volume.isReadOnly)
+        throw invalidVolume(`Volume ${volumeId} is read-only, and an export is writable.`);
+      await addAttachment(tx, volume, {
+        id,
+        owner: 'export',
+        status: 'attached',
+        hostName: members.get(members.self)?.name ?? null,
+      });
+      await enqueue(tx, id, { ...volume, requestId: newRequestId() }, { kind: 'export', volumeId, diskId });
+    });
+
+  /** Resolves with the reason when the export is to end. */
+  const serve = async (
+    { socketPath, ready, signal, ending }: Session,
+    diskId: string,
+    writerId: string,
+    jobSignal: AbortSignal,
+  ): Promise<string> => {
+    const { promise, resolve } = Promise.withResolvers<string>();
+    const stop = AbortSignal.any([signal, ending.signal, jobSignal]);
+    stop.throwIfAborted();
+    stop.addEventListener('abort', () =>
+      resolve('the agent has stopped, or lost contact with the other hosts'),
+    );
+    const unsubscribe = disks.onChange(({ writer, state, reason }) => {
+      if (writer.id === writerId && state === 'lost') resolve(reason ?? 'the volume was taken away');
+    });
+    try {
+      await disks.export({ diskId, writer: { id: writerId, epoch: 1 }, socketPath });
+      ready.resolve();
+      return await promise;
+    } finally {
+      unsubscribe();
+    }
+  };
+
+  const releaseOwn = async (isOver: (writerId: string) => boolean): Promise<void> => {
+    for (const { diskId, writer } of disks.exports()) if (isOver(writer.id)) await disks.release(diskId);
+  };
+
+  return {
+    async open(nameOrId, socketPath, signal) {
+      await checkSocketPath(socketPath);
+      const { id: volumeId, name, sizeGib } = await findVolume(nameOrId);
+      const id = newUuid();
+      const session: Session = {
+        volumeId,
+        socketPath,
+        signal,
+        ending: new AbortController(),
+        ready: Promise.withResolvers(),
+        ended: Promise.withResolvers(),
+      };
+      sessions.set(id, session);
+      const isOver = reserve(volumeId, id)
+        .then(() => runner.idle(id))
+        .finally(() => sessions.delete(id));
+      const neverStarted = isOver.then(() =>
+        Promise.reject(new ShoalError('BUSY', `Cannot serve volume ${volumeId} now. Try again.`)),
+      );
+      await Promise.race([session.ready.promise, neverStarted]).catch(async (error: unknown) => {
+        await isOver;
+        throw error;
+      });
+      return { volume: { id: volumeId, name, sizeGib }, ended: isOver.then(() => session.ended.promise) };
+    },
+
+    end(volumeId) {
+      for (const session of sessions.values()) if (session.volumeId === volumeId) session.ending.abort();
+    },
+
+    async perform({ id, task, attemptCount }, signal) {
+      const writerId = exportWriterPrefix + id;
+      const session = attemptCount === 1 ? sessions.get(id) : undefined;
+      if (session)
+        await serve(session, task.diskId, writerId, signal).then(session.ended.resolve, session.ready.reject);
+      await releaseOwn((each) => each === writerId);
+      await disks.detach(task.diskId, writerId);
+      return async (tx) => {
+        const volume = await volumes.get(tx, task.volumeId);
+        if (volume?.attachment?.id === id) await dropAttachment(tx, volume);
+      };
+    },
+
+    releaseLeftovers: () =>
+      releaseOwn(
+        (writerId) =>
+          writerId.startsWith(exportWriterPrefix) && !sessions.has(writerId.slice(exportWriterPrefix.length)),
+      ),
+  };
+};

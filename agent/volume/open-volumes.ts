@@ -1,0 +1,71 @@
+/** The Block Storage service: one store of records, used by the API, by Compute and by this host's jobs. */
+import type { ApiServer } from '../http/port.ts';
+import type { Journal } from '../journal/port.ts';
+import type { Formats } from '../membership/formats.ts';
+import type { Context as ObjectContext } from '../object/context.ts';
+import type { Tables } from '../table/port.ts';
+import { serveVolumeApi } from './api/serve.ts';
+import { serveExport } from './api/serve-export.ts';
+import { openFolders } from './backup/folders.ts';
+import { asVolume, openComputeService } from './compute-service.ts';
+import type { Context } from './context.ts';
+import { openRunner } from './jobs/runner.ts';
+import { performTasks } from './jobs/tasks.ts';
+import { openLocalExports } from './local-exports.ts';
+import { openStore } from './model/store.ts';
+import type { Volumes } from './port.ts';
+
+interface VolumeParts extends Omit<Context, 'store' | 'runner'> {
+  readonly tables: Tables;
+  readonly formats: Formats;
+  readonly objects: ObjectContext;
+  readonly journal: Pick<Journal, 'append'>;
+  readonly http: ApiServer;
+}
+
+export interface VolumeService extends Volumes {
+  /** Adds the route of `shoal volume serve`, which only the admin socket may have. */
+  serveAdminSocket(socket: ApiServer): void;
+  /** Starts the background work, once the tables can be read. */
+  start(): void;
+  stop(): Promise<void>;
+}
+
+export const openVolumes = (parts: VolumeParts): VolumeService => {
+  const { runtime, members, disks, images, journal, http } = parts;
+  let resize: Parameters<Volumes['onGrown']>[0] | undefined;
+  const store = openStore(parts, (jobIds) => {
+    for (const id of jobIds) runner.launch(id);
+  });
+  const perform = performTasks({
+    store,
+    disks,
+    images,
+    folders: openFolders(parts.objects),
+    serveExport: (job, signal) => localExports.perform(job, signal),
+    async resizeGuest(volume) {
+      const { attachment } = volume;
+      if (attachment?.owner === 'compute' && attachment.serverId)
+        await resize?.(asVolume(volume), attachment.serverId);
+    },
+  });
+  const runner = openRunner({ runtime, members, store }, perform);
+  const context: Context = { runtime, members, store, runner, disks, images };
+  const localExports = openLocalExports(context);
+  serveVolumeApi(http, { ...context, journal });
+
+  return {
+    ...openComputeService(context),
+    onGrown(listener) {
+      resize = listener;
+    },
+    serveAdminSocket: (socket) => serveExport(socket, localExports, journal),
+    start() {
+      runner.start();
+      localExports
+        .releaseLeftovers()
+        .catch((error: unknown) => runtime.log.warn('Cannot remove an old export', { error: String(error) }));
+    },
+    stop: runner.stop,
+  };
+};

@@ -1,0 +1,99 @@
+/** The records of backups. `../backup/` has their objects. */
+import { checkPath } from '../../object/name.ts';
+import type { Transaction } from '../../table/transaction/port.ts';
+import { invalidBackup, invalidInput, invalidVolume } from '../errors.ts';
+import { backups, oldestFirst, snapshots, volumes } from '../model/collections.ts';
+import { cancelJob } from '../model/job-outcomes.ts';
+import { enqueue, isBeingRead } from '../model/jobs.ts';
+import { requireDisk, requireSnapshotRef } from '../model/status.ts';
+import type { BackupRecord, DiskSource } from '../records.ts';
+import { type Actor, type Labels, newResource, originOf } from './actor.ts';
+
+interface NewBackup extends Labels {
+  readonly id: string;
+  readonly volumeId: string;
+  readonly snapshotId?: string | undefined;
+  readonly container?: string | undefined;
+  readonly zone?: string | undefined;
+  readonly isIncremental: boolean;
+  /** Also of an attached volume. */
+  readonly force: boolean;
+}
+
+const defaultContainer = 'volumebackups';
+
+const isComplete = ({ status, archive }: BackupRecord): boolean =>
+  archive !== null && (status === 'available' || status === 'restoring');
+
+const parentFor = async (tx: Transaction, projectId: string, volumeId: string): Promise<string> => {
+  const own = (await backups.find(tx, 'volume', volumeId)).filter((backup) => backup.projectId === projectId);
+  const latest = own.filter(isComplete).sort(oldestFirst).at(-1);
+  if (!latest) throw invalidBackup('No backups available to do an incremental backup.');
+  return latest.id;
+};
+
+/** It belongs to the caller's project, and is stored in that project's object store account. */
+export const createBackup = async (
+  tx: Transaction,
+  actor: Actor,
+  request: NewBackup,
+): Promise<BackupRecord> => {
+  const { id, volumeId, snapshotId, container = defaultContainer } = request;
+  checkPath({ project: actor.projectId, container, object: '' });
+  const volume = await volumes.require(tx, actor, volumeId);
+  const snapshot = snapshotId ? await snapshots.require(tx, actor, snapshotId) : undefined;
+  if (snapshot && snapshot.volumeId !== volumeId)
+    throw invalidVolume(`Snapshot ${snapshotId} is not of volume ${volumeId}.`);
+  if (request.zone && request.zone !== volume.zone)
+    throw invalidInput(`A backup has the zone of its volume, ${volume.zone}.`);
+  const source: DiskSource = snapshot
+    ? { kind: 'snapshot', ref: requireSnapshotRef(snapshot) }
+    : { kind: 'disk', diskId: requireDisk(volume, request.force, 'be backed up without the force flag') };
+  if (!snapshot) await volumes.save(tx, { ...volume, state: 'backing-up' });
+  await enqueue(tx, id, actor, { kind: 'backup', source, volumeId, container });
+  const { name, description, metadata } = volume;
+  const { sizeGib, isBootable, imageMetadata } = snapshot ?? volume;
+  return backups.save(tx, {
+    ...newResource(tx, actor, request, sizeGib),
+    status: 'creating',
+    volumeId,
+    snapshotId: snapshotId ?? null,
+    parentId: request.isIncremental ? await parentFor(tx, actor.projectId, volumeId) : null,
+    container,
+    zone: volume.zone,
+    dataAtMs: snapshot?.createdAtMs ?? tx.nowMs,
+    failReason: null,
+    volume: { name, description, metadata, isBootable, imageMetadata },
+    archive: null,
+  });
+};
+
+/** For a transaction that also enqueues the restore. Several restores may read one backup at a time. */
+export const beginReading = async (tx: Transaction, actor: Actor, id: string): Promise<BackupRecord> => {
+  const backup = await backups.require(tx, actor, id);
+  if (!isComplete(backup))
+    throw invalidBackup(`Backup ${id} status must be available, but the current status is ${backup.status}.`);
+  return backups.save(tx, { ...backup, status: 'restoring' });
+};
+
+export const deleteBackup = async (
+  tx: Transaction,
+  actor: Actor,
+  backup: BackupRecord,
+  force: boolean,
+): Promise<void> => {
+  const { id, status } = backup;
+  if (
+    (!force && status !== 'available' && status !== 'error') ||
+    (await isBeingRead(tx, { kind: 'backup', backupId: id }))
+  )
+    throw invalidBackup(
+      `Backup ${id} status must be available or error, but the current status is ${status}.`,
+    );
+  if ((await backups.find(tx, 'parent', id)).length > 0)
+    throw invalidBackup('Incremental backups exist for this backup.');
+  await cancelJob(tx, id);
+  // Without the link, the parent can be deleted right after this call.
+  await backups.save(tx, { ...backup, status: 'deleting', parentId: null });
+  await enqueue(tx, id, originOf(actor, backup), { kind: 'deleteBackup' });
+};

@@ -1,0 +1,56 @@
+import type { Transaction } from '../../table/transaction/port.ts';
+import { invalidSnapshot } from '../errors.ts';
+import { snapshots, volumes } from '../model/collections.ts';
+import { cancelJob } from '../model/job-outcomes.ts';
+import { discard, enqueue } from '../model/jobs.ts';
+import { requireDisk } from '../model/status.ts';
+import type { SnapshotRecord } from '../records.ts';
+import { type Actor, type Labels, newResource, originOf } from './actor.ts';
+
+interface NewSnapshot extends Labels {
+  readonly id: string;
+  readonly volumeId: string;
+  /** Also of an attached volume. */
+  readonly force: boolean;
+}
+
+/** It belongs to the volume's project. */
+export const createSnapshot = async (
+  tx: Transaction,
+  actor: Actor,
+  request: NewSnapshot,
+): Promise<SnapshotRecord> => {
+  const volume = await volumes.require(tx, actor, request.volumeId);
+  const diskId = requireDisk(volume, request.force, 'take a snapshot');
+  const { projectId, typeId, isBootable, imageMetadata } = volume;
+  await enqueue(tx, request.id, originOf(actor, volume), {
+    kind: 'snapshot',
+    source: { kind: 'disk', diskId },
+  });
+  return snapshots.save(tx, {
+    ...newResource(tx, actor, request, volume.sizeGib),
+    projectId,
+    typeId,
+    isBootable,
+    imageMetadata,
+    volumeId: volume.id,
+    status: 'creating',
+    ref: null,
+  });
+};
+
+export const deleteSnapshot = async (
+  tx: Transaction,
+  actor: Actor,
+  snapshot: SnapshotRecord,
+  force: boolean,
+): Promise<void> => {
+  const { id, status, ref } = snapshot;
+  if (!force && status !== 'available' && status !== 'error')
+    throw invalidSnapshot(
+      `Snapshot ${id} status must be available or error, but the current status is ${status}.`,
+    );
+  await cancelJob(tx, id);
+  await snapshots.delete(tx, id);
+  if (ref) await discard(tx, originOf(actor, snapshot), [{ kind: 'snapshot', ref }]);
+};

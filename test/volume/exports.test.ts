@@ -1,0 +1,54 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test from 'ava';
+import { hurriedRuntime, openCluster } from './serve.ts';
+
+const openExport = (host, volume, socketPath, signal?) =>
+  fetch(`${host.url}/cluster/v1/admin/volume-exports`, {
+    method: 'POST',
+    headers: { 'x-auth-token': 'admin', 'content-type': 'application/json' },
+    body: JSON.stringify({ volume, socketPath }),
+    signal,
+  });
+
+const setUp = async (t) => {
+  const cluster = await openCluster(t);
+  const directory = await mkdtemp(join(tmpdir(), 'shoal-export-'));
+  t.teardown(() => rm(directory, { recursive: true }));
+  const { id } = await cluster.create('volume', { size: 1, name: 'data' });
+  const writer = async () => (await cluster.disks.get(await cluster.diskOf(id))).writer;
+  return { cluster, id, writer, socketPath: join(directory, 'nbd') };
+};
+
+test('serve: the volume is in use until the command goes away', async (t) => {
+  const { cluster, id, writer, socketPath } = await setUp(t);
+  const command = new AbortController();
+  t.is((await openExport(cluster, 'data', socketPath, command.signal)).status, 200);
+  t.is((await cluster.show('volume', id)).status, 'in-use');
+  t.is((await openExport(cluster, id, socketPath)).status, 400);
+  t.is((await cluster.call('DELETE', `/volumes/${id}`)).status, 400);
+  t.is((await cluster.act(id, { 'os-detach': {} })).status, 409);
+  command.abort();
+  await cluster.reach('volume', id, 'available');
+  t.is(await writer(), null);
+});
+
+test('serve: a file in the way is refused and kept', async (t) => {
+  const { cluster, id, socketPath } = await setUp(t);
+  await writeFile(socketPath, 'precious');
+  t.regex(
+    (await (await openExport(cluster, id, socketPath)).json()).error.message,
+    /a file with this name exists/,
+  );
+  t.is((await cluster.show('volume', id)).status, 'available');
+});
+
+test('serve: when its host is cut off, another host frees the volume and the command is told', async (t) => {
+  const { cluster, id, writer, socketPath } = await setUp(t);
+  const answer = await openExport(await cluster.addHost(), id, socketPath);
+  (await cluster.addHost({ runtime: hurriedRuntime(100) })).service.start();
+  await cluster.reach('volume', id, 'available');
+  t.is(await writer(), null);
+  t.regex(await answer.text(), /"ended":"the volume was taken away"/);
+});

@@ -1,0 +1,195 @@
+/** Block Storage on several hosts behind real HTTP. They share tables and disks in memory, images and an object store. */
+import { setImmediate as nextTick } from 'node:timers/promises';
+import { fixedFormats } from '../../agent/membership/formats.ts';
+import { usageOf } from '../../agent/table/transaction/usage.ts';
+import { backups, snapshots, volumes } from '../../agent/volume/model/collections.ts';
+import { jobs } from '../../agent/volume/model/jobs.ts';
+import { openStore } from '../../agent/volume/model/store.ts';
+import { openVolumes, type VolumeService } from '../../agent/volume/open-volumes.ts';
+import { fakeDisks } from '../fake/disks.ts';
+import { fakeRuntime, startApi } from '../fake/http.ts';
+import { fakeTables } from '../fake/tables.ts';
+import { serveImages } from '../image/serve.ts';
+import { hostId } from '../membership/fake-network.ts';
+import { serveObjects } from '../object/serve.ts';
+import { testMembers } from '../table/network.ts';
+import { until } from '../until.ts';
+
+export const MiB = 2 ** 20;
+export const caller = { projectId: 'p1', userId: 'u-p1', isAdmin: false };
+
+/** Its waits are shorter by `speed`, and its wall clock is ahead by `aheadMs`. */
+export const hurriedRuntime = (speed: number, aheadMs = 0) => {
+  const { clock, timers, ...rest } = fakeRuntime();
+  return {
+    ...rest,
+    clock: { wallMs: () => clock.wallMs() + aheadMs, monotonicMs: () => clock.monotonicMs() * speed },
+    timers: {
+      after: (ms, work) => timers.after(ms / speed, work),
+      sleep: (ms, signal) => timers.sleep(ms / speed, signal),
+    },
+  };
+};
+
+const intercepted = (target, names: string[], before) => ({
+  ...target,
+  ...Object.fromEntries(
+    names.map((name) => [
+      name,
+      async (...args) => {
+        await before(name);
+        return target[name](...args);
+      },
+    ]),
+  ),
+});
+
+const diskChanges = ['create', 'grow', 'delete', 'snapshot', 'deleteSnapshot', 'write', 'detach'];
+
+export const openCluster = async (t, formatLevel?: number) => {
+  const inner = fakeTables();
+  const opened = new Map();
+  const tablesOf = (before) => ({
+    ...inner,
+    registers(schema) {
+      if (!opened.has(schema.name)) opened.set(schema.name, inner.registers(schema));
+      return intercepted(opened.get(schema.name), ['get', 'change', 'range'], before);
+    },
+  });
+  const disks = fakeDisks();
+  const [glance, swift] = [await serveImages(t), await serveObjects(t)];
+  const formats = fixedFormats(formatLevel);
+  const store = openStore({ runtime: fakeRuntime(), tables: tablesOf(() => {}), formats }, () => {});
+  let hostCount = 0;
+
+  /** `before` runs ahead of each operation on a register or a disk. `peers` are the hosts that it believes alive. */
+  const addHost = async ({ before = (_name) => nextTick(), runtime = fakeRuntime(), peers = [] } = {}) => {
+    const self = hostId(hostCount++);
+    const members = testMembers(self, [self]);
+    members.set(self, 'alive', '0.1.0');
+    const parts = {
+      runtime,
+      formats,
+      members: { ...members, isReachable: (id) => id === self || peers.includes(id) },
+      tables: tablesOf(before),
+      disks: intercepted(disks.onHost(self), diskChanges, before),
+      images: glance.images,
+      objects: swift.objects,
+      journal: swift.journal,
+    };
+    let service: VolumeService;
+    const api = await startApi((http) => {
+      service = openVolumes({ ...parts, http });
+      service.serveAdminSocket(http);
+    });
+    const stop = () => Promise.all([service.stop(), api.stop()]);
+    t.teardown(stop);
+
+    const call = async (method, path, body?, { token = 'member:p1', version = '3.71' } = {}) => {
+      const answer = await fetch(`${api.url}/volume/v3${path}`, {
+        method,
+        headers: {
+          'x-auth-token': token,
+          'content-type': 'application/json',
+          'openstack-api-version': `volume ${version}`,
+        },
+        body: JSON.stringify(body),
+      });
+      return { status: answer.status, body: JSON.parse((await answer.text()) || 'null') };
+    };
+    const ok = async (...args: Parameters<typeof call>) => {
+      const { status, body } = await call(...args);
+      if (status >= 300) throw new Error(`${args[0]} ${args[1]}: ${status} ${JSON.stringify(body)}`);
+      return body;
+    };
+    const show = async (kind, id, options?) => (await ok('GET', `/${kind}s/${id}`, undefined, options))[kind];
+    const reach = (kind, id, status, options?) =>
+      until(`${kind} is ${status}`, async () => {
+        const found = await show(kind, id, options);
+        if (found.status !== status && found.status.startsWith('error'))
+          throw new Error(`${kind} is ${found.status}`);
+        return found.status === status && found;
+      });
+    const create = async (kind, fields, options?) =>
+      reach(
+        kind,
+        (await ok('POST', `/${kind}s`, { [kind]: fields }, options))[kind].id,
+        'available',
+        options,
+      );
+    const act = (id, action, options?) => call('POST', `/volumes/${id}/action`, action, options);
+    return { self, url: api.url, service, call, ok, show, reach, create, act, stop };
+  };
+
+  const diskOf = async (volumeId) => (await volumes.get(store.reader(), volumeId)).diskId;
+
+  /** Replaces the content: for each MiB named, the byte that its first block is filled with. */
+  const write = async (volumeId, content: Record<number, number>) =>
+    disks.write(
+      await diskOf(volumeId),
+      Object.entries(content).map(([at, byte]) => ({
+        offset: Number(at) * MiB,
+        bytes: Buffer.alloc(4096, byte),
+      })),
+    );
+
+  const read = async (volumeId) => {
+    const ref = { diskId: await diskOf(volumeId), snapshotId: 'test' };
+    await disks.snapshot(ref);
+    const extents = await Array.fromAsync(disks.read(ref));
+    await disks.deleteSnapshot(ref);
+    return Object.fromEntries(
+      extents.filter(({ bytes }) => bytes[0]).map(({ offset, bytes }) => [offset / MiB, bytes[0]]),
+    );
+  };
+
+  const objectNames = async () => {
+    const answer = await swift.call('GET', '/volumebackups?format=json');
+    return answer.status === 200 ? (await answer.json()).map(({ name }) => name) : [];
+  };
+
+  /** Waits until no job is due, then checks that data and usage are exactly those of the records. */
+  const assertTidy = async () => {
+    await until('no job is due', async () =>
+      (await jobs.all(store.reader())).every(({ task }) => task.notBeforeMs > Date.now()),
+    );
+    const reader = store.reader();
+    const [allVolumes, allSnapshots, allBackups] = await Promise.all(
+      [volumes, snapshots, backups].map((each) => each.all(reader)),
+    );
+    const kept = [
+      ...allVolumes.map(({ diskId }) => diskId),
+      ...allSnapshots.map(({ ref }) => ref && `${ref.diskId}/${ref.snapshotId}`),
+    ];
+    t.deepEqual(disks.stored().sort(), kept.filter(Boolean).sort());
+    const ofP1 = (records) => records.filter(({ projectId }) => projectId === 'p1');
+    const sum = (records, amountOf) => ofP1(records).reduce((total, record) => total + amountOf(record), 0);
+    t.is(
+      (await objectNames()).length,
+      sum(allBackups, ({ archive }) => archive?.objectCount ?? 0),
+    );
+    t.deepEqual(
+      await Promise.all(
+        ['volumes', 'snapshots', 'backups', 'gigabytes'].map((name) => usageOf(reader, 'p1', name)),
+      ),
+      [
+        ...[allVolumes, allSnapshots, allBackups].map((each) => ofP1(each).length),
+        sum([...allVolumes, ...allSnapshots], ({ sizeGib }) => sizeGib),
+      ],
+    );
+  };
+
+  return {
+    ...(await addHost()),
+    addHost,
+    store,
+    disks,
+    glance,
+    swift,
+    diskOf,
+    write,
+    read,
+    objectNames,
+    assertTidy,
+  };
+};
