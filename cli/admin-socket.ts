@@ -11,6 +11,11 @@ import type { CallOptions, Client } from './client.ts';
 
 export type Operator = Pick<Client, 'call'>;
 
+export interface LocalOperator extends Operator {
+  /** For an answer that goes on. It is the caller's to read or destroy. */
+  stream(route: Route, options?: CallOptions): Promise<IncomingMessage>;
+}
+
 /** A frozen agent accepts connections and never answers. */
 const pingTimeoutMs = 10_000;
 
@@ -22,14 +27,10 @@ const targetOf = (route: Route, { params = {}, query = {} }: CallOptions): strin
   return `${apiPrefix[route.api]}${path}?${new URLSearchParams(pairs)}`;
 };
 
-const send = async (
-  directory: string,
-  route: Route,
-  options: CallOptions,
-): Promise<{ readonly status: number; readonly body: string }> => {
+const send = async (directory: string, route: Route, options: CallOptions): Promise<IncomingMessage> => {
   const folder = openSync(join(directory, adminSocketFolder), 'r');
   try {
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    return await new Promise<IncomingMessage>((resolve, reject) => {
       request({
         socketPath: adminSocketPath(folder),
         // No connection pool: the same descriptor number may stand for another directory next time.
@@ -44,7 +45,6 @@ const send = async (
         .on('error', reject)
         .end(JSON.stringify(options.json));
     });
-    return { status: response.statusCode ?? 500, body: await text(response) };
   } finally {
     closeSync(folder);
   }
@@ -62,15 +62,22 @@ const unreachable = (directory: string, cause: NodeJS.ErrnoException): ShoalErro
 };
 
 /** Throws UNREACHABLE if no agent answers, FORBIDDEN if this user may not open the socket. */
-export const connectAdminSocket = async (directory: string): Promise<Operator> => {
-  const operator: Operator = {
-    async call(route, options = {}) {
-      const { status, body } = await send(directory, route, options).catch((cause) => {
-        throw unreachable(directory, cause);
-      });
-      if (status < 400) return body === '' ? undefined : JSON.parse(body);
-      const { error } = JSON.parse(body) as { error: { code: ErrorCode; message: string } };
+export const connectAdminSocket = async (directory: string): Promise<LocalOperator> => {
+  const fail = (cause: NodeJS.ErrnoException): never => {
+    throw unreachable(directory, cause);
+  };
+  const operator: LocalOperator = {
+    async stream(route, options = {}) {
+      const response = await send(directory, route, options).catch(fail);
+      if ((response.statusCode ?? 500) < 400) return response;
+      const { error } = JSON.parse(await text(response).catch(fail)) as {
+        error: { code: ErrorCode; message: string };
+      };
       throw new ShoalError(error.code in errorTable ? error.code : 'INTERNAL', error.message);
+    },
+    async call(route, options) {
+      const body = await text(await operator.stream(route, options)).catch(fail);
+      return body === '' ? undefined : JSON.parse(body);
     },
   };
   await operator.call(clusterRoutes.ping, { signal: AbortSignal.timeout(pingTimeoutMs) });

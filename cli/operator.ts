@@ -2,7 +2,7 @@
 import { accessSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { ShoalError } from '../proto/error.ts';
-import { connectAdminSocket, type Operator } from './admin-socket.ts';
+import { connectAdminSocket, type LocalOperator, type Operator } from './admin-socket.ts';
 import { connect } from './client.ts';
 import { type CloudChoice, installedData } from './clouds.ts';
 import { openRehearsal, type Rehearsal } from './dev/rehearsal.ts';
@@ -22,7 +22,7 @@ export const hostDirectories = (directory: string): string[] => {
 };
 
 /** The first agent in `directory` that answers. Throws NOT_FOUND, UNREACHABLE, FORBIDDEN. */
-export const connectLocal = async (directory: string): Promise<Operator> => {
+export const connectLocal = async (directory: string): Promise<LocalOperator> => {
   let failure: unknown = new ShoalError(
     'NOT_FOUND',
     `Cannot find a host in ${directory}. Run this command on a host of the cluster, with --data DIR if its data is elsewhere`,

@@ -14,6 +14,7 @@ import { layoutCommands } from './command/layout.ts';
 import { objectCommands } from './command/object.ts';
 import { repairCommands } from './command/repair.ts';
 import { serverCommands } from './command/server.ts';
+import { volumeCommands } from './command/volume.ts';
 
 export const program = new Command('shoal')
   .description('The cloud that needs no control plane')
@@ -37,6 +38,7 @@ for (const add of [
   objectCommands,
   imageCommands,
   serverCommands,
+  volumeCommands,
   identityCommands,
   devCommands,
 ])
