@@ -1,5 +1,6 @@
 /** All commands and their options. `npm run docs` generates the CLI reference from them. */
 import { Command } from 'commander';
+import manifest from '../package.json' with { type: 'json' };
 import { adminCommands } from './command/admin.ts';
 import { agentCommands } from './command/agent.ts';
 import { configCommands } from './command/config.ts';
@@ -18,6 +19,7 @@ import { volumeCommands } from './command/volume.ts';
 
 export const program = new Command('shoal')
   .description('The cloud that needs no control plane')
+  .version(manifest.version, '--version', 'print the version')
   .option('--cloud <name>', 'entry of clouds.yaml (default: OS_CLOUD, else "shoal")')
   .option('--output <format>', 'table or json', 'table')
   // What stands behind a verb is the verb's own.

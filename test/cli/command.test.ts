@@ -1,6 +1,10 @@
 import { execFileSync, spawnSync } from 'node:child_process';
+import { chmodSync, mkdtempDisposableSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
+import manifest from '../../package.json' with { type: 'json' };
 import { errorTable } from '../../proto/error.ts';
 
 const bin = fileURLToPath(new URL('../../cli/bin.js', import.meta.url));
@@ -50,4 +54,26 @@ test('shoal: an agent that does not answer is exit status 6', (t) => {
   });
   t.is(status, errorTable.UNREACHABLE.exit);
   t.is(stderr, 'shoal: Cannot log in: no agent answers at http://127.0.0.1:9\n');
+});
+
+test('shoal: --version prints the release', (t) => t.is(shoal('--version').stdout, `${manifest.version}\n`));
+
+test('shoal: a closed pipe ends it quietly, and a full disk with one line', (t) => {
+  const help = (redirect) =>
+    spawnSync('bash', ['-o', 'pipefail', '-c', `"$0" "$1" --help ${redirect}`, process.execPath, bin], {
+      encoding: 'utf8',
+    });
+  t.like(help('| true'), { status: 0, stderr: '' });
+  t.regex(help('>/dev/full').stderr, /^shoal: Cannot write the output: .*\n$/);
+});
+
+test('shoal: a permission error says what to do', (t) => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'shoal-denied-'));
+  chmodSync(folder.path, 0o500);
+  // Without these capabilities, root is bound by file permissions too.
+  const asUser = process.getuid() === 0 ? ['setpriv', '--bounding-set=-dac_override,-dac_read_search'] : [];
+  const command = [...asUser, process.execPath, bin, 'dev', 'up', '--data', join(folder.path, 'data')];
+  const { status, stderr } = spawnSync('env', command, { encoding: 'utf8' });
+  t.is(status, errorTable.FORBIDDEN.exit);
+  t.regex(stderr, /permission denied\. Run the command with sudo/);
 });

@@ -48,7 +48,7 @@ export const openManual = async (t) => {
   t.teardown(() => {
     if (t.passed) return;
     for (const file of globSync(['*/agent.log', '*/lib/shoal/agent.log'], { cwd: work }))
-      t.log(file, readFileSync(join(work, file), 'utf8').slice(-2_000));
+      t.log(file, readFileSync(join(work, file), 'utf8').slice(-1_000));
   });
   const objects = [];
   let token = '';
