@@ -51,6 +51,8 @@ export const keyPairsPerUserMax = 100;
 export const flavorsMax = 1000;
 /** A name filter is a pattern of at most so many characters; matching takes pattern times name steps. */
 export const patternCharsMax = 255;
+/** The same for the compiled pattern, in which `a{100}` is a hundred steps. */
+export const patternStepsMax = 1000;
 /** A create answers when the server's record stands; a client waits no longer than this for it. */
 export const recordTimeoutMs = 20 * secondMs;
 

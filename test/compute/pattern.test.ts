@@ -8,7 +8,7 @@ test('pattern: a hostile one ends in no time, a wrong one is refused', (t) => {
     t.false(compilePattern(`${'(a?)'.repeat(40)}${'a'.repeat(40)}b`)('a'.repeat(255)));
   });
   t.true(tookMs < 2_000, `${tookMs}`);
-  for (const bad of ['(', ')', '[', '*', 'a|*', '\\', 'x'.repeat(256)])
+  for (const bad of ['(', ')', '[', '*', 'a|*', '\\', 'x'.repeat(256), 'a{999}b{999}'])
     t.throws(() => compilePattern(bad), { message: /Cannot read the pattern/ }, bad);
 });
 
@@ -35,6 +35,9 @@ test("pattern: it finds what JavaScript's own expressions find", (t) => {
     '[a-]',
     '()*',
     '(a*)*b',
+    '^a{2,3}b',
+    '^WEB-\\d\\b',
+    '(?:ab){2}',
   ];
   const texts = [
     '',
@@ -55,7 +58,7 @@ test("pattern: it finds what JavaScript's own expressions find", (t) => {
   ];
   for (const pattern of patterns) {
     // "[]a]" is POSIX: a bracket first stands for itself. JavaScript writes it otherwise.
-    const theirs = new RegExp(pattern === '[]a]' ? '[\\]a]' : pattern);
+    const theirs = new RegExp(pattern === '[]a]' ? '[\\]a]' : pattern, 'i');
     for (const text of texts)
       t.is(compilePattern(pattern)(text), theirs.test(text), `${pattern} in "${text}"`);
   }

@@ -43,7 +43,7 @@ export const openKeyPairs = (
         );
       const made: PublicKey & { readonly privateKey?: string } =
         publicKey === undefined
-          ? generateKey(settings.algorithm, 'Generated-by-shoal', runtime.chance.bytes(4))
+          ? await generateKey(settings.algorithm, 'Generated-by-shoal')
           : parsePublicKey(publicKey);
       // Not atomic with the change below: a bound on waste, which two callers at once may pass by one.
       if ((await list(userId)).length >= keyPairsPerUserMax)

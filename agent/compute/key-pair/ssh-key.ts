@@ -1,16 +1,16 @@
-/**
- * SSH keys as OpenSSH writes them: public keys of one line (RFC 4253, 5656, 8709), private ones in the format of
- * OpenSSH's PROTOCOL.key.
- */
-import { createHash, generateKeyPairSync, type JsonWebKey } from 'node:crypto';
+/** Reads and generates the keys of key pairs: OpenSSH keys and X.509 certificates. */
+import { createHash, generateKeyPair, X509Certificate } from 'node:crypto';
+import { promisify } from 'node:util';
+import sshpk from 'sshpk';
 import { ShoalError } from '../../../proto/error.ts';
+import { dayMs, secondMs } from '../../../proto/units.ts';
 
 export type KeyAlgorithm = 'ed25519' | 'ecdsa' | 'rsa';
 
 export interface PublicKey {
-  /** `type base64 comment`, trimmed. */
+  /** Exactly as it was given. */
   readonly text: string;
-  /** MD5 of the blob as `aa:bb:…`: what Nova shows. */
+  /** As Nova shows it, `aa:bb:…`: MD5 of an SSH key, SHA-1 of a certificate. */
   readonly fingerprint: string;
 }
 
@@ -19,113 +19,87 @@ export interface GeneratedKey extends PublicKey {
   readonly privateKey: string;
 }
 
-const knownTypes =
-  /^(ssh-rsa|ssh-dss|ssh-ed25519|ecdsa-sha2-nistp(256|384|521)|sk-ssh-ed25519@openssh\.com|sk-ecdsa-sha2-nistp256@openssh\.com)$/;
+const invalid = (reason: string): ShoalError =>
+  new ShoalError('BAD_REQUEST', `Keypair data is invalid: ${reason}`);
 
-const u32 = (value: number): Buffer => {
-  const out = Buffer.alloc(4);
-  out.writeUInt32BE(value);
-  return out;
-};
-const lengthy = (bytes: Uint8Array | string): Buffer => {
-  const body = Buffer.from(bytes as string);
-  return Buffer.concat([u32(body.length), body]);
-};
-/** A positive number: without leading zeros, with one where its first bit is set. */
-const mpint = (bytes: Buffer): Buffer => {
-  let at = 0;
-  while (at < bytes.length && bytes[at] === 0) at += 1;
-  const body = bytes.subarray(at);
-  return lengthy((body[0] ?? 0) >= 0x80 ? Buffer.concat([Buffer.from([0]), body]) : body);
+/** sshpk does not know the keys of FIDO tokens. They are an ordinary key with another name and one more field. */
+const fidoTypes: Readonly<Record<string, { readonly type: string; readonly fieldsBytes: number }>> = {
+  'sk-ssh-ed25519@openssh.com': { type: 'ssh-ed25519', fieldsBytes: 36 },
+  'sk-ecdsa-sha2-nistp256@openssh.com': { type: 'ecdsa-sha2-nistp256', fieldsBytes: 81 },
 };
 
-const fingerprintOf = (blob: Uint8Array): string =>
-  createHash('md5')
-    .update(blob)
-    .digest('hex')
-    .replace(/(..)(?=.)/g, '$1:');
+const prefixOf = (type: string): Buffer =>
+  Buffer.concat([Buffer.of(0, 0, 0, type.length), Buffer.from(type)]);
 
-/** Throws BAD_REQUEST with what is wrong. */
+const checkKey = (type: string, blob: Buffer): void => {
+  const prefix = prefixOf(type);
+  if (!blob.subarray(0, prefix.length).equals(prefix))
+    throw new Error('its data is of another type than it says');
+  if (type.endsWith('-cert-v01@openssh.com'))
+    return void sshpk.parseCertificate(`${type} ${blob.toString('base64')}`, 'openssh');
+  const fido = Object.hasOwn(fidoTypes, type) ? fidoTypes[type] : undefined;
+  const plain = fido
+    ? Buffer.concat([prefixOf(fido.type), blob.subarray(prefix.length).subarray(0, fido.fieldsBytes)])
+    : blob;
+  // sshpk pads a point that is too short, and drops what follows the key.
+  if (!sshpk.parseKey(plain, 'rfc4253').toBuffer('rfc4253').equals(plain))
+    throw new Error('it has the wrong length');
+};
+
+/** As in Nova, the first key is checked and fingerprinted, and further lines are kept. Throws BAD_REQUEST. */
 export const parsePublicKey = (text: string): PublicKey => {
-  const refuse = (why: string): ShoalError =>
-    new ShoalError('BAD_REQUEST', `Keypair data is invalid: ${why}`);
-  const line = text.trim();
-  if (/[\r\n]/.test(line)) throw refuse('it has more than one line');
-  const [type = '', base64 = ''] = line.split(/\s+/);
-  if (!knownTypes.test(type)) throw refuse(`${JSON.stringify(type.slice(0, 40))} is no type of SSH key`);
+  const [type = '', base64 = ''] = text.trim().split(/\s+/, 2);
   const blob = Buffer.from(base64, 'base64');
-  if (blob.length < 8 || blob.toString('base64').replace(/=+$/, '') !== base64.replace(/=+$/, ''))
-    throw refuse('failed to decode its base64 data');
-  const typeLength = blob.readUInt32BE(0);
-  if (blob.subarray(4, 4 + typeLength).toString() !== type)
-    throw refuse('its data is of another type than it says');
-  return { text: line, fingerprint: fingerprintOf(blob) };
-};
-
-/** Number of the curve's bytes decides the name; P-256 is what all servers take. */
-const curve = { jwk: 'P-256', ssh: 'nistp256' } as const;
-
-const generateJwk = (algorithm: KeyAlgorithm): JsonWebKey => {
-  if (algorithm === 'ed25519') return generateKeyPairSync('ed25519').privateKey.export({ format: 'jwk' });
-  if (algorithm === 'ecdsa')
-    return generateKeyPairSync('ec', { namedCurve: curve.jwk }).privateKey.export({ format: 'jwk' });
-  return generateKeyPairSync('rsa', { modulusLength: 3072 }).privateKey.export({ format: 'jwk' });
-};
-
-/** The public blob, and what a private section has after the key's type. */
-const encodeKey = (
-  algorithm: KeyAlgorithm,
-  jwk: JsonWebKey,
-): { type: string; blob: Buffer; secret: Buffer } => {
-  const field = (name: keyof JsonWebKey): Buffer => Buffer.from(String(jwk[name] ?? ''), 'base64url');
-  if (algorithm === 'ed25519') {
-    const type = 'ssh-ed25519';
-    const [seed, point] = [field('d'), field('x')];
-    const secret = Buffer.concat([lengthy(point), lengthy(Buffer.concat([seed, point]))]);
-    return { type, blob: Buffer.concat([lengthy(type), lengthy(point)]), secret };
+  if (blob.toString('base64').replace(/=+$/, '') !== base64.replace(/=+$/, ''))
+    throw invalid('failed to decode its base64 data');
+  try {
+    checkKey(type, blob);
+  } catch (thrown) {
+    throw invalid(`it is not an OpenSSH public key: ${(thrown as Error).message}`);
   }
-  if (algorithm === 'ecdsa') {
-    const type = `ecdsa-sha2-${curve.ssh}`;
-    const point = Buffer.concat([Buffer.from([4]), field('x'), field('y')]);
-    const shared = Buffer.concat([lengthy(curve.ssh), lengthy(point)]);
-    return {
-      type,
-      blob: Buffer.concat([lengthy(type), shared]),
-      secret: Buffer.concat([shared, mpint(field('d'))]),
-    };
-  }
-  const type = 'ssh-rsa';
-  const numbers = (['n', 'e', 'd', 'qi', 'p', 'q'] as const).map((name) => mpint(field(name)));
-  const blob = Buffer.concat([lengthy(type), mpint(field('e')), mpint(field('n'))]);
-  return { type, blob, secret: Buffer.concat(numbers) };
-};
-
-/** `random`: four bytes that say whether a passphrase was right; here there is none, but the format has them. */
-const privateText = (
-  type: string,
-  blob: Buffer,
-  secret: Buffer,
-  comment: string,
-  random: Uint8Array,
-): string => {
-  const check = Buffer.from(random.subarray(0, 4));
-  const plain = Buffer.concat([check, check, lengthy(type), secret, lengthy(comment)]);
-  const padding = Buffer.from(Array.from({ length: (8 - (plain.length % 8)) % 8 }, (_, place) => place + 1));
-  const whole = Buffer.concat([
-    Buffer.from('openssh-key-v1\0'),
-    ...[lengthy('none'), lengthy('none'), lengthy(''), u32(1)],
-    lengthy(blob),
-    lengthy(Buffer.concat([plain, padding])),
-  ]);
-  const lines = whole.toString('base64').match(/.{1,70}/g) ?? [];
-  return `-----BEGIN OPENSSH PRIVATE KEY-----\n${lines.join('\n')}\n-----END OPENSSH PRIVATE KEY-----\n`;
-};
-
-export const generateKey = (algorithm: KeyAlgorithm, comment: string, random: Uint8Array): GeneratedKey => {
-  const { type, blob, secret } = encodeKey(algorithm, generateJwk(algorithm));
   return {
-    text: `${type} ${blob.toString('base64')} ${comment}`,
-    fingerprint: fingerprintOf(blob),
-    privateKey: privateText(type, blob, secret, comment, random),
+    text,
+    fingerprint: createHash('md5')
+      .update(blob)
+      .digest('hex')
+      .replace(/(..)(?=.)/g, '$1:'),
   };
+};
+
+/** Throws BAD_REQUEST. */
+export const parseCertificate = (text: string): PublicKey => {
+  try {
+    return { text, fingerprint: new X509Certificate(text).fingerprint.toLowerCase() };
+  } catch {
+    throw invalid('it is not an X.509 certificate in PEM format');
+  }
+};
+
+const generate = promisify(generateKeyPair);
+const generators = {
+  ed25519: () => generate('ed25519'),
+  ecdsa: () => generate('ec', { namedCurve: 'P-256' }),
+  rsa: () => generate('rsa', { modulusLength: 3072 }),
+};
+
+const generatePrivateKey = async (algorithm: KeyAlgorithm): Promise<sshpk.PrivateKey> => {
+  const { privateKey } = await generators[algorithm]();
+  return sshpk.parsePrivateKey(privateKey.export({ type: 'pkcs8', format: 'pem' }), 'pem');
+};
+
+export const generateKey = async (algorithm: KeyAlgorithm, comment: string): Promise<GeneratedKey> => {
+  const key = await generatePrivateKey(algorithm);
+  key.comment = comment;
+  return { ...parsePublicKey(key.toPublic().toString('ssh')), privateKey: key.toString('openssh') };
+};
+
+/** A self-signed certificate for ten years, with which WinRM lets the user in. */
+export const generateCertificate = async (userId: string): Promise<GeneratedKey> => {
+  const key = await generatePrivateKey('rsa');
+  const options = {
+    lifetime: (3650 * dayMs) / secondMs,
+    purposes: ['signature', 'encryption', 'clientAuth'],
+  };
+  const certificate = sshpk.createSelfSignedCertificate(sshpk.identityFromDN(`CN=${userId}`), key, options);
+  return { ...parseCertificate(certificate.toString('pem')), privateKey: key.toString('pkcs8') };
 };
