@@ -29,9 +29,20 @@ const openHost = async (t, hostInterface) => {
 
 test('a flat network on a plain interface carries guests, and a missing physical network is reported', async (t) => {
   const { lab, outside, network } = await openHost(t, 'nic');
-  const guest = await lab.guest('a', network('192.0.2.0/24', { type: 'flat' }), ['192.0.2.5']);
+  const guest = await lab.guest('a', network('192.0.2.0/24', { type: 'flat' }), ['192.0.2.5'], {
+    portSecurity: false,
+  });
   t.true(await outside.ping('-M do -s 1472 192.0.2.5'));
-  t.true(await guest.ping('192.0.2.1'));
+  const ends = [guest, outside];
+  const counters = await Promise.all(ends.map((end) => end.counter('ether saddr 02:00:00:00:00:66')));
+  const broadcast = async (header) => {
+    const frame = Buffer.from(`ffffffffffff020000000066${header}`.padEnd(128, '0'), 'hex').toString('base64');
+    for (const end of ends) await end.sh(`echo ${frame} | base64 -d | socat -u - INTERFACE:eth0`);
+    t.true(await guest.ping('192.0.2.1'));
+    return Promise.all(counters.map((count) => count()));
+  };
+  t.deepEqual(await broadcast('8100000a88b5'), [0, 0], 'frames of VLANs neither enter nor leave');
+  t.deepEqual(await broadcast('88b5'), [1, 1]);
   t.deepEqual(lab.hosts.a.problems(), []);
 
   const external = network('198.51.100.0/24', { type: 'flat', physicalNetwork: 'elsewhere' });
@@ -51,20 +62,11 @@ for (const hostInterface of ['nic', 'bridge0'])
       );
       const red = await lab.guest('a', network('10.0.0.0/24', { type: 'vlan', vlanId: 10 }), ['10.0.0.5']);
       const blue = await lab.guest('a', network('10.0.0.0/24', { type: 'vlan', vlanId: 20 }), ['10.0.0.6']);
-      const flat = await lab.guest('a', network('192.0.2.0/24', { type: 'flat' }), ['192.0.2.5'], {
-        portSecurity: false,
-      });
+      const flat = await lab.guest('a', network('192.0.2.0/24', { type: 'flat' }), ['192.0.2.5']);
       t.true(await outside.ping('-M do -s 1472 10.0.0.5'));
       t.true(await flat.ping('192.0.2.1'));
       t.deepEqual(await Promise.all([blue.ping('10.0.0.1', 1), red.ping('10.0.0.6', 1)]), [false, false]);
 
-      const overheard = await flat.counter('vlan id { 10, 30 }');
-      await outside.sh(
-        'ip link add link eth0 name other up type vlan id 30; ip address add 10.3.0.1/24 dev other',
-      );
-      await flat.sh('ip link add link eth0 name red up type vlan id 10; ip address add 10.0.0.66/24 dev red');
-      t.deepEqual(await Promise.all([flat.ping('10.0.0.1', 1), outside.ping('10.3.0.9', 1)]), [false, false]);
-      t.is(await overheard(), 0);
       t.deepEqual(lab.hosts.a.problems(), []);
     },
   );

@@ -22,6 +22,7 @@ import { senderMark, uplinkMark } from './security-groups.ts';
 
 const serviceAddresses6 = `{ ${serviceLinkLocal}, ${serviceAddress6} }`;
 const neighborAdvert = 'icmpv6 type nd-neighbor-advert';
+const taggedFrames = 'ether type { 0x8100, 0x88a8 }';
 const dhcpDiscover = 'ip saddr 0.0.0.0 ip daddr 255.255.255.255 udp dport 67';
 
 const ownAddresses = (port: PortSpec): string[] => [
@@ -138,13 +139,15 @@ export const bridgeFilter = (view: HostView): string => {
     ]),
     hookChain('filter', 'prerouting', -300, [
       'iifname "sv*" accept',
+      // A flat network shares its uplink with VLANs, whose frames its guests must not see.
+      `iifname "up*" ${taggedFrames} drop`,
       `ip saddr ${serviceAddress} drop`,
       `ip6 saddr ${serviceAddresses6} drop`,
       'iifname "tap*" goto from_guest',
     ]),
     hookChain('filter', 'input', 0, ['drop']),
     chain('to_uplink', [
-      'ether type { 0x8100, 0x88a8 } drop',
+      `${taggedFrames} drop`,
       `ip daddr ${transitCidr} drop`,
       withSet('udp dport 67 iifname', servedTaps, 'drop'),
       `meta mark set meta mark | ${uplinkMark}`,
