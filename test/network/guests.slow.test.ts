@@ -14,7 +14,7 @@ import { ownTime } from '../own-time.ts';
 import { skipIf } from '../skip.ts';
 import { until } from '../until.ts';
 import { startDevCloud } from './dev-cloud.ts';
-import { notIsolated, sh } from './fabric/box.ts';
+import { notIsolated, openBox, sh } from './fabric/box.ts';
 
 const test = skipIf(ava.serial, notIsolated() || qemuMissing());
 const world = {};
@@ -159,6 +159,20 @@ test("killing a host interrupts no traffic of the others' guests, and its reboot
   await cloud.shoalOk('dev', 'start', host.name);
   t.regex(await cloud.ssh(doomed, 'ping -4 -c1 -w30 web'), /1 packets received/);
   t.true(await echoes());
+});
+
+test('nothing is forwarded beyond the machine until dev up gets --nat', async (t) => {
+  const { cloud, web } = world;
+  const beyond = await openBox();
+  await sh(`ip link add name wan up type veth peer name eth0 netns ${beyond.pid}
+    ip address add 198.51.100.1/24 dev wan; echo 1 >/proc/sys/net/ipv4/ip_forward`);
+  t.teardown(() => sh('ip link delete wan').finally(beyond.close));
+  await beyond.sh('ip link set eth0 up; ip address add 198.51.100.2/24 dev eth0');
+  const arrived = await beyond.counter('icmp type echo-request');
+  await cloud.ssh(web, '! ping -c1 -w2 198.51.100.2');
+  t.is(await arrived(), 0);
+  await cloud.shoalOk('dev', 'up', '--nat', '--detach');
+  t.regex(await cloud.ssh(web, 'ping -c1 -w30 198.51.100.2'), /1 packets received/);
 });
 
 test('a server on a flat provider network gets its address and metadata there', async (t) => {
