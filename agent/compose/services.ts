@@ -77,6 +77,7 @@ export const openServices = async (core: Core): Promise<Services> => {
       runtime,
       tables,
       rpc,
+      bulk: peer.bulk,
       members,
       images,
       content,
@@ -91,6 +92,7 @@ export const openServices = async (core: Core): Promise<Services> => {
     { directory, accel: config.accel },
   );
   closing('compute', () => compute.stop());
+  core.addHealthCheck(compute.findings);
   core.serverDisks.promisedBytes = compute.promisedBytes;
 
   const panel = openPanel();

@@ -10,7 +10,7 @@ import type { Formats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
 import type { Fabric } from '../network/fabric/port.ts';
 import type { Network } from '../network/port.ts';
-import type { Rpc } from '../peer/port.ts';
+import type { Bulk, Rpc } from '../peer/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { KeyValue } from '../store/key-value.ts';
 import type { LedKeys, Tables } from '../table/port.ts';
@@ -19,10 +19,11 @@ import { openConsoles } from './console/consoles.ts';
 import { openFlavors } from './flavors.ts';
 import { openClaims, type Room } from './host/claims.ts';
 import { type DiskSpace, openDiskSpace } from './host/disk-space.ts';
-import { type HostCompute, openHostCalls, serveHostCalls } from './host/host-calls.ts';
+import { openHostCalls } from './host/host-calls.ts';
 import { type ComputeVitals, measureRoom, type RoomSettings, vitalsOf } from './host/host-room.ts';
 import { type BootImages, openImageFiles } from './host/image-files.ts';
-import { type Keeper, startKeeper } from './host/keeper.ts';
+import { openHost } from './host/open-host.ts';
+import { withoutVolumes } from './host/without-volumes.ts';
 import type { DriverSettings, Hypervisor } from './hypervisor/port.ts';
 import { openHypervisor } from './hypervisor/registry.ts';
 import { openKeyPairs } from './key-pair/key-pairs.ts';
@@ -43,6 +44,7 @@ export interface ComputeParts {
   readonly runtime: Runtime;
   readonly tables: Tables & LedKeys;
   readonly rpc: Rpc;
+  readonly bulk: Bulk;
   readonly members: Members;
   readonly images: BootImages;
   readonly content: Pick<ContentStore, 'read' | 'retain' | 'release'>;
@@ -76,6 +78,8 @@ export interface Compute extends Pick<DiskSpace, 'promisedBytes'> {
   /** The keeper begins: when tables and images can be read. */
   start(): void;
   vitals(): ComputeVitals;
+  /** For `shoal health`. */
+  findings(): string[];
   /** The servers of any host, dead ones included. Throws QUORUM_MISSED. */
   serversOn(hostId: string): Promise<{ id: string; name: string; status: string }[]>;
   /** Machines run on. */
@@ -98,23 +102,13 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
     (await openHypervisor(parts, { directory: join(directory, 'machines'), accel: settings.accel }));
   if ('refusal' in hypervisor) runtime.log.warn('this host runs no machines', { why: hypervisor.refusal });
 
+  const promises = openPromises({ clock: runtime.clock, members });
+  const imageFiles = openImageFiles(parts, { directory: join(directory, 'images') });
+  const host = openHost({ ...withoutVolumes, ...shared, claims, capacity, promises, imageFiles }, hypervisor);
   let sweeper: Reconciler | undefined;
-  let keeper: Keeper | undefined;
-  const host: HostCompute =
-    'refusal' in hypervisor
-      ? hypervisor
-      : {
-          hypervisor,
-          keeper: {
-            poke: (serverId) => keeper?.poke(serverId),
-            reconcile: async (serverId) => keeper?.reconcile(serverId),
-          },
-        };
-  serveHostCalls({ rpc, clock: runtime.clock, claims, host, capacity });
 
   parts.fabric?.serveMetadata(openMetadataService(shared));
 
-  const promises = openPromises({ clock: runtime.clock, members });
   const recordings = openRecordings();
   const { sagas } = parts;
   sagas.define(createSaga({ ...shared, promises, recorded: recordings.settle }));
@@ -126,16 +120,24 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
   const create = openCreateServer({ ...shared, recordings, ...uses });
   const interfaces = openInterfaces({ ...shared, ...uses });
   const consoles = openConsoles(parts, hypervisor);
-  serveRoutes(parts.http, { members, consoles, journal, network, interfaces, create, ...uses });
+  serveRoutes(parts.http, {
+    members,
+    consoles,
+    journal,
+    network,
+    interfaces,
+    create,
+    moves: host.moves,
+    ...uses,
+  });
 
   return {
     bootstrap: () => flavorUses.bootstrap(),
     start() {
       sweeper ??= startSweeper(shared);
-      if ('refusal' in hypervisor || keeper) return;
-      const imageFiles = openImageFiles(parts, { directory: join(directory, 'images') });
-      keeper = startKeeper({ ...shared, claims, hypervisor, imageFiles, capacity }, { self: rpc.self });
+      host.start();
     },
+    findings: host.findings,
     vitals: () => vitalsOf(claims, capacity(), hypervisor),
     promisedBytes: disk.promisedBytes,
     async serversOn(hostId) {
@@ -148,9 +150,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
     },
     async stop() {
       consoles.close();
-      await sweeper?.stop();
-      await keeper?.stop();
-      if (!('refusal' in hypervisor)) await hypervisor.close();
+      await Promise.all([sweeper?.stop(), host.stop()]);
     },
   };
 };

@@ -10,6 +10,7 @@ import { fleetRoutes } from './compute/fleet.ts';
 import { interfaceRoutes } from './compute/interface.ts';
 import { keyPairRoutes } from './compute/key-pair.ts';
 import { metadataRoutes } from './compute/metadata.ts';
+import { migrationRoutes } from './compute/migration.ts';
 import { proxyRoutes } from './compute/proxy.ts';
 import { serverRoutes } from './compute/server.ts';
 
@@ -21,6 +22,7 @@ export const computeRoutes = {
   ...metadataRoutes,
   ...interfaceRoutes,
   ...consoleRoutes,
+  ...migrationRoutes,
   ...proxyRoutes,
   ...fleetRoutes,
 } as const;

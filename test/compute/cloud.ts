@@ -21,7 +21,9 @@ import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import { sub } from '../../agent/store/namespace.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
+import { bulkOver } from '../fake/bulk.ts';
 import { fakeContent } from '../fake/content.ts';
+import { fakeDisks } from '../fake/disks.ts';
 import { fakeRuntime, startApi } from '../fake/http.ts';
 import { type FakeHypervisor, fakeHypervisor } from '../fake/hypervisor.ts';
 import { fakeTables } from '../fake/tables.ts';
@@ -73,6 +75,7 @@ const skippableTime = () => {
 const fakeFabric = () => ({
   plug: async ({ id }) => ({ linkName: id }),
   unplug: async () => undefined,
+  fence: async () => undefined,
   serveMetadata(handler) {
     this.metadata = handler;
   },
@@ -139,6 +142,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
   const root = mkdtempSync(join(tmpdir(), 'shoal-compute-'));
   t.teardown(() => rmSync(root, { recursive: true, force: true }));
   const content = fakeContent();
+  const disks = fakeDisks();
   const images = new Map<string, { record: BootImage; content: Content }>();
   const hosts = new Map<HostId, { handlers: Map<string, RpcHandler>; compute?: Compute; member: Member }>();
 
@@ -148,10 +152,10 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
       if (!found) throw new ShoalError('NOT_FOUND', `No image ${id}`);
       return found.record;
     },
-    async open(id) {
+    async openDisk(id) {
       const found = images.get(id);
       if (!found) throw new ShoalError('NOT_FOUND', `No image ${id}`);
-      return found;
+      return { kind: 'disk', format: found.record.diskFormat, content: found.content, ...found.record.data };
     },
   };
 
@@ -248,6 +252,8 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
           formats,
           tables,
           rpc: rpc(id, handlers),
+          bulk: bulkOver(rpc(id, handlers)),
+          disks: disks.onHost(id),
           members: members(id),
           images: bootImages,
           content,
@@ -300,6 +306,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
     records: openRecords(tables),
     image: await addImage({}, guest),
     content,
+    disks,
     addImage,
     addHost,
     async deleteImage(id) {

@@ -6,8 +6,10 @@
 import { existsSync } from 'node:fs';
 import { PassThrough } from 'node:stream';
 import {
+  allDisksOf,
   checkDevices,
   findDevice,
+  isLocal,
   withDevice,
   withoutDevice,
 } from '../../agent/compute/hypervisor/devices.ts';
@@ -16,6 +18,7 @@ import type {
   DriverParts,
   Hypervisor,
   MachineDefinition,
+  Permits,
   Power,
 } from '../../agent/compute/hypervisor/port.ts';
 import { ShoalError } from '../../proto/error.ts';
@@ -26,9 +29,13 @@ export interface FakeMachine {
   power: Power;
   console: string;
   starts: number;
+  /** Stands for the guest's memory: new at each boot, and carried by a migration. */
+  memory?: string;
+  /** The content of local disks, by id. */
+  files: Record<string, string>;
 }
 
-export type FakeDisk = Map<string, FakeMachine>;
+export type FakeDisk = Map<string, FakeMachine> & { permits?: Permits };
 
 export interface FakeHypervisor extends Hypervisor {
   readonly disk: FakeDisk;
@@ -51,13 +58,26 @@ const boot = (machine: FakeMachine): void => {
   ].join('\n');
 };
 
+/** With the guard's verdict. */
+export const powerOn = (disk: FakeDisk, id: string, nowMs: number): Power | undefined => {
+  const machine = disk.get(id);
+  if (!machine?.definition) return undefined;
+  const { term, untilMs, machines } = disk.permits ?? { machines: {} };
+  const isBarred = id in machines && (machines[id] !== term || nowMs >= untilMs);
+  return isBarred && machine.power !== 'stopped' ? 'frozen' : machine.power;
+};
+
+const textOf = async (bytes: AsyncIterable<Uint8Array>) =>
+  Buffer.concat(await Array.fromAsync(bytes)).toString();
+
 export const fakeHypervisor = (
   disk: FakeDisk = new Map(),
   fabric?: DriverParts['fabric'],
+  { nowMs = () => performance.now(), soon = setImmediate } = {},
 ): FakeHypervisor => {
   const listeners = new Set<(id: string) => void>();
   const tell = (id: string): void => {
-    setImmediate(() => {
+    soon(() => {
       for (const listener of listeners) listener(id);
     });
   };
@@ -78,9 +98,9 @@ export const fakeHypervisor = (
   const fake: FakeHypervisor = {
     name: 'fake',
     capabilities: {
-      diskSources: ['image', 'blank'],
+      diskSources: ['image', 'blank', 'nbd'],
       nicLinks: fabric ? ['fabric', 'user'] : ['user'],
-      hotPlug: ['blank', fabric ? 'fabric' : 'user'],
+      hotPlug: ['blank', 'nbd', fabric ? 'fabric' : 'user'],
       devicesMax: 27,
       consoles: ['serial', 'vnc'],
       canPause: true,
@@ -89,36 +109,100 @@ export const fakeHypervisor = (
     list: async () => [...disk.keys()],
     async power(id) {
       check(id);
-      const machine = disk.get(id);
-      return machine?.definition && machine.power;
+      return powerOn(disk, id, nowMs());
     },
+    guard: {
+      nowMs,
+      permits: () => disk.permits ?? { term: 0, untilMs: 0, machines: {} },
+      async setPermits(permits) {
+        disk.permits = permits;
+      },
+    },
+    diskSocket: async (id, diskId) => ({
+      socketPath: `/machines/${defined(id).definition.id}/${diskId}.sock`,
+    }),
+    async growDisk(id, diskId, sizeBytes) {
+      const { machine, definition, isLive } = defined(id);
+      const grown = (each) =>
+        each.id === diskId ? { ...each, source: { ...each.source, sizeBytes } } : each;
+      if (isLive) machine.definition = { ...definition, disks: definition.disks.map(grown) };
+    },
+    fillDisk: async (id) => fake.onStep?.('fill', id),
+    async *readDiskFile(id, diskId) {
+      yield Buffer.from(defined(id).machine.files[diskId]);
+    },
+    async writeDiskFile(id, diskId, bytes) {
+      defined(id).machine.files[diskId] = await textOf(bytes);
+    },
+    describe: async (id) => defined(id).definition,
+    async defineTwin(definition, epoch) {
+      await fake.onStep?.('twin', definition.id);
+      const machine = { drive: '', power: 'stopped', console: '', starts: 0, files: {} };
+      disk.set(definition.id, { ...machine, definition: { ...definition, epoch } });
+    },
+    async awaitMemory(id) {
+      await plug(defined(id).definition);
+      defined(id).machine.power = 'incoming';
+    },
+    async sendMemory(id, signal) {
+      const { machine } = defined(id);
+      const check = () => {
+        signal.throwIfAborted();
+        if (disk.get(id) !== machine || !['running', 'paused'].includes(powerOn(disk, id, nowMs())))
+          throw new ShoalError('INTERNAL', `Cannot migrate machine ${id}`);
+      };
+      check();
+      return (async function* () {
+        await fake.onStep?.('send', id);
+        check();
+        machine.power = 'migrated';
+        tell(id);
+        yield Buffer.from(machine.memory);
+      })();
+    },
+    async receiveMemory(id, bytes) {
+      const { machine } = defined(id);
+      machine.memory = await textOf(bytes);
+      if (machine.power !== 'incoming') throw new ShoalError('INTERNAL', `Machine ${id} is ${machine.power}`);
+      machine.power = 'paused';
+    },
+    migrationProgress: async () => ({ totalBytes: 3, processedBytes: 1, remainingBytes: 2 }),
     async define(spec, signal) {
       await fake.onStep?.('define', spec.id);
       signal.throwIfAborted();
-      const known = disk.get(spec.id)?.definition;
-      if (known) return known;
+      const known = disk.get(spec.id);
+      if (known?.definition && known.power !== 'stopped') return known.definition;
       checkDevices(fake.capabilities, spec);
       const { configDrive, ...rest } = spec;
-      const machine: FakeMachine = {
-        drive: Buffer.from(configDrive ?? []).toString('latin1'),
+      const machine: FakeMachine = known ?? {
+        drive: '',
         power: 'stopped',
         console: '',
         starts: 0,
+        files: {},
       };
+      if (configDrive !== 'keep') machine.drive = Buffer.from(configDrive ?? []).toString('latin1');
       disk.set(spec.id, machine);
       if (spec.disks.some(({ source }) => source.kind === 'image' && !existsSync(source.baseFile)))
         throw new ShoalError('INTERNAL', `Cannot make the disk of machine ${spec.id}`);
-      machine.definition = { ...rest, hasConfigDrive: configDrive !== null };
+      const local = allDisksOf(spec).filter(isLocal);
+      machine.files = Object.fromEntries(
+        local.map(({ id, copyOf }) => [id, machine.files[id] ?? machine.files[copyOf] ?? '']),
+      );
+      machine.definition = { ...rest, hasConfigDrive: machine.drive !== '' };
       return machine.definition;
     },
     async setPower(id, power) {
       await fake.onStep?.(power, id);
       const { machine, definition } = defined(id);
+      if (power !== 'stopped' && ['frozen', 'incoming'].includes(powerOn(disk, id, nowMs())))
+        throw new ShoalError('BUSY', `Machine ${id} cannot run now`);
       if (power === 'paused' && machine.power !== 'running' && machine.power !== 'paused')
         throw new ShoalError('CONFLICT', `Cannot pause machine ${id}: it is ${machine.power}`);
       if (power === 'running' && (machine.power === 'stopped' || machine.power === 'off')) {
         await plug(definition);
         machine.starts += 1;
+        machine.memory = `epoch ${definition.epoch}, boot ${machine.starts}`;
         boot(machine);
       }
       if (machine.power !== power) tell(id);

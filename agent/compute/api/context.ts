@@ -19,6 +19,7 @@ import type { Caller, Network } from '../../network/port.ts';
 import type { Consoles } from '../console/consoles.ts';
 import type { Flavors } from '../flavors.ts';
 import type { KeyPairs } from '../key-pair/key-pairs.ts';
+import type { Moves } from '../move/moves.ts';
 import type { Created } from '../server/create-server.ts';
 import { asObserved } from '../server/host-status.ts';
 import type { Interfaces } from '../server/interfaces.ts';
@@ -34,6 +35,7 @@ export interface Context {
   readonly servers: Servers;
   readonly consoles: Consoles;
   readonly interfaces: Interfaces;
+  readonly moves: Moves;
   readonly network: Network;
   readonly flavors: Flavors;
   readonly keyPairs: KeyPairs;

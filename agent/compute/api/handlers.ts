@@ -8,12 +8,14 @@ import * as consoles from './serve-consoles.ts';
 import * as flavors from './serve-flavors.ts';
 import * as floatingIps from './serve-floating-ips.ts';
 import * as interfaces from './serve-interfaces.ts';
+import { migrationHandlers } from './serve-migrations.ts';
 import * as networks from './serve-networks.ts';
 import * as groups from './serve-security-groups.ts';
 import * as servers from './serve-servers.ts';
 import * as versions from './serve-versions.ts';
 
 export const handlers = {
+  ...migrationHandlers,
   listVersions: versions.listVersions,
   showVersion: versions.showVersion,
   listFlavors: flavors.listFlavors,

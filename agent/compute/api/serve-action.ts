@@ -10,6 +10,7 @@ import { type Act, type Action, param, record, type Serve } from './context.ts';
 import { checkBody } from './microversion.ts';
 import { getRemoteConsole } from './serve-consoles.ts';
 import { addFloatingIp, removeFloatingIp } from './serve-floating-ips.ts';
+import { moveActions } from './serve-moves.ts';
 import { addSecurityGroup, removeSecurityGroup } from './serve-security-groups.ts';
 
 const request =
@@ -51,6 +52,7 @@ const getConsole: Act = async (context, call, value) => {
 };
 
 const actions: Readonly<Record<string, Action>> = {
+  ...moveActions,
   'os-start': { run: request('start'), listedAs: 'start' },
   'os-stop': { run: request('stop'), listedAs: 'stop' },
   reboot: { run: reboot, listedAs: 'reboot' },
@@ -67,10 +69,10 @@ const actions: Readonly<Record<string, Action>> = {
 
 /** Nova's other actions: known, and not served yet. */
 const unserved: ReadonlySet<string> = new Set(
-  `addFixedIp changePassword confirmResize createBackup createImage evacuate
-  forceDelete injectNetworkInfo lock migrate os-getRDPConsole os-getSPICEConsole
-  os-migrateLive os-resetState rebuild removeFixedIp
-  rescue resetNetwork resize restore resume revertResize shelve shelveOffload suspend trigger_crash_dump
+  `addFixedIp changePassword createBackup createImage
+  forceDelete injectNetworkInfo lock os-getRDPConsole os-getSPICEConsole
+  os-resetState rebuild removeFixedIp
+  rescue resetNetwork resize restore resume shelve shelveOffload suspend trigger_crash_dump
   unlock unrescue unshelve`.split(/\s+/),
 );
 

@@ -20,7 +20,7 @@ export interface Claim extends Room {
 }
 
 export interface Claims {
-  /** Idempotent for a server. Throws NO_CAPACITY with what is free. */
+  /** Replaces the server's claim, if it has one of another size. Throws NO_CAPACITY with what is free. */
   take(claim: Claim, capacity: Room): Promise<void>;
   /** Idempotent. */
   release(serverId: string): Promise<void>;
@@ -49,10 +49,12 @@ const roomKinds = [
   ['diskGiB', 'GiB of disk'],
 ] as const;
 
+export const isSameRoom = (a: Room, b: Room): boolean => roomKinds.every(([kind]) => a[kind] === b[kind]);
+
 /** What of `wanted` does not fit beside `taken`, as words; undefined when all does. */
-const shortOf = (wanted: Room, taken: Room, capacity: Room): string | undefined => {
+const shortOf = (wanted: Room, taken: Room, capacity: Room, held?: Room): string | undefined => {
   for (const [kind, words] of roomKinds) {
-    const free = Math.max(0, capacity[kind] - taken[kind]);
+    const free = Math.max(held?.[kind] ?? 0, capacity[kind] - taken[kind]);
     if (wanted[kind] > free) return `${wanted[kind]} ${words} are wanted, ${free} are free`;
   }
   return undefined;
@@ -61,8 +63,10 @@ const shortOf = (wanted: Room, taken: Room, capacity: Room): string | undefined 
 export const openClaims = (keyValue: KeyValue): Claims => ({
   take: (claim, capacity) =>
     keyValue.transact((writer) => {
-      if (writer.get(keyOf(claim.serverId))) return;
-      const short = shortOf(claim, sum(listIn(writer)), capacity);
+      const all = listIn(writer);
+      const held = all.find(({ serverId }) => serverId === claim.serverId);
+      if (held && isSameRoom(held, claim)) return;
+      const short = shortOf(claim, sum(all.filter((other) => other !== held)), capacity, held);
       if (short) throw new ShoalError('NO_CAPACITY', `Cannot take server ${claim.serverId}: ${short}`);
       writer.put(keyOf(claim.serverId), records.encode(claim));
     }),

@@ -56,10 +56,7 @@ export interface VolumeDisk extends DiskFields {
 
 export type ServerDisk = OwnDisk | VolumeDisk;
 
-/**
- * How the host reports to Block Storage. Both calls are repeated after a crash, and the record changes after them.
- * @public
- */
+/** How the host reports to Block Storage. Both calls are repeated after a crash, and the record changes after them. */
 export interface VolumeAttachments {
   /** The machine has the volume, on the host that the server's record names. */
   complete(server: { readonly id: string; readonly host: string | null }, disk: VolumeDisk): Promise<void>;
@@ -69,27 +66,42 @@ export interface VolumeAttachments {
 
 /** A move to another host that is under way. Only the code in `move/` changes it. */
 export interface Move<Flavor = unknown> {
-  /** The UUID of its migration record. */
-  readonly id: string;
+  /** The id of its migration record. */
+  readonly id: number;
+  /** An evacuation leaves a host that is down, on request or by failover. */
   readonly kind: 'live' | 'cold' | 'evacuation';
   readonly source: string;
-  /** It holds a claim for the server. */
-  readonly target: string;
+  /** Null while an evacuation may go to any host. */
+  readonly target: string | null;
+  /** The server's epoch on the target. */
+  readonly epoch: number;
   /**
-   * preparing  `host` is the source, and the target gets ready
-   * copying    `host` is the source, and memory or local disks are being copied
+   * preparing  `host` is the source. A live target gets ready, a cold source stops, an evacuation waits for a host
+   * copying    `host` is the source, and the target fetches memory or local disks
    * arriving   `host` is the target, which has yet to run the machine
    * verifying  a cold move waits for its user to confirm or revert it
    */
   readonly phase: 'preparing' | 'copying' | 'arriving' | 'verifying';
-  /** The flavor that the server has on each side of a resize. */
-  readonly resize?: { readonly from: Flavor; readonly to: Flavor };
+  /** What the server has on each side of a resize. */
+  readonly resize?: Readonly<
+    Record<'from' | 'to', { readonly flavor: Flavor; readonly disks: readonly ServerDisk[] }>
+  >;
+  /** How a cold move ends if it has no `verifying` phase. */
+  readonly outcome?: 'confirmed' | 'reverted';
+  /** Why an evacuation has found no host yet. */
+  readonly problem?: string | undefined;
 }
 
 export interface MachineDescription<Flavor = unknown> {
   /** The machine boots from the first that it has. Absent: one local root disk, made from the server's image. */
   readonly disks?: readonly ServerDisk[];
+  /** The PCI slot of each port's NIC, so that the guest's interfaces keep their names on another host. */
+  readonly nicSlots?: Readonly<Record<string, number>>;
   readonly move?: Move<Flavor> | undefined;
+  /** The highest epoch given to a move. An aborted move may leave a machine behind, so its epoch is not used again. */
+  readonly reservedEpoch?: number;
+  /** The term of its host's lease in which the machine may run. Absent: it has not run under a lease on this host. */
+  readonly leaseTerm?: number | undefined;
 }
 
 interface Described extends MachineDescription {
@@ -117,6 +129,19 @@ export const disksOf = (server: Described): readonly ServerDisk[] =>
 
 export const hasLocalDisks = (server: Described): boolean =>
   disksOf(server).some(({ storage }) => storage === 'local');
+
+/** The disks that the guest sees after its next start. */
+export const pluggedDisksOf = (server: Described): ServerDisk[] =>
+  disksOf(server).filter(({ state }) => state === 'attaching' || state === 'attached');
+
+/** Whether the host has disks to create, plug in or remove. */
+export const hasPendingDisks = ({ disks = [] }: Described): boolean =>
+  disks.some(({ state }) => state === 'attaching' || state === 'detaching');
+
+/** A machine comes under the lease before it loses its last local disk, and stays there. */
+export const needsLease = (server: Described): boolean =>
+  server.leaseTerm !== undefined ||
+  disksOf(server).every(({ storage, state }) => storage !== 'local' || state === 'detaching');
 
 /** A key of server metadata and of flavor extra specs. The value `false` opts out, and the server's own wins. */
 export const failoverKey = 'shoal:failover';

@@ -4,7 +4,6 @@
  */
 
 import { asShoalError } from '../../../proto/error.ts';
-import type { Journal } from '../../journal/port.ts';
 import {
   buildAttemptsMax,
   claimGraceMs,
@@ -13,38 +12,36 @@ import {
   restartWindowMs,
   shutdownGraceMs,
 } from '../limits.ts';
+import { type MoveParts, openMoveSteps } from '../move/move-steps.ts';
+import { endMove } from '../move/transitions.ts';
 import type { Server } from '../records.ts';
 import { purgeServer } from '../server/purge-server.ts';
 import { releasePorts } from '../server/server-ports.ts';
 import { failed } from '../server/server-state.ts';
-import type { Claims, Room } from './claims.ts';
-import { type MachineParts, openMachines } from './machines.ts';
+import { isSameRoom } from './claims.ts';
+import { machineExports, releaseExports } from './machine-disks.ts';
+import { bindPorts } from './machine-nics.ts';
+import { openMachines } from './machines.ts';
+import { register } from './register.ts';
 import type { Step } from './server-plan.ts';
+import { roomOf } from './server-room.ts';
 
-export interface KeeperParts extends MachineParts {
-  readonly claims: Claims;
-  readonly journal: Journal;
-  /** What this host may give away. */
-  readonly capacity: () => Room;
-}
+export type KeeperParts = MoveParts;
 
 export interface KeeperSteps {
   /** True: look again at once. */
   take(step: Step, serverId: string, server: Server | undefined, signal: AbortSignal): Promise<boolean>;
+  /** Its process was killed on purpose, so the next start is not one after a crash. */
+  forgive(serverId: string): void;
   /** What a step threw. */
   handleFailure(step: Step, server: Server | undefined, thrown: unknown): Promise<void>;
 }
-
-export const roomOf = ({ flavor }: Pick<Server, 'flavor'>): Room => ({
-  vcpus: flavor.vcpus,
-  memoryMiB: flavor.memoryMiB,
-  diskGiB: flavor.diskGiB,
-});
 
 export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps => {
   const { runtime, records, claims, hypervisor } = parts;
   const log = runtime.log.with({ part: 'keeper' });
   const machines = openMachines(parts);
+  const moveSteps = openMoveSteps(parts, machines, self);
   const restarts = new Map<string, readonly number[]>();
   const buildFailures = new Map<string, number>();
   /** Server to the request's time: a reboot whose record could not be written is not done again for that. */
@@ -63,7 +60,7 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
   const settle = (seen: Server, vmState: Server['vmState'], wanted = seen.wanted): Promise<void> =>
     change(seen, (server) => ({
       ...server,
-      vmState,
+      vmState: server.move?.phase === 'verifying' ? 'resized' : vmState,
       wanted,
       taskState: null,
       fault: null,
@@ -82,7 +79,8 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
     });
 
   const fail = async (server: Server, why: string): Promise<void> => {
-    await change(server, (current) => failed(current, why, nowMs()));
+    await change(server, (current) => failed(endMove(current), why, nowMs()));
+    if (server.move) await parts.migrations.end(server.move, 'error', why);
     tell(server, 'server.fail', 'failed', why);
   };
 
@@ -91,27 +89,28 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
     await change(server, (current) => ({ ...failed(current, why, nowMs()), host: null }));
     tell(server, 'server.create', 'failed', why);
     await cleanUp(server.id);
+    await parts.baseImages.release(server.id);
     await releasePorts(parts.ports, server.id);
   };
 
   const cleanUp = async (serverId: string): Promise<void> => {
     await hypervisor.destroy(serverId);
-    await parts.baseImages.release(serverId);
+    await parts.lease.unguard(serverId);
+    await releaseExports(parts, serverId);
     await records.byHost.delete(self, serverId);
     await claims.release(serverId);
     for (const memory of [restarts, buildFailures, rebooted, resumed]) memory.delete(serverId);
   };
 
   const build = async (server: Server, signal: AbortSignal): Promise<void> => {
-    const { id, projectId } = server;
     // Held already in the usual case; it may have been let go while its creation was held up.
-    await claims.take({ serverId: id, projectId, ...roomOf(server), atMs: nowMs() }, parts.capacity());
-    await records.byHost.put(self, id, { projectId });
+    await register(parts, server, roomOf(server));
+    await bindPorts(parts, server);
     const { hasConfigDrive } = await machines.define(server, signal);
     await change(server, (current) => ({ ...current, hasConfigDrive, isBaseRetained: true }));
     await machines.start(server, signal);
     await settle(server, 'active');
-    buildFailures.delete(id);
+    buildFailures.delete(server.id);
     tell(server, 'server.create', 'done');
   };
 
@@ -138,8 +137,16 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
 
   /** A machine that QEMU paused because the disk is full would pause again at once: it is tried once a look. */
   const resume = async (server: Server): Promise<boolean> => {
+    if (machineExports(parts, server.id).some(({ state }) => state === 'full')) return false;
     const last = resumed.get(server.id);
-    if (server.taskState === null && last !== undefined && nowMs() - last < keeperPeriodMs / 2) return false;
+    const wasMigrated = (await hypervisor.power(server.id)) === 'migrated';
+    if (
+      server.taskState === null &&
+      !wasMigrated &&
+      last !== undefined &&
+      nowMs() - last < keeperPeriodMs / 2
+    )
+      return false;
     resumed.set(server.id, nowMs());
     await hypervisor.setPower(server.id, 'running');
     return true;
@@ -157,16 +164,31 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
     const claim = claims.get(serverId);
     const mayCome = server?.host === null && server.vmState === 'building' && server.wanted !== 'deleted';
     if (mayCome && claim && nowMs() - claim.atMs < claimGraceMs) return;
-    const isHere = claim !== undefined || (await hypervisor.list()).includes(serverId);
+    const isHere =
+      claim !== undefined ||
+      serverId in hypervisor.guard.permits().machines ||
+      machineExports(parts, serverId).length > 0 ||
+      (await hypervisor.list()).includes(serverId);
     if (!isHere && !(await records.byHost.get(self, serverId))) return;
     log.info("letting go of a server that is not this host's", {
       server: serverId,
       host: server?.host ?? null,
     });
     await cleanUp(serverId);
+    // This host may have retained an image after the server was purged.
+    if (!server) await parts.baseImages.release(serverId);
+  };
+
+  /** After a resize or a conversion the server may need less. */
+  const maintain = async (server: Server, signal: AbortSignal): Promise<void> => {
+    const claim = claims.get(server.id);
+    await machines.maintain(server, signal);
+    if (!server.move && !(claim && isSameRoom(claim, roomOf(server))))
+      await register(parts, server, roomOf(server));
   };
 
   return {
+    forgive: (serverId) => void restarts.delete(serverId),
     async take(step, serverId, server, signal) {
       if (step.do === 'let go' || !server) {
         await letGo(serverId, server);
@@ -174,8 +196,16 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
       }
       switch (step.do) {
         case 'nothing':
-          await machines.maintain(server, signal);
+          await maintain(server, signal);
           return false;
+        case 'wait':
+          parts.lookSoon(serverId);
+          return false;
+        case 'move':
+          return moveSteps.take(step, server, signal);
+        case 'prepare':
+          await machines.prepare(server, signal);
+          break;
         case 'build':
           await build(server, signal);
           break;
@@ -220,6 +250,9 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
       if (!server || step.do === 'remove' || step.do === 'let go') return;
       // The machine itself is fine, and its maintenance is tried again.
       if (step.do === 'nothing') return;
+      if (step.do === 'move' && step.part !== 'arrive') return;
+      // It must not wait for the next pass, as after a failover while the old host is still timing out.
+      if (error.retryable && server.move) parts.lookSoon(server.id);
       if (step.do === 'build') {
         const failures = (buildFailures.get(server.id) ?? 0) + 1;
         buildFailures.set(server.id, failures);

@@ -11,11 +11,14 @@
 
 import { ShoalError } from '../../../proto/error.ts';
 import { mapLimit } from '../../base/map-limit.ts';
+import { keyedSerial } from '../../base/serial.ts';
 import { startReconciler } from '../../flow/reconciler.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
 import { keeperParallelMax, keeperPeriodMs, looksInARowMax, walkPageRows } from '../limits.ts';
 import { indexPartition, type Server } from '../records.ts';
+import { checkCopy } from './copy-check.ts';
 import { type KeeperParts, openKeeperSteps } from './keeper-steps.ts';
+import { machineExports } from './machine-disks.ts';
 import { baseFilesOf } from './machines.ts';
 import { planServer } from './server-plan.ts';
 
@@ -24,6 +27,11 @@ export interface Keeper {
   poke(serverId: string): void;
   /** Pokes, and resolves when the server has been dealt with. */
   reconcile(serverId: string): Promise<void>;
+  /** Runs between two looks at the server, after interrupting a step that waits. */
+  exclusively<T>(serverId: string, work: () => Promise<T>): Promise<T>;
+  /** This host's servers, as last read. */
+  servers(): Server[];
+  lookAtAll(): void;
   /** Interrupts what may be interrupted and resolves when nothing is under way. Machines run on. */
   stop(): Promise<void>;
 }
@@ -33,15 +41,32 @@ interface Tending {
   /** Look once more when done. */
   again: boolean;
   /** The record that the step in work was planned for. */
-  seen?: Server | undefined;
+  seen?: Promise<Server | undefined>;
   /** Ends a step that waits. */
   interrupt: AbortController;
   readonly done: Promise<void>;
 }
 
-export const startKeeper = (parts: KeeperParts, settings: { readonly self: string }): Keeper => {
-  const { runtime, records, claims, hypervisor } = parts;
-  const { self } = settings;
+/** Between looks at a server that is moving or frozen. */
+const lookSoonMs = 1_000;
+/** Requests of other hosts that wait for one server. */
+const waitersMax = 16;
+
+export const startKeeper = (given: Omit<KeeperParts, 'lookSoon'>): Keeper => {
+  const { runtime, records, claims, hypervisor } = given;
+  const { self } = given.members;
+  const timers = new Map<string, () => void>();
+  const lookSoon = (serverId: string): void => {
+    timers.get(serverId)?.();
+    const lookAgain = (): void => {
+      timers.delete(serverId);
+      poke(serverId);
+    };
+    timers.set(serverId, runtime.timers.after(lookSoonMs, lookAgain));
+  };
+  const parts = { ...given, lookSoon };
+  const locks = keyedSerial('server', waitersMax);
+  const own = new Map<string, Server>();
   const log = runtime.log.with({ part: 'keeper' });
   const steps = openKeeperSteps(parts, self);
   const stopping = new AbortController();
@@ -57,20 +82,35 @@ export const startKeeper = (parts: KeeperParts, settings: { readonly self: strin
     return projectId === undefined ? undefined : records.servers.get(projectId, serverId);
   };
 
+  /** True: look again at once. */
+  const takeStep = async (serverId: string, tending: Tending): Promise<boolean> => {
+    tending.interrupt = new AbortController();
+    const signal = AbortSignal.any([stopping.signal, tending.interrupt.signal]);
+    tending.seen = read(serverId);
+    const server = await tending.seen;
+    parts.departures.endOthers(serverId, server);
+    if (server?.host === self) own.set(serverId, server);
+    else own.delete(serverId);
+    if (server?.host === self && server.wanted !== 'deleted') {
+      const outcome = await checkCopy(parts, server);
+      if (outcome === 'killed') steps.forgive(serverId);
+      if (outcome !== 'current') return true;
+    }
+    const step = planServer(server, await hypervisor.power(serverId), self);
+    if (step.do === 'remove') own.delete(serverId);
+    try {
+      return await steps.take(step, serverId, server, signal);
+    } catch (thrown) {
+      if (!signal.aborted) await steps.handleFailure(step, server, thrown);
+      return false;
+    }
+  };
+
   const tend = async (serverId: string, tending: Tending): Promise<void> => {
     let looksLeft = looksInARowMax;
     do {
       tending.again = false;
-      tending.interrupt = new AbortController();
-      const signal = AbortSignal.any([stopping.signal, tending.interrupt.signal]);
-      const server = await read(serverId);
-      tending.seen = server;
-      const step = planServer(server, await hypervisor.power(serverId), self);
-      try {
-        if (await steps.take(step, serverId, server, signal)) tending.again = true;
-      } catch (thrown) {
-        if (!signal.aborted) await steps.handleFailure(step, server, thrown);
-      }
+      if (await locks.run(serverId, () => takeStep(serverId, tending))) tending.again = true;
     } while (tending.again && --looksLeft > 0 && !stopping.signal.aborted);
     if (looksLeft <= 0) tending.again = false;
   };
@@ -92,9 +132,16 @@ export const startKeeper = (parts: KeeperParts, settings: { readonly self: strin
   };
 
   /** A guest that is slow to stop must not hold up its deletion. */
-  const interruptIfMoved = async (serverId: string, { seen, interrupt }: Tending): Promise<void> => {
+  const interruptIfMoved = async (serverId: string, tending: Tending): Promise<void> => {
+    const { interrupt } = tending;
+    const seen = await tending.seen;
     const now = await read(serverId);
-    if (now?.wanted !== seen?.wanted || now?.taskState !== seen?.taskState) interrupt.abort(superseded);
+    if (
+      now?.wanted !== seen?.wanted ||
+      now?.taskState !== seen?.taskState ||
+      now?.move?.id !== seen?.move?.id
+    )
+      interrupt.abort(superseded);
   };
 
   const poke = (serverId: string): void => {
@@ -121,7 +168,13 @@ export const startKeeper = (parts: KeeperParts, settings: { readonly self: strin
       log.warn('cannot list the servers of this host', { error: thrown });
       return [];
     });
-    const all = new Set([...claims.list().map(({ serverId }) => serverId), ...machines, ...rows]);
+    const all = new Set([
+      ...claims.list().map(({ serverId }) => serverId),
+      ...machines,
+      ...rows,
+      ...Object.keys(hypervisor.guard.permits().machines),
+      ...machineExports(parts).map(({ writer }) => writer.id),
+    ]);
     await mapLimit(all, keeperParallelMax, look, signal);
     const definitions = await Promise.all(machines.map((id) => hypervisor.definition(id)));
     await parts.imageFiles.prune(new Set(definitions.flatMap(baseFilesOf)));
@@ -131,17 +184,31 @@ export const startKeeper = (parts: KeeperParts, settings: { readonly self: strin
     { runtime, reconcile: lookAtAll },
     { name: 'keeper', periodMs: keeperPeriodMs },
   );
-  const unwatch = hypervisor.onChange(poke);
+  const subscriptions = [
+    hypervisor.onChange(poke),
+    parts.disks.onChange(({ writer }) => {
+      if (own.has(writer.id)) poke(writer.id);
+    }),
+  ];
 
   return {
     poke,
+    exclusively(serverId, work) {
+      tendings.get(serverId)?.interrupt.abort(superseded);
+      return locks.run(serverId, work).finally(() => poke(serverId));
+    },
+    servers: () => [...own.values()],
+    lookAtAll() {
+      for (const serverId of new Set([...own.keys(), ...Object.keys(hypervisor.guard.permits().machines)]))
+        poke(serverId);
+    },
     async reconcile(serverId) {
       poke(serverId);
       await tendings.get(serverId)?.done;
     },
     async stop() {
       stopping.abort(new ShoalError('ABORTED', 'The agent stops'));
-      unwatch();
+      for (const cancel of [...subscriptions, ...timers.values()]) cancel();
       await reconciler.stop();
       await Promise.all([...tendings.values()].map(({ done }) => done));
     },

@@ -1,14 +1,17 @@
 /** Keeps the NICs of a machine in step with the ports of its server. */
+import { isDeepStrictEqual } from 'node:util';
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
+import type { Members } from '../../membership/port.ts';
 import type { PortDetails } from '../../network/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { Hypervisor, Nic, UserLink } from '../hypervisor/port.ts';
 import type { Records, Server } from '../records.ts';
-import { type Ports, portsOf, subnetAddressesOf } from '../server/server-ports.ts';
+import { bindingOf, type Ports, portsOf, subnetAddressesOf } from '../server/server-ports.ts';
 
 interface NicParts {
   readonly runtime: Runtime;
   readonly records: Records;
+  readonly members: Pick<Members, 'get'>;
   readonly ports: Ports;
   readonly hypervisor: Hypervisor;
 }
@@ -26,17 +29,19 @@ const userLinkOf = (port: PortDetails): UserLink => {
   return { kind: 'user', address, cidr: subnet.cidr, gateway: subnet.gatewayIp, hostName: port.dnsName };
 };
 
-export const nicOf = (hypervisor: Hypervisor, port: PortDetails): Nic => ({
+export const nicOf = (hypervisor: Hypervisor, server: Server, port: PortDetails): Nic => ({
   id: port.id,
+  slot: server.nicSlots?.[port.id],
   macAddress: port.macAddress,
   mtu: port.network.mtu,
   link: hasFabric(hypervisor) ? { kind: 'fabric', networkId: port.networkId } : userLinkOf(port),
 });
 
 /** A port that the machine can never take is released, which tells the caller that attaching failed. */
-const addNic = async (parts: NicParts, serverId: string, port: PortDetails): Promise<void> => {
+const addNic = async (parts: NicParts, server: Server, port: PortDetails): Promise<void> => {
+  const serverId = server.id;
   try {
-    await parts.hypervisor.attach(serverId, nicOf(parts.hypervisor, port));
+    await parts.hypervisor.attach(serverId, nicOf(parts.hypervisor, server, port));
   } catch (error) {
     if (asShoalError(error).retryable) throw error;
     parts.runtime.log.warn('cannot attach a port', { server: serverId, port: port.id, error });
@@ -61,17 +66,35 @@ const finishDetaching = async (
   );
 };
 
+/** Binds the server's ports to its host. */
+export const bindPorts = async ({ ports, members }: NicParts, server: Server): Promise<void> => {
+  if (server.macAddress !== null) return;
+  const own = await ports.ofDevice(server.id);
+  if (own.some(({ hostId }) => hostId !== server.host)) await ports.rebind(bindingOf(members, server));
+};
+
+const recordSlots = async ({ hypervisor, records }: NicParts, server: Server): Promise<void> => {
+  const nics = (await hypervisor.definition(server.id))?.nics ?? [];
+  const nicSlots = Object.fromEntries(nics.flatMap(({ id, slot }) => (slot ? [[id, slot]] : [])));
+  if (isDeepStrictEqual(nicSlots, server.nicSlots ?? {})) return;
+  await records.servers.change(server.projectId, server.id, (current) =>
+    current?.epoch === server.epoch ? { ...current, nicSlots } : current,
+  );
+};
+
 /** Adds before it removes, because a guest may refuse to give up a NIC. */
 export const syncNics = async (parts: NicParts, server: Server, signal: AbortSignal): Promise<void> => {
   const machine = await parts.hypervisor.definition(server.id);
   if (!machine || server.macAddress !== null) return;
   const { detachingPortIds = [] } = server;
-  const wanted = (await portsOf(parts.ports, server)).filter(
-    ({ id, hostId }) => hostId === server.host && !detachingPortIds.includes(id),
-  );
+  const ports = await portsOf(parts.ports, server);
+  // Left by a live migration that was aborted.
+  if (ports.some(({ targetHostId }) => targetHostId)) await parts.ports.prepareMove(server.id, null);
+  const wanted = ports.filter(({ id, hostId }) => hostId === server.host && !detachingPortIds.includes(id));
   for (const port of wanted)
-    if (!machine.nics.some(({ id }) => id === port.id)) await addNic(parts, server.id, port);
+    if (!machine.nics.some(({ id }) => id === port.id)) await addNic(parts, server, port);
   for (const nic of machine.nics)
     if (!wanted.some(({ id }) => id === nic.id)) await parts.hypervisor.detach(server.id, nic.id, signal);
   for (const portId of detachingPortIds) await finishDetaching(parts, server, portId);
+  await recordSlots(parts, server);
 };

@@ -1,33 +1,43 @@
-/** Turns a server into a machine on this host, and supplies what it needs to run: its base image and its NICs. */
+/** Defines a server's machine from its record, and supplies what it needs to run: disks, base images and NICs. */
 import { existsSync } from 'node:fs';
-import { hasCode } from '../../../proto/error.ts';
-import { GiB } from '../../../proto/units.ts';
+import { asShoalError, hasCode } from '../../../proto/error.ts';
 import type { PortDetails } from '../../network/port.ts';
-import { defaultUserNic } from '../hypervisor/devices.ts';
-import type { Hypervisor, MachineDefinition } from '../hypervisor/port.ts';
+import { allDisksOf, defaultUserNic } from '../hypervisor/devices.ts';
+import type { MachineDefinition, MachineSpec } from '../hypervisor/port.ts';
 import { buildConfigDrive } from '../metadata/config-drive.ts';
 import { type InstanceParts, loadInstance } from '../metadata/instance.ts';
 import type { Server } from '../records.ts';
-import type { BaseImages } from '../server/base-images.ts';
-import { bindingOf } from '../server/server-ports.ts';
-import type { ImageFiles } from './image-files.ts';
-import { hasFabric, nicOf, syncNics } from './machine-nics.ts';
+import { portsOf } from '../server/server-ports.ts';
+import { disksOf, hasPendingDisks } from './description.ts';
+import { diskSpecsOf } from './disk-specs.ts';
+import {
+  type DiskParts,
+  detachingDisksOf,
+  exportDisks,
+  finishAttaching,
+  finishDetaching,
+  releaseExports,
+  syncLiveDisks,
+  undoAttaching,
+} from './machine-disks.ts';
+import { bindPorts, hasFabric, nicOf, syncNics } from './machine-nics.ts';
 
-export interface MachineParts extends InstanceParts {
-  readonly hypervisor: Hypervisor;
-  readonly imageFiles: ImageFiles;
-  readonly baseImages: BaseImages;
-}
+export interface MachineParts extends InstanceParts, DiskParts {}
 
-interface Machines {
+export interface Machines {
+  /** Makes the definition of a stopped machine match the record. */
   define(server: Server, signal: AbortSignal): Promise<MachineDefinition>;
+  /** `define`, and completes the changes of its disks. Resolves with the record after those. */
+  prepare(server: Server, signal: AbortSignal): Promise<Server>;
   start(server: Server, signal: AbortSignal): Promise<void>;
   /** The periodic check of a machine whose power state is as it should be. */
   maintain(server: Server, signal: AbortSignal): Promise<void>;
 }
 
 export const baseFilesOf = (machine: MachineDefinition | undefined): string[] =>
-  machine?.disks.flatMap(({ source }) => (source.kind === 'image' ? source.baseFile : [])) ?? [];
+  machine
+    ? allDisksOf(machine).flatMap(({ source }) => (source.kind === 'image' ? source.baseFile : []))
+    : [];
 
 /** A guest finds the metadata service through DHCPv4 on its first NIC. */
 const reachesMetadata = ([first]: readonly PortDetails[]): boolean =>
@@ -36,15 +46,20 @@ const reachesMetadata = ([first]: readonly PortDetails[]): boolean =>
 export const openMachines = (parts: MachineParts): Machines => {
   const { hypervisor, imageFiles, baseImages } = parts;
 
-  const restoreBase = async (server: Server, signal: AbortSignal): Promise<void> => {
-    if (baseFilesOf(await hypervisor.definition(server.id)).every((path) => existsSync(path))) return;
-    parts.runtime.log.warn('fetching a missing base image again', { server: server.id });
-    await imageFiles.fetch(await baseImages.retain(server), signal);
+  const restoreBases = async (server: Server, signal: AbortSignal): Promise<void> => {
+    const machine = await hypervisor.definition(server.id);
+    for (const { id, source } of machine ? allDisksOf(machine) : []) {
+      if (source.kind !== 'image' || existsSync(source.baseFile)) continue;
+      const disk = disksOf(server).find((each) => each.id === id);
+      if (disk?.storage !== 'local' || disk.origin.kind !== 'image') continue;
+      parts.runtime.log.warn('fetching a missing base image again', { server: server.id });
+      await imageFiles.fetch(await baseImages.retain(server.id, disk.origin.imageId, signal), signal);
+    }
   };
 
   /** Format 1 built machines without retaining their image, which may be deleted by now. */
   const retainOldBase = async (server: Server): Promise<void> => {
-    await baseImages.retain(server).catch((thrown: unknown) => {
+    await baseImages.retain(server.id, server.image.id).catch((thrown: unknown) => {
       if (!hasCode(thrown, 'NOT_FOUND')) throw thrown;
     });
     await parts.records.servers.change(
@@ -54,45 +69,72 @@ export const openMachines = (parts: MachineParts): Machines => {
     );
   };
 
+  const configDriveOf = async (server: Server): Promise<MachineSpec['configDrive']> => {
+    const isUserMode = !hasFabric(hypervisor);
+    const instance = { ...(await loadInstance(parts, server)), isUserMode };
+    const needsDrive = server.hasConfigDrive !== false || isUserMode || !reachesMetadata(instance.ports);
+    return needsDrive ? buildConfigDrive(instance, parts.runtime.clock.wallMs()) : null;
+  };
+
+  const nicsOf = async (server: Server): Promise<MachineSpec['nics']> => {
+    const { macAddress, detachingPortIds = [] } = server;
+    if (macAddress !== null) return [defaultUserNic(macAddress, server.hostName)];
+    const ports = (await portsOf(parts.ports, server)).filter(({ id }) => !detachingPortIds.includes(id));
+    return ports.map((port) => nicOf(hypervisor, server, port));
+  };
+
+  const define: Machines['define'] = async (server, signal) => {
+    const { id, epoch, flavor } = server;
+    const known = await hypervisor.definition(id);
+    const { disks, keptDisks } = await diskSpecsOf(parts, server, known, signal);
+    // A new boot disk, as after a rebuild, may need another key or other user data.
+    const isSameGuest = known !== undefined && known.disks[0]?.id === disks[0]?.id;
+    const configDrive = isSameGuest ? 'keep' : await configDriveOf(server);
+    const { vcpus, memoryMiB } = flavor;
+    const nics = await nicsOf(server);
+    return hypervisor.define({ id, epoch, vcpus, memoryMiB, disks, keptDisks, nics, configDrive }, signal);
+  };
+
+  const attachAll = async (server: Server, signal: AbortSignal): Promise<Server> => {
+    try {
+      await define(server, signal);
+      return await finishAttaching(parts, server, signal);
+    } catch (error) {
+      const mayPass = signal.aborted || asShoalError(error).retryable || server.vmState === 'building';
+      // A server that cannot get a new disk still starts. A move must not end as if it had succeeded.
+      const undone = mayPass ? undefined : await undoAttaching(parts, server, error);
+      if (!undone || server.move) throw error;
+      return undone;
+    }
+  };
+
+  const prepare: Machines['prepare'] = async (seen, signal) => {
+    if ((await hypervisor.power(seen.id)) === 'off') await hypervisor.setPower(seen.id, 'stopped');
+    await bindPorts(parts, seen);
+    await restoreBases(seen, signal);
+    const server = await attachAll(seen, signal);
+    if (!hasPendingDisks(seen)) return server;
+    await define(server, signal);
+    return finishDetaching(parts, server, detachingDisksOf(server));
+  };
+
   return {
-    async define(server, signal) {
-      const { id, flavor, macAddress } = server;
-      const image = await imageFiles.fetch(await baseImages.retain(server), signal);
-      const sizeBytes = Math.max(flavor.diskGiB * GiB, image.virtualBytes);
-      if (server.bootPortIds?.length) await parts.ports.rebind(bindingOf(parts.members, server));
-      const isUserMode = !hasFabric(hypervisor);
-      const instance = { ...(await loadInstance(parts, server)), isUserMode };
-      const needsDrive = server.hasConfigDrive !== false || isUserMode || !reachesMetadata(instance.ports);
-      return hypervisor.define(
-        {
-          id,
-          vcpus: flavor.vcpus,
-          memoryMiB: flavor.memoryMiB,
-          disks: [
-            {
-              id: 'root',
-              source: { kind: 'image', baseFile: image.path, baseFormat: image.format, sizeBytes },
-            },
-          ],
-          nics:
-            macAddress === null
-              ? instance.ports.map((port) => nicOf(hypervisor, port))
-              : [defaultUserNic(macAddress, server.hostName)],
-          configDrive: needsDrive ? buildConfigDrive(instance, parts.runtime.clock.wallMs()) : null,
-        },
-        signal,
-      );
-    },
-    async start(server, signal) {
-      await restoreBase(server, signal);
+    define,
+    prepare,
+    async start(seen, signal) {
+      const server = await prepare(seen, signal);
       await syncNics(parts, server, signal);
+      await exportDisks(parts, server);
       signal.throwIfAborted();
       await hypervisor.setPower(server.id, 'running');
     },
     async maintain(server, signal) {
+      const power = await hypervisor.power(server.id);
+      if (power === 'stopped') await releaseExports(parts, server.id);
       await syncNics(parts, server, signal);
-      if (!server.isBaseRetained) await retainOldBase(server);
-      await restoreBase(server, signal);
+      if (power === 'running' || power === 'paused') await syncLiveDisks(parts, server, signal);
+      if (!server.isBaseRetained && !server.disks) await retainOldBase(server);
+      await restoreBases(server, signal);
     },
   };
 };

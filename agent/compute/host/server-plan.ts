@@ -3,13 +3,20 @@
  * so a step needs only to lead nearer.
  */
 import type { Power } from '../hypervisor/port.ts';
+import { type MoveStep, planMove } from '../move/move-plan.ts';
 import type { Server, VmState } from '../records.ts';
+import { disksOf, hasPendingDisks } from './description.ts';
 
 export type Step =
+  | MoveStep
   | { readonly do: 'nothing' }
   /** Room, disk, start. */
   | { readonly do: 'build' }
   | { readonly do: 'start' }
+  /** Complete the changes to a stopped machine's disks. */
+  | { readonly do: 'prepare' }
+  /** The guard is about to thaw the machine. */
+  | { readonly do: 'wait' }
   /** The process vanished without anyone's wish. */
   | { readonly do: 'restart' }
   | { readonly do: 'stop'; readonly gently: boolean }
@@ -27,15 +34,18 @@ export type Step =
   | { readonly do: 'fail'; readonly message: string };
 
 const settled = (server: Server, vmState: VmState): Step =>
-  server.vmState === vmState && server.taskState === null ? { do: 'nothing' } : { do: 'settle', vmState };
+  (server.vmState === vmState || server.vmState === 'resized') && server.taskState === null
+    ? { do: 'nothing' }
+    : { do: 'settle', vmState };
 
-const planRunning = (server: Server, power: Power): Step => {
+const planRunning = (server: Server, power: Exclude<Power, 'frozen' | 'incoming'>): Step => {
   if (server.taskState === 'rebooting' || server.taskState === 'rebooting_hard')
     return { do: 'reboot', gently: server.taskState === 'rebooting' };
   switch (power) {
     case 'running':
       return settled(server, 'active');
     case 'paused':
+    case 'migrated':
       return { do: 'resume' };
     case 'off':
       return server.taskState === null ? { do: 'accept off' } : { do: 'start' };
@@ -44,23 +54,35 @@ const planRunning = (server: Server, power: Power): Step => {
   }
 };
 
-/** `server` undefined: its record is gone. `power` undefined: nothing whole is here. */
-export const planServer = (server: Server | undefined, power: Power | undefined, self: string): Step => {
-  if (!server || server.host !== self) return { do: 'let go' };
-  if (server.wanted === 'deleted') return { do: 'remove' };
-  if (server.vmState === 'building') return power === 'running' ? settled(server, 'active') : { do: 'build' };
+const planStopped = (server: Server, power: Power): Step => {
+  if (power !== 'stopped') return { do: 'stop', gently: server.taskState === 'powering-off' };
+  return hasPendingDisks(server) ? { do: 'prepare' } : settled(server, 'stopped');
+};
+
+const hasUsedLocalDisks = (server: Server): boolean =>
+  disksOf(server).some(({ storage, state }) => storage === 'local' && state === 'attached');
+
+/** `server` undefined: its record is gone. `found` undefined: no machine is defined here. */
+export const planServer = (server: Server | undefined, found: Power | undefined, self: string): Step => {
+  if (!server) return { do: 'let go' };
+  if (server.wanted === 'deleted') return { do: server.host === self ? 'remove' : 'let go' };
+  const moveStep = planMove(server, found, self);
+  if (moveStep) return moveStep;
+  if (server.host !== self) return { do: 'let go' };
+  if (found === 'frozen' || found === 'incoming') return { do: 'wait' };
+  if (server.vmState === 'building') return found === 'running' ? settled(server, 'active') : { do: 'build' };
   // A server in error waits for its user: only a task, which a request sets, moves it.
   if (server.vmState === 'error' && server.taskState === null) return { do: 'nothing' };
-  if (power === undefined) return { do: 'fail', message: 'The disk of the server is gone from its host.' };
+  if (found === undefined && hasUsedLocalDisks(server))
+    return { do: 'fail', message: 'The disk of the server is gone from its host.' };
+  const power = found ?? 'stopped';
   switch (server.wanted) {
     case 'running':
       return planRunning(server, power);
     case 'stopped':
-      return power === 'stopped'
-        ? settled(server, 'stopped')
-        : { do: 'stop', gently: server.taskState === 'powering-off' };
+      return planStopped(server, power);
     case 'paused':
       if (power === 'running') return { do: 'pause' };
-      return power === 'paused' ? settled(server, 'paused') : { do: 'accept off' };
+      return power === 'paused' || power === 'migrated' ? settled(server, 'paused') : { do: 'accept off' };
   }
 };

@@ -1,6 +1,6 @@
 /** The rules for a machine's device lists, shared by all drivers. Pure. */
 import { ShoalError } from '../../../proto/error.ts';
-import type { Capabilities, Device, MachineDefinition, Nic } from './port.ts';
+import type { Capabilities, Device, Disk, MachineDefinition, Nic } from './port.ts';
 
 type DeviceLists = Pick<MachineDefinition, 'id' | 'disks' | 'nics'>;
 
@@ -10,6 +10,14 @@ export const devicesOf = (machine: DeviceLists): Device[] => [...machine.disks, 
 
 export const findDevice = (machine: DeviceLists, deviceId: string): Device | undefined =>
   devicesOf(machine).find(({ id }) => id === deviceId);
+
+/** With those that the guest does not see. */
+export const allDisksOf = ({
+  disks,
+  keptDisks = [],
+}: Pick<MachineDefinition, 'disks' | 'keptDisks'>): Disk[] => [...disks, ...keptDisks];
+
+export const isLocal = ({ source }: Disk): boolean => source.kind !== 'nbd';
 
 export const withDevice = <T extends DeviceLists>(machine: T, device: Device): T =>
   isNic(device)

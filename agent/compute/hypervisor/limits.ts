@@ -1,4 +1,4 @@
-import { MiB, secondMs } from '../../../proto/units.ts';
+import { MiB, minuteMs, secondMs } from '../../../proto/units.ts';
 
 /** One line from a QEMU monitor. The longest reply that QEMU has, query-qmp-schema, is 200 KiB. */
 export const qmpLineBytesMax = MiB;
@@ -21,3 +21,11 @@ export const programTimeoutMs = 30 * secondMs;
 export const consoleBytesMax = MiB;
 /** How often logs are trimmed. A serial port writes well under 1 MiB a second. */
 export const maintenancePeriodMs = 5 * secondMs;
+/** Making a file system on a sparse file, and copying its metadata. */
+export const formatTimeoutMs = 10 * minuteMs;
+/** QEMU holds a guest's requests this long while an NBD server is away. After that it pauses the guest. */
+export const nbdReconnectSeconds = 24 * 60 * 60;
+/** A migration pauses the guest when the memory that is left can be sent in this time. */
+export const migrationDowntimeMs = 50;
+/** The guest is paused while the agent waits for the end of a migration. */
+export const migrationPollMs = 2;

@@ -22,7 +22,13 @@ export const machineFiles = {
   legacyMonitor: 'monitor.sock',
   serial: 'run/serial.sock',
   vnc: 'run/vnc.sock',
+  incoming: 'run/incoming.sock',
+  /** The agent listens here for the memory of a machine that leaves. */
+  outgoing: 'outgoing.sock',
 } as const;
+
+/** The agent listens here with a disk's NBD server. */
+export const diskSocketFile = (diskId: string): string => `${diskId}.sock`;
 
 export const isMachineId = (name: string): boolean =>
   /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(name);

@@ -17,10 +17,17 @@ export interface MachineProcess {
   readonly startTicks: string;
 }
 
-/** Field 22 of /proc/PID/stat; the second field is a name in parentheses that may hold anything. */
-const startTicksOf = async (pid: number): Promise<string | undefined> => {
+/** /proc/PID/stat from field 3 on. The second field is a name in parentheses that may hold anything. */
+const statusFieldsOf = async (pid: number): Promise<string[]> => {
   const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '');
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  return stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+};
+
+export const isSuspended = async ({ pid }: MachineProcess): Promise<boolean> =>
+  (await statusFieldsOf(pid))[0] === 'T';
+
+const startTicksOf = async (pid: number): Promise<string | undefined> => {
+  const fields = await statusFieldsOf(pid);
   return fields[0] === 'Z' ? undefined : fields[19];
 };
 

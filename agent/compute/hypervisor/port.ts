@@ -11,8 +11,16 @@ import type { Duplex } from 'node:stream';
 import type { Fabric } from '../../network/fabric/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 
-/** `off`: the guest powered itself off. `stopped`: there is no process, for whatever reason. */
-export type Power = 'running' | 'paused' | 'off' | 'stopped';
+/**
+ * - `off`: the guest powered itself off.
+ * - `stopped`: there is no process, for whatever reason.
+ * - `frozen`: the guard has suspended the process.
+ * - `incoming`: it waits for the memory of a machine on another host. It is `paused` once it has all of it.
+ * - `migrated`: it is paused, and has sent all its memory to another host.
+ */
+export type Power = 'running' | 'paused' | 'off' | 'stopped' | 'frozen' | 'incoming' | 'migrated';
+
+export type DiskFormat = 'swap' | 'ext4';
 
 export type DiskSource =
   /** A writable layer over a verified image file, which is never written. At least the image's virtual size. */
@@ -22,12 +30,18 @@ export type DiskSource =
       readonly baseFormat: 'qcow2' | 'raw';
       readonly sizeBytes: number;
     }
-  | { readonly kind: 'blank'; readonly sizeBytes: number };
+  | { readonly kind: 'blank'; readonly sizeBytes: number; readonly format?: DiskFormat | undefined }
+  /** Served at `diskSocket`. The guest waits while the server is away, and pauses on an error. */
+  | { readonly kind: 'nbd'; readonly sizeBytes: number; readonly isReadOnly?: boolean };
 
 export interface Disk {
-  /** Letters, digits and hyphens. The guest sees the first 20 characters as the serial number. */
+  /** Letters, digits and hyphens. */
   readonly id: string;
+  /** The guest sees the first 20 characters. Default: the id. */
+  readonly serial?: string;
   readonly source: DiskSource;
+  /** A new local disk starts as a copy of this one, which has the same source. */
+  readonly copyOf?: string;
 }
 
 /** User-mode networking: NAT inside the hypervisor, whose own DHCP server hands out `address`. IPv4 only. */
@@ -49,22 +63,28 @@ export interface Nic {
   readonly mtu: number;
   /** All NICs of a machine have the same kind of link. */
   readonly link: NicLink;
+  /** The PCI slot that it had on another host, and gets again if it is free. Guests name interfaces by slot. */
+  readonly slot?: number | undefined;
 }
 
 export interface MachineDefinition {
   /** The server's id, a UUID. The guest sees it as its SMBIOS UUID. */
   readonly id: string;
+  /** The server's epoch. It tells a current process from one that was left behind when the server moved. */
+  readonly epoch?: number;
   readonly vcpus: number;
   readonly memoryMiB: number;
   /** The machine boots from the first. Device ids are unique across disks and NICs. */
   readonly disks: readonly Disk[];
+  /** Disks that the guest does not see. */
+  readonly keptDisks?: readonly Disk[];
   readonly nics: readonly Nic[];
   readonly hasConfigDrive: boolean;
 }
 
 export interface MachineSpec extends Omit<MachineDefinition, 'hasConfigDrive'> {
-  /** An ISO 9660 image. */
-  readonly configDrive: Uint8Array | null;
+  /** An ISO 9660 image, or `keep` for what the machine has. */
+  readonly configDrive: Uint8Array | null | 'keep';
 }
 
 export type Device = Disk | Nic;
@@ -87,18 +107,23 @@ export interface PowerOptions {
   readonly graceMs?: number;
   /** Ends the wait for the guest and leaves it as it is. */
   readonly signal?: AbortSignal;
+  /** Kills the process without flushing its disks. */
+  readonly isForced?: boolean;
 }
 
 interface MachineLifecycle {
   /** The ids of all machines here, including partly created ones. */
   list(): Promise<readonly string[]>;
-  /** Durable when it resolves. A machine that is already defined stays as it is. */
+  /**
+   * Durable when it resolves. A machine with a process stays as it is. Otherwise, local disks that it has keep their
+   * source and data, and those that the spec lacks are deleted.
+   */
   define(spec: MachineSpec, signal: AbortSignal): Promise<MachineDefinition>;
   definition(id: string): Promise<MachineDefinition | undefined>;
   /** Undefined if the machine is not defined here. */
   power(id: string): Promise<Power | undefined>;
   /** Idempotent. Throws NOT_FOUND, or CONFLICT when asked to pause a machine that is not running. */
-  setPower(id: string, power: Exclude<Power, 'off'>, options?: PowerOptions): Promise<void>;
+  setPower(id: string, power: 'running' | 'paused' | 'stopped', options?: PowerOptions): Promise<void>;
   /** Stops the machine and removes everything it has. Idempotent. */
   destroy(id: string): Promise<void>;
 }
@@ -114,6 +139,68 @@ interface MachineDevices {
   detach(id: string, deviceId: string, signal?: AbortSignal): Promise<void>;
 }
 
+interface MachineDisks {
+  /** Where the NBD server of a disk must listen, and who must own the socket. The machine must be defined. */
+  diskSocket(
+    id: string,
+    diskId: string,
+  ): Promise<{
+    readonly socketPath: string;
+    readonly owner?: { readonly uid: number; readonly gid: number };
+  }>;
+  /** Tells a running guest. An NBD server must offer the size already. A stopped machine stays as it is. */
+  growDisk(id: string, diskId: string, sizeBytes: number): Promise<void>;
+  /** Writes a local disk of the stopped machine, or an empty file system, to the blank disk at `diskSocket`. */
+  fillDisk(
+    id: string,
+    diskId: string,
+    content: { readonly diskId: string } | { readonly format: DiskFormat; readonly sizeBytes: number },
+    signal: AbortSignal,
+  ): Promise<void>;
+  /** A stopped machine's local disk, in a form that only `writeDiskFile` understands. */
+  readDiskFile(id: string, diskId: string): AsyncIterable<Uint8Array>;
+  /** Replaces the content of a stopped machine's local disk. Durable when it resolves. */
+  writeDiskFile(id: string, diskId: string, bytes: AsyncIterable<Uint8Array>): Promise<void>;
+}
+
+export interface MigrationProgress {
+  readonly totalBytes: number;
+  readonly processedBytes: number;
+  readonly remainingBytes: number;
+}
+
+/** Live migration of machines without local disks. */
+interface MachineMigration {
+  /** The exact hardware of a running machine, as plain data for `defineTwin`. */
+  describe(id: string): Promise<unknown>;
+  /** Replaces the machine, if it is here. Throws CONFLICT if this host cannot offer that hardware. */
+  defineTwin(description: unknown, epoch: number): Promise<void>;
+  /** Starts the process of a twin, as `incoming`. */
+  awaitMemory(id: string): Promise<void>;
+  /** The guest runs until nearly all is sent, and is then `migrated`. If the stream ends early, it runs on. */
+  sendMemory(id: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>>;
+  /** Resolves when the machine has loaded it. */
+  receiveMemory(id: string, bytes: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void>;
+  /** Undefined unless memory is being sent. */
+  migrationProgress(id: string): Promise<MigrationProgress | undefined>;
+}
+
+/** A listed machine runs only while its term is `term` and the time is before `untilMs`. Others always run. */
+export interface Permits {
+  readonly term: number;
+  readonly untilMs: number;
+  readonly machines: Readonly<Record<string, number>>;
+}
+
+/** Freezes and thaws machines by their permits, also while the agent is dead or stalled. */
+export interface Guard {
+  /** A clock that does not jump, and goes on across agent restarts and while the host sleeps. */
+  nowMs(): number;
+  /** They last until the host reboots. */
+  permits(): Permits;
+  setPermits(permits: Permits): Promise<void>;
+}
+
 interface MachineAccess {
   /** The last `bytesMax` bytes of serial output, across restarts. */
   readConsole(id: string, bytesMax: number): Promise<Uint8Array>;
@@ -123,10 +210,16 @@ interface MachineAccess {
   sshPort(id: string): Promise<number | undefined>;
 }
 
-export interface Hypervisor extends MachineLifecycle, MachineDevices, MachineAccess {
+export interface Hypervisor
+  extends MachineLifecycle,
+    MachineDevices,
+    MachineDisks,
+    MachineMigration,
+    MachineAccess {
   /** As vitals show it: `qemu-kvm`, `qemu-tcg`. */
   readonly name: string;
   readonly capabilities: Capabilities;
+  readonly guard: Guard;
   /** Called when a machine's power may have changed by itself. Returns its own cancellation. */
   onChange(listener: (id: string) => void): () => void;
   /** Machines keep running. */

@@ -1,15 +1,17 @@
 /**
- * A server's disk is a layer over its image. Each server holds its own reference to the image's chunks, so that its
+ * A local disk is a layer over its image. Each server holds its own reference to the image's chunks, so that its
  * host can fetch the base file again after the image was deleted.
  */
 import type { ContentStore } from '../../chunk/port.ts';
+import { walkRows } from '../../table/rows/walk-rows.ts';
 import type { BootImages, StoredImage } from '../host/image-files.ts';
-import { bootKey, type Records, type Server } from '../records.ts';
+import { walkPageRows } from '../limits.ts';
+import type { Records } from '../records.ts';
 
 export interface BaseImages {
   /** Idempotent. Throws NOT_FOUND if the image was deleted before the first call. */
-  retain(server: Server): Promise<StoredImage>;
-  /** Idempotent. */
+  retain(serverId: string, imageId: string, signal?: AbortSignal): Promise<StoredImage>;
+  /** Releases all images of the server. Idempotent. */
   release(serverId: string): Promise<void>;
 }
 
@@ -17,32 +19,32 @@ const chunkUser = (serverId: string): string => `server:${serverId}`;
 
 export const openBaseImages = (parts: {
   readonly records: Records;
-  readonly images: Pick<BootImages, 'open'>;
+  readonly images: Pick<BootImages, 'openDisk'>;
   readonly content: Pick<ContentStore, 'retain' | 'release'>;
 }): BaseImages => {
   const { records, images, content } = parts;
   return {
-    async retain({ id, image }) {
-      const known = await records.bases.get(id, bootKey);
+    async retain(serverId, imageId, signal) {
+      const known = await records.bases.get(serverId, imageId);
       if (known?.isRetained) return known;
-      const { record, content: chunks } = await images.open(image.id);
+      const { format, bytes, sha512, virtualBytes, content: chunks } = await images.openDisk(imageId, signal);
       const base = {
-        record: { id: record.id, diskFormat: record.diskFormat, data: record.data },
+        record: { id: imageId, diskFormat: format, data: { bytes, sha512, virtualBytes } },
         content: chunks,
       };
       // The row comes first, so that `release` finds the references of an attempt that was cut short.
-      await records.bases.put(id, bootKey, { ...base, isRetained: false });
-      await content.retain(chunks, chunkUser(id));
+      await records.bases.put(serverId, imageId, { ...base, isRetained: false });
+      await content.retain(chunks, chunkUser(serverId));
       // The references only count if the image still held the chunks when they were written.
-      await images.open(image.id);
-      await records.bases.put(id, bootKey, { ...base, isRetained: true });
+      await images.openDisk(imageId, signal);
+      await records.bases.put(serverId, imageId, { ...base, isRetained: true });
       return base;
     },
     async release(serverId) {
-      const base = await records.bases.get(serverId, bootKey);
-      if (!base) return;
-      await content.release(base.content, chunkUser(serverId));
-      await records.bases.delete(serverId, bootKey);
+      for await (const { sortKey, row } of walkRows(records.bases, serverId, { limit: walkPageRows })) {
+        await content.release(row.content, chunkUser(serverId));
+        await records.bases.delete(serverId, sortKey);
+      }
     },
   };
 };

@@ -17,7 +17,7 @@ import type { Members } from '../../membership/port.ts';
 import type { NicPlan } from '../../network/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { HostCalls } from '../host/host-calls.ts';
-import { roomOf } from '../host/keeper-steps.ts';
+import { roomOf } from '../host/server-room.ts';
 import { candidatesMax } from '../limits.ts';
 import type { HostHints } from '../place/hints.ts';
 import { rankHosts } from '../place/place.ts';

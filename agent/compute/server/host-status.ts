@@ -17,6 +17,9 @@ export const hostStatusOf = (members: Hosts, { host }: Server): 'none' | 'up' | 
 /** The server as clients see it. Never stored: the record is right again as soon as the host returns. */
 export const asObserved = (members: Hosts, server: Server): Server => {
   const status = hostStatusOf(members, server);
+  const { move } = server;
+  if (move?.kind === 'evacuation' && move.phase === 'preparing')
+    return move.problem ? failed(server, move.problem, server.updatedAtMs) : server;
   if (status === 'removed')
     return failed(server, 'The host of this server was removed from the cluster.', server.updatedAtMs);
   return status === 'down' ? { ...server, vmState: 'unknown', taskState: null } : server;

@@ -1,20 +1,19 @@
 /** A machine as QEMU's command line. Paths are relative to the machine's folder. Pure. */
 import { firstSharedFd } from '../confine/launcher.ts';
 import { machineFiles } from '../machine-folder.ts';
-import type { MachineDefinition } from '../port.ts';
 import { baseFilesOf, type Component, configDriveComponents, pciDevice } from './components.ts';
-import { pciSlots } from './definition.ts';
+import { pciSlots, type QemuDefinition } from './definition.ts';
 import type { QemuPrograms } from './probe.ts';
 
 export const qemuArguments = (
   { accel }: Pick<QemuPrograms, 'accel'>,
-  machine: MachineDefinition,
+  machine: QemuDefinition,
   devices: readonly Component[],
 ): string[] => [
   ...['-name', `guest=${machine.id}`, '-uuid', machine.id],
   // cloud-init asks the metadata service only on a machine with this product name.
   ...['-smbios', `type=1,manufacturer=shoal,product=OpenStack Nova,serial=${machine.id}`],
-  ...['-machine', 'pc', '-accel', accel === 'kvm' ? 'kvm' : 'tcg,tb-size=128'],
+  ...['-machine', machine.machineType ?? 'pc', '-accel', accel === 'kvm' ? 'kvm' : 'tcg,tb-size=128'],
   ...['-cpu', accel === 'kvm' ? 'host' : 'max'],
   ...['-smp', String(machine.vcpus), '-m', `${machine.memoryMiB}M`],
   ...['-nodefaults', '-no-user-config', '-display', 'none', '-vga', 'std'],

@@ -1,6 +1,8 @@
 /** Disks and NICs as lists of QEMU objects, described once for both the command line and hot-plug. Pure. */
 import { firstSharedFd } from '../confine/launcher.ts';
-import { machineFiles } from '../machine-folder.ts';
+import { allDisksOf } from '../devices.ts';
+import { nbdReconnectSeconds } from '../limits.ts';
+import { diskSocketFile, machineFiles } from '../machine-folder.ts';
 import type { Disk, MachineDefinition, Nic, UserLink } from '../port.ts';
 import { diskFile, pciSlots, type QemuDefinition, slotOf } from './definition.ts';
 import { userNetwork } from './user-network.ts';
@@ -67,7 +69,7 @@ const fileNode = (driver: string, filename: string): object => ({
 
 /** The image files that QEMU gets as descriptors, in order. */
 export const baseFilesOf = (machine: MachineDefinition): string[] => [
-  ...new Set(machine.disks.flatMap(({ source }) => (source.kind === 'image' ? [source.baseFile] : []))),
+  ...new Set(allDisksOf(machine).flatMap(({ source }) => (source.kind === 'image' ? [source.baseFile] : []))),
 ];
 
 /** The whole backing chain is spelled out, so QEMU never opens a backing file that a qcow2 header names. */
@@ -81,13 +83,38 @@ const backingNode = (machine: MachineDefinition, { source }: Disk): object | nul
   };
 };
 
+export const localDiskNode = (machine: QemuDefinition, disk: Disk): object => ({
+  ...fileNode('qcow2', diskFile(machine, disk)),
+  discard: 'unmap',
+  backing: backingNode(machine, disk),
+});
+
+const accessOf = ({ source }: Disk): object =>
+  source.kind === 'nbd' && source.isReadOnly ? { 'read-only': true } : { discard: 'unmap' };
+
+export const nbdNode = (disk: Disk): object => ({
+  driver: 'nbd',
+  server: { type: 'unix', path: diskSocketFile(disk.id) },
+  'reconnect-delay': nbdReconnectSeconds,
+  ...accessOf(disk),
+});
+
+/** The NBD driver cannot grow a node. With a raw node on top, it can be replaced by a larger one. */
+export const rawNode = (disk: Disk, file: object | string): object => ({
+  driver: 'raw',
+  file,
+  ...accessOf(disk),
+});
+
 export const diskComponents = (machine: QemuDefinition, disk: Disk): Component[] => {
+  const properties = {
+    serial: (disk.serial ?? disk.id).slice(0, 20),
+    ...(disk.id === machine.disks[0]?.id && { bootindex: 1 }),
+  };
   const slot = slotOf(machine, disk);
-  return virtioDisk(
-    slot,
-    { ...fileNode('qcow2', diskFile(slot)), discard: 'unmap', backing: backingNode(machine, disk) },
-    { serial: disk.id.slice(0, 20), ...(disk.id === machine.disks[0]?.id && { bootindex: 1 }) },
-  );
+  return disk.source.kind === 'nbd'
+    ? virtioDisk(slot, rawNode(disk, nbdNode(disk)), { ...properties, werror: 'stop', rerror: 'stop' })
+    : virtioDisk(slot, localDiskNode(machine, disk), properties);
 };
 
 /** A virtio disk, because cloud-init looks for the drive before a cloud kernel has loaded its CD-ROM driver. */

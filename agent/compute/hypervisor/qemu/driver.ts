@@ -2,78 +2,57 @@
  * The QEMU driver. Each machine has a folder and one confined process, which a restarted agent finds again through
  * that folder. Changes to a machine run one at a time. Design: docs/design/hypervisors.md.
  */
-import { chmod, mkdir, readdir, rm, writeFile } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import type { Socket } from 'node:net';
-import { dirname, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { ShoalError } from '../../../../proto/error.ts';
-import { syncFolder } from '../../../base/atomic-file.ts';
 import { keyedSerial } from '../../../base/serial.ts';
 import { startReconciler } from '../../../flow/reconciler.ts';
 import { openLauncher } from '../confine/launcher.ts';
 import { readConsoleLog, trimLogs } from '../console-log.ts';
-import { checkDevices } from '../devices.ts';
+import { openGuard } from '../guard.ts';
 import { maintenancePeriodMs, qmpPendingMax } from '../limits.ts';
-import { isMachineId, machineFiles } from '../machine-folder.ts';
-import { findMachineProcess } from '../machine-process.ts';
-import type {
-  Capabilities,
-  ConsoleKind,
-  Driver,
-  DriverParts,
-  MachineDefinition,
-  MachineSpec,
-} from '../port.ts';
+import { diskSocketFile, isMachineId } from '../machine-folder.ts';
+import { findMachineProcess, isSuspended } from '../machine-process.ts';
+import type { Capabilities, ConsoleKind, Driver, DriverParts, Hypervisor } from '../port.ts';
 import { openConnections } from './connections.ts';
-import { assignSlots, loadDefinition, pciSlots, saveDefinition } from './definition.ts';
-import { attach, detach, hasLiveGuest } from './hot-plug.ts';
-import { createDisk, type Machine, releaseDevice } from './machine.ts';
-import { endProcess, powerOf, setPower } from './power.ts';
+import { define, destroy } from './define.ts';
+import { loadDefinition, pciSlots } from './definition.ts';
+import { attach, detach, growDisk, hasLiveGuest } from './hot-plug.ts';
+import { fillDisk, readDiskFile, writeDiskFile } from './local-disks.ts';
+import { grant, type Machine, requireDefinition } from './machine.ts';
+import {
+  awaitMemory,
+  defineTwin,
+  describe,
+  migrationProgress,
+  receiveMemory,
+  sendMemory,
+  type Twin,
+} from './migration.ts';
+import { powerOf, setPower } from './power.ts';
 import { probeQemu } from './probe.ts';
 
 const capabilitiesOf = ({ fabric }: DriverParts): Capabilities => ({
-  diskSources: ['image', 'blank'],
+  diskSources: ['image', 'blank', 'nbd'],
   nicLinks: fabric ? ['fabric', 'user'] : ['user'],
   // A running process can neither be given another image file nor change its network namespace.
-  hotPlug: ['blank', fabric ? 'fabric' : 'user'],
+  hotPlug: ['blank', 'nbd', fabric ? 'fabric' : 'user'],
   devicesMax: pciSlots.last - pciSlots.first + 1,
   consoles: ['serial', 'vnc'],
   canPause: true,
 });
 
-const define = async (
-  machine: Machine,
-  spec: MachineSpec,
-  signal: AbortSignal,
-): Promise<MachineDefinition> => {
-  const { folder } = machine;
-  const known = await loadDefinition(folder);
-  if (known) return known;
-  checkDevices(machine.capabilities, spec);
-  // A folder without a definition is left over from an interrupted attempt.
-  await rm(folder, { recursive: true, force: true });
-  await mkdir(folder, { recursive: true, mode: 0o700 });
-  await chmod(dirname(folder), 0o700);
-  const { configDrive, ...rest } = spec;
-  const definition = assignSlots({ ...rest, hasConfigDrive: configDrive !== null });
-  if (configDrive) await writeFile(join(folder, machineFiles.configDrive), configDrive, { flush: true });
-  for (const disk of spec.disks) await createDisk(machine, definition, disk);
-  signal.throwIfAborted();
-  await saveDefinition(folder, definition);
-  await syncFolder(dirname(folder));
-  return definition;
-};
-
-const destroy = async (machine: Machine): Promise<void> => {
-  await endProcess(machine);
-  await machine.qemu.close();
-  const definition = await loadDefinition(machine.folder).catch(() => undefined);
-  if (definition) for (const nic of definition.nics) await releaseDevice(machine, definition, nic);
-  await rm(machine.folder, { recursive: true, force: true });
-};
-
 const openConsole = async (machine: Machine, kind: ConsoleKind): Promise<Socket> => {
   if (await hasLiveGuest(machine)) return machine.qemu.openConsole(kind);
   throw new ShoalError('CONFLICT', `Cannot open the console of server ${machine.id}: it is not running`);
+};
+
+const diskSocket = async (machine: Machine, diskId: string): ReturnType<Hypervisor['diskSocket']> => {
+  await requireDefinition(machine);
+  const uid = await grant(machine, []);
+  const socketPath = join(machine.folder, diskSocketFile(diskId));
+  return uid === undefined ? { socketPath } : { socketPath, owner: { uid, gid: uid } };
 };
 
 /** The kernel chose the port, and only the human monitor reports it. */
@@ -88,7 +67,8 @@ const sshPort = async ({ id, folder, qemu }: Machine): Promise<number | undefine
 const maintain = async ({ id, folder, qemu }: Machine): Promise<void> => {
   await trimLogs(folder);
   const definition = await loadDefinition(folder);
-  if (definition && (await findMachineProcess(folder, id))) await qemu.relayFrames(definition);
+  const found = await findMachineProcess(folder, id);
+  if (definition && found && !(await isSuspended(found))) await qemu.relayFrames(definition);
 };
 
 export const openQemu: Driver = async (parts, { directory, accel = 'auto' }) => {
@@ -131,6 +111,7 @@ export const openQemu: Driver = async (parts, { directory, accel = 'auto' }) => 
   return {
     name: `qemu-${programs.accel}`,
     capabilities,
+    guard: openGuard(runtime, directory),
     list,
     define: (spec, signal) => locks.run(spec.id, () => define(machineOf(spec.id), spec, signal)),
     definition: async (id) => loadDefinition(folderOf(id)),
@@ -143,6 +124,21 @@ export const openQemu: Driver = async (parts, { directory, accel = 'auto' }) => 
       }),
     attach: (id, device) => locks.run(id, () => attach(machineOf(id), device)),
     detach: (id, deviceId, signal) => locks.run(id, () => detach(machineOf(id), deviceId, signal)),
+    diskSocket: async (id, diskId) => diskSocket(machineOf(id), diskId),
+    growDisk: (id, diskId, sizeBytes) => locks.run(id, () => growDisk(machineOf(id), diskId, sizeBytes)),
+    fillDisk: (id, diskId, content, signal) =>
+      locks.run(id, () => fillDisk(machineOf(id), diskId, content, signal)),
+    readDiskFile: (id, diskId) => readDiskFile(machineOf(id), diskId),
+    writeDiskFile: (id, diskId, bytes) => locks.run(id, () => writeDiskFile(machineOf(id), diskId, bytes)),
+    describe: async (id) => describe(machineOf(id)),
+    defineTwin(description, epoch) {
+      const twin = description as Twin;
+      return locks.run(twin.definition.id, () => defineTwin(machineOf(twin.definition.id), twin, epoch));
+    },
+    awaitMemory: (id) => locks.run(id, () => awaitMemory(machineOf(id))),
+    sendMemory: (id, signal) => locks.run(id, () => sendMemory(machineOf(id), signal)),
+    receiveMemory: (id, bytes, signal) => locks.run(id, () => receiveMemory(machineOf(id), bytes, signal)),
+    migrationProgress: async (id) => migrationProgress(machineOf(id)),
     readConsole: async (id, bytesMax) => readConsoleLog(folderOf(id), bytesMax),
     openConsole: async (id, kind) => openConsole(machineOf(id), kind),
     sshPort: async (id) => sshPort(machineOf(id)),

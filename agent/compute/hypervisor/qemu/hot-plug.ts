@@ -2,16 +2,20 @@
 import { ShoalError } from '../../../../proto/error.ts';
 import { checkDevices, findDevice, isNic, withDevice, withoutDevice } from '../devices.ts';
 import { detachTimeoutMs, processPollMs } from '../limits.ts';
-import type { Device } from '../port.ts';
-import { removeBackendCommands, slotIds } from './components.ts';
+import type { Device, Disk } from '../port.ts';
+import { nbdNode, rawNode, removeBackendCommands, slotIds } from './components.ts';
 import { isLegacyProcess } from './connections.ts';
 import { assignSlots, type QemuDefinition, saveDefinition, slotOf } from './definition.ts';
-import { createDisk, type Machine, prepareDevice, releaseDevice, requireDefinition } from './machine.ts';
+import { createDisk } from './local-disks.ts';
+import { type Machine, prepareDevice, releaseDevice, requireDefinition } from './machine.ts';
 import { powerOf } from './power.ts';
 
 /** Whether a guest is running or paused. Throws CONFLICT if its process is too old for hot-plug and consoles. */
 export const hasLiveGuest = async (machine: Machine): Promise<boolean> => {
-  if (['stopped', 'off'].includes(await powerOf(machine))) return false;
+  const power = await powerOf(machine);
+  if (power === 'stopped' || power === 'off') return false;
+  if (power === 'frozen')
+    throw new ShoalError('BUSY', `Server ${machine.id} is frozen, because its host has no lease`);
   if (!isLegacyProcess(machine.folder)) return true;
   throw new ShoalError(
     'CONFLICT',
@@ -24,14 +28,23 @@ const isOccupied = async ({ qemu }: Machine, slot: number): Promise<boolean> => 
   return devices.some(({ name }) => name === slotIds(slot).device);
 };
 
-/** QEMU frees a device's back end shortly after the device has left the bus. */
-const hasBackend = async ({ qemu }: Machine, slot: number): Promise<boolean> => {
-  const { backend, outbound } = slotIds(slot);
+const blockNodes = async ({ qemu }: Machine): Promise<string[]> => {
   const nodes = (await qemu.execute('query-named-block-nodes', { flat: true })) as { 'node-name': string }[];
-  const sockets = (await qemu.execute('query-chardev')) as { label: string }[];
-  return (
-    nodes.some((node) => node['node-name'] === backend) || sockets.some(({ label }) => label === outbound)
-  );
+  return nodes.map((node) => node['node-name']);
+};
+
+/** Removes the NBD nodes that growing a disk has added, except the one in use, for which QEMU refuses. */
+const removeGrownNodes = async (machine: Machine, slot: number): Promise<void> => {
+  for (const name of await blockNodes(machine))
+    if (name.startsWith(`${slotIds(slot).backend}-`))
+      await machine.qemu.execute('blockdev-del', { 'node-name': name }).catch(() => undefined);
+};
+
+/** QEMU frees a device's back end shortly after the device has left the bus. */
+const hasBackend = async (machine: Machine, slot: number): Promise<boolean> => {
+  const { backend, outbound } = slotIds(slot);
+  const sockets = (await machine.qemu.execute('query-chardev')) as { label: string }[];
+  return (await blockNodes(machine)).includes(backend) || sockets.some(({ label }) => label === outbound);
 };
 
 /** The request is repeated, because a guest that is still booting misses it. */
@@ -44,7 +57,7 @@ const clearSlot = async (machine: Machine, slot: number, signal?: AbortSignal): 
     else {
       for (const command of removeBackendCommands(slot))
         await qemu.execute(...command).catch(() => undefined);
-      if (!(await hasBackend(machine, slot))) return;
+      if (!(await hasBackend(machine, slot))) return removeGrownNodes(machine, slot);
     }
     await runtime.timers.sleep(10 * processPollMs, signal);
   }
@@ -88,4 +101,28 @@ export const detach = async (machine: Machine, deviceId: string, signal?: AbortS
   // In this order a crash can leave an unused file, but never a definition whose disk is missing.
   await saveDefinition(machine.folder, after);
   await releaseDevice(machine, before, device);
+};
+
+/** A new connection learns the NBD server's new size. */
+const reconnect = async (machine: Machine, slot: number, disk: Disk): Promise<void> => {
+  const { backend } = slotIds(slot);
+  const name = `${backend}-${Buffer.from(machine.runtime.chance.bytes(4)).toString('hex')}`;
+  await machine.qemu.execute('blockdev-add', { 'node-name': name, ...nbdNode(disk) });
+  await machine.qemu.execute('blockdev-reopen', {
+    options: [{ 'node-name': backend, ...rawNode(disk, name) }],
+  });
+  await removeGrownNodes(machine, slot);
+};
+
+export const growDisk = async (machine: Machine, diskId: string, sizeBytes: number): Promise<void> => {
+  const before = await requireDefinition(machine);
+  const disk = before.disks.find(({ id }) => id === diskId);
+  if (!disk || disk.source.sizeBytes >= sizeBytes || !(await hasLiveGuest(machine))) return;
+  const slot = slotOf(before, disk);
+  if (disk.source.kind === 'nbd') await reconnect(machine, slot, disk);
+  if (disk.source.kind !== 'nbd' || !disk.source.isReadOnly)
+    await machine.qemu.execute('block_resize', { 'node-name': slotIds(slot).backend, size: sizeBytes });
+  const grown = { ...disk, source: { ...disk.source, sizeBytes } };
+  const disks = before.disks.map((each) => (each === disk ? grown : each));
+  await saveDefinition(machine.folder, { ...before, disks });
 };

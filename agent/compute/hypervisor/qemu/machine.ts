@@ -1,13 +1,12 @@
 /** One machine of the QEMU driver, and the host resources behind its devices: disk files and taps. */
-import { access, open, rm } from 'node:fs/promises';
+import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../../../proto/error.ts';
 import type { Launcher } from '../confine/launcher.ts';
 import { machineUid } from '../confine/machine-user.ts';
-import { isNic } from '../devices.ts';
-import { programTimeoutMs } from '../limits.ts';
-import type { Capabilities, Device, Disk, DriverParts } from '../port.ts';
-import { runProgram } from '../program.ts';
+import { isLocal, isNic } from '../devices.ts';
+import { machineFiles } from '../machine-folder.ts';
+import type { Capabilities, Device, DriverParts } from '../port.ts';
 import { type Component, diskComponents, tapComponents, userComponents } from './components.ts';
 import type { Connections } from './connections.ts';
 import { diskFile, loadDefinition, type QemuDefinition, slotOf } from './definition.ts';
@@ -28,24 +27,14 @@ export const requireDefinition = async ({ id, folder }: Machine): Promise<QemuDe
   throw new ShoalError('NOT_FOUND', `Machine ${id} is not defined on this host`);
 };
 
-export const createDisk = async (machine: Machine, definition: QemuDefinition, disk: Disk): Promise<void> => {
-  const { source } = disk;
-  const path = join(machine.folder, diskFile(slotOf(definition, disk)));
-  const fail = (reason: string): never => {
-    throw new ShoalError(
-      'INTERNAL',
-      `Cannot make the disk of machine ${machine.id}: ${reason.slice(0, 500)}`,
-    );
-  };
-  if (source.kind === 'image') await access(source.baseFile).catch((error: Error) => fail(error.message));
-  await rm(path, { force: true });
-  // With -u, qemu-img does not open the tenant's image, so only the confined process ever parses it.
-  const backing = source.kind === 'image' ? ['-u', '-b', source.baseFile, '-F', source.baseFormat] : [];
-  const args = ['create', '-q', '-f', 'qcow2', ...backing, path, String(source.sizeBytes)];
-  const { status, stderr } = await runProgram(machine.programs.image, args, { timeoutMs: programTimeoutMs });
-  if (status !== 0) fail(stderr);
-  await using file = await open(path, 'r');
-  await file.sync();
+/** Gives the machine its user, if it has none yet, and these files to that user. Resolves with the user's id. */
+export const grant = async (
+  { folder, launcher }: Machine,
+  names: readonly string[],
+): Promise<number | undefined> => {
+  await mkdir(join(folder, machineFiles.run), { recursive: true, mode: 0o700 });
+  await launcher.grant(folder, names);
+  return machineUid(folder);
 };
 
 /** Makes the device's file or tap available to the machine's process, and says how QEMU is to use it. */
@@ -57,7 +46,7 @@ export const prepareDevice = async (
   const { id, folder, fabric } = machine;
   const slot = slotOf(definition, device);
   if (!isNic(device)) {
-    await machine.launcher.grant(folder, [diskFile(slot)]);
+    if (isLocal(device)) await grant(machine, [diskFile(definition, device)]);
     return diskComponents(definition, device);
   }
   const { link } = device;
@@ -73,6 +62,7 @@ export const releaseDevice = async (
   definition: QemuDefinition,
   device: Device,
 ): Promise<void> => {
-  if (!isNic(device)) await rm(join(machine.folder, diskFile(slotOf(definition, device))), { force: true });
-  else if (device.link.kind === 'fabric') await machine.fabric?.unplug(device.id);
+  if (isNic(device)) {
+    if (device.link.kind === 'fabric') await machine.fabric?.unplug(device.id);
+  } else if (isLocal(device)) await rm(join(machine.folder, diskFile(definition, device)), { force: true });
 };

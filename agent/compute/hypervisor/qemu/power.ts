@@ -1,6 +1,6 @@
 /** Starts, pauses and stops a machine's QEMU process. */
 import type { ChildProcess } from 'node:child_process';
-import { appendFile, mkdir, rm, symlink } from 'node:fs/promises';
+import { appendFile, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../../../proto/error.ts';
 import { removeCgroups } from '../confine/cgroup.ts';
@@ -8,17 +8,20 @@ import { lastOutput } from '../console-log.ts';
 import { devicesOf } from '../devices.ts';
 import { machineEndTimeoutMs, machineStartTimeoutMs, powerButtonRepeatMs, processPollMs } from '../limits.ts';
 import { machineFiles } from '../machine-folder.ts';
-import { findMachineProcess, killMachine, waitGone } from '../machine-process.ts';
+import { findMachineProcess, isSuspended, killMachine, waitGone } from '../machine-process.ts';
 import type { Power, PowerOptions } from '../port.ts';
 import { qemuArguments } from './arguments.ts';
 import { baseFilesOf, type Component } from './components.ts';
 import type { QemuDefinition } from './definition.ts';
-import { type Machine, prepareDevice, requireDefinition } from './machine.ts';
+import { grant, type Machine, prepareDevice, requireDefinition } from './machine.ts';
 
 /** QEMU's run states (qapi/run-state.json). In any other state the machine runs or is about to. */
 const powerOfState: ReadonlyMap<string, Power> = new Map([
   ['paused', 'paused'],
   ['io-error', 'paused'],
+  ['inmigrate', 'incoming'],
+  ['finish-migrate', 'migrated'],
+  ['postmigrate', 'migrated'],
   ['shutdown', 'off'],
   ['guest-panicked', 'off'],
   ['internal-error', 'off'],
@@ -26,7 +29,9 @@ const powerOfState: ReadonlyMap<string, Power> = new Map([
 
 /** A process whose monitor is silent counts as running: it may be, and a second one must never start. */
 export const powerOf = async ({ id, folder, qemu, runtime }: Machine): Promise<Power> => {
-  if (!(await findMachineProcess(folder, id))) return 'stopped';
+  const found = await findMachineProcess(folder, id);
+  if (!found) return 'stopped';
+  if (await isSuspended(found)) return 'frozen';
   try {
     const { status } = (await qemu.execute('query-status')) as { readonly status: string };
     return powerOfState.get(status) ?? 'running';
@@ -38,11 +43,12 @@ export const powerOf = async ({ id, folder, qemu, runtime }: Machine): Promise<P
 };
 
 /** Ends the process, if there is one, and cleans up after it. `quit` lets QEMU flush its disks first. */
-export const endProcess = async ({ id, folder, qemu, runtime }: Machine): Promise<void> => {
+export const endProcess = async ({ id, folder, qemu, runtime }: Machine, isForced = false): Promise<void> => {
   const found = await findMachineProcess(folder, id);
   if (found) {
+    if (isForced || (await isSuspended(found))) await killMachine(found);
     // QEMU may close the monitor before it replies.
-    await qemu.execute('quit').catch(() => undefined);
+    else await qemu.execute('quit').catch(() => undefined);
     await waitGone(runtime, found, machineEndTimeoutMs).catch(async () => {
       runtime.log.warn('machine does not quit, killing it', { machine: id });
       await killMachine(found);
@@ -53,13 +59,16 @@ export const endProcess = async ({ id, folder, qemu, runtime }: Machine): Promis
   await removeCgroups(runtime, folder);
 };
 
-const launch = async (machine: Machine, definition: QemuDefinition): Promise<ChildProcess> => {
+const launch = async (
+  machine: Machine,
+  definition: QemuDefinition,
+  extra: readonly string[],
+): Promise<ChildProcess> => {
   const { folder, launcher, programs } = machine;
-  await mkdir(join(folder, machineFiles.run), { recursive: true, mode: 0o700 });
   await rm(join(folder, machineFiles.legacyMonitor), { force: true });
   await symlink(machineFiles.monitor, join(folder, machineFiles.legacyMonitor));
   await appendFile(join(folder, machineFiles.console), '');
-  await launcher.grant(folder, [
+  await grant(machine, [
     machineFiles.console,
     ...(definition.hasConfigDrive ? [machineFiles.configDrive] : []),
   ]);
@@ -71,7 +80,7 @@ const launch = async (machine: Machine, definition: QemuDefinition): Promise<Chi
   const networkNamespace = isUserMode ? undefined : await machine.fabric?.namespace();
   return launcher.launch({
     folder,
-    command: [programs.system, ...qemuArguments(programs, definition, devices)],
+    command: [programs.system, ...qemuArguments(programs, definition, devices), ...extra],
     size: definition,
     sharedFiles: baseFilesOf(definition),
     deviceNodes: [
@@ -82,11 +91,16 @@ const launch = async (machine: Machine, definition: QemuDefinition): Promise<Chi
   });
 };
 
-const start = async (machine: Machine, definition: QemuDefinition): Promise<void> => {
+/** `extra` is added to QEMU's command line. */
+export const start = async (
+  machine: Machine,
+  definition: QemuDefinition,
+  extra: readonly string[] = [],
+): Promise<void> => {
   const { id, folder, qemu } = machine;
   const { clock, timers } = machine.runtime;
   await endProcess(machine);
-  const child = await launch(machine, definition);
+  const child = await launch(machine, definition, extra);
   const endMs = clock.monotonicMs() + machineStartTimeoutMs;
   while (clock.monotonicMs() < endMs) {
     // The process found may be one that an earlier agent launched just before it died. Ours then exits.
@@ -96,7 +110,7 @@ const start = async (machine: Machine, definition: QemuDefinition): Promise<void
     await timers.sleep(processPollMs);
   }
   child.kill('SIGKILL');
-  await endProcess(machine);
+  await endProcess(machine, true);
   throw new ShoalError(
     'INTERNAL',
     `Cannot start machine ${id}: ${(await lastOutput(folder)) || 'QEMU gave no reason'}`,
@@ -119,18 +133,21 @@ const shutDownGuest = async (machine: Machine, { graceMs = 0, signal }: PowerOpt
 
 export const setPower = async (
   machine: Machine,
-  wanted: Exclude<Power, 'off'>,
+  wanted: 'running' | 'paused' | 'stopped',
   options: PowerOptions,
 ): Promise<void> => {
   const definition = await requireDefinition(machine);
   if (wanted === 'stopped') {
     await shutDownGuest(machine, options);
-    return endProcess(machine);
+    return endProcess(machine, options.isForced);
   }
   const power = await powerOf(machine);
   if (power === wanted) return;
+  if (power === 'frozen' || power === 'incoming')
+    throw new ShoalError('BUSY', `Cannot change the power of machine ${machine.id}: it is ${power}`);
   if (power === 'running') await machine.qemu.execute('stop');
-  else if (power === 'paused') await machine.qemu.execute('cont');
+  else if (wanted === 'running' && (power === 'paused' || power === 'migrated'))
+    await machine.qemu.execute('cont');
   else if (wanted === 'running') await start(machine, definition);
   else throw new ShoalError('CONFLICT', `Cannot pause machine ${machine.id}: it is ${power}`);
 };

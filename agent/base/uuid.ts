@@ -1,0 +1,5 @@
+/** A version 4 UUID from injected randomness, so that a simulation can be replayed. */
+export const drawUuid = (chance: { bytes(length: number): Uint8Array }): string =>
+  Buffer.from(chance.bytes(15))
+    .toString('hex')
+    .replace(/(.{8})(.{4})(.{3})(.{3})/, '$1-$2-4$3-a$4-');

@@ -1,0 +1,223 @@
+/** Migration records: `os-migrations` lists all, and a server's own route its live migration while that runs. */
+import { ShoalError } from '../../../proto/error.ts';
+import { type ApiRequest, principalOf } from '../../http/port.ts';
+import { disksOf, failsOver } from '../host/description.ts';
+import { listingMax } from '../limits.ts';
+import type { Migration } from '../move/migration-log.ts';
+import { isLeaving, type ServerMove } from '../move/transitions.ts';
+import type { Server } from '../records.ts';
+import { type Context, param, record, type Serve } from './context.ts';
+import { downgrade, type Microversion, type View } from './microversion.ts';
+import { hostNameOf, memberOf } from './server-view.ts';
+
+const typeOf = ({ kind, oldFlavorId, newFlavorId }: Migration): string => {
+  if (kind === 'cold') return oldFlavorId === newFlavorId ? 'migration' : 'resize';
+  return kind === 'live' ? 'live-migration' : 'evacuation';
+};
+
+const statusByPhase: Readonly<Record<ServerMove['kind'], Partial<Record<ServerMove['phase'], string>>>> = {
+  live: { preparing: 'preparing', copying: 'running', arriving: 'running' },
+  cold: { preparing: 'migrating', copying: 'migrating', arriving: 'post-migrating', verifying: 'finished' },
+  evacuation: { preparing: 'accepted', arriving: 'pre-migrating' },
+};
+
+/** A record without an ending whose move is over lost its last update. The server's epoch tells how it went. */
+const statusOf = (migration: Migration, server: Server | undefined): string => {
+  const move = server?.move?.id === migration.id ? server.move : undefined;
+  if (move)
+    return move.outcome === 'reverted' ? 'reverting' : (statusByPhase[move.kind][move.phase] ?? 'running');
+  const ending = migration.ending ?? (server?.epoch === migration.epoch ? 'completed' : 'error');
+  if (ending !== 'completed' || migration.kind === 'live') return ending;
+  return migration.kind === 'cold' ? 'confirmed' : 'done';
+};
+
+const timeOf = (atMs: number): string => new Date(atMs).toISOString().replace('Z', '000');
+
+const commonView = ({ members }: Context, migration: Migration, server: Server | undefined): View => {
+  const [source, target] = [hostNameOf(members, migration.source), hostNameOf(members, migration.target)];
+  const apiUrl = memberOf(members, migration.target)?.card?.apiUrl;
+  return {
+    id: migration.id,
+    uuid: migration.uuid,
+    status: statusOf(migration, server),
+    source_compute: source,
+    source_node: source,
+    dest_compute: target,
+    dest_node: target,
+    dest_host: apiUrl ? new URL(apiUrl).hostname : null,
+    user_id: migration.userId,
+    project_id: migration.projectId,
+    created_at: timeOf(migration.createdAtMs),
+    updated_at: timeOf(migration.updatedAtMs),
+  };
+};
+
+const commonChanges = [
+  { since: 59, added: ['uuid'] },
+  { since: 80, added: ['user_id', 'project_id'] },
+];
+
+/** Nova shows the flavors' database keys. shoal has none, and shows ids that are numbers. */
+const flavorKey = (id: string): number | null => (/^\d{1,9}$/.test(id) ? Number(id) : null);
+
+const listedView = async (context: Context, request: ApiRequest, migration: Migration): Promise<View> => {
+  const { id, serverId, kind, ending } = migration;
+  const server = ending
+    ? undefined
+    : await context.servers.show(principalOf(request), serverId).catch(() => undefined);
+  const href = `${request.origin}/compute/v2.1/servers/${serverId}/migrations/${id}`;
+  return {
+    ...commonView(context, migration, server),
+    instance_uuid: serverId,
+    migration_type: typeOf(migration),
+    old_instance_type_id: flavorKey(migration.oldFlavorId),
+    new_instance_type_id: flavorKey(migration.newFlavorId),
+    ...(kind === 'live' &&
+      server?.move?.id === id && { links: ['self', 'bookmark'].map((rel) => ({ rel, href })) }),
+  };
+};
+
+/** The filters that name a field of the view, and the version that brought each. */
+const fieldFilters = {
+  instance_uuid: 1,
+  status: 1,
+  migration_type: 1,
+  source_compute: 1,
+  user_id: 80,
+  project_id: 80,
+};
+
+const filterOf = (
+  query: URLSearchParams,
+  { minor }: Microversion,
+): ((view: View, migration: Migration) => boolean) => {
+  const time = (name: string, since: number): number | undefined => {
+    const text = minor >= since ? query.get(name) : null;
+    if (text === null) return undefined;
+    const atMs = Date.parse(/T[\d:.]+$/.test(text) ? `${text}Z` : text);
+    if (Number.isNaN(atMs))
+      throw new ShoalError('BAD_REQUEST', `Invalid input for query parameters ${name}.`);
+    return atMs;
+  };
+  const [fromMs = 0, toMs = Infinity] = [time('changes-since', 59), time('changes-before', 66)];
+  if (fromMs > toMs)
+    throw new ShoalError(
+      'BAD_REQUEST',
+      'The value of changes-since must be less than or equal to changes-before.',
+    );
+  const fields = Object.entries(fieldFilters).filter(([name, since]) => minor >= since && query.has(name));
+  const host = query.get('host');
+  return (view, { updatedAtMs }) =>
+    fields.every(([name]) => view[name] === query.get(name)) &&
+    (host === null || view.source_compute === host || view.dest_compute === host) &&
+    fromMs <= updatedAtMs &&
+    updatedAtMs <= toMs;
+};
+
+const listMigrations: Serve = async (context, request, version) => {
+  const { query } = request;
+  const paging = version.minor >= 59 ? query : new URLSearchParams();
+  if (!/^\d*$/.test(paging.get('limit') ?? ''))
+    throw new ShoalError('BAD_REQUEST', 'limit must be a number, 0 or more');
+  const limit = Math.min(Number(paging.get('limit')) || listingMax, listingMax);
+  const matches = filterOf(query, version);
+  const views: View[] = [];
+  let marker = paging.get('marker');
+  for await (const migration of context.moves.history.walk()) {
+    if (marker) marker = migration.uuid === marker ? null : marker;
+    else {
+      const view = await listedView(context, request, migration);
+      if (matches(view, migration) && views.push(view) === limit) break;
+    }
+  }
+  if (marker) throw new ShoalError('BAD_REQUEST', `Marker ${marker} could not be found.`);
+  const next = new URLSearchParams({ ...Object.fromEntries(query), marker: String(views.at(-1)?.uuid) });
+  const links = [{ rel: 'next', href: `${request.origin}/compute/v2.1/os-migrations?${next}` }];
+  const changes = [{ since: 23, added: ['migration_type', 'links'] }, ...commonChanges];
+  const migrations = views.map((view) => downgrade(view, undefined, changes, version));
+  return {
+    body: { migrations, ...(version.minor >= 59 && views.length === limit && { migrations_links: links }) },
+  };
+};
+
+const serverIn = ({ servers }: Context, request: ApiRequest): Promise<Server> =>
+  servers.show(principalOf(request), param(request, 'serverId'));
+
+const liveView = async (
+  context: Context,
+  server: Server,
+  version: Microversion,
+): Promise<View | undefined> => {
+  const migration = server.move?.kind === 'live' && (await context.moves.history.get(server.move.id));
+  if (!migration) return undefined;
+  const progress = await context.moves.progress(server).catch(() => null);
+  const view = {
+    ...commonView(context, migration, server),
+    server_uuid: server.id,
+    memory_total_bytes: progress?.totalBytes ?? null,
+    memory_processed_bytes: progress?.processedBytes ?? null,
+    memory_remaining_bytes: progress?.remainingBytes ?? null,
+    disk_total_bytes: 0,
+    disk_processed_bytes: 0,
+    disk_remaining_bytes: 0,
+  };
+  return downgrade(view, undefined, commonChanges, version);
+};
+
+const notFound = (request: ApiRequest): ShoalError =>
+  new ShoalError(
+    'NOT_FOUND',
+    `In-progress live migration ${param(request, 'migrationId')} is not found for server ${param(request, 'serverId')}.`,
+  );
+
+/** The server, if the path names its live migration and the source still has it. */
+const migratingServer = async (context: Context, request: ApiRequest): Promise<Server> => {
+  const server = await serverIn(context, request);
+  const id = param(request, 'migrationId');
+  const migration = /^\d{1,16}$/.test(id) ? await context.moves.history.get(Number(id)) : undefined;
+  if (migration?.serverId !== server.id) throw notFound(request);
+  if (server.move?.id === migration.id && server.move.kind === 'live' && isLeaving(server)) return server;
+  throw new ShoalError(
+    'BAD_REQUEST',
+    `Migration ${id} of instance ${server.id} is not a live migration in progress.`,
+  );
+};
+
+export const migrationHandlers = {
+  listMigrations,
+  async listServerMigrations(context, request, version) {
+    const view = await liveView(context, await serverIn(context, request), version);
+    return { body: { migrations: view ? [view] : [] } };
+  },
+  async showServerMigration(context, request, version) {
+    const migration = await liveView(context, await serverIn(context, request), version);
+    if (!migration || String(migration.id) !== param(request, 'migrationId')) throw notFound(request);
+    return { body: { migration } };
+  },
+  async abortServerMigration(context, request) {
+    const server = await migratingServer(context, request);
+    if (!(await context.moves.cancel(server)))
+      throw new ShoalError('BAD_REQUEST', `The live migration of instance ${server.id} has finished.`);
+    record(context, request, 'server.abortMigration', server.id);
+    return {};
+  },
+  async completeServerMigration(context, request) {
+    const server = await migratingServer(context, request);
+    if (server.move?.phase !== 'copying')
+      throw new ShoalError('BAD_REQUEST', `The live migration of instance ${server.id} is still preparing.`);
+    await context.moves.forceComplete(server);
+    record(context, request, 'server.completeMigration', server.id);
+    return {};
+  },
+  async showServerDisks(context, request) {
+    const server = await serverIn(context, request);
+    const disks = disksOf(server).map(({ id, role, storage, state, sizeBytes }) => ({
+      id,
+      role,
+      storage,
+      state,
+      size_bytes: sizeBytes,
+    }));
+    return { body: { failover: failsOver(server), disks } };
+  },
+} as const satisfies Record<string, Serve>;

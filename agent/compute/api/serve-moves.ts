@@ -1,0 +1,86 @@
+/** The actions that move a server to another host. */
+import { ShoalError } from '../../../proto/error.ts';
+import { Evacuate, LiveMigrate, Migrate } from '../../../proto/rest/compute/migration.ts';
+import { type ApiRequest, principalOf } from '../../http/port.ts';
+import { hasLocalDisks } from '../host/description.ts';
+import type { MoveRequest } from '../move/moves.ts';
+import type { Server } from '../records.ts';
+import { type Act, type Action, type Context, param, record } from './context.ts';
+
+const parseFlag = (value: boolean | string | undefined, name: string): boolean => {
+  if (/^(true|1|on|yes)$/i.test(String(value))) return true;
+  if (/^(false|0|off|no|undefined)$/i.test(String(value))) return false;
+  throw new ShoalError('BAD_REQUEST', `Invalid input for field/attribute ${name}. Value: ${value}.`);
+};
+
+const requestOf = ({ members }: Context, call: ApiRequest, name?: string | null): MoveRequest => {
+  const host = members.list().find((member) => member.name === name || member.hostId === name)?.hostId;
+  if (name && !host) throw new ShoalError('BAD_REQUEST', `Compute host ${name} could not be found.`);
+  return { host, userId: principalOf(call).user.id };
+};
+
+/** `force` skips Nova's scheduler. shoal always checks the target. */
+const refuseForce = (force: boolean | string | undefined): void => {
+  if (parseFlag(force, 'force'))
+    throw new ShoalError('BAD_REQUEST', 'Cannot force a target host: it must pass the placement checks');
+};
+
+const accepted =
+  <Value>(
+    event: string,
+    status: number,
+    work: (context: Context, server: Server, call: ApiRequest, value: Value) => Promise<void>,
+  ): Act<Value> =>
+  async (context, call, value) => {
+    const server = await context.servers.show(principalOf(call), param(call, 'serverId'));
+    await work(context, server, call, value);
+    record(context, call, event, server.id);
+    return { status };
+  };
+
+const liveMigrate = accepted<LiveMigrate>('server.liveMigrate', 202, (context, server, call, value) => {
+  refuseForce(value.force);
+  if (value.block_migration !== 'auto' && parseFlag(value.block_migration, 'block_migration'))
+    throw new ShoalError(
+      'BAD_REQUEST',
+      'Block migration is not supported. Replicated disks and volumes need none',
+    );
+  return context.moves.live(server, requestOf(context, call, value.host));
+});
+
+const migrate: Act<{ readonly host?: string | null } | null> = (context, call, value, version) =>
+  accepted('server.migrate', 202, (_, server) =>
+    context.moves.cold(server, requestOf(context, call, version.minor >= 56 ? value?.host : null)),
+  )(context, call, value, version);
+
+const evacuate = accepted<Evacuate>('server.evacuate', 200, (context, server, call, value) => {
+  refuseForce(value.force);
+  if (value.adminPass !== undefined)
+    throw new ShoalError(
+      'BAD_REQUEST',
+      'Cannot set adminPass in an evacuation: the server keeps its password',
+    );
+  if (parseFlag(value.onSharedStorage, 'onSharedStorage') && hasLocalDisks(server))
+    throw new ShoalError(
+      'BAD_REQUEST',
+      `Instance ${server.id} has local disks, which are not on shared storage`,
+    );
+  return context.moves.evacuate(server, requestOf(context, call, value.host));
+});
+
+export const moveActions: Readonly<Record<string, Action>> = {
+  'os-migrateLive': { run: liveMigrate, body: LiveMigrate, isAdminOnly: true, listedAs: 'live-migration' },
+  migrate: { run: migrate, body: Migrate, isAdminOnly: true, listedAs: 'migrate' },
+  evacuate: { run: evacuate, body: Evacuate, isAdminOnly: true, listedAs: 'evacuate' },
+  confirmResize: {
+    run: accepted('server.confirmResize', 204, ({ moves }, server) => moves.confirm(server)),
+    listedAs: 'confirmResize',
+  },
+  revertResize: {
+    run: accepted('server.revertResize', 202, ({ moves }, server) => moves.revert(server)),
+    listedAs: 'revertResize',
+  },
+  'shoal-convertDisks': {
+    run: accepted('server.convertDisks', 202, ({ moves }, server) => moves.convert(server)),
+  },
+};

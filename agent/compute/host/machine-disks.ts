@@ -1,0 +1,201 @@
+/** Keeps the disks of a machine in step with its server's list, and exports those that are replicated. */
+import { asShoalError, ShoalError } from '../../../proto/error.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import type { ExportStatus } from '../../volume/disk/port.ts';
+import type { Hypervisor, MachineDefinition } from '../hypervisor/port.ts';
+import type { Records, Server } from '../records.ts';
+import { disksOf, pluggedDisksOf, type ServerDisk, type VolumeAttachments } from './description.ts';
+import { formatOf, isOriginal, originalOf, provideReplicated, type SpecParts, specOf } from './disk-specs.ts';
+
+export interface DiskParts extends SpecParts {
+  readonly runtime: Runtime;
+  readonly records: Records;
+  readonly hypervisor: Hypervisor;
+  readonly attachments: VolumeAttachments;
+}
+
+/** Other users of the disks have exports too. A machine's are those with a socket in its folder. */
+export const machineExports = ({ disks }: Pick<DiskParts, 'disks'>, serverId?: string): ExportStatus[] =>
+  disks
+    .exports()
+    .filter(
+      ({ writer, socketPath }) =>
+        writer.id === (serverId ?? writer.id) && socketPath.includes(`/${writer.id}/`),
+    );
+
+export const releaseExports = async (parts: DiskParts, serverId: string): Promise<void> => {
+  for (const { diskId } of machineExports(parts, serverId)) await parts.disks.release(diskId);
+};
+
+const exportDisk = async (
+  { disks, hypervisor }: DiskParts,
+  { id, epoch }: Pick<Server, 'id' | 'epoch'>,
+  disk: ServerDisk,
+  follow = false,
+): Promise<void> => {
+  if (disk.storage === 'local') return;
+  const socket = await hypervisor.diskSocket(id, disk.id);
+  await disks.export({ diskId: disk.id, writer: { id, epoch }, ...socket, follow });
+};
+
+/** With `follow`, for the target of a live migration. Without, this fences the server's earlier hosts. */
+export const exportDisks = async (parts: DiskParts, server: Server, follow = false): Promise<void> => {
+  await Promise.all(pluggedDisksOf(server).map((disk) => exportDisk(parts, server, disk, follow)));
+};
+
+/** Throws ABORTED if the server has left this host. */
+const changeDisks = async (
+  { records }: DiskParts,
+  seen: Server,
+  next: (disks: readonly ServerDisk[]) => readonly ServerDisk[],
+): Promise<Server> => {
+  const isHere = (server: Server | undefined): server is Server =>
+    server?.epoch === seen.epoch && server.host === seen.host;
+  const after = await records.servers.change(seen.projectId, seen.id, (server) =>
+    isHere(server) && server.disks ? { ...server, disks: next(server.disks) } : server,
+  );
+  if (isHere(after)) return after;
+  throw new ShoalError('ABORTED', `Server ${seen.id} has left this host`);
+};
+
+/** Writes the first content of a replicated disk, where creating it has not. */
+const fill = async (
+  parts: DiskParts,
+  server: Server,
+  disk: ServerDisk,
+  signal: AbortSignal,
+): Promise<void> => {
+  if (disk.storage !== 'replicated') return;
+  const [original, format] = [originalOf(server, disk), formatOf(disk)];
+  const content =
+    original?.storage === 'local' ? { diskId: original.id } : format && { format, sizeBytes: disk.sizeBytes };
+  if (!content) return;
+  await exportDisk(parts, server, disk);
+  await parts.hypervisor.fillDisk(server.id, disk.id, content, signal);
+};
+
+/** A copy takes over the origin of its original, because a local disk needs the same base image. */
+const markAttached = async (parts: DiskParts, server: Server, disk: ServerDisk): Promise<Server> => {
+  if (disk.storage === 'volume') await parts.attachments.complete(server, disk);
+  const original = originalOf(server, disk);
+  const origin = original && original.storage !== 'volume' && { origin: original.origin };
+  return changeDisks(parts, server, (disks) =>
+    disks.map((each) =>
+      each.id === disk.id && each.state === 'attaching' ? { ...each, ...origin, state: 'attached' } : each,
+    ),
+  );
+};
+
+const attachingDisksOf = ({ disks = [] }: Server): ServerDisk[] =>
+  disks.filter(({ state }) => state === 'attaching');
+
+/** For a stopped machine that is defined. The record changes before a guest can write, so no used disk is filled again. */
+export const finishAttaching = async (
+  parts: DiskParts,
+  server: Server,
+  signal: AbortSignal,
+): Promise<Server> => {
+  let current = server;
+  for (const disk of attachingDisksOf(server)) {
+    await fill(parts, server, disk, signal);
+    current = await markAttached(parts, server, disk);
+  }
+  return current;
+};
+
+/** For disks that the machine does not have any more. */
+export const finishDetaching = async (
+  parts: DiskParts,
+  server: Server,
+  detached: readonly ServerDisk[],
+): Promise<Server> => {
+  let current = server;
+  for (const disk of detached) {
+    if (disk.storage !== 'local') await parts.disks.release(disk.id);
+    if (disk.storage === 'replicated') await parts.disks.delete(disk.id);
+    if (disk.storage === 'volume') {
+      // An earlier host of the server may still be its writer.
+      await parts.disks.detach(disk.id, server.id);
+      await parts.attachments.release(server, disk);
+    }
+    current = await changeDisks(parts, server, (disks) =>
+      disks.filter(({ id, state }) => id !== disk.id || state !== 'detaching'),
+    );
+  }
+  return current;
+};
+
+export const detachingDisksOf = (server: Server): ServerDisk[] =>
+  disksOf(server).filter((disk) => disk.state === 'detaching' && !isOriginal(server, disk));
+
+/** Gives up data disks and copies that cannot be attached, and goes back to the originals. Undefined: there are none. */
+export const undoAttaching = async (
+  parts: DiskParts,
+  server: Server,
+  error: unknown,
+  failed = attachingDisksOf(server).filter((disk) => disk.role === 'data' || originalOf(server, disk)),
+): Promise<Server | undefined> => {
+  if (failed.length === 0) return undefined;
+  parts.runtime.log.warn('cannot attach disks', {
+    server: server.id,
+    disks: failed.map(({ id }) => id),
+    error,
+  });
+  const stateOf = ({ id, state }: ServerDisk): ServerDisk['state'] => {
+    if (failed.some((disk) => disk.id === id)) return 'detaching';
+    return failed.some((disk) => originalOf(server, disk)?.id === id) ? 'attached' : state;
+  };
+  return changeDisks(parts, server, (disks) => disks.map((disk) => ({ ...disk, state: stateOf(disk) })));
+};
+
+const hotAttach = async (
+  parts: DiskParts,
+  server: Server,
+  disk: ServerDisk,
+  signal: AbortSignal,
+): Promise<Server> => {
+  try {
+    const machine = await parts.hypervisor.definition(server.id);
+    if (!machine?.disks.some(({ id }) => id === disk.id)) {
+      const spec = await specOf(parts, server, disk, { machine, signal });
+      await fill(parts, server, disk, signal);
+      await exportDisk(parts, server, disk);
+      await parts.hypervisor.attach(server.id, spec);
+    }
+    return await markAttached(parts, server, disk);
+  } catch (error) {
+    if (signal.aborted || asShoalError(error).retryable) throw error;
+    return (await undoAttaching(parts, server, error, [disk])) ?? server;
+  }
+};
+
+const growDisks = async (
+  parts: DiskParts,
+  server: Server,
+  machine: MachineDefinition,
+  signal: AbortSignal,
+): Promise<void> => {
+  for (const disk of pluggedDisksOf(server)) {
+    const plugged = machine.disks.find(({ id }) => id === disk.id);
+    if (!plugged || plugged.source.sizeBytes >= disk.sizeBytes) continue;
+    const sizeBytes =
+      disk.storage === 'local' ? disk.sizeBytes : await provideReplicated(parts, server, disk, { signal });
+    await parts.hypervisor.growDisk(server.id, disk.id, sizeBytes);
+  }
+};
+
+/** For a machine with a live guest. Boot disks and copies wait for its next start. */
+export const syncLiveDisks = async (parts: DiskParts, seen: Server, signal: AbortSignal): Promise<void> => {
+  const machine = await parts.hypervisor.definition(seen.id);
+  if (!machine) return;
+  let server = seen;
+  for (const disk of attachingDisksOf(seen))
+    if (disk !== pluggedDisksOf(seen)[0] && !originalOf(seen, disk))
+      server = await hotAttach(parts, server, disk, signal);
+  await growDisks(parts, server, machine, signal);
+  const mustWait = [machine.disks[0], ...(machine.keptDisks ?? [])].map((disk) => disk?.id);
+  for (const disk of detachingDisksOf(server).filter(({ id }) => !mustWait.includes(id))) {
+    await parts.hypervisor.detach(server.id, disk.id, signal);
+    await finishDetaching(parts, server, [disk]);
+  }
+};

@@ -1,0 +1,113 @@
+/** The machine side of Compute on one host: its reconciler, its lease, and its part in failover and migration. */
+import { ShoalError } from '../../../proto/error.ts';
+import type { Reconciler } from '../../flow/port.ts';
+import type { Formats } from '../../membership/formats.ts';
+import type { Fabric } from '../../network/fabric/port.ts';
+import type { Bulk, Rpc } from '../../peer/port.ts';
+import type { LedKeys, Tables } from '../../table/port.ts';
+import type { Hypervisor, Refusal } from '../hypervisor/port.ts';
+import { type LeaseHolder, startLeaseHolder } from '../lease/holder.ts';
+import { openLeases } from '../lease/lease.ts';
+import { openSourceCalls, serveDepartures } from '../move/departures.ts';
+import { startDrain } from '../move/drain.ts';
+import { serveTakeOver, startFailover } from '../move/failover.ts';
+import { openMigrationLog } from '../move/migration-log.ts';
+import { type Moves, openMoves } from '../move/moves.ts';
+import type { TargetParts } from '../move/targets.ts';
+import { serverFindings } from './findings.ts';
+import { type HostCalls, serveHostCalls } from './host-calls.ts';
+import { type Keeper, startKeeper } from './keeper.ts';
+import type { KeeperParts } from './keeper-steps.ts';
+
+type OwnParts = 'hypervisor' | 'lease' | 'source' | 'departures' | 'migrations' | 'lookSoon';
+
+export interface HostParts extends Omit<KeeperParts, OwnParts | 'hosts'>, Pick<TargetParts, 'promises'> {
+  readonly tables: Tables & LedKeys;
+  readonly rpc: Rpc;
+  readonly bulk: Bulk;
+  readonly hosts: HostCalls;
+  readonly formats: Formats;
+  readonly fabric?: Pick<Fabric, 'fence'> | undefined;
+}
+
+export interface Host {
+  readonly moves: Moves;
+  /** When tables and images can be read. Idempotent. */
+  start(): void;
+  findings(): string[];
+  /** Machines run on, under a parked lease. */
+  stop(): Promise<void>;
+}
+
+interface Running {
+  readonly keeper: Keeper;
+  readonly lease: LeaseHolder;
+  readonly drain: ReturnType<typeof startDrain>;
+}
+
+/** A host without a hypervisor still starts moves, and watches the leases of others. */
+export const openHost = (given: HostParts, hypervisor: Hypervisor | Refusal): Host => {
+  const parts = {
+    ...given,
+    leases: openLeases(given.tables),
+    migrations: openMigrationLog(given),
+    source: openSourceCalls(given),
+  };
+  const moves = openMoves(parts);
+  let failover: Reconciler | undefined;
+  let running: Running | undefined;
+
+  const started = (): Running => {
+    if (running) return running;
+    throw new ShoalError('BUSY', 'This host is still starting');
+  };
+  const exclusively: Keeper['exclusively'] = async (serverId, work) =>
+    started().keeper.exclusively(serverId, work);
+
+  const serveMachines = (driver: Hypervisor): (() => Running) => {
+    const departures = serveDepartures({ ...parts, hypervisor: driver, exclusively });
+    serveTakeOver({ ...parts, exclusively, lease: { hold: () => started().lease.hold() } });
+    return () => {
+      const lease = startLeaseHolder({ ...parts, hypervisor: driver }, parts.rpc.self, () =>
+        keeper.lookAtAll(),
+      );
+      const keeper = startKeeper({ ...parts, hypervisor: driver, lease, departures });
+      return { lease, keeper, drain: startDrain({ ...parts, moves, servers: keeper.servers }) };
+    };
+  };
+  const startMachines = 'refusal' in hypervisor ? undefined : serveMachines(hypervisor);
+
+  const keeper: Pick<Keeper, 'poke' | 'reconcile'> = {
+    poke: (serverId) => running?.keeper.poke(serverId),
+    reconcile: async (serverId) => running?.keeper.reconcile(serverId),
+  };
+  serveHostCalls({
+    ...parts,
+    clock: parts.runtime.clock,
+    host: 'refusal' in hypervisor ? hypervisor : { hypervisor, keeper },
+  });
+
+  return {
+    moves,
+    start() {
+      failover ??= startFailover(parts);
+      running ??= startMachines?.();
+    },
+    findings: () =>
+      running
+        ? [
+            ...serverFindings(parts, running.keeper.servers(), running.lease.frozenCount()),
+            ...running.drain.findings(),
+          ]
+        : [],
+    async stop() {
+      await Promise.all([
+        running?.lease.stop(),
+        running?.keeper.stop(),
+        running?.drain.stop(),
+        failover?.stop(),
+      ]);
+      if (!('refusal' in hypervisor)) await hypervisor.close();
+    },
+  };
+};

@@ -1,0 +1,79 @@
+/** Creates, changes and removes a machine's folder. */
+import { chmod, mkdir, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { syncFolder, writeFileAtomic } from '../../../base/atomic-file.ts';
+import { allDisksOf, checkDevices, devicesOf, isLocal } from '../devices.ts';
+import { machineFiles } from '../machine-folder.ts';
+import { findMachineProcess } from '../machine-process.ts';
+import type { Disk, MachineSpec } from '../port.ts';
+import { assignSlots, loadDefinition, type QemuDefinition, saveDefinition } from './definition.ts';
+import { createDisk } from './local-disks.ts';
+import { type Machine, releaseDevice } from './machine.ts';
+import { endProcess } from './power.ts';
+
+/** A folder without a definition is left over from an interrupted attempt, and is emptied. */
+export const createFolder = async ({ folder }: Machine): Promise<void> => {
+  await rm(folder, { recursive: true, force: true });
+  await mkdir(folder, { recursive: true, mode: 0o700 });
+  await chmod(dirname(folder), 0o700);
+  await syncFolder(dirname(folder));
+};
+
+export const saveConfigDrive = ({ folder }: Machine, image: Uint8Array): Promise<void> =>
+  writeFileAtomic(join(folder, machineFiles.configDrive), image, { mode: 0o600 });
+
+/** NICs keep their slots. Disks take the free ones in order, which is the order of their names in the guest. */
+const redefined = (known: QemuDefinition | undefined, spec: MachineSpec): QemuDefinition => {
+  const { configDrive, ...rest } = spec;
+  const existing = known ? allDisksOf(known).filter(isLocal) : [];
+  const asItIs = (disk: Disk): Disk => existing.find(({ id }) => id === disk.id) ?? disk;
+  return assignSlots({
+    ...rest,
+    disks: spec.disks.map(asItIs),
+    keptDisks: (spec.keptDisks ?? []).map(asItIs),
+    hasConfigDrive: configDrive === 'keep' ? (known?.hasConfigDrive ?? false) : configDrive !== null,
+    ...(known && {
+      files: known.files,
+      slots: known.slots.map((id) => (spec.nics.some((nic) => nic.id === id) ? id : null)),
+    }),
+  });
+};
+
+/** All that a spec can change. */
+const essenceOf = (machine: QemuDefinition): string => {
+  const { epoch, vcpus, memoryMiB, disks, keptDisks = [], nics, machineType } = machine;
+  return JSON.stringify([epoch, vcpus, memoryMiB, disks, keptDisks, nics, machineType]);
+};
+
+export const define = async (
+  machine: Machine,
+  spec: MachineSpec,
+  signal: AbortSignal,
+): Promise<QemuDefinition> => {
+  const { id, folder } = machine;
+  const known = await loadDefinition(folder);
+  if (known && (await findMachineProcess(folder, id))) return known;
+  checkDevices(machine.capabilities, spec);
+  const definition = redefined(known, spec);
+  // Nothing is written then, so a machine can start on a full disk.
+  if (spec.configDrive === 'keep' && known && essenceOf(definition) === essenceOf(known)) return known;
+  if (!known) await createFolder(machine);
+  if (spec.configDrive instanceof Uint8Array) await saveConfigDrive(machine, spec.configDrive);
+  for (const disk of allDisksOf(definition))
+    if (!known?.files[disk.id]) await createDisk(machine, definition, disk);
+  signal.throwIfAborted();
+  await saveDefinition(folder, definition);
+  if (!known) return definition;
+  const remaining = new Set([...allDisksOf(definition), ...definition.nics].map((device) => device.id));
+  for (const device of [...devicesOf(known), ...(known.keptDisks ?? [])])
+    if (!remaining.has(device.id)) await releaseDevice(machine, known, device);
+  return definition;
+};
+
+export const destroy = async (machine: Machine): Promise<void> => {
+  await endProcess(machine, true);
+  await machine.qemu.close();
+  const definition = await loadDefinition(machine.folder).catch(() => undefined);
+  if (definition) for (const nic of definition.nics) await releaseDevice(machine, definition, nic);
+  await rm(machine.folder, { recursive: true, force: true });
+};

@@ -1,0 +1,114 @@
+/** Renews this host's lease while it guards any machine, and passes each new deadline to the guard and the network. */
+import { secondMs } from '../../../proto/units.ts';
+import { coalesce } from '../../base/coalesce.ts';
+import { deadline } from '../../base/deadline.ts';
+import { orAbort } from '../../base/or-abort.ts';
+import { serial } from '../../base/serial.ts';
+import { startReconciler } from '../../flow/reconciler.ts';
+import type { Fabric } from '../../network/fabric/port.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import type { Hypervisor, Permits } from '../hypervisor/port.ts';
+import { type Leases, leaseMs, parkedLeaseMs, renewed, renewPeriodMs } from './lease.ts';
+
+/** Without a quorum, a stopping agent gives up parking after this. */
+const parkTimeoutMs = 5 * secondMs;
+
+export interface HolderParts {
+  readonly runtime: Runtime;
+  readonly leases: Leases;
+  readonly hypervisor: Pick<Hypervisor, 'guard' | 'definition'>;
+  readonly fabric?: Pick<Fabric, 'fence'> | undefined;
+}
+
+export interface LeaseHolder {
+  /** The current term, after a renewal if that is due. Throws QUORUM_MISSED. */
+  hold(): Promise<number>;
+  /** From now on the machine runs only during this term. */
+  guard(machineId: string, term: number): Promise<void>;
+  /** For a machine that has no process any more. */
+  unguard(machineId: string): Promise<void>;
+  frozenCount(): number;
+  /** Parks the lease. */
+  stop(): Promise<void>;
+}
+
+/** `onRegained` is called when the lease is valid again after a gap, or in a new term. */
+export const startLeaseHolder = (parts: HolderParts, self: string, onRegained: () => void): LeaseHolder => {
+  const { runtime, leases, hypervisor, fabric } = parts;
+  const { guard } = hypervisor;
+  const log = runtime.log.with({ part: 'lease' });
+  const renewals = serial('the lease', 2);
+  const guarded = (): string[] => Object.keys(guard.permits().machines);
+  const remainingMs = (): number => Math.max(0, guard.permits().untilMs - guard.nowMs());
+  let isStopped = false;
+
+  const fenceNetwork = coalesce<void, void>(async () => {
+    if (!fabric) return;
+    try {
+      const machines = await Promise.all(guarded().map((id) => hypervisor.definition(id)));
+      const portIds = machines.flatMap((machine) => machine?.nics.map(({ id }) => id) ?? []);
+      await fabric.fence(portIds, remainingMs());
+    } catch (error) {
+      log.warn('cannot renew the network fence', { error });
+    }
+  });
+
+  const update = async (changes: Partial<Permits>): Promise<void> => {
+    await guard.setPermits({ ...guard.permits(), ...changes });
+    void fenceNetwork();
+  };
+
+  const renewFor = (durationMs: number): Promise<void> =>
+    renewals.run(async () => {
+      const untilMs = guard.nowMs() + durationMs;
+      // A parked lease gets shorter here before any watcher can know of it.
+      if (guard.permits().untilMs > untilMs) await update({ untilMs });
+      const { term } = await leases.change(self, (lease) => renewed(lease, durationMs));
+      const isRegained = term !== guard.permits().term || remainingMs() === 0;
+      await update({ term, untilMs });
+      if (!isRegained || guarded().length === 0) return;
+      log.info('lease regained', { term });
+      onRegained();
+    });
+  const renew = coalesce<void, void>(async () => (isStopped ? undefined : renewFor(leaseMs)));
+
+  // Failures are caught here, because a reconciler would back off after them.
+  const reconcile = async (): Promise<void> => {
+    if (guarded().length === 0) return;
+    await renew().catch((error: unknown) =>
+      log.warn('cannot renew the lease', { error, leftMs: remainingMs() }),
+    );
+  };
+  const renewing = startReconciler({ runtime, reconcile }, { name: 'lease', periodMs: renewPeriodMs });
+
+  const park = async (): Promise<void> => {
+    using limit = deadline('park the lease', parkTimeoutMs, undefined, runtime.timers.after);
+    const ended = renewing.stop();
+    if (guarded().length === 0) return;
+    await orAbort(
+      ended.then(() => renewFor(parkedLeaseMs)),
+      limit.signal,
+    );
+    await fenceNetwork();
+  };
+
+  return {
+    async hold() {
+      if (remainingMs() < leaseMs / 2) await renew();
+      return guard.permits().term;
+    },
+    async guard(machineId, term) {
+      const { machines } = guard.permits();
+      if (machines[machineId] !== term) await update({ machines: { ...machines, [machineId]: term } });
+    },
+    async unguard(machineId) {
+      const { [machineId]: term, ...machines } = guard.permits().machines;
+      if (term !== undefined) await update({ machines });
+    },
+    frozenCount: () => (remainingMs() === 0 ? guarded().length : 0),
+    async stop() {
+      isStopped = true;
+      await park().catch((error: unknown) => log.warn('cannot park the lease', { error }));
+    },
+  };
+};

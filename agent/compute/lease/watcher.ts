@@ -1,0 +1,120 @@
+/**
+ * Watches the leases of this host's neighbours, and revokes one that has not been renewed. Safety rests only on the
+ * time waited and on compare-and-set. Gossip chooses who watches, and makes a watcher wait longer.
+ */
+import { minuteMs, secondMs } from '../../../proto/units.ts';
+import type { Reconciler } from '../../flow/port.ts';
+import { startReconciler } from '../../flow/reconciler.ts';
+import type { Member, Members } from '../../membership/port.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { expiryOf, type Lease, type Leases } from './lease.ts';
+
+const watchPeriodMs = secondMs;
+/** A host that gossip hears from is probably just overloaded. */
+const aliveExpiryMs = minuteMs;
+/** The second watcher acts only if the first does not. */
+const secondWatcherDelayMs = 10 * secondMs;
+/** While the watcher itself is stalled, the holder may be too. A longer gap between two reads counts as this. */
+const gapMsMax = 3 * secondMs;
+/** How often the servers of a host with an expired lease are listed again. */
+const retryPeriodMs = 5 * secondMs;
+const removedHostsPeriodMs = 30 * secondMs;
+
+export interface WatcherParts<Stranded> {
+  readonly runtime: Runtime;
+  readonly members: Members;
+  readonly leases: Leases;
+  isEnabled(): boolean;
+  /** This host's share of the hosts that have left the roster and may still have servers. */
+  removedHosts(): Promise<readonly string[]>;
+  /** The host's servers that should move if it is lost. */
+  strandedOn(hostId: string): Promise<readonly Stranded[]>;
+  /** No machine of this term or an earlier one runs on that host, or will without asking first. */
+  rescue(servers: readonly Stranded[], revokedTerm: number): Promise<void>;
+}
+
+interface Watch {
+  readonly lease: Lease;
+  readAtMs: number;
+  waitedMs: number;
+  retryAtMs: number;
+}
+
+const isUp = (member: Member | undefined): boolean =>
+  member?.state === 'alive' || member?.state === 'draining';
+
+/** Each host is watched by the next two that are up, in the order of their ids. Maps it to this host's delay. */
+const neighboursOf = (members: Members): Map<string, number> => {
+  const ring = members.list().toSorted((a, b) => (a.hostId < b.hostId ? -1 : 1));
+  const own = ring.findIndex(({ hostId }) => hostId === members.self);
+  const delays = new Map<string, number>();
+  let upBetween = 0;
+  for (const member of [...ring.slice(own + 1), ...ring.slice(0, own)].reverse()) {
+    if (!isUp(member) || (upBetween === 0 && member.vitals?.machines))
+      delays.set(member.hostId, upBetween * secondWatcherDelayMs);
+    if (isUp(member) && ++upBetween === 2) break;
+  }
+  return delays;
+};
+
+const isUnchanged = (a: Lease, b: Lease): boolean => a.term === b.term && a.renewals === b.renewals;
+
+export const startLeaseWatcher = <Stranded>(parts: WatcherParts<Stranded>): Reconciler => {
+  const { runtime, members, leases } = parts;
+  const log = runtime.log.with({ part: 'lease watcher' });
+  const nowMs = (): number => runtime.clock.monotonicMs();
+  const watches = new Map<string, Watch>();
+  const checking = new Set<string>();
+  let removed = { hosts: [] as readonly string[], nextMs: 0 };
+
+  /** A failed read starts the wait again, because the holder may have lacked a quorum too. */
+  const observe = async (hostId: string): Promise<Watch> => {
+    const known = watches.get(hostId);
+    watches.delete(hostId);
+    const lease = await leases.get(hostId);
+    const watch =
+      known && isUnchanged(known.lease, lease)
+        ? known
+        : { lease, readAtMs: nowMs(), waitedMs: 0, retryAtMs: 0 };
+    watch.waitedMs += Math.min(nowMs() - watch.readAtMs, gapMsMax);
+    watch.readAtMs = nowMs();
+    watches.set(hostId, watch);
+    return watch;
+  };
+
+  const check = async (hostId: string, delayMs: number): Promise<void> => {
+    const watch = await observe(hostId);
+    const isAlive = isUp(members.list().find((member) => member.hostId === hostId));
+    const waitMs = Math.max(expiryOf(watch.lease), isAlive ? aliveExpiryMs : 0) + delayMs;
+    if (watch.waitedMs < waitMs || nowMs() < watch.retryAtMs) return;
+    watch.retryAtMs = nowMs() + retryPeriodMs;
+    const servers = await parts.strandedOn(hostId);
+    if (servers.length === 0) {
+      // A host with nothing to guard does not renew.
+      if (isAlive) watch.waitedMs = 0;
+      return;
+    }
+    const lease = await leases.change(hostId, (current) =>
+      isUnchanged(current, watch.lease) && !current.isRevoked ? { ...current, isRevoked: true } : current,
+    );
+    if (lease.isRevoked) await parts.rescue(servers, lease.term);
+  };
+
+  const reconcile = async (): Promise<void> => {
+    if (!parts.isEnabled()) return;
+    const delays = neighboursOf(members);
+    for (const hostId of removed.hosts) delays.set(hostId, 0);
+    for (const hostId of watches.keys()) if (!delays.has(hostId)) watches.delete(hostId);
+    for (const [hostId, delayMs] of delays) {
+      if (checking.has(hostId)) continue;
+      checking.add(hostId);
+      check(hostId, delayMs)
+        .catch((error: unknown) => log.warn('cannot check a lease', { host: hostId, error }))
+        .finally(() => checking.delete(hostId));
+    }
+    if (nowMs() >= removed.nextMs)
+      removed = { hosts: await parts.removedHosts(), nextMs: nowMs() + removedHostsPeriodMs };
+  };
+
+  return startReconciler({ runtime, reconcile }, { name: 'lease watcher', periodMs: watchPeriodMs });
+};

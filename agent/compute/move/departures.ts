@@ -1,0 +1,158 @@
+/** What the source of a move serves to its target, and how the target asks for it. Bytes travel on the mutual TLS channel. */
+import { ShoalError } from '../../../proto/error.ts';
+import type { HostId } from '../../../proto/ids.ts';
+import { secondMs } from '../../../proto/units.ts';
+import type { Bulk, Rpc } from '../../peer/port.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import type { Hypervisor, MigrationProgress } from '../hypervisor/port.ts';
+import type { Records, Server } from '../records.ts';
+
+/** The source may have to wait for a step of its reconciler first. */
+const sourceTimeoutMs = 60 * secondMs;
+
+interface MoveRef {
+  readonly projectId: string;
+  readonly serverId: string;
+  readonly epoch: number;
+}
+
+export interface SourceCalls {
+  describe(server: Server): Promise<unknown>;
+  memory(server: Server, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>>;
+  diskFile(server: Server, diskId: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>>;
+  /** Throws unless the source has sent all memory. It then stays paused until the move has ended. */
+  checkSent(server: Server): Promise<void>;
+  progress(server: Server): Promise<MigrationProgress | null>;
+  /** Pauses the guest, so that the migration completes. */
+  forceComplete(server: Server): Promise<void>;
+}
+
+export const openSourceCalls = ({ rpc, bulk }: { readonly rpc: Rpc; readonly bulk: Bulk }): SourceCalls => {
+  const sourceOf = ({ move }: Server): HostId => move?.source as HostId;
+  const refOf = ({ projectId, id, move }: Server): MoveRef => ({
+    projectId,
+    serverId: id,
+    epoch: move?.epoch ?? 0,
+  });
+  const ask = (server: Server, method: string): Promise<unknown> =>
+    rpc.request(sourceOf(server), method, refOf(server));
+  const fetch = async (
+    server: Server,
+    what: string,
+    signal: AbortSignal,
+  ): Promise<AsyncIterable<Uint8Array>> => {
+    const path = ['move', ...Object.values(refOf(server)), what].join('/');
+    return (await bulk.request(sourceOf(server), 'GET', path, { signal, timeoutMs: sourceTimeoutMs })).body;
+  };
+  return {
+    describe: (server) => ask(server, 'compute.describe'),
+    memory: (server, signal) => fetch(server, 'memory', signal),
+    diskFile: (server, diskId, signal) => fetch(server, `disk/${diskId}`, signal),
+    checkSent: async (server) => void (await ask(server, 'compute.checkSent')),
+    progress: async (server) => (await ask(server, 'compute.progress')) as MigrationProgress | null,
+    forceComplete: async (server) => void (await ask(server, 'compute.forceComplete')),
+  };
+};
+
+interface Departure {
+  /** Of the move. */
+  readonly epoch: number;
+  readonly stop: AbortController;
+  activeAtMs: number;
+  isSent: boolean;
+}
+
+export interface Departures {
+  /** Time since the target last fetched anything, or since this host first heard of the move. */
+  idleMs(server: Server): number;
+  /** Stops sending for any other move than the one in the record. */
+  endOthers(serverId: string, server: Server | undefined): void;
+}
+
+interface DepartureParts {
+  readonly runtime: Runtime;
+  readonly rpc: Rpc;
+  readonly bulk: Bulk;
+  readonly records: Records;
+  readonly hypervisor: Hypervisor;
+  exclusively<T>(serverId: string, work: () => Promise<T>): Promise<T>;
+}
+
+export const serveDepartures = (parts: DepartureParts): Departures => {
+  const { runtime, rpc, records, hypervisor } = parts;
+  const departures = new Map<string, Departure>();
+  const nowMs = (): number => runtime.clock.monotonicMs();
+  const over = (serverId: string): ShoalError =>
+    new ShoalError('CONFLICT', `The move of server ${serverId} has ended`);
+
+  const endOthers = (serverId: string, epoch: number | undefined): void => {
+    const known = departures.get(serverId);
+    if (!known || known.epoch === epoch) return;
+    known.stop.abort(over(serverId));
+    departures.delete(serverId);
+  };
+
+  const departureOf = (serverId: string, epoch: number): Departure => {
+    endOthers(serverId, epoch);
+    const fresh = { epoch, stop: new AbortController(), activeAtMs: nowMs(), isSent: false };
+    if (!departures.has(serverId)) departures.set(serverId, fresh);
+    return departures.get(serverId) ?? fresh;
+  };
+
+  /** Only a move's target gets a server's memory or disks. */
+  const requireMove = async ({ projectId, serverId, epoch }: MoveRef, target?: HostId): Promise<void> => {
+    const server = await records.servers.get(String(projectId), String(serverId));
+    const isCurrent = server?.host === rpc.self && server.move?.epoch === epoch;
+    if (!isCurrent || (target && server.move?.target !== target)) throw over(serverId);
+  };
+
+  async function* tracked(departure: Departure, bytes: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+    for await (const piece of bytes) {
+      departure.activeAtMs = nowMs();
+      yield piece;
+    }
+    departure.isSent = true;
+  }
+
+  rpc.handle('compute.describe', async (from, body) => {
+    await requireMove(body as MoveRef, from);
+    return parts.exclusively((body as MoveRef).serverId, () =>
+      hypervisor.describe((body as MoveRef).serverId),
+    );
+  });
+  rpc.handle('compute.checkSent', (_from, body) => {
+    const { serverId, epoch } = body as MoveRef;
+    const departure = departures.get(serverId);
+    if (departure?.epoch === epoch && departure.isSent) return null;
+    throw over(serverId);
+  });
+  rpc.handle('compute.progress', async (_from, body) => {
+    await requireMove(body as MoveRef);
+    return (await hypervisor.migrationProgress((body as MoveRef).serverId)) ?? null;
+  });
+  rpc.handle('compute.forceComplete', async (_from, body) => {
+    const { serverId } = body as MoveRef;
+    await requireMove(body as MoveRef);
+    if (await hypervisor.migrationProgress(serverId)) await hypervisor.setPower(serverId, 'paused');
+    return null;
+  });
+  parts.bulk.serve('move', ({ from, path, signal }) => {
+    const [projectId = '', serverId = '', epoch, what, diskId = ''] = path.split('/');
+    // Under the lock, no step that was planned before the move can resume the machine after it has been sent.
+    return parts.exclusively(serverId, async () => {
+      await requireMove({ projectId, serverId, epoch: Number(epoch) }, from);
+      const departure = departureOf(serverId, Number(epoch));
+      const bytes =
+        what === 'memory'
+          ? await hypervisor.sendMemory(serverId, AbortSignal.any([signal, departure.stop.signal]))
+          : hypervisor.readDiskFile(serverId, diskId);
+      return { body: tracked(departure, bytes) };
+    });
+  });
+
+  return {
+    idleMs: ({ id, move }) => nowMs() - departureOf(id, move?.epoch ?? 0).activeAtMs,
+    endOthers: (serverId, server) =>
+      endOthers(serverId, server?.host === rpc.self ? server.move?.epoch : undefined),
+  };
+};

@@ -1,0 +1,136 @@
+/** Moves the servers of a host whose lease was revoked. The watcher picks a target, and the target takes the server. */
+import { hasCode, ShoalError } from '../../../proto/error.ts';
+import type { HostId } from '../../../proto/ids.ts';
+import { secondMs } from '../../../proto/units.ts';
+import { mapLimit } from '../../base/map-limit.ts';
+import { drawUuid } from '../../base/uuid.ts';
+import type { Reconciler } from '../../flow/port.ts';
+import type { Formats } from '../../membership/formats.ts';
+import type { Rpc } from '../../peer/port.ts';
+import type { LedKeys } from '../../table/port.ts';
+import { walkRows } from '../../table/rows/walk-rows.ts';
+import { type RegisterParts, register } from '../host/register.ts';
+import { roomOf } from '../host/server-room.ts';
+import type { LeaseHolder } from '../lease/holder.ts';
+import type { Leases } from '../lease/lease.ts';
+import { startLeaseWatcher } from '../lease/watcher.ts';
+import { keeperParallelMax, walkPageRows } from '../limits.ts';
+import type { Server } from '../records.ts';
+import { changeMove, type RecordParts } from './move-record.ts';
+import { findTarget, type TargetParts } from './targets.ts';
+import { beginEvacuation, evacuated, isEvacuating, isFenced, isLeaving, isStranded } from './transitions.ts';
+
+const takeOverMethod = 'compute.takeOver';
+const takeOverTimeoutMs = 15 * secondMs;
+
+interface TakeOver {
+  readonly server: Server;
+  readonly revokedTerm: number;
+}
+
+interface TakerParts extends RegisterParts, RecordParts {
+  readonly rpc: Rpc;
+  readonly lease: Pick<LeaseHolder, 'hold'>;
+  exclusively<T>(serverId: string, work: () => Promise<T>): Promise<T>;
+}
+
+/** The target changes the record itself, after its claim and its row, so that a second failure finds the server there. */
+export const serveTakeOver = (parts: TakerParts): void =>
+  parts.rpc.handle(takeOverMethod, (_from, body) => {
+    const { server, revokedTerm } = body as TakeOver;
+    return parts.exclusively(server.id, async () => {
+      const current = await parts.records.servers.get(server.projectId, server.id);
+      if (current?.epoch !== server.epoch) return null;
+      await parts.lease.hold();
+      await register(parts, server, roomOf(server));
+      await changeMove(
+        parts,
+        server,
+        (latest) => isEvacuating(latest) && isFenced(latest, revokedTerm),
+        (latest) => evacuated(latest, parts.rpc.self, () => drawUuid(parts.runtime.chance)),
+      );
+      return null;
+    });
+  });
+
+interface FailoverParts extends TargetParts, RecordParts {
+  readonly rpc: Rpc;
+  readonly leases: Leases;
+  readonly tables: LedKeys;
+  readonly formats: Pick<Formats, 'level'>;
+}
+
+const markEvacuating = async (
+  parts: FailoverParts,
+  seen: Server,
+  revokedTerm: number,
+): Promise<Server | undefined> => {
+  if (isEvacuating(seen)) return isFenced(seen, revokedTerm) ? seen : undefined;
+  const id = parts.migrations.newId();
+  const after = await parts.records.servers.change(seen.projectId, seen.id, (server) =>
+    server?.epoch === seen.epoch &&
+    isStranded(server) &&
+    isFenced(server, revokedTerm) &&
+    !isEvacuating(server)
+      ? { ...beginEvacuation(server, id, null), updatedAtMs: parts.runtime.clock.wallMs() }
+      : server,
+  );
+  if (after?.move?.id !== id) return undefined;
+  parts.runtime.log.warn('failing a server over', { server: seen.id, from: seen.host });
+  await parts.migrations.begin(after);
+  if (seen.move) await parts.migrations.end(seen.move, isLeaving(seen) ? 'error' : 'completed');
+  return after;
+};
+
+const rescue = async (parts: FailoverParts, seen: Server, revokedTerm: number): Promise<void> => {
+  const server = await markEvacuating(parts, seen, revokedTerm);
+  if (!server?.move) return;
+  const request: TakeOver = { server, revokedTerm };
+  try {
+    await findTarget(parts, server, { room: roomOf(server), only: server.move.target }, async (host) => {
+      await parts.rpc.request(host as HostId, takeOverMethod, request, { timeoutMs: takeOverTimeoutMs });
+    });
+  } catch (error) {
+    if (!(error instanceof ShoalError && hasCode(error, 'NO_CAPACITY'))) throw error;
+    const problem = `${error.message} The server's host is down, and it will start as soon as another has room.`;
+    if (problem !== server.move.problem)
+      await changeMove(parts, server, isEvacuating, (current) => ({
+        ...current,
+        move: current.move && { ...current.move, problem },
+      }));
+  }
+};
+
+export const startFailover = (parts: FailoverParts): Reconciler => {
+  const { runtime, records, members } = parts;
+  return startLeaseWatcher<Server>({
+    ...parts,
+    isEnabled: () => parts.formats.level() >= 2,
+    async removedHosts() {
+      const hosts = await Array.fromAsync(parts.tables.keysLed('server-by-host'));
+      return hosts.filter((host) => !members.get(host as HostId));
+    },
+    async strandedOn(host) {
+      const servers: Server[] = [];
+      for await (const { sortKey, row } of walkRows(records.byHost, host, { limit: walkPageRows })) {
+        const server = await records.servers.get(row.projectId, sortKey);
+        if (server?.host === host && isStranded(server)) servers.push(server);
+        // A host that may return removes its rows itself.
+        if (server?.host !== host && !members.get(host as HostId)) await records.byHost.delete(host, sortKey);
+      }
+      return servers;
+    },
+    async rescue(servers, revokedTerm) {
+      // Running servers get the room first, and of those the largest, which are hardest to place.
+      const rank = ({ wanted, flavor }: Server): number => (wanted === 'running' ? flavor.memoryMiB : 0);
+      await mapLimit(
+        servers.toSorted((a, b) => rank(b) - rank(a)),
+        keeperParallelMax,
+        (server) =>
+          rescue(parts, server, revokedTerm).catch((error: unknown) =>
+            runtime.log.warn('cannot fail a server over', { server: server.id, error }),
+          ),
+      );
+    },
+  });
+};

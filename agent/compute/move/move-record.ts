@@ -1,0 +1,59 @@
+/** Changes to the record of a server that is moving, each only while the move is the one that the caller saw. */
+
+import type { Runtime } from '../../runtime/ports.ts';
+import type { Records, Server } from '../records.ts';
+import type { MigrationLog } from './migration-log.ts';
+import { abortMove, isLeaving } from './transitions.ts';
+
+export interface RecordParts {
+  readonly runtime: Runtime;
+  readonly records: Records;
+  readonly migrations: MigrationLog;
+  readonly hosts: { poke(host: string, serverId: string): void };
+}
+
+/** A revert keeps the id of the move that it undoes, but has its own epoch. */
+export const isSameMove = (a: Server | undefined, b: Server): a is Server =>
+  a?.move !== undefined && a.move.id === b.move?.id && a.move.epoch === b.move.epoch;
+
+export const pokeBoth = ({ hosts }: RecordParts, { id, move }: Server): void => {
+  for (const host of new Set([move?.source, move?.target])) if (host) hosts.poke(host, id);
+};
+
+/** Resolves with the changed record, or with undefined if the move has ended or `applies` says no. */
+export const changeMove = async (
+  { records, runtime }: RecordParts,
+  seen: Server,
+  applies: (server: Server) => boolean,
+  next: (server: Server) => Server,
+): Promise<Server | undefined> => {
+  let isChanged = false;
+  const after = await records.servers.change(seen.projectId, seen.id, (server) => {
+    isChanged = isSameMove(server, seen) && server.wanted !== 'deleted' && applies(server);
+    return server && isChanged ? { ...next(server), updatedAtMs: runtime.clock.wallMs() } : server;
+  });
+  return isChanged ? after : undefined;
+};
+
+/** Moves on from the phase that the caller saw. */
+export const advance = (
+  parts: RecordParts,
+  seen: Server,
+  next: (server: Server) => Server,
+): Promise<Server | undefined> =>
+  changeMove(parts, seen, ({ move }) => move?.phase === seen.move?.phase, next);
+
+/** False if it is too late. */
+export const abort = async (
+  parts: RecordParts,
+  seen: Server,
+  ending: 'cancelled' | 'error',
+  reason: string,
+): Promise<boolean> => {
+  const after = await changeMove(parts, seen, isLeaving, abortMove);
+  if (!after || !seen.move) return false;
+  parts.runtime.log.warn('move aborted', { server: seen.id, kind: seen.move.kind, reason });
+  pokeBoth(parts, seen);
+  if (!after.move) await parts.migrations.end(seen.move, ending, reason);
+  return true;
+};

@@ -1,0 +1,161 @@
+/**
+ * What a host's reconciler does for a server that is moving. After a live migration both machines are paused and
+ * either could run. Each runs only after it has read a record that names its host and no move away from it.
+ */
+import { asShoalError, ShoalError } from '../../../proto/error.ts';
+import type { HostId } from '../../../proto/ids.ts';
+import { GiB, MiB, minuteMs, secondMs } from '../../../proto/units.ts';
+import { deadline } from '../../base/deadline.ts';
+import type { Journal } from '../../journal/port.ts';
+import { disksOf, pluggedDisksOf } from '../host/description.ts';
+import { exportDisks, releaseExports } from '../host/machine-disks.ts';
+import { bindPorts } from '../host/machine-nics.ts';
+import type { MachineParts, Machines } from '../host/machines.ts';
+import { type RegisterParts, register } from '../host/register.ts';
+import { roomAfterMove } from '../host/server-room.ts';
+import type { LeaseHolder } from '../lease/holder.ts';
+import { shutdownGraceMs } from '../limits.ts';
+import type { Server } from '../records.ts';
+import type { Departures, SourceCalls } from './departures.ts';
+import type { MoveStep } from './move-plan.ts';
+import { abort, advance, pokeBoth, type RecordParts } from './move-record.ts';
+import { arrived, handOver, inPhase } from './transitions.ts';
+
+/** Nova's `live_migration_completion_timeout`, and its minimum size. */
+const migrationMsPerGiB = 800 * secondMs;
+const migrationGiBMin = 2;
+/** The source aborts a move whose target fetches nothing for this long. While memory is copied the guest may be paused. */
+const idleMsMax = { preparing: 2 * minuteMs, copying: 20 * secondMs, cold: 30 * minuteMs };
+
+export type MoveParts = MachineParts &
+  RegisterParts &
+  RecordParts & {
+    readonly journal: Journal;
+    readonly lease: LeaseHolder;
+    readonly source: SourceCalls;
+    readonly departures: Departures;
+    lookSoon(serverId: string): void;
+  };
+
+interface MoveSteps {
+  /** True: look again at once. */
+  take(step: MoveStep, server: Server, signal: AbortSignal): Promise<boolean>;
+}
+
+export const openMoveSteps = (parts: MoveParts, machines: Machines, self: string): MoveSteps => {
+  const { runtime, hypervisor, lease, source } = parts;
+
+  const advanceOrThrow = async (server: Server, next: (server: Server) => Server): Promise<Server> => {
+    const after = await advance(parts, server, next);
+    if (after) return after;
+    throw new ShoalError('ABORTED', `The move of server ${server.id} has ended`);
+  };
+
+  const leave = async (server: Server, signal: AbortSignal): Promise<void> => {
+    if (await hypervisor.definition(server.id))
+      await hypervisor.setPower(server.id, 'stopped', { graceMs: shutdownGraceMs, signal });
+    await releaseExports(parts, server.id);
+    await advanceOrThrow(server, (current) => inPhase(current, 'copying'));
+    pokeBoth(parts, server);
+  };
+
+  const watch = async (server: Server): Promise<boolean> => {
+    const { kind, phase, target } = server.move ?? {};
+    const limitMs = kind === 'cold' ? idleMsMax.cold : idleMsMax[phase === 'copying' ? phase : 'preparing'];
+    parts.lookSoon(server.id);
+    if (!parts.members.isReachable(target as HostId))
+      return abort(parts, server, 'error', 'The target host is down.');
+    if (parts.departures.idleMs(server) > limitMs)
+      return abort(parts, server, 'error', 'The target host does not respond.');
+    // The target may have missed the first notice.
+    if (target) parts.hosts.poke(target, server.id);
+    return false;
+  };
+
+  const pullMemory = async (seen: Server, given: AbortSignal): Promise<void> => {
+    const { id, flavor, move } = seen;
+    const epoch = move?.epoch ?? 0;
+    const timeoutMs = Math.max(migrationGiBMin, (flavor.memoryMiB * MiB) / GiB) * migrationMsPerGiB;
+    using limit = deadline('complete the migration', timeoutMs, given, runtime.timers.after);
+    await hypervisor.defineTwin(await source.describe(seen), epoch);
+    await releaseExports(parts, id);
+    const term = await lease.hold();
+    await lease.guard(id, term);
+    await parts.ports.prepareMove(id, self as HostId);
+    await exportDisks(parts, { ...seen, epoch }, true);
+    await hypervisor.awaitMemory(id);
+    const server = await advanceOrThrow(seen, (current) => inPhase(current, 'copying'));
+    await hypervisor.receiveMemory(id, await source.memory(server, limit.signal), limit.signal);
+    await source.checkSent(server);
+    const after = await advanceOrThrow(server, (current) => handOver(current, term));
+    // The guest is paused, so this does not wait for the next look.
+    if (after.wanted === 'running') await hypervisor.setPower(id, 'running').catch(() => undefined);
+  };
+
+  const pullDisks = async (server: Server, signal: AbortSignal): Promise<void> => {
+    const local = disksOf(server).filter(
+      ({ storage, state }) => storage === 'local' && state !== 'detaching',
+    );
+    if (local.length > 0 && server.move?.source !== self && server.move?.outcome !== 'reverted') {
+      await hypervisor.destroy(server.id);
+      await machines.define(server, signal);
+      for (const { id } of local)
+        await hypervisor.writeDiskFile(server.id, id, await source.diskFile(server, id, signal));
+    }
+    await advanceOrThrow(server, (current) => handOver(current, undefined));
+  };
+
+  const pull = async (server: Server, signal: AbortSignal): Promise<void> => {
+    try {
+      await register(parts, server, roomAfterMove(server));
+      await (server.move?.kind === 'live' ? pullMemory : pullDisks)(server, signal);
+    } catch (error) {
+      if (signal.aborted) throw error;
+      await abort(parts, server, 'error', asShoalError(error).message);
+    }
+  };
+
+  /** If a migrated process is gone by now, the guest boots from its disks. */
+  const arrive = async (server: Server, signal: AbortSignal): Promise<void> => {
+    const { id, move, wanted } = server;
+    const power = await hypervisor.power(id);
+    if (power === 'frozen') throw new ShoalError('BUSY', `Server ${id} is frozen`);
+    if (power === 'paused' || power === 'running') {
+      if (wanted === 'running') await hypervisor.setPower(id, 'running');
+      await exportDisks(parts, server);
+      await bindPorts(parts, server);
+    } else if (wanted === 'running' && server.vmState !== 'error') await machines.start(server, signal);
+    else await machines.prepare(server, signal);
+    const after = await advanceOrThrow(server, arrived);
+    pokeBoth(parts, server);
+    if (!move) return;
+    if (!after.move) await parts.migrations.end(move, move.outcome ?? 'completed');
+    for (const disk of pluggedDisksOf(after))
+      if (disk.storage === 'volume') await parts.attachments.complete(after, disk);
+    const detail = {
+      projectId: server.projectId,
+      name: server.name,
+      kind: move.kind,
+      from: move.source,
+      to: self,
+    };
+    parts.journal.append({
+      requestId: null,
+      actor: null,
+      action: 'server.move',
+      target: id,
+      outcome: 'done',
+      detail,
+    });
+  };
+
+  return {
+    async take(step, server, signal) {
+      if (step.part === 'hold') return false;
+      if (step.part === 'watch') return watch(server);
+      if (step.part === 'abort') await abort(parts, server, 'error', step.reason);
+      else await { leave, pull, arrive }[step.part](server, signal);
+      return true;
+    },
+  };
+};
