@@ -65,11 +65,15 @@ test.serial(
 );
 
 skipIf(test.serial, lacking('prometheus'))(
-  'metrics: promtool accepts them and the alert rules',
+  'metrics: promtool accepts them and the alert rules, and every alert can fire',
   async (t) => {
     const input = await scrape();
-    for (const args of [['metrics'], ['rules', rulesFile]]) {
-      const { status, stderr } = spawnSync('promtool', ['check', ...args], { input, encoding: 'utf8' });
+    for (const args of [
+      ['check', 'metrics'],
+      ['check', 'rules', rulesFile],
+      ['test', 'rules', 'test/cluster/alerts.yml'],
+    ]) {
+      const { status, stderr } = spawnSync('promtool', args, { input, encoding: 'utf8' });
       t.is(status, 0, stderr);
     }
   },

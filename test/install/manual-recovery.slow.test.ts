@@ -56,5 +56,10 @@ asRoot('manual: recover from a lost password, disk, data directory, host and maj
   await manual.check(['node1']);
   await manual.follow('hosts', 'Add a host');
   await manual.check(['node1', 'node4']);
+
+  // One of two is no majority either. This time the first host is the one that is lost.
+  await manual.destroy('node1');
+  await on('node4', 'shoal host remove --force node1; shoal health --wait; shoal admin reset-password');
+  await manual.check(['node4']);
   t.deepEqual([...left.keys()], [], 'every procedure of the page has run');
 });
