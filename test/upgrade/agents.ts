@@ -34,6 +34,8 @@ export const checkOutOldRelease = (t) => {
     cwd: current,
   });
   execFileSync('tar', ['-xf', archive], { cwd: tree });
+  // The old release runs on today's node_modules. This library is a development dependency for its sake alone.
+  import.meta.resolve('@libp2p/mdns');
   symlinkSync(join(current, 'node_modules'), join(tree, 'node_modules'));
   return tree;
 };
