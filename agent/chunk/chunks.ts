@@ -23,10 +23,11 @@ import { openKeepers } from './keepers.ts';
 import * as limits from './limits.ts';
 import { bufferPool } from './pacing/buffer-pool.ts';
 import { throttle } from './pacing/throttle.ts';
-import type { ContentStore, Judge } from './port.ts';
+import type { ContentStore, Judge, SingleChunks } from './port.ts';
 import { answerOver } from './replica/ask.ts';
 import { copyKind } from './replica/copy-kind.ts';
 import type { ChunkSettings } from './settings.ts';
+import { singleChunks } from './single-chunks.ts';
 import { fragmentShelf } from './stripe/files.ts';
 import { stripeKind } from './stripe/kind.ts';
 import { sumUpkeep, type Upkeep, upkeepOf } from './upkeep.ts';
@@ -57,6 +58,7 @@ interface ChunkStatus {
 
 export interface Chunks {
   readonly content: ContentStore;
+  readonly single: SingleChunks;
   status(): ChunkStatus;
   /** How far repair and scrub are. */
   upkeep(): Upkeep;
@@ -155,6 +157,7 @@ export const openChunks = async (
       codes: () => wideEnough(ring),
       rekeep: rekeep({ copies, stripes, throttle: rekeeping }),
     }),
+    single: singleChunks({ rpc, ring, copies, stripes }),
     status() {
       const look = async (): Promise<void> => {
         space.copies = await files.space();

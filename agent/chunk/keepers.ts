@@ -82,6 +82,7 @@ export interface Keepers {
   readonly tells: Pick<Tells, 'count'>;
   readonly repair: Repair;
   readonly scrub: Scrub;
+  collectNow(id: ChunkId): Promise<void>;
   /** Begins now what would come by itself; nothing happens while it runs. */
   run(what: 'repair' | 'scrub'): void;
   start(): void;
@@ -240,6 +241,7 @@ export const openKeepers = (
 
   return {
     ...{ put, get, references, debts, queue, tells, repair, scrub },
+    collectNow: collect.collectNow,
     run(what) {
       if (what === 'scrub' && !scrub.status().running) loops.scrub?.poke();
       if (what === 'scrub') return;

@@ -130,6 +130,21 @@ export interface ContentStore {
   retain(content: Content, user: string, claim?: Claim): Promise<void>;
 }
 
+/** Chunks that the caller cuts and names itself, kept as they are. The caller also remembers which it has to release. */
+export interface SingleChunks {
+  /** Durable when it resolves. `id` is the hash of the bytes, which must never change. Throws as `ContentStore.write`. */
+  put(id: ChunkId, bytes: Uint8Array, user: string, claim: Claim, signal: AbortSignal): Promise<void>;
+  /** Verified. Throws DAMAGED when no good copy is left. */
+  read(id: ChunkId, signal: AbortSignal): Promise<Uint8Array>;
+  /** Not verified. False if the part is not to be had, and `read` then says why. */
+  readPart(id: ChunkId, at: number, into: Uint8Array, signal: AbortSignal): Promise<boolean>;
+  /** Adds a user to a chunk, also of a content, that has one already. */
+  retain(chunk: Pick<Piece, 'id' | 'length' | 'isStripe'>, user: string, claim: Claim): Promise<void>;
+  release(chunk: Pick<Piece, 'id' | 'isStripe'>, user: string): Promise<void>;
+  /** Asks the owners to delete it now, without the grace period, if it has no user. Best effort. */
+  collect(id: ChunkId): void;
+}
+
 export const contentLength = (content: Content): number =>
   content.kind === 'inline'
     ? content.bytes.length

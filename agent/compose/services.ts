@@ -14,8 +14,10 @@ import { openObjects } from '../object/open-objects.ts';
 import { openPanel } from '../panel/serve.ts';
 import { verifySignature } from '../peer/host-key.ts';
 import { sub } from '../store/namespace.ts';
+import type { Disks } from '../volume/disk/port.ts';
 import type { Core } from './core.ts';
 import { openDataPlane } from './data-plane.ts';
+import { openVolumeDisks } from './disks.ts';
 import { portsOf } from './host-config.ts';
 import { profiles } from './profiles.ts';
 import { openS3Door } from './s3-door.ts';
@@ -25,6 +27,7 @@ export interface Services {
   readonly s3: Listener;
   readonly identity: Identity;
   readonly network: NetworkService;
+  readonly disks: Disks;
   readonly compute: Compute;
 }
 
@@ -36,6 +39,8 @@ export const openServices = async (core: Core): Promise<Services> => {
   const liveConfig = core.settings.track((current) => current);
   const profile = profiles[config.profile];
 
+  // First, because running guests wait for their disks.
+  const disks = await openVolumeDisks(core);
   const http = openHttp({ runtime }, { listen: `${config.address}:${portsOf(config).api}` });
   const signer = {
     hostId: peer.self,
@@ -97,5 +102,5 @@ export const openServices = async (core: Core): Promise<Services> => {
 
   const panel = openPanel();
   http.serveRaw('/', async ({ path, headers }) => panel(path, headers['if-none-match']));
-  return { http, s3, identity, network, compute };
+  return { http, s3, identity, network, disks, compute };
 };

@@ -46,6 +46,9 @@ const ListAnswer = Type.Object({ ids: Ids, more: Type.Boolean() });
 const UploadsRequest = Type.Object({ users: Type.Array(Type.String({ maxLength: 1024 }), { maxItems: 64 }) });
 const UploadsAnswer = Type.Object({ underWay: Type.Array(Type.Boolean()) });
 
+/** Their last user may have gone: the receiver deletes those that nobody refers to, without the grace period. */
+const CollectRequest = Type.Object({ ids: Ids });
+
 /** As `chunk.have` of whole copies, as `stripe.have` of the receiver's share of a stripe, and so on. */
 export const chunkMethods = {
   have: { request: HaveRequest, answer: HaveAnswer },
@@ -54,6 +57,7 @@ export const chunkMethods = {
   differ: { request: DifferRequest, answer: DifferAnswer },
   list: { request: ListRequest, answer: ListAnswer },
   uploads: { request: UploadsRequest, answer: UploadsAnswer },
+  collect: { request: CollectRequest, answer: Type.Null() },
 } as const;
 
 const validators = new WeakMap<TSchema, Validator>();

@@ -10,6 +10,7 @@
  * monotonic clock, is thrift: what is deleted and uploaded again soon need not be stored again.
  */
 import type { ChunkId } from '../../../proto/ids.ts';
+import { coalesce } from '../../base/coalesce.ts';
 import type { Log, Runtime } from '../../runtime/ports.ts';
 import type { ChunkFiles } from '../disk/chunk-files.ts';
 import { collectCandidatesMax } from '../limits.ts';
@@ -21,6 +22,8 @@ export interface Collector {
   walk(signal: AbortSignal): Promise<void>;
   /** Deletes the candidates whose grace is over. */
   sweep(signal: AbortSignal): Promise<void>;
+  /** Deletes the chunk at once if nobody refers to it. */
+  collectNow(id: ChunkId): Promise<void>;
 }
 
 export const collector = (
@@ -42,24 +45,34 @@ export const collector = (
   const candidates = new Map<ChunkId, number>();
   files.onPut((id) => void candidates.delete(id));
 
+  const removeIfUnused = async (id: ChunkId, sinceMs: number): Promise<void> => {
+    if (await references.any(id)) {
+      candidates.delete(id);
+      return;
+    }
+    // The very candidacy that was checked: a put in between ended it, even if a walk has begun a new one.
+    const removed = await files.remove(id, () => candidates.get(id) === sinceMs);
+    if (candidates.get(id) === sinceMs) candidates.delete(id);
+    if (removed) log.debug('an unused chunk was deleted', { chunk: id });
+  };
+
   const sweep = async (signal: AbortSignal): Promise<void> => {
     for (const [id, sinceMs] of candidates) {
       if (signal.aborted) return;
       if (runtime.clock.monotonicMs() - sinceMs < settings.graceMs) continue;
       await throttle.take(1, signal);
-      if (await references.any(id)) {
-        candidates.delete(id);
-        continue;
-      }
-      // The very candidacy that was checked: a put in between ended it, even if a walk has begun a new one.
-      const removed = await files.remove(id, () => candidates.get(id) === sinceMs);
-      if (candidates.get(id) === sinceMs) candidates.delete(id);
-      if (removed) log.debug('an unused chunk was deleted', { chunk: id });
+      await removeIfUnused(id, sinceMs);
     }
   };
 
   return {
     sweep,
+    // One at a time, or a call that still finds a reference would end the candidacy of a later one.
+    collectNow: coalesce((id: ChunkId) => {
+      const sinceMs = runtime.clock.monotonicMs();
+      candidates.set(id, sinceMs);
+      return removeIfUnused(id, sinceMs);
+    }),
     async walk(signal) {
       for await (const id of files.list()) {
         if (signal.aborted) return;

@@ -56,7 +56,7 @@ export interface Extent {
 export interface ExportRequest {
   readonly diskId: string;
   readonly writer: Writer;
-  /** A Unix socket of at most 107 bytes in an existing directory. The NBD export name is ignored. */
+  /** A Unix socket in an existing directory, with a file name of at most 80 bytes. The NBD export name is ignored. */
   readonly socketPath: string;
   /** The socket gets mode 0600 and this owner. Default: the agent's user. */
   readonly owner?: { readonly uid: number; readonly gid: number } | undefined;
@@ -70,7 +70,7 @@ export interface ExportRequest {
 /**
  * - `opening`: listening, with requests held until the disk is taken over, as after an agent restart.
  * - `stalled`: too few hosts answer. Requests wait, and none fails.
- * - `full`: the cluster has no room. Writes wait or fail with ENOSPC; it returns to `serving` when there is room.
+ * - `full`: the cluster has no room. Writes fail with ENOSPC. It returns to `serving` when there is room.
  * - `lost`: final. Another writer took the disk, or writes that were acknowledged but not flushed are gone. Kill the
  *   guest, then `release`, and `export` again to boot it afresh.
  */

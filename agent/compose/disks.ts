@@ -1,0 +1,56 @@
+/** Opens replicated disks on this host. Exports that guests are waiting for listen again when it resolves. */
+import { join } from 'node:path';
+import { fromBase64Url } from '../base/bytes.ts';
+import { sub } from '../store/namespace.ts';
+import { openCipher } from '../volume/disk/cipher.ts';
+import { openHosts } from '../volume/disk/hosts.ts';
+import { openChunkCache } from '../volume/disk/image/chunk-cache.ts';
+import { openLogFiles } from '../volume/disk/log/files.ts';
+import { listenOnSocket } from '../volume/disk/nbd/listen.ts';
+import { openDisks } from '../volume/disk/open-disks.ts';
+import type { Disks } from '../volume/disk/port.ts';
+import type { Core } from './core.ts';
+
+export const openVolumeDisks = async (core: Core): Promise<Disks> => {
+  const { runtime, directory, ring, members, peer, tables, chunks, formats } = core;
+  const { content } = chunks;
+  let layout = { version: -1, hosts: new Set<string>() };
+  const isInLayout = (host: string): boolean => {
+    if (layout.version !== ring.newest)
+      layout = { version: ring.newest, hosts: new Set(ring.describe().members.map(({ hostId }) => hostId)) };
+    return layout.hosts.has(host);
+  };
+  const hosts = openHosts({ ring, members, isInLayout, isOnRoster: peer.roster.has });
+  const logFiles = openLogFiles(runtime.clock, join(directory, 'disk-logs'));
+  const isEncrypted = (): boolean => core.settings.current().encryptAtRest ?? false;
+  const disks = await openDisks({
+    runtime,
+    tables,
+    content,
+    logFiles,
+    rpc: peer.rpc,
+    hosts: { ...hosts, leads: (key) => formats.level() >= 2 && hosts.leads(key) },
+    chunks: chunks.single,
+    keyValue: sub(core.keyValue, 'disks'),
+    cipher: openCipher(fromBase64Url(core.cluster.secret), runtime.chance, isEncrypted),
+    readImageChunk: await openChunkCache(
+      { content, hasRoom: () => chunks.status().freeBytes > 0 && logFiles.hasRoom() },
+      join(directory, 'disk-cache'),
+    ),
+    listen: listenOnSocket(runtime.log),
+  });
+  core.closing('disks', disks.stop);
+  core.addHealthCheck(disks.problems);
+  // A drained host counts as free only once the logs have left it too.
+  ring.addSyncer({
+    name: 'disk',
+    sync: (_version, signal) => disks.moveLogsFrom((host) => !isInLayout(host), signal),
+  });
+  return {
+    ...disks,
+    async create(disk) {
+      formats.require(2, 'create a replicated disk');
+      await disks.create(disk);
+    },
+  };
+};

@@ -1,0 +1,24 @@
+/** Small helpers for runs of blocks. */
+import { blockBytes } from './port.ts';
+
+export interface Run {
+  readonly block: number;
+  count: number;
+}
+
+export const asBuffer = (bytes: Uint8Array): Buffer =>
+  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+
+export const blocksOf = (bytes: Uint8Array, first: number, count = 1): Uint8Array =>
+  bytes.subarray(first * blockBytes, (first + count) * blockBytes);
+
+const zeroBlock = Buffer.alloc(blockBytes);
+export const isZeroBlock = (block: Uint8Array): boolean =>
+  block[0] === 0 && block[blockBytes - 1] === 0 && zeroBlock.equals(block);
+
+/** Adds a block to ascending runs. */
+export const extendRuns = (runs: Run[], block: number): void => {
+  const last = runs.at(-1);
+  if (last && last.block + last.count === block) last.count += 1;
+  else runs.push({ block, count: 1 });
+};

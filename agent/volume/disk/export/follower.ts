@@ -1,0 +1,43 @@
+/** A migration target's view of a disk that another host still writes. */
+import { ShoalError } from '../../../../proto/error.ts';
+import { blocksOf } from '../blocks.ts';
+import { recordBlocksMax } from '../limits.ts';
+import { recoverLog } from '../log/recover.ts';
+import type { Parts } from '../parts.ts';
+import { blockBytes } from '../port.ts';
+import { requireReady } from '../record.ts';
+
+const drainEveryMs = 1_000;
+
+/** Asks the writer, who alone knows the writes that are still in its log. */
+export const readThroughWriter = async (
+  parts: Parts,
+  diskId: string,
+  first: number,
+  into: Uint8Array,
+): Promise<void> => {
+  const record = requireReady(diskId, await parts.records.get(diskId));
+  if (!record.holder) return parts.store.read((await recoverLog(parts, record)).root, first, into);
+  for (let done = 0; done * blockBytes < into.length; done += recordBlocksMax) {
+    const part = blocksOf(into, done, recordBlocksMax);
+    const request = { diskId, offset: (first + done) * blockBytes, length: part.length };
+    const { bytes } = await parts.calls.ask(record.holder.hostId, 'read', request);
+    if (bytes.length !== part.length)
+      throw new ShoalError('DAMAGED', `The writer of disk ${diskId} sent a short read`);
+    part.set(bytes);
+  }
+};
+
+/** Keeps the writer's log short, so that the takeover has little to replay. */
+export const keepDrained = async (
+  { runtime, records, calls }: Parts,
+  diskId: string,
+  signal: AbortSignal,
+  isFollowing: () => boolean,
+): Promise<void> => {
+  while (!signal.aborted && isFollowing()) {
+    const holder = (await records.get(diskId).catch(() => undefined))?.holder;
+    if (holder) await calls.ask(holder.hostId, 'checkpoint', { diskId }).catch(() => {});
+    await runtime.timers.sleep(drainEveryMs, signal).catch(() => {});
+  }
+};

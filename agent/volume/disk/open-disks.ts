@@ -1,0 +1,118 @@
+/** Puts replicated disks together. The simulator passes its own files and sockets. */
+import { toHex } from '../../base/bytes.ts';
+import { orAbort } from '../../base/or-abort.ts';
+import { gate } from '../../chunk/pacing/gate.ts';
+import type { ContentStore, SingleChunks } from '../../chunk/port.ts';
+import type { Rpc } from '../../peer/port.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import type { KeyValue } from '../../store/key-value.ts';
+import { sub } from '../../store/namespace.ts';
+import type { Tables } from '../../table/port.ts';
+import { openCalls } from './calls.ts';
+import { openCatalog } from './catalog.ts';
+import type { Cipher } from './cipher.ts';
+import { openExports } from './export/exports.ts';
+import type { ReadImageChunk } from './image/chunk-cache.ts';
+import { compactionsMax, type DiskSettings, defaultDiskSettings } from './limits.ts';
+import { openLogCopies, serveLogCopies } from './log/copies.ts';
+import type { LogFiles } from './log/files.ts';
+import type { Listen } from './nbd/port.ts';
+import { claimKind } from './pack/inventory.ts';
+import type { Hosts, Parts } from './parts.ts';
+import type { Disks } from './port.ts';
+import { startJanitor } from './reclaim/janitor.ts';
+import { openRecords } from './record.ts';
+import { openStore } from './store.ts';
+
+export interface DiskWorld {
+  readonly runtime: Runtime;
+  readonly rpc: Rpc;
+  readonly hosts: Hosts;
+  readonly tables: Tables;
+  readonly chunks: SingleChunks;
+  readonly content: Pick<ContentStore, 'judgeBy'>;
+  readonly keyValue: KeyValue;
+  readonly cipher: Cipher;
+  readonly logFiles: LogFiles;
+  readonly readImageChunk: ReadImageChunk;
+  readonly listen: Listen;
+}
+
+export interface OpenDisks extends Disks {
+  /** One sentence for each disk that needs an operator's attention. */
+  problems(): string[];
+  /** Resolves when no log of this host's disks has a copy on a host that matches. */
+  moveLogsFrom(matches: Hosts['isLeaving'], signal: AbortSignal): Promise<void>;
+  /** Guests keep running. Their exports resume at the next start. */
+  stop(): Promise<void>;
+}
+
+const storeIdOf = async ({ runtime, keyValue }: DiskWorld): Promise<string> => {
+  const [store, key] = [sub(keyValue, 'store'), Buffer.from('id')];
+  const known = store.get(key);
+  if (known) return toHex(known);
+  const id = runtime.chance.bytes(8);
+  await store.transact((writer) => writer.put(key, id));
+  return toHex(id);
+};
+
+export const openDisks = async (
+  world: DiskWorld,
+  settings: DiskSettings = defaultDiskSettings,
+): Promise<OpenDisks> => {
+  const { hosts, cipher, listen } = world;
+  const runtime = { ...world.runtime, log: world.runtime.log.with({ part: 'disk' }) };
+  const stop = new AbortController();
+  const records = openRecords(world.tables);
+  const parts: Parts = {
+    runtime,
+    settings,
+    hosts,
+    cipher,
+    records,
+    calls: openCalls(world.rpc),
+    store: openStore({ ...world, records }, stop.signal),
+    copies: openLogCopies(runtime, world.logFiles, await storeIdOf(world)),
+    compactions: gate(compactionsMax),
+    recoveries: gate(compactionsMax),
+    stopping: stop.signal,
+  };
+  serveLogCopies(parts.calls, parts.copies);
+  world.content.judgeBy(claimKind, parts.store.inventory.judge);
+  const {
+    writers,
+    stop: stopExports,
+    ...exports
+  } = await openExports(parts, {
+    store: sub(world.keyValue, 'exports'),
+    listen,
+    released: (diskId) => janitor.poke(diskId),
+  });
+  const logs = () => writers().map(({ log }) => log);
+  const janitor = startJanitor(parts, logs);
+
+  return {
+    ...openCatalog(parts, janitor.poke),
+    ...exports,
+    problems: () => [
+      ...exports
+        .exports()
+        .filter(({ state }) => state === 'stalled' || state === 'full')
+        .map(
+          ({ diskId, writer, state, reason }) =>
+            `disk ${diskId} of ${writer.id} is ${state === 'full' ? 'paused' : state}. ${reason}`,
+        ),
+      ...janitor.problems(),
+    ],
+    async moveLogsFrom(matches, signal) {
+      for (const log of logs())
+        if (log.segments.some(({ segment }) => segment.copies.slice(1).some(({ hostId }) => matches(hostId))))
+          await orAbort(log.checkpoint(true), signal);
+    },
+    async stop() {
+      await stopExports();
+      stop.abort();
+      await janitor.stop();
+    },
+  };
+};
