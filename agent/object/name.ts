@@ -86,12 +86,18 @@ const cutAnew = (params: Params): ObjectPath => {
   return { project: projectOf(account), container, object: rest.join('/') };
 };
 
+/**
+ * Percent-decoding as Swift does it: a `%` that begins no escape stands for itself. Throws URIError if the bytes are
+ * not UTF-8.
+ */
+export const unquote = (text: string): string => text.replace(/(%[\da-f]{2})+/gi, decodeURIComponent);
+
 /** `container/prefix` of an X-Object-Manifest header, percent-encoded. Throws BAD_REQUEST, PRECONDITION_FAILED. */
 export const parseManifest = (value: string): { readonly container: string; readonly prefix: string } => {
   const wish = 'X-Object-Manifest must be in the format container/prefix';
   let text: string;
   try {
-    text = decodeURIComponent(value);
+    text = unquote(value);
   } catch (cause) {
     throw new ShoalError('BAD_REQUEST', wish, { cause });
   }
@@ -105,7 +111,7 @@ export const parseCopyPath = (header: string, value: string): { container: strin
   const wish = `${header} header must be of the form <container name>/<object name>`;
   let text: string;
   try {
-    text = decodeURIComponent(value);
+    text = unquote(value);
   } catch (cause) {
     throw new ShoalError('PRECONDITION_FAILED', wish, { cause });
   }
@@ -118,7 +124,7 @@ export const parseCopyPath = (header: string, value: string): { container: strin
 export const parseContainerName = (value: string): string => {
   let text: string;
   try {
-    text = decodeURIComponent(value);
+    text = unquote(value);
   } catch (cause) {
     throw new ShoalError('BAD_REQUEST', `Cannot read ${JSON.stringify(value)} as a container's name`, {
       cause,

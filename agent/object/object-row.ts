@@ -57,6 +57,8 @@ export interface ObjectFacts {
   /** Content-Encoding, Content-Disposition and the like. */
   readonly kept: Metadata;
   readonly metadata: Metadata;
+  /** The metadata came in an S3 form, as text and not as a header's bytes. S3 returns it in RFC 2047 encoded words. */
+  readonly metadataIsText?: true | undefined;
   /** When it is gone, in seconds since 1970; null: never. */
   readonly deleteAtSeconds: number | null;
   /** S3: the account that wrote it, where the bucket is another's and lets it be. Absent: the bucket's. */

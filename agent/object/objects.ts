@@ -234,6 +234,7 @@ export const openObjectRows = (parts: ObjectParts) => {
             owner: _owner,
             grants: _grants,
             grantsAreAll: _areAll,
+            metadataIsText: _isText,
             storageClass: _class,
             ...bare
           } = source;

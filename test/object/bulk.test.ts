@@ -44,8 +44,8 @@ test('bulk delete: an empty list, a name that is none and a stranger are refused
   await call('PUT', '/c/o', { body: '1' });
   const empty = await call('POST', '?bulk-delete', { headers: json, body: '' });
   t.like(await empty.json(), { 'Response Status': '400 Bad Request', 'Number Deleted': 0 });
-  const bad = await call('POST', '?bulk-delete', { headers: json, body: '/c/%zz\n' });
-  t.like(await bad.json(), { Errors: [['/c/%zz', '412 Precondition Failed']] });
+  const bad = await call('POST', '?bulk-delete', { headers: json, body: '/c/%ff\n' });
+  t.like(await bad.json(), { Errors: [['/c/%ff', '412 Precondition Failed']] });
   const stranger = await call('POST', '?bulk-delete', { token: 'member:p2', headers: json, body: '/c/o\n' });
   t.like(await stranger.json(), { Errors: [['/c/o', '403 Forbidden']], 'Number Deleted': 0 });
   t.is((await call('POST', '?bulk-delete', { headers: { Accept: 'image/png' }, body: '/c/o' })).status, 406);
@@ -128,4 +128,15 @@ test('bulk upload: a bzip2 that swells without end is cut off', async (t) => {
   });
   const answer = await call('PUT', '/c?extract-archive=tar.bz2', { body: stdout, headers: json });
   t.like(await answer.json(), { 'Response Status': '400 Bad Request', 'Number Files Created': 0 });
+});
+
+test('names: a percent sign that begins no escape stands for itself, in paths, headers and bulk deletes', async (t) => {
+  const { call } = await serveObjects(t);
+  await call('PUT', '/c');
+  t.is((await call('PUT', '/c/20%%20off%', { body: '1' })).status, 201);
+  const copy = { headers: { Destination: '/c/5% of caf%C3%A9' } };
+  t.is((await call('COPY', '/c/20%25%20off%25', copy)).status, 201);
+  t.is(await (await call('GET', '/c')).text(), '20% off%\n5% of café\n');
+  const done = await call('POST', '?bulk-delete', { headers: json, body: 'c/20% off%\nc/5% of café\n' });
+  t.like(await done.json(), { 'Number Deleted': 2, 'Response Status': '200 OK' });
 });

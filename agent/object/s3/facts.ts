@@ -15,6 +15,7 @@ import type { ContainerRow } from '../records.ts';
 import { httpDate } from '../time.ts';
 import { shownVersionId } from '../version/versions.ts';
 import { aclAsked } from './acl-request.ts';
+import { encodeWords } from './encoded-words.ts';
 import { userMetadataBytesMax } from './limits.ts';
 import { s3Error } from './s3-error.ts';
 import type { Headers } from './sign/headers.ts';
@@ -82,9 +83,17 @@ export const factsOfCopy = (headers: Headers, source: ObjectRow): NewFacts => {
   if (!isDirective(tagDirective)) throw s3Error('InvalidArgument', 'Unknown tagging directive.');
   if (!isDirective(directive)) throw s3Error('InvalidArgument', 'Unknown metadata directive.');
   if (directive === 'REPLACE') return { ...factsOfPut(headers), ...tags };
-  const { contentType, metadata } = source;
+  const { contentType, metadata, metadataIsText } = source;
   const { [manifestHeader]: _swift, ...kept } = source.kept;
-  return { contentType, kept, metadata, deleteAtSeconds: null, ...aclAsked(headers), ...tags };
+  return {
+    contentType,
+    kept,
+    metadata,
+    ...(metadataIsText && { metadataIsText }),
+    deleteAtSeconds: null,
+    ...aclAsked(headers),
+    ...tags,
+  };
 };
 
 export const quoted = (etag: string): string => `"${etag}"`;
@@ -126,6 +135,9 @@ export const objectHeaders = (
   ...storageClassHeader(row),
   ...keptHeaderValues(row.kept),
   ...Object.fromEntries(
-    Object.entries(row.metadata).map(([name, value]) => [metadataPrefix + name, headerValue(value)]),
+    Object.entries(row.metadata).map(([name, value]) => [
+      metadataPrefix + name,
+      row.metadataIsText ? encodeWords(value) : headerValue(value),
+    ]),
   ),
 });

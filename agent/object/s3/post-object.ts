@@ -166,7 +166,12 @@ export const postObject = async (context: S3Context, ask: S3Ask): Promise<ApiAns
       source: body,
       checksum: () => checksum,
       wish: sealAsked(headers),
-      facts: { ...factsOfPut(headers), ...ownerFacts(asked, target), ...(tags && { tags }) },
+      facts: {
+        ...factsOfPut(headers),
+        metadataIsText: true,
+        ...ownerFacts(asked, target),
+        ...(tags && { tags }),
+      },
       storageClass: storageClassAsked(context, headers),
       signal: ask.signal,
       how: 'ObjectCreated:Post',

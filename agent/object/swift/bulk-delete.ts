@@ -5,7 +5,7 @@ import { linesOf } from '../body/lines.ts';
 import { removeContainer } from '../container/remove-container.ts';
 import { type Context, openContainer } from '../context.ts';
 import { bulkDeletesMax, bulkLineBytesMax } from '../limits.ts';
-import { checkPath, type ObjectPath, parsePath } from '../name.ts';
+import { checkPath, type ObjectPath, parsePath, unquote } from '../name.ts';
 import { removeObject } from '../write/remove-object.ts';
 import { type Ask, asked, record } from './ask.ts';
 import {
@@ -21,7 +21,7 @@ import {
 const pathOf = (account: string, line: string): ObjectPath => {
   let text: string;
   try {
-    text = decodeURIComponent(line);
+    text = unquote(line);
   } catch (cause) {
     throw new ShoalError('PRECONDITION_FAILED', 'Invalid File Name', { cause });
   }

@@ -60,7 +60,9 @@ test('post object: a page with a signed policy stores a file, with what its fiel
   const read = await call('GET', '/reef/forms/a.txt', { token: null });
   t.is(read.text, 'hello');
   t.is(read.headers.get('content-type'), 'text/plain');
-  t.is(Buffer.from(read.headers.get('x-amz-meta-colour') ?? '', 'latin1').toString(), 'blü');
+  t.is(read.headers.get('x-amz-meta-colour'), '=?UTF-8?B?YmzDvA==?=');
+  await call('PUT', '/reef/copy', { headers: { 'x-amz-copy-source': '/reef/forms/a.txt' } });
+  t.is((await call('HEAD', '/reef/copy')).headers.get('x-amz-meta-colour'), '=?UTF-8?B?YmzDvA==?=');
 });
 
 test('post object: forms that boto3 made are taken, in both versions', async (t) => {
