@@ -18,6 +18,7 @@ import { joinHost, readTokenFile } from './compose/join-host.ts';
 import { defaultAddress, isLoopback } from './compose/own-address.ts';
 import { runAgent } from './compose/run-agent.ts';
 import { checkConfigFile } from './compose/settings.ts';
+import { caFileOf } from './http/tls/cluster-certificate.ts';
 import type { LogLevel } from './runtime/system/log.ts';
 import { systemRuntime } from './runtime/system/runtime.ts';
 import { giveBackSpareHeap } from './runtime/system/spare-heap.ts';
@@ -80,6 +81,8 @@ const readToken = async (): Promise<string> => {
 
 const warn = (line: string): void => void process.stderr.write(`shoal: ${line}\n`);
 
+const caLine = (): string => `CA certificate for clients: ${caFileOf(directory())}`;
+
 const nextStep = (): string =>
   `Start the agent with \`systemctl start shoal\` or \`shoal agent --data ${directory()}\`.`;
 
@@ -99,7 +102,7 @@ const commands: Readonly<Record<string, () => Promise<void>>> = {
     const { host, credentials } = await initHost({ runtime: quiet }, { ...options(), address }, cluster);
     say(
       host,
-      `Created cluster ${cluster} with host ${host.name} at ${host.apiUrl}\nAdmin credentials: ${credentials}\n${nextStep()}`,
+      `Created cluster ${cluster} with host ${host.name} at ${host.httpsUrl}\nAdmin credentials: ${credentials}\n${caLine()}\n${nextStep()}`,
     );
   },
   async join() {
@@ -110,7 +113,7 @@ const commands: Readonly<Record<string, () => Promise<void>>> = {
     };
     await createDirectory();
     const host = await joinHost({ runtime: quiet }, token, { ...options(), seeds, bootstrap, wait, onRetry });
-    say(host, `Joined the cluster as host ${host.name} at ${host.apiUrl}\n${nextStep()}`);
+    say(host, `Joined the cluster as host ${host.name} at ${host.httpsUrl}\n${caLine()}\n${nextStep()}`);
   },
   async doctor() {
     const { runDoctor } = await import('./compose/doctor/doctor.ts');

@@ -6,8 +6,9 @@ import { explainQuorum } from '../cluster/quorum-advice.ts';
 import { recorder } from '../cluster/recorder.ts';
 import type { AdminAccess } from '../identity/admin-access.ts';
 import type { Core } from './core.ts';
-import { cloudsYaml, newPassword, writeCredentials } from './credentials.ts';
-import { apiUrlOf } from './host.ts';
+import { type CloudAddress, cloudsYaml, newPassword, writeCredentials } from './credentials.ts';
+import { otherEndpoints } from './frontend.ts';
+import { cloudOf } from './host.ts';
 
 /** People run this by hand. */
 const resetsWaitingMax = 8;
@@ -15,6 +16,14 @@ const resetsWaitingMax = 8;
 export const serveAdminCredentials = (core: Core, socket: AdminSocket, access: AdminAccess): void => {
   const { config, directory } = core;
   const { record } = recorder(core.journal);
+  const cloud = (): CloudAddress => {
+    const { publicUrl } = core.settings.current();
+    return {
+      ...cloudOf(directory, config),
+      ...(publicUrl && { apiUrl: new URL(publicUrl).origin }),
+      otherUrls: otherEndpoints(core, true).map(({ url }) => url),
+    };
+  };
   // One at a time, so that the file holds the password that was set last.
   const resets = serial('password reset', resetsWaitingMax);
 
@@ -23,7 +32,7 @@ export const serveAdminCredentials = (core: Core, socket: AdminSocket, access: A
       const { password = newPassword() } = request.body;
       await access.resetPassword(password).catch(explainQuorum('reset the password'));
       record(request, { action: 'admin.reset-password', target: 'admin' });
-      const file = await writeCredentials(directory, apiUrlOf(config), config.region, password);
+      const file = await writeCredentials(directory, cloud(), password);
       return { body: { password, file } };
     }),
   );
@@ -33,7 +42,7 @@ export const serveAdminCredentials = (core: Core, socket: AdminSocket, access: A
       .createCredential(`shoal admin clouds-yaml on ${config.name}`)
       .catch(explainQuorum('create credentials'));
     record(request, { action: 'application_credential.create', target: credential.id });
-    const text = await cloudsYaml(apiUrlOf(config), config.region, credential);
+    const text = await cloudsYaml(cloud(), credential);
     return { body: { credentialId: credential.id, cloudsYaml: text } };
   });
 };

@@ -29,12 +29,25 @@ const authOf = (login: Login): Record<string, string> =>
       }
     : { application_credential_id: login.id, application_credential_secret: login.secret };
 
-export const cloudsYaml = async (apiUrl: string, region: string, login: Login): Promise<string> => {
+export interface CloudAddress {
+  readonly apiUrl: string;
+  readonly region: string;
+  readonly caFile: string;
+  /** API addresses that the `shoal` command tries when `apiUrl` does not answer. */
+  readonly otherUrls?: readonly string[];
+}
+
+export const cloudsYaml = async (
+  { apiUrl, region, caFile, otherUrls = [] }: CloudAddress,
+  login: Login,
+): Promise<string> => {
   const shoal = {
     ...('secret' in login && { auth_type: 'v3applicationcredential' }),
     auth: { auth_url: `${apiUrl}/identity/v3`, ...authOf(login) },
     region_name: region,
     identity_api_version: '3',
+    cacert: caFile,
+    ...(otherUrls.length > 0 && { shoal_hosts: otherUrls }),
   };
   const { stringify } = await import('yaml');
   // Python's clients read YAML 1.1, where a password such as `yes` needs quotes.
@@ -43,11 +56,10 @@ export const cloudsYaml = async (apiUrl: string, region: string, login: Login): 
 
 export const writeCredentials = async (
   directory: string,
-  apiUrl: string,
-  region: string,
+  cloud: CloudAddress,
   password = newPassword(),
 ): Promise<string> => {
-  await writeFileAtomic(fileOf(directory), await cloudsYaml(apiUrl, region, { password }), { mode: 0o600 });
+  await writeFileAtomic(fileOf(directory), await cloudsYaml(cloud, { password }), { mode: 0o600 });
   return fileOf(directory);
 };
 

@@ -2,11 +2,13 @@
 import { join } from 'node:path';
 import { ShoalError } from '../../proto/error.ts';
 import { openHypervisor } from '../compute/hypervisor/registry.ts';
+import { caFileOf, issueCertificate, writeCertificate } from '../http/tls/cluster-certificate.ts';
 import { openKernel } from '../network/fabric/system/kernel.ts';
 import { createCluster, readClusterFile } from '../peer/cluster-file.ts';
 import { openHostKey } from '../peer/host-key.ts';
 import type { Runtime } from '../runtime/ports.ts';
-import { writeCredentials } from './credentials.ts';
+import { certificateNames } from './certificate-names.ts';
+import { type CloudAddress, writeCredentials } from './credentials.ts';
 import { lockHolder } from './data-lock.ts';
 import {
   type HostConfig,
@@ -20,22 +22,46 @@ import {
 export interface ClusterHost {
   readonly hostId: string;
   readonly name: string;
+  /** Plain HTTP. */
   readonly apiUrl: string;
+  readonly httpsUrl: string;
 }
 
-type Listening = Pick<HostConfig, 'address' | 'port'>;
+type Listening = Pick<HostConfig, 'address' | 'port' | 'allowHttp'>;
 
-const urlOf = (config: Listening, listener: 'api' | 's3'): string => {
+const urlOf = (config: Listening, listener: 'api' | 's3', isSecure = config.allowHttp === false): string => {
   const host = config.address.includes(':') ? `[${config.address}]` : config.address;
-  return `http://${host}:${portsOf(config)[listener]}`;
+  return `${isSecure ? 'https' : 'http'}://${host}:${portsOf(config)[listener]}`;
 };
+/** Plain HTTP until that is turned off, for programs that use these addresses and know nothing of the CA. */
 export const apiUrlOf = (config: Listening): string => urlOf(config, 'api');
 export const s3UrlOf = (config: Listening): string => urlOf(config, 's3');
+const httpsUrlOf = (config: Listening): string => urlOf(config, 'api', true);
+
+/** What a clouds.yaml says of this host. */
+export const cloudOf = (directory: string, config: HostConfig): CloudAddress => ({
+  apiUrl: httpsUrlOf(config),
+  region: config.region,
+  caFile: caFileOf(directory),
+});
+
+/** For `init` and `join`, so that `ca.pem` exists before the agent first starts. */
+export const createCertificate = async (
+  { clock }: Runtime,
+  directory: string,
+  secret: string,
+  config: HostConfig,
+): Promise<void> =>
+  writeCertificate(
+    directory,
+    await issueCertificate({ secret, names: certificateNames(config) }, clock.wallMs()),
+  );
 
 export const describeHost = (config: HostConfig): ClusterHost => ({
   hostId: config.hostId,
   name: config.name,
   apiUrl: apiUrlOf(config),
+  httpsUrl: httpsUrlOf(config),
 });
 
 /** Throws CONFLICT when the directory belongs to a cluster, BAD_REQUEST on options that make no sense. */
@@ -47,11 +73,12 @@ export const initHost = async (
   const planned = planConfig(options);
   // An init that was killed half-way has its cluster but no config yet: it is finished, not refused.
   const begun = hasConfig(options.data) ? undefined : await readClusterFile(options.data);
-  const { hostId } = begun
-    ? await openHostKey(options.data)
+  const { hostId, cluster } = begun
+    ? { hostId: (await openHostKey(options.data)).hostId, cluster: begun }
     : await createCluster(world, { directory: options.data, name: clusterName, hostName: planned.name });
   const config = { ...planned, hostId };
-  const credentials = await writeCredentials(options.data, apiUrlOf(config), config.region);
+  await createCertificate(world.runtime, options.data, cluster.secret, config);
+  const credentials = await writeCredentials(options.data, cloudOf(options.data, config));
   await writeConfig(options.data, config);
   return { host: describeHost(config), credentials };
 };

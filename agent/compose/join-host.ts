@@ -10,7 +10,7 @@ import { parseJoinSeed } from '../peer/join/join-search.ts';
 import { inviteCharsMax } from '../peer/limits.ts';
 import { readRoster } from '../peer/roster/roster-file.ts';
 import type { Runtime } from '../runtime/ports.ts';
-import { type ClusterHost, describeHost } from './host.ts';
+import { type ClusterHost, createCertificate, describeHost } from './host.ts';
 import {
   type HostConfig,
   type HostOptions,
@@ -104,6 +104,7 @@ export const joinHost = async (
   const config = hasConfig(directory)
     ? { ...updatedConfig(readConfig(directory), planned, options), hostId }
     : await newConfig();
+  await createCertificate(world.runtime, directory, cluster.secret, config);
   await writeConfig(directory, { ...config, ...(bootstrap.length > 0 && { bootstrap: [...bootstrap] }) });
   return describeHost(config);
 };

@@ -1,4 +1,5 @@
 /** S3's listener, with the three ways in which its callers show a key: a signed request, a signed form, a wish for a temporary key. */
+import type { Frontend } from '../http/frontend.ts';
 import type { Listener } from '../http/listener.ts';
 import type { AccessLog } from '../object/access-log/open-access-log.ts';
 import type { Context } from '../object/context.ts';
@@ -12,12 +13,13 @@ import { type HostConfig, portsOf } from './host-config.ts';
 interface S3DoorParts {
   readonly objects: Context;
   readonly accessLog: AccessLog;
+  readonly frontend: Frontend;
   readonly secretOf: Parameters<typeof openSessions>[0]['secretOf'];
 }
 
 /** It does not listen yet. `sealSecret` is the cluster's, so that any host takes the temporary keys of any other. */
 export const openS3Door = (
-  { objects, accessLog, secretOf }: S3DoorParts,
+  { objects, accessLog, frontend, secretOf }: S3DoorParts,
   config: HostConfig,
   sealSecret: Uint8Array,
 ): Listener => {
@@ -30,6 +32,7 @@ export const openS3Door = (
     { signIn: openSignIn(keys), signForm: openSignForm(keys), accessLog, sts },
     {
       listen: `${config.address}:${portsOf(config).s3}`,
+      frontend,
       get domains() {
         return config.s3Domains ?? [];
       },

@@ -11,13 +11,13 @@ import { serveNetworkApi } from '../network/api/serve.ts';
 import { type NetworkService, openNetwork } from '../network/open-network.ts';
 import { openAccessLog } from '../object/access-log/open-access-log.ts';
 import { openObjects } from '../object/open-objects.ts';
-import { openPanel } from '../panel/serve.ts';
 import { verifySignature } from '../peer/host-key.ts';
 import { sub } from '../store/namespace.ts';
 import type { Disks } from '../volume/disk/port.ts';
 import type { Core } from './core.ts';
 import { openDataPlane } from './data-plane.ts';
 import { openVolumeDisks } from './disks.ts';
+import { openFrontends } from './frontend.ts';
 import { portsOf } from './host-config.ts';
 import { profiles } from './profiles.ts';
 import { openS3Door } from './s3-door.ts';
@@ -41,7 +41,11 @@ export const openServices = async (core: Core): Promise<Services> => {
 
   // First, because running guests wait for their disks.
   const disks = await openVolumeDisks(core);
-  const http = openHttp({ runtime }, { listen: `${config.address}:${portsOf(config).api}` });
+  const frontends = await openFrontends(core);
+  const http = openHttp(
+    { runtime },
+    { listen: `${config.address}:${portsOf(config).api}`, frontend: frontends.api },
+  );
   const signer = {
     hostId: peer.self,
     sign: key.sign,
@@ -71,7 +75,11 @@ export const openServices = async (core: Core): Promise<Services> => {
     ...profile.accessLog,
   });
   closing('access log', () => accessLog.stop());
-  const s3 = openS3Door({ objects, accessLog, secretOf: identity.ec2Secret }, liveConfig, sealSecret);
+  const s3 = openS3Door(
+    { objects, accessLog, frontend: frontends.s3, secretOf: identity.ec2Secret },
+    liveConfig,
+    sealSecret,
+  );
   const images = openImages({ runtime, tables, content, journal, http }, liveConfig);
   const network = openNetwork({ runtime, tables, gossip, members, formats });
   closing('network', () => network.stop());
@@ -100,7 +108,6 @@ export const openServices = async (core: Core): Promise<Services> => {
   core.addHealthCheck(compute.findings);
   core.serverDisks.promisedBytes = compute.promisedBytes;
 
-  const panel = openPanel();
-  http.serveRaw('/', async ({ path, headers }) => panel(path, headers['if-none-match']));
+  frontends.serve(http);
   return { http, s3, identity, network, disks, compute };
 };

@@ -6,10 +6,11 @@
  * container, too long) never sends its body.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { Socket } from 'node:net';
 import { ShoalError } from '../../proto/error.ts';
 import { noteGarbage } from '../base/young-garbage.ts';
 import type { Clock, Timers } from '../runtime/ports.ts';
-import { bodyIdleMs, drainBytesMax, jsonBodyTimeoutMs, jsonDepthMax } from './limits.ts';
+import { bodyIdleMs, drainMs, jsonBodyTimeoutMs, jsonDepthMax } from './limits.ts';
 
 export interface Body {
   /** Once. At most `totalMs` for the whole of it; without, only the pauses are bounded. */
@@ -84,14 +85,33 @@ export class RequestBody implements Body {
   }
 }
 
-/** Reads on, up to a bound, after the answer was given. */
-export const drainBody = (raw: IncomingMessage): void => {
-  let left = drainBytesMax;
-  raw.on('data', (piece: Buffer) => {
-    left -= piece.length;
-    if (left < 0) raw.socket.destroy();
-  });
-  raw.on('error', () => raw.socket.destroy());
+/**
+ * Call it before the answer is sent. Node closes a connection that is not kept alive right after the answer, and a
+ * client that is still sending then gets a reset. This closes only our half until the body has ended (RFC 9112, 9.6).
+ */
+export const closeAfterBody = (raw: IncomingMessage): void => {
+  const { socket } = raw;
+  socket.destroySoon = () => {
+    const close = (): void => Socket.prototype.destroySoon.call(socket);
+    socket.end();
+    if (raw.complete) close();
+    else raw.once('end', close);
+  };
+};
+
+/** Throws away the rest of a body after the answer was given, for at most `drainMs`. */
+export const drainBody = (timers: Timers, raw: IncomingMessage): void => {
+  const { socket } = raw;
+  if (!raw.complete && !socket.destroyed) {
+    const cancel = timers.after(drainMs, () => socket.destroy());
+    socket.once('close', cancel);
+    raw.once('end', () => {
+      cancel();
+      socket.off('close', cancel);
+    });
+  }
+  raw.on('data', noteGarbage);
+  raw.on('error', () => socket.destroy());
   raw.resume();
 };
 

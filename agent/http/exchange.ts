@@ -12,10 +12,14 @@ import { type ApiName, apiPrefix } from '../../proto/rest/route.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { type OpenAnswer, openAnswer, sendAnswer } from './answer.ts';
 import { type Answered, answers } from './answers.ts';
-import { type Body, drainBody, RequestBody } from './body.ts';
+import { type Arrival, arrivalOf, originOf } from './arrival.ts';
+import { type Body, closeAfterBody, drainBody, RequestBody } from './body.ts';
+import { allowPanel, isPreflight, panelPreflight, sandbox } from './browser-headers.ts';
+import type { Frontend } from './frontend.ts';
 import { Head } from './head.ts';
 import { retryAfterSeconds } from './limits.ts';
 import type { ApiAnswer, Authenticate, ErrorShape } from './port.ts';
+import { sitePrefixOf } from './site-host.ts';
 
 export interface Exchange {
   readonly raw: IncomingMessage;
@@ -26,6 +30,9 @@ export interface Exchange {
   readonly query: URLSearchParams;
   readonly params: Readonly<Record<string, string>>;
   readonly origin: string;
+  readonly arrival: Arrival;
+  /** What the host name of a static site added to the path, or ''. */
+  readonly sitePrefix: string;
   readonly body: Body;
   readonly signal: AbortSignal;
 }
@@ -36,6 +43,7 @@ export type StandardHeaders = (api: ApiName | null, requestId: RequestId) => Rec
 
 export interface Desk {
   readonly runtime: Runtime;
+  readonly frontend: Frontend;
   /** Null outside the APIs. */
   readonly shapeOf: (api: ApiName | null) => ErrorShape;
   readonly authenticate: () => Authenticate | undefined;
@@ -46,22 +54,6 @@ export interface Desk {
   /** What metrics call the requests outside the APIs. Default `other`. */
   readonly name?: string;
 }
-
-const hostPattern = /^[\w.-]+(:\d{1,5})?$|^\[[\da-fA-F:.]+\](:\d{1,5})?$/;
-
-/** Links are built on it, so a Host header that is no host is refused. HTTP/1.0 without one gets the address it reached. */
-const originOf = (raw: IncomingMessage): string => {
-  const host = raw.headers.host;
-  if (host === undefined && raw.httpVersion === '1.1')
-    throw new ShoalError('BAD_REQUEST', 'Cannot take a request of HTTP/1.1 without a Host header');
-  if (!host) return `http://${raw.socket.localAddress}:${raw.socket.localPort}`;
-  if (!hostPattern.test(host))
-    throw new ShoalError(
-      'BAD_REQUEST',
-      `Cannot take the Host header ${JSON.stringify(host)}: send host:port`,
-    );
-  return `http://${host}`;
-};
 
 /** What is no UTF-8 would be another query than was asked. Throws BAD_REQUEST. */
 const queryOf = (text: string): URLSearchParams => {
@@ -89,11 +81,14 @@ class OpenExchange implements Exchange {
   readonly requestId: RequestId;
   readonly path: string;
   readonly body: Body;
+  readonly arrival: Arrival;
+  readonly sitePrefix: string;
+  private readonly publicUrl: string | undefined;
   private asked: URLSearchParams | undefined;
   private controller: AbortController | undefined;
 
   constructor(
-    { runtime }: Desk,
+    { runtime, frontend }: Desk,
     api: ApiName | null,
     raw: IncomingMessage,
     reply: ServerResponse,
@@ -102,6 +97,10 @@ class OpenExchange implements Exchange {
     this.raw = raw;
     this.reply = reply;
     this.params = params;
+    const settings = frontend.settings();
+    this.arrival = arrivalOf(raw, settings);
+    this.sitePrefix = sitePrefixOf(raw, settings.siteDomain);
+    this.publicUrl = this.sitePrefix === '' ? settings.publicUrl?.replace(/\/$/, '') : undefined;
     this.requestId = api === 'object' ? newTransactionId(runtime.clock.wallMs()) : newRequestId();
     const url = raw.url ?? '/';
     const mark = url.indexOf('?');
@@ -116,7 +115,7 @@ class OpenExchange implements Exchange {
   }
 
   get origin(): string {
-    return originOf(this.raw);
+    return this.publicUrl ?? originOf(this.raw, this.arrival);
   }
 
   /** Made when someone asks: most requests end without. */
@@ -179,10 +178,15 @@ const fail = (desk: Desk, api: ApiName | null, exchange: Exchange, thrown: unkno
 
 /** Makes the function that a listener calls for one route (or for all that none has). */
 export const exchanger = (desk: Desk) => {
-  const { requestsMax, standardHeaders = openstackHeaders } = desk;
+  const { requestsMax, frontend, standardHeaders = openstackHeaders } = desk;
   let inFlight = 0;
 
-  const admit = (): void => {
+  const admit = ({ raw, arrival, path }: Exchange): void => {
+    if (!arrival.isSecure && frontend.settings().allowHttp === false && !frontend.plainPaths?.includes(path))
+      throw new ShoalError(
+        'FORBIDDEN',
+        `Plain HTTP is turned off. Use ${originOf(raw, { ...arrival, isSecure: true })}`,
+      );
     if (inFlight > requestsMax)
       throw new ShoalError('BUSY', `Cannot take the request: ${requestsMax} are in work, try again`, {
         details: { requestsMax },
@@ -193,14 +197,21 @@ export const exchanger = (desk: Desk) => {
     const { raw, reply, body } = exchange;
     const isHead = raw.method === 'HEAD';
     const standard = standardHeaders(api, exchange.requestId);
-    const prepare = (answer: ApiAnswer, status: number) =>
-      openAnswer(answer.body, status, new Head().setAll(standard).setAll(answer.headers), isHead);
     const startMs = desk.runtime.clock.monotonicMs();
+    const { origin } = raw.headers;
+    const isFromPanel = origin !== undefined && frontend.isPanelOrigin?.(origin);
+    const prepare = (answer: ApiAnswer, status: number) => {
+      const head = new Head().setAll(standard).setAll(answer.headers);
+      if (api !== null && exchange.sitePrefix === '') sandbox(head);
+      if (isFromPanel) allowPanel(head, origin);
+      return openAnswer(answer.body, status, head, isHead);
+    };
     let ready: OpenAnswer;
     let error: ErrorCode | undefined;
     try {
-      admit();
-      const { answer, status } = await work(exchange);
+      admit(exchange);
+      const { answer, status } =
+        isFromPanel && isPreflight(raw) ? { answer: panelPreflight, status: 204 } : await work(exchange);
       ready = await prepare(answer, answer.status ?? status);
     } catch (thrown) {
       error = asShoalError(thrown).code;
@@ -217,8 +228,9 @@ export const exchanger = (desk: Desk) => {
     // A client that was not told to go on may send its body or not: the connection cannot be used again.
     if (body.expecting) ready.head.set('Connection', 'close');
     const { unread } = body;
+    if (unread) closeAfterBody(raw);
     await sendAnswer(raw, reply, ready);
-    if (unread) drainBody(raw);
+    if (unread) drainBody(desk.runtime.timers, raw);
   };
 
   return (api: ApiName | null, work: Work) =>

@@ -4,6 +4,8 @@ import type { Duplex } from 'node:stream';
 import { createServer, STATUS_CODES } from '../base/node-http.ts';
 import { turn } from '../base/turn.ts';
 import type { Timers } from '../runtime/ports.ts';
+import { arrivalOf } from './arrival.ts';
+import { type Frontend, plainFrontend } from './frontend.ts';
 import {
   connectionsMax,
   headerBytesMax,
@@ -14,6 +16,7 @@ import {
 } from './limits.ts';
 import { type Bound, boundUrl, type ListenAddress } from './listen-address.ts';
 import type { UpgradeHandler } from './port.ts';
+import { acceptTls } from './tls/accept.ts';
 import { openUpgrades } from './upgrade.ts';
 
 /** What is no request: nothing that could be read, a head that is too large, or one that does not come to its end. */
@@ -50,6 +53,8 @@ const refuseUnreadable = (
   error: Error & { readonly code?: string },
   socket: Duplex,
 ): void => {
+  // The body behind a refused head is thrown away, until the head's timeout: a reset would lose the refusal.
+  if (error.code === 'HPE_HEADER_OVERFLOW' && socket.writableEnded) return;
   const reply = pending.get(socket);
   // One whose own body is broken is not waited for: it never ends.
   if (reply?.req.complete && !reply.writableEnded && error.code !== 'ECONNRESET') {
@@ -70,7 +75,7 @@ export interface HttpServer {
 }
 
 export const httpServer = (
-  { timers }: { readonly timers: Timers },
+  { timers, frontend = plainFrontend }: { readonly timers: Timers; readonly frontend?: Frontend },
   serve: (raw: IncomingMessage, reply: ServerResponse) => void,
   refuse: RefuseUnreadable,
 ): HttpServer => {
@@ -87,6 +92,10 @@ export const httpServer = (
     turn.requests(() => serve(raw, reply));
   };
   const upgrades = openUpgrades();
+  const mayUpgrade = (raw: IncomingMessage): boolean => {
+    const settings = frontend.settings();
+    return upgrades.accepts(raw) && (settings.allowHttp !== false || arrivalOf(raw, settings).isSecure);
+  };
   const server = createServer(
     {
       maxHeaderSize: headerBytesMax,
@@ -97,10 +106,11 @@ export const httpServer = (
       requireHostHeader: false,
       // The whole of an upload may take hours: its pauses are bounded where its body is read.
       requestTimeout: 0,
-      shouldUpgradeCallback: upgrades.accepts,
+      shouldUpgradeCallback: mayUpgrade,
     },
     take,
   );
+  const closeOpening = frontend.certificates && acceptTls(server, frontend.certificates);
   server.maxConnections = connectionsMax;
   server.setTimeout(socketIdleMs);
   server.on('clientError', (error, socket) => refuseUnreadable(pending, refuse, error, socket));
@@ -125,6 +135,7 @@ export const httpServer = (
       }),
     async stop() {
       upgrades.closeAll();
+      closeOpening?.();
       const cancel = timers.after(stopGraceMs, () => server.closeAllConnections());
       await new Promise<void>((resolve) => {
         server.close(() => resolve());

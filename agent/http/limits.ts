@@ -1,5 +1,5 @@
 /** Every bound of the HTTP listener. */
-import { KiB, MiB, minuteMs, secondMs } from '../../proto/units.ts';
+import { dayMs, KiB, MiB, minuteMs, secondMs } from '../../proto/units.ts';
 
 /**
  * Request line and all headers. An object name may have 1 KiB, tripled by percent-encoding; Swift metadata has
@@ -35,10 +35,10 @@ export const requestsMax = 1024;
 export const connectionsMax = 10 * requestsMax;
 
 /**
- * What is still read and thrown away of a body after it was refused, so that the client gets to see why: closing
- * at once would reset the connection under its writes. Beyond this it is cut off.
+ * How long the rest of a refused body is read and thrown away. Many clients read no answer until they have sent all,
+ * and would see a reset in place of the reason. At 1 Gbit/s this is enough for 100 GiB.
  */
-export const drainBytesMax = 8 * MiB;
+export const drainMs = 15 * minuteMs;
 
 /** How long `stop` waits for requests in flight before it cuts them off. */
 export const stopGraceMs = 5 * secondMs;
@@ -48,3 +48,27 @@ export const retryAfterSeconds = 1;
 
 /** Values of a JSON body in which a fault is looked for, with its place: some 50 ms. Real bodies have hundreds. */
 export const faultValuesMax = 50_000;
+
+/** Lifetime of a host's certificate from the cluster's CA. */
+export const certificateLifeMs = 90 * dayMs;
+
+/** A host renews its certificate when this much of the lifetime is left. */
+export const certificateRenewMs = 30 * dayMs;
+
+/** A new certificate is valid from this long ago, for clients whose clock is behind. */
+export const certificateBackdateMs = dayMs;
+
+/** Health warns this long before the operator's own certificate expires. */
+export const certificateWarnMs = 7 * dayMs;
+
+/** How often the operator's certificate files are read again. */
+export const certificateCheckMs = 5 * secondMs;
+
+/** A certificate with its chain has a few KiB. */
+export const certificateFileBytesMax = MiB;
+
+/** Issuing a certificate takes under a second on an idle host. */
+export const issueTimeoutMs = 2 * minuteMs;
+
+/** Other hosts that a client is told of. One that answers is enough. */
+export const endpointsMax = 8;

@@ -4,6 +4,7 @@
  */
 import type { Runtime } from '../runtime/ports.ts';
 import { exchanger, type StandardHeaders, type Work } from './exchange.ts';
+import { type Frontend, plainFrontend } from './frontend.ts';
 import { httpServer, type RefuseUnreadable } from './http-server.ts';
 import { requestsMax } from './limits.ts';
 import { type Bound, parseListen } from './listen-address.ts';
@@ -21,6 +22,7 @@ export const openListener = (
   { runtime }: { readonly runtime: Runtime },
   settings: {
     readonly listen: string;
+    readonly frontend?: Frontend | undefined;
     readonly part: string;
     readonly work: Work;
     readonly shape: ErrorShape;
@@ -29,9 +31,11 @@ export const openListener = (
   },
 ): Listener => {
   const address = parseListen(settings.listen);
+  const { frontend = plainFrontend } = settings;
   const log = runtime.log.with({ part: settings.part });
   const exchange = exchanger({
     runtime: { ...runtime, log },
+    frontend,
     shapeOf: () => settings.shape,
     authenticate: () => undefined,
     name: settings.part,
@@ -39,7 +43,11 @@ export const openListener = (
     standardHeaders: settings.standardHeaders,
   });
   const serve = exchange(null, settings.work);
-  const server = httpServer(runtime, (raw, reply) => void serve(raw, reply, {}), settings.refuseUnreadable);
+  const server = httpServer(
+    { timers: runtime.timers, frontend },
+    (raw, reply) => void serve(raw, reply, {}),
+    settings.refuseUnreadable,
+  );
 
   return {
     async start() {

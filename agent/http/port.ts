@@ -75,11 +75,15 @@ export interface ApiRequest<R extends Route = Route> {
   readonly route: R;
   readonly requestId: RequestId;
   readonly method: string;
-  /** Scheme, host and port that the client used: catalog and self links are built on it. */
+  /** The public URL, else the scheme, host and port that the client used: catalog and self links are built on it. */
   readonly origin: string;
+  /** Did the client use TLS, to this host or to a trusted proxy? The origin does not tell. */
+  readonly isSecure: boolean;
+  /** The start of `path` that the host name of a static site stands for, or ''. */
+  readonly sitePrefix: string;
   /** Before the question mark, as it came: with its escapes, and the slash at its end if there is one. */
   readonly path: string;
-  /** Of the connection: a proxy's where one stands between. */
+  /** The client's, or that of a proxy that is not trusted. */
   readonly remoteAddress: string;
   /** Decoded. A bad percent-encoding was refused before. */
   readonly params: Readonly<Record<string, string>>;

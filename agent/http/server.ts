@@ -9,16 +9,19 @@
  * For that the router's own `ignoreTrailingSlash` stays off (it would cut `dir/`); every path without a wildcard is
  * registered in both forms instead, unless its route says that it is exact.
  */
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import findMyWay from 'find-my-way';
 import { ShoalError } from '../../proto/error.ts';
 import { type ApiName, apiPrefix, type Method, prefixesOf, type Route } from '../../proto/rest/route.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { type Desk, exchanger, type Work } from './exchange.ts';
+import { type Frontend, plainFrontend } from './frontend.ts';
 import { httpServer } from './http-server.ts';
 import { headerBytesMax, requestsMax } from './limits.ts';
 import { parseListen } from './listen-address.ts';
 import type { Authenticate, ErrorShape, Handler, Http, RawHandler } from './port.ts';
 import { clusterShape, defaultShapes, refuseInJson } from './shape.ts';
+import { sitePrefixOf } from './site-host.ts';
 import { rawWork, routeWork } from './work.ts';
 
 const methods: readonly Method[] = ['GET', 'HEAD', 'PUT', 'POST', 'PATCH', 'DELETE', 'COPY', 'OPTIONS'];
@@ -79,14 +82,16 @@ const formsOf = ({ path, exact }: Place): readonly string[] => {
  */
 export const openHttp = (
   { runtime, authenticate: first }: { readonly runtime: Runtime; readonly authenticate?: Authenticate },
-  settings: { readonly listen: string; readonly requestsMax?: number },
+  settings: { readonly listen: string; readonly requestsMax?: number; readonly frontend?: Frontend },
 ): Http => {
   let authenticate = first;
   const address = parseListen(settings.listen);
+  const { frontend = plainFrontend } = settings;
   const shapes = new Map<ApiName, ErrorShape>();
   const places = new Map<string, Place>();
   const desk: Desk = {
     runtime: { ...runtime, log: runtime.log.with({ part: 'http' }) },
+    frontend,
     shapeOf: (api) => (api ? (shapes.get(api) ?? defaultShapes[api]) : clusterShape),
     authenticate: () => authenticate,
     requestsMax: settings.requestsMax ?? requestsMax,
@@ -94,22 +99,37 @@ export const openHttp = (
   const exchange = exchanger(desk);
   const badUrls = new Map([null, ...apis].map((api) => [api, exchange(api, badUrl)] as const));
   const unknownPath = exchange(null, notFound(null));
+  const readOnlySite = exchange('object', notAllowed(['GET', 'HEAD']));
   const router = findMyWay({
     maxParamLength: headerBytesMax,
     onBadUrl(_path, raw, reply) {
       const url = raw.url ?? '';
       const atRoot = url.startsWith('/v1/') ? 'object' : null;
       const api = apis.find((name) => url.startsWith(`${apiPrefix[name]}/`)) ?? atRoot;
+      // To Swift, a percent sign that begins no escape stands for itself.
+      const escaped = url.replace(/^[^?]*/, (path) => path.replace(/%(?![\da-f]{2})/gi, '%25'));
+      if (api === 'object' && escaped !== url) {
+        raw.url = escaped;
+        return dispatch(raw, reply);
+      }
       void badUrls.get(api)?.(raw, reply, {});
     },
   });
+  const dispatch = (raw: IncomingMessage, reply: ServerResponse): void => {
+    const found = router.find(anyMethod, raw.url ?? '');
+    if (found && isKnown(raw.method))
+      found.handler(raw, reply, found.params, found.store, found.searchParams);
+    else void unknownPath(raw, reply, {});
+  };
   const server = httpServer(
-    runtime,
+    { timers: runtime.timers, frontend },
     (raw, reply) => {
-      const found = router.find(anyMethod, raw.url ?? '');
-      if (found && isKnown(raw.method))
-        found.handler(raw, reply, found.params, found.store, found.searchParams);
-      else void unknownPath(raw, reply, {});
+      const sitePrefix = sitePrefixOf(raw, frontend.settings().siteDomain);
+      if (sitePrefix !== '') {
+        if (raw.method !== 'GET' && raw.method !== 'HEAD') return void readOnlySite(raw, reply, {});
+        raw.url = sitePrefix + raw.url;
+      }
+      dispatch(raw, reply);
     },
     refuseInJson,
   );

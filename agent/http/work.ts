@@ -35,6 +35,8 @@ class RouteRequest<R extends Route> implements ApiRequest<R> {
   readonly requestId: ApiRequest['requestId'];
   readonly method: string;
   readonly origin: string;
+  readonly isSecure: boolean;
+  readonly sitePrefix: string;
   readonly path: string;
   readonly remoteAddress: string;
   readonly params: ApiRequest['params'];
@@ -59,7 +61,9 @@ class RouteRequest<R extends Route> implements ApiRequest<R> {
     this.method = raw.method ?? route.method;
     this.origin = origin;
     this.path = exchange.path;
-    this.remoteAddress = raw.socket.remoteAddress ?? '';
+    this.remoteAddress = exchange.arrival.address;
+    this.isSecure = exchange.arrival.isSecure;
+    this.sitePrefix = exchange.sitePrefix;
     this.params = exchange.params;
     this.query = exchange.query;
     this.headers = raw.headers;

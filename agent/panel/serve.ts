@@ -30,17 +30,18 @@ const types: Readonly<Record<string, string>> = {
 /** The libraries the page uses, by their import names; nothing else of node_modules is served. */
 const libraries: readonly string[] = ['preact', 'preact/hooks', 'htm', 'htm/preact'];
 
-/** The page runs and loads only what its own host serves, and talks to that host alone. */
-const policy = [
-  "default-src 'none'",
-  "script-src 'self'",
-  "style-src 'self'",
-  "img-src 'self'",
-  "connect-src 'self'",
-  "form-action 'none'",
-  "base-uri 'none'",
-  "frame-ancestors 'none'",
-].join('; ');
+/** The page runs and loads only what its own host serves. It talks to that host, or to `others` when that one is down. */
+const policyFor = (others: readonly string[]): string =>
+  [
+    "default-src 'none'",
+    "script-src 'self'",
+    "style-src 'self'",
+    "img-src 'self'",
+    ["connect-src 'self'", ...others].join(' '),
+    "form-action 'none'",
+    "base-uri 'none'",
+    "frame-ancestors 'none'",
+  ].join('; ');
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 
@@ -83,7 +84,6 @@ const load = async (file: string): Promise<PanelFile & { readonly body: Uint8Arr
       'content-length': String(body.length),
       'cache-control': 'no-cache',
       etag: `"${createHash('sha256').update(body).digest('base64url').slice(0, 22)}"`,
-      'content-security-policy': policy,
       'cross-origin-resource-policy': 'same-origin',
       'x-content-type-options': 'nosniff',
       'referrer-policy': 'no-referrer',
@@ -92,19 +92,28 @@ const load = async (file: string): Promise<PanelFile & { readonly body: Uint8Arr
 };
 
 /**
- * The handler takes a decoded path without its first slash, and the caller's If-None-Match. Throws NOT_FOUND.
+ * The handler takes a decoded path without its first slash, the caller's If-None-Match, and the origins of other
+ * hosts. Throws NOT_FOUND.
  * Files are read once: an agent serves the panel it was started with.
  */
-export const openPanel = (): ((path: string, ifNoneMatch?: string) => Promise<PanelFile>) => {
+export const openPanel = (): ((
+  path: string,
+  ifNoneMatch?: string,
+  others?: readonly string[],
+) => Promise<PanelFile>) => {
   const files = sources();
   const known = new Map<string, ReturnType<typeof load>>();
-  return async (path, ifNoneMatch) => {
+  return async (path, ifNoneMatch, others = []) => {
     const file = files.get(path);
     if (file === undefined)
       throw new ShoalError('NOT_FOUND', `Cannot show "/${path}": the panel is at /, and has no such file`);
     const loading = known.get(path) ?? load(file);
     known.set(path, loading);
-    const found = await loading;
+    const loaded = await loading;
+    const found: PanelFile = {
+      ...loaded,
+      headers: { ...loaded.headers, 'content-security-policy': policyFor(others) },
+    };
     const { 'content-length': _, ...headers } = found.headers;
     // Caches and proxies weaken tags: RFC 9110 13.1.2 compares without the W/.
     const held = ifNoneMatch?.split(',').map((tag) => tag.trim().replace(/^W\//, '')) ?? [];

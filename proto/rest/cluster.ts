@@ -1,4 +1,5 @@
 /** The operator API: hosts, layout, health, invites, events. shoal's own; JSON with camelCase names. */
+import { endpointRoutes } from './cluster/endpoint.ts';
 import { eventRoutes } from './cluster/event.ts';
 import { hostRoutes } from './cluster/host.ts';
 import { inviteRoutes } from './cluster/invite.ts';
@@ -8,6 +9,7 @@ import { upkeepRoutes } from './cluster/upkeep.ts';
 
 export const clusterRoutes = {
   ...hostRoutes,
+  ...endpointRoutes,
   ...inviteRoutes,
   ...layoutRoutes,
   ...upkeepRoutes,

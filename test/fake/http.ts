@@ -7,6 +7,7 @@
  *   unscoped:USER               no scope, no role
  */
 
+import type { Frontend } from '../../agent/http/frontend.ts';
 import type { Http, Principal, Scope } from '../../agent/http/port.ts';
 import { openHttp } from '../../agent/http/server.ts';
 import { unauthorized } from '../../agent/identity/error.ts';
@@ -92,7 +93,11 @@ export interface FakeApi {
 /** `await startApi((http) => openObject({ http, ... }))`; stop it in `t.teardown`. */
 export const startApi = async (
   services: (http: Http) => void | Promise<void>,
-  settings: { readonly requestsMax?: number; readonly runtime?: FakeApi['runtime'] } = {},
+  settings: {
+    readonly requestsMax?: number;
+    readonly runtime?: FakeApi['runtime'];
+    readonly frontend?: Frontend;
+  } = {},
 ): Promise<FakeApi> => {
   const { runtime = fakeRuntime(), ...limits } = settings;
   const http = openHttp({ runtime, authenticate: fakeAuthenticate }, { listen: '127.0.0.1:0', ...limits });

@@ -8,6 +8,7 @@
  */
 import { Type } from 'typebox';
 import { ImageSettings } from '../../image/settings.ts';
+import { frontendSettings } from './frontend-schema.ts';
 
 /** Each needs a wildcard DNS record. */
 const domainsMax = 16;
@@ -89,6 +90,7 @@ export const ClusterSettings = Type.Object({
       description: 'How long the audit journal keeps an event, at least. 0 keeps it for ever.',
     }),
   ),
+  ...frontendSettings,
   s3Domains: Type.Optional(
     Type.Array(Type.String(), {
       maxItems: domainsMax,

@@ -18,6 +18,8 @@ export interface S3Ask extends SignedIn, Address {
   readonly query: URLSearchParams;
   /** Scheme, host and port that the client used, with its bucket where that stands in the host. */
   readonly origin: string;
+  /** Did the client use TLS? */
+  readonly isSecure: boolean;
   readonly isVirtualHost: boolean;
   readonly remoteAddress: string;
   readonly caller: Caller;

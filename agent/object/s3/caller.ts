@@ -10,12 +10,12 @@ export const callerOf = ({
   headers,
   query,
   remoteAddress,
-  origin,
+  isSecure,
   requestId,
   trail,
 }: Pick<
   S3Ask,
-  'principal' | 'limits' | 'headers' | 'query' | 'remoteAddress' | 'origin' | 'requestId' | 'trail'
+  'principal' | 'limits' | 'headers' | 'query' | 'remoteAddress' | 'isSecure' | 'requestId' | 'trail'
 >): Caller => ({
   principal,
   limits,
@@ -27,7 +27,7 @@ export const callerOf = ({
   facts: (project, nowMs) =>
     factsOf({
       ...{ principal, project, headers, query, remoteAddress, nowMs },
-      isSecure: origin.startsWith('https:'),
+      isSecure,
     }),
 });
 

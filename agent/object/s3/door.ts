@@ -10,6 +10,7 @@
 import { hasCode } from '../../../proto/error.ts';
 import { newRequestId } from '../../../proto/ids.ts';
 import type { Exchange, Work } from '../../http/exchange.ts';
+import type { Frontend } from '../../http/frontend.ts';
 import { type Listener, openListener } from '../../http/listener.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import type { AccessLog } from '../access-log/open-access-log.ts';
@@ -38,6 +39,7 @@ const ownDomains: readonly string[] = ['localhost', 's3.localhost'];
 export interface S3Settings {
   /** `host:port`. */
   readonly listen: string;
+  readonly frontend?: Frontend;
   /** Host names below which a bucket may stand, e.g. `s3.example.org`. */
   readonly domains: readonly string[];
 }
@@ -67,7 +69,7 @@ const nobody = {
 /** What is known of a request before its sender is. */
 type Asked = Pick<
   S3Ask,
-  'requestId' | 'method' | 'path' | 'query' | 'origin' | 'signal' | 'remoteAddress' | 'trail'
+  'requestId' | 'method' | 'path' | 'query' | 'origin' | 'isSecure' | 'signal' | 'remoteAddress' | 'trail'
 >;
 
 /** How callers prove who they are, and where it is written down what they did. */
@@ -145,8 +147,8 @@ export const openS3 = (
     const site = hostBucketOf(host, siteDomains);
     const address = addressOf(path, site || hostBucket);
     const trail = newTrail();
-    const remoteAddress = raw.socket.remoteAddress ?? '';
-    const asked = { requestId, method, path, query, origin, signal, remoteAddress, trail };
+    const { address: remoteAddress, isSecure } = exchange.arrival;
+    const asked = { requestId, method, path, query, origin, isSecure, signal, remoteAddress, trail };
     const log = openRequestLog(accessLog, parts.runtime.clock, {
       exchange,
       address,
@@ -177,6 +179,7 @@ export const openS3 = (
   };
   const listener = openListener(context, {
     listen,
+    frontend: settings.frontend,
     part: 's3',
     work,
     shape: s3Errors,

@@ -13,7 +13,7 @@ import { s3CodeOf } from './s3-error.ts';
 import type { Trail } from './trail.ts';
 
 interface Request {
-  readonly exchange: Pick<Exchange, 'raw' | 'reply' | 'requestId' | 'query'>;
+  readonly exchange: Pick<Exchange, 'arrival' | 'raw' | 'reply' | 'requestId' | 'query'>;
   readonly address: Address;
   readonly trail: Trail;
   readonly isWebsite: boolean;
@@ -76,7 +76,7 @@ export const openRequestLog = (accessLog: AccessLog, clock: Clock, request: Requ
     const isRead = raw.method === 'GET' || raw.method === 'HEAD';
     const common = {
       ...{ atMs, requestId, ...signatureOf(exchange) },
-      address: raw.socket.remoteAddress ?? '',
+      address: exchange.arrival.address,
       requester: requesterOf(trail),
       referrer: raw.headers.referer,
       userAgent: raw.headers['user-agent'],

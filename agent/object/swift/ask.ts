@@ -20,8 +20,6 @@ export interface Ask extends ApiRequest {
   readonly grant?: Grant;
 }
 
-const isSecure = ({ origin }: ApiRequest): boolean => origin.startsWith('https:');
-
 /** Throws PRECONDITION_FAILED or BAD_REQUEST on names that can't be, FORBIDDEN never: nobody was asked yet. */
 export const asked = (request: Ask): Asked => ({
   path: checkPath(parsePath(request.params)),
@@ -31,8 +29,7 @@ export const asked = (request: Ask): Asked => ({
     referrer: headerText(request.headers, 'referer'),
     grant: request.grant,
     deletes: request.method === 'DELETE',
-    facts: (project, nowMs) =>
-      factsOf({ ...request, principal: request.principal, project, nowMs, isSecure: isSecure(request) }),
+    facts: (project, nowMs) => factsOf({ ...request, principal: request.principal, project, nowMs }),
   },
 });
 

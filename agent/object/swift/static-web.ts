@@ -53,10 +53,13 @@ const signatureOf = ({ grant, query }: Ask): string => {
   return `?${[...parts, ...(query.has('inline') ? ['inline'] : [])].join('&amp;')}`;
 };
 
+/** The path in the reader's address bar. */
+const visiblePath = ({ path, sitePrefix }: Ask): string => path.slice(sitePrefix.length);
+
 /** The path as the reader has it, or what the owner calls the site. */
 const labelOf = (request: Ask, path: ObjectPath, row: ContainerRow): string => {
   const label = row.metadata['web-listings-label'];
-  return label ? `${label}/${path.object}` : decodeURIComponent(request.path);
+  return label ? `${label}/${path.object}` : decodeURIComponent(visiblePath(request));
 };
 
 /** Names below the folder, as a page with relative links. */
@@ -107,7 +110,7 @@ const redirect = (request: Ask): ApiAnswer => ({
   status: 301,
   headers: {
     'Content-Type': 'text/html; charset=UTF-8',
-    Location: `${request.origin}${request.path}/${request.grant ? `?${request.query}` : ''}`,
+    Location: `${request.origin}${visiblePath(request)}/${request.grant ? `?${request.query}` : ''}`,
   },
   body: '<html><h1>Moved Permanently</h1></html>',
 });

@@ -1,0 +1,20 @@
+/** The addresses and names that a host's certificate from the cluster's CA is valid for. */
+import { isCertificateName } from '../cluster/settings/frontend-schema.ts';
+import type { HostConfig } from './host-config.ts';
+
+export const certificateNames = (config: HostConfig): string[] => {
+  const { address, name, publicUrl, siteDomain, s3Domains = [], tls } = config;
+  const isLoopback = address.startsWith('127.');
+  const bucketDomains = isLoopback ? [...s3Domains, 's3.localhost'] : s3Domains;
+  const names = [
+    address,
+    name,
+    isLoopback ? 'localhost' : [],
+    publicUrl ? new URL(publicUrl).hostname.replace(/^\[|\]$/g, '') : [],
+    siteDomain ? `*.${siteDomain}` : [],
+    bucketDomains.flatMap((domain) => [domain, `*.${domain}`, `*.s3-website.${domain}`]),
+    tls?.names ?? [],
+  ].flat();
+  // One malformed name would make strict clients refuse the whole certificate.
+  return [...new Set(names.map((each) => each.toLowerCase()))].filter(isCertificateName);
+};

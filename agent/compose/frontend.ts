@@ -1,0 +1,104 @@
+/** How clients reach this host: certificates, proxies, and the other hosts that they can move to. */
+import { ShoalError } from '../../proto/error.ts';
+import { endpointRoutes } from '../../proto/rest/cluster/endpoint.ts';
+import { startReconciler } from '../flow/reconciler.ts';
+import type { Frontend } from '../http/frontend.ts';
+import { certificateCheckMs, endpointsMax } from '../http/limits.ts';
+import type { Http } from '../http/port.ts';
+import { openCertificates } from '../http/tls/certificates.ts';
+import { openPanel } from '../panel/serve.ts';
+import { certificateNames } from './certificate-names.ts';
+import type { Core } from './core.ts';
+
+export interface Frontends {
+  readonly api: Frontend;
+  readonly s3: Frontend;
+  /** Serves the panel, the CA certificate and the list of other hosts. */
+  serve(http: Http): void;
+}
+
+/** They take no credentials, and load balancers and new clients ask them before they have the CA certificate. */
+const plainPaths = [
+  '/healthcheck',
+  '/ca.pem',
+  '/cluster/v1/ping',
+  '/cluster/v1/ready',
+  '/cluster/v1/endpoints',
+];
+
+/** Where clients can go on if this host fails. None behind a public URL: there the balancer picks the host. */
+export const otherEndpoints = (
+  { members, settings }: Pick<Core, 'members' | 'settings'>,
+  isSecure: boolean,
+): { name: string; url: string }[] => {
+  if (settings.current().publicUrl !== undefined) return [];
+  const scheme = isSecure || settings.current().allowHttp === false ? 'https' : 'http';
+  const isDown = ({ state }: { readonly state: string }): number => Number(state !== 'alive');
+  return members
+    .list()
+    .filter(({ hostId, state }) => hostId !== members.self && state !== 'left')
+    .sort((a, b) => isDown(a) - isDown(b) || a.name.localeCompare(b.name))
+    .flatMap(({ name, card }) => (card ? { name, url: card.apiUrl.replace(/^\w+/, scheme) } : []))
+    .slice(0, endpointsMax);
+};
+
+const isPanelOrigin = ({ members, settings }: Core, origin: string): boolean => {
+  const asking = URL.parse(origin);
+  if (!asking) return false;
+  const { names = [] } = settings.current().tls ?? {};
+  return members.list().some(({ name, card }) => {
+    const api = URL.parse(card?.apiUrl ?? '');
+    return api?.port === asking.port && [api.hostname, name, ...names].includes(asking.hostname);
+  });
+};
+
+export const openFrontends = async (core: Core): Promise<Frontends> => {
+  const { runtime, directory, cluster, settings } = core;
+  const certificateSettings = () => ({
+    ...settings.current().tls,
+    secret: cluster.secret,
+    names: certificateNames(settings.current()),
+  });
+  const certificates = await openCertificates(
+    { clock: runtime.clock, settings: certificateSettings },
+    directory,
+  );
+  await certificates.refresh();
+  const reconciler = startReconciler(
+    { runtime, reconcile: certificates.refresh },
+    { name: 'certificates', periodMs: certificateCheckMs },
+  );
+  settings.onChange(reconciler.poke);
+  core.closing('certificates', reconciler.stop);
+  core.addHealthCheck(certificates.findings);
+  const forS3 = settings.track(({ trustedProxies, allowHttp }) => ({ trustedProxies, allowHttp }));
+
+  return {
+    api: {
+      settings: settings.current,
+      certificates,
+      plainPaths,
+      isPanelOrigin: (origin) => isPanelOrigin(core, origin),
+    },
+    s3: { settings: () => forS3, certificates },
+    serve(http) {
+      const panel = openPanel();
+      http.serveRaw('/', async ({ path, headers, origin }) => {
+        const others = path === '' ? otherEndpoints(core, origin.startsWith('https:')) : [];
+        return panel(
+          path,
+          headers['if-none-match'],
+          others.map(({ url }) => url),
+        );
+      });
+      http.serveRaw('/ca.pem', async () => {
+        const body = certificates.ca();
+        if (!body) throw new ShoalError('BUSY', 'This host has no certificate yet. See "shoal health"');
+        return { headers: { 'Content-Type': 'application/x-pem-file' }, body };
+      });
+      http.serve(endpointRoutes.listEndpoints, async ({ isSecure }) => ({
+        body: { endpoints: otherEndpoints(core, isSecure), allowHttp: settings.current().allowHttp ?? true },
+      }));
+    },
+  };
+};

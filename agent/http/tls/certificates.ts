@@ -1,0 +1,112 @@
+/**
+ * The certificates that this host presents: one from the cluster's CA, and the operator's own for the names that it
+ * covers. Clients that trust only the cluster's CA thus keep working beside those that use a public name.
+ */
+import { X509Certificate } from 'node:crypto';
+import { readFile, stat } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import { createSecureContext, type SecureContext } from 'node:tls';
+import type { Clock } from '../../runtime/ports.ts';
+import type { Certificates } from '../frontend.ts';
+import { certificateFileBytesMax, certificateWarnMs } from '../limits.ts';
+import {
+  type ClusterCertificate,
+  isCurrent,
+  issueCertificate,
+  readCertificate,
+  type Subject,
+  writeCertificate,
+} from './cluster-certificate.ts';
+
+export interface CertificateSettings extends Subject {
+  readonly certificateFile?: string | undefined;
+  /** Default `certificateFile`. */
+  readonly keyFile?: string | undefined;
+}
+
+export interface HostCertificates extends Certificates {
+  /** The CA certificate in PEM. */
+  ca(): string | undefined;
+  /** Renews and reloads what is due. What fails stays as it was, and shows in `findings`. */
+  refresh(): Promise<void>;
+  findings(): string[];
+}
+
+interface Loaded {
+  readonly pem: { readonly cert: string; readonly key: string };
+  readonly context: SecureContext;
+  readonly leaf: X509Certificate;
+}
+
+/** Throws if the key is not the certificate's. */
+const load = (cert: string, key: string): Loaded => ({
+  pem: { cert, key },
+  leaf: new X509Certificate(cert),
+  context: createSecureContext({ cert, key }),
+});
+
+const readPem = async (file: string): Promise<string> => {
+  const found = await stat(file);
+  if (!found.isFile() || found.size > certificateFileBytesMax) throw new Error(`${file} is not a PEM file`);
+  const text = await readFile(file, 'utf8');
+  if (!text.includes('-----BEGIN ')) throw new Error(`${file} is not a PEM file`);
+  return text;
+};
+
+const expiryFinding = ({ leaf: { validToDate: end } }: Loaded, nowMs: number): string | undefined =>
+  end.getTime() - nowMs > certificateWarnMs
+    ? undefined
+    : `the certificate in tls.certificateFile ${end.getTime() < nowMs ? 'expired' : 'expires'} at ${end.toISOString()}`;
+
+/** Presents nothing until the first `refresh`. */
+export const openCertificates = async (
+  { clock, settings }: { readonly clock: Pick<Clock, 'wallMs'>; settings(): CertificateSettings },
+  directory: string,
+): Promise<HostCertificates> => {
+  let issued: ClusterCertificate | undefined = await readCertificate(directory);
+  let saved = issued;
+  let cluster = issued && load(issued.cert, issued.key);
+  let own: Loaded | undefined;
+  let failures: string[] = [];
+
+  const renew = async ({ secret, names }: Subject): Promise<void> => {
+    if (!issued || !isCurrent(issued, { secret, names }, clock.wallMs())) {
+      issued = await issueCertificate({ secret, names }, clock.wallMs());
+      cluster = load(issued.cert, issued.key);
+    }
+    // It is in use already, so a full disk does not stop HTTPS.
+    if (saved !== issued) await writeCertificate(directory, issued);
+    saved = issued;
+  };
+
+  const reload = async ({ certificateFile, keyFile }: CertificateSettings): Promise<void> => {
+    if (certificateFile === undefined) {
+      own = undefined;
+      return;
+    }
+    const cert = await readPem(resolve(directory, certificateFile));
+    const key = await readPem(resolve(directory, keyFile ?? certificateFile));
+    if (cert === own?.pem.cert && key === own.pem.key) return;
+    own = load(cert, key);
+  };
+
+  const failureOf = (action: string, attempt: Promise<void>): Promise<string[]> =>
+    attempt.then(
+      () => [],
+      (error: Error) => [`cannot ${action}: ${error.message.split('\n')[0]}`],
+    );
+
+  return {
+    ca: () => issued?.ca,
+    // Clients send no server name when they connect to an IP address.
+    fallback: () => (own?.leaf.subjectAltName?.includes('IP Address:') ? own : cluster)?.pem,
+    forName: (name) => (!name.includes('\0') && own?.leaf.checkHost(name) ? own : cluster)?.context,
+    async refresh() {
+      failures = [
+        ...(await failureOf('renew the TLS certificate', renew(settings()))),
+        ...(await failureOf('load tls.certificateFile and tls.keyFile', reload(settings()))),
+      ];
+    },
+    findings: () => [...failures, (own && expiryFinding(own, clock.wallMs())) ?? []].flat(),
+  };
+};
