@@ -1,6 +1,8 @@
-/** A logged-in client of one host's APIs. Every call names a route of `proto/rest` or a path below one of its APIs. */
+/** A logged-in client of a cloud's APIs. Every call names a route of `proto/rest` or a path below one of its APIs. */
 import { type ErrorCode, errorTable, ShoalError } from '../proto/error.ts';
 import { type AnswerOf, type ApiName, apiPrefix, type Method, type Route } from '../proto/rest/route.ts';
+import { type Hosts, openHosts } from './cloud/failover.ts';
+import { type TlsOptions, tlsOptionsOf } from './cloud/transport.ts';
 import { type Cloud, type CloudChoice, readCloud } from './clouds.ts';
 
 export interface CallOptions {
@@ -14,7 +16,10 @@ export interface CallOptions {
 }
 
 export interface Client {
+  /** Of the host in use, which changes when that host fails. */
   readonly origin: string;
+  /** For connections beside `fetch`, such as WebSockets. */
+  tlsOptions(): TlsOptions;
   readonly projectId: string;
   readonly userId: string;
   call<R extends Route>(route: R, options?: CallOptions): Promise<AnswerOf<R>>;
@@ -55,17 +60,9 @@ const refused = async (action: string, response: Response): Promise<ShoalError> 
   return new ShoalError(code, message || `${action} was answered with status ${response.status}`);
 };
 
-const send = async (action: string, url: URL | string, init: RequestInit): Promise<Response> => {
-  let response: Response;
-  try {
-    response = await fetch(url, init);
-  } catch (cause) {
-    if (init.signal?.aborted) throw cause;
-    throw new ShoalError('UNREACHABLE', `Cannot ${action}: no agent answers at ${new URL(url).origin}`, {
-      cause,
-    });
-  }
-  if (!response.ok) throw await refused(action, response);
+const send = async (hosts: Hosts, ...request: Parameters<Hosts['send']>): Promise<Response> => {
+  const response = await hosts.send(...request);
+  if (!response.ok) throw await refused(request[0], response);
   return response;
 };
 
@@ -75,26 +72,15 @@ interface LoggedIn {
   readonly userId: string;
 }
 
-const logIn = async (cloud: Cloud): Promise<LoggedIn> => {
+const logIn = async (hosts: Hosts, cloud: Cloud): Promise<LoggedIn> => {
   const base = cloud.authUrl.endsWith('/v3') ? cloud.authUrl : `${cloud.authUrl}/v3`;
-  const domain = (name: string): Record<string, string> => (name === 'default' ? { id: name } : { name });
-  const response = await send('log in', `${base}/auth/tokens`, {
+  const init = {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({
-      auth: {
-        identity: {
-          methods: ['password'],
-          password: {
-            user: { name: cloud.username, password: cloud.password, domain: domain(cloud.userDomain) },
-          },
-        },
-        ...(cloud.projectName !== undefined && {
-          scope: { project: { name: cloud.projectName, domain: domain(cloud.projectDomain) } },
-        }),
-      },
-    }),
-  });
+    body: JSON.stringify({ auth: cloud.auth }),
+  };
+  // A second login does no harm.
+  const response = await send(hosts, 'log in', `${new URL(base).pathname}/auth/tokens`, init, true);
   const token = response.headers.get('x-subject-token');
   const answer = (await response.json()) as { token?: { project?: { id?: string }; user?: { id?: string } } };
   if (token === null)
@@ -104,8 +90,8 @@ const logIn = async (cloud: Cloud): Promise<LoggedIn> => {
 
 export const connect = async (choice: CloudChoice): Promise<Client> => {
   const cloud = readCloud(choice);
-  const { token, projectId, userId } = await logIn(cloud);
-  const origin = new URL(cloud.authUrl).origin;
+  const hosts = await openHosts(cloud);
+  const { token, projectId, userId } = await logIn(hosts, cloud);
 
   const request = (
     api: ApiName,
@@ -113,11 +99,11 @@ export const connect = async (choice: CloudChoice): Promise<Client> => {
     path: string,
     options: CallOptions = {},
   ): Promise<Response> => {
-    const url = new URL(origin + apiPrefix[api] + path);
+    const url = new URL(hosts.origin() + apiPrefix[api] + path);
     for (const [name, value] of Object.entries(options.query ?? {}))
       if (value !== undefined) url.searchParams.set(name, value);
     const body = options.json === undefined ? options.body : JSON.stringify(options.json);
-    return send(`${method} ${url.pathname}`, url, {
+    return send(hosts, `${method} ${url.pathname}`, url.pathname + url.search, {
       method,
       headers: {
         'x-auth-token': token,
@@ -130,7 +116,10 @@ export const connect = async (choice: CloudChoice): Promise<Client> => {
   };
 
   const client: Client = {
-    origin,
+    get origin() {
+      return hosts.origin();
+    },
+    tlsOptions: () => tlsOptionsOf(cloud.tls),
     projectId,
     userId,
     fetch: request,

@@ -1,22 +1,28 @@
 /**
- * Which cloud, and as whom: `clouds.yaml` and `OS_*`, read as the OpenStack clients read them.
- * Order: `--data DIR` (its clouds.yaml), `--cloud` or OS_CLOUD with OS_CLIENT_CONFIG_FILE, ./clouds.yaml,
- * ~/.config/openstack/clouds.yaml, /etc/openstack/clouds.yaml; else OS_AUTH_URL and its companions; else the
- * installed host's own /var/lib/shoal/clouds.yaml.
+ * Which cloud, and as whom: `clouds.yaml` and `OS_*`, read as openstacksdk reads them. The order is `--data DIR` (its
+ * clouds.yaml), `--cloud` or OS_CLOUD, OS_AUTH_URL and its companions, then the entry `shoal` or the only entry. The
+ * installed host's own clouds.yaml comes last in the search path.
  */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { join } from 'node:path';
-import { parse } from 'yaml';
+import { dirname, join, resolve } from 'node:path';
 import { ShoalError } from '../proto/error.ts';
+import { authRequestOf, type Option } from './cloud/auth-request.ts';
+import { type Fields, fieldsOf, findFile, merge, readSection } from './cloud/config-files.ts';
 
 export interface Cloud {
   readonly authUrl: string;
-  readonly username: string;
-  readonly password: string;
-  readonly userDomain: string;
-  readonly projectName: string | undefined;
-  readonly projectDomain: string;
+  /** The `auth` object of a Keystone login. */
+  readonly auth: object;
+  readonly tls: {
+    readonly verify: boolean;
+    readonly caFile: string | undefined;
+    /** A client certificate, for a proxy that asks for one. */
+    readonly certFile: string | undefined;
+    readonly keyFile: string | undefined;
+  };
+  /** `shoal_hosts`: API addresses to try when `authUrl` does not answer. */
+  readonly otherUrls: readonly string[];
 }
 
 export interface CloudChoice {
@@ -27,80 +33,109 @@ export interface CloudChoice {
 /** Where an installed host keeps its data. */
 export const installedData = '/var/lib/shoal';
 
-type Fields = Readonly<Record<string, unknown>>;
-const isFields = (value: unknown): value is Fields => typeof value === 'object' && value !== null;
-const text = (value: unknown): string | undefined =>
-  typeof value === 'string' || typeof value === 'number' ? String(value) : undefined;
+/** `project-name` is `project_name`. Empty values count as missing. */
+const normalized = (fields: Fields): Fields =>
+  Object.fromEntries(
+    Object.entries(fields)
+      .filter(([, value]) => value !== null && value !== '')
+      .map(([key, value]) => [key.replaceAll('-', '_'), value]),
+  );
 
-const fromFields = (source: string, auth: Fields): Cloud => {
-  const need = (name: string): string => {
-    const value = text(auth[name]);
-    if (value === undefined)
-      throw new ShoalError('BAD_REQUEST', `Cannot log in with ${source}: ${name} is missing`);
-    return value;
-  };
-  return {
-    authUrl: need('auth_url').replace(/\/+$/, ''),
-    username: need('username'),
-    password: need('password'),
-    userDomain: text(auth.user_domain_name) ?? text(auth.user_domain_id) ?? 'Default',
-    projectName: text(auth.project_name),
-    projectDomain: text(auth.project_domain_name) ?? text(auth.project_domain_id) ?? 'Default',
-  };
-};
+/** Options may stand inside `auth` or beside it. */
+const optionsOf = (entry: unknown): Fields => ({
+  ...normalized(fieldsOf(entry)),
+  ...normalized(fieldsOf(fieldsOf(entry).auth)),
+});
 
-const readClouds = (file: string): Fields => {
-  let found: unknown;
-  try {
-    found = parse(readFileSync(file, 'utf8'));
-  } catch (cause) {
-    const why = cause instanceof Error ? cause.message.split('\n')[0] : String(cause);
-    throw new ShoalError('BAD_REQUEST', `Cannot read ${file}: ${why}`, { cause });
-  }
-  const clouds = isFields(found) ? found.clouds : undefined;
-  return isFields(clouds) ? clouds : {};
-};
-
-const fromFile = (file: string, name: string): Cloud => {
-  const clouds = readClouds(file);
-  const found = clouds[name] as { readonly auth?: Fields } | null | undefined;
-  if (!found)
-    throw new ShoalError(
-      'BAD_REQUEST',
-      `Cannot use cloud "${name}": ${file} has ${Object.keys(clouds).join(', ') || 'none'}`,
-    );
-  return fromFields(`cloud "${name}" of ${file}`, isFields(found.auth) ? found.auth : {});
-};
-
-export const readCloud = ({ cloud, data }: CloudChoice, env: NodeJS.ProcessEnv = process.env): Cloud => {
-  if (data !== undefined) {
-    const file = join(data, 'clouds.yaml');
-    if (!existsSync(file))
-      throw new ShoalError('NOT_FOUND', `Cannot use --data ${data}: it has no clouds.yaml`);
-    return fromFile(file, cloud ?? 'shoal');
-  }
-  const name = cloud ?? env.OS_CLOUD;
-  if (name === undefined && env.OS_AUTH_URL !== undefined)
-    return fromFields(
-      'OS_*',
-      Object.fromEntries(
-        Object.entries(env).flatMap(([key, value]) =>
-          key.startsWith('OS_') ? [[key.slice(3).toLowerCase(), value]] : [],
-        ),
+const environmentOptions = (env: NodeJS.ProcessEnv): Fields =>
+  normalized(
+    Object.fromEntries(
+      Object.entries(env).flatMap(([key, value]) =>
+        key.startsWith('OS_') ? [[key.slice(3).toLowerCase(), value]] : [],
       ),
-    );
-  const places = [
-    env.OS_CLIENT_CONFIG_FILE,
-    'clouds.yaml',
-    join(homedir(), '.config/openstack/clouds.yaml'),
-    '/etc/openstack/clouds.yaml',
-    join(installedData, 'clouds.yaml'),
-  ];
-  const file = places.find((place) => place !== undefined && existsSync(place));
-  if (file === undefined)
+    ),
+  );
+
+/** A relative path starts at the working directory, or else at `folder`, which holds the file that names it. */
+const pathOf = (given: string | undefined, folder: string): string | undefined => {
+  const path = given?.replace(/^~(?=\/)/, homedir());
+  return path === undefined || existsSync(path) ? path : resolve(folder, path);
+};
+
+const isWebUrl = (text: unknown): text is string =>
+  typeof text === 'string' && /^https?:\/\//i.test(text) && URL.canParse(text);
+
+const cloudOf = (source: string, options: Fields, folder = '.'): Cloud => {
+  const option: Option = (...names) =>
+    names.map((name) => options[name]).find((value) => typeof value === 'string');
+  const authUrl = option('auth_url')?.trim();
+  if (!isWebUrl(authUrl))
     throw new ShoalError(
       'BAD_REQUEST',
-      'Cannot tell which cloud to use: give --data DIR, or --cloud NAME with a clouds.yaml, or set OS_AUTH_URL, OS_USERNAME, OS_PASSWORD',
+      `Cannot log in with ${source}: auth_url ${authUrl === undefined ? 'is missing' : `must be an http or https URL, not ${JSON.stringify(authUrl)}`}`,
     );
-  return fromFile(file, name ?? 'shoal');
+  return {
+    authUrl: authUrl.replace(/\/+$/, ''),
+    auth: authRequestOf(source, option),
+    tls: {
+      verify:
+        !/^(false|no|off|0)$/i.test(option('verify') ?? '') &&
+        !/^(true|yes|on|1)$/i.test(option('insecure') ?? ''),
+      caFile: pathOf(option('cacert'), folder),
+      certFile: pathOf(option('cert'), folder),
+      keyFile: pathOf(option('key', 'cert'), folder),
+    },
+    otherUrls: [options.shoal_hosts].flat().filter(isWebUrl),
+  };
+};
+
+/** The entry's options, on top of those of its `profile` in clouds-public.yaml. */
+const withProfile = (entry: unknown, env: NodeJS.ProcessEnv): Fields => {
+  const options = optionsOf(entry);
+  const profile = options.profile ?? options.cloud;
+  if (typeof profile !== 'string') return options;
+  return {
+    ...optionsOf(readSection(findFile('clouds-public', undefined, env), 'public-clouds')[profile]),
+    ...options,
+  };
+};
+
+const fromFile = (
+  file: string,
+  secureFile: string | undefined,
+  wanted: string | undefined,
+  env: NodeJS.ProcessEnv,
+): Cloud => {
+  const clouds = merge(readSection(file, 'clouds'), readSection(secureFile, 'clouds'));
+  const names = Object.keys(clouds);
+  const name = wanted ?? (names.length === 1 ? String(names[0]) : 'shoal');
+  if (!names.includes(name))
+    throw new ShoalError(
+      'BAD_REQUEST',
+      `Cannot use cloud "${name}": ${file} has ${names.join(', ') || 'none'}`,
+    );
+  // As with the openstack command, the environment supplies what people keep out of the file.
+  const { password, application_credential_secret, cacert, insecure } = environmentOptions(env);
+  const entry = withProfile(clouds[name], env);
+  const secrets =
+    entry.application_credential_id === undefined ? { password } : { application_credential_secret };
+  return cloudOf(`cloud "${name}" of ${file}`, { ...secrets, cacert, insecure, ...entry }, dirname(file));
+};
+
+/** Throws BAD_REQUEST, NOT_FOUND, FORBIDDEN. */
+export const readCloud = ({ cloud, data }: CloudChoice, env: NodeJS.ProcessEnv = process.env): Cloud => {
+  if (data !== undefined) return fromFile(join(data, 'clouds.yaml'), undefined, cloud, {});
+  const name = cloud ?? (env.OS_CLOUD || undefined);
+  const isEnvironment = name === undefined || name === (env.OS_CLOUD_NAME ?? 'envvars');
+  if (isEnvironment && env.OS_AUTH_URL) return cloudOf('OS_*', environmentOptions(env));
+  const file = findFile('clouds', env.OS_CLIENT_CONFIG_FILE, env);
+  if (file !== undefined)
+    return fromFile(file, findFile('secure', env.OS_CLIENT_SECURE_FILE, env), name, env);
+  // A named file that seems missing may lie in a folder that this user cannot enter. Reading it tells which.
+  if (env.OS_CLIENT_CONFIG_FILE) return fromFile(env.OS_CLIENT_CONFIG_FILE, undefined, name, env);
+  if (existsSync(installedData)) return fromFile(join(installedData, 'clouds.yaml'), undefined, name, {});
+  throw new ShoalError(
+    'BAD_REQUEST',
+    'Cannot tell which cloud to use: give --data DIR, or --cloud NAME with a clouds.yaml, or set OS_AUTH_URL, OS_USERNAME, OS_PASSWORD',
+  );
 };

@@ -1,9 +1,10 @@
 /** shoal admin reset-password|clouds-yaml. They work only on a host, through its admin socket. */
 import { copyFileSync } from 'node:fs';
-import { type FileHandle, open, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { constants, copyFile, type FileHandle, open, rm } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
 import type { Command } from 'commander';
+import { parseDocument } from 'yaml';
 import { ShoalError } from '../../proto/error.ts';
 import { adminRoutes } from '../../proto/rest/cluster/admin.ts';
 import { installedData } from '../clouds.ts';
@@ -48,6 +49,17 @@ const createPrivateFile = (file: string): Promise<FileHandle> =>
     throw new ShoalError('BAD_REQUEST', `Cannot write ${file}: ${why}`, { cause });
   });
 
+/** Other users may not enter the data directory, so the CA certificate is copied to `NAME-ca.pem` beside `file`. */
+const withOwnCaFile = async (cloudsYaml: string, file: string): Promise<string> => {
+  const document = parseDocument(cloudsYaml, { compat: 'yaml-1.1' });
+  const key = ['clouds', 'shoal', 'cacert'];
+  const copy = resolve(`${file.replace(/\.ya?ml$/, '')}-ca.pem`);
+  await rm(copy, { force: true });
+  await copyFile(String(document.getIn(key)), copy, constants.COPYFILE_EXCL);
+  document.setIn(key, copy);
+  return String(document);
+};
+
 const writeCloudsYaml = async ({ data, file }: { data: string; file?: string }): Promise<void> => {
   const operator = await connectLocal(data);
   const create = async (): Promise<string> => {
@@ -61,7 +73,7 @@ const writeCloudsYaml = async ({ data, file }: { data: string; file?: string }):
   // The file comes first, so that a wrong path leaves no credential behind.
   await using handle = await createPrivateFile(file);
   try {
-    await handle.writeFile(await create());
+    await handle.writeFile(await withOwnCaFile(await create(), file));
   } catch (error) {
     await rm(file);
     throw error;

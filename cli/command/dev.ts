@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { killAgent, startAgent, stopAgent } from '../dev/agent-process.ts';
+import { caFileOf, httpsUrlOf } from '../dev/clouds-file.ts';
 import { closePublicBridge } from '../dev/public-bridge.ts';
 import { tryPublicBridge } from '../dev/public-network.ts';
 import { ensureRehearsal, hostNamed, openRehearsal, type Rehearsal } from '../dev/rehearsal.ts';
@@ -22,6 +23,11 @@ const welcome = (rehearsal: Rehearsal): void => {
   say('');
   say(`shoal is up: ${rehearsal.hosts.length} hosts, everything fully replicated.`);
   for (const host of rehearsal.hosts) say(`  ${host.name}  API and panel ${host.apiUrl}/  S3 ${host.s3Url}`);
+  const [first] = rehearsal.hosts;
+  if (first)
+    say(
+      `  HTTPS on the same ports: ${httpsUrlOf(first.apiUrl)}/ (cloud shoal-tls), CA certificate ${caFileOf(first)}`,
+    );
   say(`  admin credentials: ${rehearsal.directory}/clouds.yaml, for S3 ${rehearsal.directory}/s3.env`);
   say('Try next:');
   say(`  ${shoal} host list ${data}`);

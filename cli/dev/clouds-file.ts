@@ -1,8 +1,16 @@
-/** DIR/clouds.yaml: a cloud `shoal` at the first host and one more entry a host, all as the admin. */
+/**
+ * DIR/clouds.yaml, all as the admin: `shoal` at the first host, one entry for each host, and `shoal-tls`, which is
+ * `shoal` over HTTPS. The others use plain HTTP on the loopback address, for programs that ignore `cacert`.
+ */
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse, stringify } from 'yaml';
-import type { Rehearsal } from './rehearsal.ts';
+import type { Rehearsal, RehearsalHost } from './rehearsal.ts';
+
+export const caFileOf = (host: RehearsalHost): string => join(host.dataDir, 'ca.pem');
+
+/** Each port serves both. */
+export const httpsUrlOf = (url: string): string => url.replace(/^http:/, 'https:');
 
 /** `shoal init` wrote the credentials into the first host's own file. */
 export const writeCloudsFile = (rehearsal: Rehearsal): string => {
@@ -13,14 +21,19 @@ export const writeCloudsFile = (rehearsal: Rehearsal): string => {
   };
   const entry = (apiUrl: string) => ({
     ...own.clouds.shoal,
+    cacert: caFileOf(first),
+    shoal_hosts: rehearsal.hosts.map((host) => host.apiUrl).filter((url) => url !== apiUrl),
     auth: { ...own.clouds.shoal.auth, auth_url: `${apiUrl}/identity/v3` },
   });
   const clouds = Object.fromEntries([
     ['shoal', entry(first.apiUrl)],
     ...rehearsal.hosts.map((host) => [host.name, entry(host.apiUrl)] as const),
+    ['shoal-tls', entry(httpsUrlOf(first.apiUrl))],
   ]);
   const file = join(rehearsal.directory, 'clouds.yaml');
-  writeFileSync(`${file}.new`, stringify({ clouds }, { aliasDuplicateObjects: false }), { mode: 0o600 });
+  writeFileSync(`${file}.new`, stringify({ clouds }, { aliasDuplicateObjects: false, compat: 'yaml-1.1' }), {
+    mode: 0o600,
+  });
   renameSync(`${file}.new`, file);
   return file;
 };

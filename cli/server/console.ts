@@ -45,7 +45,11 @@ export const runConsole = async (api: Client, serverId: string): Promise<void> =
     { json: { remote_console: { protocol: 'serial', type: 'serial' } } },
   );
   const { WebSocket } = await import('ws');
-  const socket = new WebSocket(remote_console.url, 'binary');
+  const socket = new WebSocket(
+    remote_console.url,
+    'binary',
+    remote_console.url.startsWith('wss:') ? api.tlsOptions() : {},
+  );
   await new Promise<void>((resolve, reject) => {
     const fail = (message: string): void => reject(new ShoalError('UNREACHABLE', message));
     socket.on('open', () => forwardInput(socket));

@@ -1,40 +1,101 @@
-import { mkdtempSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import test from 'ava';
 import { readCloud } from '../../cli/clouds.ts';
 
-const folder = (): string => {
+const folder = (files): string => {
   const directory = mkdtempSync(join(tmpdir(), 'shoal-clouds-'));
-  writeFileSync(
-    join(directory, 'clouds.yaml'),
-    'clouds: {shoal: {auth: {auth_url: "http://a/identity/v3/", username: admin, password: 1234, project_name: admin}}}',
-  );
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(directory, name)), { recursive: true });
+    writeFileSync(join(directory, name), text as string);
+  }
   return directory;
 };
+const simple =
+  'clouds: {shoal: {auth: {auth_url: "http://a/identity/v3/", username: admin, password: 0123, project_name: admin}}}';
+const byDefault = { id: 'default' };
+const password = (user) => ({ methods: ['password'], password: { user } });
+const fromEnvironment = (env) => readCloud({}, { OS_AUTH_URL: 'http://b/v3', ...env });
+const user = { OS_USERNAME: 'u', OS_PASSWORD: 'p' };
 
-test('clouds: an entry of the file is read, a number as password too', (t) => {
-  const cloud = readCloud({ data: folder() }, {});
-  t.is(cloud.authUrl, 'http://a/identity/v3');
-  t.is(cloud.password, '1234');
-  t.is(cloud.userDomain, 'Default');
+test('clouds: an entry is read, and a password that looks like a number stays as typed', (t) => {
+  for (const text of [simple, `\ufeff${simple}\r\n`, Buffer.from(`\ufeff${simple}`, 'utf16le')]) {
+    const cloud = readCloud({ data: folder({ 'clouds.yaml': text }) }, {});
+    t.is(cloud.authUrl, 'http://a/identity/v3');
+    t.deepEqual(cloud.auth, {
+      identity: password({ name: 'admin', domain: byDefault, password: '0123' }),
+      scope: { project: { name: 'admin', domain: byDefault } },
+    });
+  }
 });
 
 test('clouds: an unknown entry is refused with the names that there are', (t) => {
-  t.throws(() => readCloud({ data: folder(), cloud: 'reef' }, {}), { message: /"reef".*shoal/ });
+  const data = folder({ 'clouds.yaml': simple });
+  t.throws(() => readCloud({ data, cloud: 'reef' }, {}), { message: /"reef".*shoal/ });
 });
 
-test('clouds: OS_* alone is enough', (t) => {
-  const cloud = readCloud(
-    {},
-    { OS_AUTH_URL: 'http://b/v3', OS_USERNAME: 'u', OS_PASSWORD: 'p', OS_PROJECT_NAME: 'x' },
-  );
-  t.is(cloud.authUrl, 'http://b/v3');
-  t.is(cloud.projectName, 'x');
+test('clouds: merges, secure.yaml and a profile combine, along the search path', (t) => {
+  const home = folder({
+    '.config/openstack/clouds.yml': `
+base: &base
+  username: ann
+  user-domain-id: d1
+clouds:
+  reef:
+    profile: ours
+    verify: False
+    cacert: ca.pem
+    project_id: p1
+    auth:
+      <<: *base
+      password: old`,
+    '.config/openstack/secure.yaml': 'clouds: {reef: {auth: {password: new}}}',
+    '.config/openstack/clouds-public.yaml': 'public-clouds: {ours: {auth: {auth_url: "https://c/identity"}}}',
+  });
+  const cloud = readCloud({}, { HOME: home });
+  t.is(cloud.authUrl, 'https://c/identity');
+  t.deepEqual(cloud.auth, {
+    identity: password({ name: 'ann', domain: { id: 'd1' }, password: 'new' }),
+    scope: { project: { id: 'p1' } },
+  });
+  t.like(cloud.tls, { verify: false, caFile: join(home, '.config/openstack/ca.pem') });
 });
 
-test('clouds: a missing password is named', (t) => {
-  t.throws(() => readCloud({}, { OS_AUTH_URL: 'http://b/v3', OS_USERNAME: 'u' }), {
-    message: /password is missing/,
+test('clouds: OS_PASSWORD supplies a password that the file leaves out', (t) => {
+  const file = join(folder({ 'c.yaml': simple.replace('0123', '') }), 'c.yaml');
+  t.like(readCloud({}, { OS_CLIENT_CONFIG_FILE: file, OS_PASSWORD: 'typed' }).auth, {
+    identity: { password: { user: { password: 'typed' } } },
+  });
+});
+
+test('clouds: each kind of scope is asked for as Keystone expects', (t) => {
+  for (const [env, scope] of [
+    [{ OS_TENANT_NAME: 'x', OS_PROJECT_DOMAIN_ID: 'd' }, { project: { name: 'x', domain: { id: 'd' } } }],
+    [{ OS_PROJECT_NAME: 'x', OS_DOMAIN_NAME: 'D' }, { project: { name: 'x', domain: { name: 'D' } } }],
+    [{ OS_PROJECT_NAME: 'x', OS_PROJECT_ID: 'i' }, { project: { id: 'i' } }],
+    [{ OS_DOMAIN_ID: 'd', OS_PROJECT_ID: '' }, { domain: { id: 'd' } }],
+    [{ OS_SYSTEM_SCOPE: 'all' }, { system: { all: true } }],
+  ])
+    t.like(fromEnvironment({ ...user, ...env }).auth, { scope });
+});
+
+test('clouds: application credentials and tokens log in without a password', (t) => {
+  const secret = { OS_AUTH_TYPE: 'v3applicationcredential', OS_APPLICATION_CREDENTIAL_SECRET: 's' };
+  t.deepEqual(fromEnvironment({ ...secret, OS_APPLICATION_CREDENTIAL_ID: 'i', OS_PROJECT_ID: 'p' }).auth, {
+    identity: { methods: ['application_credential'], application_credential: { id: 'i', secret: 's' } },
+  });
+  t.like(fromEnvironment({ ...secret, OS_APPLICATION_CREDENTIAL_NAME: 'n', OS_USER_ID: 'u' }).auth, {
+    identity: { application_credential: { name: 'n', user: { id: 'u' }, secret: 's' } },
+  });
+  t.like(fromEnvironment({ OS_TOKEN: 't' }).auth, { identity: { methods: ['token'], token: { id: 't' } } });
+});
+
+test('clouds: what is missing or wrong is named', (t) => {
+  t.throws(() => fromEnvironment({ OS_USERNAME: 'u' }), { message: /password is missing/ });
+  t.throws(() => fromEnvironment({ ...user, OS_AUTH_URL: 'b:9700' }), { message: /http or https URL/ });
+  t.throws(() => fromEnvironment({ ...user, OS_AUTH_TYPE: 'v3oidcpassword' }), { message: /v3oidcpassword/ });
+  t.throws(() => readCloud({ data: folder({ 'clouds.yaml': 'clouds:\n\tshoal: 1' }) }), {
+    message: /line 2/,
   });
 });

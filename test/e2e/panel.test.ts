@@ -290,6 +290,7 @@ inBrowser(
     const banner = page.getByRole('alert').filter({ hasText: 'This host does not answer.' });
     await banner.waitFor();
     t.true(await page.getByRole('row').filter({ hasText: 'shoal-2' }).isVisible(), 'what was known stays');
+    await banner.getByText('The panel now works through shoal-2.').waitFor();
     const other = (await banner.getByRole('link', { name: 'shoal-2' }).getAttribute('href')) ?? '';
     t.true(other.startsWith(`${(await panels.cloud.host('shoal-2')).apiUrl}/`));
 

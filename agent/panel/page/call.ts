@@ -1,6 +1,6 @@
-/** Calls to the public APIs of the host that served the page, made like any client's. */
+/** Calls to the public APIs, made like any client's: to the host that served the page, or to another while it is down. */
 import { type ApiName, apiPrefix, type Method } from '../../../proto/rest/route.ts';
-import { tellReach } from './reach.ts';
+import { chooseHost, substituteHost, tellReach } from './reach.ts';
 
 /** A host that is stopped, rather than gone, takes connections and never answers them. */
 const answerMs = 20_000;
@@ -42,11 +42,13 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
   /** Default `answerMs`; more for a call that waits for something to happen. */
   readonly answerMs?: number;
+  /** May it be sent again, to another host, if no answer came? Default only for GET and HEAD. */
+  readonly isRepeatable?: boolean;
 }
 
 export const urlOf = (api: ApiName, path: string, query: Readonly<Record<string, string>> = {}): string => {
   const text = new URLSearchParams(query).toString();
-  return `${apiPrefix[api]}${path}${text ? `?${text}` : ''}`;
+  return `${substituteHost()?.url ?? ''}${apiPrefix[api]}${path}${text ? `?${text}` : ''}`;
 };
 
 /** Throws a Refusal, or what `signal` was aborted with. */
@@ -56,6 +58,7 @@ export const call = async (
   method: Method,
   path: string,
   options: CallOptions = {},
+  isRetry = false,
 ): Promise<Response> => {
   const patience = AbortSignal.timeout(options.answerMs ?? answerMs);
   let response: Response;
@@ -71,8 +74,11 @@ export const call = async (
     });
   } catch (error) {
     if (options.signal?.aborted) throw error;
-    tellReach(false);
-    throw new Refusal(0, 'This host does not answer.');
+    const { isRepeatable = method === 'GET' || method === 'HEAD' } = options;
+    if ((await chooseHost()) && isRepeatable && !isRetry)
+      return call(caller, api, method, path, options, true);
+    const doubt = isRepeatable ? '' : ' The change may have taken effect: check before you repeat it.';
+    throw new Refusal(0, `The host does not answer.${doubt}`);
   }
   tellReach(true);
   // The token ran out or was revoked: the panel goes back to the login.

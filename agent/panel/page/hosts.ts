@@ -57,7 +57,7 @@ const columns: readonly Column<Host>[] = [
     cell: (host) =>
       host.self || !isUp(host)
         ? new URL(host.apiUrl).host
-        : html`<a href=${`${host.apiUrl}/`}>${new URL(host.apiUrl).host}</a>`,
+        : html`<a href=${`${location.protocol}//${new URL(host.apiUrl).host}/`}>${new URL(host.apiUrl).host}</a>`,
   },
 ];
 

@@ -5,7 +5,7 @@
 import { render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { useAct } from './act.ts';
-import { Away, useNeighbours } from './away.ts';
+import { Away } from './away.ts';
 import { sessionEnded } from './call.ts';
 import { Containers } from './containers.ts';
 import { Events } from './events.ts';
@@ -98,7 +98,6 @@ const Shell = ({ session, change, leave }: ShellProps) => {
   const allowed = pages.filter((page) => isAdmin(session) || !page.adminOnly);
   const page = allowed.find((candidate) => candidate.path === wanted) ?? allowed[0];
   const { error, act } = useAct();
-  useNeighbours(session);
   useEffect(() => {
     document.title = `${page?.title} · shoal`;
   }, [page]);

@@ -48,6 +48,7 @@ const authenticate = async (
 ): Promise<{ readonly token: string; readonly body: TokenBody['token'] }> => {
   const response = await call(null, 'identity', 'POST', '/v3/auth/tokens', {
     json: { auth: { identity, scope } },
+    isRepeatable: true,
   });
   const { token } = (await response.json()) as TokenBody;
   return { token: response.headers.get('x-subject-token') ?? '', body: token };

@@ -1,7 +1,7 @@
 /** Bytes up and down, by XMLHttpRequest: fetch cannot tell how far an upload is. */
 import type { ApiName } from '../../../proto/rest/route.ts';
 import { Refusal, sentenceOf, urlOf } from './call.ts';
-import { tellReach } from './reach.ts';
+import { chooseHost, tellReach } from './reach.ts';
 import type { Session } from './session.ts';
 
 /** The path of an object below the object API, each part encoded once. */
@@ -36,8 +36,7 @@ const transfer = (
     (file ? request.upload : request).onprogress = (event) => progress(event.loaded, event.total);
     request.onabort = () => reject(new DOMException('cancelled', 'AbortError'));
     request.onerror = () => {
-      // Whether the host is gone or only the connection, the next poll tells.
-      tellReach(false);
+      void chooseHost();
       reject(new Refusal(0, 'The connection was lost.'));
     };
     request.onload = async () => {

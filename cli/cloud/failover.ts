@@ -1,0 +1,111 @@
+/**
+ * Sends requests to one host of a cloud, and moves to another when that one is down. A request is sent again only if
+ * it changes nothing or never left this machine.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ShoalError } from '../../proto/error.ts';
+import { endpointRoutes } from '../../proto/rest/cluster/endpoint.ts';
+import { type AnswerOf, apiPrefix } from '../../proto/rest/route.ts';
+import type { Cloud } from '../clouds.ts';
+import { readKnownHosts, writeKnownHosts } from './known-hosts.ts';
+import { type Fetch, openFetch, unreachable, wasNotSent } from './transport.ts';
+
+/** How long a host may stay silent before the next one is asked as well. */
+const headStartMs = 2_000;
+/** A frozen host accepts connections and never answers. */
+const probeTimeoutMs = 30_000;
+/** Hosts that one request may be sent to. */
+const attemptsMax = 3;
+
+export interface Hosts {
+  /** Of the host in use. */
+  origin(): string;
+  /** `isRepeatable` defaults to true for GET and HEAD. Throws UNREACHABLE, or what `init.signal` was aborted with. */
+  send(action: string, path: string, init: RequestInit, isRepeatable?: boolean): Promise<Response>;
+}
+
+interface Found {
+  readonly origin: string;
+  readonly others?: readonly string[];
+}
+
+const toHttps = (url: string): string => url.replace(/^http:/, 'https:');
+
+const probe = async (fetch: Fetch, origin: string, signal: AbortSignal): Promise<Found> => {
+  const route = endpointRoutes.listEndpoints;
+  const response = await fetch(origin + apiPrefix[route.api] + route.path, { signal });
+  const text = await response.text();
+  // An older agent has no such route.
+  if (!response.ok || !text.startsWith('{"endpoints"')) return { origin };
+  const { endpoints, allowHttp } = JSON.parse(text) as AnswerOf<typeof route>;
+  // Before any credentials are sent in the clear, only to be refused.
+  return { origin: allowHttp ? origin : toHttps(origin), others: endpoints.map(({ url }) => url) };
+};
+
+/** The first that answers. Each is asked once the one before has failed or used up its head start. */
+const firstAnswering = async (fetch: Fetch, origins: readonly string[]): Promise<Found> => {
+  const done = new AbortController();
+  const signal = AbortSignal.any([done.signal, AbortSignal.timeout(probeTimeoutMs)]);
+  let turn: Promise<unknown> = Promise.resolve();
+  const probes = origins.map((origin) => {
+    const answer = turn.then(() => probe(fetch, origin, signal));
+    const headStart = turn.then(() => sleep(headStartMs, undefined, { signal }));
+    turn = Promise.race([answer.then(() => headStart), headStart]).catch(() => {});
+    return answer;
+  });
+  return Promise.any(probes).finally(() => done.abort());
+};
+
+const isStream = (body: unknown): boolean => Symbol.asyncIterator in Object(body);
+
+/** Throws UNREACHABLE if no host answers. */
+export const openHosts = async (cloud: Cloud): Promise<Hosts> => {
+  const fetch = openFetch(cloud.tls);
+  const home = new URL(cloud.authUrl).origin;
+  let current = home;
+  let known = readKnownHosts(cloud);
+
+  const choose = async (action: string, failed?: string): Promise<void> => {
+    // Never from HTTPS to plain HTTP.
+    const others = [...known, ...cloud.otherUrls].map(
+      (url) => new URL(current.startsWith('https:') ? toHttps(url) : url).origin,
+    );
+    // The host that just failed comes last: it may only have dropped one connection.
+    const origins = [...new Set([home, ...others, current])].sort(
+      (a, b) => Number(a === failed) - Number(b === failed),
+    );
+    const found = await firstAnswering(fetch, origins).catch(({ errors }: AggregateError) => {
+      throw unreachable(action, current, errors[origins.indexOf(current)]);
+    });
+    if (toHttps(found.origin) !== toHttps(current))
+      process.stderr.write(`shoal: cannot reach ${current}, using ${found.origin}\n`);
+    current = found.origin;
+    if (!found.others) return;
+    known = [current, ...found.others];
+    writeKnownHosts(cloud, known);
+  };
+  await choose('log in');
+
+  return {
+    origin: () => current,
+    async send(action, path, init, isRepeatable = init.method === 'GET' || init.method === 'HEAD') {
+      for (let attempt = 1; ; attempt += 1) {
+        const origin = current;
+        try {
+          return await fetch(origin + path, init);
+        } catch (cause) {
+          if (init.signal?.aborted || cause instanceof ShoalError) throw cause;
+          const isHarmless = isRepeatable || wasNotSent(cause);
+          if (!isHarmless)
+            throw new ShoalError(
+              'UNREACHABLE',
+              `Cannot ${action}: the connection to ${origin} was lost. The request may have taken effect, so check before you repeat it`,
+              { cause },
+            );
+          if (attempt === attemptsMax || isStream(init.body)) throw unreachable(action, origin, cause);
+          if (origin === current) await choose(action, origin);
+        }
+      }
+    },
+  };
+};

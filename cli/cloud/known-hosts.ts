@@ -1,0 +1,35 @@
+/** The other hosts of a cloud as its hosts last named them, kept in the user's cache for when the usual one is down. */
+import { createHash } from 'node:crypto';
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { dirname, join } from 'node:path';
+import type { Cloud } from '../clouds.ts';
+
+const fileOf = ({ authUrl, tls }: Cloud): string =>
+  join(
+    process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'),
+    'shoal/hosts',
+    createHash('sha256').update(`${authUrl} ${tls.caFile}`).digest('hex').slice(0, 32),
+  );
+
+export const readKnownHosts = (cloud: Cloud): string[] => {
+  try {
+    return readFileSync(fileOf(cloud), 'utf8')
+      .split('\n')
+      .filter((url) => URL.canParse(url));
+  } catch {
+    return [];
+  }
+};
+
+export const writeKnownHosts = (cloud: Cloud, urls: readonly string[]): void => {
+  const file = fileOf(cloud);
+  if (readKnownHosts(cloud).join() === urls.join()) return;
+  try {
+    mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
+    writeFileSync(`${file}.${process.pid}`, urls.join('\n'));
+    renameSync(`${file}.${process.pid}`, file);
+  } catch {
+    // A command must also work where the home directory is read-only.
+  }
+};
