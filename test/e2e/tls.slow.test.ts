@@ -41,6 +41,9 @@ test.before(async () => {
   const login = await cloud.token('shoal-1');
   [token, account] = [login.token, new URL(login.storageUrl).pathname];
   s3Env = { ...parseEnv(await readFile(file('s3.env'), 'utf8')), AWS_EC2_METADATA_DISABLED: 'true' };
+  await aws('s3', 'mb', 's3://over-tls');
+  await cloud.shoalOk('object', 'put', 'over-tls', ca, '--cloud', 'shoal-tls');
+  await cloud.shoalOk('admin', 'clouds-yaml', '--file', file('mine.yaml'));
 });
 test.after.always(() => cloud?.stop());
 
@@ -54,7 +57,6 @@ context.verify_flags |= ssl.VERIFY_X509_STRICT
 print(urllib.request.urlopen(sys.argv[2], context=context).status)`;
   t.is(await ok('/usr/bin/python3', ['-c', strictPython, ca, `${secure(api)}/healthcheck`]), '200\n');
   t.notRegex(await cloud.openstack('shoal-tls', 'catalog', 'list', '-f', 'json'), /http:/);
-  await cloud.shoalOk('object', 'put', 'over-tls', ca, '--cloud', 'shoal-tls');
   const remote = `:s3,provider=Other,env_auth,endpoint='${secure(s3)}':over-tls`;
   t.is(
     await ok('/usr/bin/rclone', ['--ca-cert', ca, 'lsf', remote], { ...s3Env, AWS_CA_BUNDLE: '' }),
@@ -237,7 +239,6 @@ scenario('with plain HTTP off, the CLI goes on, and so does a clouds.yaml writte
   t.deepEqual([await statusOf(`${api}/identity/v3`), await statusOf(`${s3}/healthcheck`)], ['403', '403']);
   t.is(await statusOf(`${api}/cluster/v1/ready`), '200');
   t.regex(await cloud.shoalOk('object', 'list'), /over-tls/);
-  await cloud.shoalOk('admin', 'clouds-yaml', '--file', file('mine.yaml'));
   const env = { OS_CLIENT_CONFIG_FILE: file('mine.yaml'), OS_CLOUD: 'shoal' };
   t.regex(await ok(openstackProgram, ['container', 'list'], env), /over-tls/);
 });
