@@ -35,7 +35,7 @@ interface Origin extends BootFacts {
   /** The least size, and the default. */
   readonly sizeGib?: number;
   readonly typeId?: string;
-  readonly zone?: string;
+  readonly zone?: string | undefined;
   readonly labels?: Labels;
 }
 
@@ -102,7 +102,8 @@ const openSource = async (tx: Transaction, actor: Actor, source: Source): Promis
       return { fill: { kind: 'image', imageId: source.image.id }, ...bootFactsOf(source.image) };
     case 'snapshot': {
       const snapshot = await snapshots.require(tx, actor, source.id);
-      return { ...snapshot, fill: { kind: 'snapshot', ref: requireSnapshotRef(snapshot) } };
+      const zone = (await volumes.get(tx, snapshot.volumeId))?.zone;
+      return { ...snapshot, zone, fill: { kind: 'snapshot', ref: requireSnapshotRef(snapshot) } };
     }
     case 'volume': {
       const volume = await volumes.require(tx, actor, source.id);
