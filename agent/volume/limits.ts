@@ -9,6 +9,9 @@ export const volumeGibMax = 16_384;
 export const metadataItemsMax = 128;
 export const imageMetadataBytesMax = 131_072;
 
+/** A disk holds 256 snapshots, and clones, backups and uploads need a few of them for a while. */
+export const snapshotsPerVolumeMax = 240;
+
 /** Cinder's default for `osapi_max_limit`. */
 export const pageItemsMax = 1_000;
 

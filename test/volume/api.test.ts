@@ -162,6 +162,23 @@ test('transfers: the key moves a volume and its snapshots, within the quota of t
   await assertTidy();
 });
 
+test('transfers: snapshots that stay behind are closed to the receiver', async (t) => {
+  const { create, act, ok } = await openCluster(t);
+  const { id } = await create('volume', { size: 1 });
+  const snapshot = await create('snapshot', { volume_id: id });
+  const { transfer } = await ok('POST', '/volume-transfers', {
+    transfer: { volume_id: id, no_snapshots: true },
+  });
+  await ok(
+    'POST',
+    `/volume-transfers/${transfer.id}/accept`,
+    { accept: { auth_key: transfer.auth_key } },
+    other,
+  );
+  t.is((await act(id, { revert: { snapshot_id: snapshot.id } }, other)).status, 400);
+  await ok('GET', `/snapshots/${snapshot.id}`);
+});
+
 test('backups: an incremental one stores only changes, and each restores its own moment', async (t) => {
   const { create, write, read, call, ok, reach, objectNames, assertTidy } = await openCluster(t);
   const { id } = await create('volume', { size: 1, name: 'db', metadata: { role: 'db' } });

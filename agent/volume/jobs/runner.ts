@@ -133,6 +133,12 @@ export const openRunner = (
     running.set(id, done);
   };
 
+  const waitAtMost = async (timeoutMs: number, work: Promise<unknown> | undefined): Promise<void> => {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const cancel = timers.after(timeoutMs, resolve);
+    await Promise.race([promise, work]).finally(cancel);
+  };
+
   const isStalled = ({ attempt }: Job, unchangedMs: number): boolean => {
     const isWorkedOn = attempt && attempt.hostId !== members.self && members.isReachable(attempt.hostId);
     return unchangedMs >= (isWorkedOn ? leaseMs : periodMs);
@@ -155,18 +161,14 @@ export const openRunner = (
 
   return {
     launch: (id) => launch(id),
-    async idle(id, timeoutMs) {
-      const { promise, resolve } = Promise.withResolvers<void>();
-      const cancel = timeoutMs === undefined ? undefined : timers.after(timeoutMs, resolve);
-      await Promise.race([promise, running.get(id)]);
-      cancel?.();
-    },
+    idle: async (id, timeoutMs) =>
+      timeoutMs === undefined ? running.get(id) : waitAtMost(timeoutMs, running.get(id)),
     start() {
       watcher ??= startReconciler({ runtime, reconcile }, { name: 'volume jobs', periodMs });
     },
     async stop() {
       stopping.abort();
-      await Promise.all([watcher?.stop(), ...running.values()]);
+      await waitAtMost(periodMs, Promise.all([watcher?.stop(), ...running.values()]));
     },
   };
 };

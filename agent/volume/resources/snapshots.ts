@@ -1,5 +1,6 @@
 import type { Transaction } from '../../table/transaction/port.ts';
-import { invalidSnapshot } from '../errors.ts';
+import { invalidSnapshot, invalidVolume } from '../errors.ts';
+import { snapshotsPerVolumeMax } from '../limits.ts';
 import { snapshots, volumes } from '../model/collections.ts';
 import { cancelJob } from '../model/job-outcomes.ts';
 import { discard, enqueue } from '../model/jobs.ts';
@@ -22,6 +23,8 @@ export const createSnapshot = async (
 ): Promise<SnapshotRecord> => {
   const volume = await volumes.require(tx, actor, request.volumeId);
   const diskId = requireDisk(volume, request.force, 'take a snapshot');
+  if ((await snapshots.find(tx, 'volume', volume.id)).length >= snapshotsPerVolumeMax)
+    throw invalidVolume(`Volume ${volume.id} has ${snapshotsPerVolumeMax} snapshots, which is the limit.`);
   const { projectId, typeId, isBootable, imageMetadata } = volume;
   await enqueue(tx, request.id, originOf(actor, volume), {
     kind: 'snapshot',

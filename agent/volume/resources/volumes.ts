@@ -2,7 +2,7 @@
 import type { Image } from '../../image/port.ts';
 import type { Transaction } from '../../table/transaction/port.ts';
 import { invalidInput, invalidSnapshot, invalidVolume } from '../errors.ts';
-import { oldestFirst, snapshots, volumes } from '../model/collections.ts';
+import { mayUse, oldestFirst, snapshots, volumes } from '../model/collections.ts';
 import { cancelJob } from '../model/job-outcomes.ts';
 import { discard, enqueue, isBeingRead, jobs } from '../model/jobs.ts';
 import { requireDisk, requireSnapshotRef, requireStatus, statusOf } from '../model/status.ts';
@@ -77,7 +77,11 @@ export const revertVolume = async (
   volume: VolumeRecord,
   snapshotId: string,
 ): Promise<void> => {
-  const latest = (await snapshots.find(tx, 'volume', volume.id)).sort(oldestFirst).at(-1);
+  // After a transfer without snapshots, those stay with the former owner.
+  const usable = (await snapshots.find(tx, 'volume', volume.id)).filter((snapshot) =>
+    mayUse(actor, snapshot),
+  );
+  const latest = usable.sort(oldestFirst).at(-1);
   if (latest?.id !== snapshotId)
     throw invalidSnapshot(`Specified snapshot ${snapshotId} is not the latest one of volume ${volume.id}.`);
   if (latest.sizeGib !== volume.sizeGib)
