@@ -77,6 +77,7 @@ export const startAgent = async (
       runtime.log.info('ready', { host: peer.self, api: apiUrl });
       await sagas.resume();
       services.network.start();
+      services.volumes.start();
       compute.start();
     },
   );

@@ -27,5 +27,6 @@ export const openOperatorListeners = (
   serveReadiness(http, { ...core, isReady });
   openMetrics(core, services, isReady);
   serveAdminCredentials(core, socket, identity.adminAccess);
+  services.volumes.serveAdminSocket(socket);
   return socket;
 };

@@ -14,6 +14,7 @@ import { openObjects } from '../object/open-objects.ts';
 import { verifySignature } from '../peer/host-key.ts';
 import { sub } from '../store/namespace.ts';
 import type { Disks } from '../volume/disk/port.ts';
+import { openVolumes, type VolumeService } from '../volume/open-volumes.ts';
 import type { Core } from './core.ts';
 import { openDataPlane } from './data-plane.ts';
 import { openVolumeDisks } from './disks.ts';
@@ -28,6 +29,7 @@ export interface Services {
   readonly identity: Identity;
   readonly network: NetworkService;
   readonly disks: Disks;
+  readonly volumes: VolumeService;
   readonly compute: Compute;
 }
 
@@ -57,7 +59,16 @@ export const openServices = async (core: Core): Promise<Services> => {
     core.settings.track((current) => ({
       ...current,
       region: config.region,
-      services: ['identity', 'object-store', 'image', 'compute', 'network', 'shoal-cluster'] as const,
+      services: [
+        'identity',
+        'object-store',
+        'image',
+        'compute',
+        'network',
+        'block-storage',
+        'volumev3',
+        'shoal-cluster',
+      ] as const,
     })),
   );
   const sealSecret = fromBase64Url(cluster.secret);
@@ -81,6 +92,8 @@ export const openServices = async (core: Core): Promise<Services> => {
     sealSecret,
   );
   const images = openImages({ runtime, tables, content, journal, http }, liveConfig);
+  const volumes = openVolumes({ runtime, tables, members, formats, disks, images, objects, journal, http });
+  closing('volumes', volumes.stop);
   const network = openNetwork({ runtime, tables, gossip, members, formats });
   closing('network', () => network.stop());
   serveNetworkApi({ http, store: network.store, journal, members });
@@ -109,5 +122,5 @@ export const openServices = async (core: Core): Promise<Services> => {
   core.serverDisks.promisedBytes = compute.promisedBytes;
 
   frontends.serve(http);
-  return { http, s3, identity, network, disks, compute };
+  return { http, s3, identity, network, disks, volumes, compute };
 };
