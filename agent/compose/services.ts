@@ -106,6 +106,7 @@ export const openServices = async (core: Core): Promise<Services> => {
       bulk: peer.bulk,
       members,
       images,
+      domainOf: identity.domainOf,
       content,
       sagas,
       formats,

@@ -1,12 +1,17 @@
 /** Flavors: sizes of servers, kept for the whole cloud. Admins make them; some are there from the start. */
+
 import { ShoalError } from '../../proto/error.ts';
+import { isAdmin, type Principal } from '../http/port.ts';
 import { flavorsMax } from './limits.ts';
 import { type Flavor, flavorPartition, type Records } from './records.ts';
 
 export interface Flavors {
-  list(): Promise<readonly Flavor[]>;
-  /** Throws NOT_FOUND. */
-  show(id: string): Promise<Flavor>;
+  /** Those that the caller may use. Admins may use all. */
+  list(principal: Principal): Promise<readonly Flavor[]>;
+  /** Throws NOT_FOUND, also for a private one that the caller may not use. */
+  show(principal: Principal, id: string): Promise<Flavor>;
+  /** `next` gives the fields to change, and must be pure. Throws NOT_FOUND. */
+  update(id: string, next: (flavor: Flavor) => Partial<Flavor>): Promise<Flavor>;
   /** Throws CONFLICT when its id or name is taken. */
   create(flavor: Flavor): Promise<Flavor>;
   /** Throws NOT_FOUND. Servers keep what they were made from. */
@@ -42,6 +47,11 @@ const defaultFlavors: readonly Flavor[] = [
 /** A row of `flavor-name` that no flavor can have: names have no "/". */
 const bootstrapped = '/bootstrapped';
 
+const mayUse = (principal: Principal, { isPublic, projectIds = [] }: Flavor): boolean =>
+  isPublic ||
+  isAdmin(principal) ||
+  (principal.scope.kind === 'project' && projectIds.includes(principal.scope.id));
+
 export const openFlavors = (records: Pick<Records, 'flavors' | 'flavorNames'>): Flavors => {
   const { flavors, flavorNames } = records;
   const missing = (id: string): ShoalError => new ShoalError('NOT_FOUND', `Flavor ${id} could not be found.`);
@@ -74,13 +84,22 @@ export const openFlavors = (records: Pick<Records, 'flavors' | 'flavorNames'>): 
 
   return {
     create,
-    async list() {
+    async list(principal) {
       const { entries } = await flavors.range(flavorPartition, { limit: flavorsMax });
-      return entries.map(({ row }) => row);
+      return entries.map(({ row }) => row).filter((flavor) => mayUse(principal, flavor));
     },
-    async show(id) {
+    async update(id, next) {
+      const after = await flavors.change(
+        flavorPartition,
+        id,
+        (flavor) => flavor && { ...flavor, ...next(flavor) },
+      );
+      if (!after) throw missing(id);
+      return after;
+    },
+    async show(principal, id) {
       const found = await flavors.get(flavorPartition, id);
-      if (!found) throw missing(id);
+      if (!found || !mayUse(principal, found)) throw missing(id);
       return found;
     },
     async delete(id) {

@@ -1,5 +1,5 @@
 /** Compute's limits and timeouts. The drivers have their own. */
-import { GiB, hourMs, KiB, minuteMs, secondMs } from '../../proto/units.ts';
+import { dayMs, GiB, hourMs, KiB, minuteMs, secondMs } from '../../proto/units.ts';
 
 // --- machines ---
 /** Time for a guest to stop when its user says stop or soft reboot: Nova's `shutdown_timeout`. */
@@ -40,14 +40,24 @@ export const candidatesMax = 32;
 // --- API ---
 /** Servers of one POST: Nova's `max_count` quota is the project's; each is a saga of its own here. */
 export const serversPerRequestMax = 50;
-/** Servers of one project: a listing reads them all. */
-export const serversPerProjectMax = 1000;
+/** Servers of one project, whatever its quota: a listing reads them all, and one register counts them. */
+export const serversPerProjectMax = 10_000;
 /** Answer of a listing: Nova's `osapi_max_limit`. */
 export const listingMax = 1000;
 /** Rows read at once while walking a partition. */
 export const walkPageRows = 500;
-export const metadataItemsMax = 128;
-export const keyPairsPerUserMax = 100;
+/** Reads of one request that are under way at once. */
+export const readsParallelMax = 16;
+/** These four hold whatever the quota is. */
+export const metadataItemsMax = 1000;
+export const keyPairsPerUserMax = 1000;
+export const groupsPerProjectMax = 1000;
+export const serversPerGroupMax = 1000;
+export const tagsPerServerMax = 50;
+export const extraSpecsMax = 128;
+export const aggregatesMax = 1000;
+/** With `nicsPerServerMax`, what the PCI bus of a machine has room for. */
+export const disksPerServerMax = 12;
 export const flavorsMax = 1000;
 /** A name filter is a pattern of at most so many characters; matching takes pattern times name steps. */
 export const patternCharsMax = 255;
@@ -70,3 +80,13 @@ export const guestPasswordBytesMax = 1020;
 export const sweepPeriodMs = 30 * secondMs;
 /** A build without a live host fails after this: long enough for an agent to restart and resume it. */
 export const abandonedAfterMs = 2 * minuteMs;
+/** The same while a live agent creates the server's volumes, which may have to convert an image. */
+export const volumesAbandonedAfterMs = hourMs;
+/** A server group forgets a reserved host that its server never got: much longer than any placement takes. */
+export const reservationGraceMs = 10 * minuteMs;
+
+// --- history ---
+/** How long a deleted server stays in usage reports, `changes-since` and instance actions. */
+export const deletedKeptMs = 90 * dayMs;
+/** Actions and ends of tasks. Older ones are dropped. */
+export const eventsPerServerMax = 2000;

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import type { ContentStore } from '../chunk/port.ts';
 import type { Reconciler, Sagas } from '../flow/port.ts';
 import type { Http } from '../http/port.ts';
+import type { Images } from '../image/port.ts';
 import type { Journal } from '../journal/port.ts';
 import type { Formats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
@@ -14,14 +15,18 @@ import type { Bulk, Rpc } from '../peer/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { KeyValue } from '../store/key-value.ts';
 import type { LedKeys, Tables } from '../table/port.ts';
+import type { Disks } from '../volume/disk/port.ts';
+import type { Volumes } from '../volume/port.ts';
 import { serveRoutes } from './api/serve-routes.ts';
 import { openConsoles } from './console/consoles.ts';
+import { growVolume, openAttachments, reportAttachments } from './disk/attachments.ts';
+import { openBootVolumes } from './disk/boot-volumes.ts';
 import { openFlavors } from './flavors.ts';
 import { openClaims, type Room } from './host/claims.ts';
 import { type DiskSpace, openDiskSpace } from './host/disk-space.ts';
 import { openHostCalls } from './host/host-calls.ts';
 import { type ComputeVitals, measureRoom, type RoomSettings, vitalsOf } from './host/host-room.ts';
-import { type BootImages, openImageFiles } from './host/image-files.ts';
+import { openImageFiles } from './host/image-files.ts';
 import { openHost } from './host/open-host.ts';
 import { withoutVolumes } from './host/without-volumes.ts';
 import type { DriverSettings, Hypervisor } from './hypervisor/port.ts';
@@ -29,13 +34,15 @@ import { openHypervisor } from './hypervisor/registry.ts';
 import { openKeyPairs } from './key-pair/key-pairs.ts';
 import type { KeyAlgorithm } from './key-pair/ssh-key.ts';
 import { openMetadataService } from './metadata/service.ts';
+import { openState } from './open-state.ts';
+import { openPlacer } from './place/placer.ts';
 import { openPromises } from './place/promises.ts';
-import { openRecords } from './records.ts';
 import { openBaseImages } from './server/base-images.ts';
 import { createSaga } from './server/create-saga.ts';
-import { openCreateServer, openRecordings } from './server/create-server.ts';
+import { openCreateServer } from './server/create-server.ts';
 import { asObserved } from './server/host-status.ts';
 import { openInterfaces } from './server/interfaces.ts';
+import { openRecordings } from './server/recordings.ts';
 import { statusOf } from './server/server-state.ts';
 import { openServers } from './server/servers.ts';
 import { startSweeper } from './server/sweeper.ts';
@@ -46,7 +53,12 @@ export interface ComputeParts {
   readonly rpc: Rpc;
   readonly bulk: Bulk;
   readonly members: Members;
-  readonly images: BootImages;
+  readonly images: Images;
+  /** Without these two, servers have only local disks. */
+  readonly disks?: Disks;
+  readonly volumes?: Volumes;
+  /** The domain of a project. Undefined: there is no such project. */
+  domainOf(projectId: string): Promise<string | undefined>;
   readonly content: Pick<ContentStore, 'read' | 'retain' | 'release'>;
   readonly formats: Formats;
   readonly network: Network;
@@ -87,12 +99,24 @@ export interface Compute extends Pick<DiskSpace, 'promisedBytes'> {
 }
 
 export const openCompute = async (parts: ComputeParts, settings: ComputeSettings): Promise<Compute> => {
-  const { runtime, rpc, members, journal, network } = parts;
+  const { runtime, rpc, members, network } = parts;
   const { directory } = settings;
   mkdirSync(directory, { recursive: true, mode: 0o700 });
-  const records = openRecords(parts.tables);
-  const baseImages = openBaseImages({ ...parts, records });
-  const shared = { ...parts, records, baseImages, ports: network.ports, hosts: openHostCalls(rpc) };
+  const base = {
+    ...withoutVolumes,
+    ...parts,
+    ...openState(parts),
+    ports: network.ports,
+    hosts: openHostCalls(rpc),
+  };
+  const shared = {
+    ...base,
+    baseImages: openBaseImages(base),
+    bootVolumes: openBootVolumes(base),
+    attachments: reportAttachments(base),
+    placer: openPlacer(base),
+  };
+  shared.volumes.onGrown((volume, serverId) => growVolume(shared, volume, serverId));
   const claims = openClaims(parts.keyValue);
   const disk = openDiskSpace({ clock: runtime.clock, claims }, settings);
   const capacity = (): Room => settings.capacity ?? measureRoom(disk, settings);
@@ -104,7 +128,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
 
   const promises = openPromises({ clock: runtime.clock, members });
   const imageFiles = openImageFiles(parts, { directory: join(directory, 'images') });
-  const host = openHost({ ...withoutVolumes, ...shared, claims, capacity, promises, imageFiles }, hypervisor);
+  const host = openHost({ ...shared, claims, capacity, promises, imageFiles }, hypervisor);
   let sweeper: Reconciler | undefined;
 
   parts.fabric?.serveMetadata(openMetadataService(shared));
@@ -114,17 +138,22 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
   sagas.define(createSaga({ ...shared, promises, recorded: recordings.settle }));
 
   const serverUses = openServers(shared);
-  const flavorUses = openFlavors(records);
-  const keyPairs = openKeyPairs({ records, runtime }, { algorithm: settings.keyAlgorithm ?? 'ed25519' });
+  const flavorUses = openFlavors(shared.records);
+  const keyPairs = openKeyPairs(shared, { algorithm: settings.keyAlgorithm ?? 'ed25519' });
   const uses = { servers: serverUses, flavors: flavorUses, keyPairs };
-  const create = openCreateServer({ ...shared, recordings, ...uses });
+  const create = openCreateServer({
+    ...shared,
+    recordings,
+    ...uses,
+    canReplicate: parts.disks !== undefined,
+  });
   const interfaces = openInterfaces({ ...shared, ...uses });
   const consoles = openConsoles(parts, hypervisor);
   serveRoutes(parts.http, {
-    members,
+    ...shared,
     consoles,
-    journal,
-    network,
+    attachments: openAttachments({ ...shared, ...uses }),
+    hasProject: async (id) => (await parts.domainOf(id)) !== undefined,
     interfaces,
     create,
     moves: host.moves,

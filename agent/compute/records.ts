@@ -10,12 +10,15 @@
  *   flavor-name      registers  pk "flavor"          sk name        which id: names are unique
  *   key-pair         registers  pk user              sk name
  *
+ * Quotas, server groups, aggregates and the history keep their own tables.
  * Reservations of room are no rows: each host keeps its own in its local store (`claims.ts`).
  */
 
 import type { Registers, Rows, Tables } from '../table/port.ts';
+import { walkRows } from '../table/rows/walk-rows.ts';
 import type { MachineDescription } from './host/description.ts';
 import type { StoredImage } from './host/image-files.ts';
+import { walkPageRows } from './limits.ts';
 
 export interface Flavor {
   readonly id: string;
@@ -28,19 +31,33 @@ export interface Flavor {
   readonly isPublic: boolean;
   readonly description: string | null;
   readonly extraSpecs: Readonly<Record<string, string>>;
+  /** Shown and never used, as with Nova's libvirt driver. Absent: 1. */
+  readonly rxtxFactor?: number;
+  /** The projects that may use a private flavor. A server's copy does not have it. */
+  readonly projectIds?: readonly string[];
 }
 
 export interface KeyPair {
   readonly name: string;
-  readonly type: 'ssh';
+  readonly type: 'ssh' | 'x509';
   readonly publicKey: string;
-  /** MD5 of the key's blob, as `aa:bb:…`. */
+  /** MD5 of an SSH key or SHA-1 of a certificate, as `aa:bb:…`. */
   readonly fingerprint: string;
   readonly createdAtMs: number;
+  /** It counts against the quota only through the ledger. Absent in format 1. */
+  readonly needsAdmission?: boolean;
 }
 
-/** Nova's vm_state, as far as it occurs here. `unknown` is never stored: see `asObserved`. */
-export type VmState = 'building' | 'active' | 'stopped' | 'paused' | 'resized' | 'error' | 'unknown';
+/** Nova's vm_state, as far as it occurs here. `unknown` is never stored (see `asObserved`), and `deleted` only in the history. */
+export type VmState =
+  | 'building'
+  | 'active'
+  | 'stopped'
+  | 'paused'
+  | 'resized'
+  | 'error'
+  | 'unknown'
+  | 'deleted';
 
 /** Nova's task_state: what the keeper is about to do. Null: nothing, other requests may come. */
 export type TaskState =
@@ -74,6 +91,8 @@ export interface Server extends MachineDescription<Flavor> {
   readonly hostName: string;
   /** Place among the servers of one request, from 0. */
   readonly launchIndex: number;
+  /** The same for all servers of one request. */
+  readonly reservationId?: string;
   readonly createdAtMs: number;
   readonly updatedAtMs: number;
   readonly launchedAtMs: number | null;
@@ -81,8 +100,12 @@ export interface Server extends MachineDescription<Flavor> {
   readonly image: { readonly id: string; readonly name: string | null };
   /** As it was: a flavor that is deleted later does not change its servers. */
   readonly flavor: Flavor;
-  readonly key: { readonly name: string; readonly publicKey: string } | null;
+  readonly key: { readonly name: string; readonly publicKey: string; readonly type?: KeyPair['type'] } | null;
   readonly metadata: Readonly<Record<string, string>>;
+  readonly description?: string | null;
+  readonly tags?: readonly string[];
+  /** While it is locked, only admins can change it. */
+  readonly lock?: { readonly by: 'owner' | 'admin'; readonly reason: string | null } | null;
   readonly diskConfig: 'AUTO' | 'MANUAL';
   readonly accessIPv4: string;
   readonly accessIPv6: string;
@@ -90,6 +113,8 @@ export interface Server extends MachineDescription<Flavor> {
   readonly macAddress: string | null;
   /** The ports that it was created with, in the order of its NICs. */
   readonly bootPortIds?: readonly string[];
+  /** By port id. The guest finds them in its metadata. */
+  readonly nicTags?: Readonly<Record<string, string>>;
   /** Ports that its host is to unplug and then release. */
   readonly detachingPortIds?: readonly string[];
   /** Absent in format 1, where every server has one. */
@@ -100,6 +125,12 @@ export interface Server extends MachineDescription<Flavor> {
   readonly guestPassword?: string;
   /** Zone that was asked for. */
   readonly availabilityZone: string | null;
+  /** Its server group, which may have been deleted since. */
+  readonly groupId?: string | null;
+  /** It counts against the quota only through the ledger. Absent or false if it was created at format 1. */
+  readonly needsAdmission?: boolean;
+  /** The agent that creates its volumes, which can take longer than the sweeper otherwise waits. */
+  readonly builder?: string;
   /** The one that runs it; null before placement and after a build that failed. */
   readonly host: string | null;
   /** Grows with each host it is given to; the keeper of an older epoch lets go. */
@@ -107,6 +138,8 @@ export interface Server extends MachineDescription<Flavor> {
   readonly wanted: 'running' | 'stopped' | 'paused' | 'deleted';
   readonly vmState: VmState;
   readonly taskState: TaskState | null;
+  /** How many of its tasks have ended. It links an instance action to its outcome. */
+  readonly tasksEnded?: number;
   readonly fault: Fault | null;
 }
 
@@ -156,3 +189,6 @@ export const findServer = async (records: Records, id: string): Promise<Server |
   const ref = await records.index.get(indexPartition(id), id);
   return ref && records.servers.get(ref.projectId, id);
 };
+
+export const projectServers = (records: Pick<Records, 'servers'>, projectId: string): Promise<Server[]> =>
+  Array.fromAsync(walkRows(records.servers, projectId, { limit: walkPageRows }), ({ row }) => row);

@@ -42,7 +42,10 @@ export const runConsole = async (api: Client, serverId: string): Promise<void> =
     'compute',
     'POST',
     `/v2.1/servers/${serverId}/remote-consoles`,
-    { json: { remote_console: { protocol: 'serial', type: 'serial' } } },
+    {
+      headers: { 'OpenStack-API-Version': 'compute 2.6' },
+      json: { remote_console: { protocol: 'serial', type: 'serial' } },
+    },
   );
   const { WebSocket } = await import('ws');
   const socket = new WebSocket(

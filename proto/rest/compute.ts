@@ -4,15 +4,22 @@
  */
 
 import { aboutRoutes } from './compute/about.ts';
+import { aggregateRoutes } from './compute/aggregate.ts';
 import { consoleRoutes } from './compute/console.ts';
 import { flavorRoutes } from './compute/flavor.ts';
 import { fleetRoutes } from './compute/fleet.ts';
+import { historyRoutes } from './compute/history.ts';
+import { imageProxyRoutes } from './compute/image-proxy.ts';
 import { interfaceRoutes } from './compute/interface.ts';
 import { keyPairRoutes } from './compute/key-pair.ts';
 import { metadataRoutes } from './compute/metadata.ts';
 import { migrationRoutes } from './compute/migration.ts';
 import { proxyRoutes } from './compute/proxy.ts';
+import { quotaRoutes } from './compute/quota.ts';
 import { serverRoutes } from './compute/server.ts';
+import { groupRoutes } from './compute/server-group.ts';
+import { tagRoutes } from './compute/tag.ts';
+import { volumeAttachmentRoutes } from './compute/volume-attachment.ts';
 
 export const computeRoutes = {
   ...aboutRoutes,
@@ -25,4 +32,11 @@ export const computeRoutes = {
   ...migrationRoutes,
   ...proxyRoutes,
   ...fleetRoutes,
+  ...aggregateRoutes,
+  ...groupRoutes,
+  ...historyRoutes,
+  ...imageProxyRoutes,
+  ...quotaRoutes,
+  ...tagRoutes,
+  ...volumeAttachmentRoutes,
 } as const;

@@ -235,7 +235,7 @@ test('api: what cannot be created is refused with one clear error, and nothing c
     { data: { bytes: 10, sha512: '0', virtualBytes: 2 ** 33 } },
     new Uint8Array(10),
   );
-  const vmdk = await cloud.addImage({ diskFormat: 'vmdk' }, new Uint8Array(10));
+  const kernel = await cloud.addImage({ diskFormat: 'aki' }, new Uint8Array(10));
   const queued = await cloud.addImage({ status: 'queued', data: null }, new Uint8Array(10));
   const cases: readonly [Record<string, unknown>, RegExp][] = [
     [{ name: '' }, /name/],
@@ -246,7 +246,7 @@ test('api: what cannot be created is refused with one clear error, and nothing c
     [{ imageRef: uuid }, /Can not find requested image/],
     [{ imageRef: undefined }, /Invalid imageRef/],
     [{ imageRef: big.id }, /Flavor's disk is too small/],
-    [{ imageRef: vmdk.id }, /format vmdk/],
+    [{ imageRef: kernel.id }, /format aki/],
     [{ imageRef: queued.id }, /not active/],
     [{ key_name: 'none' }, /Invalid key_name/],
     [{ networks: [{ uuid }] }, /Network .* could not be found/],
@@ -262,7 +262,7 @@ test('api: what cannot be created is refused with one clear error, and nothing c
     [{ availability_zone: 'moon' }, /availability zone/],
     [
       { block_device_mapping_v2: [{ uuid, source_type: 'volume', destination_type: 'volume' }] },
-      /Block Device/,
+      /Volume .* could not be found/,
     ],
     [{ unknown: true }, /unknown/],
   ];
@@ -286,7 +286,7 @@ test("api: what is not served says so: 501, 400, 404 and 405 in Nova's shape", a
   const host = await cloud.addHost('one');
   const id = await createServer(host, cloud);
   const act = (body: unknown, server = id) => host.call('POST', `/v2.1/servers/${server}/action`, { body });
-  t.is((await act({ rebuild: {} })).status, 501);
+  t.is((await act({ changePassword: {} })).status, 501);
   t.truthy((await act({ rebuild: {} })).body.notImplemented);
   t.is((await act({ dance: {} })).status, 400);
   t.regex((await act({ dance: {} })).text, /There is no such action: dance/);
@@ -300,7 +300,6 @@ test("api: what is not served says so: 501, 400, 404 and 405 in Nova's shape", a
   });
   t.is((await host.call('GET', '/v2.1/os-cells')).status, 404);
   t.is((await host.call('PATCH', '/v2.1/flavors')).status, 405);
-  t.is((await host.call('POST', '/v2.1/os-server-groups', { body: {} })).status, 501);
 });
 
 test('api: flavors are unique by id and by name, and the default ones do not come back', async (t) => {

@@ -19,6 +19,7 @@ import type { Rpc, RpcHandler } from '../../agent/peer/port.ts';
 import type { KeyValue } from '../../agent/store/key-value.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import { sub } from '../../agent/store/namespace.ts';
+import { openVolumes, type VolumeService } from '../../agent/volume/open-volumes.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { bulkOver } from '../fake/bulk.ts';
@@ -200,6 +201,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
       diskFormat: 'raw',
       minDiskGiB: 0,
       minRamMiB: 0,
+      properties: {},
       data: { bytes: written.length, sha512: written.digests.sha512 ?? '', virtualBytes: written.length },
       ...image,
     };
@@ -241,9 +243,20 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
     const gossip = { publish: () => undefined, subscribe: () => undefined };
     const network = openNetwork({ runtime, tables, gossip, members: members(id), formats });
     let compute: Compute | undefined;
+    let volumes: VolumeService;
     const api = await startApi(async (http) => {
       const journal = { append: () => undefined, read: async () => ({ records: [], next: {} }) };
       serveNetworkApi({ http, store: network.store, journal, members: members(id) });
+      const storage = {
+        runtime,
+        tables,
+        formats,
+        journal,
+        http,
+        disks: disks.onHost(id),
+        images: bootImages,
+      };
+      volumes = openVolumes({ ...storage, objects: {}, members: members(id) });
       compute = await openCompute(
         {
           runtime: { ...runtime, ...time },
@@ -253,7 +266,9 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
           tables,
           rpc: rpc(id, handlers),
           bulk: bulkOver(rpc(id, handlers)),
-          disks: disks.onHost(id),
+          disks: storage.disks,
+          volumes,
+          domainOf: async () => 'default',
           members: members(id),
           images: bootImages,
           content,
@@ -283,7 +298,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
       if (isStopped) return;
       isStopped = true;
       if (hosts.get(id) === host) hosts.set(id, { ...host, member: { ...host.member, state: 'dead' } });
-      await Promise.all([sagas.stop(), opened.stop(), api.stop()]);
+      await Promise.all([sagas.stop(), opened.stop(), volumes.stop(), api.stop()]);
     };
     t.teardown(kill);
     return {
@@ -291,6 +306,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
       url: api.url,
       compute: opened,
       network,
+      volumes,
       fabric,
       sagas,
       keyValue,
@@ -314,6 +330,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
       images.delete(id);
     },
     removeHost: (id) => void hosts.delete(id),
+    skipTime: skip,
     fastForwardUntil: (what, holds) =>
       until(what, () => {
         skip(30_000);

@@ -23,7 +23,11 @@ const setUp = async (t: ExecutionContext) => {
   const id = await createServer(front, cloud);
   await untilStatus(front, id, 'ACTIVE');
   const post = (path: string, body: object, token = 'member:p1') =>
-    front.call('POST', `/v2.1/servers/${id}/${path}`, { body, token });
+    front.call('POST', `/v2.1/servers/${id}/${path}`, {
+      body,
+      token,
+      headers: { 'OpenStack-API-Version': path === 'action' ? 'compute 2.5' : 'compute 2.6' },
+    });
   const ask = (protocol: string, type: string, token?: string) =>
     post('remote-consoles', { remote_console: { protocol, type } }, token);
   return { front, back, id, post, ask, url: (await ask('serial', 'serial')).body.remote_console.url };

@@ -1,8 +1,11 @@
 import test from 'ava';
+import { openBootVolumes } from '../../agent/compute/disk/boot-volumes.ts';
 import { type Claims, openClaims } from '../../agent/compute/host/claims.ts';
 import type { HostCalls } from '../../agent/compute/host/host-calls.ts';
+import { openState } from '../../agent/compute/open-state.ts';
+import { openPlacer } from '../../agent/compute/place/placer.ts';
 import { openPromises } from '../../agent/compute/place/promises.ts';
-import { bootKey, indexPartition, openRecords } from '../../agent/compute/records.ts';
+import { bootKey, indexPartition } from '../../agent/compute/records.ts';
 import { type CreateState, createSaga } from '../../agent/compute/server/create-saga.ts';
 import { fixedFormats } from '../../agent/membership/formats.ts';
 import type { Members } from '../../agent/membership/port.ts';
@@ -18,7 +21,8 @@ const room = { vcpus: 4, memoryMiB: 1024, diskGiB: 10 };
 
 /** Two hosts with books of their own; the first may refuse. */
 const fresh = async (options: { readonly isFull?: boolean; readonly isGone?: boolean } = {}) => {
-  const records = openRecords(fakeTables());
+  const stored = openState({ runtime: impatient, tables: fakeTables(), formats: fixedFormats() });
+  const { records } = stored;
   const books = new Map<string, Claims>(['a', 'b'].map((host) => [host, openClaims(memoryKeyValue())]));
   const book = (host: string): Claims => {
     const found = books.get(host);
@@ -49,7 +53,7 @@ const fresh = async (options: { readonly isFull?: boolean; readonly isGone?: boo
     isReachable: () => true,
     onChange: () => () => undefined,
   };
-  const server = aServer();
+  const server = aServer({ needsAdmission: true });
   const gossip = { publish: () => undefined, subscribe: () => undefined };
   const { ports } = openNetwork({
     runtime: impatient,
@@ -59,9 +63,11 @@ const fresh = async (options: { readonly isFull?: boolean; readonly isGone?: boo
     formats: fixedFormats(),
   });
   const kind = createSaga({
+    ...stored,
     ports,
+    placer: openPlacer({ ...stored, ports }),
+    bootVolumes: openBootVolumes(stored),
     runtime: impatient,
-    records,
     members,
     hosts,
     promises: openPromises({ clock: impatient.clock, members }),

@@ -26,6 +26,7 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/cluster/settings/replica.ts': 'one schema over the message and the file',
   'agent/cluster/upkeep.ts': 'one schema over the answer of a host',
   'agent/compose/watermark.ts': 'targets "watermark" and "watermark book"',
+  'agent/compute/disk/image-devices.ts': 'one schema over the JSON of an image property',
   'agent/compute/host/claims.ts': 'own store only',
   'agent/compute/hypervisor/console-log.ts': 'gives bytes as they are',
   'agent/compute/hypervisor/qemu/definition.ts': 'own store only',

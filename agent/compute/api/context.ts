@@ -13,32 +13,53 @@ import {
   type Principal,
   principalOf,
 } from '../../http/port.ts';
+import type { Images } from '../../image/port.ts';
 import type { Journal } from '../../journal/port.ts';
+import type { Formats } from '../../membership/formats.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Caller, Network } from '../../network/port.ts';
+import type { Runtime } from '../../runtime/ports.ts';
 import type { Consoles } from '../console/consoles.ts';
+import type { Attachments } from '../disk/attachments.ts';
 import type { Flavors } from '../flavors.ts';
+import type { HostCalls } from '../host/host-calls.ts';
 import type { KeyPairs } from '../key-pair/key-pairs.ts';
 import type { Moves } from '../move/moves.ts';
+import type { FleetStore } from '../place/fleet.ts';
+import type { Groups } from '../place/groups.ts';
+import type { Quotas } from '../quota/quotas.ts';
+import { bootKey, type Records, type Server } from '../records.ts';
 import type { Created } from '../server/create-server.ts';
+import type { History } from '../server/history.ts';
 import { asObserved } from '../server/host-status.ts';
 import type { Interfaces } from '../server/interfaces.ts';
 import { portsOf } from '../server/server-ports.ts';
 import { projectOf, type Servers } from '../server/servers.ts';
 import type { ServerWithPorts } from './addresses.ts';
-import type { Microversion } from './microversion.ts';
-import type { Viewer } from './server-view.ts';
+import type { Microversion, View } from './microversion.ts';
+import type { Viewer, viewUpdatedServer } from './server-view.ts';
 
 export interface Context {
+  readonly runtime: Runtime;
   readonly members: Members;
+  readonly formats: Formats;
   readonly journal: Journal;
+  readonly records: Records;
+  readonly hosts: HostCalls;
   readonly servers: Servers;
   readonly consoles: Consoles;
   readonly interfaces: Interfaces;
   readonly moves: Moves;
+  readonly attachments: Attachments;
   readonly network: Network;
+  readonly images: Images;
   readonly flavors: Flavors;
   readonly keyPairs: KeyPairs;
+  readonly quotas: Quotas;
+  readonly groups: Groups;
+  readonly fleet: FleetStore;
+  readonly history: History;
+  hasProject(projectId: string): Promise<boolean>;
   create(principal: Principal, body: CreateServer, signal: AbortSignal): Promise<Created>;
 }
 
@@ -48,11 +69,27 @@ export type Serve<R extends Route = Route> = (
   version: Microversion,
 ) => Promise<ApiAnswer>;
 
-export const viewerOf = (context: Context, request: ApiRequest): Viewer => ({
+export const viewerOf = async (
+  context: Context,
+  request: ApiRequest,
+  version: Microversion,
+): Promise<Viewer> => ({
   origin: request.origin,
   isAdmin: isAdmin(principalOf(request)),
+  version,
   members: context.members,
+  fleet: await context.fleet.get(),
 });
+
+/** Undefined for those who are not shown it. */
+export const userDataFor = async (
+  { records }: Context,
+  { id }: Server,
+  viewer: Viewer,
+): Promise<string | null | undefined> =>
+  viewer.isAdmin && viewer.version.minor >= 3
+    ? ((await records.boots.get(id, bootKey))?.userData ?? null)
+    : undefined;
 
 /** The router gives each name of a path a value. */
 export const param = (request: ApiRequest, name: string): string => request.params[name] ?? '';
@@ -75,6 +112,8 @@ export interface Action extends VersionRange {
   readonly ignoresLock?: boolean;
   /** Its name in `os-instance-actions`. Absent: it is not listed there. */
   readonly listedAs?: string;
+  /** It is done when it is answered. Otherwise it ends with the task that it starts. */
+  readonly isImmediate?: boolean;
 }
 
 export const textArgument = (value: unknown, name: string): string => {
@@ -111,4 +150,64 @@ export const record = (
     outcome: 'accepted',
     ...(detail && { detail }),
   });
+};
+
+/** The server that the path names, in one of the views of `server-view.ts`. */
+export const viewOfServer = async (
+  context: Context,
+  request: ApiRequest,
+  version: Microversion,
+  view: typeof viewUpdatedServer,
+): Promise<View> => {
+  const [server, viewer] = await Promise.all([
+    serverOf(context, request),
+    viewerOf(context, request, version),
+  ]);
+  const { projectId, groupId } = server;
+  const [userData, group] = await Promise.all([
+    userDataFor(context, server, viewer),
+    groupId && version.minor >= 71 ? context.groups.get({ projectId, id: groupId }) : undefined,
+  ]);
+  return view(server, viewer, { userData, groupIds: group ? [group.id] : [] });
+};
+
+/**
+ * Adds the request to a server's instance actions. `before` is the server as it was before the request gave it a task.
+ * Without it, the action is done, and the path names the server.
+ */
+export const listAction = (
+  context: Context,
+  request: ApiRequest,
+  name: string,
+  before?: Server,
+): Promise<void> => {
+  const principal = principalOf(request);
+  return context.history.add(before?.id ?? param(request, 'serverId'), {
+    kind: 'action',
+    name,
+    requestId: request.requestId,
+    userId: principal.user.id,
+    projectId: projectOf(principal),
+    atMs: context.runtime.clock.wallMs(),
+    task: before ? (before.tasksEnded ?? 0) : null,
+    host: before?.host ?? null,
+  });
+};
+
+/** Only admins may ask about another project than their own. */
+export const requireProjectAccess = (
+  request: ApiRequest,
+  projectId = param(request, 'projectId'),
+): string => {
+  const principal = principalOf(request);
+  if (isAdmin(principal) || projectId === projectOf(principal)) return projectId;
+  throw new ShoalError(
+    'FORBIDDEN',
+    `Policy doesn't allow this call to be performed for project ${projectId}.`,
+  );
+};
+
+export const requireProject = async ({ hasProject }: Context, projectId: string): Promise<void> => {
+  if (!(await hasProject(projectId)))
+    throw new ShoalError('BAD_REQUEST', `Project ID ${projectId} is not a valid project.`);
 };

@@ -3,47 +3,50 @@
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import type { Serve } from './context.ts';
 import * as action from './serve-action.ts';
-import * as cloud from './serve-cloud.ts';
+import { aggregateHandlers } from './serve-aggregates.ts';
 import * as consoles from './serve-consoles.ts';
-import * as flavors from './serve-flavors.ts';
+import { flavorSettingHandlers } from './serve-flavor-settings.ts';
+import { flavorHandlers } from './serve-flavors.ts';
 import * as floatingIps from './serve-floating-ips.ts';
+import { hypervisorHandlers } from './serve-hypervisors.ts';
+import { imageProxyHandlers } from './serve-image-proxy.ts';
+import { instanceActionHandlers } from './serve-instance-actions.ts';
 import * as interfaces from './serve-interfaces.ts';
+import { keyPairHandlers } from './serve-key-pairs.ts';
 import { migrationHandlers } from './serve-migrations.ts';
 import * as networks from './serve-networks.ts';
+import { quotaHandlers } from './serve-quotas.ts';
 import * as groups from './serve-security-groups.ts';
-import * as servers from './serve-servers.ts';
+import { serverGroupHandlers } from './serve-server-groups.ts';
+import { serverListHandlers } from './serve-server-list.ts';
+import { serverHandlers } from './serve-servers.ts';
+import { serviceHandlers } from './serve-services.ts';
+import { tagHandlers } from './serve-tags.ts';
+import { usageHandlers } from './serve-usage.ts';
 import * as versions from './serve-versions.ts';
+import { volumeAttachmentHandlers } from './serve-volume-attachments.ts';
 
 export const handlers = {
   ...migrationHandlers,
+  ...aggregateHandlers,
+  ...flavorHandlers,
+  ...flavorSettingHandlers,
+  ...hypervisorHandlers,
+  ...imageProxyHandlers,
+  ...instanceActionHandlers,
+  ...keyPairHandlers,
+  ...quotaHandlers,
+  ...serverHandlers,
+  ...serverGroupHandlers,
+  ...serverListHandlers,
+  ...serviceHandlers,
+  ...tagHandlers,
+  ...usageHandlers,
+  ...volumeAttachmentHandlers,
   listVersions: versions.listVersions,
   showVersion: versions.showVersion,
-  listFlavors: flavors.listFlavors,
-  listFlavorsDetail: flavors.listFlavorsDetail,
-  showFlavor: flavors.showFlavor,
-  createFlavor: flavors.createFlavor,
-  deleteFlavor: flavors.deleteFlavor,
-  listExtraSpecs: flavors.listExtraSpecs,
-  listKeyPairs: flavors.listKeyPairs,
-  createKeyPair: flavors.createKeyPair,
-  showKeyPair: flavors.showKeyPair,
-  deleteKeyPair: flavors.deleteKeyPair,
-  listServers: servers.listServers,
-  listServersDetail: servers.listServersDetail,
-  createServer: servers.createServer,
-  showServer: servers.showServer,
-  updateServer: servers.updateServer,
-  deleteServer: servers.deleteServer,
   actOnServer: action.actOnServer,
   createRemoteConsole: consoles.createRemoteConsole,
-  listAddresses: servers.listAddresses,
-  showAddresses: servers.showAddresses,
-  listMetadata: servers.listMetadata,
-  replaceMetadata: servers.replaceMetadata,
-  updateMetadata: servers.updateMetadata,
-  showMetadataItem: servers.showMetadataItem,
-  setMetadataItem: servers.setMetadataItem,
-  deleteMetadataItem: servers.deleteMetadataItem,
   listInterfaces: interfaces.listInterfaces,
   showInterface: interfaces.showInterface,
   attachInterface: interfaces.attachInterface,
@@ -68,19 +71,6 @@ export const handlers = {
   showNetwork: networks.showNetwork,
   listTenantNetworks: networks.listNetworks,
   showTenantNetwork: networks.showNetwork,
-  showLimits: cloud.showLimits,
-  showQuotas: cloud.showQuotas,
-  showDefaultQuotas: cloud.showDefaultQuotas,
-  listZones: cloud.listZones,
-  listZonesDetail: cloud.listZonesDetail,
   listExtensions: versions.listExtensions,
   showExtension: versions.showExtension,
-  listHypervisors: cloud.listHypervisors,
-  listHypervisorsDetail: cloud.listHypervisorsDetail,
-  showHypervisorStatistics: cloud.showHypervisorStatistics,
-  showHypervisor: cloud.showHypervisor,
-  listAggregates: cloud.listAggregates,
-  listServices: cloud.listServices,
-  listServerGroups: cloud.listServerGroups,
-  createServerGroup: cloud.createServerGroup,
 } as const satisfies { readonly [Name in keyof typeof computeRoutes]: Serve<(typeof computeRoutes)[Name]> };

@@ -6,8 +6,10 @@ import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { textOf } from '../../base/text.ts';
 import { isAdmin, principalOf } from '../../http/port.ts';
 import type { RequestName } from '../server/server-state.ts';
-import { type Act, type Action, param, record, type Serve } from './context.ts';
+import { requireUnlocked } from '../server/server-state.ts';
+import { type Act, type Action, listAction, param, record, type Serve } from './context.ts';
 import { checkBody } from './microversion.ts';
+import { recordActions } from './record-actions.ts';
 import { getRemoteConsole } from './serve-consoles.ts';
 import { addFloatingIp, removeFloatingIp } from './serve-floating-ips.ts';
 import { moveActions } from './serve-moves.ts';
@@ -53,6 +55,7 @@ const getConsole: Act = async (context, call, value) => {
 
 const actions: Readonly<Record<string, Action>> = {
   ...moveActions,
+  ...recordActions,
   'os-start': { run: request('start'), listedAs: 'start' },
   'os-stop': { run: request('stop'), listedAs: 'stop' },
   reboot: { run: reboot, listedAs: 'reboot' },
@@ -69,11 +72,10 @@ const actions: Readonly<Record<string, Action>> = {
 
 /** Nova's other actions: known, and not served yet. */
 const unserved: ReadonlySet<string> = new Set(
-  `addFixedIp changePassword createBackup createImage
-  forceDelete injectNetworkInfo lock os-getRDPConsole os-getSPICEConsole
-  os-resetState rebuild removeFixedIp
-  rescue resetNetwork resize restore resume shelve shelveOffload suspend trigger_crash_dump
-  unlock unrescue unshelve`.split(/\s+/),
+  `addFixedIp changePassword createBackup createImage os-getRDPConsole os-getSPICEConsole rebuild removeFixedIp
+  rescue resetNetwork resize resume shelve shelveOffload suspend trigger_crash_dump unrescue unshelve`.split(
+    /\s+/,
+  ),
 );
 
 export const actOnServer: Serve<(typeof computeRoutes)['actOnServer']> = async (context, call, version) => {
@@ -85,9 +87,13 @@ export const actOnServer: Serve<(typeof computeRoutes)['actOnServer']> = async (
     throw new ShoalError('NOT_FOUND', `The action ${name} does not exist in API version ${version.text}`);
   if (action?.body) checkBody(action.body, value, version, `the action ${name}`);
   const principal = principalOf(call);
-  await context.servers.show(principal, param(call, 'serverId'));
+  const server = await context.servers.show(principal, param(call, 'serverId'));
   if (!action) throw new ShoalError('NOT_IMPLEMENTED', `The action ${name} is not supported`);
   if (action.isAdminOnly && !isAdmin(principal))
     throw new ShoalError('FORBIDDEN', `Policy doesn't allow the action ${name} to be performed.`);
-  return action.run(context, call, value as never, version);
+  if (!action.ignoresLock) requireUnlocked(principal, server);
+  const answer = await action.run(context, call, value as never, version);
+  if (action.listedAs)
+    await listAction(context, call, action.listedAs, action.isImmediate ? undefined : server);
+  return answer;
 };

@@ -1,124 +1,150 @@
-/** Flavors and key pairs over HTTP. */
-
+/** Flavors over HTTP. */
 import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { textOf } from '../../base/text.ts';
-import { isAdmin, principalOf } from '../../http/port.ts';
+import { type ApiRequest, isAdmin, principalOf } from '../../http/port.ts';
 import type { Flavor } from '../records.ts';
 import { isTrue } from '../server/server-request.ts';
 import { param, record, type Serve } from './context.ts';
-import { viewFlavor, viewFlavorBrief, viewKeyPair, viewKeyPairBrief } from './server-view.ts';
+import { type Change, downgrade, type Microversion, type View } from './microversion.ts';
+import { checkParameters, flagOf, lastOf, numberOf, pageOf } from './query.ts';
+import { linksOf } from './server-view.ts';
 
 type Routes = typeof computeRoutes;
+type Viewing = (flavor: Flavor, origin: string, version: Microversion) => View;
 
-/** Smallest first; then paged by `limit` and `marker`, cut by `minRam` and `minDisk` (Nova's names). */
-const pick = (flavors: readonly Flavor[], query: URLSearchParams, seesAll: boolean): readonly Flavor[] => {
-  const number = (name: string, otherwise: number): number => {
-    const text = query.get(name);
-    if (text === null) return otherwise;
-    if (!/^\d+$/.test(text)) throw new ShoalError('BAD_REQUEST', `Invalid ${name} filter [${text}]`);
-    return Number(text);
+const viewBrief: Viewing = ({ id, name, description }, origin, version) => {
+  const view = { id, name, description, links: linksOf(origin, `flavors/${encodeURIComponent(id)}`) };
+  return downgrade(view, undefined, [{ since: 55, added: ['description'] }], version);
+};
+
+const changes: readonly Change<Flavor>[] = [
+  { since: 61, added: ['extra_specs'] },
+  { since: 75, before: ({ swapMiB }) => ({ swap: swapMiB || '' }) },
+];
+
+const viewDetail: Viewing = (flavor, origin, version) => {
+  const view = {
+    ...viewBrief(flavor, origin, version),
+    ram: flavor.memoryMiB,
+    vcpus: flavor.vcpus,
+    disk: flavor.diskGiB,
+    swap: flavor.swapMiB,
+    'OS-FLV-EXT-DATA:ephemeral': flavor.ephemeralGiB,
+    'OS-FLV-DISABLED:disabled': false,
+    'os-flavor-access:is_public': flavor.isPublic,
+    rxtx_factor: flavor.rxtxFactor ?? 1,
+    extra_specs: flavor.extraSpecs,
   };
-  const [minRam, minDisk] = [number('minRam', 0), number('minDisk', 0)];
-  const sorted = flavors
-    .filter(({ isPublic }) => seesAll || isPublic)
-    .sort((a, b) => a.memoryMiB - b.memoryMiB || a.vcpus - b.vcpus || (a.id < b.id ? -1 : 1));
-  const marker = query.get('marker');
-  const from = marker === null ? 0 : sorted.findIndex(({ id }) => id === marker) + 1;
-  if (marker !== null && from === 0) throw new ShoalError('BAD_REQUEST', `marker [${marker}] not found`);
-  return sorted
-    .slice(from)
-    .filter(({ memoryMiB, diskGiB }) => memoryMiB >= minRam && diskGiB >= minDisk)
-    .slice(0, number('limit', Number.POSITIVE_INFINITY));
+  return downgrade(view, flavor, changes, version);
 };
 
-export const listFlavors: Serve = async ({ flavors }, request) => {
-  const found = pick(await flavors.list(), request.query, isAdmin(principalOf(request)));
-  return { body: { flavors: found.map((flavor) => viewFlavorBrief(flavor, request.origin)) } };
+const sortFields = new Map<
+  string,
+  'id' | 'name' | 'memoryMiB' | 'vcpus' | 'diskGiB' | 'ephemeralGiB' | 'swapMiB'
+>([
+  ['flavorid', 'id'],
+  ['id', 'id'],
+  ['name', 'name'],
+  ['memory_mb', 'memoryMiB'],
+  ['vcpus', 'vcpus'],
+  ['root_gb', 'diskGiB'],
+  ['ephemeral_gb', 'ephemeralGiB'],
+  ['swap', 'swapMiB'],
+]);
+
+/** Smallest first, unless the query says otherwise. */
+const sorted = (flavors: readonly Flavor[], query: URLSearchParams): Flavor[] => {
+  const [field, direction] = [
+    sortFields.get(lastOf(query, 'sort_key') ?? '') ?? 'memoryMiB',
+    lastOf(query, 'sort_dir') || 'asc',
+  ];
+  if (direction !== 'asc' && direction !== 'desc')
+    throw new ShoalError('BAD_REQUEST', `Unknown sort direction ${direction}`);
+  const ascending = flavors.toSorted(
+    (a, b) =>
+      Number(a[field] > b[field]) - Number(a[field] < b[field]) ||
+      a.vcpus - b.vcpus ||
+      (a.id < b.id ? -1 : 1),
+  );
+  return direction === 'asc' ? ascending : ascending.reverse();
 };
 
-export const listFlavorsDetail: Serve = async ({ flavors }, request) => {
-  const found = pick(await flavors.list(), request.query, isAdmin(principalOf(request)));
-  return { body: { flavors: found.map((flavor) => viewFlavor(flavor, request.origin)) } };
+/** `is_public` is for admins: `true` gives what their project can use, `false` the private ones, `none` all. */
+const visibilityOf = (request: ApiRequest): ((flavor: Flavor) => boolean) => {
+  const principal = principalOf(request);
+  const wanted = lastOf(request.query, 'is_public');
+  if (!isAdmin(principal) || wanted?.toLowerCase() === 'none') return () => true;
+  if (flagOf(request.query, 'is_public') === false) return ({ isPublic }) => !isPublic;
+  const projectId = principal.scope.kind === 'project' ? principal.scope.id : '';
+  return ({ isPublic, projectIds = [] }) => isPublic || projectIds.includes(projectId);
 };
 
-export const showFlavor: Serve = async ({ flavors }, request) => ({
-  body: { flavor: viewFlavor(await flavors.show(param(request, 'flavorId')), request.origin) },
-});
+const listing =
+  (view: Viewing): Serve =>
+  async ({ flavors }, request, version) => {
+    const { query, origin } = request;
+    checkParameters(
+      query,
+      ['minRam', 'minDisk', 'is_public', 'sort_key', 'sort_dir', 'limit', 'marker'],
+      version,
+    );
+    const [minRam = 0, minDisk = 0] = [numberOf(query, 'minRam'), numberOf(query, 'minDisk')];
+    const found = (await flavors.list(principalOf(request)))
+      .filter(visibilityOf(request))
+      .filter(({ memoryMiB, diskGiB }) => memoryMiB >= minRam && diskGiB >= minDisk);
+    const { items, links } = pageOf(request, sorted(found, query), ({ id }) => id);
+    return { body: { flavors: items.map((flavor) => view(flavor, origin, version)), flavors_links: links } };
+  };
 
-export const listExtraSpecs: Serve = async ({ flavors }, request) => ({
-  body: { extra_specs: (await flavors.show(param(request, 'flavorId'))).extraSpecs },
-});
+const showFlavor: Serve = async ({ flavors }, request, version) => {
+  const flavor = await flavors.show(principalOf(request), param(request, 'flavorId'));
+  return { body: { flavor: viewDetail(flavor, request.origin, version) } };
+};
 
-export const createFlavor: Serve<Routes['createFlavor']> = async (context, request) => {
-  const { flavor: wish } = request.body;
-  const id = wish.id === undefined || wish.id === null || wish.id === 'auto' ? newUuid() : textOf(wish.id);
+const createFlavor: Serve<Routes['createFlavor']> = async (context, request, version) => {
+  const { flavor: asked } = request.body;
+  const id = (asked.id ?? 'auto') === 'auto' ? newUuid() : textOf(asked.id);
   if (!/^[\w. -]+$/.test(id) || id.trim() !== id)
     throw new ShoalError('BAD_REQUEST', `Invalid input for field/attribute id. Value: ${id}.`);
-  if (Number(wish['OS-FLV-EXT-DATA:ephemeral'] ?? 0) > 0 || Number(wish.swap ?? 0) > 0)
-    throw new ShoalError(
-      'BAD_REQUEST',
-      'Cannot make the flavor: servers have one disk yet, no ephemeral or swap one',
-    );
+  const [ephemeralGiB, swapMiB] = [Number(asked['OS-FLV-EXT-DATA:ephemeral'] ?? 0), Number(asked.swap ?? 0)];
+  if (ephemeralGiB + swapMiB > 0) context.formats.require(2, 'create a flavor with ephemeral or swap disks');
   const flavor = await context.flavors.create({
     id,
-    name: wish.name,
-    vcpus: Number(wish.vcpus),
-    memoryMiB: Number(wish.ram),
-    diskGiB: Number(wish.disk),
-    ephemeralGiB: 0,
-    swapMiB: 0,
-    isPublic: wish['os-flavor-access:is_public'] === undefined || isTrue(wish['os-flavor-access:is_public']),
-    description: null,
+    name: asked.name,
+    vcpus: Number(asked.vcpus),
+    memoryMiB: Number(asked.ram),
+    diskGiB: Number(asked.disk),
+    ephemeralGiB,
+    swapMiB,
+    rxtxFactor: Number(asked.rxtx_factor ?? 1),
+    isPublic: isTrue(asked['os-flavor-access:is_public'] ?? true),
+    description: asked.description ?? null,
     extraSpecs: {},
   });
   record(context, request, 'flavor.create', id, { name: flavor.name });
-  return { body: { flavor: viewFlavor(flavor, request.origin) } };
+  return { body: { flavor: viewDetail(flavor, request.origin, version) } };
 };
 
-export const deleteFlavor: Serve = async (context, request) => {
+const updateFlavor: Serve<Routes['updateFlavor']> = async (context, request, version) => {
+  const flavor = await context.flavors.update(param(request, 'flavorId'), () => request.body.flavor);
+  record(context, request, 'flavor.update', flavor.id);
+  return { body: { flavor: viewDetail(flavor, request.origin, version) } };
+};
+
+const deleteFlavor: Serve = async (context, request) => {
   const id = param(request, 'flavorId');
   await context.flavors.delete(id);
   record(context, request, 'flavor.delete', id);
   return {};
 };
 
-export const listKeyPairs: Serve = async ({ keyPairs }, request, { minor }) => {
-  const found = await keyPairs.list(principalOf(request).user.id);
-  return { body: { keypairs: found.map((pair) => ({ keypair: viewKeyPairBrief(pair, minor >= 2) })) } };
-};
-
-export const showKeyPair: Serve = async ({ keyPairs }, request, { minor }) => {
-  const userId = principalOf(request).user.id;
-  return {
-    body: { keypair: viewKeyPair(await keyPairs.show(userId, param(request, 'name')), userId, minor >= 2) },
-  };
-};
-
-export const createKeyPair: Serve<Routes['createKeyPair']> = async (context, request, { minor }) => {
-  const { name, public_key: publicKey, type, user_id } = request.body.keypair;
-  const userId = principalOf(request).user.id;
-  if (user_id !== undefined || (type !== undefined && minor < 2))
-    throw new ShoalError('BAD_REQUEST', 'Cannot read the key pair: this version takes name and public_key');
-  if (type !== undefined && type !== 'ssh')
-    throw new ShoalError('BAD_REQUEST', `Cannot make a key pair of type ${type}: only ssh is served`);
-  const { keyPair, privateKey } = await context.keyPairs.create(userId, {
-    name,
-    ...(publicKey !== undefined && publicKey !== null && { publicKey }),
-  });
-  record(context, request, 'keypair.create', name);
-  const keypair = {
-    ...viewKeyPairBrief(keyPair, minor >= 2),
-    user_id: userId,
-    ...(privateKey !== undefined && { private_key: privateKey }),
-  };
-  return { status: minor >= 2 ? 201 : 200, body: { keypair } };
-};
-
-export const deleteKeyPair: Serve = async (context, request, { minor }) => {
-  const name = param(request, 'name');
-  await context.keyPairs.delete(principalOf(request).user.id, name);
-  record(context, request, 'keypair.delete', name);
-  return { status: minor >= 2 ? 204 : 202 };
+export const flavorHandlers = {
+  listFlavors: listing(viewBrief),
+  listFlavorsDetail: listing(viewDetail),
+  showFlavor,
+  createFlavor,
+  updateFlavor,
+  deleteFlavor,
 };

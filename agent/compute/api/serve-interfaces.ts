@@ -1,11 +1,14 @@
 /** A server's interfaces, and what a user needs to log in to it. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { principalOf } from '../../http/port.ts';
 import type { PortDetails } from '../../network/port.ts';
-import { param, record, type Serve, serverOf } from './context.ts';
+import { listAction, param, record, type Serve, serverOf } from './context.ts';
+import type { Microversion } from './microversion.ts';
 
-const viewInterface = (port: PortDetails): object => ({
+const viewInterface = (port: PortDetails, tag: string | undefined, { minor }: Microversion): object => ({
+  tag: minor >= 70 ? (tag ?? null) : undefined,
   port_id: port.id,
   net_id: port.networkId,
   mac_addr: port.macAddress,
@@ -13,34 +16,40 @@ const viewInterface = (port: PortDetails): object => ({
   fixed_ips: port.fixedIps.map(({ subnetId, address }) => ({ subnet_id: subnetId, ip_address: address })),
 });
 
-export const listInterfaces: Serve = async (context, request) => ({
-  body: { interfaceAttachments: (await serverOf(context, request)).ports.map(viewInterface) },
-});
-
-export const showInterface: Serve = async ({ interfaces }, request) => {
-  const port = await interfaces.show(
-    principalOf(request),
-    param(request, 'serverId'),
-    param(request, 'portId'),
-  );
-  return { body: { interfaceAttachment: viewInterface(port) } };
+export const listInterfaces: Serve = async (context, request, version) => {
+  const { ports, nicTags } = await serverOf(context, request);
+  return {
+    body: { interfaceAttachments: ports.map((port) => viewInterface(port, nicTags?.[port.id], version)) },
+  };
 };
 
-export const attachInterface: Serve<typeof computeRoutes.attachInterface> = async (context, request) => {
-  const { net_id: networkId, port_id: portId, fixed_ips } = request.body.interfaceAttachment ?? {};
+export const showInterface: Serve = async ({ interfaces, servers }, request, version) => {
+  const { id, nicTags } = await servers.show(principalOf(request), param(request, 'serverId'));
+  const port = await interfaces.show(principalOf(request), id, param(request, 'portId'));
+  return { body: { interfaceAttachment: viewInterface(port, nicTags?.[port.id], version) } };
+};
+
+export const attachInterface: Serve<typeof computeRoutes.attachInterface> = async (
+  context,
+  request,
+  version,
+) => {
+  const { net_id: networkId, port_id: portId, fixed_ips, tag } = request.body.interfaceAttachment ?? {};
   if (networkId && portId) throw new ShoalError('BAD_REQUEST', 'Give either net_id or port_id, not both');
   if (fixed_ips && !networkId) throw new ShoalError('BAD_REQUEST', 'fixed_ips needs a net_id');
   const nic = networkId || portId ? { networkId, portId, fixedIp: fixed_ips?.[0]?.ip_address } : 'default';
   const serverId = param(request, 'serverId');
-  const port = await context.interfaces.attach(principalOf(request), serverId, nic);
+  const port = await context.interfaces.attach(principalOf(request), serverId, nic, tag);
   record(context, request, 'server.attachInterface', serverId, { port: port.id });
-  return { body: { interfaceAttachment: viewInterface(port) } };
+  await listAction(context, request, 'attach_interface');
+  return { body: { interfaceAttachment: viewInterface(port, tag, version) } };
 };
 
 export const detachInterface: Serve = async (context, request) => {
   const [serverId, portId] = [param(request, 'serverId'), param(request, 'portId')];
   await context.interfaces.detach(principalOf(request), serverId, portId);
   record(context, request, 'server.detachInterface', serverId, { port: portId });
+  await listAction(context, request, 'detach_interface');
   return {};
 };
 

@@ -1,21 +1,32 @@
-/** Records as Nova's JSON. */
-
+/** A server as Nova's JSON, in the newest microversion and converted for older ones. */
 import { createHash } from 'node:crypto';
+import type { HostId } from '../../../proto/ids.ts';
 import type { Member, Members } from '../../membership/port.ts';
-import type { Flavor, KeyPair, Server } from '../records.ts';
+import { volumesOf } from '../disk/volume-disks.ts';
+import { type Fleet, zoneOfHost } from '../place/fleet.ts';
+import type { Server } from '../records.ts';
 import { groupNamesOf } from '../server/server-ports.ts';
 import { powerStateOf, statusOf } from '../server/server-state.ts';
 import { addressesOf, plainAddressesOf, type ServerWithPorts } from './addresses.ts';
+import { type Change, downgrade, type Microversion, type View } from './microversion.ts';
 
 export interface Viewer {
   /** E.g. `http://127.0.0.1:5001`. */
   readonly origin: string;
   readonly isAdmin: boolean;
-  readonly members: Pick<Members, 'list'>;
+  readonly version: Microversion;
+  readonly members: Pick<Members, 'get'>;
+  readonly fleet: Fleet;
+}
+
+/** What costs a read of its own, so that not every answer has it. */
+export interface Extras {
+  readonly userData?: string | null | undefined;
+  readonly groupIds?: readonly string[];
 }
 
 /** `2026-11-24T12:00:00Z`. */
-export const timeText = (atMs: number): string => new Date(atMs).toISOString().replace(/\.\d+Z$/, 'Z');
+export const timeText = (atMs: number): string => `${new Date(atMs).toISOString().slice(0, 19)}Z`;
 /** `2026-11-24T12:00:00.000000`: what Nova's extensions and keypairs write. */
 export const longTimeText = (atMs: number): string => new Date(atMs).toISOString().replace('Z', '000');
 
@@ -24,11 +35,23 @@ export const linksOf = (origin: string, path: string) => [
   { rel: 'bookmark', href: `${origin}/compute/${path}` },
 ];
 
-export const memberOf = (members: Pick<Members, 'list'>, hostId: string | null): Member | undefined =>
-  hostId === null ? undefined : members.list().find((member) => member.hostId === hostId);
+export const memberOf = (members: Viewer['members'], hostId: string | null): Member | undefined =>
+  hostId === null ? undefined : members.get(hostId as HostId);
 
-export const hostNameOf = (members: Pick<Members, 'list'>, hostId: string | null): string | null =>
+export const hostNameOf = (members: Viewer['members'], hostId: string | null): string | null =>
   memberOf(members, hostId)?.name ?? hostId;
+
+export const zoneNameOf = (server: Server, { fleet, members }: Viewer): string =>
+  zoneOfHost(fleet, memberOf(members, server.host)) ?? server.availabilityZone ?? '';
+
+export const reservationOf = ({ reservationId, id }: Server): string =>
+  reservationId ?? `r-${id.slice(0, 8)}`;
+export const instanceNameOf = ({ id }: Server): string => `instance-${id.slice(0, 8)}`;
+export const configDriveOf = ({ hasConfigDrive }: Server): string => (hasConfigDrive === false ? '' : 'True');
+
+/** Which host, without telling which: equal for two servers of a project on the same one. */
+export const hiddenHost = ({ projectId, host }: Pick<Server, 'projectId' | 'host'>): string =>
+  host === null ? '' : createHash('sha224').update(projectId).update(host).digest('hex');
 
 export const viewServerBrief = (server: Server, { origin }: Pick<Viewer, 'origin'>) => ({
   id: server.id,
@@ -36,14 +59,38 @@ export const viewServerBrief = (server: Server, { origin }: Pick<Viewer, 'origin
   links: linksOf(origin, `servers/${server.id}`),
 });
 
-/** Which host, without telling which: equal for two servers of a project on the same one. */
-const hiddenHost = ({ projectId, host }: Server): string =>
-  host === null ? '' : createHash('sha224').update(projectId).update(host).digest('hex');
+const bookmarked = (id: string, collection: string, { origin }: Viewer) => ({
+  id,
+  links: [{ rel: 'bookmark', href: `${origin}/compute/${collection}/${id}` }],
+});
 
-export const viewServer = (server: ServerWithPorts, viewer: Viewer): Record<string, unknown> => {
-  const { origin } = viewer;
-  const bookmark = (path: string) => [{ rel: 'bookmark', href: `${origin}/compute/${path}` }];
+const hostStatusOf = ({ host }: Server, { members, fleet }: Viewer): string => {
+  if (host === null) return '';
+  const [state, service] = [memberOf(members, host)?.state, fleet.services[host]];
+  if (service?.isDisabled || state === 'draining') return 'MAINTENANCE';
+  if (service?.isForcedDown) return 'DOWN';
+  return state === 'alive' || state === 'suspect' ? 'UP' : 'UNKNOWN';
+};
+
+const adminFields = (server: Server, viewer: Viewer, { userData }: Extras) => ({
+  'OS-EXT-SRV-ATTR:host': hostNameOf(viewer.members, server.host),
+  'OS-EXT-SRV-ATTR:hypervisor_hostname': hostNameOf(viewer.members, server.host),
+  'OS-EXT-SRV-ATTR:instance_name': instanceNameOf(server),
+  'OS-EXT-SRV-ATTR:reservation_id': reservationOf(server),
+  'OS-EXT-SRV-ATTR:launch_index': server.launchIndex,
+  'OS-EXT-SRV-ATTR:kernel_id': '',
+  'OS-EXT-SRV-ATTR:ramdisk_id': '',
+  'OS-EXT-SRV-ATTR:root_device_name': '/dev/vda',
+  'OS-EXT-SRV-ATTR:user_data': userData,
+  host_status: hostStatusOf(server, viewer),
+});
+
+const statusesWithProgress = ['ACTIVE', 'BUILD', 'REBUILD', 'RESIZE', 'VERIFY_RESIZE', 'MIGRATING'];
+
+const newestView = (server: ServerWithPorts, viewer: Viewer, extras: Extras): View => {
+  const { flavor, fault } = server;
   const status = statusOf(server);
+  const groupNames = server.macAddress ? ['default'] : groupNamesOf(server.ports);
   return {
     ...viewServerBrief(server, viewer),
     status,
@@ -51,84 +98,106 @@ export const viewServer = (server: ServerWithPorts, viewer: Viewer): Record<stri
     user_id: server.userId,
     metadata: server.metadata,
     hostId: hiddenHost(server),
-    image: { id: server.image.id, links: bookmark(`images/${server.image.id}`) },
-    flavor: { id: server.flavor.id, links: bookmark(`flavors/${server.flavor.id}`) },
+    image: server.image.id === '' ? '' : bookmarked(server.image.id, 'images', viewer),
+    flavor: {
+      original_name: flavor.name,
+      vcpus: flavor.vcpus,
+      ram: flavor.memoryMiB,
+      disk: flavor.diskGiB,
+      ephemeral: flavor.ephemeralGiB,
+      swap: flavor.swapMiB,
+      extra_specs: flavor.extraSpecs,
+    },
     created: timeText(server.createdAtMs),
     updated: timeText(server.updatedAtMs),
-    addresses: plainAddressesOf(server),
+    addresses: addressesOf(server),
     accessIPv4: server.accessIPv4,
     accessIPv6: server.accessIPv6,
-    'OS-DCF:diskConfig': server.diskConfig,
-    ...((status === 'ACTIVE' || status === 'BUILD') && { progress: 0 }),
-    ...(status === 'ERROR' &&
-      server.fault && {
-        fault: {
-          code: server.fault.code,
-          message: server.fault.message,
-          created: timeText(server.fault.createdAtMs),
-        },
-      }),
-  };
-};
-
-export const viewServerDetail = (server: ServerWithPorts, viewer: Viewer): Record<string, unknown> => {
-  const hostName = hostNameOf(viewer.members, server.host);
-  return {
-    ...viewServer(server, viewer),
-    addresses: addressesOf(server),
+    progress: statusesWithProgress.includes(status) ? 0 : undefined,
+    fault:
+      fault && (status === 'ERROR' || status === 'DELETED' || status === 'UNKNOWN')
+        ? { code: fault.code, message: fault.message, created: timeText(fault.createdAtMs) }
+        : undefined,
     key_name: server.key?.name ?? null,
-    config_drive: server.hasConfigDrive === false ? '' : 'True',
-    security_groups: (server.macAddress ? ['default'] : groupNamesOf(server.ports)).map((name) => ({ name })),
-    'os-extended-volumes:volumes_attached': [],
-    'OS-EXT-AZ:availability_zone':
-      memberOf(viewer.members, server.host)?.card?.zone ?? server.availabilityZone ?? '',
+    config_drive: configDriveOf(server),
+    security_groups: groupNames.map((name) => ({ name })),
+    locked: Boolean(server.lock),
+    locked_reason: server.lock?.reason ?? null,
+    description: server.description ?? null,
+    tags: server.tags ?? [],
+    trusted_image_certificates: null,
+    server_groups: extras.groupIds,
+    'os-extended-volumes:volumes_attached': volumesOf(server).map((disk) => ({
+      id: disk.volumeId,
+      delete_on_termination: disk.deleteOnTermination,
+    })),
+    'OS-DCF:diskConfig': server.diskConfig,
+    'OS-EXT-AZ:availability_zone': zoneNameOf(server, viewer),
     'OS-EXT-STS:task_state': server.taskState,
     'OS-EXT-STS:vm_state': server.vmState,
     'OS-EXT-STS:power_state': powerStateOf(server),
     'OS-SRV-USG:launched_at': server.launchedAtMs === null ? null : longTimeText(server.launchedAtMs),
-    'OS-SRV-USG:terminated_at': null,
-    ...(viewer.isAdmin && {
-      'OS-EXT-SRV-ATTR:host': hostName,
-      'OS-EXT-SRV-ATTR:hypervisor_hostname': hostName,
-      'OS-EXT-SRV-ATTR:instance_name': `instance-${server.id.slice(0, 8)}`,
-    }),
+    'OS-SRV-USG:terminated_at': status === 'DELETED' ? longTimeText(server.updatedAtMs) : null,
+    'OS-EXT-SRV-ATTR:hostname': server.hostName,
+    ...(viewer.isAdmin && adminFields(server, viewer, extras)),
   };
 };
 
-export const viewFlavorBrief = (flavor: Flavor, origin: string) => ({
-  id: flavor.id,
-  name: flavor.name,
-  links: linksOf(origin, `flavors/${flavor.id}`),
-});
+type Source = readonly [ServerWithPorts, Viewer];
 
-export const viewFlavor = (flavor: Flavor, origin: string) => ({
-  ...viewFlavorBrief(flavor, origin),
-  ram: flavor.memoryMiB,
-  vcpus: flavor.vcpus,
-  disk: flavor.diskGiB,
-  // Nova's own way to say none.
-  swap: flavor.swapMiB === 0 ? '' : flavor.swapMiB,
-  'OS-FLV-EXT-DATA:ephemeral': flavor.ephemeralGiB,
-  'OS-FLV-DISABLED:disabled': false,
-  'os-flavor-access:is_public': flavor.isPublic,
-  rxtx_factor: 1.0,
-});
+const attributes = (...names: string[]): string[] => names.map((name) => `OS-EXT-SRV-ATTR:${name}`);
+const attributesSince3 = attributes(
+  'reservation_id',
+  'launch_index',
+  'hostname',
+  'kernel_id',
+  'ramdisk_id',
+  'root_device_name',
+  'user_data',
+);
 
-/** `withType`: from microversion 2.2. */
-export const viewKeyPairBrief = (keyPair: KeyPair, withType: boolean) => ({
-  name: keyPair.name,
-  public_key: keyPair.publicKey,
-  fingerprint: keyPair.fingerprint,
-  ...(withType && { type: keyPair.type }),
-});
+const changes: readonly Change<Source>[] = [
+  {
+    since: 3,
+    added: attributesSince3,
+    before: ([server]) => ({
+      'os-extended-volumes:volumes_attached': volumesOf(server).map(({ volumeId }) => ({ id: volumeId })),
+    }),
+  },
+  { since: 9, added: ['locked'] },
+  { since: 16, added: ['host_status'] },
+  { since: 19, added: ['description'] },
+  { since: 26, added: ['tags'] },
+  { since: 47, before: ([server, viewer]) => ({ flavor: bookmarked(server.flavor.id, 'flavors', viewer) }) },
+  { since: 63, added: ['trusted_image_certificates'] },
+  { since: 71, added: ['server_groups'] },
+  { since: 73, added: ['locked_reason'] },
+  { since: 90, before: ([, { isAdmin }]) => (isAdmin ? {} : { 'OS-EXT-SRV-ATTR:hostname': undefined }) },
+];
 
-export const viewKeyPair = (keyPair: KeyPair, userId: string, withType: boolean) => ({
-  ...viewKeyPairBrief(keyPair, withType),
-  user_id: userId,
-  created_at: longTimeText(keyPair.createdAtMs),
-  deleted: false,
-  deleted_at: null,
-  updated_at: null,
-  // Nova's row number; nobody asks for a key pair by it, but clients of the time want one.
-  id: createHash('sha256').update(`${userId}/${keyPair.name}`).digest().readUInt32BE(0) & 0x7fffffff,
-});
+export const viewServerDetail = (server: ServerWithPorts, viewer: Viewer, extras: Extras = {}): View =>
+  downgrade<Source>(newestView(server, viewer, extras), [server, viewer], changes, viewer.version);
+
+const changesOfUpdate: readonly Change<ServerWithPorts>[] = [
+  {
+    since: 75,
+    added: [
+      ...attributesSince3,
+      ...attributes('host', 'hypervisor_hostname', 'instance_name'),
+      ...[
+        'host_status',
+        'key_name',
+        'config_drive',
+        'security_groups',
+        'os-extended-volumes:volumes_attached',
+      ],
+      ...['OS-EXT-AZ:availability_zone', 'OS-SRV-USG:launched_at', 'OS-SRV-USG:terminated_at'],
+      ...['OS-EXT-STS:task_state', 'OS-EXT-STS:vm_state', 'OS-EXT-STS:power_state'],
+    ],
+    before: (server) => ({ addresses: plainAddressesOf(server) }),
+  },
+];
+
+/** The answer to an update or a rebuild, which was shorter before 2.75. */
+export const viewUpdatedServer = (server: ServerWithPorts, viewer: Viewer, extras: Extras): View =>
+  downgrade(viewServerDetail(server, viewer, extras), server, changesOfUpdate, viewer.version);

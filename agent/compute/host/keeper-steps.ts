@@ -15,7 +15,7 @@ import {
 import { type MoveParts, openMoveSteps } from '../move/move-steps.ts';
 import { endMove } from '../move/transitions.ts';
 import type { Server } from '../records.ts';
-import { purgeServer } from '../server/purge-server.ts';
+import { type PurgeParts, purgeServer } from '../server/purge-server.ts';
 import { releasePorts } from '../server/server-ports.ts';
 import { failed } from '../server/server-state.ts';
 import { isSameRoom } from './claims.ts';
@@ -26,7 +26,7 @@ import { register } from './register.ts';
 import type { Step } from './server-plan.ts';
 import { roomOf } from './server-room.ts';
 
-export type KeeperParts = MoveParts;
+export type KeeperParts = MoveParts & PurgeParts;
 
 export interface KeeperSteps {
   /** True: look again at once. */

@@ -21,7 +21,9 @@ import type { KeeperParts } from './keeper-steps.ts';
 
 type OwnParts = 'hypervisor' | 'lease' | 'source' | 'departures' | 'migrations' | 'lookSoon';
 
-export interface HostParts extends Omit<KeeperParts, OwnParts | 'hosts'>, Pick<TargetParts, 'promises'> {
+export interface HostParts
+  extends Omit<KeeperParts, OwnParts | 'hosts'>,
+    Pick<TargetParts, 'promises' | 'placer'> {
   readonly tables: Tables & LedKeys;
   readonly rpc: Rpc;
   readonly bulk: Bulk;

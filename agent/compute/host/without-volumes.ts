@@ -1,13 +1,13 @@
 /** For a host that is opened without replicated disks: it runs servers on local disks, and refuses all others. */
 import { ShoalError } from '../../../proto/error.ts';
 import type { Disks } from '../../volume/disk/port.ts';
-import type { VolumeAttachments } from './description.ts';
+import type { Volumes } from '../../volume/port.ts';
 
 const refuse = (): never => {
   throw new ShoalError('NOT_IMPLEMENTED', 'This host has no replicated disks');
 };
 
-export const withoutVolumes: { readonly disks: Disks; readonly attachments: VolumeAttachments } = {
+export const withoutVolumes: { readonly disks: Disks; readonly volumes: Volumes } = {
   disks: {
     ...{
       create: refuse,
@@ -21,5 +21,21 @@ export const withoutVolumes: { readonly disks: Disks; readonly attachments: Volu
     exports: () => [],
     onChange: () => () => {},
   },
-  attachments: { complete: refuse, release: refuse },
+  volumes: {
+    ...{
+      get: refuse,
+      getSnapshot: refuse,
+      check: refuse,
+      create: refuse,
+      createSnapshot: refuse,
+      deleteSnapshot: refuse,
+    },
+    onGrown: () => {},
+    attachments: {
+      ...{ reserve: refuse, attach: refuse, beginDetach: refuse, detach: refuse },
+      terminate: async () => {},
+      ofServer: async () => [],
+      async *walk() {},
+    },
+  },
 };

@@ -38,7 +38,7 @@ export const ec2Documents = ({ server, boot, ports, zone }: Instance, portId: st
       'meta-data/public-keys/': `0=${server.key.name}`,
       'meta-data/public-keys/0/openssh-key': server.key.publicKey,
     }),
-    'meta-data/reservation-id': `r-${server.id.slice(0, 8)}`,
+    'meta-data/reservation-id': server.reservationId ?? `r-${server.id.slice(0, 8)}`,
     'meta-data/security-groups': groupNamesOf(ports).join('\n'),
     ...(boot.userData !== null && { 'user-data': Buffer.from(boot.userData, 'base64') }),
   };

@@ -1,4 +1,5 @@
 /** Metadata in OpenStack's form: https://docs.openstack.org/nova/latest/user/metadata.html */
+import { volumesOf } from '../disk/volume-disks.ts';
 import type { Documents, Instance } from './instance.ts';
 import { networkDataOf } from './network-data.ts';
 
@@ -16,7 +17,20 @@ export const openStackVersions: readonly string[] = [
   'latest',
 ];
 
-const metaDataOf = ({ server, zone, seed }: Instance): object => ({
+/** The tagged devices. A guest finds a NIC by its MAC address and a volume by its serial number. */
+const devicesOf = ({ server, ports }: Pick<Instance, 'server' | 'ports'>): object[] => [
+  ...ports.flatMap(({ id, macAddress }) => {
+    const tag = server.nicTags?.[id];
+    return tag
+      ? { type: 'nic', bus: 'none', address: 'none', mac: macAddress, tags: [tag], vf_trusted: false }
+      : [];
+  }),
+  ...volumesOf(server).flatMap(({ tag, volumeId }) =>
+    tag ? { type: 'disk', bus: 'none', address: 'none', serial: volumeId, tags: [tag] } : [],
+  ),
+];
+
+const metaDataOf = ({ server, ports, zone, seed }: Instance): object => ({
   uuid: server.id,
   name: server.name,
   hostname: server.hostName,
@@ -25,11 +39,11 @@ const metaDataOf = ({ server, zone, seed }: Instance): object => ({
   project_id: server.projectId,
   ...(server.key && {
     public_keys: { [server.key.name]: server.key.publicKey },
-    keys: [{ name: server.key.name, type: 'ssh', data: server.key.publicKey }],
+    keys: [{ name: server.key.name, type: server.key.type ?? 'ssh', data: server.key.publicKey }],
   }),
   ...(Object.keys(server.metadata).length > 0 && { meta: server.metadata }),
   random_seed: Buffer.from(seed).toString('base64'),
-  devices: [],
+  devices: devicesOf({ server, ports }),
   dedicated_cpus: [],
 });
 

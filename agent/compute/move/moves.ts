@@ -80,7 +80,9 @@ export const openMoves = (parts: MovesParts): Moves => {
 
   const change = async (seen: Server, next: (server: Server) => Server): Promise<Server> => {
     const after = await records.servers.change(seen.projectId, seen.id, (server) => {
-      if (server?.epoch === seen.epoch) return { ...next(server), updatedAtMs: runtime.clock.wallMs() };
+      // A host that was reserved in the server's group holds only until another move begins.
+      if (server?.epoch === seen.epoch && server.reservedEpoch === seen.reservedEpoch)
+        return { ...next(server), updatedAtMs: runtime.clock.wallMs() };
       throw new ShoalError('CONFLICT', `Instance ${seen.id} was moved or deleted meanwhile`);
     });
     return after ?? seen;
@@ -113,8 +115,11 @@ export const openMoves = (parts: MovesParts): Moves => {
     };
     requireHost(members, seen, 'migrate');
     refuseOwnHost(seen, request);
-    const target = await findTarget(parts, seen, search, (host) =>
-      parts.hosts.claim(host, { serverId: seen.id, projectId: seen.projectId, ...roomOn(host) }),
+    const target = await findTarget(
+      parts,
+      { ...seen, flavor: request.flavor ?? seen.flavor },
+      search,
+      (host) => parts.hosts.claim(host, { serverId: seen.id, projectId: seen.projectId, ...roomOn(host) }),
     ).catch((error: unknown) => {
       throw hasCode(error, 'NO_CAPACITY') ? new ShoalError('BAD_REQUEST', error.message) : error;
     });

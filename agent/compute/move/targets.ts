@@ -1,18 +1,20 @@
 /** Finds a new host for a server. */
 import { ShoalError } from '../../../proto/error.ts';
+import type { HostId } from '../../../proto/ids.ts';
+import { drawUuid } from '../../base/uuid.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { Room } from '../host/claims.ts';
 import { candidatesMax } from '../limits.ts';
 import { rankHosts } from '../place/place.ts';
+import type { Placer } from '../place/placer.ts';
 import type { Promises } from '../place/promises.ts';
 import type { Server } from '../records.ts';
-import type { Ports } from '../server/server-ports.ts';
 
 export interface TargetParts {
   readonly runtime: Runtime;
   readonly members: Members;
-  readonly ports: Pick<Ports, 'ofDevice' | 'hostFilter'>;
+  readonly placer: Placer;
   readonly promises: Promises;
 }
 
@@ -26,31 +28,39 @@ interface Search {
 
 /** Calls `attempt` for each host that fits, best first, until one does not throw. Throws NO_CAPACITY with the reasons. */
 export const findTarget = async (
-  { runtime, members, ports, promises }: TargetParts,
+  { runtime, members, placer, promises }: TargetParts,
   server: Server,
   { room, only, mayStay = false }: Search,
   attempt: (host: string) => Promise<void>,
 ): Promise<string> => {
-  const networkIds = (await ports.ofDevice(server.id)).map(({ networkId }) => networkId);
-  const placement = {
-    ...room,
-    zone: server.availabilityZone,
-    reachesNetworks: await ports.hostFilter(networkIds),
-  };
+  const isHostGoing =
+    server.move?.kind === 'evacuation' || members.get(server.host as HostId)?.state === 'draining';
+  const leaving = (isHostGoing && server.host) || undefined;
+  const placement = { ...room, ...(await placer.rulesFor(server, { leaving })) };
   const others = members.list().filter(({ hostId }) => hostId !== server.host && hostId === (only ?? hostId));
   const ranking = rankHosts(others, placement, promises.current(), runtime.chance.random);
-  const hosts = ranking.candidates.slice(0, candidatesMax).map(({ hostId }) => hostId);
-  if (mayStay && server.host) hosts.push(server.host);
+  const hosts = new Set(ranking.candidates.slice(0, candidatesMax).map(({ hostId }) => hostId));
   const reasons = [ranking.reasons];
-  for (const host of hosts)
+  let ownHost = (mayStay && server.host) || undefined;
+  for (;;) {
+    const attemptId = drawUuid(runtime.chance);
+    const other =
+      hosts.size > 0 ? await placer.reserve(server, [...hosts], { attemptId, leaving }) : undefined;
+    const host = other ?? ownHost;
+    if (host === undefined) break;
+    if (other) hosts.delete(other);
+    else ownHost = undefined;
     try {
       promises.add(host, room);
       await attempt(host);
       return host;
     } catch (error) {
       if (!(error instanceof ShoalError)) throw error;
+      // After any other error the host may have taken the server.
+      if (error.code === 'NO_CAPACITY') await placer.release(server, attemptId);
       reasons.push(error.message);
     }
+  }
   const why = reasons.filter(Boolean).join('; ') || 'There are not enough hosts available';
   throw new ShoalError('NO_CAPACITY', `No valid host was found. ${why}.`);
 };

@@ -7,9 +7,16 @@ import type { Member } from '../../membership/port.ts';
 import type { Room } from '../host/claims.ts';
 import { fitsHints, type HostHints } from './hints.ts';
 
+export interface HostRule {
+  /** Follows "2 of 3 hosts". */
+  readonly why: string;
+  allows(member: Member): boolean;
+}
+
 export interface Placement extends Room {
   /** Only hosts of this zone. Null: any. */
   readonly zone: string | null;
+  readonly rules?: readonly HostRule[];
   readonly hints?: HostHints | undefined;
   /** Whether a host can carry the server's networks. By default all can. */
   reachesNetworks?(hostId: Member['hostId']): boolean;
@@ -78,7 +85,9 @@ export const rankHosts = (
   const passing: { candidate: Candidate; tie: number }[] = [];
   for (const member of members) {
     const free = freeOf(member, promised);
-    const failed = filters.find((filter) => !filter.passes(member, placement, free));
+    const failed =
+      placement.rules?.find((rule) => !rule.allows(member)) ??
+      filters.find((filter) => !filter.passes(member, placement, free));
     if (failed) lost.set(failed.why, (lost.get(failed.why) ?? 0) + 1);
     else passing.push({ candidate: { hostId: member.hostId, free }, tie: random() });
   }

@@ -2,9 +2,11 @@
  * Creating a server, as a saga of the agent that took the request:
  *
  * record   writes the server's rows, in state BUILD
+ * admit    counts it against the quotas, adds it to its group, and reserves its existing volumes
  * ports    creates or claims its ports; after this the request is answered
+ * volumes  creates its new volumes
  * choose   ranks the hosts and stores the list, so that a resumed saga asks the same ones
- * claim    reserves capacity on the first host that has it
+ * claim    reserves capacity on the first host that its group allows and that has room
  * assign   names that host in the record, which makes it build the machine; without a host, sets ERROR
  *
  * A failure before the answer leaves nothing. A later one leaves the server in ERROR, without ports.
@@ -16,12 +18,17 @@ import type { SagaKind } from '../../flow/port.ts';
 import type { Members } from '../../membership/port.ts';
 import type { NicPlan } from '../../network/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import type { Caller, Volumes } from '../../volume/port.ts';
+import type { BootVolumes, VolumePlan } from '../disk/boot-volumes.ts';
 import type { HostCalls } from '../host/host-calls.ts';
 import { roomOf } from '../host/server-room.ts';
 import { candidatesMax } from '../limits.ts';
+import type { Groups } from '../place/groups.ts';
 import type { HostHints } from '../place/hints.ts';
 import { rankHosts } from '../place/place.ts';
+import type { Placer } from '../place/placer.ts';
 import type { Promises } from '../place/promises.ts';
+import type { ServerQuota } from '../quota/server-quota.ts';
 import { bootKey, indexPartition, type Records, type Server, type ServerBoot } from '../records.ts';
 import { bindingOf, type Ports, releasePorts } from './server-ports.ts';
 import { failed } from './server-state.ts';
@@ -29,8 +36,9 @@ import { failed } from './server-state.ts';
 export interface CreateState {
   readonly server: Server;
   readonly boot: ServerBoot;
-  /** Absent in sagas of format 1, like `isAdmin` and `hints`. */
+  /** Absent in sagas of format 1, like the next three. */
   readonly nics?: readonly NicPlan[];
+  readonly volumes?: readonly VolumePlan[];
   readonly isAdmin?: boolean;
   readonly hints?: HostHints;
   /** The client may know of the server, so an undo keeps its record. */
@@ -47,6 +55,15 @@ export const createSagaName = 'server.create';
 const noHostMessage = (reasons: string): string =>
   `No valid host was found. ${reasons === '' ? 'There are not enough hosts available.' : `${reasons}.`}`;
 
+const callerOf = ({ server: { projectId, userId }, isAdmin = false }: CreateState): Caller => ({
+  projectId,
+  userId,
+  isAdmin,
+});
+
+/** A server is placed by one saga only. */
+const attemptId = 'create';
+
 export const createSaga = (parts: {
   readonly runtime: Runtime;
   readonly records: Records;
@@ -54,10 +71,15 @@ export const createSaga = (parts: {
   readonly hosts: HostCalls;
   readonly promises: Promises;
   readonly ports: Ports;
+  readonly placer: Placer;
+  readonly groups: Pick<Groups, 'join'>;
+  readonly serverQuota: ServerQuota;
+  readonly bootVolumes: BootVolumes;
+  readonly volumes: Volumes;
   /** Told when clients may see the server, or never will. */
   recorded(serverId: string, failure: Error | undefined): void;
 }): SagaKind<CreateState> => {
-  const { runtime, records, members, hosts, promises, ports } = parts;
+  const { runtime, records, members, hosts, promises, ports, placer } = parts;
   const nowMs = (): number => runtime.clock.wallMs();
 
   const release = async (host: string, serverId: string): Promise<void> => {
@@ -92,8 +114,23 @@ export const createSaga = (parts: {
         async undo({ server, isRecorded }) {
           if (isRecorded) return markFailed(server, 'The server could not be handed to a host.');
           await records.servers.change(server.projectId, server.id, () => undefined);
+          await parts.serverQuota.release(server);
           await records.index.delete(indexPartition(server.id), server.id);
           await records.boots.delete(server.id, bootKey);
+        },
+      },
+      {
+        name: 'admit',
+        async act(state) {
+          const { server, volumes = [] } = state;
+          if (server.needsAdmission) await parts.serverQuota.admit(server);
+          await parts.groups.join(server);
+          await parts.bootVolumes.reserve(callerOf(state), server, volumes);
+          return state;
+        },
+        async undo({ server, volumes = [], isRecorded }) {
+          // A server that stays in ERROR keeps its volumes until it is deleted.
+          if (!isRecorded && volumes.length > 0) await parts.volumes.attachments.terminate(server.id);
         },
       },
       {
@@ -111,16 +148,28 @@ export const createSaga = (parts: {
         },
       },
       {
+        name: 'volumes',
+        async act(state, signal) {
+          const { server, volumes = [] } = state;
+          // Not before: a client that knows of it may delete it, and `record` running twice would bring it back.
+          parts.recorded(server.id, undefined);
+          await parts.bootVolumes
+            .complete(callerOf(state), server, volumes, signal)
+            .catch(async (thrown: unknown) => {
+              if (thrown instanceof ShoalError && !thrown.retryable && !signal.aborted)
+                await markFailed(server, `Cannot create the server's volumes: ${thrown.message}`);
+              throw thrown;
+            });
+          return state;
+        },
+      },
+      {
         name: 'choose',
         async act(state) {
-          // Not before: a client that knows of it may delete it, and `record` running twice would bring it back.
-          parts.recorded(state.server.id, undefined);
-          const reachesNetworks = await ports.hostFilter(state.nics?.map(({ networkId }) => networkId) ?? []);
           const placement = {
             ...roomOf(state.server),
-            zone: state.server.availabilityZone,
+            ...(await placer.rulesFor(state.server)),
             hints: state.hints,
-            reachesNetworks,
           };
           const known = members.list();
           const ranking = rankHosts(known, placement, promises.current(), runtime.chance.random);
@@ -135,7 +184,15 @@ export const createSaga = (parts: {
         async act(state) {
           const { id, projectId } = state.server;
           let { reasons } = state;
-          for (const host of state.candidates) {
+          const left = new Set(state.candidates);
+          while (left.size > 0) {
+            const host = await placer.reserve(state.server, [...left], { attemptId });
+            if (host === undefined)
+              return {
+                ...state,
+                reasons: [reasons, 'its server group allows no other host'].filter(Boolean).join('; '),
+              };
+            left.delete(host);
             try {
               await hosts.claim(host, { serverId: id, projectId, ...roomOf(state.server) });
               return { ...state, host };

@@ -1,68 +1,28 @@
-/** From a checked request to sagas that make its servers. All that is random is drawn here, before they start. */
-
-import { hasCode, ShoalError } from '../../../proto/error.ts';
+/** From a checked request to the sagas that make its servers. All that is random is drawn here, before they start. */
 import { newUuid } from '../../../proto/ids.ts';
 import type { CreateServer } from '../../../proto/rest/compute/server.ts';
 import { deadline } from '../../base/deadline.ts';
-import { textOf } from '../../base/text.ts';
 import type { Sagas } from '../../flow/port.ts';
-import { isAdmin, type Principal } from '../../http/port.ts';
-import type { Formats } from '../../membership/formats.ts';
-import type { Members } from '../../membership/port.ts';
-import type { Caller, NicPlan, NicRequest } from '../../network/port.ts';
+import type { Principal } from '../../http/port.ts';
 import type { Chance, Runtime } from '../../runtime/ports.ts';
-import type { Flavors } from '../flavors.ts';
-import type { BootImages } from '../host/image-files.ts';
-import type { KeyPairs } from '../key-pair/key-pairs.ts';
-import { recordTimeoutMs, serversPerProjectMax } from '../limits.ts';
-import { type HostHints, resolveHints } from '../place/hints.ts';
-import type { Flavor, Server, ServerBoot } from '../records.ts';
+import { planVolumes } from '../disk/boot-volumes.ts';
+import { ownDisksOf } from '../disk/own-disks.ts';
+import { checkDiskCount } from '../disk/volume-disks.ts';
+import { recordTimeoutMs } from '../limits.ts';
+import type { ServerQuota } from '../quota/server-quota.ts';
+import type { Server } from '../records.ts';
 import { type CreateState, createSagaName } from './create-saga.ts';
-import { badRequestOn, type Ports } from './server-ports.ts';
-import {
-  checkImageFits,
-  checkUserData,
-  countsOf,
-  hostNameOf,
-  imageRefOf,
-  isTrue,
-  nicRequestsOf,
-  securityGroupsOf,
-} from './server-request.ts';
-import { projectOf, type Servers } from './servers.ts';
+import type { Recordings } from './recordings.ts';
+import { openResolveRequest, type Resolved, type ResolveParts } from './resolve-request.ts';
+import { countsOf, hostNameOf, isTrue, nicTagsOf } from './server-request.ts';
+import { callerFrom, projectOf } from './servers.ts';
 
 export interface Created {
   readonly servers: readonly Server[];
   readonly adminPassword: string;
 }
 
-/** Who waits for the record of which server. */
-export interface Recordings {
-  wait(serverId: string, signal: AbortSignal): Promise<void>;
-  settle(serverId: string, failure: Error | undefined): void;
-}
-
-export const openRecordings = (): Recordings => {
-  const waiting = new Map<string, PromiseWithResolvers<void>>();
-  return {
-    async wait(serverId, signal) {
-      const promise = Promise.withResolvers<void>();
-      waiting.set(serverId, promise);
-      const abort = (): void => promise.reject(signal.reason);
-      signal.addEventListener('abort', abort, { once: true });
-      try {
-        await promise.promise;
-      } finally {
-        waiting.delete(serverId);
-        signal.removeEventListener('abort', abort);
-      }
-    },
-    settle(serverId, failure) {
-      if (failure) waiting.get(serverId)?.reject(failure);
-      else waiting.get(serverId)?.resolve();
-    },
-  };
-};
+type Asked = CreateServer['server'];
 
 const passwordChars = 'ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnpqrstuvwxyz23456789';
 const drawPassword = (chance: Chance): string =>
@@ -72,62 +32,73 @@ const drawPassword = (chance: Chance): string =>
 const drawMac = (chance: Chance): string =>
   ['fa', '16', '3e', ...[...chance.bytes(3)].map((byte) => byte.toString(16).padStart(2, '0'))].join(':');
 
-export const openCreateServer = (parts: {
-  readonly runtime: Runtime;
-  readonly members: Members;
-  readonly sagas: Sagas;
-  readonly servers: Servers;
-  readonly flavors: Flavors;
-  readonly keyPairs: KeyPairs;
-  readonly images: Pick<BootImages, 'get'>;
-  readonly recordings: Recordings;
-  readonly ports: Ports;
-  readonly formats: Formats;
-}) => {
-  const { runtime, members, sagas } = parts;
-  const bad = (message: string): ShoalError => new ShoalError('BAD_REQUEST', message);
+/** A server with nothing but a local root disk needs no list, and hosts of format 1 can run it. */
+const disksFor = ({ flavor, image, mappings, storage }: Resolved): Pick<Server, 'disks'> => {
+  const disks = ownDisksOf(flavor, image.id, mappings, storage);
+  const volumeCount = planVolumes(mappings).length;
+  checkDiskCount(disks.length + volumeCount);
+  return storage === 'local' && disks.length === 1 && volumeCount === 0 ? {} : { disks };
+};
 
-  /** What a body refers to and is not there is the body's fault: 400, not 404. */
-  const refer = async <T>(finding: Promise<T>, message: string): Promise<T> => {
-    try {
-      return await finding;
-    } catch (thrown) {
-      throw hasCode(thrown, 'NOT_FOUND') ? bad(message) : thrown;
-    }
-  };
+export const openCreateServer = (
+  parts: ResolveParts & {
+    readonly runtime: Runtime;
+    readonly sagas: Sagas;
+    readonly recordings: Recordings;
+    readonly serverQuota: ServerQuota;
+  },
+) => {
+  const { runtime, sagas } = parts;
+  const resolveRequest = openResolveRequest(parts);
 
-  const checkZone = (zone: string | null | undefined): string | null => {
-    if (!zone) return null;
-    if (members.list().some(({ card }) => card?.zone === zone)) return zone;
-    throw bad('The requested availability zone is not available');
-  };
-
-  const hintsOf = (principal: Principal, body: CreateServer): Promise<HostHints> =>
-    resolveHints({ ...body['OS-SCH-HNT:scheduler_hints'], ...body['os:scheduler_hints'] }, async (id) => {
-      const server = await parts.servers.show(principal, id).catch(badRequestOn('NOT_FOUND'));
-      return server.host;
+  const planServers = (principal: Principal, asked: Asked, resolved: Resolved, count: number) => {
+    const { flavor, image, key, zone, groupId, nics: plans } = resolved;
+    const nowMs = runtime.clock.wallMs();
+    const ids = Array.from({ length: count }, newUuid);
+    return ids.map((id, launchIndex): Pick<CreateState, 'server' | 'nics' | 'volumes'> => {
+      const suffix = count > 1 ? `-${launchIndex + 1}` : '';
+      const name = `${asked.name}${suffix}`;
+      const nics = plans?.map((nic) => (nic.isNew ? { ...nic, portId: newUuid() } : nic)) ?? [];
+      const volumes = planVolumes(resolved.mappings);
+      const server: Server = {
+        id,
+        projectId: projectOf(principal),
+        userId: principal.user.id,
+        name,
+        hostName: asked.hostname ?? hostNameOf(name, id),
+        launchIndex,
+        reservationId: `r-${ids[0]?.slice(0, 8)}`,
+        createdAtMs: nowMs,
+        updatedAtMs: nowMs,
+        launchedAtMs: null,
+        image,
+        flavor,
+        key,
+        metadata: asked.metadata ?? {},
+        description: asked.description ?? null,
+        tags: [...new Set(asked.tags)],
+        diskConfig: asked['OS-DCF:diskConfig'] ?? 'MANUAL',
+        accessIPv4: asked.accessIPv4 ?? '',
+        accessIPv6: asked.accessIPv6 ?? '',
+        macAddress: plans ? null : drawMac(runtime.chance),
+        bootPortIds: nics.map(({ portId }) => portId),
+        nicTags: nicTagsOf(asked, nics),
+        hasConfigDrive: isTrue(asked.config_drive) || nics.length === 0,
+        ...disksFor(resolved),
+        ...(volumes.length > 0 && { builder: parts.members.self }),
+        needsAdmission: parts.formats.level() >= 2,
+        availabilityZone: zone,
+        groupId,
+        host: null,
+        epoch: 0,
+        wanted: 'running',
+        vmState: 'building',
+        taskState: 'scheduling',
+        fault: null,
+      };
+      if (server.disks) parts.formats.require(2, 'create a server with several disks or a replicated one');
+      return { server, nics, volumes };
     });
-
-  const checkQuota = async (projectId: string, wanted: number): Promise<void> => {
-    const has = (await parts.servers.listProject(projectId)).length;
-    if (has + wanted > serversPerProjectMax)
-      throw new ShoalError(
-        'FORBIDDEN',
-        `Quota exceeded for instances: Requested ${wanted}, but already used ${has} of ${serversPerProjectMax} instances`,
-      );
-  };
-
-  /** Undefined during a rolling upgrade from format 1, whose hosts give a server a user-mode NIC and no port. */
-  const planNics = async (
-    caller: Caller,
-    nics: NicRequest[] | 'default',
-    groups: string[],
-  ): Promise<NicPlan[] | undefined> => {
-    const hasDefaultGroup = groups.every((name) => name === 'default');
-    if (hasDefaultGroup && nics !== 'default' && nics.length === 0) return [];
-    if (hasDefaultGroup && nics === 'default' && parts.formats.level() < 2) return undefined;
-    parts.formats.require(2, 'choose networks or security groups');
-    return parts.ports.plan(caller, nics, groups).catch(badRequestOn('NOT_FOUND'));
   };
 
   /** Resolves when the server and its ports exist. The saga goes on to place it. */
@@ -140,7 +111,7 @@ export const openCreateServer = (parts: {
     return server;
   };
 
-  /** If fewer than `min` servers get their ports, the request fails and the others are deleted. */
+  /** If fewer than `min` servers get their quota and ports, the request fails and the others are deleted. */
   const atLeast = async (
     min: number,
     launches: Promise<Server>[],
@@ -153,82 +124,29 @@ export const openCreateServer = (parts: {
     throw results.find((result) => result.status === 'rejected')?.reason;
   };
 
-  /** Throws BAD_REQUEST, FORBIDDEN at a bound, and what keeps the record from being written. */
+  /** Throws BAD_REQUEST, FORBIDDEN at a quota, and what keeps the record from being written. */
   return async (principal: Principal, body: CreateServer, signal: AbortSignal): Promise<Created> => {
     const asked = body.server;
-    const projectId = projectOf(principal);
     const { min, max } = countsOf(asked);
-    const imageId = imageRefOf(asked);
-    const nicRequests = nicRequestsOf(asked, max);
-    checkUserData(asked);
-    const zone = checkZone(asked.availability_zone);
-    const flavorId = textOf(asked.flavorRef).replace(/^.*\//, '');
-    const flavor: Flavor = await refer(
-      parts.flavors.show(flavorId),
-      `Flavor ${flavorId} could not be found.`,
-    );
-    const image = await refer(parts.images.get(principal, imageId), 'Can not find requested image');
-    checkImageFits(image, flavor);
-    const key = asked.key_name
-      ? await refer(parts.keyPairs.show(principal.user.id, asked.key_name), 'Invalid key_name provided.')
-      : null;
-    await checkQuota(projectId, max);
-    const hints = await hintsOf(principal, body);
-    const caller = { projectId, isAdmin: isAdmin(principal) };
-    const plans = await planNics(caller, nicRequests, securityGroupsOf(asked));
-
-    const nowMs = runtime.clock.wallMs();
-    const boot: ServerBoot = {
+    const resolved = await resolveRequest(principal, body);
+    const planned = planServers(principal, asked, resolved, max);
+    await parts.serverQuota.preview(planned.slice(0, min).map(({ server }) => server));
+    const boot = {
       userData: asked.user_data || null,
       adminPassword: asked.adminPass ?? drawPassword(runtime.chance),
     };
-    const states = Array.from({ length: max }, (_, place): CreateState => {
-      const id = newUuid();
-      const name = max > 1 ? `${asked.name}-${place + 1}` : asked.name;
-      const nics = plans?.map((nic) => (nic.isNew ? { ...nic, portId: newUuid() } : nic)) ?? [];
-      const server: Server = {
-        id,
-        projectId,
-        userId: principal.user.id,
-        name,
-        hostName: hostNameOf(name, id),
-        launchIndex: place,
-        createdAtMs: nowMs,
-        updatedAtMs: nowMs,
-        launchedAtMs: null,
-        image: { id: image.id, name: image.name },
-        flavor,
-        key: key && { name: key.name, publicKey: key.publicKey },
-        metadata: asked.metadata ?? {},
-        diskConfig: asked['OS-DCF:diskConfig'] ?? 'MANUAL',
-        accessIPv4: asked.accessIPv4 ?? '',
-        accessIPv6: asked.accessIPv6 ?? '',
-        macAddress: plans ? null : drawMac(runtime.chance),
-        bootPortIds: nics.map(({ portId }) => portId),
-        hasConfigDrive: isTrue(asked.config_drive) || nics.length === 0,
-        availabilityZone: zone,
-        host: null,
-        epoch: 0,
-        wanted: 'running',
-        vmState: 'building',
-        taskState: 'scheduling',
-        fault: null,
-      };
-      return {
-        server,
-        boot,
-        nics,
-        isAdmin: caller.isAdmin,
-        hints,
-        isRecorded: false,
-        candidates: [],
-        reasons: '',
-        host: null,
-      };
-    });
+    const { isAdmin } = callerFrom(principal);
+    const start = {
+      boot,
+      isAdmin,
+      hints: resolved.hints,
+      isRecorded: false,
+      candidates: [],
+      reasons: '',
+      host: null,
+    };
     using limit = deadline('record the server', recordTimeoutMs, signal);
-    const launches = states.map((state) => launch(state, limit.signal));
-    const servers = await atLeast(min, launches, principal);
-    return { servers, adminPassword: boot.adminPassword };
+    const launches = planned.map((plan) => launch({ ...start, ...plan }, limit.signal));
+    return { servers: await atLeast(min, launches, principal), adminPassword: boot.adminPassword };
   };
 };

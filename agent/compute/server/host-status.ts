@@ -7,7 +7,10 @@ import { failed } from './server-state.ts';
 
 type Hosts = Pick<Members, 'get'>;
 
-export const hostStatusOf = (members: Hosts, { host }: Server): 'none' | 'up' | 'down' | 'removed' => {
+export const hostStatusOf = (
+  members: Hosts,
+  { host }: Pick<Server, 'host'>,
+): 'none' | 'up' | 'down' | 'removed' => {
   if (host === null) return 'none';
   const member = members.get(host as HostId);
   if (!member) return 'removed';

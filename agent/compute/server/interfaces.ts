@@ -1,4 +1,5 @@
 /** Attaching and detaching ports. Each request is one durable write; the server's host then changes the machine. */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { isAdmin, type Principal } from '../../http/port.ts';
@@ -9,13 +10,19 @@ import type { Server } from '../records.ts';
 import { requireHost } from './host-status.ts';
 import { bindingOf, type Ports } from './server-ports.ts';
 import { checkNicCount } from './server-request.ts';
+import { requireUnlocked } from './server-state.ts';
 import type { Servers } from './servers.ts';
 
 export interface Interfaces {
   /** Throws NOT_FOUND unless the server has the port. */
   show(principal: Principal, serverId: string, portId: string): Promise<PortDetails>;
   /** Waits for the machine to get the NIC. If its host refuses, the port is released and CONFLICT is thrown. */
-  attach(principal: Principal, serverId: string, nic: NicRequest | 'default'): Promise<PortDetails>;
+  attach(
+    principal: Principal,
+    serverId: string,
+    nic: NicRequest | 'default',
+    tag?: string,
+  ): Promise<PortDetails>;
   /** The port is released later, once the guest has given up the NIC. */
   detach(principal: Principal, serverId: string, portId: string): Promise<void>;
 }
@@ -31,7 +38,8 @@ export const openInterfaces = (parts: {
 }): Interfaces => {
   const { members, servers, ports, hosts } = parts;
 
-  const requireIdle = (server: Server): HostId => {
+  const requireIdle = (principal: Principal, server: Server): HostId => {
+    requireUnlocked(principal, server);
     const host = requireHost(members, server, 'change the interfaces of');
     if (server.taskState !== null) throw conflict(server, `it is in task_state ${server.taskState}`);
     if (server.move) throw conflict(server, 'it is moving to another host');
@@ -49,9 +57,9 @@ export const openInterfaces = (parts: {
 
   return {
     show,
-    async attach(principal, serverId, nic) {
+    async attach(principal, serverId, nic, tag) {
       const server = await servers.show(principal, serverId);
-      const host = requireIdle(server);
+      const host = requireIdle(principal, server);
       checkNicCount((await ports.ofDevice(serverId)).length + 1);
       const caller = { projectId: server.projectId, isAdmin: isAdmin(principal) };
       const [plan] = await ports.plan(caller, nic === 'default' ? nic : [nic], []);
@@ -60,6 +68,11 @@ export const openInterfaces = (parts: {
       if (!canCarry(host)) throw conflict(server, `its host is not connected to network ${plan.networkId}`);
       // Lets the host finish an earlier detachment of this port, which would otherwise release it again.
       if (server.detachingPortIds?.includes(plan.portId)) await hosts.reconcile(host, serverId);
+      if (tag !== undefined)
+        await servers.update(principal, serverId, (current) => ({
+          ...current,
+          nicTags: { ...current.nicTags, [plan.portId]: tag },
+        }));
 
       await ports.attach(caller, plan, bindingOf(members, server));
       await hosts.reconcile(host, serverId).catch((thrown: unknown) => {
@@ -73,8 +86,9 @@ export const openInterfaces = (parts: {
     async detach(principal, serverId, portId) {
       await show(principal, serverId, portId);
       const { host } = await servers.update(principal, serverId, (server) => {
-        requireIdle(server);
-        return { ...server, detachingPortIds: [...new Set(server.detachingPortIds).add(portId)] };
+        requireIdle(principal, server);
+        const { [portId]: _, ...nicTags } = server.nicTags ?? {};
+        return { ...server, nicTags, detachingPortIds: [...new Set(server.detachingPortIds).add(portId)] };
       });
       if (host !== null) hosts.poke(host, serverId);
     },

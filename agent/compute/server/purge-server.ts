@@ -1,23 +1,35 @@
 /** Removes everything that the cluster stores for a deleted server. Any host may do it, any number of times. */
+import { releaseDisks, type StorageParts } from '../disk/release-disks.ts';
+import type { ServerQuota } from '../quota/server-quota.ts';
 import { bootKey, indexPartition, type Records, type Server } from '../records.ts';
 import type { BaseImages } from './base-images.ts';
+import type { History } from './history.ts';
 import { type Ports, releasePorts } from './server-ports.ts';
 
-export interface PurgeParts {
+export interface PurgeParts extends StorageParts {
+  readonly serverQuota: ServerQuota;
+  readonly history: History;
   readonly records: Records;
   readonly ports: Ports;
   readonly baseImages: BaseImages;
 }
 
 /**
- * The ports go before the record, so that a client who sees the server gone can delete its network.
+ * Ports, volumes and quota go before the record, so that a client who sees the server gone can use them again.
  * The index row goes last, because the sweeper finds an interrupted purge through it.
  */
 export const purgeServer = async (
-  { records, ports, baseImages }: PurgeParts,
+  parts: PurgeParts,
   { id, projectId, host }: Pick<Server, 'id' | 'projectId' | 'host'>,
 ): Promise<void> => {
+  const { records, ports, baseImages } = parts;
+  const server = await records.servers.get(projectId, id);
   await releasePorts(ports, id);
+  if (server) {
+    await releaseDisks(parts, server);
+    await parts.history.keepDeleted(server);
+  }
+  await parts.serverQuota.release({ id, projectId });
   await baseImages.release(id);
   await records.boots.delete(id, bootKey);
   if (host !== null) await records.byHost.delete(host, id);

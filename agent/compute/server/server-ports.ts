@@ -8,7 +8,7 @@ import type { Server } from '../records.ts';
 export type Ports = Network['ports'];
 
 export const zoneOf = (members: Pick<Members, 'get'>, server: Server): string =>
-  members.get(server.host as HostId)?.card?.zone ?? server.availabilityZone ?? 'nova';
+  server.availabilityZone ?? members.get(server.host as HostId)?.card?.zone ?? 'nova';
 
 export const bindingOf = (members: Pick<Members, 'get'>, server: Server): Binding => ({
   deviceId: server.id,

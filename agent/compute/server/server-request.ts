@@ -4,8 +4,8 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { CreateServer } from '../../../proto/rest/compute/server.ts';
 import { GiB } from '../../../proto/units.ts';
 import { textOf } from '../../base/text.ts';
-import type { NicRequest } from '../../network/port.ts';
-import { type BootImage, bootFormats, isBootFormat } from '../host/image-files.ts';
+import type { Image } from '../../image/port.ts';
+import type { NicPlan, NicRequest } from '../../network/port.ts';
 import { nicsPerServerMax, serversPerRequestMax } from '../limits.ts';
 import type { Flavor } from '../records.ts';
 
@@ -24,26 +24,6 @@ export const countsOf = ({ min_count, max_count }: Asked): { readonly min: numbe
       `Quota exceeded for instances: one request makes ${serversPerRequestMax} at most`,
     );
   return { min, max };
-};
-
-/** The image's id. There are no volumes yet: the only block device is the image on a local disk. */
-export const imageRefOf = ({ imageRef, block_device_mapping, block_device_mapping_v2 }: Asked): string => {
-  const noVolumes = 'Block Device Mapping is Invalid: shoal boots servers from an image on a local disk only';
-  if (block_device_mapping && block_device_mapping.length > 0) throw bad(noVolumes);
-  const devices = block_device_mapping_v2 ?? [];
-  const [device] = devices;
-  if (device) {
-    const isLocalImage =
-      devices.length === 1 &&
-      device.source_type === 'image' &&
-      (device.destination_type ?? 'local') === 'local' &&
-      Number(device.boot_index ?? 0) === 0;
-    if (!isLocalImage || (imageRef && device.uuid !== imageRef)) throw bad(noVolumes);
-  }
-  const ref = imageRef || device?.uuid;
-  if (!ref) throw bad('Invalid imageRef provided.');
-  // Old clients send the image's link.
-  return ref.slice(ref.lastIndexOf('/') + 1);
 };
 
 export const isUuid = (text: string): boolean => /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(text);
@@ -78,20 +58,40 @@ export const securityGroupsOf = ({ security_groups = [] }: Asked): string[] => [
   ...new Set(security_groups.flatMap(({ name }) => name || [])),
 ];
 
-export const checkUserData = ({ user_data, personality }: Asked): void => {
-  if (user_data && !/^[A-Za-z0-9+/\s]*={0,2}\s*$/.test(user_data))
+/** By port id. `nics` are in the order of the request's networks. */
+export const nicTagsOf = ({ networks }: Asked, nics: readonly NicPlan[]): Record<string, string> =>
+  Object.fromEntries(
+    nics.flatMap(({ portId }, place) => {
+      const tag = Array.isArray(networks) ? networks[place]?.tag : undefined;
+      return tag === undefined ? [] : [[portId, tag]];
+    }),
+  );
+
+/** What needs no look-up. */
+export const checkRequest = (asked: Partial<Asked>): void => {
+  const { user_data, personality } = asked;
+  if (asked.trusted_image_certificates)
+    throw bad('Image certificate validation is not supported: there is no key manager.');
+  if (asked.hostname && Number(asked.max_count ?? asked.min_count) > 1)
+    throw bad('Several servers cannot share a hostname.');
+  if (
+    user_data &&
+    !/^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}(==)?|[A-Za-z0-9+/]{3}=?)?$/.test(user_data.replace(/\s/g, ''))
+  )
     throw bad('Userdata content cannot be decoded');
   if (personality && personality.length > 0)
     throw bad('Personality is no longer served: pass files as user data');
 };
 
-export const checkImageFits = (image: BootImage, flavor: Flavor): void => {
+export const checkMemoryFits = (minRamMiB: number, flavor: Flavor): void => {
+  if (flavor.memoryMiB < minRamMiB) throw bad("Flavor's memory is too small for requested image.");
+};
+
+export const checkImageFits = (image: Image, flavor: Flavor): void => {
   if (image.status !== 'active' || !image.data) throw bad(`Image ${image.id} is not active.`);
-  if (!isBootFormat(image.diskFormat))
-    throw bad(
-      `Image ${image.id} has the format ${image.diskFormat}: servers boot ${bootFormats.join(' and ')}`,
-    );
-  if (flavor.memoryMiB < image.minRamMiB) throw bad("Flavor's memory is too small for requested image.");
+  if (image.diskFormat === 'aki' || image.diskFormat === 'ari')
+    throw bad(`Image ${image.id} has the format ${image.diskFormat}, which is not a disk.`);
+  checkMemoryFits(image.minRamMiB, flavor);
   const virtualBytes = image.data.virtualBytes ?? image.data.bytes;
   // A flavor without a disk takes the image's size, whatever it is.
   if (flavor.diskGiB === 0) return;

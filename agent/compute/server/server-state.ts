@@ -7,7 +7,9 @@
  *       v         v  │              │           error ── reboot HARD ──> active
  *     error     paused ─────────────┘ (host restarted)
  */
+
 import { ShoalError } from '../../../proto/error.ts';
+import { isAdmin, type Principal } from '../../http/port.ts';
 import type { Server, TaskState, VmState } from '../records.ts';
 
 interface Request {
@@ -37,19 +39,32 @@ export const requests = {
 
 export type RequestName = keyof typeof requests;
 
-/** Throws CONFLICT in Nova's words. */
-export const applyRequest = (server: Server, name: RequestName, nowMs: number): Server => {
-  const request: Request = requests[name];
+/** Throws CONFLICT in Nova's words unless the server is in one of the states, with no task but those in `over`. */
+export const requireState = (
+  server: Server,
+  action: string,
+  from: readonly VmState[],
+  over: readonly TaskState[] = [],
+): void => {
   const refuse = (attribute: string, state: string): ShoalError =>
     new ShoalError(
       'CONFLICT',
-      `Cannot '${request.name}' instance ${server.id} while it is in ${attribute} ${state}`,
+      `Cannot '${action}' instance ${server.id} while it is in ${attribute} ${state}`,
     );
   if (server.wanted === 'deleted') throw refuse('task_state', 'deleting');
-  if (!request.from.includes(server.vmState)) throw refuse('vm_state', server.vmState);
-  if (server.taskState !== null && !request.over?.includes(server.taskState))
+  if (!from.includes(server.vmState)) throw refuse('vm_state', server.vmState);
+  if (server.taskState !== null && !over.includes(server.taskState))
     throw refuse('task_state', server.taskState);
   if (server.move) throw refuse('task_state', 'migrating');
+};
+
+export const requireUnlocked = (principal: Principal, server: Server): void => {
+  if (server.lock && !isAdmin(principal)) throw new ShoalError('CONFLICT', `Instance ${server.id} is locked`);
+};
+
+export const applyRequest = (server: Server, name: RequestName, nowMs: number): Server => {
+  const request: Request = requests[name];
+  requireState(server, request.name, request.from, request.over);
   if (server.host === null) throw new ShoalError('CONFLICT', `Instance ${server.id} is not ready`);
   return { ...server, wanted: request.wanted, taskState: request.task, updatedAtMs: nowMs };
 };
@@ -81,12 +96,13 @@ export const statusOf = ({ vmState, taskState }: Pick<Server, 'vmState' | 'taskS
     resized: 'VERIFY_RESIZE',
     error: 'ERROR',
     unknown: 'UNKNOWN',
+    deleted: 'DELETED',
   }[vmState];
 };
 
 /** Nova's power states: 0 none, 1 running, 3 paused, 4 shut down. */
 export const powerStateOf = ({ vmState }: Pick<Server, 'vmState'>): number =>
-  ({ building: 0, active: 1, stopped: 4, paused: 3, resized: 1, error: 0, unknown: 0 })[vmState];
+  ({ building: 0, active: 1, stopped: 4, paused: 3, resized: 1, error: 0, unknown: 0, deleted: 0 })[vmState];
 
 export const failed = (server: Server, message: string, nowMs: number, code = 500): Server => ({
   ...server,

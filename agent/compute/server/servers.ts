@@ -2,17 +2,20 @@
 
 import { ShoalError } from '../../../proto/error.ts';
 import type { SshForward } from '../../../proto/rest/compute/interface.ts';
+import { mapLimit } from '../../base/map-limit.ts';
 import { isAdmin, type Principal } from '../../http/port.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
+import type { Caller } from '../../volume/port.ts';
 import type { HostCalls } from '../host/host-calls.ts';
-import { metadataItemsMax, serversPerProjectMax, walkPageRows } from '../limits.ts';
-import { findServer, indexPartitions, type Server } from '../records.ts';
+import { readsParallelMax, walkPageRows } from '../limits.ts';
+import { checkLimit, type Quotas } from '../quota/quotas.ts';
+import { findServer, indexPartitions, projectServers, type Server } from '../records.ts';
 import { hostStatusOf, requireHost } from './host-status.ts';
 import { type PurgeParts, purgeServer } from './purge-server.ts';
 import { isUuid } from './server-request.ts';
-import { applyDelete, applyRequest, type RequestName, requests } from './server-state.ts';
+import { applyDelete, applyRequest, type RequestName, requests, requireUnlocked } from './server-state.ts';
 
 export type Metadata = Readonly<Record<string, string>>;
 
@@ -40,6 +43,12 @@ export const projectOf = ({ scope }: Principal): string => {
   throw new ShoalError('FORBIDDEN', 'Cannot do this without a token that is scoped to a project');
 };
 
+export const callerFrom = (principal: Principal): Caller => ({
+  projectId: projectOf(principal),
+  userId: principal.user.id,
+  isAdmin: isAdmin(principal),
+});
+
 const missing = (id: string): ShoalError => new ShoalError('NOT_FOUND', `Instance ${id} could not be found.`);
 
 export const openServers = (
@@ -47,6 +56,7 @@ export const openServers = (
     readonly runtime: Runtime;
     readonly members: Members;
     readonly hosts: HostCalls;
+    readonly quotas: Quotas;
   },
 ): Servers => {
   const { records, members, hosts } = parts;
@@ -72,15 +82,7 @@ export const openServers = (
     return after;
   };
 
-  const readAll = async (projectId: string): Promise<Server[]> => {
-    const found: Server[] = [];
-    for await (const { row } of walkRows(records.servers, projectId, { limit: walkPageRows })) {
-      found.push(row);
-      // Creation may pass its bound by what is under way at once; the walk ends all the same.
-      if (found.length === 2 * serversPerProjectMax) break;
-    }
-    return found;
-  };
+  const readAll = (projectId: string): Promise<Server[]> => projectServers(records, projectId);
 
   return {
     show,
@@ -88,13 +90,11 @@ export const openServers = (
     listProject: readAll,
     async listAll() {
       const projects = new Set<string>();
-      for (const partition of indexPartitions) {
+      await mapLimit(indexPartitions, readsParallelMax, async (partition) => {
         for await (const { row } of walkRows(records.index, partition, { limit: walkPageRows }))
           projects.add(row.projectId);
-      }
-      const lists: Server[] = [];
-      for (const project of projects) lists.push(...(await readAll(project)));
-      return lists;
+      });
+      return (await mapLimit(projects, readsParallelMax, readAll)).flat();
     },
     async listHost(hostId) {
       const found: Server[] = [];
@@ -113,16 +113,21 @@ export const openServers = (
       return after;
     },
     async setMetadata(principal, id, next) {
+      const { user } = await parts.quotas.limitsOf(await show(principal, id));
       const server = await update(principal, id, (current) => {
+        requireUnlocked(principal, current);
         const metadata = next(current.metadata);
-        if (Object.keys(metadata).length > metadataItemsMax)
-          throw new ShoalError('FORBIDDEN', `Maximum number of metadata items exceeds ${metadataItemsMax}`);
+        const count = Object.keys(metadata).length;
+        checkLimit(user, 'metadata_items', count - Object.keys(current.metadata).length, count);
         return { ...current, metadata };
       });
       return server.metadata;
     },
     async delete(principal, id) {
-      const server = await update(principal, id, (current) => applyDelete(current, nowMs()));
+      const server = await update(principal, id, (current) => {
+        requireUnlocked(principal, current);
+        return applyDelete(current, nowMs());
+      });
       if (server.host !== null && hostStatusOf(members, server) === 'up') hosts.poke(server.host, id);
       // A host that is down destroys the machine when it returns and finds no record.
       else await purgeServer(parts, server);

@@ -5,19 +5,24 @@
  *   a build that no live host is working on      fails, after `abandonedAfterMs`
  *   an index row without a server                is removed, after `abandonedAfterMs`
  *   a port of a deleted or failed server         is released
+ *   a volume that no server's record lists       is freed, after `abandonedAfterMs`
+ *   a server that was deleted long ago           is forgotten
  */
 
+import { hourMs } from '../../../proto/units.ts';
 import type { Reconciler } from '../../flow/port.ts';
 import { startReconciler } from '../../flow/reconciler.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { LedKeys } from '../../table/port.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
-import { abandonedAfterMs, sweepPeriodMs, walkPageRows } from '../limits.ts';
+import type { ServerAttachment } from '../../volume/port.ts';
+import { findVolume } from '../disk/volume-disks.ts';
+import { abandonedAfterMs, sweepPeriodMs, volumesAbandonedAfterMs, walkPageRows } from '../limits.ts';
 import { findServer, indexTable, type Server } from '../records.ts';
 import { hostStatusOf } from './host-status.ts';
 import { type PurgeParts, purgeServer } from './purge-server.ts';
-import { failed } from './server-state.ts';
+import { applyDelete, failed } from './server-state.ts';
 
 interface SweeperParts extends PurgeParts {
   readonly runtime: Runtime;
@@ -27,10 +32,29 @@ interface SweeperParts extends PurgeParts {
 
 export const startSweeper = (parts: SweeperParts): Reconciler => {
   const { runtime, records, members, ports } = parts;
-  /** When this host first saw each server stalled. Its own clock measures the wait, so skew does not matter. */
+  /** When this host first saw each server or attachment stalled. Its own clock measures the wait, so skew does not matter. */
   let stalledSince = new Map<string, number>();
 
+  let expiredAtMs = runtime.clock.wallMs();
+
+  const hasWaited = (key: string, waitMs: number, stalled: Map<string, number>): boolean => {
+    const sinceMs = stalledSince.get(key) ?? runtime.clock.wallMs();
+    stalled.set(key, sinceMs);
+    return runtime.clock.wallMs() - sinceMs >= waitMs;
+  };
+
+  const dropUnadmitted = async ({ projectId, id }: Server): Promise<void> => {
+    const after = await records.servers.change(projectId, id, (server) =>
+      server?.vmState === 'building' && server.host === null
+        ? applyDelete(server, runtime.clock.wallMs())
+        : server,
+    );
+    if (after?.wanted === 'deleted') await purgeServer(parts, after);
+  };
+
   const failBuild = async (seen: Server): Promise<void> => {
+    // Its request was never answered, and as a server in ERROR it would exceed the quota.
+    if (!(await parts.serverQuota.isAdmitted(seen))) return dropUnadmitted(seen);
     const message = 'The host that was creating this server went down.';
     const after = await records.servers.change(seen.projectId, seen.id, (server) =>
       server?.vmState === 'building' && server.host === seen.host
@@ -45,9 +69,8 @@ export const startSweeper = (parts: SweeperParts): Reconciler => {
     if (server && hostStatusOf(members, server) === 'up') return;
     if (server?.wanted === 'deleted') return purgeServer(parts, server);
     if (server && server.vmState !== 'building') return;
-    const sinceMs = stalledSince.get(id) ?? runtime.clock.wallMs();
-    stalled.set(id, sinceMs);
-    if (runtime.clock.wallMs() - sinceMs < abandonedAfterMs) return;
+    const isBuilding = hostStatusOf(members, { host: server?.host ?? server?.builder ?? null }) === 'up';
+    if (!hasWaited(id, isBuilding ? volumesAbandonedAfterMs : abandonedAfterMs, stalled)) return;
     await (server ? failBuild(server) : purgeServer(parts, { id, projectId, host: null }));
   };
 
@@ -56,6 +79,21 @@ export const startSweeper = (parts: SweeperParts): Reconciler => {
     const server = await findServer(records, serverId);
     if (!server || (server.vmState === 'error' && server.host === null))
       await ports.release(portId, serverId);
+  };
+
+  /** Only a reservation can be left behind: a volume is attached after the record lists it, and freed before. */
+  const sweepAttachment = async (
+    attachment: ServerAttachment,
+    stalled: Map<string, number>,
+  ): Promise<void> => {
+    const { id, serverId, volumeId, status } = attachment;
+    if (status !== 'reserved') return;
+    const server = await findServer(records, serverId);
+    const isInUse = server && (server.host === null || findVolume(server, volumeId));
+    if (isInUse || !hasWaited(id, abandonedAfterMs, stalled)) return;
+    await (server
+      ? parts.volumes.attachments.detach(volumeId, serverId)
+      : parts.volumes.attachments.terminate(serverId));
   };
 
   /** One partition without a quorum must not hold up the others. */
@@ -72,11 +110,18 @@ export const startSweeper = (parts: SweeperParts): Reconciler => {
       signal.throwIfAborted();
       await sweepPartition(partition, stalled).catch(skip);
     }
+    for await (const attachment of parts.volumes.attachments.walk()) {
+      signal.throwIfAborted();
+      await sweepAttachment(attachment, stalled).catch(skip);
+    }
     stalledSince = stalled;
     for await (const port of ports.walk()) {
       signal.throwIfAborted();
       await sweepPort(port.id, port.deviceId).catch(skip);
     }
+    if (runtime.clock.wallMs() - expiredAtMs < hourMs) return;
+    await parts.history.expire(signal);
+    expiredAtMs = runtime.clock.wallMs();
   };
 
   return startReconciler({ runtime, reconcile }, { name: 'server sweeper', periodMs: sweepPeriodMs });

@@ -1,4 +1,4 @@
-/** What Compute says of itself: versions, extensions, and how much of all a project may have. */
+/** What Compute says of itself: versions and extensions. */
 import { Type } from 'typebox';
 import { computeRoute } from './schema.ts';
 
@@ -17,30 +17,6 @@ export const aboutRoutes = {
     path: '/v2.1',
     policy: 'public',
     answer: Type.Object({ version: Type.Record(Type.String(), Type.Unknown()) }),
-    status: 200,
-  }),
-  showLimits: computeRoute({
-    name: 'showLimits',
-    method: 'GET',
-    path: '/v2.1/limits',
-    policy: 'project',
-    answer: Type.Object({ limits: Type.Record(Type.String(), Type.Unknown()) }),
-    status: 200,
-  }),
-  showQuotas: computeRoute({
-    name: 'showQuotas',
-    method: 'GET',
-    path: '/v2.1/os-quota-sets/:projectId',
-    policy: 'project',
-    answer: Type.Object({ quota_set: Type.Record(Type.String(), Type.Unknown()) }),
-    status: 200,
-  }),
-  showDefaultQuotas: computeRoute({
-    name: 'showDefaultQuotas',
-    method: 'GET',
-    path: '/v2.1/os-quota-sets/:projectId/defaults',
-    policy: 'project',
-    answer: Type.Object({ quota_set: Type.Record(Type.String(), Type.Unknown()) }),
     status: 200,
   }),
   listExtensions: computeRoute({

@@ -9,6 +9,7 @@ export const consoleRoutes = {
     name: 'createRemoteConsole',
     method: 'POST',
     path: '/v2.1/servers/:serverId/remote-consoles',
+    since: 6,
     policy: 'member',
     body: Type.Object({ remote_console: Type.Object({ protocol: Word, type: Word }, Strict) }, Strict),
     status: 200,

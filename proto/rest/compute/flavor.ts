@@ -1,6 +1,30 @@
 /** Flavors: what a server may be as large as. */
 import { type Static, Type } from 'typebox';
-import { Count, computeRoute, Flag, Listed, Name, Nullable, Strict } from './schema.ts';
+import {
+  Count,
+  call,
+  computeRoute,
+  Flag,
+  Listed,
+  Name,
+  Nullable,
+  Since,
+  Strict,
+  Text,
+  Wrapped,
+} from './schema.ts';
+
+const Description = Nullable(Type.String({ maxLength: 65535 }));
+const ExtraSpecs = Type.Record(
+  Type.String({ pattern: '^[a-zA-Z0-9-_:. ]{1,255}$' }),
+  Type.Union([Text, Type.Number()]),
+  Strict,
+);
+const Access = Type.Optional(Type.Object({ tenant: Name }, Strict));
+const FlavorAction = Type.Object(
+  { addTenantAccess: Access, removeTenantAccess: Access },
+  { ...Strict, minProperties: 1, maxProperties: 1 },
+);
 
 export const CreateFlavor = Type.Object(
   {
@@ -13,8 +37,14 @@ export const CreateFlavor = Type.Object(
         disk: Count(0),
         'OS-FLV-EXT-DATA:ephemeral': Type.Optional(Count(0)),
         swap: Type.Optional(Count(0)),
-        rxtx_factor: Type.Optional(Type.Union([Type.Number(), Type.String({ maxLength: 30 })])),
+        rxtx_factor: Type.Optional(
+          Type.Union([
+            Type.Number({ exclusiveMinimum: 0 }),
+            Type.String({ maxLength: 30, pattern: '^[0-9]+(\\.[0-9]+)?$' }),
+          ]),
+        ),
         'os-flavor-access:is_public': Type.Optional(Flag),
+        description: Since(55, Description),
       },
       Strict,
     ),
@@ -73,5 +103,21 @@ export const flavorRoutes = {
     policy: 'token',
     answer: Type.Object({ extra_specs: Type.Record(Type.String(), Type.String()) }),
     status: 200,
+  }),
+  updateFlavor: call('updateFlavor', 'PUT /flavors/:flavorId', 'admin', {
+    since: 55,
+    body: Wrapped('flavor', { description: Description }),
+  }),
+  setExtraSpecs: call('setExtraSpecs', 'POST /flavors/:flavorId/os-extra_specs', 'admin', {
+    body: Type.Object({ extra_specs: ExtraSpecs }, Strict),
+  }),
+  showExtraSpec: call('showExtraSpec', 'GET /flavors/:flavorId/os-extra_specs/:key', 'token'),
+  setExtraSpec: call('setExtraSpec', 'PUT /flavors/:flavorId/os-extra_specs/:key', 'admin', {
+    body: ExtraSpecs,
+  }),
+  deleteExtraSpec: call('deleteExtraSpec', 'DELETE /flavors/:flavorId/os-extra_specs/:key', 'admin'),
+  listFlavorAccess: call('listFlavorAccess', 'GET /flavors/:flavorId/os-flavor-access', 'admin'),
+  changeFlavorAccess: call('changeFlavorAccess', 'POST /flavors/:flavorId/action', 'admin', {
+    body: FlavorAction,
   }),
 } as const;

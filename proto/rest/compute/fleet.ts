@@ -1,78 +1,39 @@
-/** What servers run on, as Nova tells of it: zones, hypervisors, services and groups. */
+/** The hosts as Nova shows them: zones, hypervisors and services. */
 import { Type } from 'typebox';
-import { computeRoute } from './schema.ts';
+import { call, Flag, Name, Since, Strict } from './schema.ts';
+import { Versioned } from './versions.ts';
+
+/** Up to 2.52 the path names an action and the body a host. Since then the path names the service. */
+const UpdateService = Type.Object(
+  {
+    host: Type.Optional(Versioned({ until: 52, requiredSince: 1 }, Name)),
+    binary: Type.Optional(Versioned({ until: 52, requiredSince: 1 }, Name)),
+    status: Since(53, Type.Enum(['enabled', 'disabled'])),
+    disabled_reason: Type.Optional(Type.String({ minLength: 1, maxLength: 255 })),
+    forced_down: Since(11, Flag),
+  },
+  Strict,
+);
 
 export const fleetRoutes = {
-  listZones: computeRoute({
-    name: 'listZones',
-    method: 'GET',
-    path: '/v2.1/os-availability-zone',
-    policy: 'token',
-    status: 200,
+  listZones: call('listZones', 'GET /os-availability-zone', 'token'),
+  listZonesDetail: call('listZonesDetail', 'GET /os-availability-zone/detail', 'admin'),
+  listHypervisors: call('listHypervisors', 'GET /os-hypervisors', 'admin'),
+  listHypervisorsDetail: call('listHypervisorsDetail', 'GET /os-hypervisors/detail', 'admin'),
+  showHypervisorStatistics: call('showHypervisorStatistics', 'GET /os-hypervisors/statistics', 'admin', {
+    until: 87,
   }),
-  listZonesDetail: computeRoute({
-    name: 'listZonesDetail',
-    method: 'GET',
-    path: '/v2.1/os-availability-zone/detail',
-    policy: 'admin',
-    status: 200,
+  showHypervisor: call('showHypervisor', 'GET /os-hypervisors/:hypervisorId', 'admin'),
+  showHypervisorUptime: call('showHypervisorUptime', 'GET /os-hypervisors/:hypervisorId/uptime', 'admin', {
+    until: 87,
   }),
-  listHypervisors: computeRoute({
-    name: 'listHypervisors',
-    method: 'GET',
-    path: '/v2.1/os-hypervisors',
-    policy: 'admin',
-    status: 200,
+  searchHypervisors: call('searchHypervisors', 'GET /os-hypervisors/:pattern/search', 'admin', { until: 52 }),
+  listHypervisorServers: call('listHypervisorServers', 'GET /os-hypervisors/:pattern/servers', 'admin', {
+    until: 52,
   }),
-  listHypervisorsDetail: computeRoute({
-    name: 'listHypervisorsDetail',
-    method: 'GET',
-    path: '/v2.1/os-hypervisors/detail',
-    policy: 'admin',
-    status: 200,
-  }),
-  showHypervisorStatistics: computeRoute({
-    name: 'showHypervisorStatistics',
-    method: 'GET',
-    path: '/v2.1/os-hypervisors/statistics',
-    policy: 'admin',
-    status: 200,
-  }),
-  showHypervisor: computeRoute({
-    name: 'showHypervisor',
-    method: 'GET',
-    path: '/v2.1/os-hypervisors/:hypervisorId',
-    policy: 'admin',
-    status: 200,
-  }),
-  listAggregates: computeRoute({
-    name: 'listAggregates',
-    method: 'GET',
-    path: '/v2.1/os-aggregates',
-    policy: 'admin',
-    answer: Type.Object({ aggregates: Type.Array(Type.Unknown()) }),
-    status: 200,
-  }),
-  listServices: computeRoute({
-    name: 'listServices',
-    method: 'GET',
-    path: '/v2.1/os-services',
-    policy: 'admin',
-    status: 200,
-  }),
-  listServerGroups: computeRoute({
-    name: 'listServerGroups',
-    method: 'GET',
-    path: '/v2.1/os-server-groups',
-    policy: 'project',
-    answer: Type.Object({ server_groups: Type.Array(Type.Unknown()) }),
-    status: 200,
-  }),
-  createServerGroup: computeRoute({
-    name: 'createServerGroup',
-    method: 'POST',
-    path: '/v2.1/os-server-groups',
-    policy: 'member',
-    status: 501,
-  }),
+  listServices: call('listServices', 'GET /os-services', 'admin'),
+  updateService: call('updateService', 'PUT /os-services/:serviceId', 'admin', { body: UpdateService }),
+  deleteService: call('deleteService', 'DELETE /os-services/:serviceId', 'admin'),
+  listHosts: call('listHosts', 'GET /os-hosts', 'admin', { until: 42 }),
+  showHost: call('showHost', 'GET /os-hosts/:host', 'admin', { until: 42 }),
 } as const;

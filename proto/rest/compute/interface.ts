@@ -1,13 +1,16 @@
 /** A server's interfaces, and what a user needs to log in to it. */
 import { type Static, Type } from 'typebox';
-import { computeRoute, Nullable, Strict } from './schema.ts';
+import { computeRoute, Nullable, Since, Strict, Tag } from './schema.ts';
 
 const Id = Type.Optional(Type.String({ format: 'uuid' }));
 const FixedIps = Type.Array(
   Type.Object({ ip_address: Type.String({ minLength: 1, maxLength: 64 }) }, Strict),
   { minItems: 1, maxItems: 1 },
 );
-const Attachment = Type.Object({ net_id: Id, port_id: Id, fixed_ips: Type.Optional(FixedIps) }, Strict);
+const Attachment = Type.Object(
+  { net_id: Id, port_id: Id, fixed_ips: Type.Optional(FixedIps), tag: Since(49, Tag) },
+  Strict,
+);
 const AttachInterface = Type.Object({ interfaceAttachment: Type.Optional(Attachment) }, Strict);
 
 /** With user-mode networking, `port` on the loopback of the host with the address `host` leads to the guest's port 22. */

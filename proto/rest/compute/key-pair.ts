@@ -1,16 +1,22 @@
 /** Key pairs: public keys that a server's user is let in by. */
 import { type Static, Type } from 'typebox';
 import { KiB } from '../../units.ts';
-import { computeRoute, Nullable, Strict } from './schema.ts';
+import { computeRoute, Name, Since, Strict } from './schema.ts';
+import { Versioned } from './versions.ts';
 
 export const CreateKeyPair = Type.Object(
   {
     keypair: Type.Object(
       {
         name: Type.String({ minLength: 1, maxLength: 255 }),
-        public_key: Type.Optional(Nullable(Type.String({ maxLength: 16 * KiB }))),
-        type: Type.Optional(Type.String()),
-        user_id: Type.Optional(Type.String()),
+        public_key: Type.Optional(
+          Versioned(
+            { requiredSince: 92 },
+            Type.Union([Type.String({ maxLength: 64 * KiB }), Versioned({ until: 91 }, Type.Null())]),
+          ),
+        ),
+        type: Since(2, Type.Enum(['ssh', 'x509'])),
+        user_id: Since(10, Name),
       },
       Strict,
     ),

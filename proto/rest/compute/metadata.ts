@@ -7,8 +7,8 @@ export const Metadata = Type.Record(
   Type.String({ maxLength: 255 }),
   { additionalProperties: false },
 );
-const MetadataBody = Type.Object({ metadata: Metadata }, Strict);
-const MetaBody = Type.Object({ meta: Metadata }, Strict);
+export const MetadataBody = Type.Object({ metadata: Metadata }, Strict);
+export const MetaBody = Type.Object({ meta: Metadata }, Strict);
 const Meta = Type.Object({ meta: Type.Record(Type.String(), Type.String()) });
 const MetadataAnswer = Type.Object({ metadata: Type.Record(Type.String(), Type.String()) });
 

@@ -1,8 +1,7 @@
 /** Nova's proxies for the Network service: security groups, floating IPs and networks. */
 import { Type } from 'typebox';
-import { computeRoute, Name, Nullable, Strict } from './schema.ts';
+import { computeRoute, lastProxyVersion, Name, Nullable, Strict, Text } from './schema.ts';
 
-const Text = Type.String({ maxLength: 255 });
 const Description = Type.Optional(Text);
 const OptionalText = Type.Optional(Nullable(Text));
 /** -1 means any. */
@@ -30,6 +29,7 @@ export const proxyRoutes = {
     name: 'listSecurityGroups',
     method: 'GET',
     path: '/v2.1/os-security-groups',
+    until: lastProxyVersion,
     policy: 'project',
     status: 200,
   }),
@@ -44,6 +44,7 @@ export const proxyRoutes = {
     name: 'showSecurityGroup',
     method: 'GET',
     path: '/v2.1/os-security-groups/:id',
+    until: lastProxyVersion,
     policy: 'project',
     status: 200,
   }),
@@ -51,6 +52,7 @@ export const proxyRoutes = {
     name: 'createSecurityGroup',
     method: 'POST',
     path: '/v2.1/os-security-groups',
+    until: lastProxyVersion,
     policy: 'member',
     body: Type.Object({ security_group: Type.Object({ name: Name, description: Description }, Strict) }),
     status: 200,
@@ -59,6 +61,7 @@ export const proxyRoutes = {
     name: 'updateSecurityGroup',
     method: 'PUT',
     path: '/v2.1/os-security-groups/:id',
+    until: lastProxyVersion,
     policy: 'member',
     body: Type.Object({
       security_group: Type.Object({ name: Type.Optional(Name), description: Description }, Strict),
@@ -69,6 +72,7 @@ export const proxyRoutes = {
     name: 'deleteSecurityGroup',
     method: 'DELETE',
     path: '/v2.1/os-security-groups/:id',
+    until: lastProxyVersion,
     policy: 'member',
     status: 202,
   }),
@@ -76,6 +80,7 @@ export const proxyRoutes = {
     name: 'createSecurityGroupRule',
     method: 'POST',
     path: '/v2.1/os-security-group-rules',
+    until: lastProxyVersion,
     policy: 'member',
     body: Type.Object({ security_group_rule: Rule }),
     status: 200,
@@ -84,6 +89,7 @@ export const proxyRoutes = {
     name: 'deleteSecurityGroupRule',
     method: 'DELETE',
     path: '/v2.1/os-security-group-rules/:id',
+    until: lastProxyVersion,
     policy: 'member',
     status: 202,
   }),
@@ -91,6 +97,7 @@ export const proxyRoutes = {
     name: 'listFloatingIps',
     method: 'GET',
     path: '/v2.1/os-floating-ips',
+    until: lastProxyVersion,
     policy: 'project',
     status: 200,
   }),
@@ -98,6 +105,7 @@ export const proxyRoutes = {
     name: 'showFloatingIp',
     method: 'GET',
     path: '/v2.1/os-floating-ips/:id',
+    until: lastProxyVersion,
     policy: 'project',
     status: 200,
   }),
@@ -105,6 +113,7 @@ export const proxyRoutes = {
     name: 'createFloatingIp',
     method: 'POST',
     path: '/v2.1/os-floating-ips',
+    until: lastProxyVersion,
     policy: 'member',
     body: Type.Object({ pool: OptionalText }),
     status: 200,
@@ -113,6 +122,7 @@ export const proxyRoutes = {
     name: 'deleteFloatingIp',
     method: 'DELETE',
     path: '/v2.1/os-floating-ips/:id',
+    until: lastProxyVersion,
     policy: 'member',
     status: 202,
   }),
@@ -120,6 +130,7 @@ export const proxyRoutes = {
     name: 'listFloatingIpPools',
     method: 'GET',
     path: '/v2.1/os-floating-ip-pools',
+    until: lastProxyVersion,
     policy: 'project',
     status: 200,
   }),
@@ -127,6 +138,7 @@ export const proxyRoutes = {
     name: 'listNetworks',
     method: 'GET',
     path: '/v2.1/os-networks',
+    until: lastProxyVersion,
     policy: 'project',
     status: 200,
   }),
@@ -134,6 +146,7 @@ export const proxyRoutes = {
     name: 'showNetwork',
     method: 'GET',
     path: '/v2.1/os-networks/:id',
+    until: lastProxyVersion,
     policy: 'project',
     status: 200,
   }),
@@ -141,6 +154,7 @@ export const proxyRoutes = {
     name: 'listTenantNetworks',
     method: 'GET',
     path: '/v2.1/os-tenant-networks',
+    until: lastProxyVersion,
     policy: 'project',
     status: 200,
   }),
@@ -148,6 +162,7 @@ export const proxyRoutes = {
     name: 'showTenantNetwork',
     method: 'GET',
     path: '/v2.1/os-tenant-networks/:id',
+    until: lastProxyVersion,
     policy: 'project',
     status: 200,
   }),

@@ -1,8 +1,8 @@
 /** What the routes of Compute have in common. */
-import { type TSchema, Type } from 'typebox';
+import { type TObject, type TProperties, type TSchema, Type } from 'typebox';
 import { KiB } from '../../units.ts';
-import { type Route, route } from '../route.ts';
-import type { VersionRange } from './versions.ts';
+import { type Method, type PolicyName, type Route, route } from '../route.ts';
+import { Versioned, type VersionRange } from './versions.ts';
 
 /** Nova's own bound on a request (`osapi_max_request_body_size`). */
 const bodyBytesMax = 112 * KiB;
@@ -15,14 +15,61 @@ export const computeRoute = <const R extends Omit<ComputeRoute, 'api'>>(definiti
 
 export const Strict = { additionalProperties: false } as const;
 export const Nullable = <T extends TSchema>(type: T) => Type.Union([type, Type.Null()]);
-/** Neither blank nor with blanks at an end. */
-export const Name = Type.String({ minLength: 1, maxLength: 255, pattern: '^\\S(.*\\S)?$' });
+/** Printable, and without white space at either end. */
+export const Name = Type.String({
+  minLength: 1,
+  maxLength: 255,
+  pattern: '^(?!\\s)[^\\x00-\\x1f\\x7f]*(?<!\\s)$',
+});
 /** Clients send numbers as text too. */
 export const Count = (minimum: number) =>
-  Type.Union([Type.Integer({ minimum }), Type.String({ pattern: '^[0-9]+$', maxLength: 10 })]);
-export const Flag = Type.Union([Type.Boolean(), Type.String({ maxLength: 5 })]);
+  Type.Union([
+    Type.Integer({ minimum, maximum: 2 ** 31 - 1 }),
+    Type.String({ pattern: minimum > 0 ? '^0*[1-9][0-9]*$' : '^[0-9]+$', maxLength: 9 }),
+  ]);
+export const Flag = Type.Union([
+  Type.Boolean(),
+  Type.String({ pattern: '^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|YES|[Nn]o|NO|[Oo]n|ON|[Oo]ff|OFF|[01]|)$' }),
+]);
+export const Text = Type.String({ maxLength: 255 });
+export const Uuid = Type.String({ format: 'uuid' });
+export const Tag = Type.String({ minLength: 1, maxLength: 60, pattern: '^[^,/]*$' });
+export const Tags = Type.Array(Tag, { maxItems: 50 });
 export const Link = Type.Object({ href: Type.String(), rel: Type.String() });
 export const DiskConfig = Type.Union([Type.Literal('AUTO'), Type.Literal('MANUAL')]);
 export const Address = (format: 'ipv4' | 'ipv6') => Type.Union([Type.String({ format }), Type.Literal('')]);
 
 export const Listed = Type.Object({ id: Type.String(), name: Type.String(), links: Type.Array(Link) });
+
+/** An optional field that exists from this microversion on. */
+export const Since = <T extends TSchema>(since: number, schema: T) =>
+  Type.Optional(Versioned({ since }, schema));
+
+/** `{"name": {...fields}}`, the form of most bodies. */
+export const Wrapped = <const Key extends string, Fields extends TProperties>(name: Key, fields: Fields) =>
+  Type.Object({ [name]: Type.Object(fields, Strict) } as Record<Key, TObject<Fields>>, Strict);
+
+type Extras = Partial<Pick<ComputeRoute, 'body' | 'status' | 'since' | 'until'>>;
+
+/** The short form of a route under /v2.1. It answers 200 unless `extras` names another status. */
+export const call = <const E extends Extras = Record<never, never>>(
+  name: string,
+  line: `${Method} /${string}`,
+  policy: PolicyName,
+  extras?: E,
+): ComputeRoute & E => {
+  const [method, path] = line.split(' ') as [Method, string];
+  return {
+    api: 'compute',
+    bodyBytesMax,
+    name,
+    method,
+    path: `/v2.1${path}`,
+    policy,
+    status: 200,
+    ...(extras as E),
+  };
+};
+
+/** From 2.36 on, clients must call the other services directly. */
+export const lastProxyVersion = 35;

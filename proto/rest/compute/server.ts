@@ -4,6 +4,7 @@ import { Metadata } from './metadata.ts';
 import {
   Address,
   Count,
+  call,
   computeRoute,
   DiskConfig,
   Flag,
@@ -11,15 +12,65 @@ import {
   Listed,
   Name,
   Nullable,
+  Since,
   Strict,
+  Tag,
+  Tags,
+  Text,
+  Uuid,
+  Wrapped,
 } from './schema.ts';
+import { Versioned } from './versions.ts';
 
-const BlockDevice = Type.Object({
-  uuid: Type.Optional(Nullable(Type.String())),
-  source_type: Type.Optional(Type.String()),
-  destination_type: Type.Optional(Type.String()),
-  boot_index: Type.Optional(Nullable(Type.Union([Type.Integer(), Type.String()]))),
-});
+const legacyDeviceFields = {
+  device_name: Type.Optional(Nullable(Type.String({ minLength: 1, maxLength: 255, pattern: '^[\\w./-]*$' }))),
+  virtual_name: Type.Optional(Text),
+  volume_id: Type.Optional(Uuid),
+  snapshot_id: Type.Optional(Uuid),
+  volume_size: Type.Optional(Count(1)),
+  delete_on_termination: Type.Optional(Flag),
+  no_device: Type.Optional(Type.Unknown()),
+  connection_info: Type.Optional(Type.String()),
+};
+const LegacyBlockDevice = Type.Object(legacyDeviceFields, Strict);
+export type LegacyBlockDevice = Static<typeof LegacyBlockDevice>;
+
+export const BlockDevice = Type.Object(
+  {
+    ...legacyDeviceFields,
+    uuid: Type.Optional(Nullable(Text)),
+    image_id: Type.Optional(Uuid),
+    source_type: Type.Optional(Type.Enum(['volume', 'image', 'snapshot', 'blank'])),
+    destination_type: Type.Optional(Type.Enum(['local', 'volume'])),
+    guest_format: Type.Optional(Text),
+    device_type: Type.Optional(Text),
+    disk_bus: Type.Optional(Text),
+    boot_index: Type.Optional(Nullable(Type.Union([Type.Integer(), Type.String({ pattern: '^-?[0-9]+$' })]))),
+    tag: Since(32, Tag),
+    volume_type: Since(67, Nullable(Text)),
+  },
+  Strict,
+);
+export type BlockDevice = Static<typeof BlockDevice>;
+
+const Nic = Type.Object(
+  {
+    uuid: Type.Optional(Type.String()),
+    port: Type.Optional(Nullable(Type.String())),
+    fixed_ip: Type.Optional(Type.String()),
+    tag: Since(32, Tag),
+  },
+  Strict,
+);
+
+/** The fields that an update changes, and that a create or rebuild may set. */
+export const serverFields = {
+  accessIPv4: Type.Optional(Address('ipv4')),
+  accessIPv6: Type.Optional(Address('ipv6')),
+  'OS-DCF:diskConfig': Type.Optional(DiskConfig),
+  description: Since(19, Nullable(Text)),
+  hostname: Since(90, Type.String({ pattern: '^[a-zA-Z0-9][a-zA-Z0-9-]{0,61}[a-zA-Z0-9]$' })),
+};
 
 export const CreateServer = Type.Object(
   {
@@ -37,31 +88,20 @@ export const CreateServer = Type.Object(
         return_reservation_id: Type.Optional(Flag),
         availability_zone: Type.Optional(Nullable(Type.String({ maxLength: 255 }))),
         adminPass: Type.Optional(Type.String({ maxLength: 255 })),
-        accessIPv4: Type.Optional(Address('ipv4')),
-        accessIPv6: Type.Optional(Address('ipv6')),
+        ...serverFields,
         security_groups: Type.Optional(
           Type.Array(Type.Object({ name: Type.Optional(Type.String({ maxLength: 255 })) }, Strict)),
         ),
         networks: Type.Optional(
-          Type.Union([
-            Type.Literal('auto'),
-            Type.Literal('none'),
-            Type.Array(
-              Type.Object(
-                {
-                  uuid: Type.Optional(Type.String()),
-                  port: Type.Optional(Nullable(Type.String())),
-                  fixed_ip: Type.Optional(Type.String()),
-                },
-                Strict,
-              ),
-            ),
-          ]),
+          Versioned({ requiredSince: 37 }, Type.Union([Type.Enum(['auto', 'none']), Type.Array(Nic)])),
         ),
-        block_device_mapping: Type.Optional(Type.Array(Type.Unknown())),
+        block_device_mapping: Type.Optional(Type.Array(LegacyBlockDevice)),
         block_device_mapping_v2: Type.Optional(Type.Array(BlockDevice)),
-        'OS-DCF:diskConfig': Type.Optional(DiskConfig),
-        personality: Type.Optional(Type.Array(Type.Unknown())),
+        personality: Type.Optional(Versioned({ until: 56 }, Type.Array(Type.Unknown()))),
+        tags: Since(52, Tags),
+        trusted_image_certificates: Since(63, Nullable(Type.Array(Text, { minItems: 1, maxItems: 50 }))),
+        host: Since(74, Name),
+        hypervisor_hostname: Since(74, Name),
       },
       Strict,
     ),
@@ -72,20 +112,7 @@ export const CreateServer = Type.Object(
 );
 export type CreateServer = Static<typeof CreateServer>;
 
-export const UpdateServer = Type.Object(
-  {
-    server: Type.Object(
-      {
-        name: Type.Optional(Name),
-        accessIPv4: Type.Optional(Address('ipv4')),
-        accessIPv6: Type.Optional(Address('ipv6')),
-        'OS-DCF:diskConfig': Type.Optional(DiskConfig),
-      },
-      Strict,
-    ),
-  },
-  Strict,
-);
+export const UpdateServer = Wrapped('server', { name: Type.Optional(Name), ...serverFields });
 export type UpdateServer = Static<typeof UpdateServer>;
 
 /** Exactly one key: the action's name. */
@@ -171,4 +198,5 @@ export const serverRoutes = {
     policy: 'project',
     status: 200,
   }),
+  showTopology: call('showTopology', 'GET /servers/:serverId/topology', 'project', { since: 78 }),
 } as const;

@@ -1,0 +1,51 @@
+/** Catches misspelled extra specs: those in shoal's own namespace always, and those in Nova's from 2.86 on. */
+import { ShoalError } from '../../../proto/error.ts';
+import { storageKey } from '../disk/own-disks.ts';
+import { failoverKey } from '../host/description.ts';
+import type { Microversion } from './microversion.ts';
+
+const [any, number, flag] = [/(?:)/, /^\d+$/, /^(true|false|yes|no|on|off|[01tfyn])$/i];
+
+/** A pattern for the whole key, and one for its value. */
+const known: readonly (readonly [string, RegExp])[] = [
+  [storageKey, /^(local|replicated)$/],
+  [failoverKey, /^(true|false)$/i],
+  ['hw:cpu_policy', /^(shared|dedicated|mixed)$/],
+  ['hw:cpu_thread_policy', /^(prefer|isolate|require)$/],
+  ['hw:emulator_threads_policy', /^(isolate|share)$/],
+  ['hw:mem_page_size', /^(large|small|any|\d+([kKMGT]i?)?(b|bit|B)?)$/],
+  ['hw:watchdog_action', /^(none|pause|poweroff|reset|disabled)$/],
+  ['hw:(numa_nodes|numa_mem\\.\\d+|(max_)?cpu_(sockets|cores|threads)|serial_port_count)', number],
+  [
+    'hw:(cpu_realtime|hide_hypervisor_id|locked_memory|boot_menu|vif_multiqueue_enabled|pmu|(mem|ephemeral)_encryption)',
+    flag,
+  ],
+  [
+    'hw:(cpu_(realtime|dedicated)_mask|numa_cpus\\.\\d+|pci_numa_affinity_policy|pmem|tpm_(model|version))',
+    any,
+  ],
+  ['hw:(viommu_model|ephemeral_encryption_format)', any],
+  ['hw_rng:allowed', flag],
+  ['hw_rng:rate_(bytes|period)|hw_video:ram_max_mb|os:monitors', number],
+  ['os:secure_boot', /^(disabled|required|optional)$/],
+  ['os:(resolution|vram)|pci_passthrough:alias|accel:device_profile|vmware:(hw_version|storage_policy)', any],
+  ['quota:(cpu|memory|disk_io|vif)_(limit|reservation|shares_level|shares_share)', any],
+  [
+    'quota:(cpu_(shares|period|quota)|disk_(read|write|total)_(bytes|iops)_sec|vif_(in|out)bound_(average|peak|burst))',
+    /^-?\d+$/,
+  ],
+  ['resources[\\w-]*:[A-Z0-9_]+', number],
+  ['trait[\\w-]*:[A-Z0-9_]+', /^(required|forbidden)$/],
+];
+
+const novaNamespaces =
+  /^(hw|hw_rng|hw_video|os|pci_passthrough|accel|vmware|quota|resources[\w-]*|trait[\w-]*):/;
+
+/** Throws BAD_REQUEST. */
+export const checkExtraSpec = (key: string, value: string, { minor }: Microversion): void => {
+  if (!key.startsWith('shoal:') && (minor < 86 || !novaNamespaces.test(key))) return;
+  const values = known.find(([keys]) => new RegExp(`^(${keys})$`).test(key))?.[1];
+  if (!values) throw new ShoalError('BAD_REQUEST', `Validation failed; '${key}' is not a known extra spec.`);
+  if (!values.test(value))
+    throw new ShoalError('BAD_REQUEST', `Validation failed; '${value}' is not a valid value for '${key}'.`);
+};

@@ -1,0 +1,74 @@
+/** The six calls on metadata, which are the same for servers and for images. */
+import { ShoalError } from '../../../proto/error.ts';
+import type { computeRoutes } from '../../../proto/rest/compute.ts';
+import type { ApiRequest } from '../../http/port.ts';
+import type { Metadata } from '../server/servers.ts';
+import { type Context, param, type Serve } from './context.ts';
+
+type Routes = typeof computeRoutes;
+
+interface Owner {
+  read(context: Context, request: ApiRequest): Promise<Metadata>;
+  change(context: Context, request: ApiRequest, next: (current: Metadata) => Metadata): Promise<Metadata>;
+}
+
+const requireKey = (request: ApiRequest, metadata: Metadata): string => {
+  const key = param(request, 'key');
+  if (!Object.hasOwn(metadata, key)) throw new ShoalError('NOT_FOUND', 'Metadata item was not found');
+  return key;
+};
+
+export const metadataHandlers = ({ read, change }: Owner) => {
+  const listMetadata: Serve = async (context, request) => ({
+    body: { metadata: await read(context, request) },
+  });
+
+  const replaceMetadata: Serve<Pick<Routes['replaceMetadata'], 'body'> & ApiRequest['route']> = async (
+    context,
+    request,
+  ) => ({
+    body: { metadata: await change(context, request, () => request.body.metadata) },
+  });
+
+  const updateMetadata: typeof replaceMetadata = async (context, request) => ({
+    body: {
+      metadata: await change(context, request, (current) => ({ ...current, ...request.body.metadata })),
+    },
+  });
+
+  const showMetadataItem: Serve = async (context, request) => {
+    const metadata = await read(context, request);
+    const key = requireKey(request, metadata);
+    return { body: { meta: { [key]: metadata[key] } } };
+  };
+
+  const setMetadataItem: Serve<Pick<Routes['setMetadataItem'], 'body'> & ApiRequest['route']> = async (
+    context,
+    request,
+  ) => {
+    const { meta } = request.body;
+    if (Object.keys(meta).length !== 1)
+      throw new ShoalError('BAD_REQUEST', 'Request body contains too many items');
+    if (!Object.hasOwn(meta, param(request, 'key')))
+      throw new ShoalError('BAD_REQUEST', 'Request body and URI mismatch');
+    await change(context, request, (current) => ({ ...current, ...meta }));
+    return { body: { meta } };
+  };
+
+  const deleteMetadataItem: Serve = async (context, request) => {
+    await change(context, request, (current) => {
+      const { [requireKey(request, current)]: _, ...rest } = current;
+      return rest;
+    });
+    return {};
+  };
+
+  return {
+    listMetadata,
+    replaceMetadata,
+    updateMetadata,
+    showMetadataItem,
+    setMetadataItem,
+    deleteMetadataItem,
+  };
+};

@@ -1,0 +1,89 @@
+/** The server actions that change only its record, and need no host. */
+import { Type } from 'typebox';
+import { ShoalError } from '../../../proto/error.ts';
+import { Strict } from '../../../proto/rest/compute/schema.ts';
+import { Versioned } from '../../../proto/rest/compute/versions.ts';
+import { type ApiAnswer, type ApiRequest, principalOf } from '../../http/port.ts';
+import type { Server } from '../records.ts';
+import { failed } from '../server/server-state.ts';
+import { callerFrom } from '../server/servers.ts';
+import { type Act, type Action, type Context, param, record } from './context.ts';
+
+const change = async (
+  context: Context,
+  request: ApiRequest,
+  name: string,
+  next: (server: Server) => Server,
+): Promise<ApiAnswer> => {
+  const { id, host } = await context.servers.update(principalOf(request), param(request, 'serverId'), next);
+  record(context, request, `server.${name}`, id);
+  if (host !== null) context.hosts.poke(host, id);
+  return {};
+};
+
+const lock: Act<{ readonly locked_reason?: string } | null> = (context, request, value, { minor }) => {
+  context.formats.require(2, 'lock a server');
+  const reason = (minor >= 73 && value?.locked_reason) || null;
+  return change(context, request, 'lock', (server) => {
+    const isOwner = callerFrom(principalOf(request)).projectId === server.projectId;
+    return server.lock && isOwner ? server : { ...server, lock: { by: isOwner ? 'owner' : 'admin', reason } };
+  });
+};
+
+const unlock: Act = (context, request) =>
+  change(context, request, 'unlock', (server) => {
+    if (server.lock?.by === 'admin' && !callerFrom(principalOf(request)).isAdmin)
+      throw new ShoalError(
+        'FORBIDDEN',
+        `Instance ${server.id} was locked by an admin, and only an admin can unlock it.`,
+      );
+    return { ...server, lock: null };
+  });
+
+const resetState: Act<{ readonly state: 'active' | 'error' }> = (context, request, { state }) =>
+  change(context, request, 'resetState', (server) => {
+    if (server.move || server.wanted === 'deleted' || (state === 'active' && server.launchedAtMs === null))
+      throw new ShoalError(
+        'CONFLICT',
+        `Cannot reset instance ${server.id}: it is moving, being deleted, or was never built`,
+      );
+    return state === 'active'
+      ? { ...server, vmState: 'active', taskState: null, fault: null }
+      : failed(server, 'An admin has set the state to error.', context.runtime.clock.wallMs());
+  });
+
+/** Deletion is never deferred, so there is nothing to force and nothing to restore. */
+const forceDelete: Act = async (context, request) => {
+  const { id, name } = await context.servers.delete(principalOf(request), param(request, 'serverId'));
+  record(context, request, 'server.delete', id, { name });
+  return {};
+};
+
+const restore: Act = async (_context, request) => {
+  throw new ShoalError(
+    'CONFLICT',
+    `Cannot 'restore' instance ${param(request, 'serverId')}: it is not soft-deleted`,
+  );
+};
+
+const Lock = Type.Union([
+  Versioned({ until: 72 }, Type.Unknown()),
+  Type.Null(),
+  Type.Object({ locked_reason: Type.Optional(Type.String({ minLength: 1, maxLength: 255 })) }, Strict),
+]);
+
+export const recordActions: Readonly<Record<string, Action>> = {
+  lock: { run: lock, body: Lock, ignoresLock: true, listedAs: 'lock', isImmediate: true },
+  unlock: { run: unlock, ignoresLock: true, listedAs: 'unlock', isImmediate: true },
+  'os-resetState': {
+    run: resetState,
+    body: Type.Object({ state: Type.Enum(['active', 'error']) }, Strict),
+    isAdminOnly: true,
+  },
+  injectNetworkInfo: {
+    run: (context, request) => change(context, request, 'injectNetworkInfo', (server) => server),
+    isAdminOnly: true,
+  },
+  forceDelete: { run: forceDelete, listedAs: 'delete' },
+  restore: { run: restore },
+};

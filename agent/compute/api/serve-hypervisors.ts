@@ -1,0 +1,177 @@
+/** `os-hypervisors`, and `os-hosts`, which came before it. */
+import { ShoalError } from '../../../proto/error.ts';
+import { mapLimit } from '../../base/map-limit.ts';
+import type { ApiAnswer, ApiRequest } from '../../http/port.ts';
+import { readsParallelMax } from '../limits.ts';
+import type { Server } from '../records.ts';
+import { type Context, param, type Serve } from './context.ts';
+import { type Host, hostNamed, hostsOf, hostWithId, novaIdOf } from './hosts.ts';
+import { type Change, downgrade, type Microversion, type View } from './microversion.ts';
+import { checkParameters, flagOf, lastOf, pageOf } from './query.ts';
+import { instanceNameOf } from './server-view.ts';
+
+type Viewing = (host: Host, version: Microversion) => View;
+
+const viewBrief: Viewing = (host, version) => ({
+  id: novaIdOf(host, version),
+  hypervisor_hostname: host.name,
+  state: host.isUp ? 'up' : 'down',
+  status: host.status,
+});
+
+const statisticsOf = ({ vitals }: Pick<Host, 'vitals'>) => {
+  const [memory, memoryUsed] = [vitals?.memoryTotalMiB ?? 0, vitals?.memoryClaimedMiB ?? 0];
+  const [disk, diskUsed] = [vitals?.diskTotalGiB ?? 0, vitals?.diskClaimedGiB ?? 0];
+  return {
+    vcpus: vitals?.vcpusTotal ?? 0,
+    vcpus_used: vitals?.vcpusClaimed ?? 0,
+    memory_mb: memory,
+    memory_mb_used: memoryUsed,
+    free_ram_mb: memory - memoryUsed,
+    local_gb: disk,
+    local_gb_used: diskUsed,
+    free_disk_gb: disk - diskUsed,
+    disk_available_least: disk - diskUsed,
+    running_vms: vitals?.machines ?? 0,
+    current_workload: 0,
+  };
+};
+
+const changes: readonly Change<Host>[] = [
+  { since: 28, before: () => ({ cpu_info: '' }) },
+  { since: 88, added: ['uptime'], before: (host) => ({ ...statisticsOf(host), cpu_info: {} }) },
+];
+
+const viewDetail: Viewing = (host, version) => {
+  const view = {
+    ...viewBrief(host, version),
+    hypervisor_type: host.vitals?.hypervisors[0]?.startsWith('qemu') ? 'QEMU' : 'none',
+    hypervisor_version: 0,
+    host_ip: URL.parse(host.card?.apiUrl ?? '')?.hostname.replace(/[[\]]/g, '') ?? '0.0.0.0',
+    service: { id: novaIdOf(host, version), host: host.name, disabled_reason: host.disabledReason },
+    uptime: null,
+  };
+  return downgrade(view, host, changes, version);
+};
+
+const serversField = async ({ servers }: Context, host: Host, { minor }: Microversion): Promise<View> => {
+  const found = (await servers.listHost(host.hostId)).map((server) => ({
+    name: instanceNameOf(server),
+    uuid: server.id,
+  }));
+  return found.length > 0 || minor >= 75 ? { servers: found } : {};
+};
+
+const wantsServers = ({ query }: ApiRequest, { minor }: Microversion): boolean =>
+  minor >= 53 && flagOf(query, 'with_servers') === true;
+
+const matching = async (context: Context, pattern: string): Promise<Host[]> => {
+  const hosts = (await hostsOf(context)).filter(({ name }) => name.includes(pattern));
+  if (hosts.length === 0)
+    throw new ShoalError('NOT_FOUND', `No hypervisor matching '${pattern}' could be found.`);
+  return hosts;
+};
+
+const viewAll = (
+  context: Context,
+  hosts: readonly Host[],
+  view: Viewing,
+  version: Microversion,
+  withServers: boolean,
+) =>
+  mapLimit(hosts, readsParallelMax, async (host) => ({
+    ...view(host, version),
+    ...(withServers && (await serversField(context, host, version))),
+  }));
+
+const listing =
+  (view: Viewing): Serve =>
+  async (context, request, version): Promise<ApiAnswer> => {
+    const { query } = request;
+    checkParameters(query, ['limit', 'marker', 'hypervisor_hostname_pattern', 'with_servers'], version, 53);
+    const pattern = version.minor >= 53 ? lastOf(query, 'hypervisor_hostname_pattern') : undefined;
+    if (pattern !== undefined && (query.has('limit') || query.has('marker')))
+      throw new ShoalError(
+        'BAD_REQUEST',
+        'Paging is not supported together with hypervisor_hostname_pattern.',
+      );
+    const hosts = await (pattern === undefined ? hostsOf(context) : matching(context, pattern));
+    const page =
+      version.minor >= 33 ? pageOf(request, hosts, (host) => String(novaIdOf(host, version))) : undefined;
+    const hypervisors = await viewAll(
+      context,
+      page?.items ?? hosts,
+      view,
+      version,
+      wantsServers(request, version),
+    );
+    return { body: { hypervisors, hypervisors_links: page?.links } };
+  };
+
+const searching =
+  (withServers: boolean): Serve =>
+  async (context, request, version) => {
+    const hosts = await matching(context, param(request, 'pattern'));
+    return { body: { hypervisors: await viewAll(context, hosts, viewBrief, version, withServers) } };
+  };
+
+const showHypervisor: Serve = async (context, request, version) => {
+  const host = await hostWithId(context, param(request, 'hypervisorId'), version);
+  const [hypervisor] = await viewAll(context, [host], viewDetail, version, wantsServers(request, version));
+  return { body: { hypervisor } };
+};
+
+const showHypervisorUptime: Serve = async (context, request, version) => {
+  const host = await hostWithId(context, param(request, 'hypervisorId'), version);
+  throw new ShoalError('NOT_IMPLEMENTED', `Host ${host.name} does not report its uptime`);
+};
+
+const showHypervisorStatistics: Serve = async (context) => {
+  const all = (await hostsOf(context)).filter(({ isUp }) => isUp).map(statisticsOf);
+  const fields = Object.keys(statisticsOf({})) as (keyof (typeof all)[number])[];
+  const sums = fields.map((field) => [field, all.reduce((total, one) => total + one[field], 0)]);
+  return { body: { hypervisor_statistics: { count: all.length, ...Object.fromEntries(sums) } } };
+};
+
+const listHosts: Serve = async (context, { query }) => {
+  const wanted = lastOf(query, 'zone');
+  const hosts = (await hostsOf(context)).filter(
+    ({ zone, status }) => status === 'enabled' && zone === (wanted || zone),
+  );
+  return { body: { hosts: hosts.map(({ name, zone }) => ({ host_name: name, service: 'compute', zone })) } };
+};
+
+const showHost: Serve = async (context, request) => {
+  const host = await hostNamed(context, param(request, 'host'));
+  const [room, servers] = [statisticsOf(host), await context.servers.listHost(host.hostId)];
+  const row = (project: string, cpu: number, memory_mb: number, disk_gb: number) => ({
+    resource: { host: host.name, project, cpu, memory_mb, disk_gb },
+  });
+  const rowOf = ([project, group]: readonly [string, readonly Server[]]) => {
+    const sum = (field: 'vcpus' | 'memoryMiB' | 'diskGiB' | 'ephemeralGiB') =>
+      group.reduce((total, { flavor }) => total + flavor[field], 0);
+    return row(project, sum('vcpus'), sum('memoryMiB'), sum('diskGiB') + sum('ephemeralGiB'));
+  };
+  const rows = [
+    row('(total)', room.vcpus, room.memory_mb, room.local_gb),
+    row('(used_now)', room.vcpus_used, room.memory_mb_used, room.local_gb_used),
+    rowOf(['(used_max)', servers]),
+    ...Array.from(
+      Map.groupBy(servers, ({ projectId }) => projectId),
+      rowOf,
+    ),
+  ];
+  return { body: { host: rows } };
+};
+
+export const hypervisorHandlers = {
+  listHypervisors: listing(viewBrief),
+  listHypervisorsDetail: listing(viewDetail),
+  searchHypervisors: searching(false),
+  listHypervisorServers: searching(true),
+  showHypervisor,
+  showHypervisorUptime,
+  showHypervisorStatistics,
+  listHosts,
+  showHost,
+};

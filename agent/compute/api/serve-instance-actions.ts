@@ -1,0 +1,114 @@
+/** `os-instance-actions`: what was done to a server, and how it ended. */
+import { hasCode, ShoalError } from '../../../proto/error.ts';
+import { type ApiRequest, isAdmin, principalOf } from '../../http/port.ts';
+import type { Server } from '../records.ts';
+import type { ActionEvent, TaskEnd } from '../server/history.ts';
+import { projectOf } from '../server/servers.ts';
+import { type Context, param, type Serve } from './context.ts';
+import { type Change, downgrade, type Microversion, type View } from './microversion.ts';
+import { changedFilter, checkParameters, pageOf } from './query.ts';
+import { hiddenHost, hostNameOf, longTimeText } from './server-view.ts';
+
+interface Action extends ActionEvent {
+  /** Undefined while it is under way. */
+  readonly end: Pick<TaskEnd, 'atMs' | 'host' | 'fault'> | undefined;
+}
+
+const serverOf = async (context: Context, request: ApiRequest, { minor }: Microversion): Promise<Server> => {
+  const [principal, id] = [principalOf(request), param(request, 'serverId')];
+  try {
+    return await context.servers.show(principal, id);
+  } catch (thrown) {
+    const deleted = hasCode(thrown, 'NOT_FOUND') && minor >= 21 && (await context.history.findDeleted(id));
+    if (deleted && (isAdmin(principal) || deleted.projectId === projectOf(principal))) return deleted;
+    throw thrown;
+  }
+};
+
+const endOf = (action: ActionEvent, ends: readonly TaskEnd[], server: Server): Action['end'] => {
+  if (action.task === null) return { atMs: action.atMs, host: action.host, fault: null };
+  const logged = ends.find(({ task }) => task === action.task);
+  if (logged) return { ...logged, atMs: Math.max(logged.atMs, action.atMs) };
+  // A deletion ends with the record, and a host may die before it logs an end.
+  const isOver = server.vmState === 'deleted' || (server.tasksEnded ?? 0) > action.task;
+  return isOver ? { atMs: server.updatedAtMs, host: server.host, fault: null } : undefined;
+};
+
+const actionsOf = async ({ history }: Context, server: Server): Promise<Action[]> => {
+  const events = await history.eventsOf(server.id);
+  const ends = events.filter((event) => event.kind === 'end');
+  return events
+    .filter((event) => event.kind === 'action')
+    .map((action) => ({ ...action, end: endOf(action, ends, server) }));
+};
+
+const hasFailed = ({ end }: Action): boolean => typeof end?.fault === 'string';
+const updatedAtMs = (action: Action): number => action.end?.atMs ?? action.atMs;
+
+const viewAction = (action: Action, server: Server, version: Microversion): View => {
+  const view = {
+    action: action.name,
+    instance_uuid: server.id,
+    request_id: action.requestId,
+    user_id: action.userId,
+    project_id: action.projectId,
+    start_time: longTimeText(action.atMs),
+    updated_at: longTimeText(updatedAtMs(action)),
+    message: hasFailed(action) ? 'Error' : null,
+  };
+  return downgrade(view, undefined, [{ since: 58, added: ['updated_at'] }], version);
+};
+
+/** Nova names an event after the function that does the work. */
+const eventNames: Readonly<Record<string, string>> = {
+  create: 'compute__do_build_and_run_instance',
+  delete: 'compute_terminate_instance',
+  lock: 'api_lock',
+  unlock: 'api_unlock',
+};
+
+const eventChanges: readonly Change[] = [
+  { since: 62, added: ['host', 'hostId'] },
+  { since: 84, added: ['details'] },
+];
+
+const viewEvent = (action: Action, server: Server, { members }: Context, isForAdmin: boolean): View => {
+  const { name, end } = action;
+  const host = end?.host ?? action.host;
+  return {
+    event: eventNames[name] ?? (name.includes('_') ? `compute_${name}` : `compute_${name}_instance`),
+    start_time: longTimeText(action.atMs),
+    finish_time: end ? longTimeText(end.atMs) : null,
+    result: end ? (hasFailed(action) ? 'Error' : 'Success') : null,
+    hostId: hiddenHost({ projectId: server.projectId, host }),
+    ...(isForAdmin && {
+      host: hostNameOf(members, host) ?? '',
+      traceback: null,
+      details: end?.fault ?? null,
+    }),
+  };
+};
+
+const listInstanceActions: Serve = async (context, request, version) => {
+  const server = await serverOf(context, request, version);
+  const known = ['limit', 'marker', 'changes-since', ...(version.minor >= 66 ? ['changes-before'] : [])];
+  checkParameters(request.query, known, version, 58);
+  const query = version.minor >= 58 ? request.query : new URLSearchParams();
+  const isChanged = changedFilter(query, version) ?? (() => true);
+  const actions = (await actionsOf(context, server)).filter((action) => isChanged(updatedAtMs(action)));
+  const { items, links } = pageOf({ ...request, query }, actions, ({ requestId }) => requestId);
+  return { body: { instanceActions: items.map((action) => viewAction(action, server, version)), links } };
+};
+
+const showInstanceAction: Serve = async (context, request, version) => {
+  const server = await serverOf(context, request, version);
+  const id = param(request, 'requestId');
+  const action = (await actionsOf(context, server)).find(({ requestId }) => requestId === id);
+  if (!action) throw new ShoalError('NOT_FOUND', `Action ${id} not found`);
+  const isForAdmin = isAdmin(principalOf(request));
+  const event = downgrade(viewEvent(action, server, context, isForAdmin), undefined, eventChanges, version);
+  const events = isForAdmin || version.minor >= 51 ? [event] : undefined;
+  return { body: { instanceAction: { ...viewAction(action, server, version), events } } };
+};
+
+export const instanceActionHandlers = { listInstanceActions, showInstanceAction };

@@ -1,0 +1,85 @@
+/** `os-keypairs`. */
+import { createHash } from 'node:crypto';
+import { ShoalError } from '../../../proto/error.ts';
+import type { computeRoutes } from '../../../proto/rest/compute.ts';
+import { type ApiRequest, isAdmin, principalOf } from '../../http/port.ts';
+import type { KeyPair } from '../records.ts';
+import { param, record, type Serve } from './context.ts';
+import { downgrade, type Microversion, type View } from './microversion.ts';
+import { checkParameters, lastOf, pageOf } from './query.ts';
+import { longTimeText } from './server-view.ts';
+
+const viewBrief = ({ name, publicKey, fingerprint, type }: KeyPair, version: Microversion): View =>
+  downgrade(
+    { name, public_key: publicKey, fingerprint, type },
+    undefined,
+    [{ since: 2, added: ['type'] }],
+    version,
+  );
+
+/** From 2.10 on, admins may name another user. */
+const ownerOf = (
+  request: ApiRequest,
+  { minor }: Microversion,
+  named = lastOf(request.query, 'user_id'),
+): string => {
+  const principal = principalOf(request);
+  if (minor < 10 || !named || named === principal.user.id) return principal.user.id;
+  if (isAdmin(principal)) return named;
+  throw new ShoalError(
+    'FORBIDDEN',
+    "Policy doesn't allow os_compute_api:os-keypairs to be performed for another user.",
+  );
+};
+
+const listKeyPairs: Serve = async ({ keyPairs }, request, version) => {
+  checkParameters(request.query, ['user_id', 'limit', 'marker'], version);
+  const found = await keyPairs.list(ownerOf(request, version));
+  const page = version.minor >= 35 ? pageOf(request, found, ({ name }) => name) : undefined;
+  const keypairs = (page?.items ?? found).map((pair) => ({ keypair: viewBrief(pair, version) }));
+  return { body: { keypairs, keypairs_links: page?.links } };
+};
+
+const showKeyPair: Serve = async ({ keyPairs }, request, version) => {
+  checkParameters(request.query, ['user_id'], version);
+  const userId = ownerOf(request, version);
+  const pair = await keyPairs.show(userId, param(request, 'name'));
+  const keypair = {
+    ...viewBrief(pair, version),
+    user_id: userId,
+    created_at: longTimeText(pair.createdAtMs),
+    deleted: false,
+    deleted_at: null,
+    updated_at: null,
+    // Nova's row number. No call takes it, but clients expect it.
+    id: createHash('sha256').update(`${userId}/${pair.name}`).digest().readUInt32BE(0) & 0x7fffffff,
+  };
+  return { body: { keypair } };
+};
+
+const createKeyPair: Serve<typeof computeRoutes.createKeyPair> = async (context, request, version) => {
+  const { name, public_key, type = 'ssh', user_id = '' } = request.body.keypair;
+  const { scope } = principalOf(request);
+  const owner = {
+    userId: ownerOf(request, version, user_id),
+    projectId: scope.kind === 'project' ? scope.id : undefined,
+  };
+  const { keyPair, privateKey } = await context.keyPairs.create(owner, {
+    name,
+    type,
+    publicKey: public_key ?? undefined,
+  });
+  record(context, request, 'keypair.create', name);
+  const keypair = { ...viewBrief(keyPair, version), user_id: owner.userId, private_key: privateKey };
+  return { status: version.minor >= 2 ? 201 : 200, body: { keypair } };
+};
+
+const deleteKeyPair: Serve = async (context, request, version) => {
+  checkParameters(request.query, ['user_id'], version);
+  const name = param(request, 'name');
+  await context.keyPairs.delete(ownerOf(request, version), name);
+  record(context, request, 'keypair.delete', name);
+  return { status: version.minor >= 2 ? 204 : 202 };
+};
+
+export const keyPairHandlers = { listKeyPairs, showKeyPair, createKeyPair, deleteKeyPair };

@@ -1,0 +1,205 @@
+/** `os-quota-sets`, `os-quota-class-sets` and `limits`. */
+import { ShoalError } from '../../../proto/error.ts';
+import type { computeRoutes } from '../../../proto/rest/compute.ts';
+import { type ApiRequest, principalOf } from '../../http/port.ts';
+import { builtInLimits, type Limits, type Resource, type Scope } from '../quota/quotas.ts';
+import { itemOf, usageOf } from '../quota/server-quota.ts';
+import { isTrue } from '../server/server-request.ts';
+import { callerFrom } from '../server/servers.ts';
+import { type Context, param, record, requireProject, requireProjectAccess, type Serve } from './context.ts';
+import { type Change, downgrade, type Microversion, type View } from './microversion.ts';
+import { checkParameters, lastOf } from './query.ts';
+
+type Routes = typeof computeRoutes;
+type Usage = Partial<Limits>;
+
+/** Nova still lists these in old versions. The Network service has the real ones. */
+const networkResources = ['fixed_ips', 'floating_ips', 'security_groups', 'security_group_rules'];
+const fileResources: readonly Resource[] = [
+  'injected_files',
+  'injected_file_content_bytes',
+  'injected_file_path_bytes',
+];
+
+/** `show` gives the value for one resource. */
+const viewQuotas = (
+  limits: Limits,
+  version: Microversion,
+  networksUntil: number,
+  show = (limit: number, _: string): unknown => limit,
+): View => {
+  const shown = (entries: [string, number][]): View =>
+    Object.fromEntries(entries.map(([name, limit]) => [name, show(limit, name)]));
+  const changes: Change[] = [
+    { since: networksUntil + 1, before: () => shown(networkResources.map((name) => [name, -1])) },
+    { since: 57, before: () => shown(fileResources.map((name) => [name, limits[name]])) },
+  ];
+  const current = Object.entries(limits).filter(([name]) => !fileResources.includes(name as Resource));
+  return downgrade(shown(current), undefined, changes, version);
+};
+
+const viewQuotaSet = (limits: Limits, version: Microversion): View => viewQuotas(limits, version, 35);
+
+const viewClass = (limits: Limits, version: Microversion): View =>
+  downgrade(
+    viewQuotas(limits, version, 49),
+    undefined,
+    [{ since: 50, added: ['server_groups', 'server_group_members'] }],
+    version,
+  );
+
+const scopeOf = async (context: Context, request: ApiRequest, version: Microversion): Promise<Scope> => {
+  checkParameters(request.query, ['user_id'], version);
+  const projectId = requireProjectAccess(request);
+  await requireProject(context, projectId);
+  return { projectId, userId: lastOf(request.query, 'user_id') || undefined };
+};
+
+const usageIn = async (context: Context, { projectId, userId }: Scope): Promise<Usage> => {
+  const isOwn = (item: { readonly userId: string }): boolean => item.userId === (userId ?? item.userId);
+  const [servers, groups, keyPairs] = await Promise.all([
+    context.servers.listProject(projectId),
+    context.groups.list(projectId),
+    userId ? context.keyPairs.list(userId) : [],
+  ]);
+  return {
+    ...usageOf(servers.filter(isOwn).map(itemOf)),
+    server_groups: groups.filter(isOwn).length,
+    key_pairs: keyPairs.length,
+  };
+};
+
+const limitsIn = (body: Readonly<Record<string, unknown>>): Partial<Limits> =>
+  Object.fromEntries(
+    Object.keys(builtInLimits).flatMap((name) =>
+      body[name] === undefined ? [] : [[name, Number(body[name])]],
+    ),
+  );
+
+const checkSettable = (limits: Partial<Limits>, usage: Usage, ceiling: Limits | undefined): void => {
+  const amount = (limit = -1): number => (limit < 0 ? Infinity : limit);
+  for (const [name, limit] of Object.entries(limits) as [Resource, number][]) {
+    const refuse = (rule: string) =>
+      new ShoalError('BAD_REQUEST', `Quota limit ${limit} for ${name} must be ${rule}.`);
+    if (amount(limit) < (usage[name] ?? 0))
+      throw refuse(`greater than or equal to already used and reserved ${usage[name]}`);
+    if (amount(limit) > amount(ceiling?.[name])) throw refuse(`less than or equal to ${ceiling?.[name]}`);
+  }
+};
+
+const showQuotas: Serve = async (context, request, version) => {
+  const scope = await scopeOf(context, request, version);
+  const { user } = await context.quotas.limitsOf(scope);
+  return { body: { quota_set: { id: scope.projectId, ...viewQuotaSet(user, version) } } };
+};
+
+const showQuotasDetail: Serve = async (context, request, version) => {
+  const scope = await scopeOf(context, request, version);
+  const [{ user }, usage] = await Promise.all([context.quotas.limitsOf(scope), usageIn(context, scope)]);
+  const view = viewQuotas(user, version, 35, (limit, name) => ({
+    limit,
+    in_use: usage[name as Resource] ?? 0,
+    reserved: 0,
+  }));
+  return { body: { quota_set: { id: scope.projectId, ...view } } };
+};
+
+const showDefaultQuotas: Serve = async ({ quotas }, request, version) => ({
+  body: {
+    quota_set: { id: param(request, 'projectId'), ...viewQuotaSet(await quotas.ofClass('default'), version) },
+  },
+});
+
+const updateQuotas: Serve<Routes['updateQuotas']> = async (context, request, version) => {
+  const { quotas } = context;
+  const scope = await scopeOf(context, request, version);
+  const limits = limitsIn(request.body.quota_set);
+  if (!isTrue(request.body.quota_set.force))
+    checkSettable(
+      limits,
+      await usageIn(context, scope),
+      scope.userId ? (await quotas.limitsOf(scope)).project : undefined,
+    );
+  await quotas.set(scope, limits);
+  record(context, request, 'quota.update', scope.projectId, { ...limits, user: scope.userId });
+  return { body: { quota_set: viewQuotaSet((await quotas.limitsOf(scope)).user, version) } };
+};
+
+/** The project may have been deleted already. */
+const resetQuotas: Serve = async (context, request, version) => {
+  checkParameters(request.query, ['user_id'], version);
+  const scope = { projectId: param(request, 'projectId'), userId: lastOf(request.query, 'user_id') };
+  await context.quotas.reset(scope);
+  record(context, request, 'quota.reset', scope.projectId, { user: scope.userId });
+  return {};
+};
+
+const showQuotaClass: Serve = async ({ quotas }, request, version) => {
+  const id = param(request, 'className');
+  return { body: { quota_class_set: { id, ...viewClass(await quotas.ofClass(id), version) } } };
+};
+
+const updateQuotaClass: Serve<Routes['updateQuotaClass']> = async (context, request, version) => {
+  const [name, limits] = [param(request, 'className'), limitsIn(request.body.quota_class_set)];
+  await context.quotas.setClass(name, limits);
+  record(context, request, 'quota.updateClass', name, limits);
+  return { body: { quota_class_set: viewClass(await context.quotas.ofClass(name), version) } };
+};
+
+const limitChanges: readonly Change<Limits>[] = [
+  {
+    since: 36,
+    before: () => ({
+      maxSecurityGroups: -1,
+      maxSecurityGroupRules: -1,
+      maxTotalFloatingIps: -1,
+      totalSecurityGroupsUsed: 0,
+      totalFloatingIpsUsed: 0,
+    }),
+  },
+  { since: 39, before: (limits) => ({ maxImageMeta: limits.metadata_items }) },
+  {
+    since: 57,
+    before: (limits) => ({
+      maxPersonality: limits.injected_files,
+      maxPersonalitySize: limits.injected_file_content_bytes,
+    }),
+  },
+];
+
+const showLimits: Serve = async (context, request, version) => {
+  checkParameters(request.query, ['tenant_id', 'reserved'], version);
+  const projectId = requireProjectAccess(
+    request,
+    lastOf(request.query, 'tenant_id') || callerFrom(principalOf(request)).projectId,
+  );
+  const [{ project }, usage] = await Promise.all([
+    context.quotas.limitsOf({ projectId }),
+    usageIn(context, { projectId }),
+  ]);
+  const absolute = {
+    maxTotalInstances: project.instances,
+    maxTotalCores: project.cores,
+    maxTotalRAMSize: project.ram,
+    maxTotalKeypairs: project.key_pairs,
+    maxServerMeta: project.metadata_items,
+    maxServerGroups: project.server_groups,
+    maxServerGroupMembers: project.server_group_members,
+    totalInstancesUsed: usage.instances,
+    totalCoresUsed: usage.cores,
+    totalRAMUsed: usage.ram,
+    totalServerGroupsUsed: usage.server_groups,
+  };
+  return { body: { limits: { rate: [], absolute: downgrade(absolute, project, limitChanges, version) } } };
+};
+
+export const quotaHandlers = {
+  showQuotas,
+  showQuotasDetail,
+  showDefaultQuotas,
+  updateQuotas,
+  resetQuotas,
+  showQuotaClass,
+  updateQuotaClass,
+  showLimits,
+};

@@ -1,0 +1,123 @@
+/** `os-services` and `os-availability-zone`. Each host has one service, `nova-compute`. */
+import { ShoalError } from '../../../proto/error.ts';
+import type { computeRoutes } from '../../../proto/rest/compute.ts';
+import type { ApiRequest } from '../../http/port.ts';
+import type { Service } from '../place/fleet.ts';
+import { isTrue } from '../server/server-request.ts';
+import { type Context, param, record, type Serve } from './context.ts';
+import { type Host, hostNamed, hostsOf, hostWithId, novaIdOf } from './hosts.ts';
+import { downgrade, type Microversion, type View } from './microversion.ts';
+import { checkParameters, lastOf } from './query.ts';
+
+type Update = typeof computeRoutes.updateService;
+type Body = ApiRequest<Update>['body'];
+
+const binary = 'nova-compute';
+const bad = (message: string): ShoalError => new ShoalError('BAD_REQUEST', message);
+
+const viewService = (host: Host, version: Microversion): View => {
+  const view = {
+    id: novaIdOf(host, version),
+    binary,
+    host: host.name,
+    zone: host.zone,
+    status: host.status,
+    state: host.isUp ? 'up' : 'down',
+    updated_at: host.heardAt,
+    disabled_reason: host.disabledReason,
+    forced_down: host.isForcedDown,
+  };
+  return downgrade(view, undefined, [{ since: 11, added: ['forced_down'] }], version);
+};
+
+const listServices: Serve = async (context, { query }, version) => {
+  checkParameters(query, ['host', 'binary'], version);
+  const isWanted = (name: string, value: string): boolean => value === (lastOf(query, name) || value);
+  const hosts = (await hostsOf(context)).filter(
+    ({ name }) => isWanted('host', name) && isWanted('binary', binary),
+  );
+  return { body: { services: hosts.map((host) => viewService(host, version)) } };
+};
+
+const changeService = async (
+  context: Context,
+  request: ApiRequest,
+  { hostId, name }: Host,
+  body: Body,
+): Promise<void> => {
+  const { status, disabled_reason = null, forced_down } = body;
+  if (status === undefined && forced_down === undefined)
+    throw bad("The request needs 'status' or 'forced_down'.");
+  if (status === 'enabled' && disabled_reason)
+    throw bad("Specifying 'disabled_reason' with status 'enabled' is invalid.");
+  const change: Service = {
+    ...(status && { isDisabled: status === 'disabled', disabledReason: disabled_reason }),
+    ...(forced_down !== undefined && { isForcedDown: isTrue(forced_down) }),
+  };
+  await context.fleet.change((fleet) => ({
+    ...fleet,
+    services: { ...fleet.services, [hostId]: { ...fleet.services[hostId], ...change } },
+  }));
+  record(context, request, 'service.update', name, { ...change });
+};
+
+/** Before 2.53 the path names the change. This gives the newer body, which is also the older answer. */
+const fromAction = (
+  action: string,
+  { disabled_reason, forced_down }: Body,
+  { minor }: Microversion,
+): Body => {
+  if (action === 'enable' || action === 'disable') return { status: `${action}d` };
+  if (action === 'disable-log-reason' && disabled_reason) return { status: 'disabled', disabled_reason };
+  if (action === 'disable-log-reason') throw bad('Missing disabled reason field');
+  if (action !== 'force-down' || minor < 11) throw new ShoalError('NOT_FOUND', 'Unknown action');
+  return forced_down === undefined ? {} : { forced_down: isTrue(forced_down) };
+};
+
+const updateService: Serve<Update> = async (context, request, version) => {
+  const [id, { body }] = [param(request, 'serviceId'), request];
+  if (version.minor >= 53) {
+    await changeService(context, request, await hostWithId(context, id, version), body);
+    return { body: { service: viewService(await hostWithId(context, id, version), version) } };
+  }
+  const change = fromAction(id, body, version);
+  if (body.binary !== binary) throw bad(`Only ${binary} services can be updated.`);
+  await changeService(context, request, await hostNamed(context, body.host ?? ''), change);
+  return { body: { service: { host: body.host, binary, ...change } } };
+};
+
+const deleteService: Serve = async (context, request, version) => {
+  const { name } = await hostWithId(context, param(request, 'serviceId'), version);
+  throw new ShoalError('CONFLICT', `The service goes with its host. Run "shoal host remove ${name}".`);
+};
+
+const zones =
+  (hostsField: (hosts: readonly Host[]) => unknown): Serve =>
+  async (context) => ({
+    body: {
+      availabilityZoneInfo: Array.from(
+        Map.groupBy(await hostsOf(context), ({ zone }) => zone),
+        ([zoneName, hosts]) => ({
+          zoneName,
+          zoneState: { available: hosts.some(({ isUp, status }) => isUp && status === 'enabled') },
+          hosts: hostsField(hosts),
+        }),
+      ),
+    },
+  });
+
+const servicesByHost = (hosts: readonly Host[]): View =>
+  Object.fromEntries(
+    hosts.map(({ name, isUp, status, heardAt }) => [
+      name,
+      { [binary]: { available: isUp, active: status === 'enabled', updated_at: heardAt } },
+    ]),
+  );
+
+export const serviceHandlers = {
+  listServices,
+  updateService,
+  deleteService,
+  listZones: zones(() => null),
+  listZonesDetail: zones(servicesByHost),
+};

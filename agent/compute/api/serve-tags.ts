@@ -1,0 +1,75 @@
+/** A server's tags over HTTP. */
+import { ShoalError } from '../../../proto/error.ts';
+import { Tag } from '../../../proto/rest/compute/schema.ts';
+import type { computeRoutes } from '../../../proto/rest/compute.ts';
+import { type ApiRequest, principalOf } from '../../http/port.ts';
+import { tagsPerServerMax } from '../limits.ts';
+import { type Context, param, record, type Serve } from './context.ts';
+import { checkBody } from './microversion.ts';
+
+type Tags = readonly string[];
+
+const tagsOf = async ({ servers }: Context, request: ApiRequest): Promise<Tags> =>
+  (await servers.show(principalOf(request), param(request, 'serverId'))).tags ?? [];
+
+const changeTags = async (
+  context: Context,
+  request: ApiRequest,
+  next: (tags: Tags) => Tags,
+): Promise<Tags> => {
+  const { id, tags = [] } = await context.servers.update(
+    principalOf(request),
+    param(request, 'serverId'),
+    (server) => {
+      if (server.vmState === 'building' || server.vmState === 'error')
+        throw new ShoalError(
+          'CONFLICT',
+          `Cannot 'update tags' instance ${server.id} while it is in vm_state ${server.vmState}`,
+        );
+      const tags = [...new Set(next(server.tags ?? []))];
+      if (tags.length > tagsPerServerMax)
+        throw new ShoalError('BAD_REQUEST', `A server can have at most ${tagsPerServerMax} tags`);
+      return { ...server, tags };
+    },
+  );
+  record(context, request, 'server.tags', id, { tags });
+  return tags;
+};
+
+const requireTag = (request: ApiRequest, tags: Tags): string => {
+  const tag = param(request, 'tag');
+  if (tags.includes(tag)) return tag;
+  throw new ShoalError('NOT_FOUND', `Server ${param(request, 'serverId')} has no tag '${tag}'`);
+};
+
+const listTags: Serve = async (context, request) => ({ body: { tags: await tagsOf(context, request) } });
+
+const replaceTags: Serve<typeof computeRoutes.replaceTags> = async (context, request) => ({
+  body: { tags: await changeTags(context, request, () => request.body.tags) },
+});
+
+const deleteTags: Serve = async (context, request) => {
+  await changeTags(context, request, () => []);
+  return {};
+};
+
+const checkTag: Serve = async (context, request) => {
+  requireTag(request, await tagsOf(context, request));
+  return {};
+};
+
+const addTag: Serve = async (context, request, version) => {
+  const tag = param(request, 'tag');
+  checkBody(Tag, tag, version, 'the tag');
+  if ((await tagsOf(context, request)).includes(tag)) return { status: 204 };
+  await changeTags(context, request, (tags) => [...tags, tag]);
+  return { headers: { Location: `${request.origin}${request.path}` } };
+};
+
+const deleteTag: Serve = async (context, request) => {
+  const tag = requireTag(request, await tagsOf(context, request));
+  await changeTags(context, request, (tags) => tags.filter((one) => one !== tag));
+  return {};
+};
+
+export const tagHandlers = { listTags, replaceTags, deleteTags, checkTag, addTag, deleteTag };

@@ -1,0 +1,90 @@
+/** `os-volume_attachments`. */
+import { ShoalError } from '../../../proto/error.ts';
+import type { computeRoutes } from '../../../proto/rest/compute.ts';
+import { type ApiRequest, principalOf } from '../../http/port.ts';
+import { volumesOf } from '../disk/volume-disks.ts';
+import type { VolumeDisk } from '../host/description.ts';
+import { isTrue } from '../server/server-request.ts';
+import { listAction, param, record, type Serve } from './context.ts';
+import { type Change, downgrade, type Microversion, type View } from './microversion.ts';
+import { checkParameters, sliceOf } from './query.ts';
+
+type Routes = typeof computeRoutes;
+
+const changes: readonly Change<VolumeDisk>[] = [
+  { since: 70, added: ['tag'] },
+  { since: 79, added: ['delete_on_termination'] },
+  { since: 89, added: ['attachment_id', 'bdm_uuid'], before: ({ volumeId }) => ({ id: volumeId }) },
+];
+
+const viewAttachment = (disk: VolumeDisk, serverId: string, version: Microversion): View => {
+  const view = {
+    volumeId: disk.volumeId,
+    serverId,
+    device: disk.device,
+    tag: disk.tag ?? null,
+    delete_on_termination: disk.deleteOnTermination,
+    attachment_id: disk.attachmentId,
+    bdm_uuid: disk.attachmentId,
+  };
+  return downgrade(view, disk, changes, version);
+};
+
+const pathOf = (request: ApiRequest) =>
+  [principalOf(request), param(request, 'serverId'), param(request, 'volumeId')] as const;
+
+const listVolumeAttachments: Serve = async ({ servers }, request, version) => {
+  checkParameters(request.query, ['limit', 'offset'], version);
+  const server = await servers.show(principalOf(request), param(request, 'serverId'));
+  const disks = sliceOf(request.query, volumesOf(server));
+  return { body: { volumeAttachments: disks.map((disk) => viewAttachment(disk, server.id, version)) } };
+};
+
+const showVolumeAttachment: Serve = async ({ attachments }, request, version) => {
+  const disk = await attachments.show(...pathOf(request));
+  return { body: { volumeAttachment: viewAttachment(disk, param(request, 'serverId'), version) } };
+};
+
+const attachVolume: Serve<Routes['attachVolume']> = async (context, request, version) => {
+  const { volumeId, tag, delete_on_termination } = request.body.volumeAttachment;
+  const serverId = param(request, 'serverId');
+  const options = { tag, deleteOnTermination: isTrue(delete_on_termination) };
+  const disk = await context.attachments.attach(principalOf(request), serverId, volumeId, options);
+  record(context, request, 'server.attachVolume', serverId, { volume: volumeId });
+  await listAction(context, request, 'attach_volume');
+  // 2.89 did not change this answer.
+  const view = viewAttachment(disk, serverId, { ...version, minor: Math.min(version.minor, 88) });
+  return { body: { volumeAttachment: view } };
+};
+
+const updateVolumeAttachment: Serve<Routes['updateVolumeAttachment']> = async (context, request, version) => {
+  const { volumeId, delete_on_termination, ...fixed } = request.body.volumeAttachment;
+  const serverId = param(request, 'serverId');
+  const disk = await context.attachments.show(...pathOf(request));
+  if (version.minor < 85 || volumeId !== disk.volumeId)
+    throw new ShoalError('NOT_IMPLEMENTED', 'Swapping an attached volume for another is not supported');
+  const current: View = { id: volumeId, serverId, device: disk.device, tag: disk.tag };
+  for (const [name, value] of Object.entries(fixed))
+    if (value !== current[name]) throw new ShoalError('BAD_REQUEST', `The ${name} property is not mutable`);
+  if (delete_on_termination !== undefined)
+    await context.attachments.setDeleteOnTermination(...pathOf(request), isTrue(delete_on_termination));
+  record(context, request, 'server.updateVolume', serverId, { volume: volumeId, delete_on_termination });
+  return {};
+};
+
+const detachVolume: Serve = async (context, request) => {
+  await context.attachments.detach(...pathOf(request));
+  record(context, request, 'server.detachVolume', param(request, 'serverId'), {
+    volume: param(request, 'volumeId'),
+  });
+  await listAction(context, request, 'detach_volume');
+  return {};
+};
+
+export const volumeAttachmentHandlers = {
+  listVolumeAttachments,
+  showVolumeAttachment,
+  attachVolume,
+  updateVolumeAttachment,
+  detachVolume,
+};

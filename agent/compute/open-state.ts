@@ -1,0 +1,29 @@
+/** Opens the tables of Compute, and the rules that rest on them alone. Both the API and the hosts use these. */
+import type { Formats } from '../membership/formats.ts';
+import type { Runtime } from '../runtime/ports.ts';
+import type { LedKeys, Tables } from '../table/port.ts';
+import { openFleet } from './place/fleet.ts';
+import { openGroups } from './place/groups.ts';
+import { openLedger } from './quota/ledger.ts';
+import { openQuotas } from './quota/quotas.ts';
+import { openServerQuota } from './quota/server-quota.ts';
+import { openRecords } from './records.ts';
+import { openHistory } from './server/history.ts';
+
+export const openState = (parts: {
+  readonly runtime: Runtime;
+  readonly tables: Tables & LedKeys;
+  readonly formats: Formats;
+}) => {
+  const history = openHistory(parts);
+  const stored = openRecords(parts.tables);
+  const records = { ...stored, servers: history.tracking(stored.servers) };
+  const counting = { records, quotas: openQuotas(parts), ledger: openLedger(parts.tables) };
+  return {
+    ...counting,
+    history,
+    serverQuota: openServerQuota({ ...parts, ...counting }),
+    groups: openGroups({ ...parts, ...counting }),
+    fleet: openFleet(parts),
+  };
+};

@@ -1,0 +1,81 @@
+/**
+ * What admins have said about hosts: aggregates, and which hosts take no new servers. It is one register, so that a
+ * rule over several aggregates, such as "a host is in one zone", is checked in one compare-and-set.
+ */
+import { ShoalError } from '../../../proto/error.ts';
+import type { Formats } from '../../membership/formats.ts';
+import type { Member } from '../../membership/port.ts';
+import type { Tables } from '../../table/port.ts';
+
+export interface Aggregate {
+  /** Nova numbers them. */
+  readonly id: number;
+  readonly uuid: string;
+  readonly name: string;
+  readonly hostIds: readonly string[];
+  /** The key `availability_zone` puts its hosts into that zone. */
+  readonly metadata: Readonly<Record<string, string>>;
+  readonly createdAtMs: number;
+  readonly updatedAtMs: number | null;
+}
+
+export interface Service {
+  readonly isDisabled?: boolean;
+  readonly disabledReason?: string | null;
+  readonly isForcedDown?: boolean;
+}
+
+export interface Fleet {
+  readonly aggregates: readonly Aggregate[];
+  readonly lastAggregateId: number;
+  /** By host id. */
+  readonly services: Readonly<Record<string, Service>>;
+}
+
+export interface FleetStore {
+  get(): Promise<Fleet>;
+  /** `next` must be pure. Throws BAD_REQUEST if a host would be in two zones. */
+  change(next: (fleet: Fleet) => Fleet): Promise<Fleet>;
+}
+
+const empty: Fleet = { aggregates: [], lastAggregateId: 0, services: {} };
+
+export const aggregatesOf = (fleet: Fleet, hostId: string): Aggregate[] =>
+  fleet.aggregates.filter(({ hostIds }) => hostIds.includes(hostId));
+
+const assignedZones = (fleet: Fleet, hostId: string): string[] => [
+  ...new Set(aggregatesOf(fleet, hostId).flatMap(({ metadata }) => metadata.availability_zone ?? [])),
+];
+
+/** The zone of its aggregate, or else the zone that it joined the cluster with. */
+export const zoneOfHost = (fleet: Fleet, member: Member | undefined): string | undefined =>
+  member && (assignedZones(fleet, member.hostId)[0] ?? member.card?.zone);
+
+const checkZones = (fleet: Fleet): Fleet => {
+  for (const hostId of new Set(fleet.aggregates.flatMap(({ hostIds }) => hostIds))) {
+    const zones = assignedZones(fleet, hostId);
+    if (zones.length > 1)
+      throw new ShoalError(
+        'BAD_REQUEST',
+        `A host cannot be in several availability zones: ${zones.join(', ')}`,
+      );
+  }
+  return fleet;
+};
+
+export const openFleet = ({
+  tables,
+  formats,
+}: {
+  readonly tables: Tables;
+  readonly formats: Formats;
+}): FleetStore => {
+  const register = tables.registers<Fleet>({ name: 'compute-fleet', wide: true });
+  return {
+    get: async () => (formats.level() < 2 ? undefined : await register.get('fleet', 'fleet')) ?? empty,
+    async change(next) {
+      formats.require(2, 'change aggregates or compute services');
+      return (await register.change('fleet', 'fleet', (fleet) => checkZones(next(fleet ?? empty)))) ?? empty;
+    },
+  };
+};

@@ -1,0 +1,56 @@
+/** Which hosts a server may use, by what admins have set on hosts, aggregates and flavors. Pure. */
+import type { Server } from '../records.ts';
+import { aggregatesOf, type Fleet, zoneOfHost } from './fleet.ts';
+import type { HostRule } from './place.ts';
+
+const aggregateScope = 'aggregate_instance_extra_specs:';
+
+/** Extra specs that ask for hardware which shoal does not manage. Nova, too, then finds no host. */
+const hardwareSpecs: readonly (readonly [key: RegExp, value: RegExp])[] = [
+  [/^(pci_passthrough:alias|accel:device_profile|hw:(pmem|numa_nodes|tpm_version))$/, /./],
+  [/^hw:cpu_policy$/, /^(dedicated|mixed)$/],
+  [/^hw:mem_page_size$/, /^(?!small$|any$)/],
+  [/^hw:(mem_encryption|ephemeral_encryption|cpu_realtime|locked_memory)$/, /^(true|yes|on|1)$/i],
+  [/^os:secure_boot$/, /^required$/],
+  [/^resources\w*:/, /^(?!0$)/],
+  [/^trait\w*:/, /^required$/],
+];
+
+const valuesOf = (fleet: Fleet, hostId: string, isWanted: (key: string) => boolean): string[] =>
+  aggregatesOf(fleet, hostId).flatMap(({ metadata }) =>
+    Object.entries(metadata).flatMap(([key, list]) =>
+      isWanted(key) ? list.split(',').map((value) => value.trim()) : [],
+    ),
+  );
+
+const specRule = (fleet: Fleet, key: string, value: string): HostRule[] => {
+  if (hardwareSpecs.some(([keys, values]) => keys.test(key) && values.test(value)))
+    return [{ why: `do not offer ${key}=${value}`, allows: () => false }];
+  if (!key.startsWith(aggregateScope)) return [];
+  const name = key.slice(aggregateScope.length);
+  return [
+    {
+      why: `are in no aggregate with ${name}=${value}`,
+      allows: ({ hostId }) => valuesOf(fleet, hostId, (own) => own === name).includes(value),
+    },
+  ];
+};
+
+export const hostRulesOf = (fleet: Fleet, { availabilityZone, projectId, flavor }: Server): HostRule[] => [
+  {
+    why: 'lie in another zone',
+    allows: (member) => availabilityZone === null || zoneOfHost(fleet, member) === availabilityZone,
+  },
+  {
+    why: 'are disabled',
+    allows: ({ hostId }) => !fleet.services[hostId]?.isDisabled && !fleet.services[hostId]?.isForcedDown,
+  },
+  {
+    why: 'are reserved for other projects',
+    allows({ hostId }) {
+      const projects = valuesOf(fleet, hostId, (key) => key.startsWith('filter_tenant_id'));
+      return projects.length === 0 || projects.includes(projectId);
+    },
+  },
+  ...Object.entries(flavor.extraSpecs).flatMap(([key, value]) => specRule(fleet, key, value)),
+];

@@ -1,0 +1,114 @@
+/** The limits that admins set: for all projects, for one project, and for one user within a project. */
+import { ShoalError } from '../../../proto/error.ts';
+import type { Formats } from '../../membership/formats.ts';
+import type { Tables } from '../../table/port.ts';
+import {
+  groupsPerProjectMax,
+  keyPairsPerUserMax,
+  metadataItemsMax,
+  serversPerGroupMax,
+  serversPerProjectMax,
+} from '../limits.ts';
+
+/** By Nova's names. -1 means no limit. */
+export const builtInLimits = {
+  instances: 1000,
+  cores: -1,
+  ram: -1,
+  key_pairs: 100,
+  metadata_items: 128,
+  server_groups: 100,
+  server_group_members: 100,
+  // Files cannot be injected, so no value of these is ever reached.
+  injected_files: 0,
+  injected_file_content_bytes: 0,
+  injected_file_path_bytes: 0,
+};
+
+export type Resource = keyof typeof builtInLimits;
+export type Limits = Readonly<Record<Resource, number>>;
+
+/** What holds even where the quota is higher or unlimited. */
+const ceilings: Partial<Limits> = {
+  instances: serversPerProjectMax,
+  key_pairs: keyPairsPerUserMax,
+  metadata_items: metadataItemsMax,
+  server_groups: groupsPerProjectMax,
+  server_group_members: serversPerGroupMax,
+};
+
+export const effectiveLimit = (limits: Limits, resource: Resource): number =>
+  Math.min(limits[resource] < 0 ? Infinity : limits[resource], ceilings[resource] ?? Infinity);
+
+/** Throws FORBIDDEN in Nova's words. `total` includes what is requested. */
+export const checkLimit = (limits: Limits, resource: Resource, requested: number, total: number): void => {
+  const limit = effectiveLimit(limits, resource);
+  if (requested > 0 && total > limit)
+    throw new ShoalError(
+      'FORBIDDEN',
+      `Quota exceeded for ${resource}: Requested ${requested}, but already used ${total - requested} of ${limit} ${resource}`,
+    );
+};
+
+export interface Scope {
+  readonly projectId: string;
+  readonly userId?: string | undefined;
+}
+
+export interface Quotas {
+  /** Without a user, both are the project's. */
+  limitsOf(scope: Scope): Promise<{ readonly project: Limits; readonly user: Limits }>;
+  set(scope: Scope, limits: Partial<Limits>): Promise<void>;
+  /** Resetting a project resets its users too. */
+  reset(scope: Scope): Promise<void>;
+  /** The class `default` holds the defaults of all projects. */
+  ofClass(name: string): Promise<Limits>;
+  setClass(name: string, limits: Partial<Limits>): Promise<void>;
+}
+
+/** By user id, and under `wholeProject`. */
+type Overrides = Readonly<Record<string, Partial<Limits>>>;
+const wholeProject = '';
+
+export const openQuotas = ({
+  tables,
+  formats,
+}: {
+  readonly tables: Tables;
+  readonly formats: Formats;
+}): Quotas => {
+  const projects = tables.registers<Overrides>({ name: 'compute-quota' });
+  const classes = tables.registers<Partial<Limits>>({ name: 'compute-quota-class', wide: true });
+
+  const ofClass = async (name: string): Promise<Limits> =>
+    formats.level() < 2 ? builtInLimits : { ...builtInLimits, ...(await classes.get('class', name)) };
+
+  return {
+    ofClass,
+    async limitsOf({ projectId, userId = wholeProject }) {
+      const [defaults, overrides] = await Promise.all([
+        ofClass('default'),
+        formats.level() < 2 ? undefined : projects.get(projectId, 'limits'),
+      ]);
+      const project = { ...defaults, ...overrides?.[wholeProject] };
+      return { project, user: { ...project, ...overrides?.[userId] } };
+    },
+    async set({ projectId, userId = wholeProject }, limits) {
+      formats.require(2, 'set quotas');
+      await projects.change(projectId, 'limits', (all) => ({
+        ...all,
+        [userId]: { ...all?.[userId], ...limits },
+      }));
+    },
+    async reset({ projectId, userId }) {
+      if (formats.level() < 2) return;
+      await projects.change(projectId, 'limits', (all) =>
+        all && userId ? Object.fromEntries(Object.entries(all).filter(([id]) => id !== userId)) : undefined,
+      );
+    },
+    async setClass(name, limits) {
+      formats.require(2, 'set quotas');
+      await classes.change('class', name, (current) => ({ ...current, ...limits }));
+    },
+  };
+};

@@ -1,0 +1,100 @@
+/** Counts servers, their vCPUs and their memory against the quotas of their project and user. */
+import type { Formats } from '../../membership/formats.ts';
+import { type Flavor, projectServers, type Records, type Server } from '../records.ts';
+import type { Account, Item, Ledger } from './ledger.ts';
+import { checkLimit, type Limits, type Quotas } from './quotas.ts';
+
+type Counted = Pick<Server, 'id' | 'projectId' | 'userId' | 'flavor'>;
+
+export interface ServerQuota {
+  /** Throws FORBIDDEN unless the servers, all of one user, would fit now. Reserves nothing. */
+  preview(servers: readonly Counted[]): Promise<void>;
+  /** Call it after the server's record is written. Idempotent. Throws FORBIDDEN. */
+  admit(server: Counted): Promise<void>;
+  /**
+   * Counts the larger of both flavors, and throws FORBIDDEN if that does not fit. Call it while the server has a task
+   * or a move. Once it has neither, it counts with the flavor in its record again.
+   */
+  resize(server: Counted, flavor: Flavor): Promise<void>;
+  isAdmitted(server: Server): Promise<boolean>;
+  release(server: Pick<Server, 'id' | 'projectId'>): Promise<void>;
+}
+
+export const itemOf = ({ id, userId, flavor }: Counted): Item => ({
+  id,
+  userId,
+  vcpus: flavor.vcpus,
+  memoryMiB: flavor.memoryMiB,
+});
+
+export type Usage = Pick<Limits, 'instances' | 'cores' | 'ram'>;
+
+export const usageOf = (items: readonly Item[]): Usage => ({
+  instances: items.length,
+  cores: items.reduce((sum, { vcpus }) => sum + vcpus, 0),
+  ram: items.reduce((sum, { memoryMiB }) => sum + memoryMiB, 0),
+});
+
+export const openServerQuota = (parts: {
+  readonly records: Pick<Records, 'servers'>;
+  readonly formats: Formats;
+  readonly quotas: Quotas;
+  readonly ledger: Ledger;
+}): ServerQuota => {
+  const { ledger, formats } = parts;
+
+  const accountOf = (projectId: string): Account => ({
+    owner: projectId,
+    kind: 'servers',
+    recorded: async () =>
+      (await projectServers(parts.records, projectId))
+        .filter(({ wanted }) => wanted !== 'deleted')
+        .map((server) => ({
+          ...itemOf(server),
+          isExempt: !server.needsAdmission,
+          isChanging: server.taskState !== null || server.move !== undefined,
+        })),
+  });
+
+  const checkFor = async (server: Counted, requested: Usage): Promise<(items: readonly Item[]) => void> => {
+    const { project, user } = await parts.quotas.limitsOf(server);
+    return (items) => {
+      const [all, own] = [usageOf(items), usageOf(items.filter(({ userId }) => userId === server.userId))];
+      for (const resource of ['instances', 'cores', 'ram'] as const) {
+        checkLimit(project, resource, requested[resource], all[resource]);
+        checkLimit(user, resource, requested[resource], own[resource]);
+      }
+    };
+  };
+
+  return {
+    async preview(servers) {
+      const [first] = servers;
+      if (!first) return;
+      const items = servers.map(itemOf);
+      const [account, check] = [accountOf(first.projectId), await checkFor(first, usageOf(items))];
+      // Hosts of format 1 keep no ledger, so during an upgrade this is the only check.
+      if (formats.level() < 2) check([...(await account.recorded()), ...items]);
+      else await ledger.preview(account, items, check);
+    },
+    async admit(server) {
+      const item = itemOf(server);
+      await ledger.admit(accountOf(server.projectId), item, await checkFor(server, usageOf([item])));
+    },
+    async resize(server, flavor) {
+      const old = itemOf(server);
+      const item = {
+        ...old,
+        vcpus: Math.max(old.vcpus, flavor.vcpus),
+        memoryMiB: Math.max(old.memoryMiB, flavor.memoryMiB),
+      };
+      const requested = { instances: 0, cores: item.vcpus - old.vcpus, ram: item.memoryMiB - old.memoryMiB };
+      await ledger.admit(accountOf(server.projectId), item, await checkFor(server, requested));
+    },
+    isAdmitted: async (server) =>
+      !server.needsAdmission || ledger.has(accountOf(server.projectId), server.id),
+    async release({ id, projectId }) {
+      if (formats.level() >= 2) await ledger.release(accountOf(projectId), id);
+    },
+  };
+};

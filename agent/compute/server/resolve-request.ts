@@ -1,0 +1,170 @@
+/** Looks up all that a request for servers refers to, and checks that the caller may use it. Changes nothing. */
+import { hasCode, ShoalError } from '../../../proto/error.ts';
+import type { CreateServer } from '../../../proto/rest/compute/server.ts';
+import { textOf } from '../../base/text.ts';
+import { isAdmin, type Principal } from '../../http/port.ts';
+import type { Images } from '../../image/port.ts';
+import type { Formats } from '../../membership/formats.ts';
+import type { Members } from '../../membership/port.ts';
+import type { NicPlan } from '../../network/port.ts';
+import { devicesOf, imageIdOf, type Mapping, mappingsOf } from '../disk/block-devices.ts';
+import type { BootVolumes } from '../disk/boot-volumes.ts';
+import { parseImageDevices } from '../disk/image-devices.ts';
+import { storageFor } from '../disk/own-disks.ts';
+import type { Flavors } from '../flavors.ts';
+import type { OwnDisk } from '../host/description.ts';
+import type { KeyPairs } from '../key-pair/key-pairs.ts';
+import { type FleetStore, zoneOfHost } from '../place/fleet.ts';
+import type { Groups } from '../place/groups.ts';
+import { type HostHints, resolveHints } from '../place/hints.ts';
+import { checkLimit, type Quotas } from '../quota/quotas.ts';
+import type { Flavor, Server } from '../records.ts';
+import { badRequestOn, type Ports } from './server-ports.ts';
+import {
+  checkImageFits,
+  checkMemoryFits,
+  checkRequest,
+  countsOf,
+  nicRequestsOf,
+  securityGroupsOf,
+} from './server-request.ts';
+import { callerFrom, projectOf, type Servers } from './servers.ts';
+
+export interface ResolveParts {
+  readonly members: Members;
+  readonly formats: Formats;
+  readonly servers: Servers;
+  readonly flavors: Flavors;
+  readonly keyPairs: KeyPairs;
+  readonly images: Pick<Images, 'get'>;
+  readonly ports: Ports;
+  readonly bootVolumes: BootVolumes;
+  readonly fleet: FleetStore;
+  readonly groups: Groups;
+  readonly quotas: Quotas;
+  readonly canReplicate: boolean;
+}
+
+export interface Resolved extends Pick<Server, 'flavor' | 'image' | 'key'> {
+  readonly mappings: readonly Mapping[];
+  readonly storage: OwnDisk['storage'];
+  readonly zone: string | null;
+  readonly groupId: string | null;
+  readonly hints: HostHints;
+  /** Undefined during a rolling upgrade from format 1, whose hosts give a server a user-mode NIC and no port. */
+  readonly nics: readonly NicPlan[] | undefined;
+}
+
+type Asked = CreateServer['server'];
+
+const bad = (message: string): ShoalError => new ShoalError('BAD_REQUEST', message);
+
+/** What a body refers to and is not there is the body's fault: 400, not 404. */
+const missing =
+  (message: string) =>
+  (thrown: unknown): never => {
+    throw hasCode(thrown, 'NOT_FOUND') ? bad(message) : thrown;
+  };
+
+export const openResolveRequest = (parts: ResolveParts) => {
+  const { members, formats } = parts;
+
+  const resolveDisks = async (principal: Principal, asked: Asked, flavor: Flavor) => {
+    const getImage = (id: string) =>
+      parts.images.get(principal, id).catch(missing('Can not find requested image'));
+    const devices = devicesOf(asked);
+    const imageId = imageIdOf(asked.imageRef, devices);
+    const image = imageId === '' ? undefined : await getImage(imageId);
+    const mappings = mappingsOf(imageId, devices, parseImageDevices(image?.properties.block_device_mapping));
+    const root = mappings.find(({ bootIndex }) => bootIndex === 0);
+    if (mappings.length > 0) formats.require(2, 'create a server with block device mappings');
+    const ofVolume = await parts.bootVolumes.check(callerFrom(principal), mappings, countsOf(asked).max);
+    if (image && !root) {
+      checkImageFits(image, flavor);
+      return { mappings, image: { id: image.id, name: image.name } };
+    }
+    checkMemoryFits(
+      root?.source === 'image' ? (await getImage(root.sourceId)).minRamMiB : Number(ofVolume?.min_ram),
+      flavor,
+    );
+    return { mappings, image: { id: '', name: null } };
+  };
+
+  /** Admins can name a host, in fields of its own or as `ZONE:HOST:NODE`. */
+  const resolvePlace = async (principal: Principal, asked: Asked) => {
+    const [zone, ...forced] = (asked.availability_zone ?? '').split(':');
+    const named = [...forced, asked.host, asked.hypervisor_hostname].filter(Boolean);
+    if (named.length > 0 && !isAdmin(principal))
+      throw new ShoalError(
+        'FORBIDDEN',
+        "Policy doesn't allow compute:servers:create:requested_destination to be performed.",
+      );
+    const host = members.list().find(({ name }) => named.length > 0 && named.every((one) => one === name));
+    if (named.length > 0 && !host) throw bad(`Compute host ${named.join(' ')} could not be found.`);
+    if (!zone || forced.some(Boolean)) return { zone: null, hostId: host?.hostId };
+    const fleet = await parts.fleet.get();
+    if (members.list().some((member) => zoneOfHost(fleet, member) === zone))
+      return { zone, hostId: host?.hostId };
+    throw bad('The requested availability zone is not available');
+  };
+
+  const resolveGroup = async (principal: Principal, id: unknown): Promise<string | null> => {
+    if (id === undefined) return null;
+    const group =
+      typeof id === 'string' &&
+      id.length <= 36 &&
+      (await parts.groups.get({ projectId: projectOf(principal), id }));
+    if (!group) throw bad(`Instance group ${textOf(id)} could not be found.`);
+    return group.id;
+  };
+
+  const resolveKey = async (principal: Principal, name: Asked['key_name']): Promise<Server['key']> => {
+    if (!name) return null;
+    const { publicKey, type } = await parts.keyPairs
+      .show(principal.user.id, name)
+      .catch(missing('Invalid key_name provided.'));
+    return { name, publicKey, type };
+  };
+
+  const checkMetadata = async (principal: Principal, { metadata = {} }: Asked): Promise<void> => {
+    const count = Object.keys(metadata).length;
+    if (count > 0)
+      checkLimit((await parts.quotas.limitsOf(callerFrom(principal))).user, 'metadata_items', count, count);
+  };
+
+  const planNics = async (principal: Principal, asked: Asked): Promise<NicPlan[] | undefined> => {
+    const [nics, groups] = [nicRequestsOf(asked, countsOf(asked).max), securityGroupsOf(asked)];
+    const hasDefaultGroup = groups.every((name) => name === 'default');
+    if (hasDefaultGroup && nics !== 'default' && nics.length === 0) return [];
+    if (hasDefaultGroup && nics === 'default' && formats.level() < 2) return undefined;
+    formats.require(2, 'choose networks or security groups');
+    return parts.ports.plan(callerFrom(principal), nics, groups).catch(badRequestOn('NOT_FOUND'));
+  };
+
+  return async (principal: Principal, body: CreateServer): Promise<Resolved> => {
+    const asked = body.server;
+    checkRequest(asked);
+    const flavorId = textOf(asked.flavorRef).replace(/^.*\//, '');
+    const { projectIds: _, ...flavor } = await parts.flavors
+      .show(principal, flavorId)
+      .catch(missing(`Flavor ${flavorId} could not be found.`));
+    const hinted = { ...body['OS-SCH-HNT:scheduler_hints'], ...body['os:scheduler_hints'] };
+    const hostOf = async (id: string) =>
+      (await parts.servers.show(principal, id).catch(badRequestOn('NOT_FOUND'))).host;
+    const [disks, { zone, hostId }, groupId, key, hints] = await Promise.all([
+      resolveDisks(principal, asked, flavor),
+      resolvePlace(principal, asked),
+      resolveGroup(principal, hinted.group),
+      resolveKey(principal, asked.key_name),
+      resolveHints(hinted, hostOf),
+      checkMetadata(principal, asked),
+    ]);
+    return {
+      ...{ ...disks, flavor, zone, groupId, key },
+      storage: storageFor(flavor, formats.level() < 2 || !parts.canReplicate ? 1 : members.list().length),
+      hints: hostId ? { ...hints, only: (hints.only ?? [hostId]).filter((id) => id === hostId) } : hints,
+      // Last, because it may create the project's default network.
+      nics: await planNics(principal, asked),
+    };
+  };
+};

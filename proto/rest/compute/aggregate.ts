@@ -1,0 +1,34 @@
+/** Host aggregates: named sets of hosts with metadata, which can form an availability zone. */
+import { Type } from 'typebox';
+import { call, Name, Nullable, Strict, Text, Wrapped } from './schema.ts';
+
+const Zone = Type.Optional(Nullable(Name));
+const Host = Type.Optional(Type.Object({ host: Name }, Strict));
+const Metadata = Type.Record(Type.String({ pattern: '^[a-zA-Z0-9-_:. ]{1,255}$' }), Nullable(Text), Strict);
+const AggregateAction = Type.Object(
+  {
+    add_host: Host,
+    remove_host: Host,
+    set_metadata: Type.Optional(Type.Object({ metadata: Metadata }, Strict)),
+  },
+  { ...Strict, minProperties: 1, maxProperties: 1 },
+);
+
+export const aggregateRoutes = {
+  listAggregates: call('listAggregates', 'GET /os-aggregates', 'admin'),
+  createAggregate: call('createAggregate', 'POST /os-aggregates', 'admin', {
+    body: Wrapped('aggregate', { name: Name, availability_zone: Zone }),
+  }),
+  showAggregate: call('showAggregate', 'GET /os-aggregates/:aggregateId', 'admin'),
+  updateAggregate: call('updateAggregate', 'PUT /os-aggregates/:aggregateId', 'admin', {
+    body: Wrapped('aggregate', { name: Type.Optional(Name), availability_zone: Zone }),
+  }),
+  deleteAggregate: call('deleteAggregate', 'DELETE /os-aggregates/:aggregateId', 'admin'),
+  actOnAggregate: call('actOnAggregate', 'POST /os-aggregates/:aggregateId/action', 'admin', {
+    body: AggregateAction,
+  }),
+  cacheImages: call('cacheImages', 'POST /os-aggregates/:aggregateId/images', 'admin', {
+    since: 81,
+    status: 501,
+  }),
+} as const;

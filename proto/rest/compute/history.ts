@@ -1,0 +1,13 @@
+/** What was done to a server, and what projects have used. */
+import { call } from './schema.ts';
+
+export const historyRoutes = {
+  listInstanceActions: call('listInstanceActions', 'GET /servers/:serverId/os-instance-actions', 'project'),
+  showInstanceAction: call(
+    'showInstanceAction',
+    'GET /servers/:serverId/os-instance-actions/:requestId',
+    'project',
+  ),
+  listUsage: call('listUsage', 'GET /os-simple-tenant-usage', 'admin'),
+  showUsage: call('showUsage', 'GET /os-simple-tenant-usage/:projectId', 'project'),
+} as const;
