@@ -3,7 +3,7 @@
  * clouds.yaml), `--cloud` or OS_CLOUD, OS_AUTH_URL and its companions, then the entry `shoal` or the only entry. The
  * installed host's own clouds.yaml comes last in the search path.
  */
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { ShoalError } from '../proto/error.ts';
@@ -122,6 +122,15 @@ const fromFile = (
   return cloudOf(`cloud "${name}" of ${file}`, { ...secrets, cacert, insecure, ...entry }, dirname(file));
 };
 
+/** True also inside a folder that this user may not enter. */
+const mayExist = (file: string): boolean => {
+  try {
+    return statSync(file, { throwIfNoEntry: false }) !== undefined;
+  } catch {
+    return true;
+  }
+};
+
 /** Throws BAD_REQUEST, NOT_FOUND, FORBIDDEN. */
 export const readCloud = ({ cloud, data }: CloudChoice, env: NodeJS.ProcessEnv = process.env): Cloud => {
   if (data !== undefined) return fromFile(join(data, 'clouds.yaml'), undefined, cloud, {});
@@ -133,7 +142,8 @@ export const readCloud = ({ cloud, data }: CloudChoice, env: NodeJS.ProcessEnv =
     return fromFile(file, findFile('secure', env.OS_CLIENT_SECURE_FILE, env), name, env);
   // A named file that seems missing may lie in a folder that this user cannot enter. Reading it tells which.
   if (env.OS_CLIENT_CONFIG_FILE) return fromFile(env.OS_CLIENT_CONFIG_FILE, undefined, name, env);
-  if (existsSync(installedData)) return fromFile(join(installedData, 'clouds.yaml'), undefined, name, {});
+  const installed = join(installedData, 'clouds.yaml');
+  if (mayExist(installed)) return fromFile(installed, undefined, name, {});
   throw new ShoalError(
     'BAD_REQUEST',
     'Cannot tell which cloud to use: give --data DIR, or --cloud NAME with a clouds.yaml, or set OS_AUTH_URL, OS_USERNAME, OS_PASSWORD',

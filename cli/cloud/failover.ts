@@ -11,7 +11,7 @@ import { readKnownHosts, writeKnownHosts } from './known-hosts.ts';
 import { type Fetch, openFetch, unreachable, wasNotSent } from './transport.ts';
 
 /** How long a host may stay silent before the next one is asked as well. */
-const headStartMs = 2_000;
+const headStartMs = 4_000;
 /** A frozen host accepts connections and never answers. */
 const probeTimeoutMs = 30_000;
 /** Hosts that one request may be sent to. */
