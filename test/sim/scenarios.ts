@@ -1,6 +1,7 @@
 /** All scenarios of the agent itself, in the order in which they are run. */
 import { addressesScenario } from './scenario/addresses.ts';
 import { clusterScenario } from './scenario/cluster.ts';
+import { failoverScenario } from './scenario/failover.ts';
 import { flowScenario } from './scenario/flow.ts';
 import { lossScenario } from './scenario/loss.ts';
 import { membershipScenario } from './scenario/membership.ts';
@@ -26,6 +27,7 @@ export const scenarios: readonly Scenario[] = [
   lossScenario(),
   flowScenario(),
   addressesScenario(),
+  failoverScenario(),
 ];
 
 export const scenarioOf = (name: string): Scenario | undefined =>
