@@ -64,7 +64,7 @@ const skippableTime = () => {
     return cancel;
   };
   return {
-    clock: { ...clock, wallMs: () => clock.wallMs() + skippedMs },
+    clock: { wallMs: () => clock.wallMs() + skippedMs, monotonicMs: () => clock.monotonicMs() + skippedMs },
     timers: { ...timers, after },
     skip(ms) {
       skippedMs += ms;
@@ -134,6 +134,8 @@ export interface HostOptions {
   readonly isIdle?: boolean;
 }
 
+const isUp = (host) => ['alive', 'draining'].includes(host?.member.state);
+
 const hostIdOf = (name: string): HostId =>
   `12D3Koo${name.replace(/[^1-9A-HJ-NP-Za-km-z]/g, 'x').padEnd(45, 'x')}` as HostId;
 
@@ -170,14 +172,14 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
         }),
       })),
     get: (id) => hosts.get(id)?.member,
-    isReachable: (id) => hosts.get(id)?.member.state === 'alive',
+    isReachable: (id) => isUp(hosts.get(id)),
     onChange: () => () => undefined,
   });
 
   const rpc = (self: HostId, handlers: Map<string, RpcHandler>): Rpc => {
     const request: Rpc['request'] = async (to, method, body) => {
       const host = hosts.get(to);
-      const handler = host?.member.state === 'alive' ? host.handlers.get(method) : undefined;
+      const handler = isUp(host) ? host.handlers.get(method) : undefined;
       if (!handler) throw new ShoalError('UNREACHABLE', `Cannot reach ${to}`);
       return handler(self, structuredClone(body), new AbortController().signal);
     };
