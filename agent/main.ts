@@ -39,6 +39,7 @@ const { values, positionals } = parseArgs({
     seed: { type: 'string', multiple: true, default: [] },
     bootstrap: { type: 'string', multiple: true, default: [] },
     wait: { type: 'boolean', default: false },
+    kill: { type: 'boolean', default: false },
     grace: { type: 'string', default: '0' },
     output: { type: 'string' },
   },
@@ -130,7 +131,11 @@ const commands: Readonly<Record<string, () => Promise<void>>> = {
       process.stdout.write(`${file} is valid.\n`);
     }
   },
-  halt: () => haltMachines({ runtime: quiet }, directory(), Number(values.grace) * 1_000),
+  halt: () =>
+    haltMachines({ runtime: quiet }, directory(), {
+      graceMs: Number(values.grace) * 1_000,
+      isForced: values.kill,
+    }),
 };
 
 try {

@@ -1,6 +1,8 @@
 /** What makes a data directory a host of a cluster: done by short commands while no agent runs. */
 import { join } from 'node:path';
 import { ShoalError } from '../../proto/error.ts';
+import { isLocal } from '../compute/hypervisor/devices.ts';
+import type { Hypervisor, PowerOptions } from '../compute/hypervisor/port.ts';
 import { openHypervisor } from '../compute/hypervisor/registry.ts';
 import { caFileOf, issueCertificate, writeCertificate } from '../http/tls/cluster-certificate.ts';
 import { openKernel } from '../network/fabric/system/kernel.ts';
@@ -85,11 +87,18 @@ export const initHost = async (
 
 const machinesDirectory = (directory: string): string => join(directory, 'machines');
 
-/** Stops the guests of a stopped agent, giving them `graceMs`, and removes their networks. The next agent restores both. */
+/** Only the agent serves replicated disks. Without it, a guest cannot shut down on one and QEMU cannot flush it. */
+const haltMachine = async (hypervisor: Hypervisor, id: string, options: PowerOptions): Promise<void> => {
+  const { disks = [] } = (await hypervisor.definition(id)) ?? {};
+  const graceMs = disks.slice(0, 1).every(isLocal) ? (options.graceMs ?? 0) : 0;
+  await hypervisor.setPower(id, 'stopped', { graceMs, isForced: options.isForced || !disks.every(isLocal) });
+};
+
+/** Stops the guests of a stopped agent, and removes their networks. The next agent restores both. */
 export const haltMachines = async (
   world: { readonly runtime: Runtime },
   directory: string,
-  graceMs: number,
+  options: PowerOptions,
 ): Promise<void> => {
   // Not `readConfig`: a mistake in the file must not cost the guests their clean shutdown.
   if (!hasConfig(directory))
@@ -103,10 +112,11 @@ export const haltMachines = async (
   const hypervisor = await openHypervisor(world, { directory: machinesDirectory(directory) });
   if ('refusal' in hypervisor) return;
   try {
-    const stopping = (await hypervisor.list()).map((id) => hypervisor.setPower(id, 'stopped', { graceMs }));
+    const stopping = (await hypervisor.list()).map((id) => haltMachine(hypervisor, id, options));
     // One failure is reported only after all others have had their time.
     await Promise.allSettled(stopping);
     await Promise.all(stopping);
+    await hypervisor.guard.setPermits({ ...hypervisor.guard.permits(), machines: {} });
   } finally {
     await hypervisor.close();
     await openKernel(directory).apply({ namespaces: [] });

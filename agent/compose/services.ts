@@ -104,6 +104,7 @@ export const openServices = async (core: Core): Promise<Services> => {
       tables,
       rpc,
       bulk: peer.bulk,
+      disks,
       members,
       images,
       domainOf: identity.domainOf,

@@ -23,6 +23,7 @@ import { growVolume, openAttachments, reportAttachments } from './disk/attachmen
 import { openBootVolumes } from './disk/boot-volumes.ts';
 import { openFlavors } from './flavors.ts';
 import { openClaims, type Room } from './host/claims.ts';
+import { hasLocalDisks } from './host/description.ts';
 import { type DiskSpace, openDiskSpace } from './host/disk-space.ts';
 import { openHostCalls } from './host/host-calls.ts';
 import { type ComputeVitals, measureRoom, type RoomSettings, vitalsOf } from './host/host-room.ts';
@@ -93,7 +94,7 @@ export interface Compute extends Pick<DiskSpace, 'promisedBytes'> {
   /** For `shoal health`. */
   findings(): string[];
   /** The servers of any host, dead ones included. Throws QUORUM_MISSED. */
-  serversOn(hostId: string): Promise<{ id: string; name: string; status: string }[]>;
+  serversOn(hostId: string): Promise<{ id: string; name: string; status: string; isMovable: boolean }[]>;
   /** Machines run on. */
   stop(): Promise<void>;
 }
@@ -175,6 +176,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
         id: server.id,
         name: server.name,
         status: statusOf(asObserved(members, server)),
+        isMovable: !hasLocalDisks(server),
       }));
     },
     async stop() {

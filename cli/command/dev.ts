@@ -1,7 +1,7 @@
 /** shoal dev up|status|kill|start|down: a whole cluster on this machine, to try and to test. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { killAgent, startAgent, stopAgent } from '../dev/agent-process.ts';
+import { cutPower, killAgent, startAgent, stopAgent } from '../dev/agent-process.ts';
 import { caFileOf, httpsUrlOf } from '../dev/clouds-file.ts';
 import { closePublicBridge } from '../dev/public-bridge.ts';
 import { tryPublicBridge } from '../dev/public-network.ts';
@@ -109,11 +109,11 @@ export const devCommands = (program: Command): void => {
       ]);
     });
 
-  onData(
-    dev.command('kill <name>').description('kill one agent with SIGKILL; its servers keep running'),
-  ).action(async (name: string, options: { data: string }) =>
-    killAgent(hostNamed(openRehearsal(options.data), name)),
-  );
+  onData(dev.command('kill <name>').description('kill one agent with SIGKILL'))
+    .option('--power', "also kill the host's servers and helper processes, as a power cut would")
+    .action(async (name: string, options: { data: string; power?: true }) =>
+      (options.power ? cutPower : killAgent)(hostNamed(openRehearsal(options.data), name)),
+    );
 
   onData(dev.command('start <name>').description('start one agent again')).action(
     async (name: string, options: { data: string }) => {

@@ -17,12 +17,13 @@ const serverColumns = [
   { title: 'STATUS', value: (row: HostServer) => row.status },
 ];
 
-/** A warning that names the servers on a host. Empty if it has none. */
+/** A warning that names the servers with local disks on a host. Empty if it has none. */
 const serverWarning = async (operator: Operator, host: string, heading: string): Promise<string> => {
   try {
     const signal = AbortSignal.timeout(serversTimeoutMs);
     const { servers } = await operator.call(clusterRoutes.listHostServers, { params: { host }, signal });
-    return servers.length === 0 ? '' : `${heading}\n${table(servers, serverColumns)}\n`;
+    const local = servers.filter(({ isMovable }) => !isMovable);
+    return local.length === 0 ? '' : `${heading}\n${table(local, serverColumns)}\n`;
   } catch {
     return `Could not check whether ${host} has servers.\n`;
   }
@@ -45,19 +46,24 @@ const removeHost = async (
   );
 };
 
-/** Undefined once the host holds no data that the cluster needs. */
+/** Undefined once the host holds no data that the cluster needs, and no server that can move. */
 const whyNotDrained = async (operator: Operator, host: string): Promise<string | undefined> => {
   const { layout } = await operator.call(clusterRoutes.showLayout);
   if (layout.members.some(({ name, hostId }) => host === name || host === hostId))
     return (await operator.call(clusterRoutes.planLayout)).plan.hold ?? `${host} is still in the layout`;
-  return layout.settled ? undefined : `rebalancing to layout ${layout.newest}`;
+  if (!layout.settled) return `rebalancing to layout ${layout.newest}`;
+  const { servers } = await operator.call(clusterRoutes.listHostServers, { params: { host } });
+  const moving = servers.filter(({ isMovable }) => isMovable).map(({ name }) => name);
+  return moving.length === 0 ? undefined : `servers still to move: ${moving.join(', ')}`;
 };
 
 const drainHost = async (host: string, { wait }: { wait?: Wait }, command: Command): Promise<void> => {
   const { operator } = settingsOf(command);
   await operator.call(clusterRoutes.changeHost, { params: { host }, json: { drained: true } });
-  const warning = await serverWarning(operator, host, 'Draining does not move servers. These stay on it:');
-  process.stderr.write(`${host} takes no new servers, and its data moves to the other hosts.\n${warning}`);
+  const warning = await serverWarning(operator, host, 'These servers have local disks, and stay on it:');
+  process.stderr.write(
+    `${host} takes no new servers, and its servers and data move to the other hosts.\n${warning}`,
+  );
   if (wait !== undefined) await waitUntil(wait, () => whyNotDrained(operator, host));
 };
 
@@ -104,9 +110,9 @@ export const hostCommands = (program: Command): void => {
   online(
     host
       .command('drain <host>')
-      .description("move a host's data to the other hosts and place no new servers on it"),
+      .description("move a host's servers and data to the other hosts and place no new servers on it"),
   )
-    .addOption(waitOption('its data has moved'))
+    .addOption(waitOption('its servers and data have moved'))
     .action(drainHost);
 
   online(host.command('undrain <host>').description('let a drained host take data and servers again')).action(

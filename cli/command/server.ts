@@ -4,6 +4,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { Client } from '../client.ts';
 import { printList, printOne } from '../output.ts';
 import { runConsole } from '../server/console.ts';
+import { convertServer } from '../server/convert.ts';
 import { type CreateOptions, createServer } from '../server/create.ts';
 import { releaseFloatingIp } from '../server/floating-ip.ts';
 import { plainText } from '../server/plain-text.ts';
@@ -78,6 +79,16 @@ export const serverCommands = (program: Command): void => {
       await releaseFloatingIp(api, found);
     },
   );
+
+  online(
+    server
+      .command('convert <server>')
+      .description("move a stopped server's local disks to replicated storage"),
+  ).action(async (wanted: string, _, command: Command) => {
+    const { api, found } = await one(command, wanted);
+    await convertServer(api, found);
+    process.stderr.write(`The disks of ${found.name} are replicated now.\n`);
+  });
 
   online(server.command('ssh <server> [command...]').description('log in, or run the command after --'))
     .option('-l, --login <user>', 'user name (default: root, or the user that cloud-init names)')

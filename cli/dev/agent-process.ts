@@ -128,12 +128,18 @@ const ended = async (host: RehearsalHost, maxMs: number): Promise<boolean> => {
   return true;
 };
 
-/** SIGKILL, as a power cut would. */
+/** SIGKILL. Its machines and network helpers go on. */
 export const killAgent = async (host: RehearsalHost): Promise<void> => {
   const pid = pidOf(host);
   if (pid === null) throw new ShoalError('CONFLICT', `Cannot kill ${host.name}: its agent is not running`);
   process.kill(pid, 'SIGKILL');
   await ended(host, stopMaxMs);
+};
+
+/** Kills the agent, if it runs, and all of the host's machines and helper processes. */
+export const cutPower = async (host: RehearsalHost): Promise<void> => {
+  if (pidOf(host) !== null) await killAgent(host);
+  await runAgentCommand(['halt', '--kill', '--data', host.dataDir]);
 };
 
 /** Idempotent: asks it to stop, insists after a while, and ends the machines that it left running. */

@@ -47,7 +47,7 @@ export const waitForStart = async (client: Client, id: string): Promise<ServerRo
       );
     if (server.status === 'UNKNOWN')
       throw new ShoalError('UNREACHABLE', `Server "${server.name}" did not start: its host is down`);
-    if (!['BUILD', 'REBOOT', 'HARD_REBOOT'].includes(server.status)) return server;
+    if (!['BUILD', 'REBOOT', 'HARD_REBOOT', 'REBUILD'].includes(server.status)) return server;
     await sleep(pollMs);
   }
 };

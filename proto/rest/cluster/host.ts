@@ -38,7 +38,13 @@ export const Host = Type.Object({
 });
 export type Host = Static<typeof Host>;
 
-const HostServer = Type.Object({ id: Type.String(), name: Type.String(), status: Type.String() });
+const HostServer = Type.Object({
+  id: Type.String(),
+  name: Type.String(),
+  status: Type.String(),
+  /** It has no local disks, so it leaves a host that is drained. */
+  isMovable: Type.Optional(Type.Boolean()),
+});
 export type HostServer = Static<typeof HostServer>;
 
 /** Ten years: longer is for ever. */
