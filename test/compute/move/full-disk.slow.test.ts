@@ -1,0 +1,24 @@
+/** The disk of a real guest's host fills up. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { leaseMs } from '../../../agent/compute/lease/lease.ts';
+import { testFaults } from './guest-cluster.ts';
+
+testFaults({
+  'a full disk on its host': {
+    rounds: 2,
+    async inject(guest, t) {
+      const host = guest.hosts.find(({ hasOwnDisk }) => hasOwnDisk);
+      if ((await guest.reaches('ACTIVE')) !== host)
+        await guest.act({ 'os-migrateLive': { host: host.name, block_migration: 'auto' } });
+      t.is(await guest.reaches('ACTIVE'), host);
+      const { length } = guest.boots();
+      host.fillDisk();
+      // Long enough to lose the lease, if renewing it needed this disk.
+      await sleep(2 * leaseMs);
+      t.log((await guest.call('GET', '/cluster/v1/health')).health.findings);
+      host.freeDisk();
+      await guest.writes();
+      t.is(guest.boots().length, length, 'the guest never rebooted');
+    },
+  },
+});
