@@ -105,6 +105,7 @@ export const openServices = async (core: Core): Promise<Services> => {
       rpc,
       bulk: peer.bulk,
       disks,
+      volumes,
       members,
       images,
       domainOf: identity.domainOf,

@@ -29,7 +29,6 @@ import { openHostCalls } from './host/host-calls.ts';
 import { type ComputeVitals, measureRoom, type RoomSettings, vitalsOf } from './host/host-room.ts';
 import { openImageFiles } from './host/image-files.ts';
 import { openHost } from './host/open-host.ts';
-import { withoutVolumes } from './host/without-volumes.ts';
 import type { DriverSettings, Hypervisor } from './hypervisor/port.ts';
 import { openHypervisor } from './hypervisor/registry.ts';
 import { openKeyPairs } from './key-pair/key-pairs.ts';
@@ -55,9 +54,8 @@ export interface ComputeParts {
   readonly bulk: Bulk;
   readonly members: Members;
   readonly images: Images;
-  /** Without these two, servers have only local disks. */
-  readonly disks?: Disks;
-  readonly volumes?: Volumes;
+  readonly disks: Disks;
+  readonly volumes: Volumes;
   /** The domain of a project. Undefined: there is no such project. */
   domainOf(projectId: string): Promise<string | undefined>;
   readonly content: Pick<ContentStore, 'read' | 'retain' | 'release'>;
@@ -104,7 +102,6 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
   const { directory } = settings;
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const base = {
-    ...withoutVolumes,
     ...parts,
     ...openState(parts),
     ports: network.ports,
@@ -142,12 +139,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
   const flavorUses = openFlavors(shared.records);
   const keyPairs = openKeyPairs(shared, { algorithm: settings.keyAlgorithm ?? 'ed25519' });
   const uses = { servers: serverUses, flavors: flavorUses, keyPairs };
-  const create = openCreateServer({
-    ...shared,
-    recordings,
-    ...uses,
-    canReplicate: parts.disks !== undefined,
-  });
+  const create = openCreateServer({ ...shared, recordings, ...uses });
   const interfaces = openInterfaces({ ...shared, ...uses });
   const consoles = openConsoles(parts, hypervisor);
   serveRoutes(parts.http, {

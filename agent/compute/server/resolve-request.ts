@@ -42,7 +42,6 @@ export interface ResolveParts {
   readonly fleet: FleetStore;
   readonly groups: Groups;
   readonly quotas: Quotas;
-  readonly canReplicate: boolean;
 }
 
 export interface Resolved extends Pick<Server, 'flavor' | 'image' | 'key'> {
@@ -161,7 +160,7 @@ export const openResolveRequest = (parts: ResolveParts) => {
     ]);
     return {
       ...{ ...disks, flavor, zone, groupId, key },
-      storage: storageFor(flavor, formats.level() < 2 || !parts.canReplicate ? 1 : members.list().length),
+      storage: storageFor(flavor, formats.level() < 2 ? 1 : members.list().length),
       hints: hostId ? { ...hints, only: (hints.only ?? [hostId]).filter((id) => id === hostId) } : hints,
       // Last, because it may create the project's default network.
       nics: await planNics(principal, asked),

@@ -132,6 +132,11 @@ export const computeHost = (host: Host, { everyone, machine, ports, capacity, ch
     ports: slowed(ports, ['rebind', 'prepareMove'], wait),
     hosts: openHostCalls(peer.rpc),
     promises: openPromises({ clock: runtime.clock, members }),
+    placer: {
+      rulesFor: async () => ({ zone: null }),
+      reserve: async (_, [best]) => best,
+      release: async () => {},
+    },
     formats: fixedFormats(),
     capacity: () => capacity,
     imageFiles: { prune: async () => {} },

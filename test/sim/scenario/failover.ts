@@ -41,7 +41,6 @@ const portModel = () => {
     ofDevice: async (id) => [
       { ...fixed, id: 'port', fixedIps: [{ subnetId: 'subnet', address: '10.0.0.2' }], ...bound.get(id) },
     ],
-    hostFilter: async () => () => true,
     rebind: async ({ deviceId, hostId }) => void bound.set(deviceId, { hostId, targetHostId: null }),
     prepareMove: async (id, targetHostId) => void bound.set(id, { ...bound.get(id), targetHostId }),
   };
