@@ -7,6 +7,7 @@ import { spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { chmod, chown } from 'node:fs/promises';
 import { join } from 'node:path';
+import { PassThrough } from 'node:stream';
 import { KiB } from '../../proto/units.ts';
 import { canRunWith, probeUidRange, runAs, type UidRange } from './unprivileged.ts';
 
@@ -73,6 +74,8 @@ export const runConfined = async <Output>(
     env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C.UTF-8', MALLOC_ARENA_MAX: '1' },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
+  // When a child exits, Node discards the output that nobody has begun to read.
+  const stdout = child.stdout.pipe(new PassThrough());
   let stderr = '';
   child.stderr.setEncoding('utf8').on('data', (piece: string) => {
     stderr = (stderr + piece).slice(-stderrCharsMax);
@@ -91,7 +94,7 @@ export const runConfined = async <Output>(
   }, timeoutMs);
   signal?.addEventListener('abort', kill);
   try {
-    const output = await consume(child.stdout);
+    const output = await consume(stdout);
     const status = await closed;
     signal?.throwIfAborted();
     return { status: isLate ? 'time' : status, output, stderr: stderr.trim() };
