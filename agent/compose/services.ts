@@ -91,7 +91,11 @@ export const openServices = async (core: Core): Promise<Services> => {
     liveConfig,
     sealSecret,
   );
-  const images = openImages({ runtime, tables, content, journal, http }, liveConfig);
+  const images = openImages(
+    { runtime, tables, content, journal, http, formats, objects, directory },
+    liveConfig,
+  );
+  closing('images', () => images.stop());
   const volumes = openVolumes({ runtime, tables, members, formats, disks, images, objects, journal, http });
   closing('volumes', volumes.stop);
   const network = openNetwork({ runtime, tables, gossip, members, formats });

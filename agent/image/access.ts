@@ -1,7 +1,7 @@
 /** Who sees and who changes an image. Strangers cannot tell one that is hidden from them from one that is not there. */
 import { ShoalError } from '../../proto/error.ts';
 import { isAdmin, type Principal } from '../http/port.ts';
-import type { ImageRow } from './records.ts';
+import type { ImageRow, Member } from './records.ts';
 
 /** The agent itself, acting for a caller whose permissions were checked earlier. */
 export const system = Symbol('system');
@@ -15,19 +15,27 @@ export const noImage = (id: string): ShoalError =>
 
 export const isOwner = (principal: Principal, row: ImageRow): boolean => projectIdOf(principal) === row.owner;
 
-/** By id. A community image is listed only when asked for, but anyone who knows it may use it. */
-export const maySee = (principal: Caller, row: ImageRow): boolean =>
+export const mayManage = (caller: Caller, row: ImageRow): boolean =>
+  caller === system || isAdmin(caller) || isOwner(caller, row);
+
+/** Undefined unless the image is shared with the caller's project. */
+export const membershipOf = (principal: Principal, row: ImageRow): Member | undefined =>
+  row.visibility === 'shared'
+    ? row.members?.find(({ project }) => project === projectIdOf(principal))
+    : undefined;
+
+/** By id. Community images, and shared ones that were not accepted, are listed only when asked for but may be used. */
+export const maySee = (caller: Caller, row: ImageRow): boolean =>
   row.status !== 'deleted' &&
-  (principal === system ||
-    isAdmin(principal) ||
-    isOwner(principal, row) ||
+  (mayManage(caller, row) ||
     row.visibility === 'public' ||
-    row.visibility === 'community');
+    row.visibility === 'community' ||
+    (caller !== system && membershipOf(caller, row) !== undefined));
 
 /** Throws NOT_FOUND where it may not even be seen, else FORBIDDEN. */
 export const checkMayChange = (principal: Caller, row: ImageRow): void => {
   if (!maySee(principal, row)) throw noImage(row.id);
-  if (principal !== system && !isAdmin(principal) && !isOwner(principal, row))
+  if (!mayManage(principal, row))
     throw new ShoalError(
       'FORBIDDEN',
       `You are not permitted to modify image ${row.id}: it belongs to another project.`,

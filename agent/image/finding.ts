@@ -6,4 +6,8 @@ export interface Finding {
   readonly virtualBytes: number | null;
   /** Why it is refused. */
   readonly fault?: string;
+  /** Compressed or packed: the disk is inside. */
+  readonly isArchive?: true;
+  /** For a format with a footer: why the file's last bytes are refused. */
+  readonly faultOfTail?: (tail: Uint8Array) => string | undefined;
 }

@@ -1,34 +1,28 @@
 /** Image records: creation, look-up, change and deletion. Every decision is a compare-and-set of one register. */
-import { hasCode, ShoalError } from '../../proto/error.ts';
+import { ShoalError } from '../../proto/error.ts';
 import { newUuid, type Uuid } from '../../proto/ids.ts';
-import type { ContentStore } from '../chunk/port.ts';
 import type { Principal } from '../http/port.ts';
-import type { Runtime } from '../runtime/ports.ts';
+import type { Clock } from '../runtime/ports.ts';
 import { walkRows } from '../table/rows/walk-rows.ts';
 import { type Caller, checkMayChange, checkMaySay, maySee, noImage, projectIdOf, system } from './access.ts';
-import { deletionGraceMs, deletionsFinishedMax, listPageRows, tagsMax } from './limits.ts';
-import type { Manifests } from './manifest.ts';
-import { applyPatch, type Change, type PatchDraft } from './patch.ts';
+import type { Garbage } from './garbage.ts';
+import { listPageRows, tagsMax } from './limits.ts';
 import { checkTag, parseNewImage } from './properties.ts';
-import { chunkUser, type ImageRow, imagePartition, type Records, statusOf } from './records.ts';
+import { type ImageRow, imagePartition, type Records, statusOf, type UpdateRow } from './records.ts';
 
 const idPattern = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 
 export const openImageRows = ({
-  runtime,
-  records,
-  manifests,
-  content,
+  clock,
+  records: { images },
+  update,
+  garbage,
 }: {
-  readonly runtime: Runtime;
+  readonly clock: Clock;
   readonly records: Records;
-  readonly manifests: Manifests;
-  readonly content: ContentStore;
+  readonly update: UpdateRow;
+  readonly garbage: Garbage;
 }) => {
-  const { images } = records;
-  const { clock } = runtime;
-  const log = runtime.log.with({ part: 'image' });
-
   /** Hidden ones included. Throws NOT_FOUND. */
   const get = async (id: string): Promise<ImageRow> => {
     const row = idPattern.test(id) ? await images.get(imagePartition, id.toLowerCase()) : undefined;
@@ -51,24 +45,14 @@ export const openImageRows = ({
   ): Promise<ImageRow> => {
     const { id: key } = await show(principal, id);
     const atMs = clock.wallMs();
-    const row = await images.change(imagePartition, key, (old) => {
-      if (!old || old.status === 'deleted') throw noImage(id);
+    const row = await update(key, (old) => {
+      if (old.status === 'deleted') throw noImage(id);
       checkMayChange(principal, old);
       const changed = next(old);
       return changed === old ? old : { ...changed, updatedAtMs: atMs };
     });
     if (!row) throw noImage(id);
     return row;
-  };
-
-  /** The bytes of an image marked as deleted, then its row. May be run again from anywhere. */
-  const finishDeletion = async (row: ImageRow): Promise<void> => {
-    if (row.data) {
-      const bytes = await manifests.find(row.id, row.data.upload);
-      if (bytes) await content.release(bytes, chunkUser(row.id, row.data.upload));
-      await manifests.delete(row.id, row.data.upload);
-    }
-    await images.change(imagePartition, row.id, (old) => (old?.status === 'deleted' ? undefined : old));
   };
 
   return {
@@ -117,47 +101,22 @@ export const openImageRows = ({
       return stored ?? row;
     },
 
-    /** All rows that are not deleted. Finishes a few deletions that a killed agent left. */
+    /** All rows that are not deleted. */
     async list(): Promise<readonly ImageRow[]> {
       const rows: ImageRow[] = [];
-      const left: ImageRow[] = [];
       for await (const { row } of walkRows(images, imagePartition, { limit: listPageRows }))
         if (row.status !== 'deleted') rows.push(row);
-        else if (clock.wallMs() - row.updatedAtMs > deletionGraceMs) left.push(row);
-      for (const row of left.slice(0, deletionsFinishedMax))
-        await finishDeletion(row).catch((thrown) =>
-          log.warn('deletion not finished', { id: row.id, error: String(thrown) }),
-        );
       return rows;
     },
-
-    update: (principal: Principal, id: string, changes: readonly Change[], draft: PatchDraft) =>
-      change(principal, id, (old) => {
-        const next = applyPatch(old, changes, draft);
-        checkMaySay(principal, next, old);
-        if (
-          statusOf(old, clock.wallMs()) !== 'queued' &&
-          (next.diskFormat !== old.diskFormat || next.containerFormat !== old.containerFormat)
-        )
-          throw new ShoalError(
-            'FORBIDDEN',
-            'Attribute disk_format and container_format can be only replaced for a queued image.',
-          );
-        return changes.length === 0 ? old : next;
-      }),
 
     /** Throws NOT_FOUND, FORBIDDEN (protected). An upload that is under way finds out by itself. */
     async delete(principal: Caller, id: string): Promise<ImageRow> {
       const row = await change(principal, id, (old) => {
         if (old.protected && principal !== system)
           throw new ShoalError('FORBIDDEN', `Image ${old.id} is protected and cannot be deleted.`);
-        return { ...old, status: 'deleted', upload: null };
+        return { ...old, status: 'deleted', upload: null, importing: null, preparing: null };
       });
-      await finishDeletion(row).catch((thrown) => {
-        // Nobody sees the image any more; a later list gives its bytes back.
-        if (!hasCode(thrown, 'QUORUM_MISSED', 'CONTENDED', 'TIMEOUT', 'UNREACHABLE', 'BUSY')) throw thrown;
-        log.warn('deletion not finished', { id: row.id, error: String(thrown) });
-      });
+      await garbage.collect(row);
       return row;
     },
 

@@ -6,6 +6,7 @@ import { type BytesView, diskBytes } from './bytes-view.ts';
 import type { Finding } from './finding.ts';
 
 const magic = 0x514649fb;
+const headerBytesMin = 72;
 
 /** Header, version 3: offsets and the meaning of the incompatible feature bits. */
 const at = {
@@ -14,6 +15,7 @@ const at = {
   backingLength: 16,
   clusterBits: 20,
   virtualBytes: 24,
+  encryption: 32,
   incompatible: 72,
   headerLength: 100,
 } as const;
@@ -25,10 +27,11 @@ const harmless = (1n << 3n) | (1n << 4n);
 const faultsOf = (head: BytesView, version: number): string | undefined => {
   const backingOffset = head.u64be(at.backingOffset);
   const clusterBits = head.u32be(at.clusterBits);
-  if (backingOffset === undefined || clusterBits === undefined || head.u64be(at.virtualBytes) === undefined)
+  if (backingOffset === undefined || clusterBits === undefined || head.length < headerBytesMin)
     return 'its header ends too early';
   if (backingOffset !== 0n || head.u32be(at.backingLength) !== 0) return 'it has a backing file';
   if (clusterBits < 9 || clusterBits > 21) return `its clusters have 2^${clusterBits} bytes, not 2^9 to 2^21`;
+  if (head.u32be(at.encryption) !== 0) return 'it is encrypted';
   if (version === 2) return undefined;
   const incompatible = head.u64be(at.incompatible);
   const headerLength = head.u32be(at.headerLength);

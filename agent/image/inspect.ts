@@ -2,7 +2,7 @@
  * What an image really is, by its first bytes (and a fixed VHD by its last): the bytes decide, the declared format
  * must agree, and what would make a hypervisor open other files is refused, whatever it was declared as.
  *
- * Reads are bounded: 64 KiB at the start, 512 bytes at the end, no seek, no recursion, no allocation by a number
+ * Reads are bounded: 64 KiB at the start, 1,536 bytes at the end, no seek, no recursion, no allocation by a number
  * from the file. Model: Glance's format inspector (oslo.utils), after CVE-2024-32498.
  */
 
@@ -21,9 +21,18 @@ const marked =
 const inspectVdi = (head: BytesView): Finding | undefined =>
   head.u32le(0x40) === 0xbeda107f ? { format: 'vdi', virtualBytes: diskBytes(head.u64le(0x170)) } : undefined;
 
+const differencingVhd = 4;
+const vhdFooterBytes = 512;
+
 /** The footer of a VHD; a dynamic one has a copy of it at its start. */
 const inspectVhd = (bytes: BytesView): Finding | undefined =>
-  bytes.text(0, 8) === 'conectix' ? { format: 'vhd', virtualBytes: diskBytes(bytes.u64be(48)) } : undefined;
+  bytes.text(0, 8) === 'conectix'
+    ? {
+        format: 'vhd',
+        virtualBytes: diskBytes(bytes.u64be(48)),
+        ...(bytes.u32be(60) === differencingVhd && { fault: 'it has a parent file' }),
+      }
+    : undefined;
 
 const inspectQed = (head: BytesView): Finding | undefined =>
   head.text(0, 4) === 'QED\0'
@@ -38,15 +47,39 @@ const inspectors: readonly ((head: BytesView) => Finding | undefined)[] = [
   inspectQed,
   marked('vhdx', 'vhdxfile'),
   marked('iso', 'CD001', 0x8001),
+  ...['BEA01', 'NSR02', 'NSR03'].map((udf) => marked('iso', udf, 0x8001)),
   marked('luks', 'LUKS\xba\xbe'),
   marked('ploop', 'WithoutFreeSpace'),
   marked('ploop', 'WithouFreSpacExt'),
 ];
 
+const archives = [
+  marked('gzip', '\x1f\x8b\x08'),
+  marked('xz', '\xfd7zXZ\0'),
+  marked('bzip2', '1AY&SY', 4),
+  marked('zstd', '\x28\xb5\x2f\xfd'),
+  // The skippable frame that pzstd begins with.
+  marked('zstd', '\x50\x2a\x4d\x18'),
+  marked('zip', 'PK\x03\x04'),
+  marked('tar', 'ustar', 257),
+];
+
 /** All formats that the first bytes look like; none: raw. */
 export const detect = (head: Uint8Array): readonly Finding[] => {
   const view = bytesView(head);
-  return inspectors.flatMap((inspect) => inspect(view) ?? []);
+  const disks = inspectors.flatMap((inspect) => inspect(view) ?? []);
+  if (disks.length > 0) return disks;
+  const [archive] = archives.flatMap((inspect) => inspect(view) ?? []);
+  return archive ? [{ ...archive, isArchive: true }] : [];
+};
+
+/** What `detect` found, completed by the file's last `tailBytesMax` bytes. */
+export const withTail = (found: readonly Finding[], tail: Uint8Array): readonly Finding[] => {
+  if (found.length === 0) return [inspectVhd(bytesView(tail.subarray(-vhdFooterBytes))) ?? []].flat();
+  return found.map((finding) => {
+    const fault = finding.fault ?? finding.faultOfTail?.(tail);
+    return fault === undefined ? finding : { ...finding, fault };
+  });
 };
 
 const refuse = (message: string): ShoalError => new ShoalError('UNSUPPORTED_MEDIA', message);
@@ -72,6 +105,8 @@ export const judge = (found: readonly Finding[], declared: Declared, bytes: numb
     throw refuse(`Image looks like several formats at once: ${found.map(({ format }) => format).join(', ')}`);
   const format = found[0]?.format ?? 'raw';
   const { diskFormat } = declared;
+  // What is inside is checked when it is unpacked.
+  if (found[0]?.isArchive) return null;
   if (diskFormat === 'raw') return bytes;
   if (diskFormat === format) return format === 'iso' ? bytes : (found[0]?.virtualBytes ?? null);
   if (declared.lenient || (format === 'raw' && unmarked.includes(diskFormat ?? ''))) return null;
@@ -87,43 +122,53 @@ const wishes = (declared: Declared): Declared => ({
   lenient: declared.lenient === true || declared.containerFormat !== 'bare',
 });
 
-/**
- * Passes a stream on and looks at it. The first bytes are held back until they were judged, so a refused image
- * stores nothing; `virtualBytes` is known when the stream has ended.
- */
+/** Passes a stream on. Its first bytes are held back until they were judged, so a refused image stores nothing. */
+export async function* checkHead(
+  source: AsyncIterable<Uint8Array>,
+  declared: Declared,
+  onFound: (found: readonly Finding[]) => void = () => {},
+): AsyncGenerator<Uint8Array, void, undefined> {
+  let held: Uint8Array[] | undefined = [];
+  let bytes = 0;
+  const judged = (pieces: readonly Uint8Array[]): readonly Uint8Array[] => {
+    const found = detect(Buffer.concat(pieces, Math.min(bytes, headBytesMax)));
+    // A fixed VHD looks raw until its end.
+    if (found.length > 0 || declared.diskFormat !== 'vhd') judge(found, wishes(declared), bytes);
+    onFound(found);
+    return pieces;
+  };
+  for await (const piece of source) {
+    if (!held) {
+      yield piece;
+      continue;
+    }
+    held.push(Buffer.from(piece));
+    bytes += piece.length;
+    if (bytes < headBytesMax) continue;
+    yield* judged(held);
+    held = undefined;
+  }
+  if (held) yield* judged(held);
+}
+
+/** `checkHead`, and then a check of the last bytes. `virtualBytes` is known when the stream has ended. */
 export const inspectStream = (
   source: AsyncIterable<Uint8Array>,
-  said: Declared,
+  declared: Declared,
 ): { readonly stream: AsyncIterable<Uint8Array>; virtualBytes(): number | null } => {
-  const declared = wishes(said);
   let virtualBytes: number | null = null;
   async function* pass(): AsyncGenerator<Uint8Array, void, undefined> {
-    let held: Uint8Array[] = [];
+    let found: readonly Finding[] = [];
     let bytes = 0;
-    let found: readonly Finding[] | undefined;
     let tail = new Uint8Array();
-    const look = (): void => {
-      found = detect(Buffer.concat(held, Math.min(bytes, headBytesMax)));
-      // A fixed VHD looks raw until its end; anything else is judged before its first byte is stored.
-      if (found.length > 0 || declared.diskFormat !== 'vhd') judge(found, declared, bytes);
-    };
-    for await (const piece of source) {
+    for await (const piece of checkHead(source, declared, (findings) => {
+      found = findings;
+    })) {
       bytes += piece.length;
       tail = new Uint8Array(Buffer.concat([tail, piece.subarray(-tailBytesMax)]).subarray(-tailBytesMax));
-      if (found) {
-        yield piece;
-        continue;
-      }
-      held.push(Uint8Array.from(piece));
-      if (bytes < headBytesMax) continue;
-      look();
-      yield* held;
-      held = [];
+      yield piece;
     }
-    if (!found) look();
-    const atEnd = found?.length === 0 ? inspectVhd(bytesView(tail)) : undefined;
-    virtualBytes = judge(atEnd ? [atEnd] : (found ?? []), declared, bytes);
-    yield* held;
+    virtualBytes = judge(withTail(found, tail), wishes(declared), bytes);
   }
   return { stream: pass(), virtualBytes: () => virtualBytes };
 };

@@ -1,5 +1,5 @@
 /** Every bound of the image service. */
-import { GiB, KiB, secondMs } from '../../proto/units.ts';
+import { GiB, hourMs, KiB, MiB, secondMs } from '../../proto/units.ts';
 
 /** One image, Glance's `image_size_cap`: 1 TiB. */
 export const imageBytesMax = 1024 * GiB;
@@ -11,10 +11,8 @@ export const manifestRowsMax = 16;
 
 /** Bytes at the start of a stream that are looked at before the first of them is stored. An ISO's mark stands at 32 KiB. */
 export const headBytesMax = 64 * KiB;
-/** The footer of a fixed VHD is the only thing that tells it from a raw disk. */
-export const tailBytesMax = 512;
-/** A VMDK's embedded description, 20 sectors in what VMware writes. */
-export const vmdkDescriptorBytesMax = 16 * KiB;
+/** Bytes at the end that are looked at: a VMDK's footer has three sectors, and a fixed VHD's has one. */
+export const tailBytesMax = 1536;
 
 /** Images in one answer, by default and at most: Glance's `limit_param_default` and `api_limit_max`. */
 export const listImagesDefault = 25;
@@ -34,7 +32,46 @@ export const tagsMax = 128;
 export const uploadRenewMs = 10 * secondMs;
 /** ... and is taken for dead after this long: its host was killed or cut off. Clocks may differ by some seconds. */
 export const uploadLeaseMs = 60 * secondMs;
-/** A deletion whose agent was killed is finished by whoever lists images this much later. */
-export const deletionGraceMs = 60 * secondMs;
-/** Deletions that one list finishes on the way. */
-export const deletionsFinishedMax = 8;
+/** How often one host looks for expired leases, abandoned imports and unfinished deletions. */
+export const sweepPeriodMs = 15 * secondMs;
+
+/** Glance's `image_member_quota` and `image_location_quota`. */
+export const membersMax = 128;
+export const locationsMax = 10;
+/** These keep an image's row small. */
+export const urlCharsMax = 4 * KiB;
+export const locationMetadataCharsMax = 2 * KiB;
+export const taskInputCharsMax = 8 * KiB;
+export const tasksKeptMax = 8;
+export const stagedPartsMax = 1024;
+/** A finished task is shown this long: Glance's `task_time_to_live`. */
+export const taskKeptMs = 48 * hourMs;
+/** All metadata definitions. Those that come with Glance take about a quarter of this. */
+export const metadefBytesMax = 512 * KiB;
+
+/** Work at a time on one host; more waits. A write holds one chunk in memory, or one S3 part. */
+export const clusterWritesMax = 128;
+export const outsideWritesMax = 8;
+export const importsMax = 4;
+export const conversionsMax = 2;
+/** An import that was interrupted this often fails, in case it is what kills the hosts. */
+export const importAttemptsMax = 3;
+/** How often a host looks whether another has finished fetching or converting an image. */
+export const preparePollMs = secondMs;
+
+/** A server outside the cluster may be silent this long. */
+export const outsideIdleMs = 60 * secondMs;
+export const redirectsMax = 10;
+/** A token with its catalog, or an XML answer. */
+export const answerBytesMax = MiB;
+/** Swift joins 1,000 segments by default, so this allows the largest image. */
+export const swiftSegmentMiB = 2048;
+/** S3 joins 10,000 parts, so this allows 312 GiB. */
+export const s3PartBytes = 32 * MiB;
+
+/** A compressed disk, in an OVA, in a zip file, and one to spare. */
+export const packagingLayersMax = 4;
+/** The listing of an archive. */
+export const toolOutputBytesMax = MiB;
+/** Space that a conversion leaves free on the host's disk. */
+export const conversionReserveBytes = GiB;

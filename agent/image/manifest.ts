@@ -1,5 +1,4 @@
 /** An image's content in as many rows as it takes: a row has a bound, an image of 1 TiB has 262,144 chunks. */
-import { ShoalError } from '../../proto/error.ts';
 import type { Uuid } from '../../proto/ids.ts';
 import type { Content } from '../chunk/port.ts';
 import { walkRows } from '../table/rows/walk-rows.ts';
@@ -41,13 +40,6 @@ export const openManifests = ({ manifests }: Pick<Records, 'manifests'>) => {
         await manifests.put(id, pageKey(upload, page), { content: part });
     },
     find,
-    /** Throws DAMAGED: a record that says it has bytes has them. */
-    async get(id: Uuid, upload: Uuid): Promise<Content> {
-      const content = await find(id, upload);
-      if (!content)
-        throw new ShoalError('DAMAGED', `Cannot read image ${id}: the list of its chunks is missing`);
-      return content;
-    },
     async delete(id: Uuid, upload: Uuid): Promise<void> {
       for (const { key } of await keysOf(id, upload)) await manifests.delete(id, key);
     },

@@ -1,85 +1,111 @@
-/** Image v2: joins records, use cases and routes, and gives compute its way to an image's bytes. */
+/** Image v2: joins records, stores, use cases and routes, and gives the other services their port. */
+import { join } from 'node:path';
+import { ShoalError } from '../../proto/error.ts';
 import { imageRoutes } from '../../proto/rest/image.ts';
 import type { Route } from '../../proto/rest/route.ts';
 import type { ContentStore } from '../chunk/port.ts';
-import type { ApiServer, Handler } from '../http/port.ts';
+import { startReconciler } from '../flow/reconciler.ts';
+import type { ApiServer } from '../http/port.ts';
 import { glanceShape } from '../http/shape.ts';
 import type { Journal } from '../journal/port.ts';
+import type { Formats } from '../membership/formats.ts';
+import type { Context as Objects } from '../object/context.ts';
 import type { Runtime } from '../runtime/ports.ts';
-import type { Tables } from '../table/port.ts';
+import type { LedKeys, Tables } from '../table/port.ts';
+import { withGarbage } from './blobs.ts';
+import type { Context, Handlers, Serve } from './context.ts';
+import { openPreparer } from './disk/prepare.ts';
+import { openGarbage } from './garbage.ts';
 import { openImageRows } from './images.ts';
+import { objectOpener } from './import/cluster-object.ts';
+import { openImports } from './import/run-import.ts';
+import { importHandlers } from './import/serve-import.ts';
+import { openIngest } from './ingest.ts';
 import { imageClaims, judgeImage } from './judge-image.ts';
+import { openLeases } from './leases.ts';
+import { sweepPeriodMs } from './limits.ts';
 import { openManifests } from './manifest.ts';
+import { openNamespaces } from './metadefs/namespaces.ts';
+import { metadefHandlers } from './metadefs/serve-metadefs.ts';
 import type { Images } from './port.ts';
-import { openRecords } from './records.ts';
-import * as file from './serve-file.ts';
-import * as images from './serve-images.ts';
+import { imagePartition, openRecords, type UpdateRow } from './records.ts';
+import { fileHandlers } from './serve-file.ts';
+import { recordHandlers } from './serve-images.ts';
+import { memberHandlers } from './serve-members.ts';
 import { imageService } from './service.ts';
 import type { ImageSettings } from './settings.ts';
+import { openClusterStore } from './store/cluster.ts';
+import { openStores } from './store/stores.ts';
+import { sweepImages } from './sweep.ts';
 import { openUploads } from './upload.ts';
 
 export interface ImageParts {
   readonly runtime: Runtime;
-  readonly tables: Tables;
+  readonly tables: Tables & LedKeys;
   readonly content: ContentStore;
   readonly journal: Journal;
   readonly http: ApiServer;
+  readonly formats: Formats;
+  readonly objects: Objects;
+  /** The host's data directory. */
+  readonly directory: string;
 }
 
-const handlers = {
-  listVersions: images.listVersions,
-  showVersions: images.listVersions,
-  listImages: images.listImages,
-  createImage: images.createImage,
-  showImage: images.showImage,
-  updateImage: images.updateImage,
-  deleteImage: images.deleteImage,
-  deactivateImage: images.deactivateImage,
-  reactivateImage: images.reactivateImage,
-  uploadImage: file.uploadImage,
-  downloadImage: file.downloadImage,
-  addTag: images.addTag,
-  removeTag: images.removeTag,
-  showSchema: images.showSchema,
-  showImportInfo: images.showImportInfo,
-  showStores: images.showStores,
-  listTasks: images.listTasks,
-  listImageTasks: images.listImageTasks,
-  listMembers: images.refuseUnserved,
-  addMember: images.refuseUnserved,
-  showMember: images.refuseUnserved,
-  updateMember: images.refuseUnserved,
-  removeMember: images.refuseUnserved,
-  importImage: images.refuseUnserved,
-  stageImage: images.refuseUnserved,
-  createTask: images.refuseUnserved,
-} as const satisfies {
-  readonly [Name in keyof typeof imageRoutes]: images.Serve<(typeof imageRoutes)[Name]>;
+const handlers: Handlers<typeof imageRoutes> = {
+  ...recordHandlers,
+  ...fileHandlers,
+  ...memberHandlers,
+  ...importHandlers,
+  ...metadefHandlers,
 };
 
 export const openImages = (
-  { runtime, tables, content, journal, http }: ImageParts,
+  parts: ImageParts,
   settings: ImageSettings = {},
-): Images => {
+): Images & { stop(): Promise<void> } => {
+  const { runtime, tables, content, journal, http, formats } = parts;
+  const { clock } = runtime;
+  const log = runtime.log.with({ part: 'image' });
+  const stopper = new AbortController();
+  const stopping = stopper.signal;
+
   const records = openRecords(tables);
   const manifests = openManifests(records);
   content.judgeBy(imageClaims, judgeImage({ ...records, manifests }));
-  const rows = openImageRows({ runtime, records, manifests, content });
-  const uploads = openUploads(
-    { runtime, records, manifests, content, rows },
-    {
-      get lenient() {
-        return settings.lenientFormats ?? false;
-      },
-    },
-  );
-  const context: images.Context = { runtime, content, journal, rows, manifests, uploads };
-  http.shapeErrors('image', glanceShape);
-  const serve = <R extends Route>(route: R, handler: images.Serve<R>): void => {
-    const served: Handler<R> = (request) => handler(context, request);
-    http.serve(route, served);
+  const update: UpdateRow = (id, next) =>
+    records.images.change(imagePartition, id, (old) => old && withGarbage(old, next(old)));
+  const stores = openStores({ clock, cluster: openClusterStore({ content, manifests, log }) }, settings);
+  const garbage = openGarbage({ images: records.images, stores, log, stopping });
+  const rows = openImageRows({ clock, records, update, garbage });
+  const base = { runtime, journal, formats, settings, rows, update, stores, garbage };
+  const writing = {
+    ...base,
+    clock,
+    content,
+    stopping,
+    ingest: openIngest(stores),
+    withLease: openLeases(base),
   };
-  for (const name of Object.keys(imageRoutes) as (keyof typeof imageRoutes)[])
-    serve(imageRoutes[name] as Route, handlers[name] as images.Serve);
-  return imageService(context);
+  const context: Context = {
+    ...base,
+    uploads: openUploads(writing, settings),
+    imports: openImports(writing),
+    namespaces: openNamespaces(tables, formats),
+    openObject: objectOpener(parts.objects),
+  };
+
+  http.shapeErrors('image', glanceShape);
+  for (const route of Object.values(imageRoutes))
+    http.serve<Route>(route, (request) => (handlers[route.name] as Serve)(context, request));
+  const sweeper = startReconciler(
+    { runtime, reconcile: (signal) => sweepImages(context, { tables, records }, signal) },
+    { name: 'image-sweeper', periodMs: sweepPeriodMs },
+  );
+  return {
+    ...imageService(context, openPreparer(writing, join(parts.directory, 'image-conversion'))),
+    async stop() {
+      stopper.abort(new ShoalError('ABORTED', 'The agent is stopping'));
+      await Promise.all([sweeper.stop(), context.imports.idle()]);
+    },
+  };
 };

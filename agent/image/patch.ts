@@ -4,11 +4,13 @@
  */
 import { ShoalError } from '../../proto/error.ts';
 import { textOf } from '../base/text.ts';
+import { type LocationChange, parseLocationChange } from './locations.ts';
 import {
   checkProperty,
   checkPropertyCount,
   checkSettable,
   isBaseProperty,
+  isObject,
   setBase,
   type Wishes,
 } from './properties.ts';
@@ -26,6 +28,8 @@ export interface Change {
   readonly op: (typeof operations)[number];
   readonly name: string;
   readonly value?: unknown;
+  /** Set for a change of `locations`, which `applyPatch` leaves to `applyLocationChange`. */
+  readonly location?: LocationChange;
 }
 
 const refuse = (message: string): never => {
@@ -42,10 +46,7 @@ export const patchDraft = (contentType: string | undefined): PatchDraft => {
   );
 };
 
-const isObject = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
-
-const parsePointer = (pointer: unknown): string => {
+const parsePointer = (pointer: unknown): readonly [name: string, ...rest: string[]] => {
   if (typeof pointer !== 'string' || !pointer.startsWith('/'))
     return refuse(`Pointer \`${textOf(pointer)}\` does not start with "/".`);
   if (/\/\s*\//.test(pointer.slice(1))) return refuse(`Pointer \`${pointer}\` contains adjacent "/".`);
@@ -57,11 +58,10 @@ const parsePointer = (pointer: unknown): string => {
     .split('/')
     .map((part) => part.replaceAll('~1', '/').replaceAll('~0', '~').trim());
   const [name = ''] = parts;
-  if (name === 'locations')
-    throw new ShoalError('FORBIDDEN', "It's not allowed to update locations if locations are invisible.");
+  if (name === 'locations') return [name, ...parts.slice(1)];
   if (parts.length !== 1 || name === '')
     return refuse(`Invalid JSON pointer for this resource: '/${parts.join('/')}'`);
-  return name;
+  return [name];
 };
 
 const operationOf = (
@@ -88,7 +88,8 @@ export const parsePatch = (body: readonly unknown[], draft: PatchDraft): readonl
   body.map((raw) => {
     if (!isObject(raw)) return refuse('Operations must be JSON objects.');
     const { op, pointer } = operationOf(raw, draft);
-    const name = parsePointer(pointer);
+    const [name, ...rest] = parsePointer(pointer);
+    if (name === 'locations') return { op, name, location: parseLocationChange(op, rest, raw.value) };
     checkSettable(name);
     if (name === 'id') throw new ShoalError('FORBIDDEN', "Attribute 'id' is read-only.");
     if (op === 'remove') return { op, name };
@@ -102,7 +103,7 @@ export const parsePatch = (body: readonly unknown[], draft: PatchDraft): readonl
 export const applyPatch = (row: ImageRow, changes: readonly Change[], draft: PatchDraft): ImageRow => {
   const wishes: Wishes = {};
   const properties: Record<string, string> = { ...row.properties };
-  for (const { op, name, value } of changes) {
+  for (const { op, name, value } of changes.filter(({ location }) => !location)) {
     const base = isBaseProperty(name);
     const exists = base || Object.hasOwn(properties, name);
     if (op === 'remove') {

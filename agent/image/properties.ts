@@ -178,7 +178,7 @@ export const parseNewImage = (
   const properties: Record<string, string> = {};
   for (const [name, value] of Object.entries(body)) {
     checkSettable(name);
-    if (name === 'locations') forbid("It's not allowed to add locations if locations are invisible.");
+    if (name === 'locations') forbid('Cannot set locations at creation: add them with PATCH.');
     if (name === 'id') continue;
     if (isBaseProperty(name)) setBase(wishes, name, value);
     else properties[name] = checkProperty(name, value);
@@ -186,3 +186,16 @@ export const parseNewImage = (
   checkPropertyCount(properties);
   return { wishes, properties, ...('id' in body ? { id: body.id } : {}) };
 };
+
+/** Returns the row. An image needs both formats before it gets bytes. */
+export const checkFormatsSet = (
+  row: ImageRow,
+  code: 'BAD_REQUEST' | 'CONFLICT' = 'BAD_REQUEST',
+): ImageRow => {
+  if (row.containerFormat === null || row.diskFormat === null)
+    throw new ShoalError(code, 'Properties disk_format, container_format must be set prior to saving data.');
+  return row;
+};
+
+export const isObject = (value: unknown): value is Record<string, unknown> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);

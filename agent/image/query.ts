@@ -1,8 +1,9 @@
 /** Which images a list shows, in which order: Glance's filters, sorting and paging as pure functions over rows. */
 import { ShoalError } from '../../proto/error.ts';
 import { isAdmin, type Principal } from '../http/port.ts';
-import { isOwner } from './access.ts';
-import { listImagesDefault, listImagesMax } from './limits.ts';
+import { isOwner, membershipOf } from './access.ts';
+import { listImagesDefault } from './limits.ts';
+import { limitOf } from './paging.ts';
 import { visibilities } from './properties.ts';
 import type { ImageRow } from './records.ts';
 import { imageView } from './view.ts';
@@ -91,7 +92,7 @@ const filterOf = (name: string, text: string): Test | undefined => {
 };
 
 /** Whose images: own and public ones unless more is asked for; an admin's default is the same plus all others. */
-const audience = (principal: Principal, visibility: string | null): Test => {
+const audience = (principal: Principal, visibility: string | null, memberStatus: string): Test => {
   if (visibility !== null && visibility !== 'all' && !visibilities.some((known) => known === visibility))
     refuse(`Invalid visibility value: ${visibility}`);
   const wanted = (row: ImageRow): boolean =>
@@ -99,12 +100,17 @@ const audience = (principal: Principal, visibility: string | null): Test => {
     (visibility === null
       ? row.visibility !== 'community' || isOwner(principal, row)
       : row.visibility === visibility);
+  const isListedMember = (row: ImageRow): boolean => {
+    const member = membershipOf(principal, row);
+    return member !== undefined && (memberStatus === 'all' || member.status === memberStatus);
+  };
   return (row) =>
     wanted(row) &&
     (isAdmin(principal) ||
       isOwner(principal, row) ||
       row.visibility === 'public' ||
-      (row.visibility === 'community' && visibility !== null));
+      (row.visibility === 'community' && visibility !== null) ||
+      isListedMember(row));
 };
 
 /** Throws BAD_REQUEST. */
@@ -114,7 +120,7 @@ const parseFilters = (query: URLSearchParams, principal: Principal): Test => {
   if (!['pending', 'accepted', 'rejected', 'all'].includes(status)) refuse(`Invalid status: ${status}`);
   const tags = query.getAll('tag').map((tag) => tag.trim());
   const tests = [
-    audience(principal, query.get('visibility')),
+    audience(principal, query.get('visibility'), status),
     ...[...query].flatMap(([name, text]) => filterOf(name, text) ?? []),
   ];
   return (row, view) =>
@@ -176,15 +182,6 @@ const compareValues = (a: unknown, b: unknown): number => {
 const sortValue = (row: ImageRow, view: View, key: string): unknown =>
   key === 'created_at' ? row.createdAtMs : key === 'updated_at' ? row.updatedAtMs : view[key];
 
-/** Throws BAD_REQUEST. */
-const parseLimit = (query: URLSearchParams, limitDefault: number): number => {
-  const text = query.get('limit');
-  if (text === null) return limitDefault;
-  if (!/^[+-]?\d{1,15}$/.test(text)) refuse('limit param must be an integer');
-  if (Number(text) < 0) refuse('limit param must be positive');
-  return Math.min(Number(text), listImagesMax);
-};
-
 export interface ImagePage {
   readonly rows: readonly ImageRow[];
   readonly images: readonly View[];
@@ -202,9 +199,9 @@ export const pageOf = (
 ): ImagePage => {
   const test = parseFilters(query, principal);
   const orders = parseSort(query);
-  const limit = parseLimit(query, limitDefault);
+  const limit = limitOf(query, limitDefault);
   const shown = rows
-    .map((row) => ({ row, view: imageView(row, nowMs) }))
+    .map((row) => ({ row, view: imageView(row, nowMs, principal) }))
     .filter(({ row, view }) => test(row, view));
   const tieBreaks: readonly Order[] = ['created_at', 'id']
     .filter((key) => !orders.some((order) => order.key === key))

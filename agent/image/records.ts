@@ -1,34 +1,71 @@
 /**
  * The rows of the image service.
  *
- *   image            register  "image" / id               all but the bytes; small, so that lists are cheap
- *   image-manifest   rows      id / upload "/" page       where the bytes of one upload are, 4,096 chunks a row
+ *   image            register  "image" / id               all but the bytes, so one compare-and-set decides each step
+ *   image-manifest   rows      id / upload "/" page       the chunks of one blob in the cluster's store, 4,096 a row
  *
- *              PUT file                bytes stored, formats agree
- *   queued ----------------> saving --------------------------------> active <----> deactivated
- *      ^                       |                                        |
- *      '---- failed, refused, -'                      DELETE: deleted --'--> row gone
- *            lease ran out
+ *           PUT file
+ *   queued ----------> saving ------------------------------> active <----> deactivated
+ *      |    PUT stage              POST import                 ^
+ *      '-------------> uploading -------------> importing -----'      DELETE: deleted --> row gone
+ *
+ * A failure, or an upload whose lease expired, leads back to queued.
  *
  * All images stand under one partition key: a list sees what was created before it began, in one range read.
  * Its price (every list reads every image's row, some 1 KiB) is paid in `docs/design/0010-object-and-image.md`.
+ * Rows of format 1 lack the optional fields.
  */
 import type { Uuid } from '../../proto/ids.ts';
 import type { Content } from '../chunk/port.ts';
 import type { Registers, Rows, Tables } from '../table/port.ts';
+import type { Digests } from './digests.ts';
+import type { Task } from './import/task.ts';
 import { uploadLeaseMs } from './limits.ts';
 
 export type Visibility = 'public' | 'private' | 'shared' | 'community';
-export type ImageStatus = 'queued' | 'saving' | 'active' | 'deactivated';
+export type ImageStatus = 'queued' | 'saving' | 'uploading' | 'importing' | 'active' | 'deactivated';
 
 /** What is known of the bytes once they are all there. */
-interface ImageData {
+export interface ImageData extends Digests {
   readonly upload: Uuid;
-  readonly bytes: number;
-  readonly md5: string;
-  readonly sha512: string;
-  /** Bytes that a guest sees; null where the format does not say. */
+  /** Bytes that a guest sees; null while that is not known. */
   readonly virtualBytes: number | null;
+}
+
+/** Bytes in one store. */
+export interface Blob {
+  readonly store: string;
+  readonly key: string;
+}
+
+export interface Location extends Blob {
+  readonly metadata: Readonly<Record<string, unknown>>;
+}
+
+export interface Lease {
+  readonly id: Uuid;
+  readonly renewedAtMs: number;
+  /** The stores that its holder may write to. Default: the cluster's. */
+  readonly stores?: readonly string[];
+}
+
+export const leaseNames = ['upload', 'importing', 'preparing'] as const;
+export type LeaseName = (typeof leaseNames)[number];
+
+export interface Member {
+  readonly project: string;
+  readonly status: 'pending' | 'accepted' | 'rejected';
+  readonly createdAtMs: number;
+  readonly updatedAtMs: number;
+}
+
+/** Checked content in the cluster's store that a hypervisor can use. */
+export interface PreparedDisk {
+  readonly key: string;
+  readonly format: 'raw' | 'qcow2';
+  readonly bytes: number;
+  readonly sha512: string;
+  readonly virtualBytes: number;
 }
 
 export interface ImageRow {
@@ -47,13 +84,35 @@ export interface ImageRow {
   readonly minRamMiB: number;
   /** deleted: hidden from everyone while its bytes are given back. */
   readonly status: ImageStatus | 'deleted';
-  /** Who is sending bytes, while `saving`. */
-  readonly upload: { readonly id: Uuid; readonly renewedAtMs: number } | null;
   readonly data: ImageData | null;
   readonly tags: readonly string[];
   readonly properties: Readonly<Record<string, string>>;
   readonly createdAtMs: number;
   readonly updatedAtMs: number;
+
+  readonly members?: readonly Member[];
+  /** Absent: the bytes are in the cluster's store alone, under `data.upload`. */
+  readonly locations?: readonly Location[];
+  /** The parts that wait for an import, in the cluster's store. */
+  readonly staged?: {
+    readonly keys: readonly string[];
+    readonly bytes: number;
+    readonly totalBytes: number;
+  } | null;
+  /** The most recent imports, oldest first. Only the last one can be running. */
+  readonly tasks?: readonly Task[];
+  /** The key of a copy in the cluster's store, made when an image in another store was first used. */
+  readonly cached?: string;
+  readonly disk?: PreparedDisk;
+
+  /** Held by the host that receives the bytes, runs the import, or fetches and converts the image. */
+  readonly upload: Lease | null;
+  readonly importing?: Lease | null;
+  readonly preparing?: Lease | null;
+  /** The last lease of each kind that ended with a commit. */
+  readonly committed?: Readonly<Partial<Record<LeaseName, Uuid>>>;
+  /** Blobs that are still to be deleted. */
+  readonly garbage?: readonly Blob[];
 }
 
 export interface ManifestRow {
@@ -65,18 +124,23 @@ export interface Records {
   readonly manifests: Rows<ManifestRow>;
 }
 
+/** Applies a pure change to a row, if there is one, and enters the blobs that it drops as garbage. */
+export type UpdateRow = (id: Uuid, next: (row: ImageRow) => ImageRow) => Promise<ImageRow | undefined>;
+
+export const imageTable = 'image';
 export const imagePartition = 'image';
 export const chunkUser = (id: Uuid, upload: Uuid): string => `image:${id}:${upload}`;
 
 export const openRecords = (tables: Tables): Records => ({
-  images: tables.registers<ImageRow>({ name: 'image' }),
+  images: tables.registers<ImageRow>({ name: imageTable }),
   manifests: tables.rows<ManifestRow>({ name: 'image-manifest' }),
 });
 
-/** Is somebody sending its bytes now? A killed agent's upload counts until its lease has run out. */
-export const isSaving = (row: ImageRow, nowMs: number): boolean =>
-  row.status === 'saving' && row.upload !== null && nowMs - row.upload.renewedAtMs < uploadLeaseMs;
+export const isLive = (lease: Lease | null | undefined, nowMs: number): boolean =>
+  !!lease && nowMs - lease.renewedAtMs < uploadLeaseMs;
 
 /** As clients see it: an upload that died leaves the image as it was before. */
 export const statusOf = (row: ImageRow, nowMs: number): ImageStatus | 'deleted' =>
-  row.status === 'saving' && !isSaving(row, nowMs) ? 'queued' : row.status;
+  (row.status === 'saving' || row.status === 'uploading') && !row.staged && !isLive(row.upload, nowMs)
+    ? 'queued'
+    : row.status;

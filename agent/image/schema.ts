@@ -1,4 +1,5 @@
 /** The JSON schemas that clients fetch to learn which properties an image has. */
+import { taskStatuses, taskTypes } from './import/task.ts';
 import { containerFormats, diskFormats, visibilities } from './properties.ts';
 
 const text = (description: string, more: object = {}): object => ({ type: 'string', description, ...more });
@@ -56,6 +57,20 @@ const properties = {
     items: { type: 'string', maxLength: 255 },
   },
   direct_url: text('URL to access the image file kept in external store', readOnly),
+  stores: text('Stores that hold the image data', readOnly),
+  locations: {
+    type: 'array',
+    description: 'Where the image data is kept',
+    items: {
+      type: 'object',
+      properties: {
+        url: { type: 'string' },
+        metadata: { type: 'object' },
+        validation_data: { type: 'object', writeOnly: true },
+      },
+      required: ['url', 'metadata'],
+    },
+  },
   min_ram: { type: 'integer', description: 'Amount of ram (in MB) required to boot image.' },
   min_disk: { type: 'integer', description: 'Amount of disk space (in GB) required to boot image.' },
   self: text('An image self url', readOnly),
@@ -71,20 +86,59 @@ const links = [
 
 const image = { name: 'image', properties, additionalProperties: { type: 'string' }, links };
 
+const member = {
+  name: 'member',
+  properties: {
+    image_id: properties.id,
+    member_id: text('The project that the image is shared with'),
+    status: text('Whether the member wants to see the image', { enum: ['pending', 'accepted', 'rejected'] }),
+    created_at: text('When the member was added'),
+    updated_at: text('When the member was last changed'),
+    schema: text('The URL of this schema', readOnly),
+  },
+};
+
+const task = {
+  name: 'task',
+  properties: {
+    id: text('An identifier for the task'),
+    type: text('The kind of task', { enum: taskTypes }),
+    status: text('How far the task is', { enum: taskStatuses }),
+    input: { type: ['null', 'object'], description: 'The request that started the task' },
+    result: { type: ['null', 'object'], description: 'The new image, or the error code' },
+    message: text('Why the task failed'),
+    owner: text('The project that started the task'),
+    user_id: text('The user who started the task'),
+    image_id: properties.id,
+    request_id: text('The id of the request that started the task'),
+    created_at: text('When the task was created'),
+    updated_at: text('When the task was last changed'),
+    expires_at: maybeText('When the finished task is forgotten'),
+    self: text('The URL of the task', readOnly),
+    schema: text('The URL of this schema', readOnly),
+  },
+};
+
+const listOf = (name: string, items: object): object => ({
+  name,
+  properties: {
+    [name]: { type: 'array', items },
+    first: { type: 'string' },
+    next: { type: 'string' },
+    schema: { type: 'string' },
+  },
+  links: [
+    { rel: 'first', href: '{first}' },
+    { rel: 'next', href: '{next}' },
+    { rel: 'describedby', href: '{schema}' },
+  ],
+});
+
 export const schemas: Readonly<Record<string, object>> = {
   image,
-  images: {
-    name: 'images',
-    properties: {
-      images: { type: 'array', items: image },
-      first: { type: 'string' },
-      next: { type: 'string' },
-      schema: { type: 'string' },
-    },
-    links: [
-      { rel: 'first', href: '{first}' },
-      { rel: 'next', href: '{next}' },
-      { rel: 'describedby', href: '{schema}' },
-    ],
-  },
+  images: listOf('images', image),
+  member,
+  members: listOf('members', member),
+  task,
+  tasks: listOf('tasks', task),
 };

@@ -1,52 +1,51 @@
 /** An image's bytes over HTTP. */
 import { hasCode, ShoalError } from '../../proto/error.ts';
+import type { fileRoutes } from '../../proto/rest/image.ts';
 import { type ApiRequest, isAdmin, principalOf } from '../http/port.ts';
-import { imageBytesMax } from './limits.ts';
-import { statusOf } from './records.ts';
-import { imageOf, record, type Serve } from './serve-images.ts';
+import { type Context, type Handlers, imageOf, record } from './context.ts';
+import type { ImageUpload } from './port.ts';
+import { openData } from './read-data.ts';
+import { type ImageRow, statusOf } from './records.ts';
+import type { ByteRange } from './store/port.ts';
 
-const announcedBytes = (request: ApiRequest): number | undefined => {
-  const length = request.headers['content-length'];
-  if (length === undefined) return undefined;
-  if (Number(length) > imageBytesMax)
-    throw new ShoalError(
-      'TOO_LARGE',
-      `The incoming image is too large: an image has at most ${imageBytesMax} bytes`,
-    );
-  return Number(length);
-};
-
-export const uploadImage: Serve = async (context, request) => {
-  const type = request.headers['content-type']?.split(';')[0]?.trim().toLowerCase();
+const uploadOf = ({ headers, stream, signal }: ApiRequest): ImageUpload => {
+  const type = headers['content-type']?.split(';')[0]?.trim().toLowerCase();
   if (type !== 'application/octet-stream')
     throw new ShoalError(
       'UNSUPPORTED_MEDIA',
       `Invalid content type ${type ?? ''}: send application/octet-stream`,
     );
-  const bytes = announcedBytes(request);
-  const id = imageOf(request);
-  try {
-    const row = await context.uploads.upload(principalOf(request), id, {
-      source: request.stream,
-      signal: request.signal,
-      ...(bytes === undefined ? {} : { bytes }),
-    });
-    record(context, request, 'image.upload', row.id, 'done', { bytes: row.data?.bytes ?? 0 });
-  } catch (thrown) {
-    if (hasCode(thrown, 'UNSUPPORTED_MEDIA'))
-      record(context, request, 'image.upload', id, 'refused', { reason: thrown.message });
-    throw thrown;
-  }
-  return {};
+  const length = headers['content-length'];
+  return { source: stream, signal, ...(length !== undefined && { bytes: Number(length) }) };
 };
 
-interface Part {
-  readonly start: number;
-  readonly end: number;
-}
+/** shoal's extension for resumable uploads: `Content-Range: bytes FIRST-LAST/TOTAL` stages one part. */
+const stagedPartOf = (header: string | undefined) => {
+  if (header === undefined) return undefined;
+  const [start = 0, last = 0, totalBytes = 0] =
+    /^bytes (\d{1,15})-(\d{1,15})\/(\d{1,15})$/.exec(header)?.slice(1).map(Number) ?? [];
+  if (start > last || last >= totalBytes)
+    throw new ShoalError(
+      'BAD_REQUEST',
+      `Invalid Content-Range ${JSON.stringify(header)}: expected bytes FIRST-LAST/TOTAL`,
+    );
+  return { start, totalBytes, bytes: last + 1 - start };
+};
+
+const recorded = async (context: Context, request: ApiRequest, action: string, work: Promise<ImageRow>) => {
+  try {
+    const { id, data, staged } = await work;
+    record(context, request, action, id, 'done', { bytes: (data ?? staged)?.bytes ?? 0 });
+    return {};
+  } catch (thrown) {
+    if (hasCode(thrown, 'UNSUPPORTED_MEDIA'))
+      record(context, request, action, imageOf(request), 'refused', { reason: thrown.message });
+    throw thrown;
+  }
+};
 
 /** One range; several are not served, which RFC 9110 lets a server ignore. Throws RANGE_NOT_SATISFIABLE. */
-const partOf = (header: string | undefined, bytes: number): Part | undefined => {
+const partOf = (header: string | undefined, bytes: number): ByteRange | undefined => {
   if (header === undefined) return undefined;
   const [, first = '', last = ''] = /^\s*bytes\s*=\s*(\d*)\s*-\s*(\d*)\s*$/i.exec(header) ?? [];
   if (first === '' && last === '') {
@@ -62,27 +61,53 @@ const partOf = (header: string | undefined, bytes: number): Part | undefined => 
   );
 };
 
-export const downloadImage: Serve = async (context, request) => {
-  const principal = principalOf(request);
-  const row = await context.rows.show(principal, imageOf(request));
-  if (statusOf(row, context.runtime.clock.wallMs()) === 'deactivated' && !isAdmin(principal))
-    throw new ShoalError(
-      'FORBIDDEN',
-      `The requested image has been deactivated. Image data download is forbidden.`,
+export const fileHandlers: Handlers<typeof fileRoutes> = {
+  async uploadImage(context, request) {
+    const upload = { ...uploadOf(request), store: request.headers['x-image-meta-store']?.toString() };
+    return recorded(
+      context,
+      request,
+      'image.upload',
+      context.uploads.upload(principalOf(request), imageOf(request), upload),
     );
-  if (!row.data) return { status: 204 };
-  const { bytes, md5, upload } = row.data;
-  const part = partOf(request.headers.range, bytes);
-  const content = await context.manifests.get(row.id, upload);
-  const { start, end } = part ?? { start: 0, end: bytes };
-  return {
-    ...(part ? { status: 206 } : {}),
-    headers: {
-      'Content-Type': 'application/octet-stream',
-      'Content-Length': String(end - start),
-      'Content-MD5': md5,
-      ...(part ? { 'Content-Range': `bytes ${start}-${end - 1}/${bytes}` } : {}),
-    },
-    body: context.content.read(content, { start, end, signal: request.signal }),
-  };
+  },
+
+  async stageImage(context, request) {
+    const upload = { ...uploadOf(request), part: stagedPartOf(request.headers['content-range']) };
+    if (upload.part && upload.part.bytes !== upload.bytes)
+      throw new ShoalError(
+        'BAD_REQUEST',
+        `Content-Length must be ${upload.part.bytes}, the length of the Content-Range`,
+      );
+    return recorded(
+      context,
+      request,
+      'image.stage',
+      context.uploads.stage(principalOf(request), imageOf(request), upload),
+    );
+  },
+
+  async downloadImage({ runtime, rows, stores }, request) {
+    const principal = principalOf(request);
+    const row = await rows.show(principal, imageOf(request));
+    if (statusOf(row, runtime.clock.wallMs()) === 'deactivated' && !isAdmin(principal))
+      throw new ShoalError(
+        'FORBIDDEN',
+        'The requested image has been deactivated. Image data download is forbidden.',
+      );
+    if (!row.data) return { status: 204 };
+    const { bytes, md5 } = row.data;
+    const part = partOf(request.headers.range, bytes);
+    const { start, end } = part ?? { start: 0, end: bytes };
+    return {
+      ...(part ? { status: 206 } : {}),
+      headers: {
+        'Content-Type': 'application/octet-stream',
+        'Content-Length': String(end - start),
+        ...(md5 && { 'Content-MD5': md5 }),
+        ...(part ? { 'Content-Range': `bytes ${start}-${end - 1}/${bytes}` } : {}),
+      },
+      body: await openData(stores, row, request.signal, part),
+    };
+  },
 };

@@ -1,26 +1,37 @@
 /** The port for other services, on top of the use cases. */
 import { hasCode, ShoalError } from '../../proto/error.ts';
+import { orAbort } from '../base/or-abort.ts';
 import { system } from './access.ts';
-import { directBootOf, kindOf } from './disk-kind.ts';
+import type { Context } from './context.ts';
+import { directBootOf, kindOf } from './disk/kind.ts';
+import type { Preparer } from './disk/prepare.ts';
 import type { Image, Images } from './port.ts';
 import { checkProperty, checkPropertyCount, checkSettable } from './properties.ts';
 import { pageOf } from './query.ts';
 import { type ImageRow, statusOf } from './records.ts';
-import type { Context } from './serve-images.ts';
 
 const unlessMissing = (thrown: unknown): undefined => {
   if (!hasCode(thrown, 'NOT_FOUND')) throw thrown;
   return undefined;
 };
 
-export const imageService = ({ runtime, rows, manifests, uploads }: Context): Images => {
+/** Names the image in the error. Whatever is wrong with its bytes becomes BAD_REQUEST, which callers do not retry. */
+const cannotUse = (id: string, cause: unknown): never => {
+  if (!hasCode(cause, 'BAD_REQUEST', 'UNSUPPORTED_MEDIA', 'UNPROCESSABLE', 'TOO_LARGE', 'DISK_FULL'))
+    throw cause;
+  const code = cause.code === 'DISK_FULL' ? cause.code : 'BAD_REQUEST';
+  throw new ShoalError(code, `Cannot use image ${id}: ${cause.message}`, { cause });
+};
+
+export const imageService = ({ runtime, rows, stores, uploads }: Context, preparer: Preparer): Images => {
   const seen = (row: ImageRow): Image => ({ ...row, status: statusOf(row, runtime.clock.wallMs()) });
 
-  const open: Images['open'] = async (id) => {
-    const record = seen(await rows.get(id));
-    if (!record.data)
-      throw new ShoalError('CONFLICT', `Image ${id} has no bytes yet: its status is ${record.status}`);
-    return { record, content: await manifests.get(record.id, record.data.upload) };
+  /** Callers on this host share the work, and it goes on if one of them gives up. */
+  const preparing = new Map<string, ReturnType<Preparer['prepared']>>();
+  const prepared: Preparer['prepared'] = (id) => {
+    const work = preparing.get(id) ?? preparer.prepared(id).finally(() => preparing.delete(id));
+    preparing.set(id, work);
+    return work.catch((thrown) => cannotUse(id, thrown));
   };
 
   return {
@@ -49,22 +60,15 @@ export const imageService = ({ runtime, rows, manifests, uploads }: Context): Im
     async discard(id) {
       await rows.delete(system, id).catch(unlessMissing);
     },
-    open,
-    async openDisk(id) {
-      const { record, content } = await open(id);
-      const { data, diskFormat } = record;
-      if (!data || !['raw', 'qcow2', 'iso', 'ami', 'aki', 'ari'].includes(diskFormat ?? ''))
-        throw new ShoalError('BAD_REQUEST', `Cannot use image ${id} of format ${diskFormat} as a disk`);
-      return {
-        record,
-        kind: kindOf(record),
-        format: diskFormat === 'qcow2' ? 'qcow2' : 'raw',
-        content,
-        bytes: data.bytes,
-        sha512: data.sha512,
-        virtualBytes: data.virtualBytes ?? data.bytes,
-        directBoot: directBootOf(record),
-      };
+    async open(id) {
+      const { row, key } = await preparer.fetched(id).catch((thrown) => cannotUse(id, thrown));
+      return { record: seen(row), content: await stores.cluster.content(key) };
+    },
+    async openDisk(id, signal) {
+      const { row, disk } = await (signal ? orAbort(prepared(id), signal) : prepared(id));
+      const { key, ...facts } = disk;
+      const content = await stores.cluster.content(key);
+      return { ...facts, content, record: seen(row), kind: kindOf(row), directBoot: directBootOf(row) };
     },
   };
 };

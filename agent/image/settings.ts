@@ -33,6 +33,8 @@ const StoreSettings = Type.Object({
   region: Text("The region in Keystone's catalog, or the S3 region (`us-east-1` if unset)."),
 });
 
+export type StoreSettings = Static<typeof StoreSettings>;
+
 export const ImageSettings = Type.Object({
   imageStores: Type.Optional(
     Type.Array(StoreSettings, { maxItems: storesMax, description: 'Stores for images outside the cluster.' }),

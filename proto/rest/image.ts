@@ -1,5 +1,6 @@
 /** Image v2 (OpenStack Glance). Bodies that may hold any property are checked by `agent/image/properties.ts`. */
-import { Type } from 'typebox';
+import { type Static, Type } from 'typebox';
+import { metadefRoutes } from './image-metadefs.ts';
 import type { Method, PolicyName, Route } from './route.ts';
 import { route } from './route.ts';
 
@@ -16,7 +17,7 @@ const imageRoute = <const Name extends string, const M extends Method>(
 /** Properties by name; values are strings but for Glance's own. */
 const Properties = Type.Record(Type.String(), Type.Unknown());
 
-export const imageRoutes = {
+export const recordRoutes = {
   listVersions: imageRoute('listVersions', 'GET', '', 300, 'public'),
   showVersions: imageRoute('showVersions', 'GET', '/versions', 200, 'public'),
 
@@ -46,26 +47,74 @@ export const imageRoutes = {
   deactivateImage: imageRoute('deactivateImage', 'POST', `${image}/actions/deactivate`, 204, 'member'),
   reactivateImage: imageRoute('reactivateImage', 'POST', `${image}/actions/reactivate`, 204, 'member'),
 
-  uploadImage: imageRoute('uploadImage', 'PUT', `${image}/file`, 204, 'member'),
-  downloadImage: imageRoute('downloadImage', 'GET', `${image}/file`, 200, 'project'),
-
   addTag: imageRoute('addTag', 'PUT', `${image}/tags/:tag`, 204, 'member'),
   removeTag: imageRoute('removeTag', 'DELETE', `${image}/tags/:tag`, 204, 'member'),
 
   showSchema: imageRoute('showSchema', 'GET', '/v2/schemas/:schema', 200, 'token'),
-  showImportInfo: imageRoute('showImportInfo', 'GET', '/v2/info/import', 200, 'token'),
-  /** One store, which has no name: 404, as Glance without several. */
-  showStores: imageRoute('showStores', 'GET', '/v2/info/stores', 404, 'token'),
-  listTasks: imageRoute('listTasks', 'GET', '/v2/tasks', 200, 'admin'),
-  listImageTasks: imageRoute('listImageTasks', 'GET', `${image}/tasks`, 200, 'project'),
+  showMetadefSchema: imageRoute('showMetadefSchema', 'GET', '/v2/schemas/metadefs/:schema', 200, 'token'),
+} as const;
 
-  /** Known to clients and not served yet: 501. */
-  listMembers: imageRoute('listMembers', 'GET', `${image}/members`, 501, 'project'),
-  addMember: imageRoute('addMember', 'POST', `${image}/members`, 501, 'member'),
-  showMember: imageRoute('showMember', 'GET', `${image}/members/:member`, 501, 'project'),
-  updateMember: imageRoute('updateMember', 'PUT', `${image}/members/:member`, 501, 'member'),
-  removeMember: imageRoute('removeMember', 'DELETE', `${image}/members/:member`, 501, 'member'),
-  importImage: imageRoute('importImage', 'POST', `${image}/import`, 501, 'member'),
-  stageImage: imageRoute('stageImage', 'PUT', `${image}/stage`, 501, 'member'),
-  createTask: imageRoute('createTask', 'POST', '/v2/tasks', 501, 'admin'),
+export const fileRoutes = {
+  uploadImage: imageRoute('uploadImage', 'PUT', `${image}/file`, 204, 'member'),
+  stageImage: imageRoute('stageImage', 'PUT', `${image}/stage`, 204, 'member'),
+  downloadImage: imageRoute('downloadImage', 'GET', `${image}/file`, 200, 'project'),
+} as const;
+
+export const memberRoutes = {
+  listMembers: imageRoute('listMembers', 'GET', `${image}/members`, 200, 'project'),
+  addMember: {
+    ...imageRoute('addMember', 'POST', `${image}/members`, 200, 'member'),
+    body: Type.Object({ member: Type.String({ minLength: 1, maxLength: 255 }) }),
+  },
+  showMember: imageRoute('showMember', 'GET', `${image}/members/:member`, 200, 'project'),
+  updateMember: {
+    ...imageRoute('updateMember', 'PUT', `${image}/members/:member`, 200, 'member'),
+    body: Type.Object({ status: Type.Enum(['pending', 'accepted', 'rejected']) }),
+  },
+  removeMember: imageRoute('removeMember', 'DELETE', `${image}/members/:member`, 204, 'member'),
+} as const;
+
+const ImportRequest = Type.Object({
+  method: Type.Object({
+    name: Type.String(),
+    uri: Type.Optional(Type.Union([Type.String(), Type.Null()])),
+    /** shoal's extension: the import fails unless the bytes have this SHA-512. */
+    os_hash_value: Type.Optional(Type.String({ pattern: '^[0-9a-fA-F]{128}$' })),
+  }),
+  stores: Type.Optional(Type.Array(Type.String(), { maxItems: 64 })),
+  all_stores: Type.Optional(Type.Boolean()),
+  all_stores_must_succeed: Type.Optional(Type.Boolean()),
+});
+export type ImportRequest = Static<typeof ImportRequest>;
+
+export const importRoutes = {
+  importImage: {
+    ...imageRoute('importImage', 'POST', `${image}/import`, 202, 'member'),
+    body: ImportRequest,
+  },
+  showImportInfo: imageRoute('showImportInfo', 'GET', '/v2/info/import', 200, 'token'),
+  showStores: imageRoute('showStores', 'GET', '/v2/info/stores', 200, 'token'),
+  deleteFromStore: imageRoute('deleteFromStore', 'DELETE', '/v2/stores/:store/:image', 204, 'member'),
+  listImageTasks: imageRoute('listImageTasks', 'GET', `${image}/tasks`, 200, 'project'),
+  listTasks: imageRoute('listTasks', 'GET', '/v2/tasks', 200, 'admin'),
+  showTask: imageRoute('showTask', 'GET', '/v2/tasks/:task', 200, 'admin'),
+  createTask: {
+    ...imageRoute('createTask', 'POST', '/v2/tasks', 201, 'admin'),
+    body: Type.Object({
+      type: Type.Literal('import'),
+      input: Type.Object({
+        import_from: Type.String({ minLength: 1 }),
+        import_from_format: Type.Optional(Type.String()),
+        image_properties: Type.Optional(Properties),
+      }),
+    }),
+  },
+} as const;
+
+export const imageRoutes = {
+  ...recordRoutes,
+  ...fileRoutes,
+  ...memberRoutes,
+  ...importRoutes,
+  ...metadefRoutes,
 } as const;

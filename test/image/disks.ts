@@ -4,6 +4,7 @@ export const qcow2 = (
     version?: number;
     virtualBytes?: bigint;
     backing?: boolean;
+    encrypted?: boolean;
     incompatible?: bigint;
     clusterBits?: number;
     headerLength?: number;
@@ -19,6 +20,7 @@ export const qcow2 = (
   }
   bytes.writeUInt32BE(change.clusterBits ?? 16, 20);
   bytes.writeBigUInt64BE(change.virtualBytes ?? 1_073_741_824n, 24);
+  bytes.writeUInt32BE(change.encrypted ? 2 : 0, 32);
   bytes.writeBigUInt64BE(change.incompatible ?? 0n, 72);
   bytes.writeUInt32BE(change.headerLength ?? 104, 100);
   return bytes;
@@ -35,6 +37,18 @@ export const vmdk = (
   bytes.writeBigUInt64LE(20n, 36);
   bytes.write(description, 512);
   return bytes;
+};
+
+/** As VMware exports it: a read-only extent, and a footer. `change` gets the header, the marker, the footer and the end marker. */
+export const exportedVmdk = (change: (...sectors: Buffer[]) => unknown = () => {}): Uint8Array => {
+  const header = Buffer.from(
+    vmdk('createType="streamOptimized"\r\nRDONLY 2048 SPARSE "a.vmdk"\r\nddb.a = "b"\r\n'),
+  );
+  const [marker, footer, end] = [Buffer.alloc(512), Buffer.from(header.subarray(0, 512)), Buffer.alloc(512)];
+  header.fill(0xff, 56, 64);
+  marker.writeUInt32LE(3, 12);
+  change(header, marker, footer, end);
+  return Buffer.concat([header, marker, footer, end]);
 };
 
 export const vdi = (): Uint8Array => {

@@ -33,6 +33,7 @@ test('inspect: each format is known by its own bytes, with the size that a guest
     ['qcow2', disks.qcow2(), 1_073_741_824],
     ['qcow2', disks.qcow2({ version: 2 }), 1_073_741_824],
     ['vmdk', disks.vmdk(), 2048 * 512],
+    ['vmdk', disks.exportedVmdk(), 2048 * 512],
     ['vdi', disks.vdi(), 10_485_760],
     ['vhd', disks.dynamicVhd(), 5_242_880],
     ['vhd', disks.fixedVhd(), 5_242_880],
@@ -73,6 +74,15 @@ test('inspect: what would make a hypervisor open another file is refused, whatev
     [disks.vmdk('createType="monolithicSparse"\nRW 1 FLAT "a"\n'), /not a sparse one/],
     [disks.vmdk('createType="monolithicSparse"\nparentFileNameHint="x"\nRW 1 SPARSE "a"\n'), /parent/],
     [disks.vmdk(''), /createType/],
+    [disks.qcow2({ encrypted: true }), /encrypted/],
+    [disks.qcow2({ version: 2, encrypted: true }), /encrypted/],
+    [disks.vmdk('createType="monolithicSparse"\nRW 1 SPARSE "a"\nsome thing'), /unknown line/],
+    [disks.vmdk('createType="monolithicSparse"\nRW 1 SPARSE "é"'), /ASCII/],
+    [disks.exportedVmdk((header) => header.writeUInt32LE(4, 4)), /version 4/],
+    [disks.exportedVmdk((header) => header.fill(0, 12, 20)), /no capacity/],
+    [disks.exportedVmdk((header) => header.writeUInt32LE(2, 28)), /not at its start/],
+    [Buffer.from('version=1\ncreateType="vmfs"\nRW 1 VMFS "a"\n'), /description alone/],
+    [Buffer.from(disks.dynamicVhd()).fill(4, 63, 64), /parent/],
     [Buffer.from('# Disk DescriptorFile\nversion=1\nRW 2048 FLAT "/etc/passwd" 0\n'), /description alone/],
     [Buffer.from('QED\0'), /QED/],
   ] as const;
@@ -82,6 +92,16 @@ test('inspect: what would make a hypervisor open another file is refused, whatev
         const error = await t.throwsAsync(inspect(bytes, declared, 4096, lenient), { message });
         t.true(hasCode(error, 'UNSUPPORTED_MEDIA'));
       }
+});
+
+test('inspect: the footer of a VMDK must be whole and agree with the header', async (t) => {
+  for (const [bytes, message] of [
+    [disks.exportedVmdk((_, marker) => marker.fill(0)), /footer marker/],
+    [disks.exportedVmdk((...sectors) => sectors[2].writeUInt32LE(9, 28)), /footer differs/],
+    [disks.exportedVmdk((...sectors) => sectors[2].fill(0xff, 56, 64)), /another footer/],
+    [disks.exportedVmdk((...sectors) => sectors[3].fill(1)), /end-of-stream/],
+  ] as const)
+    await t.throwsAsync(inspect(bytes, 'vmdk'), { code: 'UNSUPPORTED_MEDIA', message });
 });
 
 test('inspect: bytes of another format than declared are refused, unless the settings are lenient', async (t) => {

@@ -35,17 +35,7 @@ test('patch: what cannot be is refused and nothing of it is done', async (t) => 
   const { id } = await create({ a: '1' });
   const status = async (...changes: unknown[]): Promise<number> => (await patch(id, changes)).status;
   const rename = { op: 'replace', path: '/name', value: 'two' };
-  for (const name of [
-    'status',
-    'id',
-    'size',
-    'checksum',
-    'file',
-    'os_hash_value',
-    'deleted',
-    'os_glance_x',
-    'locations',
-  ])
+  for (const name of ['status', 'id', 'size', 'checksum', 'file', 'os_hash_value', 'deleted', 'os_glance_x'])
     t.is(await status(rename, { op: 'replace', path: `/${name}`, value: 'x' }), 403, name);
   t.is(await status(rename, { op: 'remove', path: '/name' }), 403);
   t.is(await status(rename, { op: 'replace', path: '/none', value: 'x' }), 409);

@@ -1,58 +1,13 @@
 import test from 'ava';
 import { imageRoutes } from '../../proto/rest/image.ts';
-import { apiPrefix } from '../../proto/rest/route.ts';
-import { octets, patchType, serveImages } from './serve.ts';
+import { serveImages } from './serve.ts';
 
-/** What each route answers, in an order in which each can succeed. */
-const expected: Readonly<Record<keyof typeof imageRoutes, number>> = {
-  listVersions: 300,
-  showVersions: 200,
-  createImage: 201,
-  showImage: 200,
-  listImages: 200,
-  updateImage: 200,
-  uploadImage: 204,
-  downloadImage: 200,
-  deactivateImage: 204,
-  reactivateImage: 204,
-  addTag: 204,
-  removeTag: 204,
-  showSchema: 200,
-  showImportInfo: 200,
-  showStores: 404,
-  listTasks: 200,
-  listImageTasks: 200,
-  listMembers: 501,
-  addMember: 501,
-  showMember: 501,
-  updateMember: 501,
-  removeMember: 501,
-  importImage: 501,
-  stageImage: 501,
-  createTask: 501,
-  deleteImage: 204,
-};
-
-test('routes: every route of Image is served as its table says', async (t) => {
-  const { call, create } = await serveImages(t);
-  t.deepEqual(Object.keys(expected).sort(), Object.keys(imageRoutes).sort());
-  const { id } = await create({}, 'admin');
-  for (const name of Object.keys(expected) as (keyof typeof imageRoutes)[]) {
-    const { method, path } = imageRoutes[name];
-    const filled = path
-      .replace(':image', id)
-      .replace(':tag', 'tag')
-      .replace(':schema', 'image')
-      .replace(':member', 'p2');
-    t.truthy(apiPrefix.image);
-    const answer = await call(method, filled, {
-      token: 'admin',
-      ...(name === 'createImage' ? { json: {} } : {}),
-      ...(name === 'updateImage' ? { json: [], headers: { 'Content-Type': patchType } } : {}),
-      ...(name === 'uploadImage' ? { bytes: Buffer.from('1'), headers: octets } : {}),
-    });
+test('routes: each one but version discovery needs a token', async (t) => {
+  const { call } = await serveImages(t);
+  for (const { name, method, path } of Object.values(imageRoutes)) {
+    const answer = await call(method, path.replaceAll(':', ''), { token: null });
     await answer.arrayBuffer();
-    t.is(answer.status, expected[name], name);
+    t.is(answer.status, { listVersions: 300, showVersions: 200 }[name] ?? 401, name);
   }
 });
 
@@ -62,7 +17,7 @@ test('routes: versions, schemas and import methods are what clients look for', a
     versions: { id: string; status: string; links: { href: string }[] }[];
   };
   t.like(versions.versions[0], {
-    id: 'v2.7',
+    id: 'v2.12',
     status: 'CURRENT',
     links: [{ rel: 'self', href: `${url}/v2/` }],
   });
@@ -74,7 +29,13 @@ test('routes: versions, schemas and import methods are what clients look for', a
   t.true('os_hash_value' in image.properties);
   t.like(await (await call('GET', '/v2/schemas/images')).json(), { name: 'images' });
   t.is((await call('GET', '/v2/schemas/none')).status, 404);
-  t.like(await (await call('GET', '/v2/info/import')).json(), { 'import-methods': { value: [] } });
+  t.like(await (await call('GET', '/v2/info/import')).json(), {
+    'import-methods': { value: ['glance-direct', 'web-download', 'copy-image'] },
+  });
+  t.like(await (await call('GET', '/v2/info/stores')).json(), {
+    stores: [{ id: 'cluster', default: 'true' }],
+  });
+  t.like(await (await call('GET', '/v2/schemas/metadefs/tags')).json(), { name: 'tags' });
 });
 
 test('routes: errors are in Glance’s words', async (t) => {

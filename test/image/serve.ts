@@ -1,11 +1,17 @@
 /** An image service on fakes behind real HTTP, and requests to it. */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
+import { sweepPeriodMs } from '../../agent/image/limits.ts';
 import { openImages } from '../../agent/image/open-images.ts';
 import type { Images } from '../../agent/image/port.ts';
 import type { ImageSettings } from '../../agent/image/settings.ts';
+import { fixedFormats } from '../../agent/membership/formats.ts';
+import { openObjects } from '../../agent/object/open-objects.ts';
 import type { Tables } from '../../agent/table/port.ts';
 import { fakeContent } from '../fake/content.ts';
-import { fakeAuthenticate, fakeRuntime, startApi } from '../fake/http.ts';
+import { fakeAuthenticate, fakeRuntime, fakeSignIn, startApi } from '../fake/http.ts';
 import { fakeTables } from '../fake/tables.ts';
 import { fakeJournal } from '../object/serve.ts';
 
@@ -21,6 +27,23 @@ export interface Call {
 export const octets = { 'Content-Type': 'application/octet-stream' };
 export const patchType = 'application/openstack-images-v2.1-json-patch';
 
+export const temporaryFolder = async (t: ExecutionContext): Promise<string> => {
+  const folder = await mkdtemp(join(tmpdir(), 'shoal-image-'));
+  t.teardown(() => rm(folder, { recursive: true, force: true }));
+  return folder;
+};
+
+/** Tables that can be opened again with the same rows, as by a second host. */
+const sharedTables = () => {
+  const tables = fakeTables();
+  const opened = new Map();
+  const once = (kind) => (schema) => {
+    if (!opened.has(schema.name)) opened.set(schema.name, tables[kind](schema));
+    return opened.get(schema.name);
+  };
+  return { rows: once('rows'), registers: once('registers'), keysLed: () => ['image'] };
+};
+
 export const serveImages = async (
   t: ExecutionContext,
   parts: {
@@ -28,21 +51,40 @@ export const serveImages = async (
     readonly content?: ReturnType<typeof fakeContent>;
     readonly wallMs?: () => number;
     readonly settings?: ImageSettings;
+    readonly format?: number;
+    /** Sweeps all the time. */
+    readonly sweeps?: boolean;
     readonly after?: (delayMs: number, work: () => void) => () => void;
   } = {},
 ) => {
   const content = parts.content ?? fakeContent();
   const journal = fakeJournal();
-  const tables = parts.tables ?? fakeTables();
+  const tables = parts.tables ?? sharedTables();
   const base = fakeRuntime();
   const runtime = {
     ...base,
     clock: { ...base.clock, ...(parts.wallMs ? { wallMs: parts.wallMs } : {}) },
-    timers: { ...base.timers, ...(parts.after ? { after: parts.after } : {}) },
+    timers: {
+      ...base.timers,
+      after: (delayMs: number, work: () => void) =>
+        delayMs === sweepPeriodMs
+          ? base.timers.after(parts.sweeps ? 20 : delayMs, work)
+          : (parts.after ?? base.timers.after)(delayMs, work),
+    },
   };
+  const directory = await temporaryFolder(t);
   let opened: Images | undefined;
   const api = await startApi((http) => {
-    opened = openImages({ runtime, tables, content, journal, http }, parts.settings);
+    const shared = { tables, content, journal, http };
+    const identity = { domainOf: async () => 'default', signIn: fakeSignIn, sealSecret: Buffer.alloc(32, 7) };
+    const objects = openObjects(
+      { ...shared, ...identity, tables: fakeTables(), runtime: base },
+      parts.settings,
+    );
+    const formats = fixedFormats(parts.format);
+    const service = openImages({ ...shared, runtime, formats, objects, directory }, parts.settings);
+    t.teardown(() => Promise.all([service.stop(), objects.stop()]));
+    opened = service;
     // glanceclient percent-encodes its token.
     http.setAuthenticate((token) => fakeAuthenticate(decodeURIComponent(token)));
   });
@@ -53,8 +95,8 @@ export const serveImages = async (
       method,
       headers: {
         ...(asked.token === null ? {} : { 'X-Auth-Token': asked.token ?? 'member:p1' }),
-        ...(asked.json === undefined ? {} : { 'Content-Type': 'application/json' }),
-        ...asked.headers,
+        ...(asked.json === undefined ? {} : { 'content-type': 'application/json' }),
+        ...Object.fromEntries(new Headers(asked.headers)),
       },
       ...(asked.json === undefined ? {} : { body: JSON.stringify(asked.json) }),
       ...(asked.bytes === undefined ? {} : { body: Uint8Array.from(asked.bytes) }),
@@ -68,6 +110,8 @@ export const serveImages = async (
   return {
     api,
     content,
+    tables,
+    directory,
     journal,
     call,
     create,

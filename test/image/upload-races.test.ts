@@ -3,7 +3,6 @@ import test from 'ava';
 import { uploadLeaseMs, uploadRenewMs } from '../../agent/image/limits.ts';
 import { openRecords } from '../../agent/image/records.ts';
 import { newUuid } from '../../proto/ids.ts';
-import { fakeTables } from '../fake/tables.ts';
 import { until } from '../until.ts';
 import { octets, serveImages } from './serve.ts';
 
@@ -65,17 +64,8 @@ test('upload: a client that goes away leaves the image queued and nothing stored
 
 test('upload: one whose agent was killed is queued again after its lease, and can be repeated', async (t) => {
   let nowMs = Date.parse('2026-11-24T12:00:00Z');
-  const tables = fakeTables();
+  const { create, upload, show, tables } = await serveImages(t, { wallMs: () => nowMs });
   const shared = openRecords(tables);
-  // The same rows under both openings: what a killed agent wrote is all that is left of it.
-  const { create, upload, show } = await serveImages(t, {
-    wallMs: () => nowMs,
-    tables: {
-      rows: ((schema: { name: string }) =>
-        schema.name === 'image-manifest' ? shared.manifests : tables.rows(schema)) as typeof tables.rows,
-      registers: (() => shared.images) as unknown as typeof tables.registers,
-    },
-  });
   const { id } = await create();
   await shared.images.change('image', id, (old) =>
     old ? { ...old, status: 'saving', upload: { id: newUuid(), renewedAtMs: nowMs } } : old,
@@ -115,11 +105,9 @@ test('upload: one that is alive renews its lease, and stops when another took ov
   t.is(content.chunks.size, 0);
 });
 
-test('deletion: one that an agent left half done is invisible and finished by a later list', async (t) => {
-  let nowMs = Date.parse('2026-11-24T12:00:00Z');
+test('deletion: one that is left half done is invisible and finished by the sweep', async (t) => {
   let broken = true;
-  const served = await serveImages(t, { wallMs: () => nowMs });
-  const { create, upload, call, content, list } = served;
+  const { create, upload, call, content, list } = await serveImages(t, { sweeps: true });
   const { id } = await create();
   await upload(id, Buffer.alloc(100_000, 1));
   const release = content.release.bind(content);
@@ -127,11 +115,10 @@ test('deletion: one that an agent left half done is invisible and finished by a 
     if (broken) throw new Error('the agent was killed here');
     await release(bytes, user);
   };
-  t.is((await call('DELETE', `/v2/images/${id}`)).status, 500);
+  t.is((await call('DELETE', `/v2/images/${id}`)).status, 204);
   t.is((await call('GET', `/v2/images/${id}`)).status, 404);
   t.is(content.chunks.size, 1);
   broken = false;
-  nowMs += 61_000;
   t.deepEqual((await list()).images, []);
-  t.is(content.chunks.size, 0);
+  await until('the chunks are gone', () => content.chunks.size === 0);
 });

@@ -160,7 +160,7 @@ const readParts = (parts: readonly Part[], bytes: number): Readable['read'] =>
   };
 
 /** Throws CONFLICT when there are more than can be joined, and what opening their container throws. */
-const dynamicRows = async (
+export const dynamicRows = async (
   reader: Reader,
   project: string,
   manifest: string,

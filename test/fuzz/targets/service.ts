@@ -6,11 +6,14 @@ import { parsePublicKey } from '../../../agent/compute/key-pair/ssh-key.ts';
 import { compileCheck } from '../../../agent/http/validate.ts';
 import { parseEnd } from '../../../agent/identity/api/end.ts';
 import { issueToken, readToken } from '../../../agent/identity/token.ts';
+import { parseObjectUrl } from '../../../agent/image/import/cluster-object.ts';
 import { detect, inspectStream } from '../../../agent/image/inspect.ts';
+import { parseLocationChange } from '../../../agent/image/locations.ts';
 import { applyPatch, parsePatch } from '../../../agent/image/patch.ts';
 import { parseNewImage } from '../../../agent/image/properties.ts';
 import { pageOf } from '../../../agent/image/query.ts';
 import type { ImageRow } from '../../../agent/image/records.ts';
+import { parseAllowedUrl } from '../../../agent/image/store/allow-list.ts';
 import { listAllows, parseAccessList } from '../../../agent/object/access/access-list.ts';
 import { mergeMetadata, readKeptHeaders, readMetadata } from '../../../agent/object/metadata.ts';
 import { checkPath, parseCopyPath, parseManifest, parsePath } from '../../../agent/object/name.ts';
@@ -255,6 +258,29 @@ export const serviceTargets = (): readonly Target[] => [
         { op: 'remove', path: '/os_distro' },
       ],
     ],
+  ),
+  valueTarget(
+    {
+      name: 'image location',
+      refusals: ['BAD_REQUEST'],
+      run: (value) => parseLocationChange('add', ['-'], value),
+    },
+    [
+      {
+        url: 'http://a.example/b',
+        metadata: { a: 1 },
+        validation_data: { os_hash_algo: 'sha512', os_hash_value: 'ab' },
+      },
+    ],
+  ),
+  textTarget(
+    {
+      name: 'image url',
+      refusals: ['BAD_REQUEST'],
+      run: (text) =>
+        parseObjectUrl(text, 'http://x', 'p') ?? parseAllowedUrl(['https://*.a.example/b'], text),
+    },
+    ['shoal://c/a%20b', 'http://x/object-store/v1/AUTH_p/c/o', 'https://m.a.example/b/c?d#e'],
   ),
   valueTarget(
     {

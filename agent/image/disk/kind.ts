@@ -1,5 +1,5 @@
 /** How an image is used by a machine, as far as its record tells. */
-import type { Image, ImageDisk } from './port.ts';
+import type { Image, ImageDisk } from '../port.ts';
 
 const kinds: Readonly<Record<string, ImageDisk['kind']>> = { iso: 'iso', aki: 'kernel', ari: 'ramdisk' };
 

@@ -1,0 +1,58 @@
+/** The parts of the image service, as its routes see them. */
+import type { Route } from '../../proto/rest/route.ts';
+import { type ApiAnswer, type ApiRequest, actorOf, principalOf } from '../http/port.ts';
+import type { Journal } from '../journal/port.ts';
+import type { Formats } from '../membership/formats.ts';
+import type { Runtime } from '../runtime/ports.ts';
+import type { Garbage } from './garbage.ts';
+import type { ImageRows } from './images.ts';
+import type { OpenObject } from './import/cluster-object.ts';
+import type { Imports } from './import/run-import.ts';
+import type { Namespaces } from './metadefs/namespaces.ts';
+import type { UpdateRow } from './records.ts';
+import type { ImageSettings } from './settings.ts';
+import type { Stores } from './store/stores.ts';
+import type { Uploads } from './upload.ts';
+
+export interface Context {
+  readonly runtime: Runtime;
+  readonly journal: Journal;
+  readonly formats: Formats;
+  readonly settings: ImageSettings;
+  readonly rows: ImageRows;
+  readonly update: UpdateRow;
+  readonly stores: Stores;
+  readonly garbage: Garbage;
+  readonly uploads: Uploads;
+  readonly imports: Imports;
+  readonly namespaces: Namespaces;
+  readonly openObject: OpenObject;
+}
+
+export type Serve<R extends Route = Route> = (context: Context, request: ApiRequest<R>) => Promise<ApiAnswer>;
+
+/** A handler for each of the routes. */
+export type Handlers<Routes extends Record<string, Route>> = {
+  readonly [Name in keyof Routes]: Serve<Routes[Name]>;
+};
+
+export const imageOf = (request: ApiRequest): string => request.params.image ?? '';
+
+/** Writes the change to the journal. */
+export const record = (
+  { journal }: Context,
+  request: ApiRequest,
+  action: string,
+  target: string,
+  outcome: 'done' | 'refused' = 'done',
+  detail?: Readonly<Record<string, unknown>>,
+): void => {
+  journal.append({
+    requestId: request.requestId,
+    actor: actorOf(principalOf(request)),
+    action,
+    target,
+    outcome,
+    ...(detail ? { detail } : {}),
+  });
+};

@@ -1,0 +1,43 @@
+/** Takes one layer of packaging off a file. A name from inside an archive never becomes a path on this host. */
+import { unusable } from './identify.ts';
+import type { Workspace } from './workspace.ts';
+
+/** In order of preference: an OVA may hold an ISO beside its disk. */
+const diskNames = [/\.(vmdk|qcow2?|vhdx?|vdi|img|raw)(\.(gz|xz|bz2|zst))?$/i, /\.iso$/i];
+
+/** mtree writes each unusual byte as a backslash and three octal digits. */
+const unescaped = (name: string): string =>
+  Buffer.from(
+    name.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8))),
+    'latin1',
+  ).toString();
+
+/** The one disk among the files that an mtree listing names. */
+const diskIn = (listing: string): string => {
+  const files = [...listing.replace(/\s*\\\n\s*/g, ' ').matchAll(/^(\S+) .*\btype=file/gm)]
+    .map(([, name = '']) => unescaped(name))
+    // The resource forks that macOS adds.
+    .filter((name) => !name.includes('/._'));
+  const disks = diskNames
+    .map((pattern) => files.filter((name) => pattern.test(name)))
+    .find((names) => names.length > 0);
+  const [only, ...more] = disks ?? files;
+  if (only !== undefined && more.length === 0) return only;
+  throw unusable(
+    `the archive holds ${disks?.length ?? 'no'} files in a disk format, and must hold exactly one`,
+  );
+};
+
+/** Returns the name of the unpacked file. */
+export const unpack = async (workspace: Workspace, file: string, format: string): Promise<string> => {
+  // libarchive does not check gzip's CRC.
+  if (format === 'gzip')
+    return workspace.saveOutput(['gzip', '--decompress', '--stdout', '--force', file], [file]);
+  if (format !== 'tar' && format !== 'zip') return workspace.saveOutput(['bsdcat', file], [file]);
+  const listing = await workspace.run(
+    ['bsdtar', '-cf', '-', '--format=mtree', '--options=!all,type', `@${file}`],
+    [file],
+  );
+  const pattern = diskIn(listing).replace(/[\\*?[$]/g, '\\$&');
+  return workspace.saveOutput(['bsdtar', '-xOqf', file, '--', pattern], [file]);
+};

@@ -1,0 +1,51 @@
+/** Deletes the blobs that an image no longer holds, and then the row of a deleted image. Any host may do so, at any time. */
+
+import type { Log } from '../runtime/ports.ts';
+import type { Registers } from '../table/port.ts';
+import { heldBlobs, without } from './blobs.ts';
+import { type Blob, type ImageRow, imagePartition } from './records.ts';
+import type { Stores } from './store/stores.ts';
+
+export interface Garbage {
+  /** Never throws: what fails stays in the row for the next sweep. `written` is deleted too, unless the row holds it. */
+  collect(row: ImageRow | undefined, written?: readonly Blob[]): Promise<void>;
+}
+
+/** A deleted image holds nothing. */
+const deadBlobs = (row: ImageRow | undefined, written: readonly Blob[]): readonly Blob[] => {
+  const held = row ? heldBlobs(row) : [];
+  const all = [...(row?.garbage ?? []), ...written, ...held];
+  return without(all, row?.status === 'deleted' ? [] : held);
+};
+
+const forget = (row: ImageRow, deleted: readonly Blob[]): ImageRow | undefined => {
+  const { garbage: _, ...rest } = row;
+  const garbage = without(deadBlobs(row, []), deleted);
+  if (garbage.length > 0) return { ...rest, garbage };
+  return row.status === 'deleted' ? undefined : rest;
+};
+
+export const openGarbage = (parts: {
+  readonly images: Registers<ImageRow>;
+  readonly stores: Stores;
+  readonly log: Log;
+  readonly stopping: AbortSignal;
+}): Garbage => {
+  const { images, stores, log, stopping } = parts;
+  return {
+    async collect(row, written = []) {
+      const deleted: Blob[] = [];
+      for (const blob of deadBlobs(row, written))
+        try {
+          await stores.get(blob.store).delete(blob.key, stopping);
+          deleted.push(blob);
+        } catch (thrown) {
+          log.warn('image data not deleted yet', { ...blob, error: String(thrown) });
+        }
+      if (!row || (!row.garbage && row.status !== 'deleted')) return;
+      await images
+        .change(imagePartition, row.id, (old) => (old?.birth === row.birth ? forget(old, deleted) : old))
+        .catch((thrown) => log.warn('deletion not finished', { id: row.id, error: String(thrown) }));
+    },
+  };
+};

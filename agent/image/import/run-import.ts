@@ -1,0 +1,145 @@
+/**
+ * Runs an image's import task. Its input is in the cluster or at a URL, so any host can run it, and run it again from the
+ * start after another host died. The image changes in one step at the end.
+ */
+import { asShoalError, hasCode, ShoalError } from '../../../proto/error.ts';
+import type { Uuid } from '../../../proto/ids.ts';
+import { gate } from '../../chunk/pacing/gate.ts';
+import { inCluster, locationsOf, splitKey } from '../blobs.ts';
+import type { Context } from '../context.ts';
+import { checkDigests } from '../digests.ts';
+import type { Ingest } from '../ingest.ts';
+import { inspectStream } from '../inspect.ts';
+import type { Held, WithLease } from '../leases.ts';
+import { importAttemptsMax, importsMax } from '../limits.ts';
+import { openData } from '../read-data.ts';
+import { type ImageData, type ImageRow, isLive } from '../records.ts';
+import { clusterStoreName, httpStoreName } from '../store/port.ts';
+import { changeTask, runningTask, type Task } from './task.ts';
+
+export interface Imports {
+  /** Runs the image's task in the background, unless another host does. */
+  run(id: Uuid): void;
+  /** Resolves when nothing runs on this host. */
+  idle(): Promise<unknown>;
+}
+
+interface Parts extends Pick<Context, 'runtime' | 'settings' | 'rows' | 'stores'> {
+  readonly ingest: Ingest;
+  readonly withLease: WithLease;
+  readonly stopping: AbortSignal;
+}
+
+const isTransient = (thrown: unknown): boolean =>
+  hasCode(thrown, 'QUORUM_MISSED', 'CONTENDED', 'TIMEOUT', 'BUSY');
+
+const failed = (row: ImageRow, task: Task, { code, message }: ShoalError, atMs: number): ImageRow => ({
+  ...changeTask(row, {
+    status: 'failure',
+    failedStores: task.stores,
+    errorCode: code,
+    message,
+    updatedAtMs: atMs,
+  }),
+  ...(task.source.kind !== 'image' && { status: 'queued', staged: null }),
+  updatedAtMs: atMs,
+});
+
+export const openImports = (parts: Parts): Imports => {
+  const { runtime, settings, rows, stores, ingest, withLease, stopping } = parts;
+  const { clock } = runtime;
+  const log = runtime.log.with({ part: 'image' });
+  const places = gate(importsMax);
+  const waiting = new Set<Uuid>();
+  const running = new Set<Promise<void>>();
+
+  async function* readStaged({ row, signal }: Held): AsyncGenerator<Uint8Array> {
+    for (const key of row.staged?.keys ?? []) yield* await stores.cluster.get(key, signal);
+  }
+
+  /** Inspects the new bytes on their way into the cluster's store. */
+  const receive = async (held: Held, { source, sha512 }: Task): Promise<ImageData> => {
+    const { row, key, signal } = held;
+    const bytes =
+      source.kind === 'url' ? await stores.get(httpStoreName).get(source.url, signal) : readStaged(held);
+    const { stream, virtualBytes } = inspectStream(bytes, {
+      ...row,
+      lenient: settings.lenientFormats ?? false,
+    });
+    // The row holds the staged chunks for as long as this lease can commit.
+    const shared = row.staged && {
+      parts: await Promise.all(row.staged.keys.map(stores.cluster.content)),
+      confirm: async () => {},
+    };
+    const digests = await ingest(inCluster(key), stream, signal, shared ?? undefined);
+    checkDigests(digests, { sha512: sha512 ?? '' });
+    return { upload: splitKey(key)[1], ...digests, virtualBytes: virtualBytes() };
+  };
+
+  const work = async (held: Held, task: Task): Promise<ImageRow> => {
+    const { row, key, signal } = held;
+    if (task.attempts >= importAttemptsMax)
+      throw new ShoalError('ABORTED', `The import was interrupted ${importAttemptsMax} times`);
+    const data = task.source.kind === 'image' ? undefined : await receive(held, task);
+    const errors = new Map<string, ShoalError>();
+    for (const store of task.stores.filter((name) => !data || name !== clusterStoreName))
+      try {
+        const source = await (data ? stores.cluster.get(key, signal) : openData(stores, row, signal));
+        await ingest({ store, key }, source, signal);
+      } catch (thrown) {
+        const { code, message } = asShoalError(thrown);
+        const error = new ShoalError(code, `Cannot copy the image to store "${store}": ${message}`, {
+          cause: thrown,
+        });
+        errors.set(store, error);
+        if (task.allMustSucceed || signal.aborted || errors.size === task.stores.length) throw error;
+      }
+    const added = task.stores
+      .filter((store) => !errors.has(store))
+      .map((store) => ({ store, key, metadata: {} }));
+    const message = [...errors.values()].map((error) => error.message).join('. ');
+    const updatedAtMs = clock.wallMs();
+    return held.commit((old) => ({
+      ...changeTask(old, { status: 'success', failedStores: [...errors.keys()], message, updatedAtMs }),
+      ...(data && { status: 'active', data, staged: null }),
+      locations: [...locationsOf(old), ...added],
+      updatedAtMs,
+    }));
+  };
+
+  const attempt = async (id: Uuid): Promise<void> => {
+    const task = runningTask(await rows.get(id));
+    if (!task) return;
+    const begin = (old: ImageRow): ImageRow => {
+      const now = runningTask(old);
+      if (now?.id !== task.id || now.attempts !== task.attempts || isLive(old.importing, clock.wallMs()))
+        throw new ShoalError('CONFLICT', 'Another host runs the import');
+      return changeTask(old, { status: 'processing', attempts: task.attempts + 1 });
+    };
+    const targets = [...new Set([clusterStoreName, ...task.stores])];
+    await withLease({ id, name: 'importing', stores: targets, begin, signal: stopping }, (held) =>
+      work(held, task).catch(async (thrown) => {
+        if (held.signal.aborted || isTransient(thrown)) throw thrown;
+        log.warn('import failed', { id, thrown });
+        const atMs = clock.wallMs();
+        return held.commit((old) => failed(old, task, asShoalError(thrown), atMs));
+      }),
+    );
+  };
+
+  return {
+    run(id) {
+      // The next task may arrive while the last one still cleans up.
+      if (waiting.has(id)) return;
+      waiting.add(id);
+      const done: Promise<void> = places
+        .enter(stopping)
+        .finally(() => waiting.delete(id))
+        .then((leave) => attempt(id).finally(leave))
+        .catch((thrown) => log.info('import left to the next sweep', { id, error: String(thrown) }))
+        .finally(() => running.delete(done));
+      running.add(done);
+    },
+    idle: () => Promise.all(running),
+  };
+};

@@ -1,0 +1,28 @@
+/** The read-only store whose keys are URLs. Every request, each redirect included, is checked against the allow-list. */
+import { redirectsMax } from '../limits.ts';
+import { parseAllowedUrl } from './allow-list.ts';
+import type { ImageStore } from './port.ts';
+import { type Answer, bodyOf, lengthOf, type Request, rangeHeader, send, serverFailure } from './send.ts';
+
+const redirects = [301, 302, 303, 307, 308];
+
+export const openHttpStore = (allowed: () => readonly string[]): ImageStore => {
+  const follow = async (key: string, request: Request): Promise<Answer> => {
+    let url = parseAllowedUrl(allowed(), key);
+    for (let hops = 0; hops <= redirectsMax; hops++) {
+      const answer = await send(url, request);
+      const target = answer.header('location');
+      if (!redirects.includes(answer.status) || target === undefined) return answer;
+      answer.discard();
+      url = parseAllowedUrl(allowed(), target, url);
+    }
+    throw serverFailure(url, `redirects more than ${redirectsMax} times`);
+  };
+  return {
+    get: async (key, signal, range) =>
+      bodyOf(await follow(key, { method: 'GET', headers: rangeHeader(range), signal }), range),
+    // Not HEAD: a presigned URL is valid for one method.
+    size: async (key, signal) => lengthOf(await follow(key, { method: 'GET', signal })),
+    delete: async () => {},
+  };
+};

@@ -1,0 +1,22 @@
+/** A place that keeps the bytes of images under keys. test/conform/image-store.ts checks every implementation. */
+
+export interface ByteRange {
+  readonly start: number;
+  /** Excluded, and greater than `start`. */
+  readonly end: number;
+}
+
+export interface ImageStore {
+  /** Absent if the store is read-only. A key is written once. After a failure, `delete` removes what was written. */
+  put?(key: string, source: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<unknown>;
+  /** Each piece is valid until the next one is asked for. Throws NOT_FOUND before the first piece. */
+  get(key: string, signal: AbortSignal, range?: ByteRange): Promise<AsyncIterable<Uint8Array>>;
+  /** Throws NOT_FOUND. */
+  size(key: string, signal: AbortSignal): Promise<number>;
+  /** Idempotent. A read-only store keeps the bytes. */
+  delete(key: string, signal: AbortSignal): Promise<void>;
+}
+
+/** The two stores that need no configuration. */
+export const clusterStoreName = 'cluster';
+export const httpStoreName = 'http';

@@ -1,0 +1,123 @@
+/** One HTTP request to a server outside the cluster. Unlike `fetch`, it follows no redirect and decodes no body. */
+import type { ClientRequest, IncomingMessage } from 'node:http';
+import { getBuiltinModule } from 'node:process';
+import { ShoalError } from '../../../proto/error.ts';
+import { answerBytesMax, outsideIdleMs } from '../limits.ts';
+import type { ByteRange } from './port.ts';
+
+export interface Request {
+  readonly method: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** A stream is sent chunked, and what it throws comes out of `send`. */
+  readonly body?: Uint8Array | AsyncIterable<Uint8Array>;
+  readonly signal: AbortSignal;
+}
+
+export interface Answer {
+  readonly status: number;
+  header(name: string): string | undefined;
+  /** The caller either reads this, or calls one of the next two. */
+  readonly body: AsyncIterable<Uint8Array>;
+  text(): Promise<string>;
+  discard(): void;
+  /** Returns the answer if its status is 2xx. Otherwise discards it and throws NOT_FOUND or UNREACHABLE. */
+  ok(): Answer;
+}
+
+/** Names the server alone, because a path or a query may hold a secret. */
+export const serverFailure = (url: URL, reason: string, cause?: unknown): ShoalError =>
+  new ShoalError('UNREACHABLE', `The server ${url.origin} ${reason}`, { cause });
+
+const failureOf = (url: URL, signal: AbortSignal, cause: unknown): unknown => {
+  if (signal.aborted) return signal.reason;
+  return cause instanceof ShoalError
+    ? cause
+    : serverFailure(url, `failed: ${(cause as Error).message}`, cause);
+};
+
+const answerOf = (url: URL, message: IncomingMessage, signal: AbortSignal): Answer => {
+  const status = message.statusCode ?? 0;
+  async function* read(): AsyncGenerator<Uint8Array> {
+    try {
+      yield* message;
+    } catch (cause) {
+      throw failureOf(url, signal, cause);
+    }
+  }
+  const answer: Answer = {
+    status,
+    header: (name) => message.headers[name]?.toString(),
+    body: read(),
+    async text() {
+      const pieces: Uint8Array[] = [];
+      let bytes = 0;
+      for await (const piece of answer.body) {
+        bytes += piece.length;
+        if (bytes > answerBytesMax) throw serverFailure(url, 'sent an answer that is too long');
+        pieces.push(piece);
+      }
+      return Buffer.concat(pieces).toString();
+    },
+    discard: () => void message.destroy(),
+    ok() {
+      if (status >= 200 && status < 300) return answer;
+      answer.discard();
+      if (status === 404)
+        throw new ShoalError('NOT_FOUND', `The server ${url.origin} answered with status 404`);
+      throw serverFailure(url, `answered with status ${status}`);
+    },
+  };
+  return answer;
+};
+
+const writeBody = async (request: ClientRequest, body: AsyncIterable<Uint8Array>): Promise<void> => {
+  for await (const piece of body) {
+    await new Promise((resolve) => request.write(piece, resolve));
+    if (request.destroyed) return;
+  }
+  request.end();
+};
+
+export const send = (url: URL, { method, headers, body, signal }: Request): Promise<Answer> =>
+  new Promise((resolve, reject) => {
+    const client = url.protocol === 'https:' ? getBuiltinModule('node:https') : getBuiltinModule('node:http');
+    const request = client.request(url, {
+      method,
+      headers: { 'user-agent': 'shoal', ...headers },
+      agent: false,
+      timeout: outsideIdleMs,
+      signal,
+    });
+    request.on('timeout', () => request.destroy(serverFailure(url, 'stopped answering')));
+    request.on('error', (cause) => reject(failureOf(url, signal, cause)));
+    request.on('response', (message) => resolve(answerOf(url, message, signal)));
+    if (body === undefined || body instanceof Uint8Array) request.end(body);
+    else writeBody(request, body).catch((thrown) => request.destroy(thrown));
+  });
+
+export const rangeHeader = (range: ByteRange | undefined): Record<string, string> =>
+  range ? { range: `bytes=${range.start}-${range.end - 1}` } : {};
+
+async function* slice(
+  body: AsyncIterable<Uint8Array>,
+  { start, end }: ByteRange,
+): AsyncGenerator<Uint8Array> {
+  let at = 0;
+  for await (const piece of body) {
+    if (at + piece.length > start) yield piece.subarray(Math.max(0, start - at), end - at);
+    at += piece.length;
+    if (at >= end) return;
+  }
+}
+
+/** The bytes that were asked for, also from a server that ignores ranges. */
+export const bodyOf = (answer: Answer, range: ByteRange | undefined): AsyncIterable<Uint8Array> =>
+  answer.ok().status === 206 || !range ? answer.body : slice(answer.body, range);
+
+export const lengthOf = (answer: Answer): number => {
+  answer.ok().discard();
+  const length = Number(answer.header('content-length'));
+  if (!Number.isSafeInteger(length))
+    throw new ShoalError('UNREACHABLE', 'The server does not state the size');
+  return length;
+};

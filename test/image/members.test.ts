@@ -1,0 +1,41 @@
+import test from 'ava';
+import { serveImages } from './serve.ts';
+
+test('a member can use a shared image at once, and lists it after accepting', async (t) => {
+  const { create, call, list, patch } = await serveImages(t);
+  const { id } = await create();
+  const status = async (project, method, path, json?) =>
+    (await call(method, `/v2/images/${id}${path}`, { token: `member:${project}`, json })).status;
+  const listed = async (query = '') => (await list(query, 'member:p2')).images.length;
+
+  t.is(await status('p2', 'POST', '/members', { member: 'p2' }), 404);
+  for (const [member, expected] of [
+    ['p2', 200],
+    ['p3', 200],
+    ['', 400],
+  ] as const)
+    t.is(await status('p1', 'POST', '/members', { member }), expected);
+  t.is(await status('p1', 'POST', '/members', { member: 'p2' }), 409);
+  t.is(await status('p2', 'GET', ''), 200);
+  t.deepEqual([await listed(), await listed('?visibility=shared&member_status=pending')], [0, 1]);
+
+  const accept = { status: 'accepted' };
+  t.is(await status('p1', 'PUT', '/members/p2', accept), 403);
+  t.is(await status('p3', 'PUT', '/members/p2', accept), 404);
+  t.is(await status('p2', 'PUT', '/members/p2', accept), 200);
+  t.is(await listed(), 1);
+  const { members } = await (await call('GET', `/v2/images/${id}/members`, { token: 'member:p2' })).json();
+  t.deepEqual(
+    members.map(({ member_id }) => member_id),
+    ['p2'],
+  );
+  t.is(await status('p2', 'POST', '/members', { member: 'p4' }), 403);
+  t.is(await status('p2', 'DELETE', ''), 403);
+
+  await patch(id, [{ op: 'replace', path: '/visibility', value: 'private' }]);
+  t.deepEqual([await status('p2', 'GET', ''), await status('p1', 'GET', '/members')], [404, 403]);
+  await patch(id, [{ op: 'replace', path: '/visibility', value: 'shared' }]);
+  t.is(await listed(), 1);
+  t.is(await status('p1', 'DELETE', '/members/p2'), 204);
+  t.is(await status('p2', 'GET', ''), 404);
+});

@@ -1,0 +1,115 @@
+import { hash, randomBytes } from 'node:crypto';
+import { readdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import test from 'ava';
+import { MiB } from '../../proto/units.ts';
+import { lacking, skipIf } from '../skip.ts';
+import { iso } from './disks.ts';
+import { forms, make, shell } from './forms.ts';
+import { serveImages, temporaryFolder } from './serve.ts';
+
+const withTools = skipIf(test, lacking('qemu-utils', 'libarchive-tools'));
+const disk = Buffer.concat([randomBytes(100_000), Buffer.alloc(2 * MiB - 100_512), randomBytes(512)]);
+
+const opening = async (t, parts = {}) => {
+  const served = await serveImages(t, parts);
+  const folder = await temporaryFolder(t);
+  await writeFile(join(folder, 'disk.raw'), disk);
+  const register = async (source, disk_format, container_format = 'bare') => {
+    const { id } = await served.create({ disk_format, container_format });
+    const answer = await served.upload(id, typeof source === 'string' ? await make(folder, source) : source);
+    t.is(answer.status, 204, await answer.text());
+    return id;
+  };
+  return {
+    ...served,
+    folder,
+    register,
+    open: async (...image) => served.images.openDisk(await register(...image)),
+  };
+};
+
+withTools('every form of a disk opens with the same contents', async (t) => {
+  const { open, folder, content, directory } = await opening(t);
+  for (const [name, [format, command, container]] of Object.entries(forms)) {
+    const opened = await open(command, format, container);
+    const bytes = Buffer.concat(await Array.fromAsync(content.read(opened.content)));
+    t.like(
+      opened,
+      { kind: 'disk', virtualBytes: disk.length, bytes: bytes.length, sha512: hash('sha512', bytes) },
+      name,
+    );
+    await writeFile(join(folder, 'opened'), bytes);
+    await t.notThrowsAsync(
+      shell(folder, `qemu-img compare -f ${opened.format} -F raw opened disk.raw`),
+      name,
+    );
+  }
+  t.deepEqual(await readdir(join(directory, 'image-conversion')), []);
+});
+
+withTools('two hosts convert an image once, and the result goes with the image', async (t) => {
+  const { register, images, tables, content, call, show } = await opening(t);
+  const other = await serveImages(t, { tables, content });
+  const id = await register(gzipSync(disk), 'raw');
+  t.is((await show(id)).virtual_size, null);
+  let writes = 0;
+  const { write } = content;
+  content.write = (...call) => {
+    writes++;
+    return write(...call);
+  };
+  const [first, second] = await Promise.all([images.openDisk(id), other.images.openDisk(id)]);
+  t.deepEqual([first.sha512, writes], [second.sha512, 1]);
+  t.is((await show(id)).virtual_size, disk.length);
+  await call('DELETE', `/v2/images/${id}`);
+  t.is(content.chunks.size, 0);
+});
+
+withTools('an ISO is unpacked but not converted, and a ramdisk stays compressed', async (t) => {
+  const { open } = await opening(t);
+  t.like(await open(gzipSync(iso()), 'iso'), { kind: 'iso', format: 'raw', sha512: hash('sha512', iso()) });
+  t.like(await open(gzipSync(disk), 'ari', 'ari'), {
+    kind: 'ramdisk',
+    sha512: hash('sha512', gzipSync(disk)),
+  });
+});
+
+withTools('bytes that are not a disk of the declared format do not open', async (t) => {
+  const { open } = await opening(t);
+  const qcow2 = 'qemu-img convert -O qcow2 disk.raw d.qcow2';
+  const damaged = gzipSync(disk, { level: 0 }).fill(1, 1000, 1010);
+  for (const [source, format, message] of [
+    [`${qcow2} && mv d.qcow2 out`, 'raw', /declared as raw, but the data is qcow2/],
+    [`${qcow2} && gzip < d.qcow2 > out`, 'raw', /the data is qcow2/],
+    [`${qcow2} && head -c 400000 d.qcow2 > out`, 'qcow2', /too short/],
+    [
+      'qemu-img convert -O vmdk disk.raw d.vmdk && head -c 100000 d.vmdk > out',
+      'vmdk',
+      /cannot read its format/,
+    ],
+    [
+      'qemu-img create -q -f qcow2 -b disk.raw -F raw d.qcow2 && gzip < d.qcow2 > out',
+      'qcow2',
+      /backing file/,
+    ],
+    ['cp disk.raw b.raw && tar cf out disk.raw b.raw', 'raw', /holds 2 files/],
+    ['ln -s disk.raw link.raw && tar cf out link.raw', 'raw', /holds no files/],
+    ['gzip < disk.raw | gzip | gzip | gzip | gzip > out', 'raw', /more than 4 times/],
+    [gzipSync(disk), 'qcow2', /the data is raw/],
+    [damaged, 'raw', /crc|length/],
+    [iso(), 'raw', /the data is iso/],
+    [Buffer.from('<!DOCTYPE html><title>404</title>'), 'raw', /a web page/],
+    [Buffer.alloc(0), 'raw', /an empty file/],
+  ] as const)
+    await t.throwsAsync(open(source, format), { code: 'BAD_REQUEST', message }, String(message));
+});
+
+withTools('a file that unpacks past the limit is refused, and nothing is left', async (t) => {
+  const { open, directory } = await opening(t, { settings: { imageConversion: { outputGiB: 1 / 1024 } } });
+  await t.throwsAsync(open(gzipSync(disk), 'raw'), { code: 'BAD_REQUEST', message: /more than the limit/ });
+  const dense = 'yes | head -c 2M > d.raw && qemu-img convert -O vmdk -o subformat=streamOptimized d.raw out';
+  await t.throwsAsync(open(dense, 'vmdk'), { code: 'BAD_REQUEST', message: /more than the limit/ });
+  t.deepEqual(await readdir(join(directory, 'image-conversion')), []);
+});

@@ -1,0 +1,37 @@
+import { readdir } from 'node:fs/promises';
+import test from 'ava';
+import { openManifests } from '../../agent/image/manifest.ts';
+import { openRecords } from '../../agent/image/records.ts';
+import { openClusterStore } from '../../agent/image/store/cluster.ts';
+import { openDirectoryStore } from '../../agent/image/store/directory.ts';
+import { openHttpStore } from '../../agent/image/store/http.ts';
+import { imageStoreSuite } from '../conform/image-store.ts';
+import { fakeContent } from '../fake/content.ts';
+import { fakeRuntime } from '../fake/http.ts';
+import { fakeTables } from '../fake/tables.ts';
+import { temporaryFolder } from './serve.ts';
+import { serveWeb } from './web.ts';
+
+imageStoreSuite(test, 'cluster', async () => {
+  const content = fakeContent();
+  const manifests = openManifests(openRecords(fakeTables()));
+  return {
+    store: openClusterStore({ content, manifests, log: fakeRuntime().log }),
+    count: async () => content.chunks.size,
+  };
+});
+
+imageStoreSuite(test, 'directory', async (t) => {
+  const folder = await temporaryFolder(t);
+  return { store: openDirectoryStore(folder), count: async () => (await readdir(folder)).length };
+});
+
+const openWeb = async (t) => {
+  const { url, paths } = await serveWeb(t, {});
+  const publish = (name, bytes) => {
+    paths[`/${name}`] = bytes;
+    return `${url}/${name}`;
+  };
+  return { store: openHttpStore(() => [url]), publish };
+};
+imageStoreSuite(test, 'http', openWeb, false);
