@@ -3,28 +3,36 @@ import { bytes } from './output.ts';
 
 const redrawMs = 200;
 
+/** `total` is undefined if it is not known. Disposing ends the line. */
+export const progressLine = (label: string): Disposable & { show(done: number, total?: number): void } => {
+  let text = '';
+  let drawnMs = 0;
+  return {
+    show(done, total) {
+      if (!process.stderr.isTTY) return;
+      const share = total ? ` of ${bytes(total)}, ${Math.floor((100 * done) / total)} %` : '';
+      text = `\r${label}: ${bytes(done)}${share}\u001b[K`;
+      if (Date.now() - drawnMs <= redrawMs) return;
+      drawnMs = Date.now();
+      process.stderr.write(text);
+    },
+    [Symbol.dispose]() {
+      if (text) process.stderr.write(`${text}\n`);
+    },
+  };
+};
+
 /** Passes a stream through and tells how much of `total` (undefined: unknown) has gone by. */
 export async function* withProgress(
   label: string,
   source: AsyncIterable<Uint8Array>,
   total?: number,
 ): AsyncGenerator<Uint8Array> {
+  using line = progressLine(label);
   let done = 0;
-  let drawn = 0;
-  const draw = (): void => {
-    const share = total ? ` of ${bytes(total)}, ${Math.floor((100 * done) / total)} %` : '';
-    process.stderr.write(`\r${label}: ${bytes(done)}${share}\u001b[K`);
-  };
   for await (const piece of source) {
     yield piece;
     done += piece.length;
-    if (process.stderr.isTTY && Date.now() - drawn > redrawMs) {
-      drawn = Date.now();
-      draw();
-    }
-  }
-  if (process.stderr.isTTY) {
-    draw();
-    process.stderr.write('\n');
+    line.show(done, total);
   }
 }

@@ -1,86 +1,142 @@
-/** shoal image create|list|show|delete. */
-import { createReadStream, statSync } from 'node:fs';
-import { open } from 'node:fs/promises';
-import type { Command } from 'commander';
+/** shoal image create|upload|download|list|show|delete. */
+import { statSync } from 'node:fs';
+import { pipeline } from 'node:stream/promises';
+import { type Command, Option } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
 import type { Client } from '../client.ts';
+import type { Image, ImageClient, ImageFields, TransferOptions } from '../library/api.d.ts';
+import { openImageClient } from '../library/image.ts';
+import { isTransient } from '../library/session.ts';
 import { bytes, printList, printOne } from '../output.ts';
-import { withProgress } from '../progress.ts';
+import { progressLine } from '../progress.ts';
 import { findByNameOrId } from './find.ts';
+import { formatsByName, formatsOfFile } from './image-format.ts';
 import { online, settingsOf } from './options.ts';
 
-interface ImageRow {
-  readonly id: string;
-  readonly name: string | null;
-  readonly status: string;
-  readonly visibility: string;
-  readonly disk_format: string | null;
-  readonly size: number | null;
+interface CreateOptions {
+  readonly file?: string;
+  readonly url?: string;
+  readonly diskFormat?: string;
+  readonly containerFormat?: string;
+  readonly property?: readonly string[];
+  readonly store?: string;
+  readonly public?: boolean;
 }
 
-/** All pages: Glance links each to the next. */
-export const listImages = async (client: Client): Promise<ImageRow[]> => {
-  const images: ImageRow[] = [];
-  for (let marker: string | undefined; ; marker = images.at(-1)?.id) {
-    const page = await client.json<{ images: ImageRow[]; next?: string }>('image', 'GET', '/v2/images', {
-      query: { limit: '100', marker },
-    });
-    images.push(...page.images);
-    if (page.next === undefined) return images;
+export const listImages = async (client: Client): Promise<Image[]> =>
+  (await openImageClient(async () => client)).list();
+
+const imagesOf = (command: Command): Promise<ImageClient> => openImageClient(settingsOf(command).client);
+
+const find = async (command: Command, wanted: string): Promise<[ImageClient, Image]> => {
+  const images = await imagesOf(command);
+  return [images, findByNameOrId('image', await images.list(), wanted)];
+};
+
+const checkFile = (name: string, file: string): void => {
+  if (!statSync(file, { throwIfNoEntry: false })?.isFile())
+    throw new ShoalError('NOT_FOUND', `Cannot make image "${name}": "${file}" is not a file`);
+};
+
+const showingProgress = async <T>(
+  label: string,
+  transfer: (options: TransferOptions) => Promise<T>,
+): Promise<T> => {
+  using line = progressLine(label);
+  return await transfer({ onProgress: (progress) => line.show(progress.bytes, progress.totalBytes) });
+};
+
+const propertyOf = (text: string): [string, string] => {
+  const [, name, value] = /^([^=]+)=(.*)$/s.exec(text) ?? [];
+  if (name === undefined || value === undefined)
+    throw new ShoalError('BAD_REQUEST', `Cannot use --property ${text}: expected NAME=VALUE`);
+  return [name, value];
+};
+
+const fieldsOf = async (name: string, options: CreateOptions): Promise<ImageFields> => {
+  const { file, url = '', diskFormat, containerFormat, property = [] } = options;
+  const guessed = file === undefined ? formatsByName(url.replace(/[?#].*/, '')) : await formatsOfFile(file);
+  return {
+    ...Object.fromEntries(property.map(propertyOf)),
+    name,
+    disk_format: diskFormat ?? guessed.disk_format,
+    container_format: containerFormat ?? guessed.container_format,
+    ...(options.public && { visibility: 'public' }),
+  } as ImageFields;
+};
+
+const create = async (name: string, options: CreateOptions, command: Command): Promise<void> => {
+  const { file, url = '', store } = options;
+  if (file !== undefined) checkFile(name, file);
+  else if (!url) throw new ShoalError('BAD_REQUEST', `Cannot make image "${name}": give --file or --url`);
+  const images = await imagesOf(command);
+  const { id } = await images.create(await fieldsOf(name, options));
+  const where = store ? { store } : {};
+  try {
+    const image = await (file === undefined
+      ? images.importFrom(id, url, where)
+      : showingProgress(name, (progress) => images.upload(id, file, { ...where, ...progress })));
+    printOne(settingsOf(command).format, image);
+  } catch (error) {
+    // An image without its bytes helps nobody, unless its upload can be resumed.
+    if (file !== undefined && isTransient(error))
+      process.stderr.write(`To resume: shoal image upload ${id} --file ${JSON.stringify(file)}\n`);
+    else await images.delete(id).catch(() => {});
+    throw error;
   }
 };
 
-/** A qcow2 says so in its first bytes; all else is taken as raw unless told. */
-const formatOf = async (file: string): Promise<string> => {
-  await using handle = await open(file);
-  const { buffer } = await handle.read(Buffer.alloc(4), 0, 4, 0);
-  return buffer.equals(Buffer.from('QFI\xfb', 'latin1')) ? 'qcow2' : 'raw';
-};
-
 export const imageCommands = (program: Command): void => {
-  const image = program.command('image').description('manage the images that servers boot from');
+  const image = program.command('image').description('disks to boot servers from');
+  const storeOption = ['--store <name>', "where to keep it (default: the cluster's default store)"] as const;
 
-  online(image.command('create <name>').description('upload a disk file as an image'))
-    .requiredOption('--file <file>', 'disk file to upload')
-    .option('--disk-format <format>', 'qcow2 or raw (default: detected)')
-    .option('--public', 'make it visible to all projects')
-    .action(
-      async (
-        name: string,
-        options: { file: string; diskFormat?: string; public?: boolean },
-        command: Command,
-      ) => {
-        const { client, format } = settingsOf(command);
-        const found = statSync(options.file, { throwIfNoEntry: false });
-        if (!found?.isFile())
-          throw new ShoalError('NOT_FOUND', `Cannot create image "${name}": "${options.file}" is not a file`);
-        const api = await client();
-        const { id } = await api.json<ImageRow>('image', 'POST', '/v2/images', {
-          json: {
-            name,
-            disk_format: options.diskFormat ?? (await formatOf(options.file)),
-            container_format: 'bare',
-            ...(options.public && { visibility: 'public' }),
-          },
-        });
-        try {
-          await api.fetch('image', 'PUT', `/v2/images/${id}/file`, {
-            body: withProgress(name, createReadStream(options.file), found.size),
-            headers: { 'content-type': 'application/octet-stream' },
-          });
-        } catch (error) {
-          // An image without its bytes helps nobody; the upload's error is the one to show.
-          await api.fetch('image', 'DELETE', `/v2/images/${id}`).catch(() => {});
-          throw error;
-        }
-        printOne(format, await api.json('image', 'GET', `/v2/images/${id}`));
-      },
-    );
+  online(image.command('create <name>').description('make an image of a disk file or a URL'))
+    .option('--file <file>', 'the disk, which may be compressed or in an archive')
+    .addOption(new Option('--url <url>', 'an allowed URL, or shoal://CONTAINER/OBJECT').conflicts('file'))
+    .option(
+      '--disk-format <format>',
+      "raw, qcow2, vmdk, vhd, vhdx, vdi, iso, aki or ari (default: by the file's content and name)",
+    )
+    .option('--container-format <format>', 'bare or ova (default: by the name)')
+    .option('--property <name=value>', 'a property; may be repeated', (one: string, all: string[] = []) => [
+      ...all,
+      one,
+    ])
+    .option(...storeOption)
+    .option('--public', 'for all projects')
+    .action(create);
 
-  online(image.command('list').description('list the images that the project may use')).action(
+  online(
+    image.command('upload <image>').description('send the data of an image, resuming an interrupted upload'),
+  )
+    .requiredOption('--file <file>', 'the disk')
+    .option(...storeOption)
+    .action(async (wanted: string, { file, store }: { file: string; store?: string }, command: Command) => {
+      checkFile(wanted, file);
+      const [images, { id }] = await find(command, wanted);
+      const upload = (progress: TransferOptions) =>
+        images.upload(id, file, { ...progress, ...(store && { store }) });
+      printOne(settingsOf(command).format, await showingProgress(wanted, upload));
+    });
+
+  online(
+    image
+      .command('download <image>')
+      .description('save and verify the data of an image, resuming an interrupted download'),
+  )
+    .requiredOption('--file <file>', 'where to save it, or - for standard output')
+    .action(async (wanted: string, { file }: { file: string }, command: Command) => {
+      const [images, { id }] = await find(command, wanted);
+      await showingProgress<unknown>(wanted, (progress) =>
+        file === '-'
+          ? pipeline(images.read(id, progress), process.stdout)
+          : images.download(id, file, progress),
+      );
+    });
+
+  online(image.command('list').description('all images that the project may use')).action(
     async (_, command: Command) => {
-      const { client, format } = settingsOf(command);
-      printList(format, await listImages(await client()), [
+      printList(settingsOf(command).format, await (await imagesOf(command)).list(), [
         { title: 'ID', value: (row) => row.id },
         { title: 'NAME', value: (row) => row.name },
         { title: 'STATUS', value: (row) => row.status },
@@ -91,20 +147,17 @@ export const imageCommands = (program: Command): void => {
     },
   );
 
-  online(image.command('show <image>').description('show one image, by name or id')).action(
+  online(image.command('show <image>').description('one image, by name or id')).action(
     async (wanted: string, _, command: Command) => {
-      const { client, format } = settingsOf(command);
-      const api = await client();
-      const { id } = findByNameOrId('image', await listImages(api), wanted);
-      printOne(format, await api.json('image', 'GET', `/v2/images/${id}`));
+      const [, found] = await find(command, wanted);
+      printOne(settingsOf(command).format, found);
     },
   );
 
   online(image.command('delete <image>').description('delete an image, by name or id')).action(
     async (wanted: string, _, command: Command) => {
-      const api = await settingsOf(command).client();
-      const { id } = findByNameOrId('image', await listImages(api), wanted);
-      await api.fetch('image', 'DELETE', `/v2/images/${id}`);
+      const [images, { id }] = await find(command, wanted);
+      await images.delete(id);
     },
   );
 };

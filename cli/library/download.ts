@@ -1,0 +1,71 @@
+/** Downloads that resume with a range request, and end with a check of the whole image's hash. */
+import { createHash, type Hash } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import { rename, rm, stat, writeFile } from 'node:fs/promises';
+import { hasCode, ShoalError } from '../../proto/error.ts';
+import type { Image, TransferOptions } from './api.d.ts';
+import { checkHash, imagePath, retries, type Session } from './session.ts';
+
+/** `hash` has seen the bytes before `start`. */
+export async function* readImage(
+  session: Session,
+  image: Image,
+  options: TransferOptions,
+  { start, hash }: { readonly start: number; readonly hash: Hash } = { start: 0, hash: createHash('sha512') },
+): AsyncGenerator<Uint8Array> {
+  const { id, size: totalBytes } = image;
+  if (totalBytes === null)
+    throw new ShoalError('CONFLICT', `Image ${id} has no data: its status is ${image.status}`);
+  const { signal, onProgress } = options;
+  const retry = retries(options);
+  for (let bytes = start; bytes < totalBytes; )
+    try {
+      const headers = bytes > 0 ? { range: `bytes=${bytes}-` } : {};
+      const { body } = await session.send('GET', `${imagePath(id)}/file`, () => ({
+        headers,
+        ...(signal && { signal }),
+      }));
+      for await (const piece of body ?? []) {
+        hash.update(piece);
+        bytes += piece.length;
+        retry.progressed();
+        onProgress?.({ bytes, totalBytes });
+        yield piece;
+      }
+      if (bytes < totalBytes) throw new ShoalError('UNREACHABLE', `The download of image ${id} ended early`);
+    } catch (thrown) {
+      await retry.after(thrown);
+    }
+  checkHash(image, hash.digest('hex'));
+}
+
+export const downloadFile = async (
+  session: Session,
+  id: string,
+  path: string,
+  options: TransferOptions,
+): Promise<Image> => {
+  const image = await session.image(id);
+  // A device or a pipe must not be replaced by a file.
+  if ((await stat(path).catch(() => undefined))?.isFile() === false) {
+    await writeFile(path, readImage(session, image, options));
+    return image;
+  }
+  const partial = `${path}.part`;
+  // Without a hash, nothing would show that the partial file is of this image.
+  const start = image.os_hash_value ? ((await stat(partial).catch(() => undefined))?.size ?? 0) : 0;
+  const hash = createHash('sha512');
+  if (start > 0) for await (const piece of createReadStream(partial)) hash.update(piece);
+  try {
+    await writeFile(partial, readImage(session, image, options, { start, hash }), {
+      flag: start > 0 ? 'a' : 'w',
+    });
+  } catch (thrown) {
+    if (!hasCode(thrown, 'UNPROCESSABLE', 'CONFLICT', 'FORBIDDEN')) throw thrown;
+    await rm(partial);
+    if (start > 0) return downloadFile(session, id, path, options);
+    throw thrown;
+  }
+  await rename(partial, path);
+  return image;
+};

@@ -1,0 +1,137 @@
+/** Uploads. A large file is staged in parts and then imported, so that an interruption costs one part at most. */
+import { createHash, type Hash } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import { hasCode, ShoalError } from '../../proto/error.ts';
+import { MiB } from '../../proto/units.ts';
+import type { Image, UploadOptions } from './api.d.ts';
+import { awaitImport, startImport } from './import.ts';
+import { checkHash, imagePath, retries, type Session } from './session.ts';
+
+const partBytesDefault = 64 * MiB;
+const partsMax = 1000;
+/** Parts that end where the cluster's chunks do share those chunks with any other upload of the same file. */
+const chunkBytes = 4 * MiB;
+const octets = { 'content-type': 'application/octet-stream' };
+
+async function* reported(
+  source: AsyncIterable<Uint8Array>,
+  { onProgress }: UploadOptions,
+  from: { readonly bytes: number; readonly totalBytes: number | undefined },
+  hash?: Hash,
+): AsyncGenerator<Uint8Array> {
+  let { bytes } = from;
+  for await (const piece of source) {
+    hash?.update(piece);
+    yield piece;
+    bytes += piece.length;
+    onProgress?.({ ...from, bytes });
+  }
+}
+
+const putWhole = (
+  session: Session,
+  id: string,
+  body: () => AsyncIterable<Uint8Array>,
+  { store, signal }: UploadOptions,
+) =>
+  session.send('PUT', `${imagePath(id)}/file`, () => ({
+    body: body(),
+    headers: { ...octets, ...(store && { 'x-image-meta-store': store }) },
+    ...(signal && { signal }),
+  }));
+
+export const uploadStream = async (
+  session: Session,
+  id: string,
+  source: AsyncIterable<Uint8Array>,
+  options: UploadOptions,
+): Promise<Image> => {
+  // Renews an expired token now, because the stream cannot be sent twice.
+  await session.image(id);
+  const hash = createHash('sha512');
+  await putWhole(
+    session,
+    id,
+    () => reported(source, options, { bytes: 0, totalBytes: undefined }, hash),
+    options,
+  );
+  return checkHash(await session.image(id), hash.digest('hex'));
+};
+
+const hashOfFile = async (path: string, signal: AbortSignal | undefined): Promise<string> => {
+  const hash = createHash('sha512');
+  for await (const piece of createReadStream(path, { highWaterMark: MiB, signal })) hash.update(piece);
+  return hash.digest('hex');
+};
+
+/** Not during a rolling upgrade from a release without import. */
+const canStage = async (session: Session): Promise<boolean> => {
+  const info = await session.json<{ 'import-methods': { value: string[] } }>('GET', '/v2/info/import');
+  return info['import-methods'].value.includes('glance-direct');
+};
+
+/** Parts of a file of another size are of no use. */
+const stagedBytes = ({ os_glance_staged_bytes: staged }: Image, totalBytes: number): number => {
+  const [bytes = 0, total] = String(staged).split('/').map(Number);
+  return total === totalBytes ? bytes : 0;
+};
+
+/** An interrupted upload holds the image until its host notices, or for a minute if that host died. */
+const busyOnConflict = (thrown: unknown): never => {
+  throw hasCode(thrown, 'CONFLICT') ? new ShoalError('BUSY', thrown.message) : thrown;
+};
+
+export const uploadFile = async (
+  session: Session,
+  id: string,
+  path: string,
+  options: UploadOptions,
+): Promise<Image> => {
+  const { signal } = options;
+  const { size: totalBytes } = await stat(path);
+  const wantedBytes = Math.max(options.partBytes ?? partBytesDefault, totalBytes / partsMax, 1);
+  const partBytes = Math.ceil(wantedBytes / chunkBytes) * chunkBytes;
+  const isStaged = totalBytes > partBytes && (await canStage(session));
+  const sha512 = await hashOfFile(path, signal);
+  const read = (start: number, end = Infinity): AsyncIterable<Uint8Array> =>
+    reported(createReadStream(path, { start, end: end - 1, highWaterMark: MiB }), options, {
+      bytes: start,
+      totalBytes,
+    });
+
+  /** Does the next thing that the image's state calls for. */
+  const step = async (image: Image): Promise<unknown> => {
+    if (!isStaged) {
+      const sent = putWhole(session, id, () => read(0), options);
+      return image.status === 'saving' ? sent.catch(busyOnConflict) : sent;
+    }
+    const start = stagedBytes(image, totalBytes);
+    if (start === totalBytes)
+      return startImport(session, id, { name: 'glance-direct' }, { ...options, sha512 });
+    const end = Math.min(start + partBytes, totalBytes);
+    const range = {
+      'content-range': `bytes ${start}-${end - 1}/${totalBytes}`,
+      'content-length': `${end - start}`,
+    };
+    const part = () => ({
+      body: read(start, end),
+      headers: { ...octets, ...range },
+      ...(signal && { signal }),
+    });
+    return session.send('PUT', `${imagePath(id)}/stage`, part).catch(busyOnConflict);
+  };
+
+  const retry = retries(options);
+  for (let isImporting = false; !isImporting; )
+    try {
+      const image = await session.image(id);
+      if (image.status === 'importing' || image.size !== null) break;
+      await step(image);
+      isImporting = isStaged && stagedBytes(image, totalBytes) === totalBytes;
+      retry.progressed();
+    } catch (thrown) {
+      await retry.after(thrown);
+    }
+  return checkHash(await awaitImport(session, id, options), sha512);
+};
