@@ -1,4 +1,6 @@
 /** The parts of the image service, as its routes see them. */
+
+import type { Uuid } from '../../proto/ids.ts';
 import type { Route } from '../../proto/rest/route.ts';
 import { type ApiAnswer, type ApiRequest, actorOf, principalOf } from '../http/port.ts';
 import type { Journal } from '../journal/port.ts';
@@ -7,12 +9,18 @@ import type { Runtime } from '../runtime/ports.ts';
 import type { Garbage } from './garbage.ts';
 import type { ImageRows } from './images.ts';
 import type { OpenObject } from './import/cluster-object.ts';
-import type { Imports } from './import/run-import.ts';
 import type { Namespaces } from './metadefs/namespaces.ts';
 import type { UpdateRow } from './records.ts';
 import type { ImageSettings } from './settings.ts';
 import type { Stores } from './store/stores.ts';
 import type { Uploads } from './upload.ts';
+
+export interface Imports {
+  /** Runs the image's task in the background, unless another host does. */
+  run(id: Uuid): void;
+  /** Resolves when nothing runs on this host. */
+  idle(): Promise<unknown>;
+}
 
 export interface Context {
   readonly runtime: Runtime;

@@ -6,7 +6,7 @@ import { asShoalError, hasCode, ShoalError } from '../../../proto/error.ts';
 import type { Uuid } from '../../../proto/ids.ts';
 import { gate } from '../../chunk/pacing/gate.ts';
 import { inCluster, locationsOf, splitKey } from '../blobs.ts';
-import type { Context } from '../context.ts';
+import type { Context, Imports } from '../context.ts';
 import { checkDigests } from '../digests.ts';
 import type { Ingest } from '../ingest.ts';
 import { inspectStream } from '../inspect.ts';
@@ -16,13 +16,6 @@ import { openData } from '../read-data.ts';
 import { type ImageData, type ImageRow, isLive } from '../records.ts';
 import { clusterStoreName, httpStoreName } from '../store/port.ts';
 import { changeTask, runningTask, type Task } from './task.ts';
-
-export interface Imports {
-  /** Runs the image's task in the background, unless another host does. */
-  run(id: Uuid): void;
-  /** Resolves when nothing runs on this host. */
-  idle(): Promise<unknown>;
-}
 
 interface Parts extends Pick<Context, 'runtime' | 'settings' | 'rows' | 'stores'> {
   readonly ingest: Ingest;

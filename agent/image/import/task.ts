@@ -2,7 +2,6 @@
 import type { ErrorCode } from '../../../proto/error.ts';
 import type { Uuid } from '../../../proto/ids.ts';
 import { taskKeptMs } from '../limits.ts';
-import type { ImageRow } from '../records.ts';
 import { timeText } from '../time-text.ts';
 
 export const importMethods = ['glance-direct', 'web-download', 'copy-image'] as const;
@@ -33,16 +32,20 @@ export interface Task {
   readonly updatedAtMs: number;
 }
 
+interface WithTasks {
+  readonly tasks?: readonly Task[];
+}
+
 const isRunning = ({ status }: Task): boolean => status === 'pending' || status === 'processing';
 
-export const runningTask = ({ tasks }: ImageRow): Task | undefined => tasks?.find(isRunning);
+export const runningTask = ({ tasks }: WithTasks): Task | undefined => tasks?.find(isRunning);
 
-export const changeTask = (row: ImageRow, change: Partial<Task>): ImageRow => ({
+export const changeTask = <Row extends WithTasks>(row: Row, change: Partial<Task>): Row => ({
   ...row,
   tasks: (row.tasks ?? []).map((task) => (isRunning(task) ? { ...task, ...change } : task)),
 });
 
-export const tasksOf = ({ tasks = [] }: ImageRow, nowMs: number): readonly Task[] =>
+export const tasksOf = ({ tasks = [] }: WithTasks, nowMs: number): readonly Task[] =>
   tasks.filter((task) => isRunning(task) || nowMs < task.updatedAtMs + taskKeptMs);
 
 export const taskSummary = (task: Task) => ({
