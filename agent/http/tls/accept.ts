@@ -35,6 +35,8 @@ export const acceptTls = (server: Server, certificates: Certificates): (() => vo
     const current = certificates.fallback();
     if (current && current !== loaded) tls.setSecureContext(current);
     loaded = current;
+    // As in Node's HTTPS server. Otherwise a client that leaves during the handshake holds its socket until the timeout.
+    socket.allowHalfOpen = false;
     tls.emit('connection', socket);
   };
 
