@@ -113,6 +113,8 @@ export const volumeRoutes = {
   updateBackup: put('updateBackup', '/backups/:id', 200, bodies.UpdateBackup, { since: 9 }),
   deleteBackup: call('deleteBackup', 'DELETE', '/backups/:id', 202),
   restoreBackup: post('restoreBackup', '/backups/:id/restore', 202, bodies.RestoreBackup),
+  exportBackupRecord: get('exportBackupRecord', '/backups/:id/export_record', admin),
+  importBackupRecord: post('importBackupRecord', '/backups/import_record', 201, bodies.ImportBackup, admin),
   actOnBackup: post('actOnBackup', '/backups/:id/action', 202, bodies.Action, admin),
 
   listAttachments: get('listAttachments', '/attachments', { since: 27 }),
@@ -162,5 +164,6 @@ export const volumeRoutes = {
   listResourceFilters: get('listResourceFilters', '/resource_filters', { since: 33 }),
   listServices: get('listServices', '/os-services', admin),
   listHosts: get('listHosts', '/os-hosts', admin),
+  showCapabilities: get('showCapabilities', '/capabilities/:id', admin),
   listPools: get('listPools', '/scheduler-stats/get_pools', admin),
 };

@@ -77,4 +77,5 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/table/registers/registers.ts': 'rows of the tables: target "table row"',
   'agent/table/rows/rows.ts': 'rows of the tables: target "table row"',
   'agent/table/quorum/serve.ts': 'target "rpc table.ask"',
+  'agent/volume/backup/portable-record.ts': 'JSON with one schema over it',
 };

@@ -210,6 +210,33 @@ test('backups: an incremental one stores only changes, and each restores its own
   t.deepEqual(await objectNames(), []);
 });
 
+test('backups: another cluster restores a chain from its objects and exported records', async (t) => {
+  const [old, fresh] = [await openCluster(t), await openCluster(t)];
+  const { id } = await old.create('volume', { size: 1 });
+  const records = [];
+  for (const content of [{ 0: 1 }, { 0: 1, 7: 2 }]) {
+    await old.write(id, content);
+    const backup = await old.create('backup', { volume_id: id, incremental: records.length > 0 });
+    records.push(await old.ok('GET', `/backups/${backup.id}/export_record`, undefined, admin));
+  }
+  const container = `${fresh.swift.storage.replace('p1', 'p-admin')}/volumebackups`;
+  await fresh.swift.call('PUT', container, admin);
+  for (const name of await old.objectNames()) {
+    const body = await (await old.swift.call('GET', `/volumebackups/${name}`)).bytes();
+    await fresh.swift.call('PUT', `${container}/${name}`, { ...admin, body });
+  }
+  const garbled = { 'backup-record': { ...records[0]['backup-record'], backup_url: 'e30=' } };
+  const answers = [];
+  for (const record of [garbled, records[1], records[0], records[0], records[1]])
+    answers.push(await fresh.call('POST', '/backups/import_record', record, admin));
+  t.deepEqual(
+    answers.map(({ status }) => status),
+    [400, 400, 201, 400, 201],
+  );
+  const restored = await fresh.create('volume', { backup_id: answers[4].body.backup.id }, admin);
+  t.deepEqual(await fresh.read(restored.id), { 0: 1, 7: 2 });
+});
+
 test('backups: a changed object fails the restore, and the volume keeps its data', async (t) => {
   const { create, write, read, ok, reach, swift, objectNames, assertTidy } = await openCluster(t);
   const { id } = await create('volume', { size: 1 });

@@ -1,6 +1,7 @@
 import { newUuid } from '../../../proto/ids.ts';
 import { actionBodies } from '../../../proto/rest/volume/bodies.ts';
 import { volumeRoutes as routes } from '../../../proto/rest/volume.ts';
+import { exportRecord, importRecord, parseRecord } from '../backup/portable-record.ts';
 import { invalidBackup } from '../errors.ts';
 import { backups, volumes } from '../model/collections.ts';
 import { createBackup, deleteBackup } from '../resources/backups.ts';
@@ -86,6 +87,18 @@ export const serveBackups = (serve: Serve): void => {
       return volume;
     });
     return { body: { restore: { backup_id: id, volume_id: volumeId, volume_name: name ?? '' } } };
+  });
+
+  serve(routes.exportBackupRecord, async ({ reader, actor, id }) => ({
+    body: { 'backup-record': exportRecord(await backups.require(reader, actor, id)) },
+  }));
+
+  serve(routes.importBackupRecord, async (call) => {
+    const portable = parseRecord(call.body['backup-record']);
+    const backup = await call.change('volume_backup.import', portable.id, (tx) =>
+      importRecord(tx, call.actor, portable, zonesOf(call.members)[0] ?? ''),
+    );
+    return { body: { backup: briefView(backupDetails(call, backup, false)) } };
   });
 
   serve(routes.deleteBackup, (call) => remove(call, false));

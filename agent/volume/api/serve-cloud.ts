@@ -143,6 +143,29 @@ export const serveCloud = (serve: Serve): void => {
       })),
     },
   }));
+  serve(routes.showCapabilities, async ({ id }) => {
+    if (id !== poolName && id !== backendName) throw notFound('Backend', id);
+    const { vendor_name, storage_protocol } = capabilities;
+    const names = {
+      volume_backend_name: 'shoal',
+      pool_name: 'shoal',
+      display_name: 'Replicated volumes',
+      description: null,
+    };
+    const namespace = `OS::Storage::Capabilities::${id}`;
+    return {
+      body: {
+        ...names,
+        namespace,
+        vendor_name,
+        storage_protocol,
+        driver_version: '1',
+        visibility: null,
+        replication_targets: [],
+        properties: {},
+      },
+    };
+  });
   serve(routes.listPools, async (call) => ({
     body: {
       pools: [

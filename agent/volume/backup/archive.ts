@@ -20,6 +20,10 @@ const hashOffset = 8;
 const manifestName = 'manifest-v1';
 const parallelPutsMax = 4;
 
+/** Is this the length of a manifest for a volume of that size? */
+export const isManifestLength = (length: number, sizeBytes: number): boolean =>
+  length % entryBytes === 0 && length <= (sizeBytes / blockBytes) * entryBytes;
+
 const blockName = (index: number): string => String(index).padStart(8, '0');
 
 const readVerified = async (
@@ -98,7 +102,8 @@ export async function* readArchive(
   const manifest = await readManifest(folders, chain, signal);
   for (let at = 0; at < manifest.length; at += entryBytes) {
     const index = manifest.readUInt32BE(at);
-    const { folder } = chain[manifest.readUInt32BE(at + 4)] as Archive;
+    const folder = chain[manifest.readUInt32BE(at + 4)]?.folder;
+    if (!folder) throw new ShoalError('UNPROCESSABLE', 'an earlier backup of the chain is missing');
     const sha256 = manifest.toString('hex', at + hashOffset, at + entryBytes);
     const bytes = await readVerified(
       folders,

@@ -82,6 +82,35 @@ export const RestoreBackup = Type.Object({
   restore: Nullable(Type.Object({ volume_id: Maybe(Text), name: Maybe(Text) }, Strict)),
 });
 
+export const ImportBackup = wrapped('backup-record', { backup_service: Text, backup_url: Type.String() });
+
+const Uuid = Type.String({ pattern: '^[0-9a-f-]{36}$' });
+const Time = Type.Integer({ minimum: 0, maximum: 2 ** 50 });
+const described = { name: Nullable(Text), description: Nullable(Text), metadata: Dictionary };
+
+/** What `backup_url` holds, as JSON in base64. Users keep it, so later releases must read this version. */
+export const PortableBackup = Type.Object(
+  {
+    version: Type.Literal(1),
+    ...described,
+    id: Uuid,
+    volumeId: Uuid,
+    parentId: Nullable(Uuid),
+    sizeGib: Type.Integer({ minimum: 1 }),
+    dataAtMs: Time,
+    volume: Type.Object(
+      { ...described, isBootable: Type.Boolean(), imageMetadata: dictionary(65_535) },
+      Strict,
+    ),
+    container: Id,
+    prefix: Type.String({ pattern: '^([0-9a-f-]{36}/){2}$' }),
+    manifestHash: Type.String({ pattern: '^[0-9a-f]{64}$' }),
+    manifestBytes: Type.Integer({ minimum: 0 }),
+    objectCount: Type.Integer({ minimum: 1 }),
+  },
+  Strict,
+);
+
 export const MetadataBody = Type.Object({ metadata: Dictionary }, Strict);
 export const MetadataItem = Type.Object({ meta: Dictionary }, Strict);
 
