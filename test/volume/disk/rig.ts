@@ -126,8 +126,10 @@ export const startRig = async (count = 3, settings = {}, chunkSettings = {}) => 
       },
       async restart(meanwhile = () => {}) {
         await host.disks.stop();
+        down.add(self);
         await meanwhile();
         host.disks = await open();
+        down.delete(self);
       },
     };
     return host;
