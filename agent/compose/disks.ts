@@ -14,13 +14,7 @@ import type { Core } from './core.ts';
 export const openVolumeDisks = async (core: Core): Promise<Disks> => {
   const { runtime, directory, ring, members, peer, tables, chunks, formats } = core;
   const { content } = chunks;
-  let layout = { version: -1, hosts: new Set<string>() };
-  const isInLayout = (host: string): boolean => {
-    if (layout.version !== ring.newest)
-      layout = { version: ring.newest, hosts: new Set(ring.describe().members.map(({ hostId }) => hostId)) };
-    return layout.hosts.has(host);
-  };
-  const hosts = openHosts({ ring, members, isInLayout, isOnRoster: peer.roster.has });
+  const hosts = openHosts({ ring, members, isOnRoster: peer.roster.has });
   const logFiles = openLogFiles(runtime.clock, join(directory, 'disk-logs'));
   const isEncrypted = (): boolean => core.settings.current().encryptAtRest ?? false;
   const disks = await openDisks({
@@ -44,7 +38,7 @@ export const openVolumeDisks = async (core: Core): Promise<Disks> => {
   // A drained host counts as free only once the logs have left it too.
   ring.addSyncer({
     name: 'disk',
-    sync: (_version, signal) => disks.moveLogsFrom((host) => !isInLayout(host), signal),
+    sync: (_version, signal) => disks.moveLogsFrom((host) => !hosts.isInLayout(host), signal),
   });
   return {
     ...disks,

@@ -1,7 +1,7 @@
 /** Where logs go: to reachable hosts of the newest layout, in different zones where possible. */
 import type { HostId } from '../../../proto/ids.ts';
 import type { Members } from '../../membership/port.ts';
-import type { Ring } from '../../ring/port.ts';
+import type { OwnRing } from '../../ring/open-ring.ts';
 import type { Hosts } from './parts.ts';
 
 /** Hosts that are considered for one log. */
@@ -11,14 +11,18 @@ export const openHosts = ({
   ring,
   members,
   isOnRoster,
-  isInLayout,
 }: {
-  readonly ring: Ring;
+  readonly ring: OwnRing;
   readonly members: Members;
   isOnRoster(host: HostId): boolean;
-  isInLayout(host: HostId): boolean;
-}): Hosts => {
+}): Hosts & { isInLayout(host: HostId): boolean } => {
   const { self } = ring;
+  let layout = { version: -1, hosts: new Set<string>() };
+  const isInLayout = (host: HostId): boolean => {
+    if (layout.version !== ring.newest)
+      layout = { version: ring.newest, hosts: new Set(ring.describe().members.map(({ hostId }) => hostId)) };
+    return layout.hosts.has(host);
+  };
   const isLeaving = (host: HostId): boolean => members.get(host)?.state === 'draining' || !isInLayout(host);
   const zoneOf = (host: HostId): string | undefined => members.get(host)?.card?.zone;
   const newZonesFirst = (hosts: readonly HostId[]): HostId[] => {
@@ -29,6 +33,7 @@ export const openHosts = ({
   return {
     self,
     isLeaving,
+    isInLayout,
     isReachable: (host) => host === self || members.isReachable(host),
     isRemoved: (host) => !isOnRoster(host),
     placement(diskId) {

@@ -33,7 +33,7 @@ export const recordBlocksMax = 256;
 /** Segments of one disk. More pile up only while compaction fails. */
 export const segmentsMax = 8;
 /** Log bytes in one message. */
-export const logMessageBytesMax = 2 * MiB;
+export const logMessageBytesMax = MiB;
 /** Without a flush, writes wait this long to share a message, unless `sendSoonBytes` have gathered. */
 export const sendDelayMs = 5;
 export const sendSoonBytes = 512 * KiB;
@@ -59,7 +59,7 @@ export const imageFetchesMax = 4;
 export const nbdPayloadBytesMax = 32 * MiB;
 /** A connection is not read while this many requests or bytes are unanswered. */
 export const nbdRequestsMax = 128;
-export const nbdBytesInFlightMax = 8 * MiB;
+export const nbdBytesInFlightMax = 4 * MiB;
 export const nbdConnectionsMax = 16;
 
 /** The simulator and tests shorten these. */

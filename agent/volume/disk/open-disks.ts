@@ -106,7 +106,9 @@ export const openDisks = async (
     ],
     async moveLogsFrom(matches, signal) {
       for (const log of logs())
-        if (log.segments.some(({ segment }) => segment.copies.slice(1).some(({ hostId }) => matches(hostId))))
+        while (
+          log.segments.some(({ segment }) => segment.copies.slice(1).some(({ hostId }) => matches(hostId)))
+        )
           await orAbort(log.checkpoint(true), signal);
     },
     async stop() {

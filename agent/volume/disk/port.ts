@@ -88,7 +88,7 @@ export interface ExportStatus {
 /** Calls that work from any host. */
 export interface DiskCatalog {
   /**
-   * Takes constant time. Throws CONFLICT if the id belongs to another project, NOT_FOUND for a missing snapshot, and
+   * Copies no data. Throws CONFLICT if the id belongs to another project, NOT_FOUND for a missing snapshot, and
    * BAD_REQUEST for a size below the source's or an image that cannot be used.
    */
   create(disk: NewDisk): Promise<void>;

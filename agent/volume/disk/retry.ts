@@ -1,12 +1,12 @@
 /** Waiting out hosts that do not answer. */
-import { ShoalError } from '../../../proto/error.ts';
+import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 
-/** DAMAGED is not among them: every owner has answered already. */
-export const isTransient = (error: unknown): error is ShoalError =>
-  error instanceof ShoalError &&
-  (error.code === 'NOT_ON_ROSTER' || (error.retryable && error.code !== 'DAMAGED'));
+/** A host that is still starting answers NOT_IMPLEMENTED. DAMAGED is final, because every owner has answered. */
+export const isTransient = (error: unknown): boolean =>
+  hasCode(error, 'NOT_ON_ROSTER', 'NOT_IMPLEMENTED') ||
+  (error instanceof ShoalError && error.retryable && error.code !== 'DAMAGED');
 
 export interface RetryOptions {
   readonly signal?: AbortSignal;

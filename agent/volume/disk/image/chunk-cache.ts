@@ -3,7 +3,7 @@
  * whole, and a guest's small reads then cost no more fetches. The checksums stay in memory, so the files need no sync
  * and are removed at the next start.
  */
-import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { KiB } from '../../../../proto/units.ts';
@@ -31,17 +31,16 @@ export const openChunkCache = async (
   { content, hasRoom }: { readonly content: Pick<ContentStore, 'read'>; hasRoom(): boolean },
   directory: string,
 ): Promise<ReadImageChunk> => {
-  await rm(directory, { recursive: true, force: true });
   await mkdir(directory, { recursive: true, mode: 0o700 });
   const fetches = gate(imageFetchesMax);
   const remove = (path: string): void => void rm(path, { force: true }).catch(() => {});
+  for (const name of await readdir(directory)) remove(join(directory, name));
   const recent = openLru<Buffer>(imageFetchesMax, () => 1);
   const files = openLru<Cached>(
     imageCacheChunksMax,
     () => 1,
     ({ path }) => remove(path),
   );
-  let fileCount = 0;
 
   const fetch = (piece: Piece): Buffer | Promise<Buffer> =>
     recent.get(piece.id, () =>
@@ -58,7 +57,7 @@ export const openChunkCache = async (
   /** A file that could not be written is noticed when it is read. */
   const store = async (piece: Piece): Promise<Cached> => {
     const bytes = await fetch(piece);
-    const path = join(directory, String(fileCount++));
+    const path = join(directory, crypto.randomUUID());
     if (hasRoom()) await writeFile(path, bytes, { mode: 0o600 }).catch(() => remove(path));
     return { path, checksums: checksumsOf(bytes) };
   };
