@@ -19,6 +19,7 @@ import { benchRegister } from './register.ts';
 import { benchRing } from './ring.ts';
 import { benchRows } from './rows.ts';
 import { sized } from './size.ts';
+import { benchVolume } from './volume.ts';
 
 export interface BenchOptions {
   /** Of the crowd. */
@@ -60,6 +61,7 @@ const benches: Readonly<Record<string, Bench>> = {
   ring: { about: 'owners of 65,536 partitions on 1,000 hosts, and one host more', run: benchRing },
   s3: { about: 'the same by S3, signed', run: benchS3 },
   table: { about: 'rows written, read and listed on three hosts', run: benchRows },
+  volume: { about: 'fio on a replicated disk of three hosts, beside qemu-nbd', run: benchVolume },
 };
 
 const usage = (): string =>

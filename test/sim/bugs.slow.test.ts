@@ -6,12 +6,14 @@ import test from 'ava';
 import { unvalidatedAddresses } from './bugs/addresses.ts';
 import { clearingBugs } from './bugs/clearing.ts';
 import { clusterBugs } from './bugs/cluster.ts';
+import { diskBugs } from './bugs/disks.ts';
 import { flowBugs } from './bugs/flow.ts';
 import { membershipBugs } from './bugs/membership.ts';
 import { registerBugs } from './bugs/register.ts';
 import { ringBugs } from './bugs/ring.ts';
 import { addressesScenario } from './scenario/addresses.ts';
 import { clusterScenario } from './scenario/cluster.ts';
+import { disksScenario } from './scenario/disks.ts';
 import { flowScenario } from './scenario/flow.ts';
 import { lossScenario } from './scenario/loss.ts';
 import { membershipScenario } from './scenario/membership.ts';
@@ -69,6 +71,12 @@ const inFlow = (bug: keyof typeof flowBugs, seed: number): Planted => ({
   sound: flowScenario(),
   seed,
 });
+const inDisks = (bug: keyof typeof diskBugs, seed: number): Planted => ({
+  broken: disksScenario(diskBugs[bug]),
+  sound: disksScenario(),
+  seed,
+  seen: /a flushed write is lost|two histories|stale epoch/,
+});
 const inSplit = (bug: keyof typeof clusterBugs, seed: number): Planted => ({
   broken: splitScenario(clusterBugs[bug]),
   sound: splitScenario(),
@@ -112,6 +120,12 @@ const flow: Readonly<Record<keyof typeof flowBugs, number>> = {
   'a saga acknowledged before fsync': 1,
   'sagas that a new life does not take up': 1,
   'a saga that starts twice': 1,
+};
+const disks: Readonly<Record<keyof typeof diskBugs, number>> = {
+  'a takeover that skips the seal': 6,
+  'a flush that waits for one copy only': 17,
+  'a writer with a stale epoch that is accepted': 6,
+  'a log that is trimmed before its packs are committed': 2,
 };
 const names: Readonly<Record<keyof typeof clearingBugs, number>> = {
   'registers cleared where an owner still lacks a value': 6,
@@ -175,6 +189,7 @@ const planted: Readonly<Record<string, Planted>> = {
   ...Object.fromEntries(entries(names).map(([bug, seed]) => [bug, inNames(bug, seed)])),
   ...Object.fromEntries(entries(cluster).map(([bug, seed]) => [bug, inCluster(bug, seed)])),
   ...Object.fromEntries(entries(flow).map(([bug, seed]) => [bug, inFlow(bug, seed)])),
+  ...Object.fromEntries(entries(disks).map(([bug, seed]) => [bug, inDisks(bug, seed)])),
   ...Object.fromEntries(entries(split).map(([bug, seed]) => [bug, inSplit(bug, seed)])),
   ...Object.fromEntries(entries(watch).map(([bug, seed]) => [bug, inWatch(bug, seed)])),
   ...Object.fromEntries(entries(loss).map(([bug, seed]) => [bug, inLoss(bug, seed)])),

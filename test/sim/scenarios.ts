@@ -1,6 +1,7 @@
 /** All scenarios of the agent itself, in the order in which they are run. */
 import { addressesScenario } from './scenario/addresses.ts';
 import { clusterScenario } from './scenario/cluster.ts';
+import { disksScenario } from './scenario/disks.ts';
 import { failoverScenario } from './scenario/failover.ts';
 import { flowScenario } from './scenario/flow.ts';
 import { lossScenario } from './scenario/loss.ts';
@@ -28,6 +29,7 @@ export const scenarios: readonly Scenario[] = [
   flowScenario(),
   addressesScenario(),
   failoverScenario(),
+  disksScenario(),
 ];
 
 export const scenarioOf = (name: string): Scenario | undefined =>

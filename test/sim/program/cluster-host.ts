@@ -54,6 +54,8 @@ export interface ClusterParts {
   /** A range of rows with more splits; absent: none does. */
   readonly splitRows?: number;
   readonly openHolds?: (host: Host) => typeof openHolds;
+  /** Opens a service on top of the others, before they start. */
+  openService?(host: Host, core: Record<string, unknown>): Promise<void>;
 }
 
 export const soundParts: ClusterParts = {
@@ -185,6 +187,7 @@ export const clusterHost = (host: Host, options: ClusterHostOptions): ClusterHos
       parts.chunkSettings,
     );
     if (options.judge) chunks.content.judgeBy('upload', parts.judge(options.judge));
+    await parts.openService?.(host, { runtime, rpc, roster, members, ring, tables, chunks, keyValue });
     ring.start();
     tables.start();
     chunks.start();

@@ -1,0 +1,76 @@
+/** The agent's replicated disks on a simulated host. Only their log files and sockets are replaced. */
+import { sub } from '../../../agent/store/namespace.ts';
+import { openCipher } from '../../../agent/volume/disk/cipher.ts';
+import { openHosts } from '../../../agent/volume/disk/hosts.ts';
+import type { LogFile, LogFiles } from '../../../agent/volume/disk/log/files.ts';
+import type { Device } from '../../../agent/volume/disk/nbd/port.ts';
+import { type DiskWorld, type OpenDisks, openDisks } from '../../../agent/volume/disk/open-disks.ts';
+import { ShoalError } from '../../../proto/error.ts';
+import { KiB, secondMs } from '../../../proto/units.ts';
+import { flush } from '../key-value.ts';
+import type { Host } from '../node.ts';
+
+export const logFolder = 'disk-log/';
+
+const settings = {
+  segmentBytes: 48 * KiB,
+  segmentAgeMs: 4 * secondMs,
+  refreshEveryMs: 3 * secondMs,
+  sweepEveryMs: 15 * secondMs,
+};
+
+const simLogFiles = (host: Host): LogFiles => {
+  const { disk } = host;
+  const bytesOf = (path: string): Uint8Array => disk.read(path) ?? new Uint8Array();
+  const write = (path: string, bytes: Uint8Array): void => {
+    if (disk.full) throw new ShoalError('DISK_FULL', `Cannot write ${path}: the disk is full`);
+    disk.write(path, bytes);
+  };
+  const fileAt = (path: string): LogFile => ({
+    length: () => bytesOf(path).length,
+    append: (parts) => write(path, Buffer.concat([bytesOf(path), ...parts])),
+    read(at, into) {
+      const bytes = bytesOf(path).subarray(at, at + into.length);
+      into.set(bytes);
+      return bytes.length === into.length;
+    },
+    sync: () => flush(host),
+    remove: () => disk.write(path, undefined),
+  });
+  const paths = disk.names().filter((name) => name.startsWith(logFolder));
+  return {
+    found: new Map(paths.map((path) => [path.slice(logFolder.length), fileAt(path)])),
+    hasRoom: () => !disk.full,
+    async create(name) {
+      write(logFolder + name, new Uint8Array());
+      await flush(host);
+      return fileAt(logFolder + name);
+    },
+  };
+};
+
+export interface DiskService {
+  readonly disks: OpenDisks;
+  /** By socket path. */
+  readonly devices: Map<string, Device>;
+}
+
+export type DiskBug = (world: DiskWorld, host: Host) => DiskWorld;
+
+export const openDiskService = async (host: Host, core, plantBug: DiskBug): Promise<DiskService> => {
+  const { runtime, rpc, roster, members, ring, tables, chunks, keyValue } = core;
+  const devices = new Map<string, Device>();
+  const world: DiskWorld = {
+    ...{ runtime, rpc, tables, chunks: chunks.single, content: chunks.content },
+    hosts: openHosts({ ring, members, isOnRoster: roster.has }),
+    keyValue: sub(keyValue, 'disks'),
+    cipher: openCipher(new Uint8Array(32), runtime.chance, () => host.world.seed % 4 === 0),
+    logFiles: simLogFiles(host),
+    readImageChunk: () => Promise.reject(new Error('the simulator has no images')),
+    async listen(path, _owner, device) {
+      devices.set(path, device);
+      return { isAt: async () => devices.has(path), close: () => void devices.delete(path) };
+    },
+  };
+  return { devices, disks: await openDisks(plantBug(world, host), settings) };
+};
