@@ -57,7 +57,7 @@ const properties = {
     items: { type: 'string', maxLength: 255 },
   },
   direct_url: text('URL to access the image file kept in external store', readOnly),
-  stores: text('Stores that hold the image data', readOnly),
+  // `stores` is left out: glanceclient makes an option of each property, and has one of that name already.
   locations: {
     type: 'array',
     description: 'Where the image data is kept',

@@ -5,8 +5,10 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import { lacking, skipIf } from '../skip.ts';
+import { until } from '../until.ts';
 import * as disks from './disks.ts';
 import { serveImages } from './serve.ts';
+import { serveWeb } from './web.ts';
 
 const withOpenstack = skipIf(test, lacking('python3-openstackclient'));
 const withGlance = skipIf(test, lacking('python3-glanceclient'));
@@ -75,3 +77,49 @@ withGlance('clients: the glance command creates, lists, updates, downloads and d
   await glance('image-delete', id);
   t.notRegex(await glance('image-list'), /two/);
 });
+
+withGlance(
+  'clients: the glance command imports, shares, and uses stores, locations and metadata definitions',
+  async (t) => {
+    t.timeout(600_000, 'a client takes seconds to start, more on a busy machine');
+    const folder = await folderFor(t);
+    const web = await serveWeb(t, { '/disk': disks.qcow2() });
+    const imageStores = [{ name: 'dir', type: 'directory', url: `file://${folder}` }];
+    const { url, show } = await serveImages(t, { settings: { imageStores, imageUrls: [web.url] } });
+    const glance = async (line: string): Promise<string> => {
+      const args = ['--os-image-url', url, '--os-auth-token', 'admin', ...line.split(' ')];
+      // It would read image data from an open standard input.
+      return (
+        await run('sh', ['-c', 'exec glance "$@" <&-', 'sh', ...args], {
+          cwd: folder,
+          env: { ...process.env, HOME: folder },
+        })
+      ).stdout;
+    };
+    const id = '11111111-2222-3333-4444-555555555555';
+    await glance(`image-create --id ${id} --disk-format qcow2 --container-format bare`);
+    await glance(`image-stage ${id} --file good.qcow2`);
+    await glance(`image-import ${id} --stores dir`);
+    await until('the import ends', async () => (await show(id, 'admin')).status === 'active');
+    t.regex(await glance(`image-tasks ${id}`), /success/);
+    t.regex(await glance(`location-add ${id} --url ${web.url}/disk`), /dir,http/);
+    await glance(`stores-delete ${id} --store dir`);
+    t.is((await show(id, 'admin')).stores, 'http');
+    t.regex(await glance(`member-create ${id} p2`), /pending/);
+
+    const properties = { cores: { title: 'Cores', type: 'integer' } };
+    const resource_type_associations = [{ name: 'OS::Glance::Image', prefix: 'hw_' }];
+    const namespace = {
+      namespace: 'cpu',
+      properties,
+      resource_type_associations,
+      objects: [{ name: 'o', properties }],
+    };
+    await writeFile(join(folder, 'cpu.json'), JSON.stringify(namespace));
+    await glance('md-namespace-import --file cpu.json');
+    await glance('md-namespace-update cpu --description changed');
+    t.regex(await glance('md-namespace-list --resource-types OS::Glance::Image'), /cpu/);
+    t.regex(await glance('md-namespace-show cpu --resource-type OS::Glance::Image'), /changed.*hw_cores/s);
+    t.regex(await glance('md-resource-type-list'), /OS::Nova::Flavor/);
+  },
+);
