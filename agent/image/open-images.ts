@@ -4,7 +4,6 @@ import { ShoalError } from '../../proto/error.ts';
 import { imageRoutes } from '../../proto/rest/image.ts';
 import type { Route } from '../../proto/rest/route.ts';
 import type { ContentStore } from '../chunk/port.ts';
-import { startReconciler } from '../flow/reconciler.ts';
 import type { ApiServer } from '../http/port.ts';
 import { glanceShape } from '../http/shape.ts';
 import type { Journal } from '../journal/port.ts';
@@ -23,7 +22,6 @@ import { importHandlers } from './import/serve-import.ts';
 import { openIngest } from './ingest.ts';
 import { imageClaims, judgeImage } from './judge-image.ts';
 import { openLeases } from './leases.ts';
-import { sweepPeriodMs } from './limits.ts';
 import { openManifests } from './manifest.ts';
 import { openNamespaces } from './metadefs/namespaces.ts';
 import { metadefHandlers } from './metadefs/serve-metadefs.ts';
@@ -36,7 +34,7 @@ import { imageService } from './service.ts';
 import type { ImageSettings } from './settings.ts';
 import { openClusterStore } from './store/cluster.ts';
 import { openStores } from './store/stores.ts';
-import { sweepImages } from './sweep.ts';
+import { startSweeper } from './sweep.ts';
 import { openUploads } from './upload.ts';
 
 export interface ImageParts {
@@ -97,10 +95,7 @@ export const openImages = (
   http.shapeErrors('image', glanceShape);
   for (const route of Object.values(imageRoutes))
     http.serve<Route>(route, (request) => (handlers[route.name] as Serve)(context, request));
-  const sweeper = startReconciler(
-    { runtime, reconcile: (signal) => sweepImages(context, { tables, records }, signal) },
-    { name: 'image-sweeper', periodMs: sweepPeriodMs },
-  );
+  const sweeper = startSweeper(context, { tables, records });
   return {
     ...imageService(context, openPreparer(writing, join(parts.directory, 'image-conversion'))),
     async stop() {

@@ -1,28 +1,50 @@
-/** Cleans up after hosts that died: ends their leases, deletes what they wrote, and runs their imports again. */
+/** Cleans up after hosts that died: ends their leases, runs their imports again, and deletes what they wrote. */
+import { startReconciler } from '../flow/reconciler.ts';
 import type { LedKeys } from '../table/port.ts';
 import { walkRows } from '../table/rows/walk-rows.ts';
 import { withoutLease } from './blobs.ts';
 import type { Context } from './context.ts';
 import { runningTask } from './import/task.ts';
-import { listPageRows } from './limits.ts';
+import { listPageRows, sweepPeriodMs } from './limits.ts';
 import { type ImageRow, imagePartition, imageTable, isLive, leaseNames, type Records } from './records.ts';
 
 const withoutExpired = (row: ImageRow, nowMs: number): ImageRow =>
   leaseNames.filter((name) => row[name] && !isLive(row[name], nowMs)).reduce(withoutLease, row);
 
 /** Does nothing except on the one host that leads the images' partition. */
-export const sweepImages = async (
+export const startSweeper = (
   { runtime, update, garbage, imports }: Context,
   { tables, records }: { readonly tables: LedKeys; readonly records: Records },
-  signal: AbortSignal,
-): Promise<void> => {
-  for await (const _ of tables.keysLed(imageTable))
-    for await (const { row: seen } of walkRows(records.images, imagePartition, { limit: listPageRows })) {
+): { stop(): Promise<unknown> } => {
+  const withGarbage = new Map<string, ImageRow>();
+
+  // Runs apart from the sweep, so that a store which does not answer delays no import.
+  const collect = async (signal: AbortSignal): Promise<void> => {
+    for (const [id, row] of withGarbage) {
       signal.throwIfAborted();
-      const nowMs = runtime.clock.wallMs();
-      const hasExpired = withoutExpired(seen, nowMs) !== seen;
-      const row = hasExpired ? await update(seen.id, (old) => withoutExpired(old, nowMs)) : seen;
-      if (row && row.status !== 'deleted' && runningTask(row) && !row.importing) imports.run(row.id);
+      withGarbage.delete(id);
       await garbage.collect(row);
     }
+  };
+  const collector = startReconciler(
+    { runtime, reconcile: collect },
+    { name: 'image-garbage', periodMs: sweepPeriodMs },
+  );
+
+  const sweep = async (signal: AbortSignal): Promise<void> => {
+    for await (const _ of tables.keysLed(imageTable))
+      for await (const { row: seen } of walkRows(records.images, imagePartition, { limit: listPageRows })) {
+        signal.throwIfAborted();
+        const nowMs = runtime.clock.wallMs();
+        const hasExpired = withoutExpired(seen, nowMs) !== seen;
+        const row = hasExpired ? await update(seen.id, (old) => withoutExpired(old, nowMs)) : seen;
+        if (row && row.status !== 'deleted' && runningTask(row) && !row.importing) imports.run(row.id);
+        if (row?.garbage || row?.status === 'deleted') withGarbage.set(row.id, row);
+      }
+  };
+  const sweeper = startReconciler(
+    { runtime, reconcile: sweep },
+    { name: 'image-sweeper', periodMs: sweepPeriodMs },
+  );
+  return { stop: () => Promise.all([sweeper.stop(), collector.stop()]) };
 };

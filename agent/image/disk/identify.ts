@@ -47,9 +47,11 @@ const isTruncatedQcow2 = async (file: FileView, head: Buffer): Promise<boolean> 
   return highestOffset(await file.read(l2At, clusterBytes), isExtended ? 16 : 8) >= file.bytes;
 };
 
-/** A fixed VHD is a raw disk with a footer, and a hybrid ISO has a boot sector. */
+/** A guest may encrypt its own disk, a fixed VHD is a raw disk with a footer, and a hybrid ISO has a boot sector. */
 const isAlsoRaw = ({ format }: Finding, head: Buffer): boolean =>
-  (format === 'vhd' && detect(head).length === 0) || (format === 'iso' && head.readUInt16BE(510) === 0x55aa);
+  format === 'luks' ||
+  (format === 'vhd' && detect(head).length === 0) ||
+  (format === 'iso' && head.readUInt16BE(510) === 0x55aa);
 
 /** An archive is returned as it is, to be unpacked. Throws BAD_REQUEST and UNSUPPORTED_MEDIA. */
 export const identify = async (file: FileView, declared: Declared): Promise<Finding> => {

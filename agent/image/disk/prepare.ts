@@ -18,7 +18,7 @@ import { openData } from '../read-data.ts';
 import { type ImageData, type ImageRow, isLive, type PreparedDisk, statusOf } from '../records.ts';
 import { convert } from './convert.ts';
 import { fileView } from './file-view.ts';
-import { identify, unusable } from './identify.ts';
+import { identify } from './identify.ts';
 import { kindOf } from './kind.ts';
 import { openWorkspace } from './workspace.ts';
 
@@ -95,7 +95,6 @@ export const openPreparer = (parts: Parts, directory: string): Preparer => {
     const { bytes, sha512 } = row.data;
     const plain = { key, format: 'raw', bytes, sha512, virtualBytes: bytes } as const;
     if (['kernel', 'ramdisk'].includes(kindOf(row))) return plain;
-    if (row.containerFormat === 'docker') throw unusable('its container format is docker');
     const chunks = await stores.cluster.content(key);
     const file = fileView(bytes, (range) => content.read(chunks, { ...range, signal: stopping }));
     const { format, virtualBytes } = await identify(file, declaredBy(row));

@@ -3,6 +3,7 @@ import { mkdir, mkdtemp, open, rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
 import { GiB, KiB, MiB, secondMs } from '../../../proto/units.ts';
+import { isDiskFull } from '../../base/disk-full.ts';
 import { runConfined } from '../../base/run-confined.ts';
 import { conversionReserveBytes, toolOutputBytesMax } from '../limits.ts';
 import { conversionDefaults, type ImageSettings } from '../settings.ts';
@@ -78,6 +79,8 @@ export const openWorkspace = async (
     await writeSparse(pathOf(name), source, (length, used) => {
       if (length > outputGiB * GiB) throw tooLarge();
       if (used > free) throw noRoom();
+    }).catch((thrown) => {
+      throw isDiskFull(thrown) ? noRoom() : thrown;
     });
     return name;
   };
@@ -97,6 +100,7 @@ export const openWorkspace = async (
     );
     if (okStatuses.includes(status)) return output;
     if (status === 'time') throw unusable(`${command[0]} needs more than the limit of ${seconds} seconds`);
+    if (stderr.includes('No space left')) throw noRoom();
     // A thread that blocks SIGXFSZ gets EFBIG.
     if (status === 'size' || stderr.includes('File too large'))
       throw fileBytes < outputGiB * GiB ? noRoom() : tooLarge();

@@ -1,6 +1,7 @@
 /** One HTTP request to a server outside the cluster. Unlike `fetch`, it follows no redirect and decodes no body. */
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import { getBuiltinModule } from 'node:process';
+import type { SecureContext } from 'node:tls';
 import { ShoalError } from '../../../proto/error.ts';
 import { answerBytesMax, outsideIdleMs } from '../limits.ts';
 import type { ByteRange } from './port.ts';
@@ -78,13 +79,24 @@ const writeBody = async (request: ClientRequest, body: AsyncIterable<Uint8Array>
   request.end();
 };
 
+let trust: SecureContext | undefined;
+
+/** Node's own certificate authorities and the host's, to which an operator can add a private one. */
+const trusted = (): SecureContext => {
+  const { createSecureContext, getCACertificates } = getBuiltinModule('node:tls');
+  trust ??= createSecureContext({ ca: [...getCACertificates('default'), ...getCACertificates('system')] });
+  return trust;
+};
+
 export const send = (url: URL, { method, headers, body, signal }: Request): Promise<Answer> =>
   new Promise((resolve, reject) => {
-    const client = url.protocol === 'https:' ? getBuiltinModule('node:https') : getBuiltinModule('node:http');
+    const isSecure = url.protocol === 'https:';
+    const client = isSecure ? getBuiltinModule('node:https') : getBuiltinModule('node:http');
     const request = client.request(url, {
       method,
       headers: { 'user-agent': 'shoal', ...headers },
       agent: false,
+      ...(isSecure && { secureContext: trusted() }),
       timeout: outsideIdleMs,
       signal,
     });
