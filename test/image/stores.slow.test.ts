@@ -75,19 +75,22 @@ for (const name of ["Debian's Swift", "Debian's Swift as S3", 'shoal as Swift', 
   const fresh = () => ({ ...servers[name], name: 'outside', container: randomUUID() });
   imageStoreSuite(withServers, name, async () => openers[servers[name].type](fresh()));
 
-  withServers(`${name} as the default store keeps an upload, and a wrong secret loses nothing`, async (t) => {
-    const store = fresh();
-    const settings = { imageStores: [{ ...store, secret: 'wrong' }], imageDefaultStore: 'outside' };
-    const { create, upload, show, images, call, content } = await serveImages(t, { settings });
-    const { id } = await create();
-    const bytes = Buffer.alloc(100_000, 1);
-    t.is((await upload(id, bytes)).status, 503);
-    settings.imageStores = [store];
-    t.is((await upload(id, bytes)).status, 204);
-    t.like(await show(id), { status: 'active', stores: 'outside' });
-    t.is(content.chunks.size, 0);
-    t.like(await images.openDisk(id), { bytes: bytes.length });
-    await call('DELETE', `/v2/images/${id}`);
-    t.deepEqual([await openers[store.type](store).count(), content.chunks.size], [0, 0]);
-  });
+  withServers(
+    `${name} as the default store keeps an upload, and wrong credentials lose nothing`,
+    async (t) => {
+      const store = fresh();
+      const settings = { imageStores: [{ ...store, user: 'nobody' }], imageDefaultStore: 'outside' };
+      const { create, upload, show, images, call, content } = await serveImages(t, { settings });
+      const { id } = await create();
+      const bytes = Buffer.alloc(100_000, 1);
+      t.is((await upload(id, bytes)).status, 503);
+      settings.imageStores = [store];
+      t.is((await upload(id, bytes)).status, 204);
+      t.like(await show(id), { status: 'active', stores: 'outside' });
+      t.is(content.chunks.size, 0);
+      t.like(await images.openDisk(id), { bytes: bytes.length });
+      await call('DELETE', `/v2/images/${id}`);
+      t.deepEqual([await openers[store.type](store).count(), content.chunks.size], [0, 0]);
+    },
+  );
 }

@@ -1,4 +1,13 @@
-import { existsSync, globSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync,
+  existsSync,
+  globSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import test from 'ava';
@@ -62,6 +71,18 @@ test.serial(
     );
   },
 );
+
+test.serial('build: another project can import the image library, with its types', async (t) => {
+  copyFileSync(join(sourceRoot, 'package.json'), join(dist, '../package.json'));
+  const program = `import { connectImages } from 'shoal/image';
+    const images = await connectImages({ data: 'none' }).catch((error) => console.log(error.code));
+    // @ts-expect-error
+    await images?.create({ disk_format: 'floppy' });`;
+  writeFileSync(join(work, 'user.mts'), program);
+  t.like(await run(process.execPath, ['user.mts'], {}, work), { status: 0, out: 'NOT_FOUND\n' });
+  const check = ['--noEmit', '--strict', '--module', 'nodenext', 'user.mts'];
+  t.like(await run(join(sourceRoot, 'node_modules/.bin/tsc'), check, {}, work), { status: 0, out: '' });
+});
 
 test.serial('build: bundles are not used after the dependencies have changed', async (t) => {
   const args = [`--import=${dist}/cli/bundled.js`, '-e', 'console.log(import.meta.resolve("typebox"))'];
