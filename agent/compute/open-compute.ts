@@ -17,6 +17,8 @@ import type { KeyValue } from '../store/key-value.ts';
 import type { LedKeys, Tables } from '../table/port.ts';
 import type { Disks } from '../volume/disk/port.ts';
 import type { Volumes } from '../volume/port.ts';
+import { openProbes } from './action/probes.ts';
+import { unshelve } from './action/unshelve.ts';
 import { serveRoutes } from './api/serve-routes.ts';
 import { openConsoles } from './console/consoles.ts';
 import { growVolume, openAttachments, reportAttachments } from './disk/attachments.ts';
@@ -145,6 +147,8 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
   serveRoutes(parts.http, {
     ...shared,
     consoles,
+    probes: openProbes(rpc, hypervisor),
+    unshelve: (server, destination) => unshelve({ ...shared, promises }, server, destination),
     attachments: openAttachments({ ...shared, ...uses }),
     hasProject: async (id) => (await parts.domainOf(id)) !== undefined,
     interfaces,

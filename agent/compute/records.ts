@@ -16,8 +16,10 @@
 
 import type { Registers, Rows, Tables } from '../table/port.ts';
 import { walkRows } from '../table/rows/walk-rows.ts';
+import type { Job, Mode } from './action/job.ts';
 import type { MachineDescription } from './host/description.ts';
 import type { StoredImage } from './host/image-files.ts';
+import type { Hardware } from './hypervisor/port.ts';
 import { walkPageRows } from './limits.ts';
 
 export interface Flavor {
@@ -48,16 +50,13 @@ export interface KeyPair {
   readonly needsAdmission?: boolean;
 }
 
-/** Nova's vm_state, as far as it occurs here. `unknown` is never stored (see `asObserved`), and `deleted` only in the history. */
+/**
+ * Nova's vm_state. Those of the second line are never stored in a server's record: see `asObserved`. Only the history
+ * holds `deleted`.
+ */
 export type VmState =
-  | 'building'
-  | 'active'
-  | 'stopped'
-  | 'paused'
-  | 'resized'
-  | 'error'
-  | 'unknown'
-  | 'deleted';
+  | ('building' | 'active' | 'stopped' | 'paused' | 'resized' | 'error')
+  | (Mode | 'shelved_offloaded' | 'unknown' | 'deleted');
 
 /** Nova's task_state: what the keeper is about to do. Null: nothing, other requests may come. */
 export type TaskState =
@@ -74,6 +73,15 @@ export type TaskState =
   | 'resize_finish'
   | 'resize_reverting'
   | 'rebuild_spawning'
+  | 'rebuilding'
+  | 'rescuing'
+  | 'unrescuing'
+  | 'suspending'
+  | 'resuming'
+  | 'shelving'
+  | 'unshelving'
+  | 'image_uploading'
+  | 'image_backup'
   | 'deleting';
 
 export interface Fault {
@@ -100,6 +108,10 @@ export interface Server extends MachineDescription<Flavor> {
   readonly image: { readonly id: string; readonly name: string | null };
   /** As it was: a flavor that is deleted later does not change its servers. */
   readonly flavor: Flavor;
+  /** From its image's properties. Absent: the default. */
+  readonly hardware?: Hardware | undefined;
+  /** The same from the rescue image, while it is rescued. */
+  readonly rescueHardware?: Hardware | undefined;
   readonly key: { readonly name: string; readonly publicKey: string; readonly type?: KeyPair['type'] } | null;
   readonly metadata: Readonly<Record<string, string>>;
   readonly description?: string | null;
@@ -138,6 +150,8 @@ export interface Server extends MachineDescription<Flavor> {
   readonly wanted: 'running' | 'stopped' | 'paused' | 'deleted';
   readonly vmState: VmState;
   readonly taskState: TaskState | null;
+  readonly mode?: Mode | undefined;
+  readonly job?: Job | undefined;
   /** How many of its tasks have ended. It links an instance action to its outcome. */
   readonly tasksEnded?: number;
   readonly fault: Fault | null;
@@ -147,6 +161,8 @@ export interface ServerBoot {
   /** Base64, as it came. */
   readonly userData: string | null;
   readonly adminPassword: string;
+  /** Replaces it while the server is rescued. */
+  readonly rescuePassword?: string;
 }
 
 export interface ServerRef {

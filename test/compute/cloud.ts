@@ -150,6 +150,35 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
   const hosts = new Map<HostId, { handlers: Map<string, RpcHandler>; compute?: Compute; member: Member }>();
 
   const bootImages: BootImages = {
+    find: async (id) => images.get(id)?.record,
+    list: async (_principal, query = []) =>
+      Array.from(images.values(), ({ record }) => record).filter(({ properties }) =>
+        [...query].every(([name, value]) => name === 'owner' || properties[name] === value),
+      ),
+    async create(
+      _principal,
+      { name, disk_format, container_format, min_ram, min_disk, visibility, ...properties },
+    ) {
+      const [id, createdAtMs] = [crypto.randomUUID(), performance.now()];
+      const record = {
+        id,
+        name,
+        createdAtMs,
+        updatedAtMs: 0,
+        properties,
+        diskFormat: disk_format,
+        status: 'queued',
+        data: null,
+      };
+      images.set(id, { record: { ...record, minRamMiB: min_ram, minDiskGiB: min_disk } });
+      return record;
+    },
+    async fill(id, { source }) {
+      const pieces = await Array.fromAsync(source, (piece) => Buffer.from(piece));
+      const { data: _, ...record } = images.get(id).record;
+      return addImage({ ...record, status: 'active' }, Buffer.concat(pieces));
+    },
+    discard: async (id) => void images.delete(id),
     async get(_principal, id) {
       const found = images.get(id);
       if (!found) throw new ShoalError('NOT_FOUND', `No image ${id}`);
@@ -323,6 +352,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
   return {
     records: openRecords(tables),
     image: await addImage({}, guest),
+    images: bootImages,
     content,
     disks,
     addImage,

@@ -31,6 +31,7 @@ export interface FakeMachine {
   starts: number;
   /** Stands for the guest's memory: new at each boot, and carried by a migration. */
   memory?: string;
+  isSuspended?: boolean;
   /** The content of local disks, by id. */
   files: Record<string, string>;
 }
@@ -134,6 +135,23 @@ export const fakeHypervisor = (
     async writeDiskFile(id, diskId, bytes) {
       defined(id).machine.files[diskId] = await textOf(bytes);
     },
+    setBootFile: async (id) => void defined(id),
+    async *exportDisk(id, diskId) {
+      await fake.onStep?.('export', id);
+      yield Buffer.from(defined(id).machine.files[diskId]);
+    },
+    async suspend(id) {
+      await fake.onStep?.('suspend', id);
+      const { machine, isLive } = defined(id);
+      if (isLive) machine.isSuspended = true;
+      machine.power = 'stopped';
+    },
+    async restore(id) {
+      const { machine } = defined(id);
+      if (machine.isSuspended) Object.assign(machine, { power: 'paused', isSuspended: false });
+    },
+    diagnose: async () => ({ uptimeSeconds: 1, residentMiB: 1, cpuSeconds: [1], disks: [] }),
+    interrupt: async (id) => fake.onStep?.('interrupt', id),
     describe: async (id) => defined(id).definition,
     async defineTwin(definition, epoch) {
       await fake.onStep?.('twin', definition.id);
@@ -202,6 +220,7 @@ export const fakeHypervisor = (
       if (power === 'running' && (machine.power === 'stopped' || machine.power === 'off')) {
         await plug(definition);
         machine.starts += 1;
+        machine.isSuspended = false;
         machine.memory = `epoch ${definition.epoch}, boot ${machine.starts}`;
         boot(machine);
       }

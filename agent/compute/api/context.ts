@@ -19,6 +19,9 @@ import type { Formats } from '../../membership/formats.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Caller, Network } from '../../network/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import type { Volumes } from '../../volume/port.ts';
+import type { Probes } from '../action/probes.ts';
+import type { Destination } from '../action/unshelve.ts';
 import type { Consoles } from '../console/consoles.ts';
 import type { Attachments } from '../disk/attachments.ts';
 import type { Flavors } from '../flavors.ts';
@@ -28,6 +31,7 @@ import type { Moves } from '../move/moves.ts';
 import type { FleetStore } from '../place/fleet.ts';
 import type { Groups } from '../place/groups.ts';
 import type { Quotas } from '../quota/quotas.ts';
+import type { ServerQuota } from '../quota/server-quota.ts';
 import { bootKey, type Records, type Server } from '../records.ts';
 import type { Created } from '../server/create-server.ts';
 import type { History } from '../server/history.ts';
@@ -59,6 +63,10 @@ export interface Context {
   readonly groups: Groups;
   readonly fleet: FleetStore;
   readonly history: History;
+  readonly volumes: Volumes;
+  readonly serverQuota: ServerQuota;
+  readonly probes: Probes;
+  unshelve(server: Server, destination: Destination): Promise<void>;
   hasProject(projectId: string): Promise<boolean>;
   create(principal: Principal, body: CreateServer, signal: AbortSignal): Promise<Created>;
 }

@@ -5,6 +5,7 @@ import type { Serve } from './context.ts';
 import * as action from './serve-action.ts';
 import { aggregateHandlers } from './serve-aggregates.ts';
 import * as consoles from './serve-consoles.ts';
+import { showDiagnostics } from './serve-diagnostics.ts';
 import { flavorSettingHandlers } from './serve-flavor-settings.ts';
 import { flavorHandlers } from './serve-flavors.ts';
 import * as floatingIps from './serve-floating-ips.ts';
@@ -43,6 +44,7 @@ export const handlers = {
   ...tagHandlers,
   ...usageHandlers,
   ...volumeAttachmentHandlers,
+  showDiagnostics,
   listVersions: versions.listVersions,
   showVersion: versions.showVersion,
   actOnServer: action.actOnServer,

@@ -8,7 +8,10 @@ import { isAdmin, principalOf } from '../../http/port.ts';
 import type { RequestName } from '../server/server-state.ts';
 import { requireUnlocked } from '../server/server-state.ts';
 import { type Act, type Action, listAction, param, record, type Serve } from './context.ts';
+import { hostActions } from './host-actions.ts';
+import { imageActions } from './image-actions.ts';
 import { checkBody } from './microversion.ts';
+import { rebuildActions } from './rebuild.ts';
 import { recordActions } from './record-actions.ts';
 import { getRemoteConsole } from './serve-consoles.ts';
 import { addFloatingIp, removeFloatingIp } from './serve-floating-ips.ts';
@@ -53,9 +56,18 @@ const getConsole: Act = async (context, call, value) => {
   return { status: 200, body: { output: lastLines(output, lines) } };
 };
 
+const unavailableConsole: Act = async () => {
+  throw new ShoalError('BAD_REQUEST', 'Unavailable console type. Use novnc or serial.');
+};
+
 const actions: Readonly<Record<string, Action>> = {
   ...moveActions,
   ...recordActions,
+  ...hostActions,
+  ...imageActions,
+  ...rebuildActions,
+  'os-getRDPConsole': { run: unavailableConsole, until: 5 },
+  'os-getSPICEConsole': { run: unavailableConsole, until: 5 },
   'os-start': { run: request('start'), listedAs: 'start' },
   'os-stop': { run: request('stop'), listedAs: 'stop' },
   reboot: { run: reboot, listedAs: 'reboot' },
@@ -70,13 +82,13 @@ const actions: Readonly<Record<string, Action>> = {
   'os-getSerialConsole': { run: getRemoteConsole('serial'), until: 5, ignoresLock: true },
 };
 
-/** Nova's other actions: known, and not served yet. */
-const unserved: ReadonlySet<string> = new Set(
-  `addFixedIp changePassword createBackup createImage os-getRDPConsole os-getSPICEConsole rebuild removeFixedIp
-  rescue resetNetwork resize resume shelve shelveOffload suspend trigger_crash_dump unrescue unshelve`.split(
-    /\s+/,
-  ),
-);
+/** Nova's other actions. */
+const unserved: ReadonlySet<string> = new Set([
+  'addFixedIp',
+  'removeFixedIp',
+  'changePassword',
+  'resetNetwork',
+]);
 
 export const actOnServer: Serve<(typeof computeRoutes)['actOnServer']> = async (context, call, version) => {
   const [entry] = Object.entries(call.body);

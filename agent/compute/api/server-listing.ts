@@ -51,8 +51,8 @@ const fields: Readonly<Record<string, Field>> = {
   launched_at: ({ launchedAtMs }) => timeField(launchedAtMs),
   terminated_at: ({ vmState, updatedAtMs }) => timeField(vmState === 'deleted' ? updatedAtMs : null),
   progress: () => 0,
-  kernel_id: () => '',
-  ramdisk_id: () => '',
+  kernel_id: ({ hardware }) => hardware?.kernelId,
+  ramdisk_id: ({ hardware }) => hardware?.ramdiskId,
   root_device_name: () => '/dev/vda',
 };
 

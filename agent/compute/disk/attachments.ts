@@ -90,8 +90,19 @@ export const openAttachments = (
 
   const requireReady = (principal: Principal, server: Server, action: string): void => {
     requireUnlocked(principal, server);
-    requireState(server, action, ['active', 'paused', 'stopped']);
-    requireHost(members, server, 'change the volumes of');
+    requireState(server, action, ['active', 'paused', 'stopped', 'shelved', 'shelved_offloaded']);
+    if (server.host !== null) requireHost(members, server, 'change the volumes of');
+  };
+
+  /** No host has the volume open. If this is cut short, the user's next attempt or the next host finishes it. */
+  const detachOffloaded = async (principal: Principal, serverId: string, volumeId: string): Promise<void> => {
+    await volumes.attachments.detach(volumeId, serverId);
+    await servers.update(principal, serverId, (server) => ({
+      ...server,
+      disks: disksOf(server).filter(
+        (disk) => disk !== findVolume(server, volumeId) || disk.state !== 'detaching',
+      ),
+    }));
   };
 
   const alreadyAttached = (volumeId: string): ShoalError =>
@@ -137,8 +148,9 @@ export const openAttachments = (
         requireReady(principal, server, 'detach_volume');
         return changeVolume(server, volumeId, { state: 'detaching' });
       });
+      if (host === null) return detachOffloaded(principal, serverId, volumeId);
       await volumes.attachments.beginDetach(volumeId, serverId);
-      if (host !== null) hosts.poke(host, serverId);
+      hosts.poke(host, serverId);
     },
     async setDeleteOnTermination(principal, serverId, volumeId, deleteOnTermination) {
       await servers.update(principal, serverId, (server) => {

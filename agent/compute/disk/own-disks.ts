@@ -1,7 +1,7 @@
 /** The disks that a new server gets from its flavor: root, ephemeral and swap. Pure. */
 import { newUuid } from '../../../proto/ids.ts';
 import { GiB, MiB } from '../../../proto/units.ts';
-import type { OwnDisk } from '../host/description.ts';
+import type { DiskOrigin, OwnDisk } from '../host/description.ts';
 import type { Flavor } from '../records.ts';
 import { badMapping, type Mapping } from './block-devices.ts';
 
@@ -25,10 +25,10 @@ const blankSizes = (mapped: readonly Mapping[], allowed: number, what: string): 
   return sizes.filter((size) => size > 0);
 };
 
-/** `imageId` is empty for a server that boots from a volume. */
+/** `root` is undefined for a server that boots from a volume. */
 export const ownDisksOf = (
   flavor: Flavor,
-  imageId: string,
+  root: DiskOrigin | undefined,
   mappings: readonly Mapping[],
   storage: OwnDisk['storage'],
 ): OwnDisk[] => {
@@ -36,7 +36,7 @@ export const ownDisksOf = (
     id: newUuid(),
     role,
     storage,
-    origin: role === 'root' ? { kind: 'image', imageId } : { kind: 'blank' },
+    origin: (role === 'root' && root) || { kind: 'blank' },
     sizeBytes,
     state: 'attaching',
   });
@@ -44,7 +44,7 @@ export const ownDisksOf = (
   const [swap, ephemeral] = [local.filter(({ isSwap }) => isSwap), local.filter(({ isSwap }) => !isSwap)];
   if (swap.length > 1) throw badMapping('More than one swap drive requested.');
   return [
-    ...(imageId === '' ? [] : [disk('root', flavor.diskGiB * GiB)]),
+    ...(root ? [disk('root', flavor.diskGiB * GiB)] : []),
     ...blankSizes(ephemeral, flavor.ephemeralGiB, 'ephemeral').map((size) => disk('ephemeral', size * GiB)),
     ...blankSizes(swap, flavor.swapMiB, 'swap').map((size) => disk('swap', size * MiB)),
   ];

@@ -4,6 +4,7 @@
  */
 
 import { asShoalError } from '../../../proto/error.ts';
+import { type JobParts, runJob } from '../action/run-job.ts';
 import {
   buildAttemptsMax,
   claimGraceMs,
@@ -26,7 +27,7 @@ import { register } from './register.ts';
 import type { Step } from './server-plan.ts';
 import { roomOf } from './server-room.ts';
 
-export type KeeperParts = MoveParts & PurgeParts;
+export type KeeperParts = MoveParts & PurgeParts & JobParts;
 
 export interface KeeperSteps {
   /** True: look again at once. */
@@ -203,6 +204,9 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
           return false;
         case 'move':
           return moveSteps.take(step, server, signal);
+        case 'job':
+          await runJob(parts, server, step.job, signal);
+          break;
         case 'prepare':
           await machines.prepare(server, signal);
           break;

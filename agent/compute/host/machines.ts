@@ -1,4 +1,5 @@
 /** Defines a server's machine from its record, and supplies what it needs to run: disks, base images and NICs. */
+
 import { existsSync } from 'node:fs';
 import { asShoalError, hasCode } from '../../../proto/error.ts';
 import type { PortDetails } from '../../network/port.ts';
@@ -8,6 +9,7 @@ import { buildConfigDrive } from '../metadata/config-drive.ts';
 import { type InstanceParts, loadInstance } from '../metadata/instance.ts';
 import type { Server } from '../records.ts';
 import { portsOf } from '../server/server-ports.ts';
+import { hardwareOf, provideBootFiles } from './boot-files.ts';
 import { disksOf, hasPendingDisks } from './description.ts';
 import { diskSpecsOf } from './disk-specs.ts';
 import {
@@ -92,7 +94,20 @@ export const openMachines = (parts: MachineParts): Machines => {
     const configDrive = isSameGuest ? 'keep' : await configDriveOf(server);
     const { vcpus, memoryMiB } = flavor;
     const nics = await nicsOf(server);
-    return hypervisor.define({ id, epoch, vcpus, memoryMiB, disks, keptDisks, nics, configDrive }, signal);
+    const spec = {
+      id,
+      epoch,
+      vcpus,
+      memoryMiB,
+      hardware: hardwareOf(server),
+      disks,
+      keptDisks,
+      nics,
+      configDrive,
+    };
+    const definition = await hypervisor.define(spec, signal);
+    await provideBootFiles(parts, server, signal);
+    return definition;
   };
 
   const attachAll = async (server: Server, signal: AbortSignal): Promise<Server> => {

@@ -2,6 +2,7 @@
  * What a keeper does next for one server: wanted and actual in, one step out. Pure. After the step it looks again,
  * so a step needs only to lead nearer.
  */
+import type { Job } from '../action/job.ts';
 import type { Power } from '../hypervisor/port.ts';
 import { type MoveStep, planMove } from '../move/move-plan.ts';
 import type { Server, VmState } from '../records.ts';
@@ -13,6 +14,7 @@ export type Step =
   /** Room, disk, start. */
   | { readonly do: 'build' }
   | { readonly do: 'start' }
+  | { readonly do: 'job'; readonly job: Job }
   /** Complete the changes to a stopped machine's disks. */
   | { readonly do: 'prepare' }
   /** The guard is about to thaw the machine. */
@@ -38,9 +40,25 @@ const settled = (server: Server, vmState: VmState): Step =>
     ? { do: 'nothing' }
     : { do: 'settle', vmState };
 
+const restartingTasks: readonly Server['taskState'][] = [
+  'rebooting',
+  'rebooting_hard',
+  'rebuilding',
+  'rescuing',
+  'unrescuing',
+];
+/** The guest gets time to shut down, because its disks are used again. */
+const gentleTasks: readonly Server['taskState'][] = [
+  'rebooting',
+  'powering-off',
+  'shelving',
+  'rescuing',
+  'unrescuing',
+];
+
 const planRunning = (server: Server, power: Exclude<Power, 'frozen' | 'incoming'>): Step => {
-  if (server.taskState === 'rebooting' || server.taskState === 'rebooting_hard')
-    return { do: 'reboot', gently: server.taskState === 'rebooting' };
+  if (restartingTasks.includes(server.taskState))
+    return { do: 'reboot', gently: gentleTasks.includes(server.taskState) };
   switch (power) {
     case 'running':
       return settled(server, 'active');
@@ -55,7 +73,7 @@ const planRunning = (server: Server, power: Exclude<Power, 'frozen' | 'incoming'
 };
 
 const planStopped = (server: Server, power: Power): Step => {
-  if (power !== 'stopped') return { do: 'stop', gently: server.taskState === 'powering-off' };
+  if (power !== 'stopped') return { do: 'stop', gently: gentleTasks.includes(server.taskState) };
   return hasPendingDisks(server) ? { do: 'prepare' } : settled(server, 'stopped');
 };
 
@@ -69,6 +87,9 @@ export const planServer = (server: Server | undefined, found: Power | undefined,
   const moveStep = planMove(server, found, self);
   if (moveStep) return moveStep;
   if (server.host !== self) return { do: 'let go' };
+  const { job } = server;
+  if (job && found !== 'frozen' && (job.kind !== 'offload' || server.taskState === null))
+    return { do: 'job', job };
   if (found === 'frozen' || found === 'incoming') return { do: 'wait' };
   if (server.vmState === 'building') return found === 'running' ? settled(server, 'active') : { do: 'build' };
   // A server in error waits for its user: only a task, which a request sets, moves it.

@@ -10,6 +10,14 @@ import { join } from 'node:path';
 export const machineFiles = {
   definition: 'machine.json',
   configDrive: 'config.iso',
+  cdrom: 'cdrom.iso',
+  kernel: 'kernel',
+  ramdisk: 'ramdisk',
+  uefiVariables: 'uefi-variables.fd',
+  /** Of a suspended guest. */
+  memory: 'memory.state',
+  /** While a snapshot is taken. */
+  diskCopy: 'copy.qcow2',
   console: 'console.log',
   oldConsole: 'console.old.log',
   /** The process's own output since its last start. */

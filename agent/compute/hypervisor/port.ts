@@ -67,6 +67,22 @@ export interface Nic {
   readonly slot?: number | undefined;
 }
 
+export type BootFile = 'cdrom' | 'kernel' | 'ramdisk';
+
+/** Where a machine differs from the default: BIOS, the i440FX chipset, and virtio devices. */
+export interface Hardware {
+  readonly firmware?: 'uefi';
+  readonly chipset?: 'q35';
+  /** Of the boot disk and the disks without a serial number of their own. The others are virtio, for hot-plug. */
+  readonly diskBus?: 'scsi' | 'sata' | 'ide';
+  readonly nicModel?: 'e1000' | 'e1000e' | 'rtl8139' | 'vmxnet3';
+  /** Ids of images. For each, the machine needs `setBootFile` before it starts. */
+  readonly cdromId?: string;
+  readonly kernelId?: string;
+  readonly ramdiskId?: string;
+  readonly commandLine?: string;
+}
+
 export interface MachineDefinition {
   /** The server's id, a UUID. The guest sees it as its SMBIOS UUID. */
   readonly id: string;
@@ -74,6 +90,7 @@ export interface MachineDefinition {
   readonly epoch?: number;
   readonly vcpus: number;
   readonly memoryMiB: number;
+  readonly hardware?: Hardware | undefined;
   /** The machine boots from the first. Device ids are unique across disks and NICs. */
   readonly disks: readonly Disk[];
   /** Disks that the guest does not see. */
@@ -163,6 +180,30 @@ interface MachineDisks {
   writeDiskFile(id: string, diskId: string, bytes: AsyncIterable<Uint8Array>): Promise<void>;
 }
 
+export interface Diagnostics {
+  readonly uptimeSeconds: number;
+  readonly residentMiB: number;
+  /** For each vCPU. */
+  readonly cpuSeconds: readonly number[];
+  readonly disks: readonly Readonly<
+    Record<'readBytes' | 'reads' | 'writtenBytes' | 'writes' | 'errors', number>
+  >[];
+}
+
+interface MachineState {
+  /** `path` is a verified image file, which is never written. */
+  setBootFile(id: string, kind: BootFile, path: string): Promise<void>;
+  /** A local disk at one moment, as a qcow2 file that needs no other. The guest may run meanwhile. */
+  exportDisk(id: string, diskId: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
+  /** Saves the guest's memory and stops the machine. Idempotent. Starting the machine discards that memory. */
+  suspend(id: string, signal: AbortSignal): Promise<void>;
+  /** Loads the saved memory, and leaves the machine `paused`. Does nothing if there is none. */
+  restore(id: string, signal: AbortSignal): Promise<void>;
+  /** These two throw unless the machine has a process. */
+  diagnose(id: string): Promise<Diagnostics>;
+  interrupt(id: string): Promise<void>;
+}
+
 export interface MigrationProgress {
   readonly totalBytes: number;
   readonly processedBytes: number;
@@ -215,6 +256,7 @@ export interface Hypervisor
     MachineDevices,
     MachineDisks,
     MachineMigration,
+    MachineState,
     MachineAccess {
   /** As vitals show it: `qemu-kvm`, `qemu-tcg`. */
   readonly name: string;

@@ -4,8 +4,10 @@ import type { Instance } from './instance.ts';
 import { openStackDocuments } from './openstack.ts';
 
 export const buildConfigDrive = (instance: Instance, atMs: number): Uint8Array => {
+  const { server, boot } = instance;
+  const password = (server.mode === 'rescued' && boot.rescuePassword) || boot.adminPassword;
   // Only here: any process in the guest can ask the metadata service, but reading the drive takes root.
-  const documents = openStackDocuments(instance, { admin_pass: instance.boot.adminPassword });
+  const documents = openStackDocuments(instance, { admin_pass: password });
   const files = Object.entries(documents).map(([name, content]) => ({
     path: `openstack/latest/${name}`,
     bytes: Buffer.from(content),

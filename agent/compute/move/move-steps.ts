@@ -2,11 +2,13 @@
  * What a host's reconciler does for a server that is moving. After a live migration both machines are paused and
  * either could run. Each runs only after it has read a record that names its host and no move away from it.
  */
+
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { GiB, MiB, minuteMs, secondMs } from '../../../proto/units.ts';
 import { deadline } from '../../base/deadline.ts';
 import type { Journal } from '../../journal/port.ts';
+import { provideBootFiles } from '../host/boot-files.ts';
 import { disksOf, pluggedDisksOf } from '../host/description.ts';
 import { exportDisks, releaseExports } from '../host/machine-disks.ts';
 import { bindPorts } from '../host/machine-nics.ts';
@@ -78,6 +80,7 @@ export const openMoveSteps = (parts: MoveParts, machines: Machines, self: string
     const timeoutMs = Math.max(migrationGiBMin, (flavor.memoryMiB * MiB) / GiB) * migrationMsPerGiB;
     using limit = deadline('complete the migration', timeoutMs, given, runtime.timers.after);
     await hypervisor.defineTwin(await source.describe(seen), epoch);
+    await provideBootFiles(parts, seen, limit.signal);
     await releaseExports(parts, id);
     const term = await lease.hold();
     await lease.guard(id, term);

@@ -58,6 +58,8 @@ const refusal = (action: string, { id }: Server, attribute: string, state: strin
   new ShoalError('CONFLICT', `Cannot '${action}' instance ${id} while it is in ${attribute} ${state}`);
 
 const requireIdle = (server: Server, action: string, states: readonly VmState[]): void => {
+  if (server.mode === 'suspended' || server.mode === 'shelved')
+    throw refusal(action, server, 'vm_state', server.mode);
   if (!states.includes(server.vmState)) throw refusal(action, server, 'vm_state', server.vmState);
   if (server.taskState !== null) throw refusal(action, server, 'task_state', server.taskState);
   if (server.move || hasPendingDisks(server) || server.detachingPortIds?.length)

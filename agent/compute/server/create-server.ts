@@ -1,4 +1,5 @@
 /** From a checked request to the sagas that make its servers. All that is random is drawn here, before they start. */
+
 import { newUuid } from '../../../proto/ids.ts';
 import type { CreateServer } from '../../../proto/rest/compute/server.ts';
 import { deadline } from '../../base/deadline.ts';
@@ -8,6 +9,7 @@ import type { Chance, Runtime } from '../../runtime/ports.ts';
 import { planVolumes } from '../disk/boot-volumes.ts';
 import { ownDisksOf } from '../disk/own-disks.ts';
 import { checkDiskCount } from '../disk/volume-disks.ts';
+import { originOf } from '../hardware.ts';
 import { recordTimeoutMs } from '../limits.ts';
 import type { ServerQuota } from '../quota/server-quota.ts';
 import type { Server } from '../records.ts';
@@ -25,7 +27,7 @@ export interface Created {
 type Asked = CreateServer['server'];
 
 const passwordChars = 'ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnpqrstuvwxyz23456789';
-const drawPassword = (chance: Chance): string =>
+export const drawPassword = (chance: Chance): string =>
   [...chance.bytes(12)].map((byte) => passwordChars[byte % passwordChars.length]).join('');
 
 /** Locally administered, under the prefix that OpenStack uses. */
@@ -33,11 +35,16 @@ const drawMac = (chance: Chance): string =>
   ['fa', '16', '3e', ...[...chance.bytes(3)].map((byte) => byte.toString(16).padStart(2, '0'))].join(':');
 
 /** A server with nothing but a local root disk needs no list, and hosts of format 1 can run it. */
-const disksFor = ({ flavor, image, mappings, storage }: Resolved): Pick<Server, 'disks'> => {
-  const disks = ownDisksOf(flavor, image.id, mappings, storage);
+const disksFor = ({ flavor, image, hardware, mappings, storage }: Resolved): Pick<Server, 'disks'> => {
+  const disks = ownDisksOf(
+    flavor,
+    image.id === '' ? undefined : originOf(image.id, hardware),
+    mappings,
+    storage,
+  );
   const volumeCount = planVolumes(mappings).length;
   checkDiskCount(disks.length + volumeCount);
-  return storage === 'local' && disks.length === 1 && volumeCount === 0 ? {} : { disks };
+  return storage === 'local' && disks.length === 1 && volumeCount === 0 && !hardware ? {} : { disks };
 };
 
 export const openCreateServer = (
@@ -73,6 +80,7 @@ export const openCreateServer = (
         launchedAtMs: null,
         image,
         flavor,
+        hardware: resolved.hardware,
         key,
         metadata: asked.metadata ?? {},
         description: asked.description ?? null,
@@ -83,7 +91,7 @@ export const openCreateServer = (
         macAddress: plans ? null : drawMac(runtime.chance),
         bootPortIds: nics.map(({ portId }) => portId),
         nicTags: nicTagsOf(asked, nics),
-        hasConfigDrive: isTrue(asked.config_drive) || nics.length === 0,
+        hasConfigDrive: isTrue(asked.config_drive) || resolved.needsConfigDrive || nics.length === 0,
         ...disksFor(resolved),
         ...(volumes.length > 0 && { builder: parts.members.self }),
         needsAdmission: parts.formats.level() >= 2,
@@ -96,7 +104,7 @@ export const openCreateServer = (
         taskState: 'scheduling',
         fault: null,
       };
-      if (server.disks) parts.formats.require(2, 'create a server with several disks or a replicated one');
+      if (server.disks) parts.formats.require(2, 'create a server with these disks or image properties');
       return { server, nics, volumes };
     });
   };

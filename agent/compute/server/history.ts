@@ -93,7 +93,8 @@ export const openHistory = (parts: {
           end = undefined;
           if (!before?.taskState || server?.taskState !== null || !isKept()) return server;
           const task = before.tasksEnded ?? 0;
-          const fault = server.vmState === 'error' ? (server.fault?.message ?? '') : null;
+          const isNew = server.fault?.createdAtMs !== before.fault?.createdAtMs;
+          const fault = (isNew && server.fault?.message) || null;
           end = { kind: 'end', task, atMs: runtime.clock.wallMs(), host: server.host, fault };
           return { ...server, tasksEnded: task + 1 };
         });

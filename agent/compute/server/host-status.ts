@@ -3,7 +3,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Server } from '../records.ts';
-import { failed } from './server-state.ts';
+import { failed, vmStateOf } from './server-state.ts';
 
 type Hosts = Pick<Members, 'get'>;
 
@@ -25,7 +25,9 @@ export const asObserved = (members: Hosts, server: Server): Server => {
     return move.problem ? failed(server, move.problem, server.updatedAtMs) : server;
   if (status === 'removed')
     return failed(server, 'The host of this server was removed from the cluster.', server.updatedAtMs);
-  return status === 'down' ? { ...server, vmState: 'unknown', taskState: null } : server;
+  return status === 'down'
+    ? { ...server, vmState: 'unknown', taskState: null }
+    : { ...server, vmState: vmStateOf(server) };
 };
 
 /** Returns the server's host, or throws CONFLICT if there is none that could act. `action` follows "Cannot". */

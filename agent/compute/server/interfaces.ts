@@ -43,6 +43,7 @@ export const openInterfaces = (parts: {
     const host = requireHost(members, server, 'change the interfaces of');
     if (server.taskState !== null) throw conflict(server, `it is in task_state ${server.taskState}`);
     if (server.move) throw conflict(server, 'it is moving to another host');
+    if (server.mode) throw conflict(server, `it is in vm_state ${server.mode}`);
     if (server.vmState === 'error') throw conflict(server, 'it is in vm_state error');
     if (server.macAddress !== null) throw conflict(server, 'it was created before the cloud had networks');
     return host;

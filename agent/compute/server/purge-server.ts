@@ -1,4 +1,5 @@
 /** Removes everything that the cluster stores for a deleted server. Any host may do it, any number of times. */
+import { cleanUpJob, type JobFileParts } from '../action/job-files.ts';
 import { releaseDisks, type StorageParts } from '../disk/release-disks.ts';
 import type { ServerQuota } from '../quota/server-quota.ts';
 import { bootKey, indexPartition, type Records, type Server } from '../records.ts';
@@ -6,7 +7,8 @@ import type { BaseImages } from './base-images.ts';
 import type { History } from './history.ts';
 import { type Ports, releasePorts } from './server-ports.ts';
 
-export interface PurgeParts extends StorageParts {
+export interface PurgeParts extends Omit<StorageParts, 'disks'>, JobFileParts {
+  readonly disks: StorageParts['disks'] & JobFileParts['disks'];
   readonly serverQuota: ServerQuota;
   readonly history: History;
   readonly records: Records;
@@ -26,6 +28,7 @@ export const purgeServer = async (
   const server = await records.servers.get(projectId, id);
   await releasePorts(ports, id);
   if (server) {
+    await cleanUpJob(parts, server);
     await releaseDisks(parts, server);
     await parts.history.keepDeleted(server);
   }

@@ -1,4 +1,5 @@
 /** Looks up all that a request for servers refers to, and checks that the caller may use it. Changes nothing. */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { CreateServer } from '../../../proto/rest/compute/server.ts';
 import { textOf } from '../../base/text.ts';
@@ -12,6 +13,7 @@ import type { BootVolumes } from '../disk/boot-volumes.ts';
 import { parseImageDevices } from '../disk/image-devices.ts';
 import { storageFor } from '../disk/own-disks.ts';
 import type { Flavors } from '../flavors.ts';
+import { resolveHardware } from '../hardware.ts';
 import type { OwnDisk } from '../host/description.ts';
 import type { KeyPairs } from '../key-pair/key-pairs.ts';
 import { type FleetStore, zoneOfHost } from '../place/fleet.ts';
@@ -44,7 +46,8 @@ export interface ResolveParts {
   readonly quotas: Quotas;
 }
 
-export interface Resolved extends Pick<Server, 'flavor' | 'image' | 'key'> {
+export interface Resolved extends Pick<Server, 'flavor' | 'image' | 'hardware' | 'key'> {
+  readonly needsConfigDrive: boolean;
   readonly mappings: readonly Mapping[];
   readonly storage: OwnDisk['storage'];
   readonly zone: string | null;
@@ -78,15 +81,17 @@ export const openResolveRequest = (parts: ResolveParts) => {
     const root = mappings.find(({ bootIndex }) => bootIndex === 0);
     if (mappings.length > 0) formats.require(2, 'create a server with block device mappings');
     const ofVolume = await parts.bootVolumes.check(callerFrom(principal), mappings, countsOf(asked).max);
-    if (image && !root) {
-      checkImageFits(image, flavor);
-      return { mappings, image: { id: image.id, name: image.name } };
-    }
-    checkMemoryFits(
-      root?.source === 'image' ? (await getImage(root.sourceId)).minRamMiB : Number(ofVolume?.min_ram),
-      flavor,
-    );
-    return { mappings, image: { id: '', name: null } };
+    const rootImage = root?.source === 'image' ? await getImage(root.sourceId) : undefined;
+    const ownImage = root ? undefined : image;
+    if (ownImage) checkImageFits(ownImage, flavor);
+    else checkMemoryFits(rootImage?.minRamMiB ?? Number(ofVolume?.min_ram), flavor);
+    const source = ownImage ?? { properties: rootImage?.properties ?? ofVolume ?? {} };
+    return {
+      mappings,
+      image: { id: ownImage?.id ?? '', name: ownImage?.name ?? null },
+      hardware: await resolveHardware(parts.images, principal, source),
+      needsConfigDrive: source.properties.img_config_drive === 'mandatory',
+    };
   };
 
   /** Admins can name a host, in fields of its own or as `ZONE:HOST:NODE`. */

@@ -68,7 +68,12 @@ export const nicTagsOf = ({ networks }: Asked, nics: readonly NicPlan[]): Record
   );
 
 /** What needs no look-up. */
-export const checkRequest = (asked: Partial<Asked>): void => {
+export const checkRequest = (
+  asked: Pick<
+    Asked,
+    'user_data' | 'personality' | 'trusted_image_certificates' | 'hostname' | 'min_count' | 'max_count'
+  >,
+): void => {
   const { user_data, personality } = asked;
   if (asked.trusted_image_certificates)
     throw bad('Image certificate validation is not supported: there is no key manager.');
@@ -92,7 +97,9 @@ export const checkImageFits = (image: Image, flavor: Flavor): void => {
   if (image.diskFormat === 'aki' || image.diskFormat === 'ari')
     throw bad(`Image ${image.id} has the format ${image.diskFormat}, which is not a disk.`);
   checkMemoryFits(image.minRamMiB, flavor);
-  const virtualBytes = image.data.virtualBytes ?? image.data.bytes;
+  if (image.diskFormat === 'iso' && flavor.diskGiB === 0)
+    throw bad('An ISO image needs a flavor with a root disk.');
+  const virtualBytes = image.diskFormat === 'iso' ? 0 : (image.data.virtualBytes ?? image.data.bytes);
   // A flavor without a disk takes the image's size, whatever it is.
   if (flavor.diskGiB === 0) return;
   if (flavor.diskGiB < image.minDiskGiB || flavor.diskGiB * GiB < virtualBytes)

@@ -28,7 +28,7 @@ export const requests = {
   rebootSoft: { name: 'reboot', from: ['active'], task: 'rebooting', wanted: 'running' },
   rebootHard: {
     name: 'reboot',
-    from: ['active', 'stopped', 'paused', 'error'],
+    from: ['active', 'stopped', 'paused', 'suspended', 'error'],
     over: ['rebooting', 'rebooting_hard', 'powering-off', 'powering-on', 'pausing', 'unpausing'],
     task: 'rebooting_hard',
     wanted: 'running',
@@ -38,6 +38,11 @@ export const requests = {
 } as const satisfies Record<string, Request>;
 
 export type RequestName = keyof typeof requests;
+
+export const vmStateOf = ({ vmState, mode, host, taskState }: Server): VmState => {
+  if (!mode || vmState === 'error' || taskState === 'shelving' || taskState === 'rescuing') return vmState;
+  return mode === 'shelved' && host === null ? 'shelved_offloaded' : mode;
+};
 
 /** Throws CONFLICT in Nova's words unless the server is in one of the states, with no task but those in `over`. */
 export const requireState = (
@@ -52,10 +57,11 @@ export const requireState = (
       `Cannot '${action}' instance ${server.id} while it is in ${attribute} ${state}`,
     );
   if (server.wanted === 'deleted') throw refuse('task_state', 'deleting');
-  if (!from.includes(server.vmState)) throw refuse('vm_state', server.vmState);
+  if (!from.includes(vmStateOf(server))) throw refuse('vm_state', vmStateOf(server));
   if (server.taskState !== null && !over.includes(server.taskState))
     throw refuse('task_state', server.taskState);
   if (server.move) throw refuse('task_state', 'migrating');
+  if (server.job) throw refuse('task_state', server.job.kind);
 };
 
 export const requireUnlocked = (principal: Principal, server: Server): void => {
@@ -66,7 +72,9 @@ export const applyRequest = (server: Server, name: RequestName, nowMs: number): 
   const request: Request = requests[name];
   requireState(server, request.name, request.from, request.over);
   if (server.host === null) throw new ShoalError('CONFLICT', `Instance ${server.id} is not ready`);
-  return { ...server, wanted: request.wanted, taskState: request.task, updatedAtMs: nowMs };
+  // A hard reboot ends a suspension. In ERROR, the rescue disk may still come first.
+  const mode = server.mode === 'rescued' ? server.mode : undefined;
+  return { ...server, mode, wanted: request.wanted, taskState: request.task, updatedAtMs: nowMs };
 };
 
 export const applyDelete = (server: Server, nowMs: number): Server =>
@@ -80,6 +88,7 @@ const statusByTask: Partial<Record<TaskState, string>> = {
   resize_finish: 'RESIZE',
   resize_reverting: 'REVERT_RESIZE',
   rebuild_spawning: 'REBUILD',
+  rebuilding: 'REBUILD',
 };
 
 /** Nova's status for the API. */
@@ -96,13 +105,27 @@ export const statusOf = ({ vmState, taskState }: Pick<Server, 'vmState' | 'taskS
     resized: 'VERIFY_RESIZE',
     error: 'ERROR',
     unknown: 'UNKNOWN',
+    rescued: 'RESCUE',
+    suspended: 'SUSPENDED',
+    shelved: 'SHELVED',
+    shelved_offloaded: 'SHELVED_OFFLOADED',
     deleted: 'DELETED',
   }[vmState];
 };
 
-/** Nova's power states: 0 none, 1 running, 3 paused, 4 shut down. */
-export const powerStateOf = ({ vmState }: Pick<Server, 'vmState'>): number =>
-  ({ building: 0, active: 1, stopped: 4, paused: 3, resized: 1, error: 0, unknown: 0, deleted: 0 })[vmState];
+/** Nova's power states: 1 running, 3 paused, 4 shut down. Any other state has 0. */
+const powerStates: Partial<Record<VmState, number>> = {
+  active: 1,
+  resized: 1,
+  rescued: 1,
+  paused: 3,
+  stopped: 4,
+  suspended: 4,
+  shelved: 4,
+  shelved_offloaded: 4,
+};
+
+export const powerStateOf = ({ vmState }: Pick<Server, 'vmState'>): number => powerStates[vmState] ?? 0;
 
 export const failed = (server: Server, message: string, nowMs: number, code = 500): Server => ({
   ...server,

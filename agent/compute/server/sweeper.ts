@@ -89,7 +89,7 @@ export const startSweeper = (parts: SweeperParts): Reconciler => {
     const { id, serverId, volumeId, status } = attachment;
     if (status !== 'reserved') return;
     const server = await findServer(records, serverId);
-    const isInUse = server && (server.host === null || findVolume(server, volumeId));
+    const isInUse = server && (server.vmState === 'building' || findVolume(server, volumeId));
     if (isInUse || !hasWaited(id, abandonedAfterMs, stalled)) return;
     await (server
       ? parts.volumes.attachments.detach(volumeId, serverId)

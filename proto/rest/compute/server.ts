@@ -198,5 +198,6 @@ export const serverRoutes = {
     policy: 'project',
     status: 200,
   }),
+  showDiagnostics: call('showDiagnostics', 'GET /servers/:serverId/diagnostics', 'admin'),
   showTopology: call('showTopology', 'GET /servers/:serverId/topology', 'project', { since: 78 }),
 } as const;

@@ -1,7 +1,9 @@
 /** A machine as QEMU's command line. Paths are relative to the machine's folder. Pure. */
+
 import { firstSharedFd } from '../confine/launcher.ts';
 import { machineFiles } from '../machine-folder.ts';
-import { baseFilesOf, type Component, configDriveComponents, pciDevice } from './components.ts';
+import { bootArguments } from './boot.ts';
+import { baseFilesOf, type Component, configDriveComponents, pciBus, pciDevice } from './components.ts';
 import { pciSlots, type QemuDefinition } from './definition.ts';
 import type { QemuPrograms } from './probe.ts';
 
@@ -13,7 +15,12 @@ export const qemuArguments = (
   ...['-name', `guest=${machine.id}`, '-uuid', machine.id],
   // cloud-init asks the metadata service only on a machine with this product name.
   ...['-smbios', `type=1,manufacturer=shoal,product=OpenStack Nova,serial=${machine.id}`],
-  ...['-machine', machine.machineType ?? 'pc', '-accel', accel === 'kvm' ? 'kvm' : 'tcg,tb-size=128'],
+  ...[
+    '-machine',
+    machine.machineType ?? machine.hardware?.chipset ?? 'pc',
+    '-accel',
+    accel === 'kvm' ? 'kvm' : 'tcg,tb-size=128',
+  ],
   ...['-cpu', accel === 'kvm' ? 'host' : 'max'],
   ...['-smp', String(machine.vcpus), '-m', `${machine.memoryMiB}M`],
   ...['-nodefaults', '-no-user-config', '-display', 'none', '-vga', 'std'],
@@ -24,6 +31,9 @@ export const qemuArguments = (
     '-add-fd',
     `fd=${firstSharedFd + index},set=${firstSharedFd + index}`,
   ]),
+  // The root bus of q35 has no hot-plug. A bridge gives it the slots that the i440FX has.
+  ...(machine.hardware?.chipset === 'q35' ? ['-device', `pcie-pci-bridge,id=${pciBus},addr=2`] : []),
+  ...bootArguments(machine.hardware),
   ...devices.flatMap(({ option }) => option),
   ...(machine.hasConfigDrive ? configDriveComponents().flatMap(({ option }) => option) : []),
   ...pciDevice('virtio-rng-pci', pciSlots.random).option,

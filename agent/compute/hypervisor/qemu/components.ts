@@ -3,7 +3,7 @@ import { firstSharedFd } from '../confine/launcher.ts';
 import { allDisksOf } from '../devices.ts';
 import { nbdReconnectSeconds } from '../limits.ts';
 import { diskSocketFile, machineFiles } from '../machine-folder.ts';
-import type { Disk, MachineDefinition, Nic, UserLink } from '../port.ts';
+import type { Disk, Hardware, MachineDefinition, Nic, UserLink } from '../port.ts';
 import { diskFile, pciSlots, type QemuDefinition, slotOf } from './definition.ts';
 import { userNetwork } from './user-network.ts';
 
@@ -36,10 +36,13 @@ const component = (flag: string, command: string, properties: Properties): Compo
   command: [command, properties],
 });
 
+export const pciBus = 'pci.0';
+
 export const pciDevice = (driver: string, slot: number, properties: Properties = {}): Component =>
   component('-device', 'device_add', {
     driver,
     id: slotIds(slot).device,
+    bus: pciBus,
     addr: slot.toString(16),
     ...properties,
   });
@@ -53,13 +56,32 @@ const socket = (id: string): Component => {
   };
 };
 
-const virtioDisk = (slot: number, node: object, properties: Properties): Component[] => {
+/** The place of a disk on a bus other than virtio. SCSI and SATA disks each get a controller in their slot. */
+type Place = { readonly bus: 'scsi' | 'sata' } | { readonly bus: 'ide'; readonly index: number } | undefined;
+
+const diskDevices = (slot: number, place: Place, properties: Properties): Component[] => {
+  if (!place) return [pciDevice('virtio-blk-pci', slot, properties)];
+  const disk = (driver: string, where: Properties): Component =>
+    component('-device', 'device_add', { driver, ...where, ...properties });
+  if (place.bus === 'ide') return [disk('ide-hd', { bus: `ide.${place.index >> 1}`, unit: place.index % 2 })];
+  const [controller, driver] = place.bus === 'scsi' ? ['virtio-scsi-pci', 'scsi-hd'] : ['ahci', 'ide-hd'];
+  return [pciDevice(controller, slot), disk(driver, { bus: `${slotIds(slot).device}.0` })];
+};
+
+const blockDevice = (slot: number, node: object, properties: Properties, place?: Place): Component[] => {
   const drive = slotIds(slot).backend;
   const blockdev = { 'node-name': drive, ...node };
   return [
     { option: ['-blockdev', JSON.stringify(blockdev)], command: ['blockdev-add', blockdev] },
-    pciDevice('virtio-blk-pci', slot, { drive, ...properties }),
+    ...diskDevices(slot, place, { drive, ...properties }),
   ];
+};
+
+const placeOf = ({ disks, hardware }: MachineDefinition, { id }: Disk): Place => {
+  const index = disks
+    .filter(({ serial }, place) => place === 0 || serial === undefined)
+    .findIndex((disk) => disk.id === id);
+  return hardware?.diskBus && index >= 0 ? { bus: hardware.diskBus, index } : undefined;
 };
 
 const fileNode = (driver: string, filename: string): object => ({
@@ -111,29 +133,36 @@ export const diskComponents = (machine: QemuDefinition, disk: Disk): Component[]
     serial: (disk.serial ?? disk.id).slice(0, 20),
     ...(disk.id === machine.disks[0]?.id && { bootindex: 1 }),
   };
-  const slot = slotOf(machine, disk);
+  const [slot, place] = [slotOf(machine, disk), placeOf(machine, disk)];
   return disk.source.kind === 'nbd'
-    ? virtioDisk(slot, rawNode(disk, nbdNode(disk)), { ...properties, werror: 'stop', rerror: 'stop' })
-    : virtioDisk(slot, localDiskNode(machine, disk), properties);
+    ? blockDevice(
+        slot,
+        rawNode(disk, nbdNode(disk)),
+        { ...properties, werror: 'stop', rerror: 'stop' },
+        place,
+      )
+    : blockDevice(slot, localDiskNode(machine, disk), properties, place);
 };
 
 /** A virtio disk, because cloud-init looks for the drive before a cloud kernel has loaded its CD-ROM driver. */
 export const configDriveComponents = (): Component[] =>
-  virtioDisk(
+  blockDevice(
     pciSlots.configDrive,
     { ...fileNode('raw', machineFiles.configDrive), 'read-only': true },
     { serial: 'config-2' },
   );
 
-const virtioNic = (slot: number, nic: Nic): Component =>
-  pciDevice('virtio-net-pci', slot, {
+type NicModel = Hardware['nicModel'];
+
+const nicDevice = (slot: number, nic: Nic, model: NicModel): Component =>
+  pciDevice(model ?? 'virtio-net-pci', slot, {
     netdev: slotIds(slot).backend,
     mac: nic.macAddress,
-    host_mtu: nic.mtu,
+    ...(!model && { host_mtu: nic.mtu }),
     romfile: '',
   });
 
-export const tapComponents = (slot: number, nic: Nic, ifname: string): Component[] => [
+export const tapComponents = (slot: number, nic: Nic, ifname: string, model?: NicModel): Component[] => [
   component('-netdev', 'netdev_add', {
     type: 'tap',
     id: slotIds(slot).backend,
@@ -141,7 +170,7 @@ export const tapComponents = (slot: number, nic: Nic, ifname: string): Component
     script: 'no',
     downscript: 'no',
   }),
-  virtioNic(slot, nic),
+  nicDevice(slot, nic, model),
 ];
 
 /** A filter on the frames that the guest sends. */
@@ -154,7 +183,7 @@ export const redirector = (slot: number, properties: Properties): Component =>
   });
 
 /** The guest's frames are diverted to the `outbound` socket; see frame-relay.ts. */
-export const userComponents = (slot: number, nic: Nic, link: UserLink): Component[] => {
+export const userComponents = (slot: number, nic: Nic, link: UserLink, model?: NicModel): Component[] => {
   const { backend, outbound, allowed } = slotIds(slot);
   const { cidr, gateway, dns } = userNetwork(link);
   const netdev = {
@@ -175,7 +204,7 @@ export const userComponents = (slot: number, nic: Nic, link: UserLink): Componen
     socket(outbound),
     socket(allowed),
     redirector(slot, { id: outbound, outdev: outbound }),
-    virtioNic(slot, nic),
+    nicDevice(slot, nic, model),
   ];
 };
 

@@ -41,8 +41,8 @@ const redefined = (known: QemuDefinition | undefined, spec: MachineSpec): QemuDe
 
 /** All that a spec can change. */
 const essenceOf = (machine: QemuDefinition): string => {
-  const { epoch, vcpus, memoryMiB, disks, keptDisks = [], nics, machineType } = machine;
-  return JSON.stringify([epoch, vcpus, memoryMiB, disks, keptDisks, nics, machineType]);
+  const { epoch, vcpus, memoryMiB, disks, keptDisks = [], nics, machineType, hardware } = machine;
+  return JSON.stringify([epoch, vcpus, memoryMiB, disks, keptDisks, nics, machineType, hardware]);
 };
 
 export const define = async (

@@ -2,10 +2,12 @@
  * The QEMU driver. Each machine has a folder and one confined process, which a restarted agent finds again through
  * that folder. Changes to a machine run one at a time. Design: docs/design/hypervisors.md.
  */
-import { readdir } from 'node:fs/promises';
+
+import { open, readdir, rm } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { join, resolve } from 'node:path';
 import { ShoalError } from '../../../../proto/error.ts';
+import { MiB } from '../../../../proto/units.ts';
 import { keyedSerial } from '../../../base/serial.ts';
 import { startReconciler } from '../../../flow/reconciler.ts';
 import { openLauncher } from '../confine/launcher.ts';
@@ -15,9 +17,11 @@ import { maintenancePeriodMs, qmpPendingMax } from '../limits.ts';
 import { diskSocketFile, isMachineId } from '../machine-folder.ts';
 import { findMachineProcess, isSuspended } from '../machine-process.ts';
 import type { Capabilities, ConsoleKind, Driver, DriverParts, Hypervisor } from '../port.ts';
+import { setBootFile } from './boot.ts';
 import { openConnections } from './connections.ts';
 import { define, destroy } from './define.ts';
 import { loadDefinition, pciSlots } from './definition.ts';
+import { diagnose } from './diagnostics.ts';
 import { attach, detach, growDisk, hasLiveGuest } from './hot-plug.ts';
 import { fillDisk, readDiskFile, writeDiskFile } from './local-disks.ts';
 import { grant, type Machine, requireDefinition } from './machine.ts';
@@ -32,6 +36,7 @@ import {
 } from './migration.ts';
 import { powerOf, setPower } from './power.ts';
 import { probeQemu } from './probe.ts';
+import { copyDisk, restore, suspend } from './saved-state.ts';
 
 const capabilitiesOf = ({ fabric }: DriverParts): Capabilities => ({
   diskSources: ['image', 'blank', 'nbd'],
@@ -130,6 +135,16 @@ export const openQemu: Driver = async (parts, { directory, accel = 'auto' }) => 
       locks.run(id, () => fillDisk(machineOf(id), diskId, content, signal)),
     readDiskFile: (id, diskId) => readDiskFile(machineOf(id), diskId),
     writeDiskFile: (id, diskId, bytes) => locks.run(id, () => writeDiskFile(machineOf(id), diskId, bytes)),
+    setBootFile: (id, kind, path) => locks.run(id, () => setBootFile(machineOf(id), kind, path)),
+    async *exportDisk(id, diskId, signal) {
+      const path = await locks.run(id, () => copyDisk(machineOf(id), diskId, signal));
+      await using file = await open(path).finally(() => rm(path));
+      yield* file.createReadStream({ autoClose: false, highWaterMark: MiB });
+    },
+    suspend: (id, signal) => locks.run(id, () => suspend(machineOf(id), signal)),
+    restore: (id, signal) => locks.run(id, () => restore(machineOf(id), signal)),
+    diagnose: async (id) => diagnose(machineOf(id)),
+    interrupt: async (id) => void (await machineOf(id).qemu.execute('inject-nmi')),
     describe: async (id) => describe(machineOf(id)),
     defineTwin(description, epoch) {
       const twin = description as Twin;

@@ -19,7 +19,7 @@ import { endProcess } from './power.ts';
 const cannotMake = ({ id }: Machine, reason: string): ShoalError =>
   new ShoalError('INTERNAL', `Cannot make the disk of machine ${id}: ${reason.slice(0, 500)}`);
 
-const run = async (machine: Machine, [program = '', ...args]: readonly string[]): Promise<void> => {
+export const run = async (machine: Machine, [program = '', ...args]: readonly string[]): Promise<void> => {
   const { status, stderr } = await runProgram(program, args, {
     timeoutMs: formatTimeoutMs,
     cwd: machine.folder,
@@ -89,7 +89,7 @@ export const createDisk = async (machine: Machine, definition: QemuDefinition, d
 };
 
 /** Runs qemu-img in place of the machine's process, with the same confinement. */
-const convertConfined = async (
+export const convertConfined = async (
   machine: Machine,
   diskId: string,
   target: readonly string[],

@@ -1,4 +1,5 @@
 /** Starts, pauses and stops a machine's QEMU process. */
+
 import type { ChildProcess } from 'node:child_process';
 import { appendFile, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,6 +12,7 @@ import { machineFiles } from '../machine-folder.ts';
 import { findMachineProcess, isSuspended, killMachine, waitGone } from '../machine-process.ts';
 import type { Power, PowerOptions } from '../port.ts';
 import { qemuArguments } from './arguments.ts';
+import { prepareFirmware } from './boot.ts';
 import { baseFilesOf, type Component } from './components.ts';
 import type { QemuDefinition } from './definition.ts';
 import { grant, type Machine, prepareDevice, requireDefinition } from './machine.ts';
@@ -72,6 +74,7 @@ const launch = async (
     machineFiles.console,
     ...(definition.hasConfigDrive ? [machineFiles.configDrive] : []),
   ]);
+  await prepareFirmware(machine, definition.hardware);
   const devices: Component[] = [];
   for (const device of devicesOf(definition))
     devices.push(...(await prepareDevice(machine, definition, device)));
@@ -100,6 +103,7 @@ export const start = async (
   const { id, folder, qemu } = machine;
   const { clock, timers } = machine.runtime;
   await endProcess(machine);
+  if (!extra.includes('-incoming')) await rm(join(folder, machineFiles.memory), { force: true });
   const child = await launch(machine, definition, extra);
   const endMs = clock.monotonicMs() + machineStartTimeoutMs;
   while (clock.monotonicMs() < endMs) {

@@ -1,0 +1,32 @@
+/** What a job works on, and what it may leave behind. */
+import { ShoalError } from '../../../proto/error.ts';
+import type { Images } from '../../image/port.ts';
+import type { DiskCatalog, SnapshotRef } from '../../volume/disk/port.ts';
+import { pluggedDisksOf, type ServerDisk } from '../host/description.ts';
+import type { Server } from '../records.ts';
+
+export interface JobFileParts {
+  readonly disks: Pick<DiskCatalog, 'delete' | 'deleteSnapshot'>;
+  readonly images: Pick<Images, 'find' | 'discard'>;
+}
+
+export const rootOf = (server: Server): ServerDisk => {
+  const root = pluggedDisksOf(server).find(({ role }) => role === 'root');
+  if (!root) throw new ShoalError('CONFLICT', `Instance ${server.id} has no root disk`);
+  return root;
+};
+
+/** A server has one job at a time, so one name is enough. */
+export const snapshotOf = (diskId: string): SnapshotRef => ({ diskId, snapshotId: 'server-job' });
+
+/** Removes the job's scratch data, and its image if that never got its bytes. Idempotent. */
+export const cleanUpJob = async ({ disks, images }: JobFileParts, server: Server): Promise<void> => {
+  const { job } = server;
+  if (job?.kind === 'reimage') {
+    await disks.deleteSnapshot(snapshotOf(job.scratchId));
+    await disks.delete(job.scratchId);
+  }
+  if (job?.kind !== 'snapshot') return;
+  if (rootOf(server).storage !== 'local') await disks.deleteSnapshot(snapshotOf(rootOf(server).id));
+  if ((await images.find(job.imageId))?.data === null) await images.discard(job.imageId);
+};

@@ -1,0 +1,131 @@
+/** Does a server's job on its host, as a step of the reconciler. */
+import { asShoalError, ShoalError } from '../../../proto/error.ts';
+import type { Images } from '../../image/port.ts';
+import { qcow2Stream } from '../../volume/image/qcow2-stream.ts';
+import { hasLocalDisks } from '../host/description.ts';
+import { type DiskParts, exportDisks, releaseExports } from '../host/machine-disks.ts';
+import type { MachineParts } from '../host/machines.ts';
+import { nextEpoch } from '../move/transitions.ts';
+import type { Server } from '../records.ts';
+import { bindingOf } from '../server/server-ports.ts';
+import { failed } from '../server/server-state.ts';
+import type { Job } from './job.ts';
+import { cleanUpJob, rootOf, snapshotOf } from './job-files.ts';
+
+export interface JobParts extends MachineParts {
+  readonly images: DiskParts['images'] & Pick<Images, 'find' | 'fill' | 'discard'>;
+}
+
+/** Resolves with the fields of the record that change. */
+type Run<Kind extends Job['kind']> = (
+  parts: JobParts,
+  server: Server,
+  job: Job & { readonly kind: Kind },
+  signal: AbortSignal,
+) => Promise<Partial<Server>>;
+
+const upload = async (
+  { disks, hypervisor, images }: JobParts,
+  server: Server,
+  imageId: string,
+  signal: AbortSignal,
+): Promise<void> => {
+  const root = rootOf(server);
+  if (root.storage === 'local') {
+    await images.fill(imageId, { source: hypervisor.exportDisk(server.id, root.id, signal), signal });
+    return;
+  }
+  const ref = snapshotOf(root.id);
+  await disks.deleteSnapshot(ref);
+  const { sizeBytes } = await disks.snapshot(ref);
+  await images.fill(imageId, { source: qcow2Stream(() => disks.read(ref, signal), sizeBytes), signal });
+};
+
+const snapshot: Run<'snapshot'> = async (parts, server, { imageId, expiredImageIds }, signal) => {
+  const status = (await parts.images.find(imageId))?.status;
+  if (status === 'saving') throw new ShoalError('BUSY', 'An earlier attempt still holds the image');
+  if (status === 'queued') await upload(parts, server, imageId, signal);
+  // If the user deleted the new image, the old backups stay.
+  if (status) for (const id of expiredImageIds) await parts.images.discard(id);
+  return { taskState: null };
+};
+
+const reimage: Run<'reimage'> = async (parts, server, { imageId, scratchId }, signal) => {
+  const { disks, hypervisor, images } = parts;
+  const [root, ref] = [rootOf(server), snapshotOf(scratchId)];
+  const { format, content } = await images.openDisk(imageId, signal);
+  await disks.create({
+    id: scratchId,
+    projectId: server.projectId,
+    sizeBytes: root.sizeBytes,
+    source: { image: { format, content } },
+  });
+  await disks.snapshot(ref);
+  // Without a definition, the machine gets a new config drive.
+  if (hasLocalDisks(server)) await hypervisor.setPower(server.id, 'stopped');
+  else await hypervisor.destroy(server.id);
+  await releaseExports(parts, server.id);
+  await disks.detach(root.id, server.id);
+  await disks.write(root.id, disks.read(ref, signal), signal);
+  return { taskState: 'rebuild_spawning' };
+};
+
+const suspend: Run<'suspend'> = async ({ hypervisor }, { id }, _job, signal) => {
+  if (await hypervisor.definition(id)) await hypervisor.suspend(id, signal);
+  return { wanted: 'stopped', vmState: 'stopped', mode: 'suspended', taskState: null };
+};
+
+/** If the memory is lost or no longer fits the machine, the guest boots afresh. */
+const resume: Run<'resume'> = async (parts, server, _job, signal) => {
+  const { hypervisor } = parts;
+  if ((await hypervisor.definition(server.id))?.epoch === server.epoch) {
+    await exportDisks(parts, server);
+    await hypervisor.restore(server.id, signal).catch(async (error: unknown) => {
+      signal.throwIfAborted();
+      parts.runtime.log.warn('cannot load the memory of a suspended server', { server: server.id, error });
+      await hypervisor.setPower(server.id, 'stopped', { isForced: true });
+    });
+  }
+  return { wanted: 'running', mode: undefined, taskState: 'resuming' };
+};
+
+/** A server whose local disks could not be converted stays shelved on its host. */
+const offload: Run<'offload'> = async (parts, server) => {
+  if (hasLocalDisks(server) || server.vmState === 'error') return {};
+  await releaseExports(parts, server.id);
+  if (server.macAddress === null)
+    await parts.ports.rebind(bindingOf(parts.members, { ...server, host: null }));
+  return { host: null, epoch: nextEpoch(server), leaseTerm: undefined };
+};
+
+const runners: { readonly [Kind in Job['kind']]: Run<Kind> } = {
+  snapshot,
+  reimage,
+  suspend,
+  resume,
+  offload,
+};
+
+/** Throws what may pass, so that the next look tries again. */
+export const runJob = async (parts: JobParts, seen: Server, job: Job, signal: AbortSignal): Promise<void> => {
+  const nowMs = (): number => parts.runtime.clock.wallMs();
+  const outcome = await (runners[job.kind] as Run<Job['kind']>)(parts, seen, job, signal).catch(
+    (thrown: unknown): Partial<Server> => {
+      const error = asShoalError(thrown);
+      if (error.retryable || signal.aborted) throw thrown;
+      parts.runtime.log.warn('job failed', { server: seen.id, job: job.kind, error });
+      // The other jobs have not harmed the server. Its instance action shows the fault.
+      const { vmState, fault } = failed(seen, error.message, nowMs());
+      return { taskState: null, fault, ...(job.kind === 'reimage' && { vmState }) };
+    },
+  );
+  await cleanUpJob(parts, seen);
+  await parts.records.servers.change(seen.projectId, seen.id, (server) =>
+    server?.job?.kind === job.kind &&
+    server.epoch === seen.epoch &&
+    server.wanted !== 'deleted' &&
+    !server.move
+      ? { ...server, ...outcome, job: undefined, updatedAtMs: nowMs() }
+      : server,
+  );
+};

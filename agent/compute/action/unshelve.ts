@@ -1,0 +1,67 @@
+/** Starts a shelved server, on a new host if it has given up its own. */
+import { hasCode, ShoalError } from '../../../proto/error.ts';
+import type { HostCalls } from '../host/host-calls.ts';
+import { roomOf } from '../host/server-room.ts';
+import { findTarget, type TargetParts } from '../move/targets.ts';
+import { nextEpoch } from '../move/transitions.ts';
+import type { Records, Server } from '../records.ts';
+import { requireState } from '../server/server-state.ts';
+
+interface UnshelveParts extends TargetParts {
+  readonly records: Records;
+  readonly hosts: HostCalls;
+}
+
+export interface Destination {
+  readonly hostId?: string | undefined;
+  /** Null lets it run in any zone. Undefined keeps its zone. */
+  readonly zone?: string | null | undefined;
+}
+
+/** Throws CONFLICT in the wrong state or if no host fits, and the server then stays shelved. */
+export const unshelve = async (
+  parts: UnshelveParts,
+  seen: Server,
+  { hostId, zone }: Destination,
+): Promise<void> => {
+  const { records, hosts } = parts;
+  const { id, projectId } = seen;
+  const states =
+    hostId || zone !== undefined
+      ? (['shelved_offloaded'] as const)
+      : (['shelved', 'shelved_offloaded'] as const);
+  const begin = (server: Server): Server => {
+    requireState({ ...server, job: undefined }, 'unshelve', states);
+    const availabilityZone = zone === undefined ? server.availabilityZone : zone;
+    const updatedAtMs = parts.runtime.clock.wallMs();
+    return {
+      ...server,
+      availabilityZone,
+      updatedAtMs,
+      wanted: 'running',
+      mode: undefined,
+      job: undefined,
+      taskState: 'unshelving',
+    };
+  };
+  const claim = async (host: string): Promise<void> => {
+    await hosts.claim(host, { serverId: id, projectId, ...roomOf(seen) });
+    await records.byHost.put(host, id, { projectId });
+  };
+  const search = { room: roomOf(seen), only: hostId ?? null };
+  const host =
+    seen.host ??
+    (await findTarget(parts, begin(seen), search, claim).catch((thrown: unknown) => {
+      throw hasCode(thrown, 'NO_CAPACITY') ? new ShoalError('CONFLICT', thrown.message) : thrown;
+    }));
+  try {
+    await records.servers.change(projectId, id, (server) => {
+      if (server?.epoch !== seen.epoch)
+        throw new ShoalError('CONFLICT', `Instance ${id} was moved or deleted meanwhile`);
+      return { ...begin(server), host, epoch: server.host === null ? nextEpoch(server) : server.epoch };
+    });
+  } finally {
+    // It starts the server, or drops the claim.
+    hosts.poke(host, id);
+  }
+};

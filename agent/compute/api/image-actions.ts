@@ -1,0 +1,151 @@
+/** The actions `createImage` and `createBackup`. */
+import { ShoalError } from '../../../proto/error.ts';
+import { newUuid } from '../../../proto/ids.ts';
+import { CreateBackup, CreateImage } from '../../../proto/rest/compute/action.ts';
+import { type ApiAnswer, type ApiRequest, principalOf } from '../../http/port.ts';
+import { requireSettled } from '../action/transitions.ts';
+import { asNovaQuotaError, trustedCaller, volumesOf } from '../disk/volume-disks.ts';
+import { propertiesOf } from '../hardware.ts';
+import { checkLimit } from '../quota/quotas.ts';
+import type { Server } from '../records.ts';
+import { callerFrom } from '../server/servers.ts';
+import { type Act, type Action, type Context, listAction, record } from './context.ts';
+import { beginTask, serverIn } from './host-actions.ts';
+import type { Microversion } from './microversion.ts';
+
+type Properties = Readonly<Record<string, string>>;
+
+/** They describe the bytes or the origin of the server's own image, and would be wrong on a copy. */
+const notInherited =
+  /^(os_glance|img_signature|owner_specified\.|(backup_type|image_type|instance_uuid|block_device_mapping|bdm_v2|root_device_name)$)/;
+
+/** Creates the image's record. Its bytes come later. */
+const queueImage = async (
+  context: Context,
+  request: ApiRequest,
+  server: Server,
+  asked: CreateImage,
+  own: Properties,
+  format: string,
+) => {
+  requireSettled(server, 'createImage', ['active', 'stopped', 'paused', 'suspended']);
+  const count = Object.keys(asked.metadata ?? {}).length;
+  checkLimit((await context.quotas.limitsOf(server)).user, 'metadata_items', count, count);
+  const base = server.image.id === '' ? undefined : await context.images.find(server.image.id);
+  const inherited = Object.entries(base?.properties ?? {}).filter(([name]) => !notInherited.test(name));
+  return context.images.create(principalOf(request), {
+    ...Object.fromEntries(inherited),
+    ...propertiesOf(server.hardware),
+    ...asked.metadata,
+    ...own,
+    name: asked.name,
+    visibility: 'private',
+    container_format: 'bare',
+    disk_format: format,
+    min_ram: base?.minRamMiB ?? 0,
+    min_disk: server.image.id === '' ? 0 : server.flavor.diskGiB,
+  });
+};
+
+const snapshotRoot = async (
+  context: Context,
+  request: ApiRequest,
+  server: Server,
+  asked: CreateImage,
+  own: Properties,
+  expired = (_id: string): string[] => [],
+) => {
+  const origin = { instance_uuid: server.id, user_id: server.userId, base_image_ref: server.image.id };
+  const { id } = await queueImage(context, request, server, asked, { ...origin, ...own }, 'qcow2');
+  const next = (current: Server): Server => {
+    requireSettled(current, 'createImage', ['active', 'stopped', 'paused', 'suspended']);
+    const taskState = own.backup_type === undefined ? 'image_uploading' : 'image_backup';
+    return { ...current, taskState, job: { kind: 'snapshot', imageId: id, expiredImageIds: expired(id) } };
+  };
+  await beginTask(context, request, 'snapshot', next).catch(async (thrown: unknown) => {
+    await context.images.discard(id);
+    throw thrown;
+  });
+  return id;
+};
+
+/** As in Nova, the image is empty, and lists a snapshot of each volume. */
+const snapshotVolumes = async (
+  context: Context,
+  request: ApiRequest,
+  server: Server,
+  asked: CreateImage,
+): Promise<string> => {
+  const { volumes, images } = context;
+  const caller = callerFrom(principalOf(request));
+  const disks = volumesOf(server).map((disk) => ({ ...disk, snapshotId: newUuid() }));
+  const mappings = disks.map((disk) => ({
+    source_type: 'snapshot',
+    destination_type: 'volume',
+    snapshot_id: disk.snapshotId,
+    boot_index: disk.role === 'root' ? 0 : null,
+    device_name: disk.device,
+    volume_size: Math.ceil(disk.sizeBytes / 2 ** 30),
+    delete_on_termination: disk.deleteOnTermination,
+    tag: disk.tag ?? null,
+  }));
+  const own = {
+    block_device_mapping: JSON.stringify(mappings),
+    bdm_v2: 'True',
+    root_device_name: '/dev/vda',
+  };
+  const { id } = await queueImage(context, request, server, asked, own, 'raw');
+  try {
+    for (const { snapshotId, volumeId } of disks)
+      await volumes.createSnapshot(caller, {
+        id: snapshotId,
+        volumeId,
+        name: `snapshot for ${asked.name}`.slice(0, 255),
+      });
+    await images.fill(id, { source: (async function* () {})(), bytes: 0, signal: request.signal });
+  } catch (thrown) {
+    await images.discard(id);
+    for (const { snapshotId } of disks) await volumes.deleteSnapshot(trustedCaller(server), snapshotId);
+    asNovaQuotaError(thrown);
+  }
+  record(context, request, 'server.snapshot', server.id);
+  return id;
+};
+
+const answerWith = (imageId: string, { origin }: ApiRequest, { minor }: Microversion): ApiAnswer =>
+  minor >= 45
+    ? { body: { image_id: imageId } }
+    : { headers: { Location: `${origin}/compute/v2.1/images/${imageId}` } };
+
+const createImage: Act<CreateImage> = async (context, request, asked, version) => {
+  const server = await serverIn(context, request);
+  const isVolumeBacked = server.image.id === '';
+  const id = await (isVolumeBacked
+    ? snapshotVolumes(context, request, server, asked)
+    : snapshotRoot(context, request, server, asked, { image_type: 'snapshot' }));
+  await listAction(context, request, 'createImage', isVolumeBacked ? undefined : server);
+  return answerWith(id, request, version);
+};
+
+const createBackup: Act<CreateBackup> = async (context, request, asked, version) => {
+  const server = await serverIn(context, request);
+  if (server.image.id === '')
+    throw new ShoalError('BAD_REQUEST', 'Backup is not supported for volume-backed instances.');
+  const own = { image_type: 'backup', backup_type: asked.backup_type };
+  const query = new URLSearchParams({
+    ...own,
+    instance_uuid: server.id,
+    owner: callerFrom(principalOf(request)).projectId,
+  });
+  const older = (await context.images.list(principalOf(request), query)).filter((image) => !image.protected);
+  const newestFirst = older.toSorted((a, b) => b.createdAtMs - a.createdAtMs).map(({ id }) => id);
+  const id = await snapshotRoot(context, request, server, asked, own, (added) =>
+    [added, ...newestFirst].slice(Number(asked.rotation)),
+  );
+  return answerWith(id, request, version);
+};
+
+export const imageActions: Readonly<Record<string, Action>> = {
+  createImage: { run: createImage, body: CreateImage, ignoresLock: true },
+  createBackup: { run: createBackup, body: CreateBackup, ignoresLock: true, listedAs: 'createBackup' },
+};

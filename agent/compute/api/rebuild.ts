@@ -1,0 +1,96 @@
+/** The action `rebuild`: a server starts again from an image, and keeps its id, its ports and its volumes. */
+import { ShoalError } from '../../../proto/error.ts';
+import { Rebuild } from '../../../proto/rest/compute/action.ts';
+import { GiB } from '../../../proto/units.ts';
+import { principalOf } from '../../http/port.ts';
+import { rootOf } from '../action/job-files.ts';
+import { beginRebuild, type NewId } from '../action/transitions.ts';
+import { originOf, resolveHardware } from '../hardware.ts';
+import { checkLimit } from '../quota/quotas.ts';
+import { bootKey, type Server } from '../records.ts';
+import { drawPassword } from '../server/create-server.ts';
+import { badRequestOn } from '../server/server-ports.ts';
+import { checkImageFits, checkRequest, isTrue } from '../server/server-request.ts';
+import { type Act, type Action, type Context, viewOfServer } from './context.ts';
+import { beginTask, serverIn, sourceImageOf } from './host-actions.ts';
+import { linksOf, viewUpdatedServer } from './server-view.ts';
+
+/** The fields of the record that the request replaces. */
+const changesOf = async (context: Context, server: Server, asked: Rebuild): Promise<Partial<Server>> => {
+  const { name, description, hostname, metadata, accessIPv4, accessIPv6, key_name } = asked;
+  const count = Object.keys(metadata ?? {}).length;
+  checkLimit((await context.quotas.limitsOf(server)).user, 'metadata_items', count, count);
+  // As in Nova, the key is one of the server's owner, whoever rebuilds it.
+  const pair = key_name
+    ? await context.keyPairs.show(server.userId, key_name).catch(badRequestOn('NOT_FOUND'))
+    : undefined;
+  const key =
+    key_name === null ? null : pair && { name: pair.name, publicKey: pair.publicKey, type: pair.type };
+  const changes = {
+    name,
+    description,
+    hostName: hostname,
+    metadata,
+    accessIPv4,
+    accessIPv6,
+    key,
+    diskConfig: asked['OS-DCF:diskConfig'],
+  };
+  return Object.fromEntries(Object.entries(changes).filter(([, value]) => value !== undefined));
+};
+
+const rebuild: Act<Rebuild> = async (context, request, asked, version) => {
+  checkRequest(asked);
+  const server = await serverIn(context, request);
+  const imageId = asked.imageRef.replace(/^.*\//, '');
+  const image = await context.images.get(principalOf(request), imageId).catch(badRequestOn('NOT_FOUND'));
+  const isVolumeBacked = server.image.id === '';
+  checkImageFits(
+    image,
+    isVolumeBacked ? { ...server.flavor, diskGiB: rootOf(server).sizeBytes / GiB } : server.flavor,
+  );
+  const reimages = isVolumeBacked && version.minor >= 93;
+  if (isVolumeBacked && !reimages && imageId !== (await sourceImageOf(context, server)))
+    throw new ShoalError(
+      'BAD_REQUEST',
+      'Unable to rebuild with a different image for a volume-backed server.',
+    );
+  const changes = {
+    ...(await changesOf(context, server, asked)),
+    hardware: await resolveHardware(
+      context.images,
+      principalOf(request),
+      isVolumeBacked ? { properties: image.properties } : image,
+    ),
+    guestPassword: '',
+    ...(!isVolumeBacked && { image: { id: image.id, name: image.name } }),
+  };
+  const next = (current: Server, newId: NewId): Server => ({
+    ...beginRebuild(current, originOf(imageId, changes.hardware), isTrue(asked.preserve_ephemeral), newId),
+    ...changes,
+    ...(reimages && { job: { kind: 'reimage', imageId, scratchId: newId(rootOf(current)) } }),
+  });
+  const adminPass = asked.adminPass ?? drawPassword(context.runtime.chance);
+  const { boots } = context.records;
+  await beginTask(context, request, 'rebuild', next, async () => {
+    const userData =
+      asked.user_data === undefined ? (await boots.get(server.id, bootKey))?.userData : asked.user_data;
+    await boots.put(server.id, bootKey, { userData: userData || null, adminPassword: adminPass });
+  });
+  const view = await viewOfServer(context, request, version, viewUpdatedServer);
+  const { userData = null } = (await boots.get(server.id, bootKey)) ?? {};
+  const extras = {
+    ...(version.minor >= 54 && {
+      key_name: (changes.key === undefined ? server.key : changes.key)?.name ?? null,
+    }),
+    ...(version.minor >= 57 && { user_data: userData }),
+  };
+  return {
+    headers: { Location: linksOf(request.origin, `servers/${server.id}`)[0]?.href ?? '' },
+    body: { server: { ...view, ...extras, 'OS-EXT-SRV-ATTR:user_data': undefined, adminPass } },
+  };
+};
+
+export const rebuildActions: Readonly<Record<string, Action>> = {
+  rebuild: { run: rebuild, body: Rebuild, listedAs: 'rebuild' },
+};

@@ -1,0 +1,21 @@
+/** Gives a machine the images that it uses as files: a CD, a kernel and a ramdisk. */
+import type { Hardware, Hypervisor } from '../hypervisor/port.ts';
+import type { Server } from '../records.ts';
+import type { SpecParts } from './disk-specs.ts';
+
+export const hardwareOf = (server: Server): Hardware | undefined =>
+  server.mode === 'rescued' ? server.rescueHardware : server.hardware;
+
+/** The machine must be defined. */
+export const provideBootFiles = async (
+  { baseImages, imageFiles, hypervisor }: SpecParts & { readonly hypervisor: Hypervisor },
+  server: Server,
+  signal: AbortSignal,
+): Promise<void> => {
+  for (const kind of ['cdrom', 'kernel', 'ramdisk'] as const) {
+    const imageId = hardwareOf(server)?.[`${kind}Id`];
+    if (!imageId) continue;
+    const { path } = await imageFiles.fetch(await baseImages.retain(server.id, imageId, signal), signal);
+    await hypervisor.setBootFile(server.id, kind, path);
+  }
+};

@@ -1,0 +1,56 @@
+/** What a running machine has used since it started. */
+import { readFile } from 'node:fs/promises';
+import { ShoalError } from '../../../../proto/error.ts';
+import { KiB } from '../../../../proto/units.ts';
+import { findMachineProcess } from '../machine-process.ts';
+import type { Diagnostics } from '../port.ts';
+import { slotIds } from './components.ts';
+import { slotOf } from './definition.ts';
+import { type Machine, requireDefinition } from './machine.ts';
+
+/** Linux reports times in /proc in hundredths of a second. */
+const ticksPerSecond = 100;
+
+interface BlockStats {
+  readonly 'node-name'?: string;
+  readonly stats: Readonly<
+    Record<`${'rd' | 'wr'}_${'bytes' | 'operations'}` | `failed_${'rd' | 'wr'}_operations`, number>
+  >;
+}
+
+/** By their numbers in proc(5). The name in field 2 may contain spaces. */
+const statFields = async (path: string): Promise<(field: number) => number> => {
+  const text = await readFile(`/proc/${path}/stat`, 'utf8');
+  const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
+  return (field) => Number(fields[field - 3]);
+};
+
+export const diagnose = async (machine: Machine): Promise<Diagnostics> => {
+  const definition = await requireDefinition(machine);
+  const found = await findMachineProcess(machine.folder, machine.id);
+  if (!found) throw new ShoalError('CONFLICT', `Machine ${machine.id} is not running`);
+  const cpus = (await machine.qemu.execute('query-cpus-fast')) as { readonly 'thread-id': number }[];
+  const blocks = (await machine.qemu.execute('query-blockstats')) as BlockStats[];
+  const threads = await Promise.all(
+    cpus.map((cpu) => statFields(`${found.pid}/task/${Number(cpu['thread-id'])}`)),
+  );
+  const [own, uptime] = [await statFields(String(found.pid)), await readFile('/proc/uptime', 'utf8')];
+  return {
+    uptimeSeconds: Math.floor(Number.parseFloat(uptime) - own(22) / ticksPerSecond),
+    residentMiB: Math.round((own(24) * 4) / KiB),
+    cpuSeconds: threads.map((field) => (field(14) + field(15)) / ticksPerSecond),
+    disks: definition.disks.flatMap((disk) => {
+      const stats = blocks.find(
+        (block) => block['node-name'] === slotIds(slotOf(definition, disk)).backend,
+      )?.stats;
+      if (!stats) return [];
+      return {
+        readBytes: stats.rd_bytes,
+        reads: stats.rd_operations,
+        writtenBytes: stats.wr_bytes,
+        writes: stats.wr_operations,
+        errors: stats.failed_rd_operations + stats.failed_wr_operations,
+      };
+    }),
+  };
+};

@@ -1,0 +1,58 @@
+/** The bodies of the server actions that change a server's disks or size. */
+import { type Static, Type } from 'typebox';
+import { Metadata } from './metadata.ts';
+import { Count, DiskConfig, Flag, Name, Nullable, Since, Strict, Text, Uuid } from './schema.ts';
+import { serverFields } from './server.ts';
+import { Versioned } from './versions.ts';
+
+export const Rebuild = Type.Object(
+  {
+    ...serverFields,
+    imageRef: Type.String({ minLength: 1, maxLength: 255 }),
+    name: Type.Optional(Name),
+    adminPass: Type.Optional(Text),
+    metadata: Type.Optional(Metadata),
+    preserve_ephemeral: Type.Optional(Flag),
+    personality: Type.Optional(Versioned({ until: 56 }, Type.Array(Type.Unknown()))),
+    key_name: Since(54, Nullable(Name)),
+    user_data: Since(57, Nullable(Type.String({ maxLength: 65535 }))),
+    trusted_image_certificates: Since(63, Nullable(Type.Array(Text))),
+  },
+  Strict,
+);
+export type Rebuild = Static<typeof Rebuild>;
+
+export const Resize = Type.Object(
+  {
+    flavorRef: Type.Union([Type.String({ minLength: 1, maxLength: 255 }), Type.Integer()]),
+    'OS-DCF:diskConfig': Type.Optional(DiskConfig),
+  },
+  Strict,
+);
+export type Resize = Static<typeof Resize>;
+
+export const CreateImage = Type.Object({ name: Name, metadata: Type.Optional(Metadata) }, Strict);
+export type CreateImage = Static<typeof CreateImage>;
+
+export const CreateBackup = Type.Object(
+  { ...CreateImage.properties, backup_type: Text, rotation: Count(0) },
+  Strict,
+);
+export type CreateBackup = Static<typeof CreateBackup>;
+
+export const Rescue = Nullable(
+  Type.Object({ adminPass: Type.Optional(Text), rescue_image_ref: Type.Optional(Uuid) }, Strict),
+);
+export type Rescue = Static<typeof Rescue>;
+
+export const Unshelve = Type.Union([
+  Type.Object(
+    {
+      availability_zone: Since(77, Type.Union([Name, Versioned({ since: 91 }, Type.Null())])),
+      host: Since(91, Name),
+    },
+    Strict,
+  ),
+  Type.Null(),
+]);
+export type Unshelve = Static<typeof Unshelve>;
