@@ -61,6 +61,19 @@ test('upload buffers: a slow source without a place is cut short, and its bytes 
   t.deepEqual(Buffer.concat(got), Buffer.concat(sent));
 });
 
+test('upload buffers: a slow source of whole chunks waits for a place, and is not cut short', async (t) => {
+  const here = world();
+  const held = await here.buffers.grow(here.buffers.take(bufferBytesMin), MiB, false, idle);
+  async function* slow(): AsyncGenerator<Uint8Array, void> {
+    here.pass(60_000);
+    yield new Uint8Array(chunkBytesMax);
+  }
+  const waiting = Array.fromAsync(cut(slow(), chunkBytesMax, idle, here, true));
+  await turn();
+  here.buffers.give(held);
+  t.is((await waiting).length, 1);
+});
+
 test('upload buffers: a quick source waits for a place, and one that goes away meanwhile waits no more', async (t) => {
   const here = world();
   const held = await here.buffers.grow(here.buffers.take(bufferBytesMin), MiB, false, idle);

@@ -5,19 +5,26 @@ import { openRecords } from '../../agent/image/records.ts';
 import { openClusterStore } from '../../agent/image/store/cluster.ts';
 import { openDirectoryStore } from '../../agent/image/store/directory.ts';
 import { openHttpStore } from '../../agent/image/store/http.ts';
+import { startCluster } from '../chunk/cluster.ts';
 import { imageStoreSuite } from '../conform/image-store.ts';
-import { fakeContent } from '../fake/content.ts';
 import { fakeRuntime } from '../fake/http.ts';
 import { fakeTables } from '../fake/tables.ts';
 import { temporaryFolder } from './serve.ts';
 import { serveWeb } from './web.ts';
 
-imageStoreSuite(test, 'cluster', async () => {
-  const content = fakeContent();
+imageStoreSuite(test, 'cluster', async (t) => {
+  const cluster = await startCluster(3);
+  t.teardown(() => cluster[Symbol.asyncDispose]());
+  const { content } = cluster.host(0).chunks;
+  const users: string[] = [];
+  const write = (source, options) => {
+    users.push(options.user);
+    return content.write(source, options);
+  };
   const manifests = openManifests(openRecords(fakeTables()));
   return {
-    store: openClusterStore({ content, manifests, log: fakeRuntime().log }),
-    count: async () => content.chunks.size,
+    store: openClusterStore({ content: { ...content, write }, manifests, log: fakeRuntime().log }),
+    count: async () => (await Promise.all(users.map((user) => cluster.tables.usedBy(user)))).flat().length,
   };
 });
 
