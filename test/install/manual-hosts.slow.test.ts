@@ -25,10 +25,9 @@ asRoot('manual: install, add, restart, drain, replace, change of address, move t
   await follow('Drain and remove a host');
   await manual.check(three);
 
-  const layout = async () => JSON.parse(await manual.on('node1', 'shoal health --output json')).layout.newest;
-  const before = await layout();
   await follow('Replace a host');
-  t.is(await layout(), before + 1, 'the data moves only once');
+  const history = JSON.parse(await manual.on('node1', 'shoal layout history --output json'));
+  t.is(history.find(({ reason }) => reason === 'drained: node3').replicas, 3);
   await follow('Add a host for a limited time');
 
   await manual.on('node2', 'ip address flush eth0; ip address add 192.0.2.102/24 dev eth0');
