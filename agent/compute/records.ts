@@ -129,6 +129,8 @@ export interface Server extends MachineDescription<Flavor> {
   readonly nicTags?: Readonly<Record<string, string>>;
   /** Ports that its host is to unplug and then release. */
   readonly detachingPortIds?: readonly string[];
+  /** False saves a listing the read of its `server-boot` row. */
+  readonly hasUserData?: boolean;
   /** Absent in format 1, where every server has one. */
   readonly hasConfigDrive?: boolean;
   /** Its host has retained the image's chunks, if they still existed. Format 1 did not. */

@@ -1,8 +1,9 @@
-/** shoal server create|list|show|delete|ssh|console|console-log. */
+/** shoal server create|list|show|delete|convert|ssh|console|console-log, and the actions. */
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { Client } from '../client.ts';
 import { printList, printOne } from '../output.ts';
+import { actionCommands } from '../server/actions.ts';
 import { runConsole } from '../server/console.ts';
 import { convertServer } from '../server/convert.ts';
 import { type CreateOptions, createServer } from '../server/create.ts';
@@ -89,6 +90,8 @@ export const serverCommands = (program: Command): void => {
     await convertServer(api, found);
     process.stderr.write(`The disks of ${found.name} are replicated now.\n`);
   });
+
+  actionCommands(server);
 
   online(server.command('ssh <server> [command...]').description('log in, or run the command after --'))
     .option('-l, --login <user>', 'user name (default: root, or the user that cloud-init names)')

@@ -67,7 +67,9 @@ const findNetworks = async (api: Client, wanted: readonly string[]): Promise<{ u
 /** Looks up what the user named before it creates a key pair or a group, so a typing error changes nothing. */
 const requestOf = async (api: Client, options: CreateOptions): Promise<object> => {
   const { ssh, publicKey, securityGroup } = options;
-  const { flavors } = await api.json<{ flavors: Named[] }>('compute', 'GET', '/v2.1/flavors');
+  const { flavors } = await api.json<{ flavors: Named[] }>('compute', 'GET', '/v2.1/flavors', {
+    query: { is_public: 'none' },
+  });
   const request = {
     imageRef: findByNameOrId('image', await listImages(api), options.image).id,
     flavorRef: findByNameOrId('flavor', flavors, options.flavor).id,

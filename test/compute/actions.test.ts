@@ -72,11 +72,11 @@ test('resize: it counts against the quota, and can be reverted or confirmed', as
 test('snapshot: the image gets the disk, backups rotate, and a failure leaves no image', async (t) => {
   const { cloud, host, user, id, act, machine } = await withServer(t);
   machine().files.root = 'data';
-  const { answer } = await act({ createImage: { name: 'copy', metadata: { a: 'b' } } }, 'ACTIVE');
+  const { answer } = await act({ createImage: { name: 'copy', metadata: { image_type: 'mine' } } }, 'ACTIVE');
   t.like(await cloud.images.find(answer.image_id), {
     status: 'active',
     data: { bytes: 4 },
-    properties: { a: 'b', instance_uuid: id },
+    properties: { image_type: 'mine', instance_uuid: id },
   });
   for (const name of ['b1', 'b2', 'b3'])
     await act({ createBackup: { name, backup_type: 'daily', rotation: 2 } }, 'ACTIVE');

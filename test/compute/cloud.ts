@@ -187,7 +187,12 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
     async openDisk(id) {
       const found = images.get(id);
       if (!found) throw new ShoalError('NOT_FOUND', `No image ${id}`);
-      return { kind: 'disk', format: found.record.diskFormat, content: found.content, ...found.record.data };
+      return {
+        kind: 'disk',
+        format: found.record.diskFormat === 'qcow2' ? 'qcow2' : 'raw',
+        content: found.content,
+        ...found.record.data,
+      };
     },
   };
 
@@ -230,6 +235,8 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
       name: 'guest',
       status: 'active',
       diskFormat: 'raw',
+      createdAtMs: 0,
+      updatedAtMs: 0,
       minDiskGiB: 0,
       minRamMiB: 0,
       properties: {},

@@ -7,10 +7,16 @@ import { spawnSync } from 'node:child_process';
 const program = `
 import importlib, json, sys
 from tempest.lib.common import jsonschema_validator as v
+def find(module, name):
+    version, topic = module.split('.')
+    for minor in range(int(version[3:]), 0, -1):
+        try: return getattr(importlib.import_module('tempest.lib.api_schema.response.compute.v2_%d.%s' % (minor, topic)), name)
+        except (ImportError, AttributeError): pass
+    raise KeyError(module + '.' + name)
 bad = []
 for one in json.load(sys.stdin):
     module, name = one['schema'].rsplit('.', 1)
-    schema = getattr(importlib.import_module('tempest.lib.api_schema.response.compute.' + module), name)
+    schema = find(module, name)
     if one['status'] not in schema['status_code']:
         bad.append('%s: status %s, not %s' % (one['schema'], one['status'], schema['status_code']))
     body = schema.get('response_body')
@@ -21,7 +27,7 @@ print(json.dumps(bad))
 `;
 
 export interface Judged {
-  /** E.g. `v2_1.servers.get_server`. */
+  /** E.g. `v2_1.servers.get_server`. A version without a schema of its own gets the one before it. */
   readonly schema: string;
   readonly status: number;
   readonly body: unknown;

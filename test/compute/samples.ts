@@ -59,3 +59,11 @@ export const aVitals = (changes: Partial<Vitals> = {}): Vitals => ({
   computeRefusal: null,
   ...changes,
 });
+
+/** A disk whose boot sector writes one character to the serial port, and halts. */
+export const bootSector = (character: string) => {
+  const sector = Buffer.alloc(512);
+  sector.write(`baf803b0${Buffer.from(character).toString('hex')}eef4`, 'hex');
+  sector.write('55aa', 510, 'hex');
+  return sector;
+};

@@ -2,8 +2,10 @@
  * Are the checkers any good? Each planted bug must be caught within 200 seeds, and the agent itself must pass the seed
  * that caught it. Which checker catches which: docs/design/0006-simulator.md.
  */
+
 import test from 'ava';
 import { unvalidatedAddresses } from './bugs/addresses.ts';
+import { checkThenCount, readThenPlace } from './bugs/admission.ts';
 import { clearingBugs } from './bugs/clearing.ts';
 import { clusterBugs } from './bugs/cluster.ts';
 import { diskBugs } from './bugs/disks.ts';
@@ -12,6 +14,7 @@ import { membershipBugs } from './bugs/membership.ts';
 import { registerBugs } from './bugs/register.ts';
 import { ringBugs } from './bugs/ring.ts';
 import { addressesScenario } from './scenario/addresses.ts';
+import { admissionScenario } from './scenario/admission.ts';
 import { clusterScenario } from './scenario/cluster.ts';
 import { disksScenario } from './scenario/disks.ts';
 import { flowScenario } from './scenario/flow.ts';
@@ -177,6 +180,18 @@ const entries = <Name extends string>(seeds: Readonly<Record<Name, number>>): re
   Object.entries(seeds) as [Name, number][];
 
 const planted: Readonly<Record<string, Planted>> = {
+  'a quota checked before the server is counted': {
+    broken: admissionScenario(checkThenCount),
+    sound: admissionScenario(),
+    seed: 1,
+    seen: /exceed the quota/,
+  },
+  'a host chosen from a read of the server group': {
+    broken: admissionScenario(readThenPlace),
+    sound: admissionScenario(),
+    seed: 2,
+    seen: /affinity group/,
+  },
   'an IP address claimed without validating the read': {
     broken: addressesScenario(unvalidatedAddresses),
     sound: addressesScenario(),

@@ -1,5 +1,7 @@
 /** All scenarios of the agent itself, in the order in which they are run. */
+
 import { addressesScenario } from './scenario/addresses.ts';
+import { admissionScenario } from './scenario/admission.ts';
 import { clusterScenario } from './scenario/cluster.ts';
 import { disksScenario } from './scenario/disks.ts';
 import { failoverScenario } from './scenario/failover.ts';
@@ -28,6 +30,7 @@ export const scenarios: readonly Scenario[] = [
   lossScenario(),
   flowScenario(),
   addressesScenario(),
+  admissionScenario(),
   failoverScenario(),
   disksScenario(),
 ];

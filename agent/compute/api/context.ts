@@ -92,12 +92,12 @@ export const viewerOf = async (
 /** Undefined for those who are not shown it. */
 export const userDataFor = async (
   { records }: Context,
-  { id }: Server,
+  server: Server,
   viewer: Viewer,
-): Promise<string | null | undefined> =>
-  viewer.isAdmin && viewer.version.minor >= 3
-    ? ((await records.boots.get(id, bootKey))?.userData ?? null)
-    : undefined;
+): Promise<string | null | undefined> => {
+  if (!viewer.isAdmin || viewer.version.minor < 3) return undefined;
+  return (server.hasUserData !== false && (await records.boots.get(server.id, bootKey))?.userData) || null;
+};
 
 /** The router gives each name of a path a value. */
 export const param = (request: ApiRequest, name: string): string => request.params[name] ?? '';

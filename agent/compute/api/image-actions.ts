@@ -36,8 +36,8 @@ const queueImage = async (
   return context.images.create(principalOf(request), {
     ...Object.fromEntries(inherited),
     ...propertiesOf(server.hardware),
-    ...asked.metadata,
     ...own,
+    ...asked.metadata,
     name: asked.name,
     visibility: 'private',
     container_format: 'bare',

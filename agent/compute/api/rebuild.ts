@@ -63,6 +63,7 @@ const rebuild: Act<Rebuild> = async (context, request, asked, version) => {
       isVolumeBacked ? { properties: image.properties } : image,
     ),
     guestPassword: '',
+    ...(asked.user_data && { hasUserData: true }),
     ...(!isVolumeBacked && { image: { id: image.id, name: image.name } }),
   };
   const next = (current: Server, newId: NewId): Server => ({

@@ -92,6 +92,7 @@ export const openCreateServer = (
         bootPortIds: nics.map(({ portId }) => portId),
         nicTags: nicTagsOf(asked, nics),
         hasConfigDrive: isTrue(asked.config_drive) || resolved.needsConfigDrive || nics.length === 0,
+        hasUserData: Boolean(asked.user_data),
         ...disksFor(resolved),
         ...(volumes.length > 0 && { builder: parts.members.self }),
         needsAdmission: parts.formats.level() >= 2,

@@ -104,16 +104,20 @@ export const startSweeper = (parts: SweeperParts): Reconciler => {
       await sweepServer(sortKey, row.projectId, stalled).catch(skip);
   };
 
+  const sweepAttachments = async (stalled: Map<string, number>, signal: AbortSignal): Promise<void> => {
+    for await (const attachment of parts.volumes.attachments.walk()) {
+      signal.throwIfAborted();
+      await sweepAttachment(attachment, stalled).catch(skip);
+    }
+  };
+
   const reconcile = async (signal: AbortSignal): Promise<void> => {
     const stalled = new Map<string, number>();
     for await (const partition of parts.tables.keysLed(indexTable)) {
       signal.throwIfAborted();
       await sweepPartition(partition, stalled).catch(skip);
     }
-    for await (const attachment of parts.volumes.attachments.walk()) {
-      signal.throwIfAborted();
-      await sweepAttachment(attachment, stalled).catch(skip);
-    }
+    await sweepAttachments(stalled, signal).catch(skip);
     stalledSince = stalled;
     for await (const port of ports.walk()) {
       signal.throwIfAborted();
