@@ -59,6 +59,8 @@ asRoot('manual: recover from a lost password, disk, data directory, host and maj
 
   // One of two is no majority either. This time the first host is the one that is lost.
   await manual.destroy('node1');
+  // All machines share a working directory, and the credentials in it name a lost host.
+  await on('node4', 'rm clouds.yaml');
   await on('node4', 'shoal host remove --force node1; shoal health --wait; shoal admin reset-password');
   await manual.check(['node4']);
   t.deepEqual([...left.keys()], [], 'every procedure of the page has run');
