@@ -20,13 +20,17 @@ export interface Agent {
   readonly apiUrl: string;
   /** Resolves when its data turns out to be older than what the host did: stop it, and start it again. */
   readonly outdated: Promise<void>;
+  /** For a halting agent: shuts the guests down, and lets other hosts take them at once. */
+  haltGuests(graceMs: number): Promise<void>;
   /** Machines stay; all else ends in order. */
   stop(): Promise<void>;
 }
 
+/** A halting agent serves the guests' disks, but starts no guest and takes no new server. */
 export const startAgent = async (
   { runtime }: { readonly runtime: Runtime },
   directory: string,
+  { isHalting = false } = {},
 ): Promise<Agent> => {
   await using parts = new AsyncDisposableStack();
   const stopping = new AbortController();
@@ -34,7 +38,7 @@ export const startAgent = async (
   if ('setAside' in node) {
     await parts.disposeAsync();
     await node.setAside();
-    return startAgent({ runtime }, directory);
+    return startAgent({ runtime }, directory, { isHalting });
   }
   const core = await openCore(node);
   const services = await openServices(core);
@@ -52,6 +56,7 @@ export const startAgent = async (
     const { usedBytes, freeBytes } = chunks.status();
     members.setVitals({
       ...compute.vitals(),
+      ...(isHalting && { hypervisors: [] }),
       atMs: runtime.clock.wallMs(),
       storageUsedBytes: usedBytes,
       storageFreeBytes: freeBytes,
@@ -75,6 +80,7 @@ export const startAgent = async (
       await compute.bootstrap();
       isReady = true;
       runtime.log.info('ready', { host: peer.self, api: apiUrl });
+      if (isHalting) return;
       await sagas.resume();
       services.network.start();
       services.volumes.start();
@@ -84,5 +90,10 @@ export const startAgent = async (
   void identity.tend(stopping.signal);
 
   const running = parts.move();
-  return { apiUrl, outdated: node.outdated, stop: () => running.disposeAsync() };
+  return {
+    apiUrl,
+    outdated: node.outdated,
+    haltGuests: compute.haltGuests,
+    stop: () => running.disposeAsync(),
+  };
 };

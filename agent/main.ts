@@ -12,7 +12,8 @@ import { access, constants, mkdir } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { asShoalError, errorTable, ShoalError } from '../proto/error.ts';
-import { type ClusterHost, haltMachines, initHost } from './compose/host.ts';
+import { haltHost } from './compose/halt.ts';
+import { type ClusterHost, initHost } from './compose/host.ts';
 import type { HostOptions } from './compose/host-config.ts';
 import { joinHost, readTokenFile } from './compose/join-host.ts';
 import { defaultAddress, isLoopback } from './compose/own-address.ts';
@@ -132,7 +133,7 @@ const commands: Readonly<Record<string, () => Promise<void>>> = {
     }
   },
   halt: () =>
-    haltMachines({ runtime: quiet }, directory(), {
+    haltHost({ runtime: quiet }, directory(), {
       graceMs: Number(values.grace) * 1_000,
       isForced: values.kill,
     }),

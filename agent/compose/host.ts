@@ -1,17 +1,10 @@
 /** What makes a data directory a host of a cluster: done by short commands while no agent runs. */
-import { join } from 'node:path';
-import { ShoalError } from '../../proto/error.ts';
-import { isLocal } from '../compute/hypervisor/devices.ts';
-import type { Hypervisor, PowerOptions } from '../compute/hypervisor/port.ts';
-import { openHypervisor } from '../compute/hypervisor/registry.ts';
 import { caFileOf, issueCertificate, writeCertificate } from '../http/tls/cluster-certificate.ts';
-import { openKernel } from '../network/fabric/system/kernel.ts';
 import { createCluster, readClusterFile } from '../peer/cluster-file.ts';
 import { openHostKey } from '../peer/host-key.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { certificateNames } from './certificate-names.ts';
 import { type CloudAddress, writeCredentials } from './credentials.ts';
-import { lockHolder } from './data-lock.ts';
 import {
   type HostConfig,
   type HostOptions,
@@ -83,42 +76,4 @@ export const initHost = async (
   const credentials = await writeCredentials(options.data, cloudOf(options.data, config));
   await writeConfig(options.data, config);
   return { host: describeHost(config), credentials };
-};
-
-const machinesDirectory = (directory: string): string => join(directory, 'machines');
-
-/** Only the agent serves replicated disks. Without it, a guest cannot shut down on one and QEMU cannot flush it. */
-const haltMachine = async (hypervisor: Hypervisor, id: string, options: PowerOptions): Promise<void> => {
-  const { disks = [] } = (await hypervisor.definition(id)) ?? {};
-  const graceMs = disks.slice(0, 1).every(isLocal) ? (options.graceMs ?? 0) : 0;
-  await hypervisor.setPower(id, 'stopped', { graceMs, isForced: options.isForced || !disks.every(isLocal) });
-};
-
-/** Stops the guests of a stopped agent, and removes their networks. The next agent restores both. */
-export const haltMachines = async (
-  world: { readonly runtime: Runtime },
-  directory: string,
-  options: PowerOptions,
-): Promise<void> => {
-  // Not `readConfig`: a mistake in the file must not cost the guests their clean shutdown.
-  if (!hasConfig(directory))
-    throw new ShoalError('NOT_FOUND', `Cannot halt: ${directory} is not a host's data directory`);
-  const pid = lockHolder(directory);
-  if (pid)
-    throw new ShoalError(
-      'CONFLICT',
-      `Cannot halt the guests while the agent runs: stop process ${pid} first`,
-    );
-  const hypervisor = await openHypervisor(world, { directory: machinesDirectory(directory) });
-  if ('refusal' in hypervisor) return;
-  try {
-    const stopping = (await hypervisor.list()).map((id) => haltMachine(hypervisor, id, options));
-    // One failure is reported only after all others have had their time.
-    await Promise.allSettled(stopping);
-    await Promise.all(stopping);
-    await hypervisor.guard.setPermits({ ...hypervisor.guard.permits(), machines: {} });
-  } finally {
-    await hypervisor.close();
-    await openKernel(directory).apply({ namespaces: [] });
-  }
 };

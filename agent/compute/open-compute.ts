@@ -30,7 +30,7 @@ import { type DiskSpace, openDiskSpace } from './host/disk-space.ts';
 import { openHostCalls } from './host/host-calls.ts';
 import { type ComputeVitals, measureRoom, type RoomSettings, vitalsOf } from './host/host-room.ts';
 import { openImageFiles } from './host/image-files.ts';
-import { openHost } from './host/open-host.ts';
+import { type Host, openHost } from './host/open-host.ts';
 import type { DriverSettings, Hypervisor } from './hypervisor/port.ts';
 import { openHypervisor } from './hypervisor/registry.ts';
 import { openKeyPairs } from './key-pair/key-pairs.ts';
@@ -85,7 +85,7 @@ export interface ComputeSettings extends RoomSettings {
   readonly capacity?: Room;
 }
 
-export interface Compute extends Pick<DiskSpace, 'promisedBytes'> {
+export interface Compute extends Pick<DiskSpace, 'promisedBytes'>, Pick<Host, 'haltGuests'> {
   /** The default flavors, once in a cloud's life. Idempotent; throws QUORUM_MISSED. */
   bootstrap(): Promise<void>;
   /** The keeper begins: when tables and images can be read. */
@@ -164,6 +164,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
       host.start();
     },
     findings: host.findings,
+    haltGuests: host.haltGuests,
     vitals: () => vitalsOf(claims, capacity(), hypervisor),
     promisedBytes: disk.promisedBytes,
     async serversOn(hostId) {

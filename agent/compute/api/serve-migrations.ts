@@ -8,6 +8,7 @@ import { isLeaving, type ServerMove } from '../move/transitions.ts';
 import type { Server } from '../records.ts';
 import { type Context, param, record, type Serve } from './context.ts';
 import { downgrade, type Microversion, type View } from './microversion.ts';
+import { changedFilter, firstPage, lastOf, markerNotFound, numberOf } from './query.ts';
 import { hostNameOf, memberOf } from './server-view.ts';
 
 const typeOf = ({ kind, oldFlavorId, newFlavorId }: Migration): string => {
@@ -89,55 +90,38 @@ const fieldFilters = {
 
 const filterOf = (
   query: URLSearchParams,
-  { minor }: Microversion,
+  version: Microversion,
 ): ((view: View, migration: Migration) => boolean) => {
-  const time = (name: string, since: number): number | undefined => {
-    const text = minor >= since ? query.get(name) : null;
-    if (text === null) return undefined;
-    const atMs = Date.parse(/T[\d:.]+$/.test(text) ? `${text}Z` : text);
-    if (Number.isNaN(atMs))
-      throw new ShoalError('BAD_REQUEST', `Invalid input for query parameters ${name}.`);
-    return atMs;
-  };
-  const [fromMs = 0, toMs = Infinity] = [time('changes-since', 59), time('changes-before', 66)];
-  if (fromMs > toMs)
-    throw new ShoalError(
-      'BAD_REQUEST',
-      'The value of changes-since must be less than or equal to changes-before.',
-    );
-  const fields = Object.entries(fieldFilters).filter(([name, since]) => minor >= since && query.has(name));
-  const host = query.get('host');
+  const isChanged = version.minor >= 59 ? changedFilter(query, version) : undefined;
+  const fields = Object.entries(fieldFilters).filter(
+    ([name, since]) => version.minor >= since && query.has(name),
+  );
+  const host = lastOf(query, 'host');
   return (view, { updatedAtMs }) =>
-    fields.every(([name]) => view[name] === query.get(name)) &&
-    (host === null || view.source_compute === host || view.dest_compute === host) &&
-    fromMs <= updatedAtMs &&
-    updatedAtMs <= toMs;
+    fields.every(([name]) => view[name] === lastOf(query, name)) &&
+    (host === undefined || view.source_compute === host || view.dest_compute === host) &&
+    (isChanged?.(updatedAtMs) ?? true);
 };
 
 const listMigrations: Serve = async (context, request, version) => {
-  const { query } = request;
-  const paging = version.minor >= 59 ? query : new URLSearchParams();
-  if (!/^\d*$/.test(paging.get('limit') ?? ''))
-    throw new ShoalError('BAD_REQUEST', 'limit must be a number, 0 or more');
-  const limit = Math.min(Number(paging.get('limit')) || listingMax, listingMax);
-  const matches = filterOf(query, version);
+  const { origin, path } = request;
+  const query = version.minor >= 59 ? request.query : new URLSearchParams();
+  const matches = filterOf(request.query, version);
+  const limit = Math.min(numberOf(query, 'limit') ?? listingMax, listingMax);
   const views: View[] = [];
-  let marker = paging.get('marker');
+  let marker = lastOf(query, 'marker');
   for await (const migration of context.moves.history.walk()) {
-    if (marker) marker = migration.uuid === marker ? null : marker;
+    if (marker) marker = migration.uuid === marker ? undefined : marker;
     else {
       const view = await listedView(context, request, migration);
-      if (matches(view, migration) && views.push(view) === limit) break;
+      if (matches(view, migration) && views.push(view) > limit) break;
     }
   }
-  if (marker) throw new ShoalError('BAD_REQUEST', `Marker ${marker} could not be found.`);
-  const next = new URLSearchParams({ ...Object.fromEntries(query), marker: String(views.at(-1)?.uuid) });
-  const links = [{ rel: 'next', href: `${request.origin}/compute/v2.1/os-migrations?${next}` }];
+  if (marker) throw markerNotFound(marker);
+  const { items, links } = firstPage({ query, origin, path }, views, ({ uuid }) => String(uuid));
   const changes = [{ since: 23, added: ['migration_type', 'links'] }, ...commonChanges];
-  const migrations = views.map((view) => downgrade(view, undefined, changes, version));
-  return {
-    body: { migrations, ...(version.minor >= 59 && views.length === limit && { migrations_links: links }) },
-  };
+  const migrations = items.map((view) => downgrade(view, undefined, changes, version));
+  return { body: { migrations, migrations_links: version.minor >= 59 ? links : undefined } };
 };
 
 const serverIn = ({ servers }: Context, request: ApiRequest): Promise<Server> =>

@@ -5,13 +5,8 @@ import { type ApiRequest, principalOf } from '../../http/port.ts';
 import { hasLocalDisks } from '../host/description.ts';
 import type { MoveRequest } from '../move/moves.ts';
 import type { Server } from '../records.ts';
+import { isTrue } from '../server/server-request.ts';
 import { type Act, type Action, type Context, param, record } from './context.ts';
-
-const parseFlag = (value: boolean | string | undefined, name: string): boolean => {
-  if (/^(true|1|on|yes)$/i.test(String(value))) return true;
-  if (/^(false|0|off|no|undefined)$/i.test(String(value))) return false;
-  throw new ShoalError('BAD_REQUEST', `Invalid input for field/attribute ${name}. Value: ${value}.`);
-};
 
 const requestOf = ({ members }: Context, call: ApiRequest, name?: string | null): MoveRequest => {
   const host = members.list().find((member) => member.name === name || member.hostId === name)?.hostId;
@@ -21,7 +16,7 @@ const requestOf = ({ members }: Context, call: ApiRequest, name?: string | null)
 
 /** `force` skips Nova's scheduler. shoal always checks the target. */
 const refuseForce = (force: boolean | string | undefined): void => {
-  if (parseFlag(force, 'force'))
+  if (isTrue(force))
     throw new ShoalError('BAD_REQUEST', 'Cannot force a target host: it must pass the placement checks');
 };
 
@@ -40,7 +35,7 @@ const accepted =
 
 const liveMigrate = accepted<LiveMigrate>('server.liveMigrate', 202, (context, server, call, value) => {
   refuseForce(value.force);
-  if (value.block_migration !== 'auto' && parseFlag(value.block_migration, 'block_migration'))
+  if (isTrue(value.block_migration))
     throw new ShoalError(
       'BAD_REQUEST',
       'Block migration is not supported. Replicated disks and volumes need none',
@@ -60,7 +55,7 @@ const evacuate = accepted<Evacuate>('server.evacuate', 200, (context, server, ca
       'BAD_REQUEST',
       'Cannot set adminPass in an evacuation: the server keeps its password',
     );
-  if (parseFlag(value.onSharedStorage, 'onSharedStorage') && hasLocalDisks(server))
+  if (isTrue(value.onSharedStorage) && hasLocalDisks(server))
     throw new ShoalError(
       'BAD_REQUEST',
       `Instance ${server.id} has local disks, which are not on shared storage`,

@@ -1,6 +1,11 @@
 /** What this host reports to `shoal health` about its servers. */
+import { minuteMs } from '../../../proto/units.ts';
+import type { Reconciler } from '../../flow/port.ts';
+import { startReconciler } from '../../flow/reconciler.ts';
 import type { Members } from '../../membership/port.ts';
+import type { Runtime } from '../../runtime/ports.ts';
 import { rankHosts } from '../place/place.ts';
+import type { Placer } from '../place/placer.ts';
 import type { Server } from '../records.ts';
 import type { Room } from './claims.ts';
 import { failsOver } from './description.ts';
@@ -9,19 +14,36 @@ import { roomOf } from './server-room.ts';
 
 /** With fewer, the loss of a host leaves no quorum to fail over with. */
 const failoverHostsMin = 3;
+/** Zones, aggregates and groups change rarely, and cost a few reads for each server. */
+const rulesPeriodMs = minuteMs;
+
+type Rules = ReadonlyMap<string, Awaited<ReturnType<Placer['rulesFor']>>>;
+
+interface FindingParts extends Pick<DiskParts, 'disks'> {
+  readonly runtime: Runtime;
+  readonly members: Members;
+  readonly placer: Pick<Placer, 'rulesFor'>;
+  servers(): readonly Server[];
+  frozenCount(): number;
+}
 
 /** Places the servers as a failover would, by what gossip says of the other hosts. */
-export const countUnplaceable = (
-  members: Pick<Members, 'self' | 'list'>,
-  servers: readonly Server[],
-): number => {
+const countUnplaceable = ({ members, servers }: FindingParts, rules: Rules): number => {
   const others = members.list().filter(({ hostId }) => hostId !== members.self);
   if (others.length + 1 < failoverHostsMin) return 0;
   const placed = new Map<string, Room>();
+  const largestFirst = servers()
+    .filter(failsOver)
+    .sort((a, b) => b.flavor.memoryMiB - a.flavor.memoryMiB);
   let count = 0;
-  for (const server of servers.filter(failsOver).sort((a, b) => b.flavor.memoryMiB - a.flavor.memoryMiB)) {
+  for (const server of largestFirst) {
     const room = roomOf(server);
-    const [best] = rankHosts(others, { ...room, zone: server.availabilityZone }, placed, () => 0).candidates;
+    const [best] = rankHosts(
+      others,
+      { ...room, zone: null, ...rules.get(server.id) },
+      placed,
+      () => 0,
+    ).candidates;
     if (!best) count += 1;
     else {
       const { vcpus = 0, memoryMiB = 0 } = placed.get(best.hostId) ?? {};
@@ -35,12 +57,8 @@ export const countUnplaceable = (
   return count;
 };
 
-export const serverFindings = (
-  parts: Pick<DiskParts, 'disks'> & { readonly members: Members },
-  servers: readonly Server[],
-  frozenCount: number,
-): string[] => {
-  const unplaceable = countUnplaceable(parts.members, servers);
+const findingsOf = (parts: FindingParts, rules: Rules): string[] => {
+  const [unplaceable, frozen] = [countUnplaceable(parts, rules), parts.frozenCount()];
   const paused = machineExports(parts)
     .filter(({ state }) => state === 'full')
     .map(
@@ -49,9 +67,26 @@ export const serverFindings = (
     );
   return [
     ...new Set(paused),
-    ...(frozenCount > 0 ? [`It cannot renew its lease, so ${frozenCount} of its servers are frozen`] : []),
+    ...(frozen > 0 ? [`It cannot renew its lease, so ${frozen} of its servers are frozen`] : []),
     ...(unplaceable > 0
       ? [`If it fails, the other hosts have no room for ${unplaceable} of its servers`]
       : []),
   ];
+};
+
+export const startFindings = (parts: FindingParts): Reconciler & { findings(): string[] } => {
+  const { runtime, members, placer } = parts;
+  let rules: Rules = new Map();
+  const reconcile = async (signal: AbortSignal): Promise<void> => {
+    const read = new Map();
+    for (const server of parts.servers().filter(failsOver)) {
+      signal.throwIfAborted();
+      read.set(server.id, await placer.rulesFor(server, { leaving: members.self }));
+    }
+    rules = read;
+  };
+  return {
+    ...startReconciler({ runtime, reconcile }, { name: 'failover check', periodMs: rulesPeriodMs }),
+    findings: () => findingsOf(parts, rules),
+  };
 };

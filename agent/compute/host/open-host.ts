@@ -7,14 +7,15 @@ import type { Bulk, Rpc } from '../../peer/port.ts';
 import type { LedKeys, Tables } from '../../table/port.ts';
 import type { Hypervisor, Refusal } from '../hypervisor/port.ts';
 import { type LeaseHolder, startLeaseHolder } from '../lease/holder.ts';
-import { openLeases } from '../lease/lease.ts';
+import { openLeases, renewed } from '../lease/lease.ts';
 import { openSourceCalls, serveDepartures } from '../move/departures.ts';
 import { startDrain } from '../move/drain.ts';
 import { serveTakeOver, startFailover } from '../move/failover.ts';
 import { openMigrationLog } from '../move/migration-log.ts';
 import { type Moves, openMoves } from '../move/moves.ts';
 import type { TargetParts } from '../move/targets.ts';
-import { serverFindings } from './findings.ts';
+import { startFindings } from './findings.ts';
+import { haltMachines } from './halt-machines.ts';
 import { type HostCalls, serveHostCalls } from './host-calls.ts';
 import { type Keeper, startKeeper } from './keeper.ts';
 import type { KeeperParts } from './keeper-steps.ts';
@@ -37,6 +38,8 @@ export interface Host {
   /** When tables and images can be read. Idempotent. */
   start(): void;
   findings(): string[];
+  /** In place of `start`: shuts the guests down, and ends the lease so that other hosts take them at once. */
+  haltGuests(graceMs: number): Promise<void>;
   /** Machines run on, under a parked lease. */
   stop(): Promise<void>;
 }
@@ -44,7 +47,7 @@ export interface Host {
 interface Running {
   readonly keeper: Keeper;
   readonly lease: LeaseHolder;
-  readonly drain: ReturnType<typeof startDrain>;
+  readonly reporters: readonly (Reconciler & Pick<Host, 'findings'>)[];
 }
 
 /** A host without a hypervisor still starts moves, and watches the leases of others. */
@@ -74,7 +77,8 @@ export const openHost = (given: HostParts, hypervisor: Hypervisor | Refusal): Ho
         keeper.lookAtAll(),
       );
       const keeper = startKeeper({ ...parts, hypervisor: driver, lease, departures });
-      return { lease, keeper, drain: startDrain({ ...parts, moves, servers: keeper.servers }) };
+      const own = { ...parts, moves, servers: keeper.servers, frozenCount: lease.frozenCount };
+      return { lease, keeper, reporters: [startFindings(own), startDrain(own)] };
     };
   };
   const startMachines = 'refusal' in hypervisor ? undefined : serveMachines(hypervisor);
@@ -95,20 +99,15 @@ export const openHost = (given: HostParts, hypervisor: Hypervisor | Refusal): Ho
       failover ??= startFailover(parts);
       running ??= startMachines?.();
     },
-    findings: () =>
-      running
-        ? [
-            ...serverFindings(parts, running.keeper.servers(), running.lease.frozenCount()),
-            ...running.drain.findings(),
-          ]
-        : [],
+    findings: () => running?.reporters.flatMap(({ findings }) => findings()) ?? [],
+    async haltGuests(graceMs) {
+      if ('refusal' in hypervisor) return;
+      await haltMachines(hypervisor, { graceMs });
+      await parts.leases.change(parts.rpc.self, (lease) => renewed(lease, 0));
+    },
     async stop() {
-      await Promise.all([
-        running?.lease.stop(),
-        running?.keeper.stop(),
-        running?.drain.stop(),
-        failover?.stop(),
-      ]);
+      const stoppable = [running?.lease, running?.keeper, ...(running?.reporters ?? []), failover];
+      await Promise.all(stoppable.map((part) => part?.stop()));
       if (!('refusal' in hypervisor)) await hypervisor.close();
     },
   };

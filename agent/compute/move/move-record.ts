@@ -1,5 +1,6 @@
 /** Changes to the record of a server that is moving, each only while the move is the one that the caller saw. */
 
+import type { Journal } from '../../journal/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { Records, Server } from '../records.ts';
 import type { MigrationLog } from './migration-log.ts';
@@ -9,6 +10,7 @@ export interface RecordParts {
   readonly runtime: Runtime;
   readonly records: Records;
   readonly migrations: MigrationLog;
+  readonly journal: Journal;
   readonly hosts: { poke(host: string, serverId: string): void };
 }
 
@@ -43,6 +45,21 @@ export const advance = (
 ): Promise<Server | undefined> =>
   changeMove(parts, seen, ({ move }) => move?.phase === seen.move?.phase, next);
 
+/** Adds the end of a move to the event log. With a reason, it failed. */
+export const tellOfMove = (
+  { journal }: RecordParts,
+  { id, projectId, name, move }: Server,
+  why?: string,
+): void =>
+  journal.append({
+    requestId: null,
+    actor: null,
+    action: 'server.move',
+    target: id,
+    outcome: why ? 'failed' : 'done',
+    detail: { projectId, name, kind: move?.kind, from: move?.source, to: move?.target, ...(why && { why }) },
+  });
+
 /** False if it is too late. */
 export const abort = async (
   parts: RecordParts,
@@ -53,6 +70,7 @@ export const abort = async (
   const after = await changeMove(parts, seen, isLeaving, abortMove);
   if (!after || !seen.move) return false;
   parts.runtime.log.warn('move aborted', { server: seen.id, kind: seen.move.kind, reason });
+  tellOfMove(parts, seen, reason);
   pokeBoth(parts, seen);
   if (!after.move) await parts.migrations.end(seen.move, ending, reason);
   return true;

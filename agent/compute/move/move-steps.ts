@@ -7,7 +7,6 @@ import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { GiB, MiB, minuteMs, secondMs } from '../../../proto/units.ts';
 import { deadline } from '../../base/deadline.ts';
-import type { Journal } from '../../journal/port.ts';
 import { provideBootFiles } from '../host/boot-files.ts';
 import { disksOf, pluggedDisksOf } from '../host/description.ts';
 import { exportDisks, releaseExports } from '../host/machine-disks.ts';
@@ -20,7 +19,7 @@ import { shutdownGraceMs } from '../limits.ts';
 import type { Server } from '../records.ts';
 import type { Departures, SourceCalls } from './departures.ts';
 import type { MoveStep } from './move-plan.ts';
-import { abort, advance, pokeBoth, type RecordParts } from './move-record.ts';
+import { abort, advance, pokeBoth, type RecordParts, tellOfMove } from './move-record.ts';
 import { arrived, handOver, inPhase } from './transitions.ts';
 
 /** Nova's `live_migration_completion_timeout`, and its minimum size. */
@@ -32,7 +31,6 @@ const idleMsMax = { preparing: 2 * minuteMs, copying: 20 * secondMs, cold: 30 * 
 export type MoveParts = MachineParts &
   RegisterParts &
   RecordParts & {
-    readonly journal: Journal;
     readonly lease: LeaseHolder;
     readonly source: SourceCalls;
     readonly departures: Departures;
@@ -135,21 +133,7 @@ export const openMoveSteps = (parts: MoveParts, machines: Machines, self: string
     if (!after.move) await parts.migrations.end(move, move.outcome ?? 'completed');
     for (const disk of pluggedDisksOf(after))
       if (disk.storage === 'volume') await parts.attachments.complete(after, disk);
-    const detail = {
-      projectId: server.projectId,
-      name: server.name,
-      kind: move.kind,
-      from: move.source,
-      to: self,
-    };
-    parts.journal.append({
-      requestId: null,
-      actor: null,
-      action: 'server.move',
-      target: id,
-      outcome: 'done',
-      detail,
-    });
+    tellOfMove(parts, server);
   };
 
   return {

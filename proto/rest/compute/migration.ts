@@ -8,7 +8,7 @@ const Host = Type.String({ minLength: 1, maxLength: 255 });
 export const LiveMigrate = Type.Object(
   {
     host: Nullable(Host),
-    block_migration: Flag,
+    block_migration: Type.Union([Flag, Versioned({ since: 25 }, Type.Literal('auto'))]),
     disk_over_commit: Type.Optional(Versioned({ until: 24, requiredSince: 1 }, Flag)),
     force: Type.Optional(Versioned({ since: 30, until: 67 }, Flag)),
   },

@@ -110,7 +110,7 @@ test('bad requests to move a server change nothing', async (t) => {
 });
 
 test('cold migration: a local disk is copied, a revert goes back to the old one, and a confirmation drops it', async (t) => {
-  const { a, b, actUntil, history, guestOn } = await setUp(t, { isLocal: true });
+  const { a, b, call, actUntil, history, guestOn } = await setUp(t, { isLocal: true });
   const [diskId] = Object.keys(guestOn(a).files);
   guestOn(a).files[diskId] = 'written on a';
   await actUntil({ migrate: null }, 'VERIFY_RESIZE');
@@ -128,6 +128,16 @@ test('cold migration: a local disk is copied, a revert goes back to the old one,
   await until('a lets go', () => !guestOn(a) && a.compute.vitals().machines === 0);
   t.like(guestOn(b), { power: 'stopped', files: { [diskId]: 'written on a' } });
   t.deepEqual(await history(), ['migration a to b: confirmed', 'migration a to b: reverted']);
+  const list = async (query) => (await call('GET', `/os-migrations?${query}`)).body;
+  const { migrations, migrations_links } = await list('limit=1');
+  t.regex(migrations_links[0].href, new RegExp(`marker=${migrations[0].uuid}`));
+  for (const query of [`marker=${migrations[0].uuid}`, 'status=reverted&host=b'])
+    t.deepEqual(
+      (await list(query)).migrations.map(({ status }) => status),
+      ['reverted'],
+    );
+  for (const query of ['marker=none', 'limit=-1', 'changes-since=soon'])
+    t.is((await list(query)).badRequest.code, 400);
 });
 
 test('failover: without room the server says so, starts when there is some, and the old host discards its copy', async (t) => {

@@ -7,6 +7,12 @@ import { baseFilesOf, type Component, configDriveComponents, pciBus, pciDevice }
 import { pciSlots, type QemuDefinition } from './definition.ts';
 import type { QemuPrograms } from './probe.ts';
 
+/**
+ * Before version 9, QEMU misses writes of an emulated CPU during a migration, and the guest arrives with corrupt
+ * memory. The fault is in a fast path that is taken only if the memory is a multiple of 256 KiB.
+ */
+const emulationExtraKiB = 8;
+
 export const qemuArguments = (
   { accel }: Pick<QemuPrograms, 'accel'>,
   machine: QemuDefinition,
@@ -22,7 +28,12 @@ export const qemuArguments = (
     accel === 'kvm' ? 'kvm' : 'tcg,tb-size=128',
   ],
   ...['-cpu', accel === 'kvm' ? 'host' : 'max'],
-  ...['-smp', String(machine.vcpus), '-m', `${machine.memoryMiB}M`],
+  ...[
+    '-smp',
+    String(machine.vcpus),
+    '-m',
+    `${machine.memoryMiB * 1024 + (accel === 'tcg' ? emulationExtraKiB : 0)}K`,
+  ],
   ...['-nodefaults', '-no-user-config', '-display', 'none', '-vga', 'std'],
   // The process stays after the guest powers off, which tells that case from a crash.
   '-no-shutdown',

@@ -1,0 +1,65 @@
+/** Stops the guests of a stopped agent, and removes their networks. The next agent restores both. */
+import { join } from 'node:path';
+import { ShoalError } from '../../proto/error.ts';
+import { startAgent } from '../compose.ts';
+import { haltMachines, hasNbdDisks } from '../compute/host/halt-machines.ts';
+import { findMachineProcess } from '../compute/hypervisor/machine-process.ts';
+import type { Hypervisor, PowerOptions } from '../compute/hypervisor/port.ts';
+import { openHypervisor } from '../compute/hypervisor/registry.ts';
+import { openKernel } from '../network/fabric/system/kernel.ts';
+import type { Runtime } from '../runtime/ports.ts';
+import { lockHolder } from './data-lock.ts';
+import { hasConfig } from './host-config.ts';
+
+interface World {
+  readonly runtime: Runtime;
+}
+
+const withHypervisor = async <T>(
+  world: World,
+  directory: string,
+  work: (hypervisor: Hypervisor) => Promise<T>,
+): Promise<T | undefined> => {
+  const hypervisor = await openHypervisor(world, { directory: join(directory, 'machines') });
+  return 'refusal' in hypervisor ? undefined : work(hypervisor).finally(() => hypervisor.close());
+};
+
+const needsDisks = async (hypervisor: Hypervisor, directory: string): Promise<boolean> => {
+  for (const id of await hypervisor.list())
+    if (
+      (await hasNbdDisks(hypervisor, id)) &&
+      (await findMachineProcess(join(directory, 'machines', id), id))
+    )
+      return true;
+  return false;
+};
+
+/** A guest needs its replicated disks to shut down, and only an agent serves them. So one runs for that time. */
+const haltWithAgent = async (world: World, directory: string, graceMs: number): Promise<void> => {
+  const agent = await startAgent(world, directory, { isHalting: true });
+  await agent.haltGuests(graceMs).finally(agent.stop);
+};
+
+export const haltHost = async (world: World, directory: string, options: PowerOptions): Promise<void> => {
+  // Not `readConfig`: a mistake in the file must not cost guests on local disks their clean shutdown.
+  if (!hasConfig(directory))
+    throw new ShoalError('NOT_FOUND', `Cannot halt: ${directory} is not a host's data directory`);
+  const pid = lockHolder(directory);
+  if (pid)
+    throw new ShoalError(
+      'CONFLICT',
+      `Cannot halt the guests while the agent runs: stop process ${pid} first`,
+    );
+  try {
+    if (
+      options.graceMs &&
+      (await withHypervisor(world, directory, (hypervisor) => needsDisks(hypervisor, directory)))
+    )
+      await haltWithAgent(world, directory, options.graceMs).catch((error: unknown) =>
+        world.runtime.log.error('cannot hand the guests over to other hosts', { error }),
+      );
+    await withHypervisor(world, directory, (hypervisor) => haltMachines(hypervisor, options));
+  } finally {
+    await openKernel(directory).apply({ namespaces: [] });
+  }
+};
