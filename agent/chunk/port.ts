@@ -130,10 +130,17 @@ export interface ContentStore {
   retain(content: Content, user: string, claim?: Claim): Promise<void>;
 }
 
+export interface ChunkBody {
+  readonly bytes: Uint8Array;
+  readonly signal: AbortSignal;
+  /** The bytes may change from now on. A slow owner can delay this beyond the put, and a failed put may omit it. */
+  released(): void;
+}
+
 /** Chunks that the caller cuts and names itself, kept as they are. The caller also remembers which it has to release. */
 export interface SingleChunks {
-  /** Durable when it resolves. `id` is the hash of the bytes, which must never change. Throws as `ContentStore.write`. */
-  put(id: ChunkId, bytes: Uint8Array, user: string, claim: Claim, signal: AbortSignal): Promise<void>;
+  /** Durable when it resolves. `id` is the hash of the bytes. Throws as `ContentStore.write`. */
+  put(id: ChunkId, body: ChunkBody, user: string, claim: Claim): Promise<void>;
   /** Verified. Throws DAMAGED when no good copy is left. */
   read(id: ChunkId, signal: AbortSignal): Promise<Uint8Array>;
   /** Not verified. False if the part is not to be had, and `read` then says why. */

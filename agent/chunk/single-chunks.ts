@@ -22,11 +22,12 @@ export const singleChunks = ({
     return null;
   });
   return {
-    async put(id, bytes, user, claim, signal) {
+    async put(id, { bytes, signal, released }, user, claim) {
       const referred = copies.references.add([{ id, length: bytes.length }], user, claim);
       const sent = Promise.withResolvers<void>();
       try {
         await Promise.all([referred, copies.put(id, bytes, signal, referred, sent.resolve)]);
+        void sent.promise.then(released);
       } catch (error) {
         // What is still being written would outlive its release.
         await Promise.allSettled([referred, sent.promise]);

@@ -23,6 +23,7 @@ export const openVolumeDisks = async (core: Core): Promise<Disks> => {
     content,
     logFiles,
     rpc: peer.rpc,
+    bulk: peer.bulk,
     hosts: { ...hosts, leads: (key) => formats.level() >= 2 && hosts.leads(key) },
     chunks: chunks.single,
     keyValue: sub(core.keyValue, 'disks'),

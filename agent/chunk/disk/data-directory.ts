@@ -10,6 +10,7 @@
  * The 256 folders keep a directory of 10 million chunks at 40,000 names a folder. Each is made before its first file, so
  * that a start syncs, and a walk reads, only those that are used. `v1` is the version of this shape.
  */
+
 import { existsSync } from 'node:fs';
 import { mkdir, rename as move, readdir, readFile, stat, statfs, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -21,7 +22,8 @@ import { fileWritesInFlightMax, freeSpaceAgeMs, openInFlightMax, quarantineFiles
 import type { BufferPool } from '../pacing/buffer-pool.ts';
 import { gate } from '../pacing/gate.ts';
 import { deviceOf, isMountPoint } from './mount.ts';
-import { fileCode, partOfFile, renameFile, wholeFile, wholeFileWriter } from './whole-file.ts';
+import { forgetFile, partOfFile } from './open-files.ts';
+import { fileCode, renameFile, wholeFile, wholeFileWriter } from './whole-file.ts';
 
 /** What an operator left among the chunks is passed over. */
 const namePattern = /^[0-9a-f]{64}(\.[0-9]{1,2})?$/;
@@ -224,10 +226,12 @@ export const openDataDirectory = async (
       await unlink(pathOf(id)).catch((cause) => {
         if (fileCode(cause) !== 'ENOENT') throw cause;
       });
+      forgetFile(pathOf(id));
     },
     async quarantine(id) {
       // A disk that fails may refuse even this; the copy is then still read, found damaged and passed over.
       await move(pathOf(id), join(quarantine, `${id}.${tempCount++}`)).catch(() => {});
+      forgetFile(pathOf(id));
       const names = (await readdir(quarantine).catch(() => [])).map((name) => join(quarantine, name));
       if (names.length <= quarantineFilesMax) return;
       const aged = await Promise.all(

@@ -70,16 +70,6 @@ export const wholeFile = async (path: string, buffers: BufferPool): Promise<Uint
   }
 };
 
-/** Fills `into` from byte `at` on; false where the file ends before. */
-export const partOfFile = async (path: string, at: number, into: Uint8Array): Promise<boolean> => {
-  const file = await openAsync(path, 'r');
-  try {
-    return (await fill(file, into, at)) === into.length;
-  } finally {
-    await closeAsync(file);
-  }
-};
-
 /** Makes the file, or fails where it is there. Durable when it resolves; its name is not. */
 export const wholeFileWriter = (): ((path: string, bytes: Uint8Array) => Promise<void>) => {
   // Until the file system says that it can't.

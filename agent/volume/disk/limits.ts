@@ -72,6 +72,8 @@ export interface DiskSettings {
   readonly refreshEveryMs: number;
   /** How often disks without a writer, and log copies without a disk, are looked at. */
   readonly sweepEveryMs: number;
+  /** Appends from this length on take the bulk channel. */
+  readonly bulkBytesMin: number;
 }
 
 export const defaultDiskSettings: DiskSettings = {
@@ -79,4 +81,5 @@ export const defaultDiskSettings: DiskSettings = {
   segmentAgeMs: 30 * secondMs,
   refreshEveryMs: 5 * secondMs,
   sweepEveryMs: minuteMs,
+  bulkBytesMin: 256 * KiB,
 };

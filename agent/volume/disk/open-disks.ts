@@ -1,9 +1,10 @@
 /** Puts replicated disks together. The simulator passes its own files and sockets. */
+
 import { toHex } from '../../base/bytes.ts';
 import { orAbort } from '../../base/or-abort.ts';
 import { gate } from '../../chunk/pacing/gate.ts';
 import type { ContentStore, SingleChunks } from '../../chunk/port.ts';
-import type { Rpc } from '../../peer/port.ts';
+import type { Bulk, Rpc } from '../../peer/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { KeyValue } from '../../store/key-value.ts';
 import { sub } from '../../store/namespace.ts';
@@ -14,6 +15,7 @@ import type { Cipher } from './cipher.ts';
 import { openExports } from './export/exports.ts';
 import type { ReadImageChunk } from './image/chunk-cache.ts';
 import { compactionsMax, type DiskSettings, defaultDiskSettings } from './limits.ts';
+import { openAppends } from './log/append.ts';
 import { openLogCopies, serveLogCopies } from './log/copies.ts';
 import type { LogFiles } from './log/files.ts';
 import type { Listen } from './nbd/port.ts';
@@ -27,6 +29,7 @@ import { openStore } from './store.ts';
 export interface DiskWorld {
   readonly runtime: Runtime;
   readonly rpc: Rpc;
+  readonly bulk: Bulk;
   readonly hosts: Hosts;
   readonly tables: Tables;
   readonly chunks: SingleChunks;
@@ -64,20 +67,23 @@ export const openDisks = async (
   const runtime = { ...world.runtime, log: world.runtime.log.with({ part: 'disk' }) };
   const stop = new AbortController();
   const records = openRecords(world.tables);
+  const calls = openCalls(world.rpc);
+  const copies = openLogCopies(runtime, world.logFiles, await storeIdOf(world));
   const parts: Parts = {
     runtime,
     settings,
     hosts,
     cipher,
     records,
-    calls: openCalls(world.rpc),
+    calls,
+    copies,
+    append: openAppends({ calls, copies, bulk: world.bulk }, settings.bulkBytesMin),
     store: openStore({ ...world, records }, stop.signal),
-    copies: openLogCopies(runtime, world.logFiles, await storeIdOf(world)),
     compactions: gate(compactionsMax),
     recoveries: gate(compactionsMax),
     stopping: stop.signal,
   };
-  serveLogCopies(parts.calls, parts.copies);
+  serveLogCopies(calls, copies);
   world.content.judgeBy(claimKind, parts.store.inventory.judge);
   const {
     writers,

@@ -1,10 +1,12 @@
 /** What the modules of a disk work with. */
+
 import type { HostId } from '../../../proto/ids.ts';
 import type { Gate } from '../../chunk/pacing/gate.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { Calls } from './calls.ts';
 import type { Cipher } from './cipher.ts';
 import type { DiskSettings } from './limits.ts';
+import type { Append } from './log/append.ts';
 import type { LogCopies } from './log/copies.ts';
 import type { Records } from './record.ts';
 import type { Store } from './store.ts';
@@ -36,6 +38,7 @@ export interface Parts {
   readonly store: Store;
   readonly cipher: Cipher;
   readonly copies: LogCopies;
+  readonly append: Append;
   /** These two bound the memory of all disks together. */
   readonly compactions: Gate;
   readonly recoveries: Gate;

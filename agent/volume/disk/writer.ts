@@ -1,6 +1,8 @@
 /** Block I/O on a disk that this host has taken over. Without a quorum, requests wait and none fails. */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { blocksOf, extendRuns, type Run } from './blocks.ts';
+import { giveBuffer } from './buffers.ts';
 import { recordBlocksMax, stalledAfterMs } from './limits.ts';
 import type { Logged } from './log/format.ts';
 import { type LiveLog, openLiveLog } from './log/live-log.ts';
@@ -95,7 +97,10 @@ export const openWriter = (
       store.read(root, block, blocksOf(into, block - first, count)),
     );
     for (const { segment, block, blocks } of logged) {
-      const fill = (bytes: Uint8Array): void => into.set(bytes, (block - first) * blockBytes);
+      const fill = (bytes: Uint8Array): void => {
+        into.set(bytes, (block - first) * blockBytes);
+        giveBuffer(bytes);
+      };
       const bytes = segment.read(blocks);
       if (bytes instanceof Promise) reads.push(bytes.then(fill));
       else fill(bytes);

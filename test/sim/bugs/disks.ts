@@ -38,11 +38,11 @@ export const diskBugs = {
       table = world.tables.registers(schema);
       return table;
     };
-    const put = async (id, bytes, user, claim, signal) => {
+    const put = async (id, body, user, claim) => {
       const record = await openRecords({ registers: () => table }).get(claim.id);
       for (const { hostId, name } of record?.segments.slice(0, -1).flatMap(({ copies }) => copies) ?? [])
         world.rpc.notify(hostId, 'disk.drop', { name });
-      return world.chunks.put(id, bytes, user, claim, signal);
+      return world.chunks.put(id, body, user, claim);
     };
     return { ...world, tables: instead(world.tables, { registers }), chunks: { ...world.chunks, put } };
   },

@@ -187,7 +187,7 @@ export const clusterHost = (host: Host, options: ClusterHostOptions): ClusterHos
       parts.chunkSettings,
     );
     if (options.judge) chunks.content.judgeBy('upload', parts.judge(options.judge));
-    await parts.openService?.(host, { runtime, rpc, roster, members, ring, tables, chunks, keyValue });
+    await parts.openService?.(host, { runtime, rpc, bulk, roster, members, ring, tables, chunks, keyValue });
     ring.start();
     tables.start();
     chunks.start();

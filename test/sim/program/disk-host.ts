@@ -17,6 +17,7 @@ const settings = {
   segmentAgeMs: 4 * secondMs,
   refreshEveryMs: 3 * secondMs,
   sweepEveryMs: 15 * secondMs,
+  bulkBytesMin: 12 * KiB,
 };
 
 const simLogFiles = (host: Host): LogFiles => {
@@ -58,10 +59,10 @@ export interface DiskService {
 export type DiskBug = (world: DiskWorld, host: Host) => DiskWorld;
 
 export const openDiskService = async (host: Host, core, plantBug: DiskBug): Promise<DiskService> => {
-  const { runtime, rpc, roster, members, ring, tables, chunks, keyValue } = core;
+  const { runtime, rpc, bulk, roster, members, ring, tables, chunks, keyValue } = core;
   const devices = new Map<string, Device>();
   const world: DiskWorld = {
-    ...{ runtime, rpc, tables, chunks: chunks.single, content: chunks.content },
+    ...{ runtime, rpc, bulk, tables, chunks: chunks.single, content: chunks.content },
     hosts: openHosts({ ring, members, isOnRoster: roster.has }),
     keyValue: sub(keyValue, 'disks'),
     cipher: openCipher(new Uint8Array(32), runtime.chance, () => host.world.seed % 4 === 0),

@@ -1,4 +1,5 @@
 /** Hosts with real disks, chunk stores, files and sockets in one process. They share one set of tables. */
+
 import { execFile } from 'node:child_process';
 import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,6 +17,7 @@ import { MiB } from '../../../proto/units.ts';
 import { startCluster } from '../../chunk/cluster.ts';
 import { steadyClock, steadyTimers } from '../../fake/steady-time.ts';
 import { fakeTables } from '../../fake/tables.ts';
+import { simBulk } from '../../sim/bulk.ts';
 
 export const runProgram = async (program, ...args) => (await promisify(execFile)(program, args)).stdout;
 export const nbdUri = (path) => `nbd+unix:///?socket=${path}`;
@@ -69,7 +71,7 @@ export const startRig = async (count = 3, settings = {}, chunkSettings = {}) => 
     const open = async () =>
       openDisks(
         {
-          ...{ runtime, rpc, tables, keyValue, content: chunks.content },
+          ...{ runtime, rpc, bulk: simBulk(rpc), tables, keyValue, content: chunks.content },
           chunks: {
             ...chunks.single,
             readPart: counted(chunks.single.readPart),

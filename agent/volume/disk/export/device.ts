@@ -1,5 +1,7 @@
 /** A disk as NBD clients see it: any byte range, on top of whole blocks. */
+
 import { ShoalError } from '../../../../proto/error.ts';
+import { takeBuffer } from '../buffers.ts';
 import type { Allocation, Device } from '../nbd/port.ts';
 import { blockBytes } from '../port.ts';
 import { leafBytes } from '../store.ts';
@@ -96,7 +98,7 @@ export const openDevice = (source: DeviceSource): Device => {
     async read(offset, length) {
       if (!isInside(offset, length)) await checkRange(offset, length);
       const skip = offset % blockBytes;
-      const bytes = Buffer.allocUnsafe(Math.ceil((skip + length) / blockBytes) * blockBytes);
+      const bytes = takeBuffer(Math.ceil((skip + length) / blockBytes) * blockBytes);
       await waitFor(source.read((offset - skip) / blockBytes, bytes));
       return bytes.subarray(skip, skip + length);
     },

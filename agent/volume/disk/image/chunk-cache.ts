@@ -7,7 +7,7 @@ import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { KiB } from '../../../../proto/units.ts';
-import { partOfFile } from '../../../chunk/disk/whole-file.ts';
+import { partOfFile } from '../../../chunk/disk/open-files.ts';
 import { gate } from '../../../chunk/pacing/gate.ts';
 import type { ContentStore, Piece } from '../../../chunk/port.ts';
 import { imageCacheChunksMax, imageFetchesMax } from '../limits.ts';

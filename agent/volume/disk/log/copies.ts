@@ -115,13 +115,6 @@ export const openLogCopies = ({ chance, log }: Runtime, files: LogFiles, storeId
 
 export const serveLogCopies = (calls: Calls, copies: LogCopies): void => {
   calls.answer('create', async ({ diskId }) => ({ name: await copies.create(diskId) }));
-  calls.answer('append', async ({ name, at, bytes, sync }) => {
-    if (bytes.length > 0 && !copies.hasRoom())
-      throw new ShoalError('DISK_FULL', `Cannot write log ${name}: the disk is full`);
-    copies.append(name, at, [bytes]);
-    if (sync) await copies.sync(name);
-    return null;
-  });
   calls.answer('seal', ({ name }) => ({ length: copies.seal(name) }));
   calls.answer('fetch', ({ name, at, length }) => {
     const bytes = Buffer.allocUnsafe(length);

@@ -1,10 +1,11 @@
 /** The index of one log segment: the newest state of each block that it changes. */
+import { giveBuffer } from '../buffers.ts';
 import { leafBlocks, recordBlocksMax } from '../limits.ts';
 import type { MapEditor } from '../map/map-editor.ts';
 import { blockBytes } from '../port.ts';
 import type { Logged, LogVisitor } from './format.ts';
 
-/** Gives the plain bytes of blocks that follow each other in the segment. */
+/** Gives the plain bytes of blocks that follow each other in the segment. The caller may pass them to `giveBuffer`. */
 export type ReadLogged = (run: readonly Logged[]) => Uint8Array | Promise<Uint8Array>;
 
 export interface Overlay extends LogVisitor {
@@ -83,7 +84,9 @@ export const openOverlay = (): Overlay => {
         const leafEnd = block - (block % leafBlocks) + leafBlocks;
         if (zeroedTo < leafEnd) await zeroUpTo(leafEnd);
         const run = runFrom(block, leafEnd);
-        await editor.write(block, await read(run));
+        const bytes = await read(run);
+        await editor.write(block, bytes);
+        giveBuffer(bytes);
         index += run.length;
       }
       await zeroUpTo(Number.POSITIVE_INFINITY);

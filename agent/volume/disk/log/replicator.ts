@@ -2,8 +2,10 @@
  * Keeps the other copies of a segment up with the writer's own, and tells when a quorum has synced.
  * Each copy has one request in flight, read from the local file, so a slow host costs no memory and gets larger batches.
  */
+
 import { hasCode } from '../../../../proto/error.ts';
 import type { HostId } from '../../../../proto/ids.ts';
+import { giveBuffer, takeBuffer } from '../buffers.ts';
 import { logMessageBytesMax, sendDelayMs, sendSoonBytes } from '../limits.ts';
 import type { Parts } from '../parts.ts';
 import { type Copy, type Segment, segmentName } from '../record.ts';
@@ -28,7 +30,7 @@ interface Follower extends Copy {
 
 const retryMs = 250;
 
-export const openReplicator = ({ runtime, calls, copies }: Parts, segment: Segment): Replicator => {
+export const openReplicator = ({ runtime, append, copies }: Parts, segment: Segment): Replicator => {
   const own = segmentName(segment);
   const followers = segment.copies.map(
     (copy): Follower => ({ ...copy, sent: 0, synced: 0, isBusy: false, isFailing: false }),
@@ -50,11 +52,13 @@ export const openReplicator = ({ runtime, calls, copies }: Parts, segment: Segme
   };
   const send = async (follower: Follower): Promise<void> => {
     const at = follower.sent;
-    const bytes = Buffer.allocUnsafe(Math.min(length - at, logMessageBytesMax));
+    const bytes = takeBuffer(Math.min(length - at, logMessageBytesMax));
     if (!copies.read(own, at, bytes)) throw new Error(`Cannot read log ${own}`);
-    const sync = follower.synced < wanted && at + bytes.length >= wanted;
-    await calls.ask(follower.hostId, 'append', { name: follower.name, at, bytes, sync });
+    const nextFlush = waiters.find(({ position }) => position > follower.synced)?.position ?? wanted;
+    const sync = follower.synced < nextFlush && at + bytes.length >= nextFlush;
+    await append(follower, at, bytes, sync);
     follower.sent += bytes.length;
+    giveBuffer(bytes);
     if (sync) noteSynced(follower, follower.sent);
   };
   const isBehind = ({ name, sent, synced }: Follower): boolean =>

@@ -1,6 +1,8 @@
 /** A segment on its writer's host: appending records, and reading blocks back. */
+
 import { hasCode, ShoalError } from '../../../../proto/error.ts';
 import { blocksOf } from '../blocks.ts';
+import { takeBuffer } from '../buffers.ts';
 import { checksumSeed } from '../cipher.ts';
 import type { Parts } from '../parts.ts';
 import { blockBytes } from '../port.ts';
@@ -77,7 +79,7 @@ export const openSegmentWriter = (parts: Parts, segment: Segment): SegmentWriter
     end: () => append(encodeHead(seed, length, 'end')),
     read(run) {
       const at = run[0]?.position ?? 0;
-      const bytes = Buffer.allocUnsafe(run.length * blockBytes);
+      const bytes = takeBuffer(run.length * blockBytes);
       const isGood = copies.read(name, at, bytes) && areIntact(run, bytes);
       return isGood ? cipher.apply(segment, at / 16, bytes) : readElsewhere(run, at);
     },

@@ -1,7 +1,9 @@
 /** One NBD connection after its handshake. Requests run side by side and are answered as they finish. */
+
 import type { Duplex } from 'node:stream';
 import { asShoalError, type ErrorCode } from '../../../../proto/error.ts';
 import type { Log } from '../../../runtime/ports.ts';
+import { giveBuffer } from '../buffers.ts';
 import { nbdBytesInFlightMax, nbdPayloadBytesMax, nbdRequestsMax } from '../limits.ts';
 import { allocationContextId, type Negotiated, negotiate, protocolError } from './handshake.ts';
 import type { Device } from './port.ts';
@@ -132,7 +134,7 @@ const transmit = async (
       socket.cork();
       process.nextTick(() => socket.uncork());
     }
-    for (const part of parts) socket.write(part);
+    for (const part of parts) socket.write(part, (error) => error || giveBuffer(part));
   };
   const serve = async (request: Request, payload?: Buffer): Promise<void> => {
     const weight = payload?.length ?? (request.command === commands.read ? request.length : 0);
@@ -140,6 +142,7 @@ const transmit = async (
     bytes += weight;
     try {
       send(await perform(device, agreed, request, payload));
+      if (payload) giveBuffer(payload);
     } catch (thrown) {
       const error = asShoalError(thrown);
       const number = errorsByCode[error.code] ?? errors.io;

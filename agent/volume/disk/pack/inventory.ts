@@ -3,7 +3,7 @@
  * after it, so a reference without a row is garbage.
  */
 import type { ChunkId } from '../../../../proto/ids.ts';
-import type { Claim, Judge, SingleChunks } from '../../../chunk/port.ts';
+import type { ChunkBody, Claim, Judge, SingleChunks } from '../../../chunk/port.ts';
 import type { Tables } from '../../../table/port.ts';
 import { walkRows } from '../../../table/rows/walk-rows.ts';
 import type { DiskRecord, Records } from '../record.ts';
@@ -24,7 +24,7 @@ export interface Item extends UsedChunk {
 type Owner = Pick<DiskRecord, 'id' | 'uid'>;
 
 export interface Inventory {
-  store(disk: Owner, item: Item, bytes: Uint8Array, signal: AbortSignal): Promise<void>;
+  store(disk: Owner, item: Item, body: ChunkBody): Promise<void>;
   /** Takes a reference to a chunk that somebody else keeps alive meanwhile. */
   share(disk: Owner, item: Item): Promise<void>;
   release(disk: Owner, item: Item): Promise<void>;
@@ -51,9 +51,9 @@ export const openInventory = (
 ): Inventory => {
   const rows = tables.rows<Item>({ name: 'disk.chunk' });
   return {
-    async store(disk, item, bytes, signal) {
+    async store(disk, item, body) {
       await rows.put(disk.uid, keyOf(item), item);
-      await chunks.put(item.id, bytes, userOf(disk, item), claimOf(disk, item), signal);
+      await chunks.put(item.id, body, userOf(disk, item), claimOf(disk, item));
     },
     async share(disk, item) {
       await rows.put(disk.uid, keyOf(item), item);

@@ -3,9 +3,11 @@
  * the slot's number, so a block is verified without loading the rest. On a mismatch the whole chunk is read, which
  * checks its BLAKE3 name, takes a good copy and starts the repair.
  */
+
 import { ShoalError } from '../../../../proto/error.ts';
 import type { SingleChunks } from '../../../chunk/port.ts';
 import { asBuffer } from '../blocks.ts';
+import { giveBuffer, takeBuffer } from '../buffers.ts';
 import { type Cipher, checksum, checksumSeed, saltBytes } from '../cipher.ts';
 import { openLru } from '../lru.ts';
 import { blockBytes } from '../port.ts';
@@ -42,8 +44,9 @@ export const openPackReader = (chunks: SingleChunks, cipher: Cipher, signal: Abo
 
   const read: PackReader['read'] = async (pack, slot, into) => {
     const at = slot * slotBytes;
-    const stored = Buffer.allocUnsafe((into.length / blockBytes) * slotBytes);
-    if ((await chunks.readPart(pack.id, at, stored, signal)) && unpack(pack, slot, stored, into)) return;
+    const stored = takeBuffer((into.length / blockBytes) * slotBytes);
+    if ((await chunks.readPart(pack.id, at, stored, signal)) && unpack(pack, slot, stored, into))
+      return giveBuffer(stored);
     const whole = await wholes.get(pack.id, () => chunks.read(pack.id, signal));
     if (whole.length < at + stored.length || !unpack(pack, slot, asBuffer(whole).subarray(at), into))
       throw new ShoalError('DAMAGED', `Cannot read slot ${slot} of pack ${pack.id}: its checksum is wrong`);

@@ -1,8 +1,10 @@
 /** Fills packs for one new root of a disk, and stores each as it becomes full. */
+
 import { ShoalError } from '../../../../proto/error.ts';
 import type { ChunkId } from '../../../../proto/ids.ts';
 import { chunkIdOf } from '../../../chunk/chunk-name.ts';
 import { blocksOf } from '../blocks.ts';
+import { giveBuffer, takeBuffer } from '../buffers.ts';
 import { type Cipher, checksum, checksumSeed, type Salted } from '../cipher.ts';
 import { packSlotsMax, packsInFlightMax } from '../limits.ts';
 import { blockBytes } from '../port.ts';
@@ -16,7 +18,7 @@ export const openPackId = '' as ChunkId;
 interface OpenPack {
   readonly ref: Salted & { id: ChunkId; slots: number };
   readonly seed: number;
-  bytes: Buffer;
+  readonly bytes: Buffer;
 }
 
 export interface PackWriter {
@@ -50,29 +52,23 @@ export const writePacks = async <T>(
     ref.id = chunkIdOf(bytes);
     const item = { id: ref.id, length: bytes.length, version: disk.version };
     items.push(item);
-    const stored = inventory.store(disk, item, bytes, signal);
+    const stored = inventory.store(disk, item, { bytes, signal, released: () => giveBuffer(bytes) });
     // The failure is reported when its turn comes.
     stored.catch(() => {});
     storing.push(stored);
   };
   const begin = (): OpenPack => {
     const ref = { ...cipher.salted(disk.projectId), id: openPackId, slots: 0 };
-    // Most checkpoints of a quiet disk are small.
     return {
       ref,
       seed: checksumSeed(ref),
-      bytes: Buffer.allocUnsafe(packBytes(items.length > 0 ? packSlotsMax : 32)),
+      bytes: takeBuffer(packBytes(packSlotsMax)),
     };
   };
   const addBlock: PackWriter['addBlock'] = (block) => {
     if (open?.ref.slots === packSlotsMax) close();
     open ??= begin();
     const slot = open.ref.slots++;
-    if (open.bytes.length < packBytes(slot + 1)) {
-      const short = open.bytes;
-      open.bytes = Buffer.allocUnsafe(packBytes(packSlotsMax));
-      open.bytes.set(short);
-    }
     const stored = cipher.apply(open.ref, slotPosition(slot), block);
     open.bytes.set(stored, slot * slotBytes);
     open.bytes.writeUInt32LE(checksum(stored, open.seed + slot), slot * slotBytes + blockBytes);
