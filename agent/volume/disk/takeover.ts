@@ -45,7 +45,9 @@ export const takeOver = async (
   const { records } = parts;
   const claimed = await records.change(id, (record) => {
     signal.throwIfAborted();
-    return nextEpoch(withHolder(id, record, holder, isResumed), {});
+    const held = withHolder(id, record, holder, isResumed);
+    // Only an earlier writer can have left packs behind. Otherwise opening would start a needless walk of the map.
+    return nextEpoch(held, record?.holder ? {} : { changes: held.changes });
   });
   const recovered = await recoverLog(parts, claimed, { needsEveryWrite: isResumed, signal });
   const segment = await createSegment(parts, recovered);

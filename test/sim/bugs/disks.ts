@@ -17,7 +17,11 @@ export const diskBugs = {
       answer.catch(() => {});
       return null;
     };
-    return { ...world, rpc: instead(world.rpc, { request }) };
+    const put = async (to, method, path, options) => {
+      world.bulk.request(to, method, path, { ...options, body: Buffer.from(options.body) }).catch(() => {});
+      return { body: [] };
+    };
+    return { ...world, rpc: instead(world.rpc, { request }), bulk: { ...world.bulk, request: put } };
   },
 
   'a writer with a stale epoch that is accepted': (world) => {
