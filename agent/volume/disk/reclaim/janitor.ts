@@ -10,75 +10,91 @@ import { recoverLog } from '../log/recover.ts';
 import type { Parts } from '../parts.ts';
 import { type DiskRecord, shards } from '../record.ts';
 import { evict } from '../takeover.ts';
-import { needsReclaim, reclaim } from './reclaim.ts';
+import { needsReclaim, type Reclaimed, reclaim } from './reclaim.ts';
 
 export interface Janitor {
   poke(diskId: string): void;
-  /** One sentence for each disk whose block map cannot be read. */
+  /** One sentence for each disk whose block map cannot be read, or whose log cannot be recovered. */
   problems(): string[];
   stop(): Promise<void>;
 }
 
 /** Disks that are worked on at once. */
 const disksMax = 4;
-/** A disk rests this many times as long as its survey took, so that surveys of large disks stay cheap. */
-const restFactor = 20;
+/** Between two surveys a disk in use rests this many times as long as the last one took, so large maps stay cheap. */
+const restFactors = { busy: 20, quiet: 500 };
+/** A disk is busy after one checkpoint for this many of its chunks. Full checkpoints then rewrite 5 % of it. */
+const chunksPerCheckpoint = 160;
 /** Sweeps for which a writer's host may be silent while another copy of its log is being drained. */
 const silentSweepsMax = 10;
 
 export const startJanitor = (parts: Parts, logs: () => readonly LiveLog[]): Janitor => {
   const { runtime, records, hosts, settings, stopping } = parts;
+  const { refreshEveryMs, sweepEveryMs } = settings;
   const places = gate(disksMax);
   const wanted = new Set<string>();
   const running = new Map<string, Promise<void>>();
-  /** How often in a row each could not be read. Once may be a race with another host's sweep. */
-  const damaged = new Map<string, number>();
+  const lastRuns = new WeakMap<LiveLog, Reclaimed & { readonly atMs: number }>();
+  /** One failure may be a race with another host, so only repeated ones are reported. */
+  const failures = new Map<string, { readonly count: number; readonly problem: string }>();
   let silent = new Map<string, number>();
 
-  const tend = async (id: string): Promise<number> => {
+  const noteFailure = (id: string, problem: string): void =>
+    void failures.set(id, { problem, count: (failures.get(id)?.count ?? 0) + 1 });
+  const tend = async (id: string): Promise<void> => {
     const record = await records.get(id);
     // A log that cannot be recovered yet must not keep space from being freed.
-    if (record && !record.holder)
-      await recoverLog(parts, record).catch((error: unknown) =>
-        runtime.log.info('a log waits for recovery', { disk: id, error }),
-      );
+    const recovery = record && !record.holder ? recoverLog(parts, record) : undefined;
+    const stuck = await recovery?.then(() => undefined, asShoalError);
     const log = logs().find((each) => each.committed().id === id);
-    const { next, surveyMs } = await reclaim(parts, id, log);
-    for (const other of next) wanted.add(other);
-    damaged.delete(id);
+    const reclaimed = await reclaim(parts, id, log);
+    for (const other of reclaimed.next) wanted.add(other);
+    if (log && reclaimed.chunkCount > 0)
+      lastRuns.set(log, { ...reclaimed, atMs: runtime.clock.monotonicMs() });
     await log?.refresh();
-    return restFactor * surveyMs;
+    if (!stuck) return void failures.delete(id);
+    noteFailure(id, `the last writes to disk ${id} are still in its log. ${stuck.message}`);
+    throw stuck;
   };
   const run = async (id: string): Promise<void> => {
-    const restMs = await places
-      .run(() => tend(id), stopping)
-      .catch((thrown: unknown) => {
-        const error = asShoalError(thrown);
-        if (hasCode(error, 'DAMAGED')) damaged.set(id, (damaged.get(id) ?? 0) + 1);
-        if (!stopping.aborted)
-          runtime.log[error.code === 'INTERNAL' ? 'error' : 'info']('space of a disk is reclaimed later', {
-            disk: id,
-            error,
-          });
-        return settings.refreshEveryMs;
+    try {
+      await places.run(() => tend(id), stopping);
+    } catch (thrown) {
+      if (stopping.aborted) return;
+      const error = asShoalError(thrown);
+      if (hasCode(error, 'DAMAGED'))
+        noteFailure(id, `the block map of disk ${id} cannot be read. ${error.message}`);
+      runtime.log[error.code === 'INTERNAL' ? 'error' : 'info']('a disk is tidied later', {
+        disk: id,
+        error,
       });
-    await runtime.timers.sleep(restMs, stopping).catch(() => {});
+      const restMs = (failures.get(id)?.count ?? 0) > 1 ? sweepEveryMs : refreshEveryMs;
+      await runtime.timers.sleep(restMs, stopping).catch(() => {});
+      wanted.add(id);
+    }
     running.delete(id);
     if (wanted.size > 0) worker.poke();
   };
-  const startWanted = (): void => {
+  const startWanted = async (): Promise<void> => {
     for (const id of wanted) if (!running.has(id) && wanted.delete(id)) running.set(id, run(id));
   };
-  const { refreshEveryMs, sweepEveryMs } = settings;
-  const worker = startLoop(parts, {
-    name: 'reclaiming',
-    everyMs: sweepEveryMs,
-    firstAfterMs: 0,
-    work: async () => startWanted(),
-  });
+  const every = (everyMs: number, name: string, work: () => Promise<void>) =>
+    startLoop(parts, { name, everyMs, firstAfterMs: everyMs, work });
+  const worker = every(sweepEveryMs, 'tidying disks', startWanted);
   const poke = (id: string): void => {
     wanted.add(id);
     worker.poke();
+  };
+
+  const isDue = (log: LiveLog): boolean => {
+    const record = log.latest();
+    const last = lastRuns.get(log);
+    if (!last || !needsReclaim(record)) return needsReclaim(record);
+    const isBusy = (record.changes - record.swept) * chunksPerCheckpoint >= last.chunkCount || log.problem();
+    return runtime.clock.monotonicMs() - last.atMs >= last.surveyMs * restFactors[isBusy ? 'busy' : 'quiet'];
+  };
+  const pokeWriters = async (): Promise<void> => {
+    for (const log of logs()) if (!running.has(log.latest().id) && isDue(log)) poke(log.latest().id);
   };
 
   const inspect = async (record: DiskRecord, stillSilent: Map<string, number>): Promise<void> => {
@@ -105,29 +121,15 @@ export const startJanitor = (parts: Parts, logs: () => readonly LiveLog[]): Jani
     silent = stillSilent;
     await parts.copies.sweep(records).catch(later);
   };
-  const pokeWriters = async (): Promise<void> => {
-    for (const log of logs()) if (needsReclaim(log.latest())) poke(log.latest().id);
-  };
   const loops = [
     worker,
-    startLoop(parts, {
-      name: 'sweeping disks',
-      everyMs: sweepEveryMs,
-      firstAfterMs: sweepEveryMs,
-      work: sweepShards,
-    }),
-    startLoop(parts, {
-      name: 'watching writers',
-      everyMs: refreshEveryMs,
-      firstAfterMs: refreshEveryMs,
-      work: pokeWriters,
-    }),
+    every(sweepEveryMs, 'sweeping disks', sweepShards),
+    every(refreshEveryMs, 'watching writers', pokeWriters),
   ];
 
   return {
     poke,
-    problems: () =>
-      [...damaged].flatMap(([id, count]) => (count > 1 ? `the block map of disk ${id} cannot be read` : [])),
+    problems: () => [...failures.values()].flatMap(({ count, problem }) => (count > 1 ? problem : [])),
     async stop() {
       await Promise.all(loops.map((loop) => loop.stop()));
       await Promise.all(running.values());

@@ -8,6 +8,7 @@ import { mapLimit } from '../../../base/map-limit.ts';
 import { referencesInFlightMax } from '../limits.ts';
 import type { LiveLog } from '../log/live-log.ts';
 import type { MapEditor } from '../map/map-editor.ts';
+import type { Item } from '../pack/inventory.ts';
 import type { Parts } from '../parts.ts';
 import { type DiskRecord, type Loan, nextVersion, requireVersion } from '../record.ts';
 import { type Cleaning, planCleaning, type Survey, surveyDisk } from './survey.ts';
@@ -50,12 +51,11 @@ const adopt = async (parts: Parts, record: DiskRecord, { chunks }: Survey): Prom
   for (const loan of parents) await unpin(parts, loan.diskId, loan);
 };
 
-const sweep = async ({ store, stopping }: Parts, record: DiskRecord, { chunks }: Survey): Promise<void> => {
-  async function* garbage() {
-    for await (const item of store.inventory.list(record))
-      if (item.version < record.version && !chunks.has(item.id)) yield item;
-  }
-  await mapLimit(garbage(), referencesInFlightMax, (item) => store.inventory.release(record, item), stopping);
+const findGarbage = async ({ store }: Parts, record: DiskRecord, { chunks }: Survey): Promise<Item[]> => {
+  const garbage: Item[] = [];
+  for await (const item of store.inventory.list(record))
+    if (item.version < record.version && !chunks.has(item.id)) garbage.push(item);
+  return garbage;
 };
 
 const relocate =
@@ -86,39 +86,48 @@ const finish = ({ records }: Parts, seen: DiskRecord): Promise<unknown> =>
 export interface Reclaimed {
   /** Disks that may have new garbage, this one included if it is not done. */
   readonly next: readonly string[];
+  /** What it took to find the garbage, and how many chunks are in use. */
   readonly surveyMs: number;
+  readonly chunkCount: number;
 }
 
 /** `log` is the disk's, if this host writes it. */
 export const reclaim = async (parts: Parts, id: string, log: LiveLog | undefined): Promise<Reclaimed> => {
   const { records, runtime } = parts;
   const next: string[] = [];
-  let surveyMs = 0;
+  const result = { next, surveyMs: 0, chunkCount: 0 };
   const markAndSweep = async (): Promise<{ record: DiskRecord; rounds: Cleaning[] } | undefined> => {
     const record = await records.get(id);
     if (!record || !needsReclaim(record)) return undefined;
     const startMs = runtime.clock.monotonicMs();
     const survey = await surveyDisk(parts.store, record, parts.stopping);
-    surveyMs += runtime.clock.monotonicMs() - startMs;
+    const garbage = await findGarbage(parts, record, survey);
+    result.surveyMs = runtime.clock.monotonicMs() - startMs;
+    result.chunkCount = survey.chunks.size;
     if (record.parents.length > 0) {
       await adopt(parts, record, survey);
       next.push(id, ...record.parents.map(({ diskId }) => diskId));
     }
-    await sweep(parts, record, survey);
+    await mapLimit(
+      garbage,
+      referencesInFlightMax,
+      (item) => parts.store.inventory.release(record, item),
+      parts.stopping,
+    );
     return { record, rounds: planCleaning(survey) };
   };
 
   for (const pin of (await records.get(id))?.pins ?? [])
     if (!lists((await records.get(pin.diskId))?.parents ?? [], pin)) await unpin(parts, id, pin);
   const first = await markAndSweep();
-  if (!first) return { next, surveyMs };
+  if (!first) return result;
   const { record, rounds } = first;
   const isIdle = !record.holder && record.segments.length === 0 && record.loadingVersion !== record.version;
   // The writer's host cleans, and marks the disk as swept when it has.
-  if (rounds.length > 0 && record.holder && !log) return { next, surveyMs };
+  if (rounds.length > 0 && record.holder && !log) return result;
   if (rounds.length === 0 || !(log || isIdle)) {
     await finish(parts, record);
-    return { next, surveyMs };
+    return result;
   }
   if (log) for (const round of rounds.slice(0, roundsMax)) await log.rewrite(relocate(round));
   else await cleanIdle(parts, record, rounds.slice(0, roundsMax));
@@ -126,5 +135,5 @@ export const reclaim = async (parts: Parts, id: string, log: LiveLog | undefined
   const second = await markAndSweep();
   if (rounds.length > roundsMax) next.push(id);
   else if (second) await finish(parts, second.record);
-  return { next, surveyMs };
+  return result;
 };
