@@ -71,7 +71,8 @@ export const ClusterSettings = Type.Object({
   encryptAtRest: Type.Optional(
     Type.Boolean({
       default: false,
-      description: 'Encrypt all new objects, with a key per project. Existing objects stay as they are.',
+      description:
+        'Encrypt all new objects and writes to replicated disks, with a key per project. Existing data stays as it is.',
     }),
   ),
   metricsSecret: Type.Optional(
