@@ -78,6 +78,8 @@ interface ServerPorts {
   prepareMove(deviceId: string, targetHostId: HostId | null): Promise<void>;
   /** Deletes a port that `attach` created and unbinds any other. Does nothing unless the device has the port. */
   release(portId: string, deviceId: string): Promise<void>;
+  /** Adds a free address of a subnet to a server's port, or removes an address. */
+  changeAddresses(caller: Caller, portId: string, change: { addIn?: string; remove?: string }): Promise<void>;
   get(portId: string): Promise<PortDetails | undefined>;
   /** Oldest first. */
   ofDevice(deviceId: string): Promise<PortDetails[]>;

@@ -1,7 +1,9 @@
 /** The port that Compute uses, on the records. */
+
 import { ShoalError } from '../../proto/error.ts';
 import { newUuid } from '../../proto/ids.ts';
 import type { Principal } from '../http/port.ts';
+import { openComputeProxy } from './compute-proxy.ts';
 import type { Context } from './context.ts';
 import { invalidInput } from './errors.ts';
 import { messages, snapshots, volumes } from './model/collections.ts';
@@ -90,6 +92,7 @@ export const openComputeService = (context: Context): Omit<Volumes, 'onGrown'> =
     });
 
   return {
+    proxy: openComputeProxy(context),
     attachments: openAttachments(context),
     get: async (caller, id) => asVolume(await volumes.require(store.reader(), caller, id)),
     getSnapshot: (caller, id) => snapshots.require(store.reader(), caller, id),

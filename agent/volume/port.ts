@@ -96,7 +96,54 @@ interface Attachments {
   walk(): AsyncIterable<ServerAttachment>;
 }
 
+export interface Proxied {
+  readonly id: string;
+  readonly status: string;
+  readonly sizeGib: number;
+  readonly name: string | null;
+  readonly description: string | null;
+  readonly createdAtMs: number;
+}
+
+export interface ProxiedVolume extends Proxied {
+  readonly zone: string;
+  readonly type: string | null;
+  readonly snapshotId: string | null;
+  readonly metadata: Metadata;
+  readonly attachment: { readonly serverId: string | null; readonly device: string | null } | null;
+}
+
+export interface ProxiedSnapshot extends Proxied {
+  readonly volumeId: string;
+}
+
+export interface ProxyCollection<Item, Fields> {
+  /** Those of the caller's project, oldest first. */
+  list(caller: Caller): Promise<Item[]>;
+  get(caller: Caller, id: string): Promise<Item>;
+  create(caller: Caller, fields: Fields): Promise<Item>;
+  delete(caller: Caller, id: string): Promise<void>;
+}
+
+type Texts<Name extends string> = Readonly<Record<Name | 'name' | 'description', string | undefined>>;
+
+/** For Nova's `os-volumes` and `os-snapshots`. */
+export interface VolumeProxy {
+  readonly volumes: ProxyCollection<
+    ProxiedVolume,
+    Texts<'type' | 'zone' | 'snapshotId'> & {
+      readonly sizeGib: number;
+      readonly metadata: Metadata | undefined;
+    }
+  >;
+  readonly snapshots: ProxyCollection<
+    ProxiedSnapshot,
+    Texts<never> & { readonly volumeId: string; readonly force: boolean }
+  >;
+}
+
 export interface Volumes {
+  readonly proxy: VolumeProxy;
   readonly attachments: Attachments;
   /** Throws NOT_FOUND unless the caller may see it. */
   get(caller: Caller, id: string): Promise<Volume>;

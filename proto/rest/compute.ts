@@ -20,6 +20,7 @@ import { serverRoutes } from './compute/server.ts';
 import { groupRoutes } from './compute/server-group.ts';
 import { tagRoutes } from './compute/tag.ts';
 import { volumeAttachmentRoutes } from './compute/volume-attachment.ts';
+import { volumeProxyRoutes } from './compute/volume-proxy.ts';
 
 export const computeRoutes = {
   ...aboutRoutes,
@@ -39,4 +40,5 @@ export const computeRoutes = {
   ...quotaRoutes,
   ...tagRoutes,
   ...volumeAttachmentRoutes,
+  ...volumeProxyRoutes,
 } as const;

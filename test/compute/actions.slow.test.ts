@@ -54,10 +54,7 @@ withQemu(
     t.is(await runInGuest(driver, id, 'echo $memory'), 'kept');
     await act(id, { rescue: { rescue_image_ref: cold.image_id } }, 'RESCUE');
     await greeted(id, 2);
-    t.is(
-      await runInGuest(driver, id, 'mkdir /r; mount /dev/vda1 /r; cat /r/etc/note; ls /dev/vdb1'),
-      'kept\n/dev/vdb1',
-    );
+    t.is(await runInGuest(driver, id, 'cat /etc/note; ls /dev/vdb1'), 'kept\n/dev/vdb1');
     await user.ok('DELETE', `/servers/${id}`);
     const copy = await start({ id: live.image_id });
     await greeted(copy);

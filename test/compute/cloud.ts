@@ -230,6 +230,8 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
       yield bytes;
     })();
     const written = await content.write(source, { user: 'image', bytesMax: 2 ** 40, digests: ['sha512'] });
+    const isQcow2 = Buffer.from(bytes.subarray(0, 3)).toString() === 'QFI';
+    const virtualBytes = isQcow2 ? Number(Buffer.from(bytes).readBigUInt64BE(24)) : written.length;
     const record: BootImage = {
       id: crypto.randomUUID(),
       name: 'guest',
@@ -240,7 +242,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
       minDiskGiB: 0,
       minRamMiB: 0,
       properties: {},
-      data: { bytes: written.length, sha512: written.digests.sha512 ?? '', virtualBytes: written.length },
+      data: { bytes: written.length, sha512: written.digests.sha512 ?? '', virtualBytes },
       ...image,
     };
     images.set(record.id, { record, content: written.content });

@@ -128,3 +128,16 @@ test('flavors: a private one is for the projects on its list, and extra specs ar
   t.is(await set(clientOf(host, 85, 'admin'), { 'hw:cpu_pollicy': 1 }), 200);
   t.deepEqual((await user.get('/flavors/own')).flavor.extra_specs, { 'hw:cpu_pollicy': '1' });
 });
+
+test('fixed IPs: the old actions add and remove an address of a port', async (t) => {
+  const { cloud, host } = await oneHost(t);
+  const old = clientOf(host, 35);
+  const { id } = await boot(host, cloud, { networks: 'auto' });
+  const port = async () => (await old.get(`/servers/${id}/os-interface`)).interfaceAttachments[0];
+  const before = await port();
+  t.is(await old.act(id, { addFixedIp: { networkId: before.net_id } }), 202);
+  t.is((await port()).fixed_ips.length, before.fixed_ips.length + 1);
+  const remove = { removeFixedIp: { address: before.fixed_ips[0].ip_address } };
+  t.deepEqual([await old.act(id, remove), await old.act(id, remove)], [202, 400]);
+  t.is(await old.status('DELETE', '/os-security-groups/'), 404);
+});

@@ -166,3 +166,28 @@ test('disks: from three hosts up they are replicated, and go with the server eve
   await reach(volumeId, 'gone');
   t.deepEqual(cloud.disks.stored(), []);
 });
+
+test("volumes: Nova's old proxy creates, lists and deletes volumes and snapshots", async (t) => {
+  const { host, reach } = await withHosts(t);
+  const old = clientOf(host, 35);
+  const { volume } = await old.ok('POST', '/os-volumes', {
+    volume: { size: '1', display_name: 'v', metadata: { a: 'b' } },
+  });
+  await reach(volume.id, 'available');
+  t.like((await old.get('/os-volumes')).volumes, [
+    { displayName: 'v', status: 'available', metadata: { a: 'b' } },
+  ]);
+  const { snapshot } = await old.ok('POST', '/os-snapshots', { snapshot: { volume_id: volume.id } });
+  await until(
+    'the snapshot',
+    async () => (await old.get(`/os-snapshots/${snapshot.id}`)).snapshot.status === 'available',
+  );
+  t.is(await clientOf(host, 35, 'member:p2').status('GET', `/os-volumes/${volume.id}`), 404);
+  t.deepEqual(
+    [await old.status('GET', '/os-volumes/'), await clientOf(host, 36).status('GET', '/os-volumes')],
+    [404, 404],
+  );
+  await old.ok('DELETE', `/os-snapshots/${snapshot.id}`);
+  await old.ok('DELETE', `/os-volumes/${volume.id}`);
+  await reach(volume.id, 'gone');
+});

@@ -1,19 +1,30 @@
-/** Requests that a server's host answers from the running machine, without a change to the record. */
+/** Requests that a host answers from what is running on it, without a change to any record. */
+import { loadavg, uptime } from 'node:os';
 import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import type { Rpc } from '../../peer/port.ts';
 import type { Diagnostics, Hypervisor, Refusal } from '../hypervisor/port.ts';
-import { consoleTimeoutMs } from '../limits.ts';
+import { claimTimeoutMs, consoleTimeoutMs } from '../limits.ts';
 
 export interface Probes {
   diagnose(host: HostId, serverId: string): Promise<Diagnostics>;
   /** Sends a non-maskable interrupt, on which a guest that is set up for it writes a crash dump. */
   interrupt(host: HostId, serverId: string): Promise<unknown>;
+  /** Of the host, in the words of `uptime`. */
+  uptime(host: HostId): Promise<unknown>;
 }
+
+const uptimeText = (): string => {
+  const minutes = Math.floor(uptime() / 60);
+  const time = `${Math.floor(minutes / 60) % 24}:${String(minutes % 60).padStart(2, '0')}`;
+  return `up ${Math.floor(minutes / 1440)} days, ${time}, load average: ${loadavg()
+    .map((load) => load.toFixed(2))
+    .join(', ')}`;
+};
 
 /** Also answers the other hosts. */
 export const openProbes = (rpc: Rpc, hypervisor: Hypervisor | Refusal): Probes => {
-  const serve = (name: keyof Probes) => {
+  const serve = (name: 'diagnose' | 'interrupt') => {
     rpc.handle(`compute.${name}`, async (_from, serverId) => {
       if ('refusal' in hypervisor)
         throw new ShoalError('CONFLICT', `This host runs no machines: ${hypervisor.refusal}`);
@@ -22,5 +33,10 @@ export const openProbes = (rpc: Rpc, hypervisor: Hypervisor | Refusal): Probes =
     return (host: HostId, serverId: string) =>
       rpc.request(host, `compute.${name}`, serverId, { timeoutMs: consoleTimeoutMs });
   };
-  return { diagnose: serve('diagnose') as Probes['diagnose'], interrupt: serve('interrupt') };
+  rpc.handle('compute.uptime', uptimeText);
+  return {
+    uptime: (host) => rpc.request(host, 'compute.uptime', null, { timeoutMs: claimTimeoutMs }),
+    diagnose: serve('diagnose') as Probes['diagnose'],
+    interrupt: serve('interrupt'),
+  };
 };

@@ -26,6 +26,7 @@ import { tagHandlers } from './serve-tags.ts';
 import { usageHandlers } from './serve-usage.ts';
 import * as versions from './serve-versions.ts';
 import { volumeAttachmentHandlers } from './serve-volume-attachments.ts';
+import { volumeProxyHandlers } from './serve-volume-proxy.ts';
 
 export const handlers = {
   ...migrationHandlers,
@@ -44,6 +45,7 @@ export const handlers = {
   ...tagHandlers,
   ...usageHandlers,
   ...volumeAttachmentHandlers,
+  ...volumeProxyHandlers,
   showDiagnostics,
   listVersions: versions.listVersions,
   showVersion: versions.showVersion,

@@ -8,6 +8,7 @@ import { isAdmin, principalOf } from '../../http/port.ts';
 import type { RequestName } from '../server/server-state.ts';
 import { requireUnlocked } from '../server/server-state.ts';
 import { type Act, type Action, listAction, param, record, type Serve } from './context.ts';
+import { fixedIpActions } from './fixed-ip-actions.ts';
 import { hostActions } from './host-actions.ts';
 import { imageActions } from './image-actions.ts';
 import { checkBody } from './microversion.ts';
@@ -63,6 +64,7 @@ const unavailableConsole: Act = async () => {
 const actions: Readonly<Record<string, Action>> = {
   ...moveActions,
   ...recordActions,
+  ...fixedIpActions,
   ...hostActions,
   ...imageActions,
   ...rebuildActions,
@@ -83,12 +85,7 @@ const actions: Readonly<Record<string, Action>> = {
 };
 
 /** Nova's other actions. */
-const unserved: ReadonlySet<string> = new Set([
-  'addFixedIp',
-  'removeFixedIp',
-  'changePassword',
-  'resetNetwork',
-]);
+const unserved: ReadonlySet<string> = new Set(['changePassword', 'resetNetwork']);
 
 export const actOnServer: Serve<(typeof computeRoutes)['actOnServer']> = async (context, call, version) => {
   const [entry] = Object.entries(call.body);

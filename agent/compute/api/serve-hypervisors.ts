@@ -81,6 +81,9 @@ const viewAll = (
 ) =>
   mapLimit(hosts, readsParallelMax, async (host) => ({
     ...view(host, version),
+    ...(view === viewDetail &&
+      version.minor >= 88 &&
+      host.isUp && { uptime: await context.probes.uptime(host.hostId).catch(() => null) }),
     ...(withServers && (await serversField(context, host, version))),
   }));
 
@@ -123,7 +126,11 @@ const showHypervisor: Serve = async (context, request, version) => {
 
 const showHypervisorUptime: Serve = async (context, request, version) => {
   const host = await hostWithId(context, param(request, 'hypervisorId'), version);
-  throw new ShoalError('NOT_IMPLEMENTED', `Host ${host.name} does not report its uptime`);
+  if (!host.isUp)
+    throw new ShoalError('BAD_REQUEST', `Compute service of ${host.name} is unavailable at this time.`);
+  return {
+    body: { hypervisor: { ...viewBrief(host, version), uptime: await context.probes.uptime(host.hostId) } },
+  };
 };
 
 const showHypervisorStatistics: Serve = async (context) => {
@@ -164,7 +171,18 @@ const showHost: Serve = async (context, request) => {
   return { body: { host: rows } };
 };
 
+/** Nova's libvirt driver refuses these too. */
+const refuseForHost: Serve = async (context, request) => {
+  await hostNamed(context, param(request, 'host'));
+  throw new ShoalError(
+    'NOT_IMPLEMENTED',
+    'Use os-services to disable a host, or "shoal host drain" to empty it',
+  );
+};
+
 export const hypervisorHandlers = {
+  updateHost: refuseForHost,
+  powerHost: refuseForHost,
   listHypervisors: listing(viewBrief),
   listHypervisorsDetail: listing(viewDetail),
   searchHypervisors: searching(false),

@@ -9,7 +9,7 @@ import type { Binding, Caller, Network, NicPlan, NicRequest, PortDetails } from 
 import type { PortRecord } from '../records.ts';
 import { chooseDefaultNetwork } from '../resources/auto-topology.ts';
 import { removePort, unbound } from '../resources/port-records.ts';
-import { createPort } from '../resources/ports.ts';
+import { createPort, updatePort } from '../resources/ports.ts';
 import type { Reader, Store, Transaction } from '../store/port.ts';
 import { hostFilter } from './host-filter.ts';
 import { detailsOf } from './port-details.ts';
@@ -116,6 +116,14 @@ export const openServerPorts = (store: Store, ownShards: () => readonly string[]
         if (port?.deviceId !== deviceId) return;
         if (port.deleteOnRelease) await removePort(tx, port);
         else ports.update(tx, port, unbound);
+      }),
+    changeAddresses: (caller, portId, { addIn, remove }) =>
+      store.transact(caller.projectId, async (tx) => {
+        const port = await getOwned(tx, caller, ports, portId);
+        const kept = port.fixedIps.flatMap(({ address }) =>
+          address === remove ? [] : { ip_address: address },
+        );
+        await updatePort(tx, caller, port, { fixed_ips: addIn ? [...kept, { subnet_id: addIn }] : kept });
       }),
     get: async (id) => (await detailed((reader) => ports.getMany(reader, [id])))[0],
     ofDevice: (id) => detailed((reader) => ports.find(reader, 'server', id)),

@@ -15,6 +15,9 @@ const UpdateService = Type.Object(
   Strict,
 );
 
+const Switch = Type.Optional(Type.String({ pattern: '^([Ee]nable|ENABLE|[Dd]isable|DISABLE)$' }));
+const UpdateHost = Type.Object({ status: Switch, maintenance_mode: Switch }, { ...Strict, minProperties: 1 });
+
 export const fleetRoutes = {
   listZones: call('listZones', 'GET /os-availability-zone', 'token'),
   listZonesDetail: call('listZonesDetail', 'GET /os-availability-zone/detail', 'admin'),
@@ -36,4 +39,10 @@ export const fleetRoutes = {
   deleteService: call('deleteService', 'DELETE /os-services/:serviceId', 'admin'),
   listHosts: call('listHosts', 'GET /os-hosts', 'admin', { until: 42 }),
   showHost: call('showHost', 'GET /os-hosts/:host', 'admin', { until: 42 }),
+  updateHost: call('updateHost', 'PUT /os-hosts/:host', 'admin', {
+    until: 42,
+    body: UpdateHost,
+    status: 501,
+  }),
+  powerHost: call('powerHost', 'GET /os-hosts/:host/:action', 'admin', { until: 42, status: 501 }),
 } as const;

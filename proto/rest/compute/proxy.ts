@@ -29,6 +29,8 @@ export const proxyRoutes = {
     name: 'listSecurityGroups',
     method: 'GET',
     path: '/v2.1/os-security-groups',
+    // With a slash it names a group without an id.
+    exact: true,
     until: lastProxyVersion,
     policy: 'project',
     status: 200,

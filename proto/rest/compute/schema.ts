@@ -49,7 +49,7 @@ export const Since = <T extends TSchema>(since: number, schema: T) =>
 export const Wrapped = <const Key extends string, Fields extends TProperties>(name: Key, fields: Fields) =>
   Type.Object({ [name]: Type.Object(fields, Strict) } as Record<Key, TObject<Fields>>, Strict);
 
-type Extras = Partial<Pick<ComputeRoute, 'body' | 'status' | 'since' | 'until'>>;
+type Extras = Partial<Pick<ComputeRoute, 'body' | 'status' | 'since' | 'until' | 'exact'>>;
 
 /** The short form of a route under /v2.1. It answers 200 unless `extras` names another status. */
 export const call = <const E extends Extras = Record<never, never>>(

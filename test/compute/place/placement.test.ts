@@ -27,7 +27,7 @@ const threeHosts = async (t) => {
       counts: Array.from(Map.groupBy(active, hostOf).values(), (on) => on.length).sort(),
     };
   };
-  return { cloud, host, user, admin, fill };
+  return { cloud, host, hosts, user, admin, fill };
 };
 
 test('groups: members created at once through different hosts obey each policy', async (t) => {
@@ -102,4 +102,33 @@ test('services: a disabled host gets no new server, and only an admin can name a
   t.is(hostOf(await boot(host, cloud, { host: 'two' }, { token: 'admin' })), 'two');
   t.is(hostOf(await boot(host, cloud, { availability_zone: 'zone-1:three' }, { token: 'admin' })), 'three');
   t.is(await user.status('POST', '/servers', serverBody(cloud, { host: 'two' })), 403);
+});
+
+test('groups: a failover keeps members apart, and moves those with affinity to one host', async (t) => {
+  const { cloud, hosts, fill } = await threeHosts(t);
+  const [together, apart] = [
+    await fill({ policy: 'affinity' }, 3),
+    await fill({ policy: 'anti-affinity' }, 3),
+  ];
+  const lost = hostOf(together.active[0]);
+  const [dying, survivor] = hosts.toSorted(
+    (a, b) => Number(b.id.includes(lost)) - Number(a.id.includes(lost)),
+  );
+  const admin = clientOf(survivor, 93, 'admin');
+  const now = (servers) =>
+    Promise.all(servers.map(async ({ id }) => (await admin.get(`/servers/${id}`)).server));
+  const stranded = apart.active.filter((server) => hostOf(server) === lost);
+  await dying.kill();
+  await cloud.fastForwardUntil('the failover', async () => {
+    const moved = (await now(together.active)).every(
+      (server) => server.status === 'ACTIVE' && hostOf(server) !== lost,
+    );
+    return moved && (await now(stranded))[0].status === 'ERROR';
+  });
+  t.is(new Set((await now(together.active)).map(hostOf)).size, 1);
+  t.regex((await now(stranded))[0].fault.message, /anti-affinity of server group/);
+  t.is(
+    await admin.act(together.active[0].id, { 'os-migrateLive': { host: null, block_migration: 'auto' } }),
+    400,
+  );
 });

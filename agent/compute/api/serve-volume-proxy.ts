@@ -1,0 +1,118 @@
+/** `os-volumes` and `os-snapshots`: Block Storage in Nova's oldest words. */
+import type { computeRoutes } from '../../../proto/rest/compute.ts';
+import { principalOf } from '../../http/port.ts';
+import type { Proxied, ProxiedSnapshot, ProxiedVolume, ProxyCollection } from '../../volume/port.ts';
+import { asNovaQuotaError } from '../disk/volume-disks.ts';
+import { isTrue } from '../server/server-request.ts';
+import { callerFrom } from '../server/servers.ts';
+import { type Context, param, record, type Serve } from './context.ts';
+import type { View } from './microversion.ts';
+import { sliceOf } from './query.ts';
+import { longTimeText } from './server-view.ts';
+
+type Routes = typeof computeRoutes;
+
+const viewCommon = (item: Proxied): View => ({
+  id: item.id,
+  status: item.status,
+  size: item.sizeGib,
+  createdAt: longTimeText(item.createdAtMs),
+  displayName: item.name,
+  displayDescription: item.description,
+});
+
+const viewVolume = (volume: ProxiedVolume): View => {
+  const { id, attachment } = volume;
+  return {
+    ...viewCommon(volume),
+    availabilityZone: volume.zone,
+    volumeType: volume.type,
+    snapshotId: volume.snapshotId,
+    metadata: volume.metadata,
+    attachments: [
+      attachment?.serverId && attachment.device
+        ? { id, volumeId: id, serverId: attachment.serverId, device: attachment.device }
+        : {},
+    ],
+  };
+};
+
+const viewSnapshot = (snapshot: ProxiedSnapshot): View => ({
+  ...viewCommon(snapshot),
+  volumeId: snapshot.volumeId,
+});
+
+const handlersOf = <Item>(
+  name: string,
+  collectionOf: (context: Context) => ProxyCollection<Item, never>,
+  view: (item: Item) => View,
+) =>
+  ({
+    async list(context, request) {
+      const items = await collectionOf(context).list(callerFrom(principalOf(request)));
+      return { body: { [`${name}s`]: sliceOf(request.query, items).map(view) } };
+    },
+    show: async (context, request) => ({
+      body: {
+        [name]: view(await collectionOf(context).get(callerFrom(principalOf(request)), param(request, 'id'))),
+      },
+    }),
+    async delete(context, request) {
+      await collectionOf(context).delete(callerFrom(principalOf(request)), param(request, 'id'));
+      record(context, request, `${name}.delete`, param(request, 'id'));
+      return {};
+    },
+  }) satisfies Record<string, Serve>;
+
+const createVolume: Serve<Routes['createVolume']> = async (context, request) => {
+  const {
+    size,
+    display_name: name,
+    display_description: description,
+    metadata,
+    ...asked
+  } = request.body.volume;
+  const fields = {
+    name,
+    description,
+    metadata,
+    type: asked.volume_type,
+    zone: asked.availability_zone,
+    snapshotId: asked.snapshot_id,
+  };
+  const volume = await context.volumes.proxy.volumes
+    .create(callerFrom(principalOf(request)), { ...fields, sizeGib: Number(size) })
+    .catch(asNovaQuotaError);
+  record(context, request, 'volume.create', volume.id);
+  return { body: { volume: viewVolume(volume) } };
+};
+
+const createSnapshot: Serve<Routes['createSnapshot']> = async (context, request) => {
+  const {
+    volume_id: volumeId,
+    force,
+    display_name: name,
+    display_description: description,
+  } = request.body.snapshot;
+  const snapshot = await context.volumes.proxy.snapshots
+    .create(callerFrom(principalOf(request)), { volumeId, name, description, force: isTrue(force) })
+    .catch(asNovaQuotaError);
+  record(context, request, 'snapshot.create', snapshot.id);
+  return { body: { snapshot: viewSnapshot(snapshot) } };
+};
+
+const volumes = handlersOf('volume', (context) => context.volumes.proxy.volumes, viewVolume);
+const snapshots = handlersOf('snapshot', (context) => context.volumes.proxy.snapshots, viewSnapshot);
+
+export const volumeProxyHandlers = {
+  createVolume,
+  listVolumes: volumes.list,
+  listVolumesDetail: volumes.list,
+  showVolume: volumes.show,
+  deleteVolume: volumes.delete,
+  createSnapshot,
+  listSnapshots: snapshots.list,
+  listSnapshotsDetail: snapshots.list,
+  showSnapshot: snapshots.show,
+  deleteSnapshot: snapshots.delete,
+};
