@@ -48,6 +48,10 @@ test('tags, descriptions and host names come back unchanged, and filter listings
     [201, 204],
   );
   t.is(await user.status('PUT', `/servers/${id}/tags/a%2Cb`), 400);
+  const { server } = await user.ok('PUT', `/servers/${id}`, {
+    server: { accessIPv6: '0000:0:0:0:0:BABE:220.12.22.2' },
+  });
+  t.is(server.accessIPv6, '::babe:dc0c:1602');
   const queries = ['tags=red,x', 'tags-any=red,x', 'not-tags=red,x', 'not-tags-any=red,x', 'name=^A{1}$'];
   t.deepEqual(await Promise.all(queries.map((query) => names(query))), [['a'], ['a', 'b'], ['b'], [], ['a']]);
   t.deepEqual(

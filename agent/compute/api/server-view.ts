@@ -85,6 +85,10 @@ const adminFields = (server: Server, viewer: Viewer, { userData }: Extras) => ({
   host_status: hostStatusOf(server, viewer),
 });
 
+/** Nova stores the address, not its text, and so shows it in the form of RFC 5952. */
+const shortestForm = (ipv6: string): string =>
+  (ipv6 && URL.parse(`http://[${ipv6}]`)?.hostname.slice(1, -1)) || ipv6;
+
 const statusesWithProgress = ['ACTIVE', 'BUILD', 'REBUILD', 'RESIZE', 'VERIFY_RESIZE', 'MIGRATING'];
 
 const newestView = (server: ServerWithPorts, viewer: Viewer, extras: Extras): View => {
@@ -112,7 +116,7 @@ const newestView = (server: ServerWithPorts, viewer: Viewer, extras: Extras): Vi
     updated: timeText(server.updatedAtMs),
     addresses: addressesOf(server),
     accessIPv4: server.accessIPv4,
-    accessIPv6: server.accessIPv6,
+    accessIPv6: shortestForm(server.accessIPv6),
     progress: statusesWithProgress.includes(status) ? 0 : undefined,
     fault:
       fault && (status === 'ERROR' || status === 'DELETED' || status === 'UNKNOWN')
