@@ -229,7 +229,7 @@ test('poll: each live owner set needs a quorum of its own', async (t) => {
   t.deepEqual([...answers.keys()].toSorted(), [b, c].toSorted());
   await t.throwsAsync(poll([c, d]), {
     code: 'QUORUM_MISSED',
-    message: /Cannot write the row: 2 of 3 and 2 of 3 owners/,
+    message: /Cannot write the row: 2 of 3 and 2 of 3 replicas/,
   });
   await t.throwsAsync(
     poller(world([])).poll({ action: () => 'x', sets: [], order: 'all', ask: async () => 1 }),
