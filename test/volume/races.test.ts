@@ -140,7 +140,7 @@ for (const [name, requestOf] of Object.entries(operations))
           if (kind === 'volumes') t.deepEqual(await read(found.id), { 1: 1 });
           if (kind === 'volumes')
             t.is((await disks.get(await diskOf(found.id))).sizeBytes, found.size * 2 ** 30);
-          await rescuer.ok('DELETE', `/${kind}/${found.id}`);
+          await ok('DELETE', `/${kind}/${found.id}`);
         }
       await until('all data is gone', () => disks.stored().length === 0);
     }

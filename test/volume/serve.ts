@@ -1,5 +1,6 @@
 /** Block Storage on several hosts behind real HTTP. They share tables and disks in memory, images and an object store. */
 import { setImmediate as nextTick } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { fixedFormats } from '../../agent/membership/formats.ts';
 import { usageOf } from '../../agent/table/transaction/usage.ts';
 import { backups, snapshots, volumes } from '../../agent/volume/model/collections.ts';
@@ -148,35 +149,53 @@ export const openCluster = async (t, formatLevel?: number) => {
     return answer.status === 200 ? (await answer.json()).map(({ name }) => name) : [];
   };
 
-  /** Waits until no job is due, then checks that data and usage are exactly those of the records. */
-  const assertTidy = async () => {
-    await until('no job is due', async () =>
-      (await jobs.all(store.reader())).every(({ task }) => task.notBeforeMs > Date.now()),
-    );
+  /** What is stored and counted, and what should be by the records. */
+  const audit = async () => {
     const reader = store.reader();
-    const [allVolumes, allSnapshots, allBackups] = await Promise.all(
-      [volumes, snapshots, backups].map((each) => each.all(reader)),
+    const [allJobs, ...records] = await Promise.all(
+      [jobs, volumes, snapshots, backups].map((each) => each.all(reader)),
     );
-    const kept = [
-      ...allVolumes.map(({ diskId }) => diskId),
-      ...allSnapshots.map(({ ref }) => ref && `${ref.diskId}/${ref.snapshotId}`),
-    ];
-    t.deepEqual(disks.stored().sort(), kept.filter(Boolean).sort());
-    const ofP1 = (records) => records.filter(({ projectId }) => projectId === 'p1');
-    const sum = (records, amountOf) => ofP1(records).reduce((total, record) => total + amountOf(record), 0);
-    t.is(
-      (await objectNames()).length,
-      sum(allBackups, ({ archive }) => archive?.objectCount ?? 0),
+    const [ownVolumes, ownSnapshots, ownBackups] = records.map((each) =>
+      each.filter(({ projectId }) => projectId === 'p1'),
     );
-    t.deepEqual(
-      await Promise.all(
+    const sum = (each, amountOf) => each.reduce((total, record) => total + amountOf(record), 0);
+    const actual = {
+      dueJobs: allJobs.filter(({ task }) => !(task.notBeforeMs > Date.now())),
+      data: disks.stored().sort(),
+      objects: (await objectNames()).length,
+      usage: await Promise.all(
         ['volumes', 'snapshots', 'backups', 'gigabytes'].map((name) => usageOf(reader, 'p1', name)),
       ),
-      [
-        ...[allVolumes, allSnapshots, allBackups].map((each) => ofP1(each).length),
-        sum([...allVolumes, ...allSnapshots], ({ sizeGib }) => sizeGib),
+    };
+    const expected = {
+      dueJobs: [],
+      data: records
+        .flat()
+        .flatMap(({ diskId, ref }) => (ref ? `${ref.diskId}/${ref.snapshotId}` : (diskId ?? [])))
+        .sort(),
+      objects: sum(ownBackups, ({ archive }) => archive?.objectCount ?? 0),
+      usage: [
+        ownVolumes.length,
+        ownSnapshots.length,
+        ownBackups.length,
+        sum([...ownVolumes, ...ownSnapshots], ({ sizeGib }) => sizeGib),
       ],
-    );
+    };
+    return [actual, expected];
+  };
+
+  /** Waits for that state, because an audit is no snapshot, and a host that lost its job cleans up a moment later. */
+  const assertTidy = async () => {
+    let found = await audit();
+    await until(
+      'nothing is left over',
+      async () => {
+        found = await audit();
+        return isDeepStrictEqual(...found);
+      },
+      60_000,
+    ).catch((error) => t.log(error));
+    t.deepEqual(...found);
   };
 
   return {
