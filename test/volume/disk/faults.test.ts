@@ -1,6 +1,6 @@
 /** Fencing, damage, space and bad requests, on hosts in one process. */
 import { randomBytes } from 'node:crypto';
-import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import test from 'ava';
 import { GiB, KiB, MiB } from '../../../proto/units.ts';
 import { until } from '../../until.ts';
@@ -251,4 +251,44 @@ test('bad requests are refused and change nothing', async (t) => {
   t.is(readFileSync(rig.host.socketOf('file'), 'utf8'), 'mine');
   t.true((await holds(rig.device, bytes)) && (await holds(await rig.host.attach('idle'), bytes)));
   t.is(statSync(rig.host.socketOf('idle')).mode & 0o777, 0o600);
+});
+
+test('sockets: a long path works, has its owner, comes back when it was removed, and goes with the export', async (t) => {
+  await using rig = await startRig(1);
+  const [host] = rig.hosts;
+  const folder = host.socketOf('f'.repeat(150));
+  const owner =
+    process.getuid() === 0 ? { uid: 54321, gid: 54321 } : { uid: process.getuid(), gid: process.getgid() };
+  const request = { socketPath: `${folder}/nbd`, owner };
+  await host.disks.create(disk);
+  for (let round = 0; round < 2; round++) {
+    rmSync(folder, { recursive: true, force: true });
+    mkdirSync(folder);
+    await host.attach('d', 1, request);
+    t.like(statSync(request.socketPath), { ...owner, mode: 0o140600 });
+  }
+  await host.disks.release('d');
+  t.false(existsSync(request.socketPath));
+  await host.attach('d', 1, request);
+  await host.restart(() => rmSync(folder, { recursive: true }));
+  t.is(host.stateOf('d'), 'lost');
+});
+
+test('janitor: a log that nobody can recover is reported, and recovered when its hosts return', async (t) => {
+  const bytes = randomBytes(4 * KiB);
+  await using rig = await startWritten(bytes);
+  const { disks } = rig.hosts[2];
+  await rig.device.flush();
+  for (const index of [0, 1]) rig.setDown(index, true);
+  await disks.detach('d', 'server');
+  t.regex(
+    await until('it is reported', () => disks.problems()[0]),
+    /last writes to disk d are still in its log/,
+  );
+  rig.setDown(1, false);
+  await until(
+    'it is recovered',
+    async () => disks.problems().length === 0 && (await rig.record('d')).segments.length === 0,
+  );
+  t.true(await holds(await rig.hosts[2].attach('d', 2), bytes));
 });

@@ -1,12 +1,22 @@
 /** Serves a device on a Unix socket. It is bound through its open directory, so its path may be of any length. */
 import { once } from 'node:events';
-import { closeSync, constants, lchownSync, lstatSync, openSync, type Stats } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  closeSync,
+  constants,
+  fstatSync,
+  lstatSync,
+  openSync,
+  type Stats,
+} from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { connect, createServer, type Socket } from 'node:net';
 import { basename, dirname, isAbsolute } from 'node:path';
 import { ShoalError } from '../../../../proto/error.ts';
 import type { Log } from '../../../runtime/ports.ts';
 import { nbdConnectionsMax } from '../limits.ts';
+import type { ExportRequest } from '../port.ts';
 import { serveConnection } from './connection.ts';
 import type { Listen } from './port.ts';
 
@@ -18,6 +28,22 @@ const statOf = (path: string): Stats | undefined => {
     return lstatSync(path);
   } catch {
     return undefined;
+  }
+};
+
+/** Linux's O_PATH, which Node does not name. */
+const pathOnly = 0o10000000;
+
+/** Through a descriptor, because the directory may belong to a user who could put a link in the socket's place. */
+const restrict = (path: string, owner: ExportRequest['owner']): void => {
+  const fd = openSync(path, pathOnly | constants.O_NOFOLLOW);
+  try {
+    if (!fstatSync(fd).isSocket())
+      throw new ShoalError('CONFLICT', 'The NBD socket was replaced by another file');
+    chmodSync(`/proc/self/fd/${fd}`, 0o600);
+    if (owner) chownSync(`/proc/self/fd/${fd}`, owner.uid, owner.gid);
+  } finally {
+    closeSync(fd);
   }
 };
 
@@ -64,15 +90,8 @@ export const listenOnSocket =
     try {
       directory = openSync(dirname(path), constants.O_DIRECTORY);
       await clearPath(address(), path);
-      // With the mask the socket is never open to others, and there is no chmod that could follow a link.
-      const mask = process.umask(0o177);
-      try {
-        server.listen(address());
-      } finally {
-        process.umask(mask);
-      }
-      await once(server, 'listening');
-      if (owner) lchownSync(address(), owner.uid, owner.gid);
+      await once(server.listen(address()), 'listening');
+      restrict(address(), owner);
     } catch (cause) {
       close();
       if (cause instanceof ShoalError) throw cause;
@@ -86,10 +105,10 @@ export const listenOnSocket =
     const own = statOf(address());
     return {
       close,
-      async isAt(wanted, { uid, gid } = { uid: -1, gid: -1 }) {
+      async isAt(wanted, wantedOwner) {
         const found = wanted === path && server.listening ? statOf(path) : undefined;
         if (!found?.isSocket() || found.ino !== own?.ino) return false;
-        if (uid >= 0 && (found.uid !== uid || found.gid !== gid)) lchownSync(address(), uid, gid);
+        restrict(address(), wantedOwner);
         return true;
       },
     };
