@@ -94,10 +94,11 @@ const event = {
 };
 const manyEvents = Array.from({ length: 20 }, (_, index) => ({ ...event, target: `reef-${index}.jpg` }));
 const chunkId = 'ab'.repeat(32);
-const chunkSamples: Readonly<Record<keyof typeof chunkMethods, readonly [object, object]>> = {
+const chunkSamples: Readonly<Record<keyof typeof chunkMethods, readonly [object, object | null]>> = {
   have: [{ ids: [chunkId] }, { have: [true, false] }],
   keep: [{ ids: [chunkId], layout: 3 }, { kept: [true] }],
   check: [{ ids: [chunkId] }, { queued: 1 }],
+  collect: [{ ids: [chunkId] }, null],
   differ: [{ digests: [[1, chunkId]], fresh: true }, { partitions: [1, 2] }],
   list: [
     { partitions: [1, 2], after: null },
