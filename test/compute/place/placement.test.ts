@@ -127,8 +127,7 @@ test('groups: a failover keeps members apart, and moves those with affinity to o
   });
   t.is(new Set((await now(together.active)).map(hostOf)).size, 1);
   t.regex((await now(stranded))[0].fault.message, /anti-affinity of server group/);
-  t.is(
-    await admin.act(together.active[0].id, { 'os-migrateLive': { host: null, block_migration: 'auto' } }),
-    400,
-  );
+  const alone = { 'os-migrateLive': { host: null, block_migration: 'auto' } };
+  const refusal = await admin.call('POST', `/servers/${together.active[0].id}/action`, alone);
+  t.regex(refusal.text, /would break the affinity/);
 });
