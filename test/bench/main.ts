@@ -6,6 +6,7 @@
 import { parseArgs } from 'node:util';
 import { benchChunk } from './chunk.ts';
 import { benchCrowd } from './crowd.ts';
+import { benchFailover } from './failover.ts';
 import { benchIdentity } from './identity.ts';
 import { benchIdle } from './idle.ts';
 import { benchJournal } from './journal.ts';
@@ -41,6 +42,10 @@ const benches: Readonly<Record<string, Bench>> = {
     about:
       'what 1,000 members add to an idle agent of three; a quarter of an hour, most of it until all are up',
     run: benchCrowd,
+  },
+  failover: {
+    about: 'a real guest: bytes of a first boot, live migration, and a power cut',
+    run: benchFailover,
   },
   identity: { about: 'tokens checked and issued, alone and through one host of three', run: benchIdentity },
   idle: { about: 'CPU and memory of an agent that nobody asks, one of three', run: benchIdle },

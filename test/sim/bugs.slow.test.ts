@@ -9,6 +9,7 @@ import { checkThenCount, readThenPlace } from './bugs/admission.ts';
 import { clearingBugs } from './bugs/clearing.ts';
 import { clusterBugs } from './bugs/cluster.ts';
 import { diskBugs } from './bugs/disks.ts';
+import { failoverBugs } from './bugs/failover.ts';
 import { flowBugs } from './bugs/flow.ts';
 import { membershipBugs } from './bugs/membership.ts';
 import { registerBugs } from './bugs/register.ts';
@@ -17,6 +18,7 @@ import { addressesScenario } from './scenario/addresses.ts';
 import { admissionScenario } from './scenario/admission.ts';
 import { clusterScenario } from './scenario/cluster.ts';
 import { disksScenario } from './scenario/disks.ts';
+import { failoverScenario } from './scenario/failover.ts';
 import { flowScenario } from './scenario/flow.ts';
 import { lossScenario } from './scenario/loss.ts';
 import { membershipScenario } from './scenario/membership.ts';
@@ -198,6 +200,17 @@ const planted: Readonly<Record<string, Planted>> = {
     seed: 2,
     seen: /duplicate IP/,
   },
+  ...Object.fromEntries(
+    Object.entries(failoverBugs).map(([bug, { plant, seed }]) => [
+      bug,
+      {
+        broken: failoverScenario(plant),
+        sound: failoverScenario(),
+        seed,
+        seen: /two running copies|outdated memory/,
+      },
+    ]),
+  ),
   ...Object.fromEntries(entries(register).map(([bug, seed]) => [bug, inRegister(bug, seed)])),
   ...Object.fromEntries(entries(membership).map(([bug, seed]) => [bug, inMembership(bug, seed)])),
   ...Object.fromEntries(entries(ring).map(([bug, seed]) => [bug, inRing(bug, seed)])),

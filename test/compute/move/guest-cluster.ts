@@ -67,9 +67,16 @@ const must = async (...[program, ...words]) => {
   if (status !== 0) throw new Error(`${program} ended with ${status}: ${out}${err}`);
 };
 
+/** Tests that have begun and not passed. */
+let unfinished = 0;
+
 const openCluster = async (cleanUp: AsyncDisposableStack) => {
   const directory = mkdtempSync(join(tmpdir(), 'shoal-failover-'));
-  cleanUp.defer(() => process.env.KEEP || rmSync(directory, { recursive: true, force: true }));
+  cleanUp.defer(() =>
+    unfinished > 0
+      ? console.log(`The agents' logs are in ${directory}`)
+      : rmSync(directory, { recursive: true }),
+  );
   const network = cleanUp.adopt(await openNamespaces(), (opened) => opened.close());
   const prefixes = new Map();
   const addHost = async (index) => {
@@ -199,7 +206,7 @@ const openGuest = async (cleanUp: AsyncDisposableStack) => {
 
 const obstacle = qemuMissing() ?? (await namespacesMissing());
 
-/** One cluster for the file, and a test for each fault. After every round no synced record may be missing. */
+/** One cluster for the file, and a test for each fault. After every round no synced record may be missing. `ROUNDS` overrides their number. */
 export const testFaults = (faults: Record<string, { rounds: number; inject(guest, t): Promise<void> }>) => {
   const cleanUp = new AsyncDisposableStack();
   let opening: ReturnType<typeof openGuest> | undefined;
@@ -207,9 +214,10 @@ export const testFaults = (faults: Record<string, { rounds: number; inject(guest
   for (const [fault, { rounds, inject }] of Object.entries(faults))
     skipIf(test.serial, obstacle)(`a guest loses no synced record: ${fault}`, async (t) => {
       t.timeout(30 * minuteMs);
+      unfinished += 1;
       opening ??= openGuest(cleanUp);
       const guest = await opening;
-      for (let round = 1; round <= rounds; round++) {
+      for (let round = 1; round <= Number(process.env.ROUNDS ?? rounds); round++) {
         await inject(guest, t);
         await guest.heal();
         const boots = guest.boots();
@@ -218,6 +226,8 @@ export const testFaults = (faults: Record<string, { rounds: number; inject(guest
             t.true(found >= synced, `${synced} were synced, ${found} found`);
         console.log(`${fault}, round ${round}: ${boots.length} boots, ${boots.at(-1).synced} records`);
       }
-      await t.notThrowsAsync(guest.checkFileSystem());
+      await guest.checkFileSystem();
+      t.pass();
+      unfinished -= 1;
     });
 };

@@ -1,4 +1,4 @@
-/** Planted bugs for the `failover` scenario. Each replaces parts of a host. */
+/** Planted bugs for the `failover` scenario. Each replaces parts of a host, and names a seed that catches it. */
 
 const withPermits = (change) => (parts) => {
   const { guard } = parts.hypervisor;
@@ -6,21 +6,24 @@ const withPermits = (change) => (parts) => {
   return { ...parts, hypervisor: { ...parts.hypervisor, guard: { ...guard, setPermits } } };
 };
 
+const thawOldTerms = withPermits((permits) => ({
+  ...permits,
+  machines: Object.fromEntries(Object.keys(permits.machines).map((id) => [id, permits.term])),
+}));
+
+const freezeLate = withPermits((permits) => ({ ...permits, untilMs: permits.untilMs + 15_000 }));
+
+const resumeSource = (parts) => {
+  const { hypervisor } = parts;
+  const power = async (id) => {
+    if ((await hypervisor.power(id)) === 'migrated') await hypervisor.setPower(id, 'running');
+    return hypervisor.power(id);
+  };
+  return { ...parts, hypervisor: { ...hypervisor, power } };
+};
+
 export const failoverBugs = {
-  'a stale epoch accepted: a returning host thaws the machines of a revoked term': withPermits((permits) => ({
-    ...permits,
-    machines: Object.fromEntries(Object.keys(permits.machines).map((id) => [id, permits.term])),
-  })),
-  'a guard that freezes 15 s late': withPermits((permits) => ({
-    ...permits,
-    untilMs: permits.untilMs + 15_000,
-  })),
-  'both sides resumed after a live migration': (parts) => {
-    const { hypervisor } = parts;
-    const power = async (id) => {
-      if ((await hypervisor.power(id)) === 'migrated') await hypervisor.setPower(id, 'running');
-      return hypervisor.power(id);
-    };
-    return { ...parts, hypervisor: { ...hypervisor, power } };
-  },
+  'a stale epoch accepted by a host that returns': { plant: thawOldTerms, seed: 5 },
+  'a guard that freezes 15 s late': { plant: freezeLate, seed: 5 },
+  'both sides resumed after a live migration': { plant: resumeSource, seed: 1 },
 };
