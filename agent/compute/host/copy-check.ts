@@ -2,9 +2,10 @@
  * Decides, before any other step, whether the process of one of this host's servers may go on. It may not if the server
  * has been elsewhere since, or if a disk has lost writes that the guest saw succeed.
  */
+import type { ShoalError } from '../../../proto/error.ts';
 import type { LeaseHolder } from '../lease/holder.ts';
 import type { Server } from '../records.ts';
-import { needsLease } from './description.ts';
+import { hasLocalDisks, needsLease } from './description.ts';
 import { type DiskParts, machineExports, releaseExports } from './machine-disks.ts';
 
 interface CheckParts extends DiskParts {
@@ -43,3 +44,12 @@ export const checkCopy = async (
   );
   return 'changed';
 };
+
+/**
+ * Whether a failed step is tried again, instead of putting the server in ERROR. A start fails in many ways while a disk
+ * is not served, as when the host finds after a power cut that its export is lost.
+ */
+export const isTransient = (parts: DiskParts, server: Server, error: ShoalError): boolean =>
+  error.retryable ||
+  (error.code === 'DISK_FULL' && !hasLocalDisks(server)) ||
+  machineExports(parts, server.id).some(({ state }) => state !== 'serving');

@@ -20,6 +20,7 @@ import { type PurgeParts, purgeServer } from '../server/purge-server.ts';
 import { releasePorts } from '../server/server-ports.ts';
 import { failed } from '../server/server-state.ts';
 import { isSameRoom } from './claims.ts';
+import { isTransient } from './copy-check.ts';
 import { machineExports, releaseExports } from './machine-disks.ts';
 import { bindPorts } from './machine-nics.ts';
 import { openMachines } from './machines.ts';
@@ -255,14 +256,15 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
       // The machine itself is fine, and its maintenance is tried again.
       if (step.do === 'nothing') return;
       if (step.do === 'move' && step.part !== 'arrive') return;
-      // It must not wait for the next pass, as after a failover while the old host is still timing out.
-      if (error.retryable && server.move) parts.lookSoon(server.id);
+      const mayPass = isTransient(parts, server, error);
+      // A server that has just lost its host must not wait for the next pass.
+      if (mayPass && server.move) parts.lookSoon(server.id);
       if (step.do === 'build') {
         const failures = (buildFailures.get(server.id) ?? 0) + 1;
         buildFailures.set(server.id, failures);
-        const mayPass = error.retryable && error.code !== 'NO_CAPACITY' && failures < buildAttemptsMax;
-        if (!mayPass) await giveUp(server, error.message);
-      } else if (!error.retryable) await fail(server, error.message);
+        if (!mayPass || error.code === 'NO_CAPACITY' || failures >= buildAttemptsMax)
+          await giveUp(server, error.message);
+      } else if (!mayPass) await fail(server, error.message);
     },
   };
 };

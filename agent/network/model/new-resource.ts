@@ -1,18 +1,12 @@
 /** The fields that every new resource starts with. */
 import type { CommonBody, ResourceKind } from '../../../proto/rest/network/bodies.ts';
-import type { Chance } from '../../runtime/ports.ts';
+import { drawUuid } from '../../base/uuid.ts';
 import { invalidInput } from '../errors.ts';
 import type { Caller } from '../port.ts';
 import type { Resource } from '../records.ts';
 import type { Transaction } from '../store/port.ts';
 import { differs, requireAdminFor } from './access.ts';
 import { checkQuota } from './quotas.ts';
-
-/** A version 4 UUID from injected randomness, so that a simulation can be replayed. */
-const drawUuid = (chance: Chance): string =>
-  Buffer.from(chance.bytes(15))
-    .toString('hex')
-    .replace(/(.{8})(.{4})(.{3})(.{3})/, '$1-$2-4$3-a$4-');
 
 /** For what the service creates on its own, which no quota refuses. */
 export const newResource = (tx: Transaction, projectId: string): Resource => ({

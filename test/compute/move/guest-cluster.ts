@@ -204,13 +204,14 @@ const openGuest = async (cleanUp: AsyncDisposableStack) => {
   };
 };
 
+const cleanUp = new AsyncDisposableStack();
+let opening: ReturnType<typeof openGuest> | undefined;
+test.after.always(() => cleanUp.disposeAsync());
+
 const obstacle = qemuMissing() ?? (await namespacesMissing());
 
 /** One cluster for the file, and a test for each fault. After every round no synced record may be missing. `ROUNDS` overrides their number. */
 export const testFaults = (faults: Record<string, { rounds: number; inject(guest, t): Promise<void> }>) => {
-  const cleanUp = new AsyncDisposableStack();
-  let opening: ReturnType<typeof openGuest> | undefined;
-  test.after.always(() => cleanUp.disposeAsync());
   for (const [fault, { rounds, inject }] of Object.entries(faults))
     skipIf(test.serial, obstacle)(`a guest loses no synced record: ${fault}`, async (t) => {
       t.timeout(30 * minuteMs);

@@ -203,3 +203,19 @@ test('a full cluster keeps the guest paused and says why, and a lost disk reboot
   disks.setState(diskId, 'lost');
   await until('the reboot', () => guestOn(a).starts === 3 && disks.exports()[0].state === 'serving');
 });
+
+test('a start that meets a lost export or a full cluster is tried again', async (t) => {
+  const { cloud, a, act, reaches, guestOn } = await setUp(t);
+  const disks = cloud.disks.onHost(a.id);
+  const { export: serve } = disks;
+  const failures = ['CONFLICT', 'DISK_FULL'];
+  disks.export = async (request) => {
+    const code = failures.shift();
+    if (code === 'CONFLICT') disks.setState(request.diskId, 'lost');
+    if (code) throw new ShoalError(code, 'Cannot export');
+    return serve(request);
+  };
+  await act({ reboot: { type: 'HARD' } });
+  await cloud.fastForwardUntil('the start', async () => guestOn(a).starts === 3);
+  await reaches('ACTIVE');
+});

@@ -5,6 +5,7 @@
  */
 
 import { openClaims } from '../../../agent/compute/host/claims.ts';
+import { indexPartition } from '../../../agent/compute/records.ts';
 import { applyRequest } from '../../../agent/compute/server/server-state.ts';
 import { memoryKeyValue } from '../../../agent/store/memory-key-value.ts';
 import { ShoalError } from '../../../proto/error.ts';
@@ -124,6 +125,7 @@ const createServers = ({ world, hosts }: Cloud) =>
         taskState: 'spawning',
         disks,
       });
+      await agent.program.records.index.put(indexPartition(id), id, { projectId: server.projectId });
       await agent.program.records.servers.change(server.projectId, id, () => server);
       await agent.program.records.byHost.put(host, id, { projectId: server.projectId });
       agent.program.hosts.poke(host, id);

@@ -116,7 +116,8 @@ export const start = async (
   child.kill('SIGKILL');
   await endProcess(machine, true);
   throw new ShoalError(
-    'INTERNAL',
+    // An overloaded host, a stalled disk or the guard may have held it up.
+    clock.monotonicMs() < endMs ? 'INTERNAL' : 'TIMEOUT',
     `Cannot start machine ${id}: ${(await lastOutput(folder)) || 'QEMU gave no reason'}`,
   );
 };
