@@ -18,10 +18,8 @@ import { client } from '../client/driver.ts';
 import { faultKinds, nemesis } from '../nemesis.ts';
 import { fairWeather, network } from '../network.ts';
 import { type Host, node } from '../node.ts';
-import { soundParts } from '../program/cluster-host.ts';
-import { tableHost } from '../program/table-host.ts';
+import { steadyTableHost } from '../program/steady-table-host.ts';
 import type { Scenario } from '../scenario.ts';
-import { shellRuntime } from '../shell-runtime.ts';
 import type { World } from '../world.ts';
 
 const busyMs = 15 * secondMs;
@@ -30,19 +28,7 @@ const quietMs = 120 * secondMs;
 const storm = { ...fairWeather, lossRate: 0.2, duplicateRate: 0.1, delayMaxMs: 100 };
 
 const networkHost = (host: Host, everyone: HostId[]) => {
-  const watch = (level: string, message: string) => {
-    if (level === 'error') host.world.fail(new Error(`${host.id}: ${message}`));
-  };
-  const versions = [{ version: 1, hosts: everyone }];
-  const program = tableHost(host, {
-    everyone,
-    versions,
-    partitionCount: 2,
-    life: 0,
-    parts: soundParts,
-    watch,
-  });
-  const runtime = shellRuntime(host, watch);
+  const { program, runtime } = steadyTableHost(host, everyone);
   // MACs and VNIs are three random bytes. With only 32 values, the draws of different hosts collide.
   const bytes = (length: number) =>
     length === 3 ? Uint8Array.of(0, 0, 1 + host.random.int(32)) : runtime.chance.bytes(length);

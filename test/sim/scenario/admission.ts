@@ -21,10 +21,8 @@ import { client } from '../client/driver.ts';
 import { faultKinds, nemesis } from '../nemesis.ts';
 import { fairWeather, network } from '../network.ts';
 import { node } from '../node.ts';
-import { soundParts } from '../program/cluster-host.ts';
-import { tableHost } from '../program/table-host.ts';
+import { steadyTableHost } from '../program/steady-table-host.ts';
 import type { Scenario } from '../scenario.ts';
-import { shellRuntime } from '../shell-runtime.ts';
 
 const busyMs = 15 * secondMs;
 const quietMs = 60 * secondMs;
@@ -37,17 +35,7 @@ const hostsUp = everyone.map((id) => ({ hostId: id, state: 'alive', vitals: aVit
 
 /** Real tables and rules. Ports, volumes and the hosts' capacity are left out, except that a claim may be refused. */
 const computeHost = (host, plantBug) => {
-  const watch = (level, message) => level === 'error' && host.world.fail(new Error(`${host.id}: ${message}`));
-  const versions = [{ version: 1, hosts: everyone }];
-  const program = tableHost(host, {
-    everyone,
-    versions,
-    partitionCount: 2,
-    life: 0,
-    parts: soundParts,
-    watch,
-  });
-  const runtime = shellRuntime(host, watch);
+  const { program, runtime } = steadyTableHost(host, everyone);
   const { rows, registers } = program.calls.tables;
   const tables = { rows, registers: (schema) => registers({ ...schema, wide: false }) };
   const state = plantBug(openState({ runtime, tables, formats: fixedFormats() }));

@@ -19,13 +19,21 @@ import { endProcess } from './power.ts';
 const cannotMake = ({ id }: Machine, reason: string): ShoalError =>
   new ShoalError('INTERNAL', `Cannot make the disk of machine ${id}: ${reason.slice(0, 500)}`);
 
-export const run = async (machine: Machine, [program = '', ...args]: readonly string[]): Promise<void> => {
+const run = async (machine: Machine, [program = '', ...args]: readonly string[]): Promise<void> => {
   const { status, stderr } = await runProgram(program, args, {
     timeoutMs: formatTimeoutMs,
     cwd: machine.folder,
   });
   if (status !== 0) throw cannotMake(machine, stderr);
 };
+
+export const createQcow2 = (
+  machine: Machine,
+  path: string,
+  sizeBytes: number,
+  options: readonly string[] = [],
+): Promise<void> =>
+  run(machine, [machine.programs.image, 'create', '-q', '-f', 'qcow2', ...options, path, `${sizeBytes}`]);
 
 /** cloud-init finds an ephemeral disk by this label. */
 const formatCommands: Readonly<Record<DiskFormat, readonly string[]>> = {
@@ -73,16 +81,7 @@ export const createDisk = async (machine: Machine, definition: QemuDefinition, d
   else {
     // With -u, qemu-img does not open the tenant's image.
     const backing = source.kind === 'image' ? ['-u', '-b', source.baseFile, '-F', source.baseFormat] : [];
-    await run(machine, [
-      machine.programs.image,
-      'create',
-      '-q',
-      '-f',
-      'qcow2',
-      ...backing,
-      path,
-      `${source.sizeBytes}`,
-    ]);
+    await createQcow2(machine, path, source.sizeBytes, backing);
   }
   await using file = await open(path, 'r');
   await file.sync();

@@ -9,7 +9,7 @@ import { migrationPollMs } from '../limits.ts';
 import { machineFiles } from '../machine-folder.ts';
 import { slotIds } from './components.ts';
 import { saveDefinition, slotOf } from './definition.ts';
-import { convertConfined, run } from './local-disks.ts';
+import { convertConfined, createQcow2 } from './local-disks.ts';
 import { grant, type Machine, requireDefinition } from './machine.ts';
 import { awaitMemory, describe, receiveMemory, sendMemory } from './migration.ts';
 import { endProcess, powerOf } from './power.ts';
@@ -115,15 +115,7 @@ export const copyDisk = async (machine: Machine, diskId: string, signal: AbortSi
   if (isLive) await endCopy(machine);
   await rm(path, { force: true });
   try {
-    await run(machine, [
-      machine.programs.image,
-      'create',
-      '-q',
-      '-f',
-      'qcow2',
-      path,
-      String(disk.source.sizeBytes),
-    ]);
+    await createQcow2(machine, path, disk.source.sizeBytes);
     await grant(machine, [machineFiles.diskCopy]);
     if (isLive) await copyLive(machine, slotOf(definition, disk), signal);
     else
