@@ -58,6 +58,7 @@ test('volumes: attach, extend and detach reach Block Storage and the record', as
   t.like((await cinder('GET', `/volumes/${volumeId}`)).volume.attachments, [
     { server_id: id, device: '/dev/vdb' },
   ]);
+  t.is((await user.get(`/servers/${id}/os-instance-actions`)).instanceActions[0].action, 'extend_volume');
   await user.ok('DELETE', `/servers/${id}/os-volume_attachments/${volumeId}`);
   await reach(volumeId, 'available');
   await until(

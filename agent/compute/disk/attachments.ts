@@ -3,16 +3,19 @@
  * A volume is reserved in Block Storage before the record lists it and freed before the record drops it. If a host
  * dies in between, the sweeper frees the reservation, or the server's host repeats its step.
  */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
-import type { HostId } from '../../../proto/ids.ts';
+import { type HostId, newRequestId } from '../../../proto/ids.ts';
 import { GiB } from '../../../proto/units.ts';
 import type { Principal } from '../../http/port.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { Members } from '../../membership/port.ts';
+import type { Runtime } from '../../runtime/ports.ts';
 import type { Volume, Volumes } from '../../volume/port.ts';
 import { disksOf, type VolumeAttachments, type VolumeDisk } from '../host/description.ts';
 import type { HostCalls } from '../host/host-calls.ts';
 import { findServer, type Records, type Server } from '../records.ts';
+import type { History } from '../server/history.ts';
 import { hostStatusOf, requireHost } from '../server/host-status.ts';
 import { requireState, requireUnlocked } from '../server/server-state.ts';
 import { callerFrom, type Servers } from '../server/servers.ts';
@@ -68,7 +71,13 @@ export const reportAttachments = ({
 
 /** Tells the guest that its volume has grown. A host that is down sees the size in the record later. */
 export const growVolume = async (
-  { records, members, hosts }: Parts,
+  {
+    records,
+    members,
+    hosts,
+    history,
+    runtime,
+  }: Parts & { readonly history: History; readonly runtime: Runtime },
   volume: Volume,
   serverId: string,
 ): Promise<void> => {
@@ -81,6 +90,9 @@ export const growVolume = async (
   );
   if (server && hostStatusOf(members, server) === 'up')
     await hosts.reconcile(server.host as HostId, serverId);
+  const { userId, projectId, host } = found;
+  const action = { name: 'extend_volume', requestId: newRequestId(), userId, projectId, host, task: null };
+  await history.add(serverId, { kind: 'action', ...action, atMs: runtime.clock.wallMs() });
 };
 
 export const openAttachments = (
