@@ -134,8 +134,9 @@ const run = async (world: World, plantBug: DiskBug): Promise<Outcome> => {
     let result: { value: T } | undefined;
     work.then((value) => (result = { value }), world.fail);
     await world.run(world.nowMs() + settleMs, () => result !== undefined);
-    if (!result) throw new Error(`${what} did not finish`);
-    return result.value;
+    if (result) return result.value;
+    const problems = nodes.flatMap((node) => machines.serviceOf(node)?.disks.problems() ?? []);
+    throw new Error([`${what} did not finish`, ...problems, ...unsettled()].join('; '));
   };
   const call = async <T>(what: string, work: (service: DiskService) => Promise<T>): Promise<T> => {
     const outcome = await finish(
