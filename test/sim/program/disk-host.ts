@@ -61,9 +61,10 @@ export type DiskBug = (world: DiskWorld, host: Host) => DiskWorld;
 export const openDiskService = async (host: Host, core, plantBug: DiskBug): Promise<DiskService> => {
   const { runtime, rpc, bulk, roster, members, ring, tables, chunks, keyValue } = core;
   const devices = new Map<string, Device>();
+  const hosts = openHosts({ ring, members, isOnRoster: roster.has });
   const world: DiskWorld = {
     ...{ runtime, rpc, bulk, tables, chunks: chunks.single, content: chunks.content },
-    hosts: openHosts({ ring, members, isOnRoster: roster.has }),
+    hosts,
     keyValue: sub(keyValue, 'disks'),
     cipher: openCipher(new Uint8Array(32), runtime.chance, () => host.world.seed % 4 === 0),
     logFiles: simLogFiles(host),
@@ -73,5 +74,10 @@ export const openDiskService = async (host: Host, core, plantBug: DiskBug): Prom
       return { isAt: async () => devices.has(path), close: () => void devices.delete(path) };
     },
   };
-  return { devices, disks: await openDisks(plantBug(world, host), settings) };
+  const disks = await openDisks(plantBug(world, host), settings);
+  ring.addSyncer({
+    name: 'disk',
+    sync: (_version, signal) => disks.moveLogsFrom((other) => !hosts.isInLayout(other), signal),
+  });
+  return { devices, disks };
 };

@@ -59,9 +59,12 @@ const diskHarms = (
       loss.isSpent ||= done !== undefined;
       return done;
     };
+  const people = peopleHarms(cluster, random);
   return {
     ...harms(cluster),
-    ...peopleHarms(cluster, random),
+    ...people,
+    // A layout with two replicas, one of them on the removed host, has no quorum until an operator uses force.
+    replicas: () => (world.faults.has('removed host') ? undefined : people.replicas?.()),
     ...rowHarms(cluster, random),
     'killed agent'() {
       const victim = random.pick(nodes);
