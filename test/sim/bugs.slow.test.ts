@@ -127,10 +127,10 @@ const flow: Readonly<Record<keyof typeof flowBugs, number>> = {
   'a saga that starts twice': 1,
 };
 const disks: Readonly<Record<keyof typeof diskBugs, number>> = {
-  'a takeover that skips the seal': 3,
+  'a takeover that skips the seal': 6,
   'a flush that waits for one copy only': 17,
   'a writer with a stale epoch that is accepted': 3,
-  'a log that is trimmed before its packs are committed': 3,
+  'a log that is trimmed before its packs are committed': 8,
 };
 const names: Readonly<Record<keyof typeof clearingBugs, number>> = {
   'registers cleared where an owner still lacks a value': 6,

@@ -21,6 +21,8 @@ export interface Machines {
   powerOf(node: Node<Program>): number;
   /** Something has happened that may cost a running guest its disk. */
   isDamaged(): boolean;
+  /** While a host lies, the only copy of a chunk may arrive damaged. The read must work afterwards. */
+  isHonest(): boolean;
 }
 
 /** Each block is one number over and over. */
@@ -71,6 +73,7 @@ export const openGuests = (world: World, machines: Machines, diskId: string) => 
       if (outcome && 'value' in outcome) return outcome;
       if (outcome && !(outcome.error instanceof ShoalError && outcome.error.code !== 'INTERNAL'))
         world.fail(outcome.error);
+      if (hasCode(outcome?.error, 'DAMAGED') && !machines.isHonest()) continue;
       if (outcome && hasCode(outcome.error, 'CONFLICT', 'GONE', 'DAMAGED', 'NOT_FOUND')) return outcome;
     }
     return undefined;

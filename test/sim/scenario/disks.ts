@@ -131,6 +131,7 @@ const run = async (world: World, plantBug: DiskBug): Promise<Outcome> => {
       nodes.find((each) => each === node)?.program?.calls ? services.get(node.id) : undefined,
     powerOf: (node) => (nodes.some((each) => each === node) ? (power.cuts.get(node.id) ?? 0) : -1),
     isDamaged: () => loss.isSpent,
+    isHonest: cluster.isHonest,
   };
   const guests = openGuests(world, machines, diskId);
   const finish = async <T>(what: string, work: Promise<T>): Promise<T> => {

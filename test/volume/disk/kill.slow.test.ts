@@ -11,7 +11,8 @@ import { startAgents } from './agents.ts';
 import { runProgram } from './rig.ts';
 
 const qemuTest = skipIf(test.serial, lacking('qemu-utils'));
-const recordBytes = 132 * 1024;
+/** Long enough for the bulk channel. */
+const recordBytes = 260 * 1024;
 const range = (record) => `-P ${1 + (record % 250)} ${record * recordBytes} ${recordBytes}`;
 
 /** Writes numbered records, and flushes after every third. It reconnects as a guest's QEMU does. */
