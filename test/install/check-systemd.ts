@@ -79,7 +79,8 @@ const restartsOnlyTheAgent = async (host, command) => {
   const [agent, guest] = [await host.sh(agentPid), await host.sh(guestPid)];
   assert.match(guest, /^\d+$/);
   await host.sh(command);
-  await host.waitFor(`systemctl is-active shoal && [ $(${agentPid}) != ${agent} ]`);
+  // Between two agents the pid is 0.
+  await host.waitFor(`${agentPid} | grep -vx -e 0 -e ${agent} && systemctl is-active shoal`);
   assert.equal(await host.sh('cut -d" " -f1 /var/lib/shoal/agent.lock'), await host.sh(agentPid));
   await host.waitFor('shoal server list | grep ACTIVE');
   assert.equal(await host.sh(guestPid), guest);
