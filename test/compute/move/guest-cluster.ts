@@ -204,11 +204,10 @@ const openGuest = async (cleanUp: AsyncDisposableStack) => {
   };
 };
 
+const obstacle = qemuMissing() ?? (await namespacesMissing());
 const cleanUp = new AsyncDisposableStack();
 let opening: ReturnType<typeof openGuest> | undefined;
 test.after.always(() => cleanUp.disposeAsync());
-
-const obstacle = qemuMissing() ?? (await namespacesMissing());
 
 /** One cluster for the file, and a test for each fault. After every round no synced record may be missing. `ROUNDS` overrides their number. */
 export const testFaults = (faults: Record<string, { rounds: number; inject(guest, t): Promise<void> }>) => {
