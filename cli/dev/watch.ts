@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ShoalError } from '../../proto/error.ts';
 import type { Host } from '../../proto/rest/cluster/host.ts';
-import type { Health } from '../../proto/rest/cluster/upkeep.ts';
+import { type Health, noRoomToFailOver } from '../../proto/rest/cluster/upkeep.ts';
 import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import { type Client, connect } from '../client.ts';
 import { pidOf } from './agent-process.ts';
@@ -96,18 +96,16 @@ export const waitUntilHealthy = async (rehearsal: Rehearsal, say: (line: string)
       ...(await client.call(clusterRoutes.showHealth)),
       ...(await client.call(clusterRoutes.showLayout)),
     }));
-    if (
-      found?.health.status === 'green' &&
-      found.health.hosts.alive >= wanted &&
-      found.layout.members.length >= wanted
-    )
+    const pending = found?.health.findings.find((finding) => !finding.includes(noRoomToFailOver));
+    if (found && !pending && found.health.hosts.alive >= wanted && found.layout.members.length >= wanted)
       return;
-    const missing = found
-      ? (found.health.findings[0] ?? 'a host is missing from the layout')
-      : 'no host answers';
+    const missing = found ? (pending ?? 'a host is missing from the layout') : 'no host answers';
     const waitedMs = Date.now() - start;
     if (waitedMs > healthyMaxMs)
-      throw new ShoalError('TIMEOUT', `The cluster is not healthy after ${healthyMaxMs / 1000} s ${missing}`);
+      throw new ShoalError(
+        'TIMEOUT',
+        `The cluster is not healthy after ${healthyMaxMs / 1000} s: ${missing}`,
+      );
     if (waitedMs > silentMs && missing !== said) {
       say(`Waiting: ${missing}`);
       said = missing;

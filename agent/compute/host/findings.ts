@@ -1,4 +1,5 @@
 /** What this host reports to `shoal health` about its servers. */
+import { noRoomToFailOver } from '../../../proto/rest/cluster/upkeep.ts';
 import { minuteMs } from '../../../proto/units.ts';
 import type { Reconciler } from '../../flow/port.ts';
 import { startReconciler } from '../../flow/reconciler.ts';
@@ -68,9 +69,7 @@ const findingsOf = (parts: FindingParts, rules: Rules): string[] => {
   return [
     ...new Set(paused),
     ...(frozen > 0 ? [`It cannot renew its lease, so ${frozen} of its servers are frozen`] : []),
-    ...(unplaceable > 0
-      ? [`If it fails, the other hosts have no room for ${unplaceable} of its servers`]
-      : []),
+    ...(unplaceable > 0 ? [`${noRoomToFailOver} for ${unplaceable} of its servers`] : []),
   ];
 };
 

@@ -19,6 +19,8 @@ export const Health = Type.Object({
 });
 /** Part of the one finding that is normal during a rolling upgrade. */
 export const notUpgradedYet = 'is not upgraded yet';
+/** Part of a finding that is only a warning, and lasts until servers or hosts change. */
+export const noRoomToFailOver = 'If it fails, the other hosts have no room';
 export type Health = Static<typeof Health>;
 
 /** What a host lacks and mends. */
