@@ -4,11 +4,12 @@ import { skipIf } from '../skip.ts';
 import { checkOutOldRelease, lacksHistory } from '../upgrade/agents.ts';
 import { openManual } from './manual.ts';
 
-const withHistory = skipIf(test, (process.getuid() !== 0 && 'it needs root') || lacksHistory());
+const oldCommit = '7f28024';
+const withHistory = skipIf(test, (process.getuid() !== 0 && 'it needs root') || lacksHistory(oldCommit));
 const three = ['node1', 'node2', 'node3'];
 
 withHistory('manual: upgrade three hosts one at a time', async (t) => {
-  const old = checkOutOldRelease(t);
+  const old = checkOutOldRelease(t, oldCommit);
   const manual = await openManual(t);
   const { on } = manual;
   for (const name of three) await on(name, `ln -s ${old}/cli/bin.js $BIN/shoal`);

@@ -19,14 +19,12 @@ import { takePorts } from '../ports.ts';
 import { call, login } from './api.ts';
 
 export const current = resolve(import.meta.dirname, '../..');
-/** The last commit of format 1. */
-const oldCommit = '7f28024';
 
-export const lacksHistory = () =>
+export const lacksHistory = (oldCommit) =>
   spawnSync('git', ['cat-file', '-e', oldCommit], { cwd: current }).status !== 0 &&
   `commit ${oldCommit} is not in this checkout (git fetch --unshallow)`;
 
-export const checkOutOldRelease = (t) => {
+export const checkOutOldRelease = (t, oldCommit) => {
   const tree = mkdtempSync(join(tmpdir(), 'shoal-old-'));
   t.teardown(() => rmSync(tree, { recursive: true }));
   const archive = join(tree, 'source.tar');

@@ -1,14 +1,22 @@
-/** The procedure of docs/operate/upgrades.md, on a cluster that the last release of format 1 made. */
+/** The procedure of docs/operate/upgrades.md, on clusters that the last release of each earlier format made. */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import test from 'ava';
+import { newestFormat } from '../../proto/format.ts';
 import { guestImage } from '../guest/guest.ts';
 import { lacking, skipIf } from '../skip.ts';
 import { checkOutOldRelease, current, lacksHistory, startAgents, waitFor } from './agents.ts';
 import { addTenant, call, checkAccess, checkRevoked, revoke } from './api.ts';
 import { startLoad } from './load.ts';
 
-const withOldRelease = skipIf(test, lacksHistory() || lacking('qemu-system-x86', 'qemu-utils'));
+const releases = [
+  { format: 1, commit: '7f28024', refusal: /Cannot read incarnation: version 2/ },
+  {
+    format: 2,
+    commit: '9855c50',
+    refusal: /its data has format \d+, and this release reads formats up to 2/,
+  },
+];
 
 const uploadImage = async (host, token, bytes) => {
   const image = { name: 'guest', disk_format: 'qcow2', container_format: 'bare' };
@@ -40,84 +48,89 @@ const createServer = async (host, token, fields) => {
 const booted = (server) =>
   waitFor('the guest has booted', async () => /shoal-guest: ready/.test(await server.console()));
 
-withOldRelease(
-  'upgrade: a cluster of format 1 is upgraded host by host under load and keeps everything',
-  async (t) => {
-    const old = checkOutOldRelease(t);
-    const { hosts, spare, admin, invite } = await startAgents(t, old, 3);
-    const [first, second, third] = hosts;
-    const tenant = await addTenant(first, admin, 'tenant');
-    const revoked = await addTenant(first, admin, 'revoked');
-    await revoke(second, revoked);
-    const image = readFileSync(await guestImage());
-    const imageRef = await uploadImage(first, tenant.token, image);
-    const flavor = { id: 'upgrade', name: 'upgrade', ram: 128, vcpus: 1, disk: 1 };
-    await call(first, admin, 'POST', '/compute/v2.1/flavors', { flavor });
-    const server = await createServer(first, tenant.token, { name: 'old', imageRef });
-    await booted(server);
-    const pid = server.pid();
-    t.regex(pid, /^\d+$/);
+const upgrade = async (t, { format, commit, refusal }) => {
+  const old = checkOutOldRelease(t, commit);
+  const { hosts, spare, admin, invite } = await startAgents(t, old, 3);
+  const [first, second, third] = hosts;
+  const tenant = await addTenant(first, admin, 'tenant');
+  const revoked = await addTenant(first, admin, 'revoked');
+  await revoke(second, revoked);
+  const image = readFileSync(await guestImage());
+  const imageRef = await uploadImage(first, tenant.token, image);
+  const flavor = { id: 'upgrade', name: 'upgrade', ram: 128, vcpus: 1, disk: 1 };
+  await call(first, admin, 'POST', '/compute/v2.1/flavors', { flavor });
+  const server = await createServer(first, tenant.token, { name: 'old', imageRef });
+  await booted(server);
+  const pid = server.pid();
+  t.regex(pid, /^\d+$/);
 
-    const load = startLoad(t, hosts, admin, tenant);
-    const install = (host, tree) =>
-      load.without(host, async () => {
-        await host.stop();
-        await host.start(tree);
-      });
-    const healthSays = (pattern) =>
-      waitFor(`health says ${pattern}`, async () => {
-        const { health } = await call(first, admin, 'GET', '/cluster/v1/health');
-        const text = `${health.status}: ${health.findings.join('; ')}`;
-        if (!pattern.test(text)) throw new Error(text);
-        return true;
-      });
-    const checkAllHosts = async () => {
-      for (const host of hosts) {
-        await checkAccess(t, host, tenant);
-        await checkRevoked(t, host, revoked);
-      }
-    };
+  const load = startLoad(t, hosts, admin, tenant);
+  const install = (host, tree) =>
+    load.without(host, async () => {
+      await host.stop();
+      await host.start(tree);
+    });
+  const healthSays = (pattern) =>
+    waitFor(`health says ${pattern}`, async () => {
+      const { health } = await call(first, admin, 'GET', '/cluster/v1/health');
+      const text = `${health.status}: ${health.findings.join('; ')}`;
+      if (!pattern.test(text)) throw new Error(text);
+      return true;
+    });
+  const checkAllHosts = async () => {
+    for (const host of hosts) {
+      await checkAccess(t, host, tenant);
+      await checkRevoked(t, host, revoked);
+    }
+  };
 
-    t.log('While one host is old, the format stays and a host can go back');
-    await install(first, current);
-    await install(first, old);
-    await install(first, current);
-    await install(second, current);
-    await healthSays(/host-3 is not upgraded yet/);
-    await checkAllHosts();
-    t.deepEqual(
-      hosts.map((host) => host.format()),
-      [1, 1, 1],
-    );
+  t.log('While one host is old, the format stays and a host can go back');
+  await install(first, current);
+  await install(first, old);
+  await install(first, current);
+  await install(second, current);
+  await healthSays(/host-3 is not upgraded yet/);
+  await checkAllHosts();
+  t.deepEqual(
+    hosts.map((host) => host.format()),
+    [format, format, format],
+  );
 
-    t.log('The last host raises the format');
-    await install(third, current);
-    await healthSays(/^green/);
-    t.deepEqual(
-      hosts.map((host) => host.format()),
-      [2, 2, 2],
-    );
-    await load.finish();
-    await checkAllHosts();
-    t.true(image.equals(await call(third, tenant.token, 'GET', `/image/v2/images/${imageRef}/file`)));
+  t.log('The last host raises the format');
+  await install(third, current);
+  await healthSays(/^green/);
+  t.deepEqual(
+    hosts.map((host) => host.format()),
+    [newestFormat, newestFormat, newestFormat],
+  );
+  await load.finish();
+  await checkAllHosts();
+  t.true(image.equals(await call(third, tenant.token, 'GET', `/image/v2/images/${imageRef}/file`)));
 
-    t.log('The server ran throughout and can still be managed');
-    t.is(server.pid(), pid);
-    await server.reaches('ACTIVE');
-    await booted(server);
-    await server.act({ reboot: { type: 'HARD' } });
-    await server.reaches('ACTIVE');
-    await server.delete();
-    await waitFor('its process has ended', async () => server.pid() === '');
+  t.log('The server ran throughout and can still be managed');
+  t.is(server.pid(), pid);
+  await server.reaches('ACTIVE');
+  await booted(server);
+  await server.act({ reboot: { type: 'HARD' } });
+  await server.reaches('ACTIVE');
+  await server.delete();
+  await waitFor('its process has ended', async () => server.pid() === '');
 
-    t.log('The old release is refused');
-    const token = await invite();
-    await t.throwsAsync(spare.enter(old, 'join', token), { message: /the cluster uses format 2/ });
-    await spare.enter(current, 'join', token);
-    t.is(spare.format(), 2);
-    await third.stop();
-    third.launch(old);
-    await waitFor('the old agent has given up', async () => !third.isUp());
-    t.regex(third.log(), /Cannot read incarnation: version 2/);
-  },
-);
+  t.log('The old release is refused');
+  const token = await invite();
+  await t.throwsAsync(spare.enter(old, 'join', token), {
+    message: new RegExp(`the cluster uses format ${newestFormat}`),
+  });
+  await spare.enter(current, 'join', token);
+  t.is(spare.format(), newestFormat);
+  await third.stop();
+  third.launch(old);
+  await waitFor('the old agent has given up', async () => !third.isUp());
+  t.regex(third.log(), refusal);
+};
+
+for (const release of releases)
+  skipIf(test.serial, lacksHistory(release.commit) || lacking('qemu-system-x86', 'qemu-utils'))(
+    `upgrade: a cluster of format ${release.format} is upgraded host by host under load and keeps everything`,
+    (t) => upgrade(t, release),
+  );
