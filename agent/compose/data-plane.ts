@@ -1,6 +1,8 @@
 /** Opens this host's network data plane, and tells the other hosts what it can carry. */
+
 import { getServers } from 'node:dns';
 import { isIP } from 'node:net';
+import { outsideNetworksOf } from '../compute/hypervisor/settings.ts';
 import { openFabric } from '../network/fabric/open-fabric.ts';
 import type { Tunnel } from '../network/fabric/plan/host-view.ts';
 import type { Fabric } from '../network/fabric/port.ts';
@@ -21,7 +23,13 @@ const tunnelOf = ({ address, port, network }: HostConfig): Tunnel => {
   };
 };
 
-const publish = ({ runtime, formats, stopping }: Core, source: TopologySource, host: NetworkHost): void => {
+const publish = (
+  { runtime, formats, stopping, config }: Core,
+  source: TopologySource,
+  own: NetworkHost,
+): void => {
+  const outsideNetworks = outsideNetworksOf(config.hypervisors);
+  const host = outsideNetworks.length > 0 ? { ...own, outsideNetworks } : own;
   const attempt = (): void => {
     const what = 'publishing the tunnel endpoint';
     if (formats.level() >= 2)

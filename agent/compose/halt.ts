@@ -5,7 +5,7 @@ import { startAgent } from '../compose.ts';
 import { haltMachines, hasNbdDisks } from '../compute/host/halt-machines.ts';
 import { findMachineProcess } from '../compute/hypervisor/machine-process.ts';
 import type { Hypervisor, PowerOptions } from '../compute/hypervisor/port.ts';
-import { openHypervisor } from '../compute/hypervisor/registry.ts';
+import { openDrivers } from '../compute/hypervisor/registry.ts';
 import { openKernel } from '../network/fabric/system/kernel.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { lockHolder } from './data-lock.ts';
@@ -20,7 +20,7 @@ const withHypervisor = async <T>(
   directory: string,
   work: (hypervisor: Hypervisor) => Promise<T>,
 ): Promise<T | undefined> => {
-  const hypervisor = await openHypervisor(world, { directory: join(directory, 'machines') });
+  const { hypervisor } = await openDrivers(world, { directory });
   return 'refusal' in hypervisor ? undefined : work(hypervisor).finally(() => hypervisor.close());
 };
 

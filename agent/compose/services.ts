@@ -122,7 +122,7 @@ export const openServices = async (core: Core): Promise<Services> => {
       journal,
       http,
     },
-    { directory, accel: config.accel },
+    { directory, accel: config.accel, hypervisors: config.hypervisors },
   );
   closing('compute', () => compute.stop());
   core.addHealthCheck(compute.findings);

@@ -28,11 +28,17 @@ import { openClaims, type Room } from './host/claims.ts';
 import { hasLocalDisks } from './host/description.ts';
 import { type DiskSpace, openDiskSpace } from './host/disk-space.ts';
 import { openHostCalls } from './host/host-calls.ts';
-import { type ComputeVitals, measureRoom, type RoomSettings, vitalsOf } from './host/host-room.ts';
+import {
+  type ComputeVitals,
+  capacityOf,
+  driverFindings,
+  measureRoom,
+  type RoomSettings,
+  vitalsOf,
+} from './host/host-room.ts';
 import { openImageFiles } from './host/image-files.ts';
 import { type Host, openHost } from './host/open-host.ts';
-import type { DriverSettings, Hypervisor } from './hypervisor/port.ts';
-import { openHypervisor } from './hypervisor/registry.ts';
+import { openDrivers, type RegistrySettings } from './hypervisor/registry.ts';
 import { openKeyPairs } from './key-pair/key-pairs.ts';
 import type { KeyAlgorithm } from './key-pair/ssh-key.ts';
 import { openMetadataService } from './metadata/service.ts';
@@ -72,15 +78,11 @@ export interface ComputeParts {
   readonly http: Http;
 }
 
-export interface ComputeSettings extends RoomSettings {
+export interface ComputeSettings extends RoomSettings, RegistrySettings {
   /** Machines and image files are kept in it. */
   readonly directory: string;
-  /** Default auto: KVM where it works, else TCG. */
-  readonly accel?: DriverSettings['accel'];
   /** Of key pairs that are made here. Default ed25519. */
   readonly keyAlgorithm?: KeyAlgorithm;
-  /** Another hypervisor than QEMU: tests bring their own. */
-  readonly hypervisor?: Hypervisor | { readonly refusal: string };
   /** Fixed instead of measured. */
   readonly capacity?: Room;
 }
@@ -119,11 +121,10 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
   shared.volumes.onGrown((volume, serverId) => growVolume(shared, volume, serverId));
   const claims = openClaims(parts.keyValue);
   const disk = openDiskSpace({ clock: runtime.clock, claims }, settings);
-  const capacity = (): Room => settings.capacity ?? measureRoom(disk, settings);
+  const ownRoom = (): Room => settings.capacity ?? measureRoom(disk, settings);
 
-  const hypervisor =
-    settings.hypervisor ??
-    (await openHypervisor(parts, { directory: join(directory, 'machines'), accel: settings.accel }));
+  const { hypervisor, problems } = await openDrivers(parts, settings);
+  const capacity = (driver: Room['driver']): Room => capacityOf(hypervisor, ownRoom, settings, driver);
   if ('refusal' in hypervisor) runtime.log.warn('this host runs no machines', { why: hypervisor.refusal });
 
   const promises = openPromises({ clock: runtime.clock, members });
@@ -163,9 +164,9 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
       sweeper ??= startSweeper(shared);
       host.start();
     },
-    findings: host.findings,
+    findings: () => [...problems, ...driverFindings(hypervisor, claims), ...host.findings()],
     haltGuests: host.haltGuests,
-    vitals: () => vitalsOf(claims, capacity(), hypervisor),
+    vitals: () => vitalsOf(claims, ownRoom(), hypervisor, capacity),
     promisedBytes: disk.promisedBytes,
     async serversOn(hostId) {
       const servers = await serverUses.listHost(hostId);

@@ -21,6 +21,16 @@ export interface MemberCard {
   readonly version: string;
 }
 
+type Room = Readonly<Record<'vcpus' | 'memoryMiB' | 'diskGiB', number>>;
+
+/** A hypervisor driver of a host, other than QEMU. */
+export interface DriverOffer {
+  readonly name: string;
+  readonly features: string[];
+  /** The capacity of the remote host that it manages. Absent: it shares its host's. */
+  readonly remote?: { readonly total: Room; readonly claimed: Room; readonly isReady: boolean };
+}
+
 /** Load, at most once a second, at least every 30 s. */
 export interface Vitals {
   readonly atMs: number;
@@ -39,6 +49,8 @@ export interface Vitals {
   readonly hypervisors: readonly string[];
   /** Why compute is off, where it is. */
   readonly computeRefusal: string | null;
+  /** Absent where there is only QEMU. */
+  readonly drivers?: DriverOffer[];
 }
 
 export interface Member {

@@ -30,6 +30,7 @@ export const isVitalsNews = (before: Vitals, after: Vitals): boolean =>
   before.memoryClaimedMiB !== after.memoryClaimedMiB ||
   before.computeRefusal !== after.computeRefusal ||
   before.hypervisors.join() !== after.hypervisors.join() ||
+  JSON.stringify(before.drivers) !== JSON.stringify(after.drivers) ||
   Math.abs(before.load - after.load) >= loadChangeMin ||
   moved(before.storageUsedBytes, after.storageUsedBytes) ||
   moved(before.storageFreeBytes, after.storageFreeBytes) ||

@@ -42,6 +42,8 @@ export interface Binding {
   /** Null until the server is placed. */
   readonly hostId: HostId | null;
   readonly dnsName: string;
+  /** The device is on a remote hypervisor, where no data plane filters or disables its ports. */
+  readonly isOutside?: boolean;
 }
 
 export interface PortDetails extends PortRecord {

@@ -58,6 +58,8 @@ export interface PortRecord extends Resource, PortSpec {
   readonly deviceOwner: string;
   /** Its host has wired it up. */
   readonly isPlugged: boolean;
+  /** As in its binding. */
+  readonly isOutside?: boolean;
   /** Compute created it for its server, so releasing it deletes it. */
   readonly deleteOnRelease: boolean;
 }

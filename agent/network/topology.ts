@@ -107,6 +107,8 @@ export interface NetworkHost {
   /** Null on a host that has only user-mode networking. */
   readonly tunnel: { readonly address: string; readonly port: number } | null;
   readonly physicalNetworks: readonly string[];
+  /** Those of the remote hypervisors that it manages, for flat networks. */
+  readonly outsideNetworks?: readonly string[];
   readonly supportsVlan: boolean;
 }
 

@@ -118,6 +118,14 @@ const Card = Type.Object({
   version: Text,
 });
 
+const Room = Type.Object({ vcpus: Type.Number(), memoryMiB: Type.Number(), diskGiB: Type.Number() });
+
+export const DriverOffer = Type.Object({
+  name: Text,
+  features: Type.Array(Text, { maxItems: 256 }),
+  remote: Type.Optional(Type.Object({ total: Room, claimed: Room, isReady: Type.Boolean() })),
+});
+
 /** `Vitals` of agent/membership/port.ts. */
 const VitalsShape = Type.Object({
   atMs: Type.Number(),
@@ -133,6 +141,7 @@ const VitalsShape = Type.Object({
   load: Type.Number(),
   hypervisors: Type.Array(Text, { maxItems: 32 }),
   computeRefusal: Type.Union([Type.String({ maxLength: 1024 }), Type.Null()]),
+  drivers: Type.Optional(Type.Array(DriverOffer, { maxItems: 32 })),
 });
 
 /** One host's load, by its own word. Incarnation and sequence order them, for wall clocks jump. */
@@ -155,13 +164,15 @@ export const packVitals = ({ incarnation, sequence, vitals }: VitalsRecord): rea
   incarnation,
   sequence,
   ...vitalsFields.map((field) => vitals[field]),
+  ...(vitals.drivers ? [vitals.drivers] : []),
 ];
 /** A record in shape; what is in it has yet to be checked. A newer agent may append fields. */
 export const unpackVitals = (body: unknown): unknown => {
   if (!Array.isArray(body)) return refuse('the load of a host', body);
   const [incarnation, sequence, ...values] = body;
   const vitals = Object.fromEntries(vitalsFields.map((field, at) => [field, values[at]]));
-  return { incarnation, sequence, vitals };
+  const drivers = values[vitalsFields.length];
+  return { incarnation, sequence, vitals: drivers ? { ...vitals, drivers } : vitals };
 };
 
 export const CardRecord = Type.Object({

@@ -123,6 +123,8 @@ export interface FakeCloud {
 
 export interface HostOptions {
   readonly hypervisor?: Hypervisor | { readonly refusal: string };
+  /** Beside QEMU, by name. */
+  readonly drivers?: Record<string, object>;
   readonly capacity?: Room;
   readonly hasFabric?: boolean;
   readonly formats?: Formats;
@@ -319,7 +321,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
         },
         {
           directory,
-          hypervisor,
+          drivers: { qemu: hypervisor, ...options.drivers },
           accel: 'tcg',
           capacity: options.capacity ?? { vcpus: 8, memoryMiB: 4096, diskGiB: 100 },
         },

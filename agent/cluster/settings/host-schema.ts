@@ -4,7 +4,9 @@
  * `description` and `default` are printed in docs/reference/configuration.md. The code that uses a setting applies
  * its default.
  */
+
 import { Type } from 'typebox';
+import { HypervisorSettings } from '../../compute/hypervisor/settings.ts';
 import { isHostAddress } from './address.ts';
 import { NetworkSettings } from './network-schema.ts';
 import { Size } from './size.ts';
@@ -67,6 +69,7 @@ export const HostSettings = Type.Object({
         'How servers run. `auto` uses KVM where it works, else emulation (TCG). With `kvm`, a host without KVM runs no servers.',
     }),
   ),
+  hypervisors: Type.Optional(HypervisorSettings),
   network: Type.Optional(NetworkSettings),
   publicDht: Type.Optional(
     Type.Boolean({ default: false, description: "Also announce and find hosts in hyperswarm's public DHT." }),

@@ -16,6 +16,7 @@ import {
 } from '../action/transitions.ts';
 import { trustedCaller } from '../disk/volume-disks.ts';
 import { resolveHardware } from '../hardware.ts';
+import { requireBootable } from '../place/offers.ts';
 import { bootKey, type Server } from '../records.ts';
 import { drawPassword } from '../server/create-server.ts';
 import { requireHost } from '../server/host-status.ts';
@@ -76,6 +77,7 @@ const rescue: Act<Rescue> = async (context, request, value, { minor }) => {
   const imageId = value?.rescue_image_ref ?? (await sourceImageOf(context, server));
   const image = await context.images.get(principalOf(request), imageId).catch(badRequestOn('NOT_FOUND'));
   checkImageFits(image, { ...server.flavor, diskGiB: Infinity });
+  requireBootable(server, image.properties);
   const hardware = await resolveHardware(context.images, principalOf(request), image);
   const adminPass = value?.adminPass ?? drawPassword(context.runtime.chance);
   const { boots } = context.records;

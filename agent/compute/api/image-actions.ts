@@ -1,4 +1,5 @@
 /** The actions `createImage` and `createBackup`. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import { CreateBackup, CreateImage } from '../../../proto/rest/compute/action.ts';
@@ -6,6 +7,8 @@ import { type ApiAnswer, type ApiRequest, principalOf } from '../../http/port.ts
 import { requireSettled } from '../action/transitions.ts';
 import { asNovaQuotaError, trustedCaller, volumesOf } from '../disk/volume-disks.ts';
 import { propertiesOf } from '../hardware.ts';
+import { kinds } from '../hypervisor/kinds.ts';
+import { driversForImage } from '../place/offers.ts';
 import { checkLimit } from '../quota/quotas.ts';
 import type { Server } from '../records.ts';
 import { callerFrom } from '../server/servers.ts';
@@ -36,6 +39,8 @@ const queueImage = async (
   return context.images.create(principalOf(request), {
     ...Object.fromEntries(inherited),
     ...propertiesOf(server.hardware),
+    ...(server.driver &&
+      !driversForImage(base?.properties ?? {}) && { hypervisor_type: kinds[server.driver].imageTypes[0] }),
     ...own,
     ...asked.metadata,
     name: asked.name,
@@ -56,7 +61,9 @@ const snapshotRoot = async (
   expired = (_id: string): string[] => [],
 ) => {
   const origin = { instance_uuid: server.id, user_id: server.userId, base_image_ref: server.image.id };
-  const { id } = await queueImage(context, request, server, asked, { ...origin, ...own }, 'qcow2');
+  // A container's snapshot is a tar archive.
+  const format = server.driver === 'lxc' ? 'raw' : 'qcow2';
+  const { id } = await queueImage(context, request, server, asked, { ...origin, ...own }, format);
   const next = (current: Server): Server => {
     requireSettled(current, 'createImage', ['active', 'stopped', 'paused', 'suspended']);
     const taskState = own.backup_type === undefined ? 'image_uploading' : 'image_backup';

@@ -1,4 +1,5 @@
 /** The action `rebuild`: a server starts again from an image, and keeps its id, its ports and its volumes. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { Rebuild } from '../../../proto/rest/compute/action.ts';
 import { GiB } from '../../../proto/units.ts';
@@ -6,6 +7,8 @@ import { principalOf } from '../../http/port.ts';
 import { rootOf } from '../action/job-files.ts';
 import { beginRebuild, type NewId } from '../action/transitions.ts';
 import { originOf, resolveHardware } from '../hardware.ts';
+import { hardwareFeaturesOf } from '../hypervisor/features.ts';
+import { requireBootable, requireFeatures } from '../place/offers.ts';
 import { checkLimit } from '../quota/quotas.ts';
 import { bootKey, type Server } from '../records.ts';
 import { drawPassword } from '../server/create-server.ts';
@@ -66,6 +69,9 @@ const rebuild: Act<Rebuild> = async (context, request, asked, version) => {
     ...(asked.user_data && { hasUserData: true }),
     ...(!isVolumeBacked && { image: { id: image.id, name: image.name } }),
   };
+  requireBootable(server, image.properties);
+  requireFeatures(context.members, server, ...hardwareFeaturesOf(changes.hardware));
+  if (isTrue(asked.preserve_ephemeral)) requireFeatures(context.members, server, 'move');
   const next = (current: Server, newId: NewId): Server => ({
     ...beginRebuild(current, originOf(imageId, changes.hardware), isTrue(asked.preserve_ephemeral), newId),
     ...changes,

@@ -5,6 +5,7 @@ import { isServedAt } from '../../../proto/rest/compute/versions.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { textOf } from '../../base/text.ts';
 import { isAdmin, principalOf } from '../../http/port.ts';
+import { requireFeatures } from '../place/offers.ts';
 import type { RequestName } from '../server/server-state.ts';
 import { requireUnlocked } from '../server/server-state.ts';
 import { type Act, type Action, listAction, param, record, type Serve } from './context.ts';
@@ -84,6 +85,23 @@ const actions: Readonly<Record<string, Action>> = {
   'os-getSerialConsole': { run: getRemoteConsole('serial'), until: 5, ignoresLock: true },
 };
 
+/** What an action needs of the server's hypervisor. */
+const featureOf: Readonly<Record<string, string>> = {
+  pause: 'pause',
+  suspend: 'suspend',
+  createImage: 'snapshot',
+  createBackup: 'snapshot',
+  'os-getConsoleOutput': 'consoleLog',
+  trigger_crash_dump: 'diagnostics',
+  rescue: 'move',
+  shelve: 'move',
+  resize: 'move',
+  migrate: 'move',
+  evacuate: 'move',
+  'os-migrateLive': 'move',
+  'shoal-convertDisks': 'nbd',
+};
+
 /** Nova's other actions. */
 const unserved: ReadonlySet<string> = new Set(['changePassword', 'resetNetwork']);
 
@@ -101,6 +119,7 @@ export const actOnServer: Serve<(typeof computeRoutes)['actOnServer']> = async (
   if (action.isAdminOnly && !isAdmin(principal))
     throw new ShoalError('FORBIDDEN', `Policy doesn't allow the action ${name} to be performed.`);
   if (!action.ignoresLock) requireUnlocked(principal, server);
+  if (featureOf[name]) requireFeatures(context.members, server, featureOf[name]);
   const answer = await action.run(context, call, value as never, version);
   if (action.listedAs)
     await listAction(context, call, action.listedAs, action.isImmediate ? undefined : server);

@@ -1,6 +1,8 @@
 /** `GET /servers/ID/diagnostics`. Before 2.48 each of Nova's drivers had its own form; this is libvirt's. */
+
 import { KiB } from '../../../proto/units.ts';
 import type { Diagnostics } from '../hypervisor/port.ts';
+import { requireFeatures } from '../place/offers.ts';
 import { requireHost } from '../server/host-status.ts';
 import type { ServerWithPorts } from './addresses.ts';
 import { type Serve, serverOf } from './context.ts';
@@ -62,6 +64,7 @@ const viewOldDiagnostics = (
 
 export const showDiagnostics: Serve = async (context, request, { minor }) => {
   const server = await serverOf(context, request);
+  requireFeatures(context.members, server, 'diagnostics');
   const found = await context.probes.diagnose(
     requireHost(context.members, server, 'get the diagnostics of'),
     server.id,

@@ -1,7 +1,9 @@
 /** `os-hypervisors`, and `os-hosts`, which came before it. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { ApiAnswer, ApiRequest } from '../../http/port.ts';
+import { driverNameOf, kinds } from '../hypervisor/kinds.ts';
 import { readsParallelMax } from '../limits.ts';
 import type { Server } from '../records.ts';
 import { type Context, param, type Serve } from './context.ts';
@@ -20,11 +22,16 @@ const viewBrief: Viewing = (host, version) => ({
 });
 
 const statisticsOf = ({ vitals }: Pick<Host, 'vitals'>) => {
-  const [memory, memoryUsed] = [vitals?.memoryTotalMiB ?? 0, vitals?.memoryClaimedMiB ?? 0];
-  const [disk, diskUsed] = [vitals?.diskTotalGiB ?? 0, vitals?.diskClaimedGiB ?? 0];
+  /** With the remote hosts that it manages. */
+  const sum = (side: 'total' | 'claimed', kind: 'vcpus' | 'memoryMiB' | 'diskGiB', own = 0): number =>
+    (vitals?.drivers ?? []).reduce((total, { remote }) => total + (remote?.[side][kind] ?? 0), own);
+  const memory = sum('total', 'memoryMiB', vitals?.memoryTotalMiB);
+  const memoryUsed = sum('claimed', 'memoryMiB', vitals?.memoryClaimedMiB);
+  const disk = sum('total', 'diskGiB', vitals?.diskTotalGiB);
+  const diskUsed = sum('claimed', 'diskGiB', vitals?.diskClaimedGiB);
   return {
-    vcpus: vitals?.vcpusTotal ?? 0,
-    vcpus_used: vitals?.vcpusClaimed ?? 0,
+    vcpus: sum('total', 'vcpus', vitals?.vcpusTotal),
+    vcpus_used: sum('claimed', 'vcpus', vitals?.vcpusClaimed),
     memory_mb: memory,
     memory_mb_used: memoryUsed,
     free_ram_mb: memory - memoryUsed,
@@ -45,7 +52,9 @@ const changes: readonly Change<Host>[] = [
 const viewDetail: Viewing = (host, version) => {
   const view = {
     ...viewBrief(host, version),
-    hypervisor_type: host.vitals?.hypervisors[0]?.startsWith('qemu') ? 'QEMU' : 'none',
+    hypervisor_type: host.vitals?.hypervisors[0]
+      ? kinds[driverNameOf(host.vitals.hypervisors[0])].title
+      : 'none',
     hypervisor_version: 0,
     host_ip: URL.parse(host.card?.apiUrl ?? '')?.hostname.replace(/[[\]]/g, '') ?? '0.0.0.0',
     service: { id: novaIdOf(host, version), host: host.name, disabled_reason: host.disabledReason },

@@ -14,6 +14,7 @@ import type { Runtime } from '../../runtime/ports.ts';
 import type { Volume, Volumes } from '../../volume/port.ts';
 import { disksOf, type VolumeAttachments, type VolumeDisk } from '../host/description.ts';
 import type { HostCalls } from '../host/host-calls.ts';
+import { requireFeatures } from '../place/offers.ts';
 import { findServer, type Records, type Server } from '../records.ts';
 import type { History } from '../server/history.ts';
 import { hostStatusOf, requireHost } from '../server/host-status.ts';
@@ -102,6 +103,7 @@ export const openAttachments = (
 
   const requireReady = (principal: Principal, server: Server, action: string): void => {
     requireUnlocked(principal, server);
+    requireFeatures(members, server, 'nbd');
     requireState(server, action, ['active', 'paused', 'stopped', 'shelved', 'shelved_offloaded']);
     if (server.host !== null) requireHost(members, server, 'change the volumes of');
   };

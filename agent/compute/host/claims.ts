@@ -2,14 +2,19 @@
  * The book of a host's room: which server has how much of it. The host is the only authority on its own capacity;
  * a claim is decided and on disk before it is answered, so two callers for the last room cannot both have it.
  */
+
 import { codec } from '../../../proto/codec.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import type { KeyValue, KeyValueReader } from '../../store/key-value.ts';
+import { isRemote } from '../hypervisor/kinds.ts';
+import type { DriverName } from '../hypervisor/port.ts';
 
 export interface Room {
   readonly vcpus: number;
   readonly memoryMiB: number;
   readonly diskGiB: number;
+  /** The driver that it is wanted from. Absent: QEMU. A remote driver has its own capacity, and the others share one. */
+  readonly driver?: DriverName | undefined;
 }
 
 export interface Claim extends Room {
@@ -26,7 +31,8 @@ export interface Claims {
   release(serverId: string): Promise<void>;
   get(serverId: string): Claim | undefined;
   list(): readonly Claim[];
-  total(): Room;
+  /** Of the claims on the same capacity as this driver's. */
+  total(driver?: DriverName): Room;
 }
 
 const records = codec<Claim>('claim');
@@ -36,6 +42,9 @@ const everything = { from: Buffer.from('claim/'), to: Buffer.from('claim0') };
 
 const listIn = (reader: KeyValueReader): Claim[] =>
   [...reader.range(everything)].map(({ value }) => records.decode(value));
+
+const sharingWith = (driver: DriverName | undefined, claims: readonly Claim[]): Claim[] =>
+  claims.filter((claim) => (isRemote(driver) ? claim.driver === driver : !isRemote(claim.driver)));
 
 const sum = (claims: readonly Claim[]): Room => ({
   vcpus: claims.reduce((total, claim) => total + claim.vcpus, 0),
@@ -63,7 +72,7 @@ const shortOf = (wanted: Room, taken: Room, capacity: Room, held?: Room): string
 export const openClaims = (keyValue: KeyValue): Claims => ({
   take: (claim, capacity) =>
     keyValue.transact((writer) => {
-      const all = listIn(writer);
+      const all = sharingWith(claim.driver, listIn(writer));
       const held = all.find(({ serverId }) => serverId === claim.serverId);
       if (held && isSameRoom(held, claim)) return;
       const short = shortOf(claim, sum(all.filter((other) => other !== held)), capacity, held);
@@ -76,5 +85,5 @@ export const openClaims = (keyValue: KeyValue): Claims => ({
     return bytes && records.decode(bytes);
   },
   list: () => listIn(keyValue),
-  total: () => sum(listIn(keyValue)),
+  total: (driver) => sum(sharingWith(driver, listIn(keyValue))),
 });

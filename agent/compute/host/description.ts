@@ -11,7 +11,9 @@
  *
  * Every field is optional, because records of format 1 have none of them.
  */
+
 import { GiB } from '../../../proto/units.ts';
+import type { DriverName } from '../hypervisor/port.ts';
 
 /** What a disk holds when the host creates it. */
 export type DiskOrigin =
@@ -93,6 +95,8 @@ export interface Move<Flavor = unknown> {
 }
 
 export interface MachineDescription<Flavor = unknown> {
+  /** Chosen when the server is created. Absent: QEMU. The disks of the other drivers are always local. */
+  readonly driver?: DriverName | undefined;
   /** The machine boots from the first that it has. Absent: one local root disk, made from the server's image. */
   readonly disks?: readonly ServerDisk[];
   /** The PCI slot of each port's NIC, so that the guest's interfaces keep their names on another host. */

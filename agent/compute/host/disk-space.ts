@@ -30,7 +30,7 @@ export const openDiskSpace = (
 
   const writtenBytes = (): number => {
     if (clock.monotonicMs() - written.atMs < measurementKeptMs) return written.bytes;
-    const blocks = globSync('machines/**', { cwd: directory })
+    const blocks = globSync(['machines/**', 'machines-*/*/*'], { cwd: directory })
       .map((path) => lstatSync(join(directory, path), { throwIfNoEntry: false })?.blocks ?? 0)
       .reduce((sum, count) => sum + count, 0);
     written = { atMs: clock.monotonicMs(), bytes: blocks * blockBytes };

@@ -1,5 +1,7 @@
 /** Stops all machines of a host whose reconciler is not running. Their records stay as they are, so they start again. */
+
 import { isLocal } from '../hypervisor/devices.ts';
+import { isRemote } from '../hypervisor/kinds.ts';
 import type { Hypervisor, PowerOptions } from '../hypervisor/port.ts';
 
 export const hasNbdDisks = async (hypervisor: Hypervisor, id: string): Promise<boolean> =>
@@ -8,6 +10,8 @@ export const hasNbdDisks = async (hypervisor: Hypervisor, id: string): Promise<b
 /** QEMU would wait without end to flush a disk that is not served, so a machine with NBD disks is killed after its grace. */
 export const haltMachines = async (hypervisor: Hypervisor, options: PowerOptions): Promise<void> => {
   const stopping = (await hypervisor.list()).map(async (id) => {
+    // A remote host does not go down with this one.
+    if (isRemote((await hypervisor.definition(id))?.driver)) return;
     const isForced = options.isForced || (await hasNbdDisks(hypervisor, id));
     await hypervisor.setPower(id, 'stopped', { ...options, isForced });
   });

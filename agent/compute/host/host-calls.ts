@@ -1,8 +1,10 @@
 /** What hosts ask of each other for compute, both ends: small requests over rpc. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import type { Rpc } from '../../peer/port.ts';
 import type { Clock } from '../../runtime/ports.ts';
+import { driverNames } from '../hypervisor/kinds.ts';
 import type { Hypervisor } from '../hypervisor/port.ts';
 import { claimTimeoutMs, consoleAnswerBytesMax, consoleTimeoutMs, reconcileTimeoutMs } from '../limits.ts';
 import type { Claims, Room } from './claims.ts';
@@ -42,6 +44,7 @@ const claimIn = (body: unknown): ClaimRequest => {
   const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 0;
   if (
     typeof request.projectId === 'string' &&
+    driverNames.includes(request.driver ?? 'qemu') &&
     [request.vcpus, request.memoryMiB, request.diskGiB].every(isCount)
   )
     return { ...request, serverId: serverIdIn(body) };
@@ -53,14 +56,14 @@ export const serveHostCalls = (parts: {
   readonly clock: Clock;
   readonly claims: Claims;
   readonly host: HostCompute;
-  readonly capacity: () => Room;
+  readonly capacity: (driver: Room['driver']) => Room;
 }): void => {
   const { rpc, claims, host } = parts;
   rpc.handle('compute.claim', async (_from, body) => {
-    const { serverId, projectId, vcpus, memoryMiB, diskGiB } = claimIn(body);
+    const { serverId, projectId, vcpus, memoryMiB, diskGiB, driver } = claimIn(body);
     if ('refusal' in host) throw new ShoalError('NO_CAPACITY', `Cannot run machines here: ${host.refusal}`);
     const claim = { serverId, projectId, vcpus, memoryMiB, diskGiB, atMs: parts.clock.wallMs() };
-    await claims.take(claim, parts.capacity());
+    await claims.take({ ...claim, ...(driver && { driver }) }, parts.capacity(driver));
     return null;
   });
   rpc.handle('compute.release', async (_from, body) => {

@@ -2,7 +2,10 @@
 
 import { availableParallelism, loadavg, totalmem } from 'node:os';
 import { MiB } from '../../../proto/units.ts';
-import type { Vitals } from '../../membership/port.ts';
+import type { DriverOffer, Vitals } from '../../membership/port.ts';
+import { featuresOf } from '../hypervisor/features.ts';
+import { driverNameOf, isRemote, kinds } from '../hypervisor/kinds.ts';
+import type { DriverName, Hypervisor, MachineDriver, Refusal } from '../hypervisor/port.ts';
 import type { Claims, Room } from './claims.ts';
 import type { DiskSpace } from './disk-space.ts';
 
@@ -26,26 +29,84 @@ export const measureRoom = (disk: DiskSpace, settings: RoomSettings): Room => {
   };
 };
 
+const noRoom: Room = { vcpus: 0, memoryMiB: 0, diskGiB: 0 };
+
+type Host = Pick<Hypervisor, 'name' | 'drivers'> | Refusal;
+
+const driversOf = (host: Host): [DriverName, MachineDriver][] => [
+  ...(('drivers' in host && host.drivers) || []),
+];
+
+/** What a driver may give away. `local` measures this host. */
+export const capacityOf = (
+  host: Host,
+  local: () => Room,
+  { vcpuRatio = 4 }: RoomSettings,
+  name: DriverName = 'qemu',
+): Room => {
+  const driver = 'drivers' in host ? host.drivers?.get(name) : undefined;
+  if (!driver?.remoteStatus) return driver ? local() : noRoom;
+  const { room, problem } = driver.remoteStatus();
+  return room && !problem ? { ...room, vcpus: Math.floor(room.vcpus * vcpuRatio) } : noRoom;
+};
+
+/** For `shoal health`. */
+export const driverFindings = (host: Host, claims: Claims): string[] => {
+  const drivers = new Map(driversOf(host));
+  const stranded = Map.groupBy(claims.list(), ({ driver = 'qemu' }) => driver);
+  return [
+    ...[...drivers].flatMap(([name, driver]) => {
+      const problem = driver.remoteStatus?.().problem;
+      return problem ? `It cannot use its ${kinds[name].title} host: ${problem}` : [];
+    }),
+    ...[...stranded].flatMap(([name, { length }]) =>
+      drivers.has(name) ? [] : `It has no ${kinds[name].title} driver, which ${length} of its servers need`,
+    ),
+  ];
+};
+
+const offerOf = (
+  claims: Claims,
+  name: DriverName,
+  driver: MachineDriver,
+  capacity: (name: DriverName) => Room,
+): DriverOffer => {
+  const status = driver.remoteStatus?.();
+  const isReady = status?.room !== undefined && !status.problem;
+  return {
+    name,
+    features: featuresOf(driver),
+    ...(status && { remote: { total: capacity(name), claimed: claims.total(name), isReady } }),
+  };
+};
+
 export type ComputeVitals = Omit<Vitals, 'atMs' | 'storageUsedBytes' | 'storageFreeBytes'>;
 
-/** A host that cannot run machines has no room either. */
+/** `capacity` is this host's own, and counts only if machines can run here. */
 export const vitalsOf = (
   claims: Claims,
   capacity: Room,
-  host: { readonly name: string } | { readonly refusal: string },
+  host: Host,
+  remoteCapacity: (name: DriverName) => Room = () => noRoom,
 ): ComputeVitals => {
   const claimed = claims.total();
-  const isAble = 'name' in host;
+  const drivers = driversOf(host);
+  const names = 'name' in host ? [...new Set([host.name, ...drivers.map(([, { name }]) => name)])] : [];
+  const total = names.some((name) => !isRemote(driverNameOf(name))) ? capacity : noRoom;
+  const offers = drivers.flatMap(([name, driver]) =>
+    name === 'qemu' ? [] : offerOf(claims, name, driver, remoteCapacity),
+  );
   return {
-    vcpusTotal: isAble ? capacity.vcpus : 0,
+    vcpusTotal: total.vcpus,
     vcpusClaimed: claimed.vcpus,
-    memoryTotalMiB: isAble ? capacity.memoryMiB : 0,
+    memoryTotalMiB: total.memoryMiB,
     memoryClaimedMiB: claimed.memoryMiB,
-    diskTotalGiB: isAble ? capacity.diskGiB : 0,
+    diskTotalGiB: total.diskGiB,
     diskClaimedGiB: claimed.diskGiB,
     machines: claims.list().length,
     load: loadavg()[0] ?? 0,
-    hypervisors: isAble ? [host.name] : [],
-    computeRefusal: isAble ? null : host.refusal,
+    hypervisors: names,
+    computeRefusal: 'refusal' in host ? host.refusal : null,
+    ...(offers.length > 0 && { drivers: offers }),
   };
 };

@@ -14,6 +14,7 @@ import { mapLimit } from '../../base/map-limit.ts';
 import { keyedSerial } from '../../base/serial.ts';
 import { startReconciler } from '../../flow/reconciler.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
+import { driverOf } from '../hypervisor/host-drivers.ts';
 import { keeperParallelMax, keeperPeriodMs, looksInARowMax, walkPageRows } from '../limits.ts';
 import { indexPartition, type Server } from '../records.ts';
 import { checkCopy } from './copy-check.ts';
@@ -92,6 +93,8 @@ export const startKeeper = (given: Omit<KeeperParts, 'lookSoon'>): Keeper => {
     if (server?.host === self) own.set(serverId, server);
     else own.delete(serverId);
     if (server?.host === self && server.wanted !== 'deleted') {
+      // Throws while the server's driver is missing, when its machine would seem to be lost.
+      driverOf(hypervisor, server);
       const outcome = await checkCopy(parts, server);
       if (outcome === 'killed') steps.forgive(serverId);
       if (outcome !== 'current') return true;

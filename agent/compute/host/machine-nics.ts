@@ -1,10 +1,13 @@
 /** Keeps the NICs of a machine in step with the ports of its server. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import type { Members } from '../../membership/port.ts';
 import type { PortDetails } from '../../network/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
-import type { Hypervisor, Nic, UserLink } from '../hypervisor/port.ts';
+import { driverOf } from '../hypervisor/host-drivers.ts';
+import { isRemote } from '../hypervisor/kinds.ts';
+import type { Hypervisor, Nic, NicLink, UserLink } from '../hypervisor/port.ts';
 import type { Records, Server } from '../records.ts';
 import { bindingOf, type Ports, portsOf, subnetAddressesOf } from '../server/server-ports.ts';
 
@@ -16,7 +19,8 @@ interface NicParts {
   readonly hypervisor: Hypervisor;
 }
 
-export const hasFabric = ({ capabilities }: Hypervisor): boolean => capabilities.nicLinks.includes('fabric');
+export const hasFabric = (hypervisor: Hypervisor, server: Server): boolean =>
+  driverOf(hypervisor, server).capabilities.nicLinks.includes('fabric');
 
 const userLinkOf = (port: PortDetails): UserLink => {
   const ipv4 = subnetAddressesOf(port).find(({ subnet }) => subnet.ipVersion === 4);
@@ -29,12 +33,21 @@ const userLinkOf = (port: PortDetails): UserLink => {
   return { kind: 'user', address, cidr: subnet.cidr, gateway: subnet.gatewayIp, hostName: port.dnsName };
 };
 
+const linkOf = (hypervisor: Hypervisor, server: Server, port: PortDetails): NicLink => {
+  const { segment } = port.network;
+  if (isRemote(server.driver) && segment.type === 'flat')
+    return { kind: 'outside', physicalNetwork: segment.physicalNetwork };
+  return server.driver || hasFabric(hypervisor, server)
+    ? { kind: 'fabric', networkId: port.networkId }
+    : userLinkOf(port);
+};
+
 export const nicOf = (hypervisor: Hypervisor, server: Server, port: PortDetails): Nic => ({
   id: port.id,
   slot: server.nicSlots?.[port.id],
   macAddress: port.macAddress,
   mtu: port.network.mtu,
-  link: hasFabric(hypervisor) ? { kind: 'fabric', networkId: port.networkId } : userLinkOf(port),
+  link: linkOf(hypervisor, server, port),
 });
 
 /** A port that the machine can never take is released, which tells the caller that attaching failed. */
@@ -86,6 +99,8 @@ const recordSlots = async ({ hypervisor, records }: NicParts, server: Server): P
 export const syncNics = async (parts: NicParts, server: Server, signal: AbortSignal): Promise<void> => {
   const machine = await parts.hypervisor.definition(server.id);
   if (!machine || server.macAddress !== null) return;
+  // Such a machine gets its NICs when it is defined for its next start.
+  if (!driverOf(parts.hypervisor, server).attach) return;
   const { detachingPortIds = [] } = server;
   const ports = await portsOf(parts.ports, server);
   // Left by a live migration that was aborted.

@@ -4,8 +4,9 @@ import { existsSync } from 'node:fs';
 import { asShoalError, hasCode } from '../../../proto/error.ts';
 import type { PortDetails } from '../../network/port.ts';
 import { allDisksOf, defaultUserNic } from '../hypervisor/devices.ts';
+import { driverOf } from '../hypervisor/host-drivers.ts';
 import type { MachineDefinition, MachineSpec } from '../hypervisor/port.ts';
-import { buildConfigDrive } from '../metadata/config-drive.ts';
+import { buildConfigDrive, configFilesOf } from '../metadata/config-drive.ts';
 import { type InstanceParts, loadInstance } from '../metadata/instance.ts';
 import type { Server } from '../records.ts';
 import { portsOf } from '../server/server-ports.ts';
@@ -71,11 +72,15 @@ export const openMachines = (parts: MachineParts): Machines => {
     );
   };
 
-  const configDriveOf = async (server: Server): Promise<MachineSpec['configDrive']> => {
-    const isUserMode = !hasFabric(hypervisor);
+  const configDriveOf = async (server: Server): Promise<Pick<MachineSpec, 'configDrive' | 'configFiles'>> => {
+    const isUserMode = !server.driver && !hasFabric(hypervisor, server);
     const instance = { ...(await loadInstance(parts, server)), isUserMode };
     const needsDrive = server.hasConfigDrive !== false || isUserMode || !reachesMetadata(instance.ports);
-    return needsDrive ? buildConfigDrive(instance, parts.runtime.clock.wallMs()) : null;
+    // The guests of other drivers may not recognize their platform, and then never ask the metadata service.
+    if (!needsDrive && !server.driver) return { configDrive: null };
+    const configDrive = buildConfigDrive(instance, parts.runtime.clock.wallMs());
+    const { takesConfigFiles } = driverOf(hypervisor, server).capabilities;
+    return { configDrive, ...(takesConfigFiles && { configFiles: configFilesOf(instance) }) };
   };
 
   const nicsOf = async (server: Server): Promise<MachineSpec['nics']> => {
@@ -91,19 +96,20 @@ export const openMachines = (parts: MachineParts): Machines => {
     const { disks, keptDisks } = await diskSpecsOf(parts, server, known, signal);
     // A new boot disk, as after a rebuild, may need another key or other user data.
     const isSameGuest = known !== undefined && known.disks[0]?.id === disks[0]?.id;
-    const configDrive = isSameGuest ? 'keep' : await configDriveOf(server);
+    const config = isSameGuest ? { configDrive: 'keep' as const } : await configDriveOf(server);
     const { vcpus, memoryMiB } = flavor;
     const nics = await nicsOf(server);
     const spec = {
       id,
       epoch,
+      ...(server.driver && { driver: server.driver }),
       vcpus,
       memoryMiB,
       hardware: hardwareOf(server),
       disks,
       keptDisks,
       nics,
-      configDrive,
+      ...config,
     };
     const definition = await hypervisor.define(spec, signal);
     await provideBootFiles(parts, server, signal);

@@ -10,7 +10,7 @@ export interface RegisterParts {
   readonly members: Members;
   readonly claims: Claims;
   /** What this host may give away. */
-  readonly capacity: () => Room;
+  readonly capacity: (driver: Room['driver']) => Room;
 }
 
 /** Claims the room, and adds the row by which failover finds the server. Idempotent. Throws NO_CAPACITY. */
@@ -20,6 +20,6 @@ export const register = async (
   room: Room,
 ): Promise<void> => {
   const claim = { serverId: id, projectId, ...room, atMs: parts.runtime.clock.wallMs() };
-  await parts.claims.take(claim, parts.capacity());
+  await parts.claims.take(claim, parts.capacity(room.driver));
   await parts.records.byHost.put(parts.members.self, id, { projectId });
 };

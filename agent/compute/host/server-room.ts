@@ -5,6 +5,7 @@ import type { Room } from './claims.ts';
 import { disksOf } from './description.ts';
 
 export const roomOf = (server: Server): Room => ({
+  ...(server.driver && { driver: server.driver }),
   vcpus: server.flavor.vcpus,
   memoryMiB: server.flavor.memoryMiB,
   diskGiB: Math.ceil(

@@ -1,6 +1,7 @@
 /**
  * A hypervisor driver runs machines for this host. A machine has a stored definition, with lists of disks and NICs,
- * and a power state. It outlives the agent. Conformance suite: `test/conform/hypervisor.ts`.
+ * and a power state. It outlives the agent. Every driver has `DriverCore`, and leaves out the optional parts that its
+ * hypervisor lacks. Conformance suite: `test/conform/hypervisor.ts`.
  *
  *             define            setPower            guest powers off
  *   (nothing) ───────> stopped <────────> running ──────────────────> off
@@ -10,6 +11,8 @@
 import type { Duplex } from 'node:stream';
 import type { Fabric } from '../../network/fabric/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+
+export type DriverName = 'qemu' | 'lxc' | 'uml' | 'xen' | 'xenserver' | 'esx' | 'hyperv';
 
 /**
  * - `off`: the guest powered itself off.
@@ -53,8 +56,15 @@ export interface UserLink {
   readonly hostName: string;
 }
 
+/** A port group, network or switch that exists on a remote host. It has no DHCP from us, and no security groups. */
+export interface OutsideLink {
+  readonly kind: 'outside';
+  /** The `provider:physical_network` of a flat network, and one of the driver's `outsideNetworks`. */
+  readonly physicalNetwork: string;
+}
+
 /** The driver plugs a `fabric` link into the data plane before each start or attach, and unplugs it afterwards. */
-export type NicLink = { readonly kind: 'fabric'; readonly networkId: string } | UserLink;
+export type NicLink = { readonly kind: 'fabric'; readonly networkId: string } | UserLink | OutsideLink;
 
 export interface Nic {
   /** The id of its network port. */
@@ -88,6 +98,8 @@ export interface MachineDefinition {
   readonly id: string;
   /** The server's epoch. It tells a current process from one that was left behind when the server moved. */
   readonly epoch?: number;
+  /** Absent: QEMU. */
+  readonly driver?: DriverName | undefined;
   readonly vcpus: number;
   readonly memoryMiB: number;
   readonly hardware?: Hardware | undefined;
@@ -102,6 +114,8 @@ export interface MachineDefinition {
 export interface MachineSpec extends Omit<MachineDefinition, 'hasConfigDrive'> {
   /** An ISO 9660 image, or `keep` for what the machine has. */
   readonly configDrive: Uint8Array | null | 'keep';
+  /** The files of a new config drive by their paths, for a driver that asks for them with `takesConfigFiles`. */
+  readonly configFiles?: Readonly<Record<string, string | Uint8Array>>;
 }
 
 export type Device = Disk | Nic;
@@ -117,6 +131,12 @@ export interface Capabilities {
   readonly devicesMax: number;
   readonly consoles: readonly ConsoleKind[];
   readonly canPause: boolean;
+  /** The fields of `Hardware` that take effect, as `firmware=uefi` or, for any value, `kernelId`. QEMU takes all. */
+  readonly hardware?: readonly string[];
+  /** The physical networks that `outside` links can name. */
+  readonly outsideNetworks?: readonly string[];
+  /** Its guests cannot mount a config drive. */
+  readonly takesConfigFiles?: boolean;
 }
 
 export interface PowerOptions {
@@ -128,12 +148,27 @@ export interface PowerOptions {
   readonly isForced?: boolean;
 }
 
-interface MachineLifecycle {
+/** The capacity of a remote host, as the driver last read it. */
+export interface RemoteStatus {
+  /** Real CPUs, and the memory and disk that machines may take in all. Undefined until the host has answered. */
+  readonly room: Readonly<Record<'vcpus' | 'memoryMiB' | 'diskGiB', number>> | undefined;
+  /** Why the host takes no new machines now. */
+  readonly problem?: string | undefined;
+}
+
+/** `list`, `definition` and `remoteStatus` use local state only. Other calls throw UNREACHABLE while a remote host is away. */
+interface DriverCore {
+  /** As vitals show it: `qemu-kvm`, `qemu-tcg`, or the driver's name. */
+  readonly name: string;
+  readonly capabilities: Capabilities;
+  /** Absent: its machines run on this host, and share its capacity. */
+  remoteStatus?(): RemoteStatus;
   /** The ids of all machines here, including partly created ones. */
   list(): Promise<readonly string[]>;
   /**
    * Durable when it resolves. A machine with a process stays as it is. Otherwise, local disks that it has keep their
-   * source and data, and those that the spec lacks are deleted.
+   * source and data, and those that the spec lacks are deleted. A driver without `MachineDisks` is never given other
+   * disks or another size for a machine that it has, but it may be given other NICs.
    */
   define(spec: MachineSpec, signal: AbortSignal): Promise<MachineDefinition>;
   definition(id: string): Promise<MachineDefinition | undefined>;
@@ -143,6 +178,10 @@ interface MachineLifecycle {
   setPower(id: string, power: 'running' | 'paused' | 'stopped', options?: PowerOptions): Promise<void>;
   /** Stops the machine and removes everything it has. Idempotent. */
   destroy(id: string): Promise<void>;
+  /** Called when a machine's power may have changed by itself. Returns its own cancellation. */
+  onChange(listener: (id: string) => void): () => void;
+  /** Machines keep running. */
+  close(): Promise<void>;
 }
 
 /** Both calls are idempotent and update the definition last, so after a crash the caller sees what to repeat. */
@@ -156,6 +195,7 @@ interface MachineDevices {
   detach(id: string, deviceId: string, signal?: AbortSignal): Promise<void>;
 }
 
+/** What volumes, rescue, resize, shelving and cold migration need. */
 interface MachineDisks {
   /** Where the NBD server of a disk must listen, and who must own the socket. The machine must be defined. */
   diskSocket(
@@ -190,16 +230,28 @@ export interface Diagnostics {
   >[];
 }
 
-interface MachineState {
+interface MachineBootFiles {
   /** `path` is a verified image file, which is never written. */
   setBootFile(id: string, kind: BootFile, path: string): Promise<void>;
-  /** A local disk at one moment, as a qcow2 file that needs no other. The guest may run meanwhile. */
+}
+
+interface MachineSnapshots {
+  /**
+   * A local disk at one moment, as a qcow2 file that needs no other, or as a tar archive for a container. The guest may
+   * run meanwhile.
+   */
   exportDisk(id: string, diskId: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
+}
+
+interface MachineSuspension {
   /** Saves the guest's memory and stops the machine. Idempotent. Starting the machine discards that memory. */
   suspend(id: string, signal: AbortSignal): Promise<void>;
   /** Loads the saved memory, and leaves the machine `paused`. Does nothing if there is none. */
   restore(id: string, signal: AbortSignal): Promise<void>;
-  /** These two throw unless the machine has a process. */
+}
+
+/** Both throw unless the machine has a process. */
+interface MachineDiagnostics {
   diagnose(id: string): Promise<Diagnostics>;
   interrupt(id: string): Promise<void>;
 }
@@ -242,6 +294,7 @@ export interface Guard {
   setPermits(permits: Permits): Promise<void>;
 }
 
+/** A driver may have each of these without the others. */
 interface MachineAccess {
   /** The last `bytesMax` bytes of serial output, across restarts. */
   readConsole(id: string, bytesMax: number): Promise<Uint8Array>;
@@ -251,21 +304,25 @@ interface MachineAccess {
   sshPort(id: string): Promise<number | undefined>;
 }
 
-export interface Hypervisor
-  extends MachineLifecycle,
-    MachineDevices,
+export interface OptionalParts
+  extends MachineDevices,
     MachineDisks,
+    MachineBootFiles,
+    MachineSnapshots,
+    MachineSuspension,
+    MachineDiagnostics,
     MachineMigration,
-    MachineState,
-    MachineAccess {
-  /** As vitals show it: `qemu-kvm`, `qemu-tcg`. */
-  readonly name: string;
-  readonly capabilities: Capabilities;
+    MachineAccess {}
+
+export interface MachineDriver extends DriverCore, Partial<OptionalParts> {
+  readonly guard?: Guard;
+}
+
+/** A driver with every part, as QEMU's is. The drivers of a host together look like one to its reconciler. */
+export interface Hypervisor extends DriverCore, OptionalParts {
   readonly guard: Guard;
-  /** Called when a machine's power may have changed by itself. Returns its own cancellation. */
-  onChange(listener: (id: string) => void): () => void;
-  /** Machines keep running. */
-  close(): Promise<void>;
+  /** The drivers that it combines. */
+  readonly drivers?: ReadonlyMap<DriverName, MachineDriver>;
 }
 
 /** Why a driver cannot run here. Shown to users and operators. */
@@ -279,12 +336,16 @@ export interface DriverParts {
   readonly fabric?: Pick<Fabric, 'namespace' | 'plug' | 'unplug'> | undefined;
 }
 
-export interface DriverSettings {
-  /** Each machine gets a folder in it. */
-  readonly directory: string;
+export interface QemuSettings {
   /** `auto`, the default, falls back to emulation (TCG) where KVM does not work. `kvm` forbids that. */
   readonly accel?: 'auto' | 'kvm' | 'tcg' | undefined;
 }
 
-/** Probes the host and opens the driver if it can run here. */
-export type Driver = (parts: DriverParts, settings: DriverSettings) => Promise<Hypervisor | Refusal>;
+/**
+ * Probes the host and opens the driver if it can run here. It does not wait for a remote host. `directory` is the
+ * driver's own, and each machine gets a folder in it.
+ */
+export type Driver<Settings = unknown, Opened = MachineDriver> = (
+  parts: DriverParts,
+  settings: Settings & { readonly directory: string },
+) => Promise<Opened | Refusal>;

@@ -1,6 +1,8 @@
 /** `network_data.json`, from which cloud-init configures the guest's interfaces. */
+
 import ipaddr from 'ipaddr.js';
 import type { StaticRoute, SubnetSpec } from '../../network/topology.ts';
+import { isRemote } from '../hypervisor/kinds.ts';
 import { subnetAddressesOf } from '../server/server-ports.ts';
 import type { Instance } from './instance.ts';
 
@@ -52,6 +54,8 @@ interface Link {
 
 const linksOf = ({ server, ports, isUserMode }: Instance): Link[] => {
   const { id, macAddress } = server;
+  // Our DHCP servers do not reach the networks of a remote hypervisor.
+  const hasDhcp = !isRemote(server.driver);
   const userMode = [{ type: 'ipv4_dhcp' }];
   if (macAddress !== null) return [{ id, networkId: id, macAddress, mtu: 1500, networks: userMode }];
   return ports.map((port) => ({
@@ -59,7 +63,9 @@ const linksOf = ({ server, ports, isUserMode }: Instance): Link[] => {
     mtu: port.network.mtu,
     networks: isUserMode
       ? userMode
-      : subnetAddressesOf(port).map(({ subnet, address }) => addressing(subnet, address)),
+      : subnetAddressesOf(port).map(({ subnet, address }) =>
+          addressing({ ...subnet, enableDhcp: subnet.enableDhcp && hasDhcp }, address),
+        ),
   }));
 };
 

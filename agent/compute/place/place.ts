@@ -6,6 +6,7 @@
 import type { Member } from '../../membership/port.ts';
 import type { Room } from '../host/claims.ts';
 import { fitsHints, type HostHints } from './hints.ts';
+import { hasDriver, offerOf } from './offers.ts';
 
 export interface HostRule {
   /** Follows "2 of 3 hosts". */
@@ -41,8 +42,16 @@ const refusalsShownMax = 3;
 
 const nothing: Room = { vcpus: 0, memoryMiB: 0, diskGiB: 0 };
 
-const freeOf = ({ hostId, vitals }: Member, promised: Promised): Room => {
+const freeOf = (member: Member, { driver }: Placement, promised: Promised): Room => {
+  const { hostId, vitals } = member;
   if (!vitals) return nothing;
+  const { total, claimed = nothing } = offerOf(member, driver)?.remote ?? {};
+  if (total)
+    return {
+      vcpus: total.vcpus - claimed.vcpus,
+      memoryMiB: total.memoryMiB - claimed.memoryMiB,
+      diskGiB: total.diskGiB - claimed.diskGiB,
+    };
   const more = promised.get(hostId) ?? nothing;
   return {
     vcpus: vitals.vcpusTotal - vitals.vcpusClaimed - more.vcpus,
@@ -56,6 +65,14 @@ const filters: readonly Filter[] = [
   { why: 'lie in another zone', passes: ({ card }, { zone }) => zone === null || card?.zone === zone },
   { why: 'do not fit the scheduler hints', passes: ({ hostId }, { hints }) => fitsHints(hostId, hints) },
   { why: 'have no hypervisor', passes: ({ vitals }) => (vitals?.hypervisors.length ?? 0) > 0 },
+  {
+    why: 'lack the hypervisor that the image needs',
+    passes: (member, { driver }) => hasDriver(member, driver),
+  },
+  {
+    why: 'cannot reach their remote hypervisor',
+    passes: (member, { driver }) => offerOf(member, driver)?.remote?.isReady ?? true,
+  },
   {
     why: 'are not connected to the network',
     passes: ({ hostId }, { reachesNetworks }) => reachesNetworks?.(hostId) ?? true,
@@ -84,7 +101,7 @@ export const rankHosts = (
   const lost = new Map<string, number>();
   const passing: { candidate: Candidate; tie: number }[] = [];
   for (const member of members) {
-    const free = freeOf(member, promised);
+    const free = freeOf(member, placement, promised);
     const failed =
       placement.rules?.find((rule) => !rule.allows(member)) ??
       filters.find((filter) => !filter.passes(member, placement, free));

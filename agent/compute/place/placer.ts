@@ -1,10 +1,14 @@
 /** Gathers all that limits where a server may run. Creation, failover and migration rank their hosts with it. */
+import { describeFeature } from '../hypervisor/features.ts';
+import { isRemote, kinds } from '../hypervisor/kinds.ts';
+import type { DriverName } from '../hypervisor/port.ts';
 import type { Server } from '../records.ts';
 import type { Ports } from '../server/server-ports.ts';
 import type { FleetStore } from './fleet.ts';
 import { hostsForMember } from './group-policy.ts';
 import type { Attempt, Groups } from './groups.ts';
 import { hostRulesOf } from './host-rules.ts';
+import { machineNeedsOf, networkNeedOf, offerOf } from './offers.ts';
 import type { HostRule, Placement } from './place.ts';
 
 export interface Placer extends Pick<Groups, 'reserve' | 'release'> {
@@ -14,6 +18,13 @@ export interface Placer extends Pick<Groups, 'reserve' | 'release'> {
     options?: Pick<Attempt, 'leaving'>,
   ): Promise<Pick<Placement, 'zone' | 'rules' | 'reachesNetworks'>>;
 }
+
+const driverRules = (driver: DriverName, needs: readonly string[]): HostRule[] =>
+  [...new Set(needs)].map((need) => ({
+    why: `have no ${kinds[driver].title} with ${describeFeature(need)}`,
+    // A host without the driver is left out for that reason.
+    allows: (member) => offerOf(member, driver)?.features.includes(need) ?? true,
+  }));
 
 export const openPlacer = (parts: {
   readonly fleet: FleetStore;
@@ -33,17 +44,31 @@ export const openPlacer = (parts: {
     ];
   };
 
+  /** A remote hypervisor has networks of its own, whatever its agent's host is connected to. */
+  const portRules = async (server: Server): Promise<Pick<Placement, 'rules' | 'reachesNetworks'>> => {
+    const { id, driver } = server;
+    const own = await ports.ofDevice(id);
+    const rules = driver
+      ? driverRules(driver, [
+          ...machineNeedsOf(server),
+          ...own.map(({ network }) => networkNeedOf(driver, network)),
+        ])
+      : [];
+    if (isRemote(driver)) return { rules };
+    return { rules, reachesNetworks: await ports.hostFilter(own.map(({ networkId }) => networkId)) };
+  };
+
   return {
     reserve: groups.reserve,
     release: groups.release,
     async rulesFor(server, { leaving } = {}) {
-      const [hosts, ofGroup, reachesNetworks] = await Promise.all([
+      const [hosts, ofGroup, { rules = [], ...ofPorts }] = await Promise.all([
         fleet.get(),
         groupRules(server, leaving),
-        ports.ofDevice(server.id).then((own) => ports.hostFilter(own.map(({ networkId }) => networkId))),
+        portRules(server),
       ]);
       // The rules cover the zone, because aggregates can change a host's.
-      return { zone: null, rules: [...hostRulesOf(hosts, server), ...ofGroup], reachesNetworks };
+      return { zone: null, rules: [...hostRulesOf(hosts, server), ...ofGroup, ...rules], ...ofPorts };
     },
   };
 };

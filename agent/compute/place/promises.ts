@@ -1,7 +1,9 @@
 /** Room that this agent has just placed servers in, kept until the host's own vitals tell of it. */
+
 import type { Members } from '../../membership/port.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import type { Room } from '../host/claims.ts';
+import { isRemote } from '../hypervisor/kinds.ts';
 import type { Promised } from './place.ts';
 
 /** Vitals go out at least every 30 s: after that they have told of it, or the host is gone. */
@@ -15,7 +17,9 @@ export interface Promises {
 export const openPromises = (parts: { readonly clock: Clock; readonly members: Members }): Promises => {
   let made: { hostId: string; room: Room; atMs: number }[] = [];
   return {
-    add: (hostId, room) => void made.push({ hostId, room, atMs: parts.clock.wallMs() }),
+    add(hostId, room) {
+      if (!isRemote(room.driver)) made.push({ hostId, room, atMs: parts.clock.wallMs() });
+    },
     current() {
       const nowMs = parts.clock.wallMs();
       const toldAtMs = new Map(

@@ -81,6 +81,7 @@ export const openCreateServer = (
         image,
         flavor,
         hardware: resolved.hardware,
+        ...(resolved.driver && { driver: resolved.driver }),
         key,
         metadata: asked.metadata ?? {},
         description: asked.description ?? null,

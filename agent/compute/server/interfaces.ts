@@ -6,6 +6,7 @@ import { isAdmin, type Principal } from '../../http/port.ts';
 import type { Members } from '../../membership/port.ts';
 import type { NicRequest, PortDetails } from '../../network/port.ts';
 import type { HostCalls } from '../host/host-calls.ts';
+import { requireFeatures } from '../place/offers.ts';
 import type { Server } from '../records.ts';
 import { requireHost } from './host-status.ts';
 import { bindingOf, type Ports } from './server-ports.ts';
@@ -40,6 +41,7 @@ export const openInterfaces = (parts: {
 
   const requireIdle = (principal: Principal, server: Server): HostId => {
     requireUnlocked(principal, server);
+    requireFeatures(members, server, 'attach');
     const host = requireHost(members, server, 'change the interfaces of');
     if (server.taskState !== null) throw conflict(server, `it is in task_state ${server.taskState}`);
     if (server.move) throw conflict(server, 'it is moving to another host');

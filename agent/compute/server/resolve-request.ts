@@ -7,18 +7,20 @@ import { isAdmin, type Principal } from '../../http/port.ts';
 import type { Images } from '../../image/port.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { Members } from '../../membership/port.ts';
-import type { NicPlan } from '../../network/port.ts';
+import type { Network, NicPlan } from '../../network/port.ts';
 import { devicesOf, imageIdOf, type Mapping, mappingsOf } from '../disk/block-devices.ts';
-import type { BootVolumes } from '../disk/boot-volumes.ts';
+import { type BootVolumes, planVolumes } from '../disk/boot-volumes.ts';
 import { parseImageDevices } from '../disk/image-devices.ts';
-import { storageFor } from '../disk/own-disks.ts';
+import { ownDisksOf, storageFor } from '../disk/own-disks.ts';
 import type { Flavors } from '../flavors.ts';
 import { resolveHardware } from '../hardware.ts';
 import type { OwnDisk } from '../host/description.ts';
 import type { KeyPairs } from '../key-pair/key-pairs.ts';
+import { chooseDriver, type DriverChoice } from '../place/choose-driver.ts';
 import { type FleetStore, zoneOfHost } from '../place/fleet.ts';
 import type { Groups } from '../place/groups.ts';
 import { type HostHints, resolveHints } from '../place/hints.ts';
+import { machineNeedsOf } from '../place/offers.ts';
 import { checkLimit, type Quotas } from '../quota/quotas.ts';
 import type { Flavor, Server } from '../records.ts';
 import { badRequestOn, type Ports } from './server-ports.ts';
@@ -40,13 +42,14 @@ export interface ResolveParts {
   readonly keyPairs: KeyPairs;
   readonly images: Pick<Images, 'get'>;
   readonly ports: Ports;
+  readonly network: Network;
   readonly bootVolumes: BootVolumes;
   readonly fleet: FleetStore;
   readonly groups: Groups;
   readonly quotas: Quotas;
 }
 
-export interface Resolved extends Pick<Server, 'flavor' | 'image' | 'hardware' | 'key'> {
+export interface Resolved extends Pick<Server, 'flavor' | 'image' | 'hardware' | 'key' | 'driver'> {
   readonly needsConfigDrive: boolean;
   readonly mappings: readonly Mapping[];
   readonly storage: OwnDisk['storage'];
@@ -90,6 +93,7 @@ export const openResolveRequest = (parts: ResolveParts) => {
       mappings,
       image: { id: ownImage?.id ?? '', name: ownImage?.name ?? null },
       hardware: await resolveHardware(parts.images, principal, source),
+      properties: source.properties,
       needsConfigDrive: source.properties.img_config_drive === 'mandatory',
     };
   };
@@ -136,8 +140,12 @@ export const openResolveRequest = (parts: ResolveParts) => {
       checkLimit((await parts.quotas.limitsOf(callerFrom(principal))).user, 'metadata_items', count, count);
   };
 
-  const planNics = async (principal: Principal, asked: Asked): Promise<NicPlan[] | undefined> => {
-    const [nics, groups] = [nicRequestsOf(asked, countsOf(asked).max), securityGroupsOf(asked)];
+  const planNics = async (
+    principal: Principal,
+    asked: Asked,
+    nics: DriverChoice['nics'],
+  ): Promise<NicPlan[] | undefined> => {
+    const groups = securityGroupsOf(asked);
     const hasDefaultGroup = groups.every((name) => name === 'default');
     if (hasDefaultGroup && nics !== 'default' && nics.length === 0) return [];
     if (hasDefaultGroup && nics === 'default' && formats.level() < 2) return undefined;
@@ -155,7 +163,7 @@ export const openResolveRequest = (parts: ResolveParts) => {
     const hinted = { ...body['OS-SCH-HNT:scheduler_hints'], ...body['os:scheduler_hints'] };
     const hostOf = async (id: string) =>
       (await parts.servers.show(principal, id).catch(badRequestOn('NOT_FOUND'))).host;
-    const [disks, { zone, hostId }, groupId, key, hints] = await Promise.all([
+    const [{ properties, ...disks }, { zone, hostId }, groupId, key, hints] = await Promise.all([
       resolveDisks(principal, asked, flavor),
       resolvePlace(principal, asked),
       resolveGroup(principal, hinted.group),
@@ -163,12 +171,23 @@ export const openResolveRequest = (parts: ResolveParts) => {
       resolveHints(hinted, hostOf),
       checkMetadata(principal, asked),
     ]);
+    const { driver, nics } = await chooseDriver(parts, {
+      caller: callerFrom(principal),
+      properties,
+      needs: [
+        ...machineNeedsOf({ ...disks, disks: ownDisksOf(flavor, undefined, disks.mappings, 'local') }),
+        ...(storageFor(flavor, 1) === 'replicated' || planVolumes(disks.mappings).length > 0 ? ['nbd'] : []),
+      ],
+      nics: nicRequestsOf(asked, countsOf(asked).max),
+      hasSecurityGroups: securityGroupsOf(asked).length > 0,
+    });
+    if (driver) formats.require(3, 'create a server on another hypervisor than QEMU');
     return {
-      ...{ ...disks, flavor, zone, groupId, key },
-      storage: storageFor(flavor, formats.level() < 2 ? 1 : members.list().length),
+      ...{ ...disks, flavor, zone, groupId, key, driver },
+      storage: storageFor(flavor, driver || formats.level() < 2 ? 1 : members.list().length),
       hints: hostId ? { ...hints, only: (hints.only ?? [hostId]).filter((id) => id === hostId) } : hints,
       // Last, because it may create the project's default network.
-      nics: await planNics(principal, asked),
+      nics: await planNics(principal, asked, nics),
     };
   };
 };

@@ -1,8 +1,10 @@
 /** The Network service stores which ports a server has. These helpers translate between its terms and Compute's. */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Binding, Network, PortDetails } from '../../network/port.ts';
+import { isRemote } from '../hypervisor/kinds.ts';
 import type { Server } from '../records.ts';
 
 export type Ports = Network['ports'];
@@ -15,6 +17,7 @@ export const bindingOf = (members: Pick<Members, 'get'>, server: Server): Bindin
   zone: zoneOf(members, server),
   hostId: server.host as HostId | null,
   dnsName: server.hostName,
+  ...(isRemote(server.driver) && { isOutside: true }),
 });
 
 /** The ports of the create request come first, in its order: guests configure their first NIC. */

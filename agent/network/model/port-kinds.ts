@@ -20,4 +20,6 @@ export const isRouterPort = (port: Owned): boolean => isInterfacePort(port) || i
 
 /** Service ports exist on every host that needs them, so nobody reports them as plugged. */
 export const portStatus = (port: PortRecord): 'ACTIVE' | 'DOWN' =>
-  port.adminStateUp && (port.isPlugged || isServicePort(port)) ? 'ACTIVE' : 'DOWN';
+  port.adminStateUp && (port.isPlugged || (port.isOutside && port.hostId) || isServicePort(port))
+    ? 'ACTIVE'
+    : 'DOWN';

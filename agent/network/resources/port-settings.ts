@@ -63,6 +63,14 @@ const checkDevice = (caller: Caller, current: PortRecord, port: PortRecord): voi
   });
 };
 
+/** Refuses settings that nothing would enforce. */
+export const checkOutside = (port: PortRecord): PortRecord => {
+  if (!port.isOutside || (!port.portSecurity && port.adminStateUp)) return port;
+  throw invalidInput(
+    `the hypervisor of port ${port.id} cannot enforce security groups, port security or admin_state_up=false`,
+  );
+};
+
 const checkPortSecurity = (port: PortRecord, body: PortBody): void => {
   if (port.portSecurity && isServicePort(port))
     throw invalidInput(`a ${port.deviceOwner} port cannot have port security`);
@@ -110,6 +118,7 @@ export const applyPortBody = async (
     'the ip_address of a fixed IP': namesNewAddress(body.fixed_ips ?? [], current.fixedIps),
   });
   checkDevice(caller, current, port);
+  checkOutside(port);
   checkPortSecurity(port, body);
   for (const id of port.securityGroupIds)
     if (!current.securityGroupIds.includes(id)) await getOwned(reader, caller, securityGroups, id);

@@ -4,7 +4,7 @@ import { shardOf } from '../../table/transaction/keys.ts';
 import { conflict, invalidInput } from '../errors.ts';
 import { canCarry, listHosts } from '../model/hosts.ts';
 import type { Key, Transaction } from '../store/port.ts';
-import type { Segment } from '../topology.ts';
+import type { NetworkHost, Segment } from '../topology.ts';
 
 const idMax = { vxlan: 2 ** 24 - 1, vlan: 4094 };
 /** With a million networks, one draw in 17 is taken. */
@@ -55,7 +55,9 @@ const chooseSegment = async (tx: Transaction, body: CreateBody<'network'>): Prom
   if (type === 'flat' && id !== null) throw invalidInput('a flat network takes no provider:segmentation_id');
   const segment: Segment =
     type === 'flat' ? { type, physicalNetwork } : { type, physicalNetwork, vlanId: checkId(type, id) };
-  if (!(await listHosts(tx)).some((host) => canCarry(host, segment)))
+  const isOutside = (host: NetworkHost): boolean =>
+    type === 'flat' && !!host.outsideNetworks?.includes(physicalNetwork);
+  if (!(await listHosts(tx)).some((host) => canCarry(host, segment) || isOutside(host)))
     throw invalidInput(`no host can carry a ${type} network on the physical network '${physicalNetwork}'`);
   return segment;
 };

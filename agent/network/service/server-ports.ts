@@ -1,4 +1,5 @@
 /** The ports of servers, for Compute. */
+
 import { parseIp } from '../address/ip.ts';
 import { badRequest, conflict } from '../errors.ts';
 import { getNetwork, getOwned } from '../model/access.ts';
@@ -9,6 +10,7 @@ import type { Binding, Caller, Network, NicPlan, NicRequest, PortDetails } from 
 import type { PortRecord } from '../records.ts';
 import { chooseDefaultNetwork } from '../resources/auto-topology.ts';
 import { removePort, unbound } from '../resources/port-records.ts';
+import { checkOutside } from '../resources/port-settings.ts';
 import { createPort, updatePort } from '../resources/ports.ts';
 import type { Reader, Store, Transaction } from '../store/port.ts';
 import { hostFilter } from './host-filter.ts';
@@ -70,14 +72,16 @@ const attach = async (
   const port = await (nic.isNew ? ports.get : ports.require)(tx, nic.portId);
   if (port) {
     if (port.deviceId !== binding.deviceId) checkFree(port);
-    return bind(tx, port, binding);
+    return checkOutside(bind(tx, port, binding));
   }
   const body = {
     network_id: nic.networkId,
     ...(nic.fixedIp && { fixed_ips: [{ ip_address: nic.fixedIp }] }),
     ...(nic.securityGroupIds.length > 0 && { security_groups: [...nic.securityGroupIds] }),
   };
-  return createPort(tx, caller, body, { ...fieldsOf(binding), id: nic.portId, deleteOnRelease: true });
+  return checkOutside(
+    await createPort(tx, caller, body, { ...fieldsOf(binding), id: nic.portId, deleteOnRelease: true }),
+  );
 };
 
 export const openServerPorts = (store: Store, ownShards: () => readonly string[]): Network['ports'] => {
@@ -115,7 +119,7 @@ export const openServerPorts = (store: Store, ownShards: () => readonly string[]
         const port = await ports.get(tx, portId);
         if (port?.deviceId !== deviceId) return;
         if (port.deleteOnRelease) await removePort(tx, port);
-        else ports.update(tx, port, unbound);
+        else ports.update(tx, port, { ...unbound, ...(port.isOutside && { isOutside: false }) });
       }),
     changeAddresses: (caller, portId, { addIn, remove }) =>
       store.transact(caller.projectId, async (tx) => {

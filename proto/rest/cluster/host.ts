@@ -1,5 +1,7 @@
 /** Hosts: listed, shown, drained, removed. */
+
 import { type Static, Type } from 'typebox';
+import { DriverOffer } from '../../message/membership.ts';
 import { route } from '../route.ts';
 
 const Vitals = Type.Object({
@@ -16,6 +18,7 @@ const Vitals = Type.Object({
   load: Type.Number(),
   hypervisors: Type.Array(Type.String()),
   computeRefusal: Type.Union([Type.String(), Type.Null()]),
+  drivers: Type.Optional(Type.Array(DriverOffer)),
 });
 
 export const Host = Type.Object({

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import type { DriverParts, Hypervisor } from '../../../agent/compute/hypervisor/port.ts';
-import { openHypervisor } from '../../../agent/compute/hypervisor/registry.ts';
+import { openQemu } from '../../../agent/compute/hypervisor/qemu/driver.ts';
 import { fakeRuntime } from '../../fake/http.ts';
 import { run } from '../../guest/run.ts';
 import { lacking, skipIf } from '../../skip.ts';
@@ -15,7 +15,7 @@ export const withQemu = skipIf(test.serial, lacking('qemu-system-x86'));
 const opened: Hypervisor[] = [];
 
 export const openDriver = async (directory: string, fabric?: DriverParts['fabric']) => {
-  const driver = await openHypervisor({ runtime: fakeRuntime(), fabric }, { directory });
+  const driver = await openQemu({ runtime: fakeRuntime(), fabric }, { directory });
   if ('refusal' in driver) throw new Error(driver.refusal);
   opened.push(driver);
   return driver;

@@ -16,7 +16,7 @@ import { openGuard } from '../guard.ts';
 import { maintenancePeriodMs, qmpPendingMax } from '../limits.ts';
 import { diskSocketFile, isMachineId } from '../machine-folder.ts';
 import { findMachineProcess, isSuspended } from '../machine-process.ts';
-import type { Capabilities, ConsoleKind, Driver, DriverParts, Hypervisor } from '../port.ts';
+import type { Capabilities, ConsoleKind, Driver, DriverParts, Hypervisor, QemuSettings } from '../port.ts';
 import { setBootFile } from './boot.ts';
 import { openConnections } from './connections.ts';
 import { define, destroy } from './define.ts';
@@ -76,7 +76,7 @@ const maintain = async ({ id, folder, qemu }: Machine): Promise<void> => {
   if (definition && found && !(await isSuspended(found))) await qemu.relayFrames(definition);
 };
 
-export const openQemu: Driver = async (parts, { directory, accel = 'auto' }) => {
+export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { directory, accel = 'auto' }) => {
   const { runtime } = parts;
   const programs = await probeQemu(accel);
   if ('refusal' in programs) return programs;

@@ -51,7 +51,8 @@ export const prepareDevice = async (
   }
   const { link } = device;
   if (link.kind === 'user') return userComponents(slot, device, link, definition.hardware?.nicModel);
-  if (!fabric) throw new ShoalError('CONFLICT', `Cannot connect machine ${id}: this host has no data plane`);
+  if (!fabric || link.kind !== 'fabric')
+    throw new ShoalError('CONFLICT', `Cannot connect machine ${id}: this host has no data plane`);
   const uid = (await machineUid(folder)) ?? 0;
   const { linkName } = await fabric.plug({ id: device.id, networkId: link.networkId }, { kind: 'tap', uid });
   return tapComponents(slot, device, linkName, definition.hardware?.nicModel);

@@ -1,10 +1,10 @@
 /** Can this host run QEMU machines, and how: found once, when the agent starts. */
 import { open, readFile } from 'node:fs/promises';
 import { programTimeoutMs } from '../limits.ts';
-import type { DriverSettings, Refusal } from '../port.ts';
+import type { QemuSettings, Refusal } from '../port.ts';
 import { findProgram, runProgram } from '../program.ts';
 
-type AccelSetting = NonNullable<DriverSettings['accel']>;
+type AccelSetting = NonNullable<QemuSettings['accel']>;
 
 export interface QemuPrograms {
   readonly system: string;

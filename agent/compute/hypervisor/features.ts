@@ -1,0 +1,64 @@
+/** What a driver can do, as a list of words that hosts gossip and that the API checks requests against. */
+import type { Hardware, MachineDriver, OptionalParts } from './port.ts';
+
+/** The method by which each optional part of the port is recognized. */
+const parts = {
+  consoleLog: 'readConsole',
+  snapshot: 'exportDisk',
+  suspend: 'suspend',
+  diagnostics: 'diagnose',
+  move: 'readDiskFile',
+} as const satisfies Record<string, keyof OptionalParts>;
+
+export const outsideFeature = (physicalNetwork: string): string => `network=${physicalNetwork}`;
+
+export const featuresOf = (driver: MachineDriver): string[] => {
+  const {
+    canPause,
+    consoles,
+    diskSources,
+    nicLinks,
+    hardware = [],
+    outsideNetworks = [],
+  } = driver.capabilities;
+  return [
+    ...Object.entries(parts).flatMap(([feature, method]) => (driver[method] ? feature : [])),
+    // Ports for outside networks are checked only when a server is created.
+    ...(driver.attach && nicLinks.includes('fabric') ? ['attach'] : []),
+    ...(canPause ? ['pause'] : []),
+    ...consoles,
+    ...diskSources,
+    ...nicLinks,
+    ...hardware,
+    ...outsideNetworks.map(outsideFeature),
+  ];
+};
+
+/** In the form of `Capabilities.hardware`. */
+export const hardwareFeaturesOf = (hardware: Hardware = {}): string[] =>
+  Object.entries(hardware).map(([field, value]) =>
+    /Id$|^commandLine$/.test(field) ? field : `${field}=${value}`,
+  );
+
+const descriptions: Readonly<Record<string, string>> = {
+  pause: 'pausing',
+  consoleLog: 'console output',
+  serial: 'a serial console',
+  vnc: 'a VNC console',
+  snapshot: 'snapshots',
+  attach: 'attaching and detaching interfaces',
+  suspend: 'suspending',
+  diagnostics: 'diagnostics and crash dumps',
+  move: 'migration, evacuation, resizing, shelving, rescue and keeping ephemeral disks',
+  blank: 'ephemeral and swap disks',
+  nbd: 'volumes and replicated disks',
+  fabric: 'tenant networks',
+  cdromId: 'ISO images',
+  kernelId: 'a separate kernel image',
+  ramdiskId: 'a separate ramdisk image',
+  commandLine: 'a kernel command line',
+};
+
+/** Follows "does not support". */
+export const describeFeature = (feature: string): string =>
+  descriptions[feature] ?? feature.replace(/^network=/, 'the physical network ');

@@ -1,0 +1,20 @@
+/** The `hypervisors` section of a host's settings. */
+import { type Static, Type } from 'typebox';
+
+export const HypervisorSettings = Type.Object(
+  {
+    disabled: Type.Optional(
+      Type.Array(Type.Enum(['qemu', 'lxc', 'uml', 'xen', 'xenserver', 'esx', 'hyperv']), {
+        description: 'Drivers that this host does not offer, although it finds them.',
+      }),
+    ),
+  },
+  { description: 'The drivers that run servers.' },
+);
+export type HypervisorSettings = Static<typeof HypervisorSettings>;
+
+/** The physical networks that this host's remote hypervisors are connected to. */
+export const outsideNetworksOf = (settings: HypervisorSettings = {}): string[] =>
+  Object.values(settings).flatMap((section) =>
+    Object.keys((section as { networks?: object }).networks ?? {}),
+  );
