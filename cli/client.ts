@@ -35,11 +35,20 @@ const codeOfStatus = new Map<number, ErrorCode>([
   [503, 'BUSY'],
 ]);
 
-const plain = (html: string): string =>
+const entities: Readonly<Record<string, string>> = { '&lt;': '<', '&gt;': '>', '&quot;': '"', '&amp;': '&' };
+
+const textOf = (html: string): string =>
   html
-    .replace(/<[^>]*>/g, ' ')
+    .replace(/<[^<>]*>/g, ' ')
+    .replace(/&(lt|gt|quot|amp);/g, (entity) => entities[entity] ?? entity)
     .replace(/\s+/g, ' ')
     .trim();
+
+/** An error page states its status in the title and the heading. That is kept only if the page says nothing else. */
+const plain = (html: string): string => {
+  const body = html.replace(/<title>[^<]*<\/title>/, '');
+  return textOf(body.replace(/<h1>[^<]*<\/h1>/, '')) || textOf(body);
+};
 
 /** The sentence inside any of the APIs' error shapes. */
 const messageOf = (body: string): string => {
@@ -70,6 +79,15 @@ interface LoggedIn {
   readonly token: string;
   readonly projectId: string;
   readonly userId: string;
+  /** On this process's clock, because the cloud's may differ. */
+  readonly renewAtMs: number;
+}
+
+interface Token {
+  readonly project?: { readonly id: string };
+  readonly user?: { readonly id: string };
+  readonly issued_at?: string;
+  readonly expires_at?: string;
 }
 
 const logIn = async (hosts: Hosts, cloud: Cloud): Promise<LoggedIn> => {
@@ -82,23 +100,33 @@ const logIn = async (hosts: Hosts, cloud: Cloud): Promise<LoggedIn> => {
   // A second login does no harm.
   const response = await send(hosts, 'log in', `${new URL(base).pathname}/auth/tokens`, init, true);
   const token = response.headers.get('x-subject-token');
-  const answer = (await response.json()) as { token?: { project?: { id?: string }; user?: { id?: string } } };
+  const answer = (await response.json()) as { token?: Token };
   if (token === null)
     throw new ShoalError('NOT_AUTHENTICATED', `Cannot log in at ${base}: the answer has no token`);
-  return { token, projectId: answer.token?.project?.id ?? '', userId: answer.token?.user?.id ?? '' };
+  const { project, user, issued_at = '', expires_at = '' } = answer.token ?? {};
+  const renewAtMs = performance.now() + (Date.parse(expires_at) - Date.parse(issued_at)) / 2;
+  return { token, projectId: project?.id ?? '', userId: user?.id ?? '', renewAtMs };
 };
 
 export const connect = async (choice: CloudChoice): Promise<Client> => {
   const cloud = readCloud(choice);
   const hosts = await openHosts(cloud);
-  const { token, projectId, userId } = await logIn(hosts, cloud);
+  let login = await logIn(hosts, cloud);
+  const { projectId, userId } = login;
 
-  const request = (
+  /** A long transfer or wait outlasts its token. */
+  const freshToken = async (): Promise<string> => {
+    if (performance.now() > login.renewAtMs) login = await logIn(hosts, cloud);
+    return login.token;
+  };
+
+  const request = async (
     api: ApiName,
     method: Method,
     path: string,
     options: CallOptions = {},
   ): Promise<Response> => {
+    const token = await freshToken();
     const url = new URL(hosts.origin() + apiPrefix[api] + path);
     for (const [name, value] of Object.entries(options.query ?? {}))
       if (value !== undefined) url.searchParams.set(name, value);

@@ -1,6 +1,7 @@
 /** The `shoal` command: noun verb. Errors are one line on standard error; the exit status tells their kind. */
 import { CommanderError } from 'commander';
-import { asShoalError, errorTable, ShoalError } from '../proto/error.ts';
+import { asShoalError, type ErrorCode, errorTable, ShoalError } from '../proto/error.ts';
+import { say } from './output.ts';
 import { program } from './program.ts';
 
 // A reader that has seen enough, such as `head`, is no error.
@@ -11,10 +12,22 @@ for (const stream of [process.stdout, process.stderr])
     process.exit(errorTable.INTERNAL.exit);
   });
 
-/** A file that the user may not use is not a bug of shoal. */
+const fileFaults: Readonly<Record<string, readonly [ErrorCode, string]>> = {
+  ENOENT: ['NOT_FOUND', 'there is no such file or folder'],
+  EEXIST: ['CONFLICT', 'it exists already'],
+  EISDIR: ['BAD_REQUEST', 'it is a folder'],
+  ENOTDIR: ['BAD_REQUEST', 'a part of its path is not a folder'],
+  ENAMETOOLONG: ['BAD_REQUEST', 'the name is too long'],
+  ENOSPC: ['DISK_FULL', 'the disk is full'],
+};
+
+/** A file that the user cannot use is not a bug of shoal. */
 const explain = (thrown: unknown): ShoalError => {
   const error = asShoalError(thrown);
-  const { code, path } = (error.cause ?? {}) as NodeJS.ErrnoException;
+  const { code = '', path } = (error.cause ?? {}) as NodeJS.ErrnoException;
+  const fault = error.code === 'INTERNAL' && fileFaults[code];
+  if (fault)
+    return new ShoalError(fault[0], `Cannot use ${path ?? 'the file'}: ${fault[1]}`, { cause: error.cause });
   if (path === undefined || (code !== 'EACCES' && code !== 'EPERM') || error.code === 'FORBIDDEN')
     return error;
   const advice = 'Run the command with sudo, or use a path that you may access';
@@ -32,7 +45,7 @@ try {
   else {
     const error = explain(thrown);
     const cause = error.code === 'INTERNAL' && error.cause instanceof Error ? `: ${error.cause.message}` : '';
-    process.stderr.write(`shoal: ${error.message}${cause}\n`);
+    say(`shoal: ${error.message}${cause}`);
     if (process.env.SHOAL_DEBUG)
       process.stderr.write(`${error.stack}\n${error.cause instanceof Error ? error.cause.stack : ''}\n`);
     process.exitCode = errorTable[error.code].exit;

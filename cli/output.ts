@@ -14,6 +14,10 @@ const control = /\p{Cc}/gu;
 const cell = (value: string | number | null | undefined): string =>
   String(value ?? '-').replace(control, '?');
 
+/** A message for people, on standard error. It may quote users' text too. */
+export const say = (message: string): void =>
+  void process.stderr.write(`${message.split('\n').map(cell).join('\n')}\n`);
+
 export const table = <Row>(rows: readonly Row[], columns: readonly Column<Row>[]): string => {
   const cells = rows.map((row) => columns.map((column) => cell(column.value(row))));
   const widths = columns.map((column, at) =>

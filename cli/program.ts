@@ -1,27 +1,66 @@
 /** All commands and their options. `npm run docs` generates the CLI reference from them. */
 
-import { Command } from 'commander';
 import manifest from '../package.json' with { type: 'json' };
 import { adminCommands } from './command/admin.ts';
 import { agentCommands } from './command/agent.ts';
+import { completionCommand } from './command/completion.ts';
 import { configCommands } from './command/config.ts';
 import { devCommands } from './command/dev.ts';
 import { eventCommands } from './command/event.ts';
 import { flavorCommands } from './command/flavor.ts';
+import { floatingIpCommands } from './command/floating-ip.ts';
 import { healthCommands } from './command/health.ts';
 import { hostCommands } from './command/host.ts';
 import { identityCommands } from './command/identity.ts';
 import { imageCommands } from './command/image.ts';
 import { inviteCommands } from './command/invite.ts';
 import { keypairCommands } from './command/keypair.ts';
+import { launchCommand } from './command/launch.ts';
 import { layoutCommands } from './command/layout.ts';
+import { networkCommands } from './command/network.ts';
 import { objectCommands } from './command/object.ts';
 import { quotaCommands } from './command/quota.ts';
 import { repairCommands } from './command/repair.ts';
+import { routerCommands } from './command/router.ts';
+import { s3KeyCommands } from './command/s3-key.ts';
+import { securityGroupCommands } from './command/security-group.ts';
 import { serverCommands } from './command/server.ts';
 import { volumeCommands } from './command/volume.ts';
+import { WaitingCommand } from './command/wait.ts';
+import { addExamples } from './examples.ts';
 
-export const program = new Command('shoal')
+const groups = {
+  'Using the cloud:': [
+    launchCommand,
+    serverCommands,
+    imageCommands,
+    volumeCommands,
+    networkCommands,
+    routerCommands,
+    securityGroupCommands,
+    floatingIpCommands,
+    flavorCommands,
+    keypairCommands,
+    quotaCommands,
+    objectCommands,
+    s3KeyCommands,
+  ],
+  'Running the cluster:': [
+    agentCommands,
+    inviteCommands,
+    hostCommands,
+    healthCommands,
+    adminCommands,
+    configCommands,
+    layoutCommands,
+    repairCommands,
+    eventCommands,
+    identityCommands,
+  ],
+  'Other:': [devCommands, completionCommand],
+};
+
+export const program = new WaitingCommand('shoal')
   .description('The cloud that needs no control plane')
   .version(manifest.version, '--version', 'print the version')
   .option('--cloud <name>', 'entry of clouds.yaml (default: OS_CLOUD, else "shoal")')
@@ -31,24 +70,7 @@ export const program = new Command('shoal')
   .configureHelp({ showGlobalOptions: true })
   .exitOverride();
 
-for (const add of [
-  agentCommands,
-  inviteCommands,
-  hostCommands,
-  healthCommands,
-  adminCommands,
-  configCommands,
-  layoutCommands,
-  repairCommands,
-  eventCommands,
-  objectCommands,
-  imageCommands,
-  serverCommands,
-  flavorCommands,
-  keypairCommands,
-  quotaCommands,
-  volumeCommands,
-  identityCommands,
-  devCommands,
-])
-  add(program);
+for (const [heading, nouns] of Object.entries(groups))
+  for (const add of nouns) add(program.commandsGroup(heading));
+program.helpCommand(true);
+addExamples(program);

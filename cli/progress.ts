@@ -21,18 +21,3 @@ export const progressLine = (label: string): Disposable & { show(done: number, t
     },
   };
 };
-
-/** Passes a stream through and tells how much of `total` (undefined: unknown) has gone by. */
-export async function* withProgress(
-  label: string,
-  source: AsyncIterable<Uint8Array>,
-  total?: number,
-): AsyncGenerator<Uint8Array> {
-  using line = progressLine(label);
-  let done = 0;
-  for await (const piece of source) {
-    yield piece;
-    done += piece.length;
-    line.show(done, total);
-  }
-}

@@ -1,6 +1,6 @@
 /**
  * The Debian packages that shoal needs and npm cannot install. `system-packages.json` is the only list of them:
- * `runtime` for a host, `guest` to build the test guest, `test` for the test suites.
+ * `runtime` for a host, `guest` to build the test guest, `test` for the test suites, `slow` for those that `npm test` leaves out.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -10,7 +10,7 @@ import list from './system-packages.json' with { type: 'json' };
 /** Maps a package name to a program or an absolute path that exists once the package is installed. */
 export type Packages = Readonly<Record<string, string>>;
 
-export const systemPackages: Readonly<Record<'runtime' | 'guest' | 'test', Packages>> = list;
+export const systemPackages: Readonly<Record<'runtime' | 'guest' | 'test' | 'slow', Packages>> = list;
 
 /** On Debian the sbin folders are only on root's PATH. */
 const isPresent = (program: string): boolean =>

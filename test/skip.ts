@@ -1,7 +1,12 @@
 /** Skips that ava counts, for tests that cannot run on every machine. */
 import { missingPackages, systemPackages } from '../cli/system-packages.ts';
 
-const known = { ...systemPackages.runtime, ...systemPackages.guest, ...systemPackages.test };
+const known = {
+  ...systemPackages.runtime,
+  ...systemPackages.guest,
+  ...systemPackages.test,
+  ...systemPackages.slow,
+};
 
 /** A reason to skip if one of these Debian packages is not installed. Under CI it throws instead. */
 export const lacking = (...packages: string[]): string | undefined => {

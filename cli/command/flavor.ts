@@ -1,71 +1,75 @@
-/** shoal flavor list|create|delete. */
-import { type Command, InvalidArgumentError } from 'commander';
-import { printList, printOne } from '../output.ts';
-import { callCompute, type FlavorRow, listFlavors } from '../server/compute-api.ts';
-import { findByNameOrId } from './find.ts';
-import { online, settingsOf } from './options.ts';
+/** shoal flavor: create, list, show, set, delete. */
+import type { Command } from 'commander';
+import type { Client } from '../client.ts';
+import { find } from '../resource/kind.ts';
+import { findProjectId } from '../resource/project.ts';
+import { callCompute } from '../resource/service.ts';
+import { addCommonVerbs, changing, requireChange, verb } from '../resource/verbs.ts';
+import { flavors } from '../server/flavors.ts';
+import { type Pairs, pairs, repeatable, wholeNumber } from './values.ts';
 
-type Specs = Readonly<Record<string, string>>;
+interface Changes {
+  readonly spec?: Pairs | undefined;
+  readonly unset?: readonly string[] | undefined;
+  readonly project?: readonly string[] | undefined;
+}
 
-const addSpec = (text: string, earlier: Specs = {}): Specs => {
-  const [, key, value = ''] = /^([^=]+)=(.*)$/.exec(text) ?? [];
-  if (!key) throw new InvalidArgumentError('Write it as KEY=VALUE.');
-  return { ...earlier, [key]: value };
+type Sizes = Readonly<Record<'vcpus' | 'ram' | 'disk' | 'ephemeral' | 'swap', number>>;
+
+const apply = async (api: Client, id: string, { spec, unset = [], project = [] }: Changes): Promise<void> => {
+  const path = `/flavors/${encodeURIComponent(id)}`;
+  const tenants = await Promise.all(project.map((each) => findProjectId(api, each)));
+  if (spec) await callCompute(api, 'POST', `${path}/os-extra_specs`, { extra_specs: spec });
+  for (const key of unset)
+    await callCompute(api, 'DELETE', `${path}/os-extra_specs/${encodeURIComponent(key)}`);
+  for (const tenant of tenants)
+    await callCompute(api, 'POST', `${path}/action`, { addTenantAccess: { tenant } });
 };
 
 export const flavorCommands = (program: Command): void => {
   const flavor = program.command('flavor').description('manage the sizes of servers');
+  const specOption = [
+    '--spec <key=value>',
+    'an extra spec, such as shoal:root_disk=local; repeatable',
+    pairs,
+  ] as const;
 
-  online(flavor.command('list').description('list the flavors')).action(async (_, command: Command) => {
-    const { client, format } = settingsOf(command);
-    printList(format, await listFlavors(await client()), [
-      { title: 'ID', value: (row) => row.id },
-      { title: 'NAME', value: (row) => row.name },
-      { title: 'VCPUS', value: (row) => row.vcpus, right: true },
-      { title: 'RAM MiB', value: (row) => row.ram, right: true },
-      { title: 'DISK GiB', value: (row) => row.disk, right: true },
-      {
-        title: 'EXTRA SPECS',
-        value: (row) =>
-          Object.entries(row.extra_specs)
-            .map((spec) => spec.join('='))
-            .join(' '),
-      },
-    ]);
-  });
+  changing(
+    verb(flavor, 'create <name>', 'create a flavor (admins only)')
+      .requiredOption('--vcpus <count>', 'virtual CPUs', wholeNumber)
+      .requiredOption('--ram <MiB>', 'memory', wholeNumber)
+      .requiredOption('--disk <GiB>', 'root disk', wholeNumber)
+      .option('--ephemeral <GiB>', 'a second disk', wholeNumber)
+      .option('--swap <MiB>', 'a swap disk', wholeNumber)
+      .option(...specOption)
+      .option('--project <project>', 'make it private to this project; repeatable', repeatable),
+    flavors,
+    async (api, [name], { vcpus, ram, disk, ephemeral, swap, ...changes }: Sizes & Changes) => {
+      const made = await flavors.create(api, {
+        ...{ name, vcpus, ram, disk, swap },
+        'OS-FLV-EXT-DATA:ephemeral': ephemeral,
+        'os-flavor-access:is_public': !changes.project,
+      });
+      await apply(api, made.id, changes).catch(async (error: unknown) => {
+        await flavors.remove(api, made);
+        throw error;
+      });
+      return made;
+    },
+  );
 
-  online(flavor.command('create <name>').description('create a flavor (admins only)'))
-    .requiredOption('--vcpus <count>', 'virtual CPUs')
-    .requiredOption('--ram <MiB>', 'memory')
-    .requiredOption('--disk <GiB>', 'root disk')
-    .option('--spec <key=value>', 'an extra spec, such as shoal:root_disk=local; repeatable', addSpec)
-    .action(
-      async (
-        name: string,
-        options: { vcpus: string; ram: string; disk: string; spec?: Specs },
-        command: Command,
-      ) => {
-        const { client, format } = settingsOf(command);
-        const [api, { vcpus, ram, disk, spec: extra_specs = {} }] = [await client(), options];
-        const made = await callCompute<{ flavor: FlavorRow }>(api, 'POST', '/flavors', {
-          flavor: { name, vcpus, ram, disk },
-        });
-        const path = `/flavors/${made.flavor.id}`;
-        await callCompute(api, 'POST', `${path}/os-extra_specs`, { extra_specs }).catch(
-          async (error: unknown) => {
-            await callCompute(api, 'DELETE', path);
-            throw error;
-          },
-        );
-        printOne(format, { ...made.flavor, extra_specs });
-      },
-    );
+  addCommonVerbs(flavor, flavors, 'delete flavors; their servers keep their size (admins only)');
 
-  online(
-    flavor.command('delete <flavor>').description('delete a flavor; its servers keep their size'),
-  ).action(async (wanted: string, _, command: Command) => {
-    const api = await settingsOf(command).client();
-    const { id } = findByNameOrId('flavor', await listFlavors(api), wanted);
-    await callCompute(api, 'DELETE', `/flavors/${encodeURIComponent(id)}`);
-  });
+  changing(
+    verb(flavor, 'set <flavor>', "change a flavor's extra specs or access (admins only)")
+      .option(...specOption)
+      .option('--unset <key>', 'remove an extra spec; repeatable', repeatable)
+      .option('--project <project>', 'let this project use a private flavor; repeatable', repeatable),
+    flavors,
+    async (api, [wanted = ''], { spec, unset, project }: Changes) => {
+      const found = await find(api, flavors, wanted);
+      await apply(api, found.id, requireChange({ spec, unset, project }));
+      return found;
+    },
+  );
 };

@@ -1,53 +1,64 @@
-/** shoal keypair list|import|delete. */
-import { readFileSync } from 'node:fs';
+/** shoal keypair: create, import, list, show, delete. */
+import { existsSync, rmSync } from 'node:fs';
 import type { Command } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
-import { printList, printOne } from '../output.ts';
-import { callCompute } from '../server/compute-api.ts';
-import { online, settingsOf } from './options.ts';
+import type { Client } from '../client.ts';
+import { type Kind, nameColumn } from '../resource/kind.ts';
+import { callCompute } from '../resource/service.ts';
+import { addCommonVerbs, changing, verb } from '../resource/verbs.ts';
+import { generateKey, readPublicKey } from '../server/ssh-key.ts';
 
-interface Answer {
-  readonly keypair: Readonly<Record<'name' | 'type' | 'fingerprint', string>>;
-}
+type KeyPair = Readonly<Record<'id' | 'name' | 'type' | 'fingerprint', string>>;
+
+const path = '/os-keypairs';
+const pathOf = (name: string): string => `${path}/${encodeURIComponent(name)}`;
+/** The API addresses a key pair by its name. */
+const rowOf = ({ keypair }: { keypair: KeyPair }): KeyPair => ({ ...keypair, id: keypair.name });
+
+const keyPairs: Kind<KeyPair> = {
+  noun: 'key pair',
+  columns: [
+    nameColumn,
+    { title: 'TYPE', value: (row) => row.type },
+    { title: 'FINGERPRINT', value: (row) => row.fingerprint },
+  ],
+  list: async (api) =>
+    (await callCompute<{ keypairs: { keypair: KeyPair }[] }>(api, 'GET', path)).keypairs.map(rowOf),
+  show: async (api, name) => rowOf(await callCompute(api, 'GET', pathOf(name))),
+  remove: (api, { name }) => callCompute(api, 'DELETE', pathOf(name)),
+};
+
+const upload = async (api: Client, name: string, file: string): Promise<KeyPair> =>
+  rowOf(await callCompute(api, 'POST', path, { keypair: { name, public_key: readPublicKey(file) } }));
 
 export const keypairCommands = (program: Command): void => {
   const keypair = program.command('keypair').description('manage your public keys for servers');
 
-  online(keypair.command('list').description('list your key pairs')).action(async (_, command: Command) => {
-    const { client, format } = settingsOf(command);
-    const { keypairs } = await callCompute<{ keypairs: Answer[] }>(await client(), 'GET', '/os-keypairs');
-    printList(
-      format,
-      keypairs.map((one) => one.keypair),
-      [
-        { title: 'NAME', value: (row) => row.name },
-        { title: 'TYPE', value: (row) => row.type },
-        { title: 'FINGERPRINT', value: (row) => row.fingerprint },
-      ],
-    );
-  });
-
-  online(keypair.command('import <name> <file>').description('upload an SSH public key')).action(
-    async (name: string, file: string, _, command: Command) => {
-      const { client, format } = settingsOf(command);
-      const public_key = readFileSync(file, 'utf8');
-      if (public_key.includes('PRIVATE KEY'))
-        throw new ShoalError('BAD_REQUEST', `Cannot upload ${file}: it is a private key. Give the .pub file`);
-      printOne(
-        format,
-        (await callCompute<Answer>(await client(), 'POST', '/os-keypairs', { keypair: { name, public_key } }))
-          .keypair,
-      );
+  changing(
+    verb(
+      keypair,
+      'create <name> <file>',
+      'generate an SSH key in FILE and FILE.pub, and upload its public half',
+    ),
+    keyPairs,
+    async (api, [name = '', file = '']) => {
+      const files = [file, `${file}.pub`];
+      const taken = files.find((each) => existsSync(each));
+      if (taken) throw new ShoalError('CONFLICT', `Cannot write a new key to ${taken}: the file exists`);
+      generateKey(file, 'shoal');
+      return upload(api, name, `${file}.pub`).catch((thrown: unknown) => {
+        // After a lost answer, the cloud may have the public half.
+        if (thrown instanceof ShoalError && !thrown.retryable) for (const each of files) rmSync(each);
+        throw thrown;
+      });
     },
   );
 
-  online(keypair.command('delete <name>').description('delete a key pair; its servers keep the key')).action(
-    async (name: string, _, command: Command) => {
-      await callCompute(
-        await settingsOf(command).client(),
-        'DELETE',
-        `/os-keypairs/${encodeURIComponent(name)}`,
-      );
-    },
+  changing(
+    verb(keypair, 'import <name> <file>', 'upload an SSH public key'),
+    keyPairs,
+    (api, [name = '', file = '']) => upload(api, name, file),
   );
+
+  addCommonVerbs(keypair, keyPairs, 'delete key pairs; their servers keep the keys');
 };

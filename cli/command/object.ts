@@ -1,129 +1,126 @@
 /** shoal object put|get|list|delete. */
-import { createReadStream, createWriteStream, statSync } from 'node:fs';
-import { rename, rm } from 'node:fs/promises';
+import { statSync } from 'node:fs';
 import { basename } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import type { Command } from 'commander';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { Client } from '../client.ts';
-import { bytes, printList } from '../output.ts';
-import { withProgress } from '../progress.ts';
-import { online, settingsOf } from './options.ts';
+import { type Counter, listAll, objectPath, putFile, saveBody } from '../object/store.ts';
+import { deleteTree, getTree, putTree, type Summary } from '../object/tree.ts';
+import { bytes, type Format, printList, printOne, say } from '../output.ts';
+import { progressLine } from '../progress.ts';
+import { verb } from '../resource/verbs.ts';
+import { settingsOf } from './options.ts';
 
-interface ObjectRow {
-  readonly name: string;
-  readonly bytes: number;
-  readonly hash: string;
-  readonly last_modified: string;
-}
 interface ContainerRow {
   readonly name: string;
   readonly count: number;
   readonly bytes: number;
 }
 
-/** Swift's largest page. */
-const pageRows = 10_000;
-
-const path = (client: Client, container?: string, name?: string): string =>
-  [`/v1/AUTH_${client.projectId}`, container, name]
-    .filter((part) => part !== undefined)
-    .map((part, at) =>
-      at === 0
-        ? part
-        : part
-            .split('/')
-            .map(encodeURIComponent)
-            .join(at === 1 ? '%2F' : '/'),
-    )
-    .join('/');
-
-async function* pages<Row extends { readonly name: string }>(
-  client: Client,
-  container: string | undefined,
-  prefix?: string,
-): AsyncGenerator<Row[]> {
-  for (let marker: string | undefined; ; ) {
-    const rows: Row[] = await client.json('object', 'GET', path(client, container), {
-      query: { format: 'json', limit: String(pageRows), prefix, marker },
-    });
-    yield rows;
-    if (rows.length < pageRows) return;
-    marker = rows.at(-1)?.name;
-  }
-}
-
-const sizeOf = (file: string): number => {
-  const found = statSync(file, { throwIfNoEntry: false });
-  if (!found?.isFile()) throw new ShoalError('NOT_FOUND', `Cannot put "${file}": it is not a file`);
-  return found.size;
+const withProgress = async (
+  label: string,
+  totalBytes: number,
+  transfer: (count: Counter) => Promise<void>,
+): Promise<void> => {
+  using line = progressLine(label);
+  let done = 0;
+  await transfer((more) => {
+    done += more;
+    line.show(done, totalBytes);
+  });
 };
+
+const putOne = async (api: Client, container: string, file: string, name: string): Promise<void> => {
+  const found = statSync(file, { throwIfNoEntry: false });
+  if (!found?.isFile())
+    throw new ShoalError(
+      'NOT_FOUND',
+      `Cannot put "${file}": it is not a file${found?.isDirectory() ? '. Add --recursive' : ''}`,
+    );
+  const put = () =>
+    withProgress(file, found.size, (count) => putFile(api, objectPath(api, container, name), file, count));
+  await put().catch(async (error) => {
+    if (!hasCode(error, 'NOT_FOUND')) throw error;
+    await api.fetch('object', 'PUT', objectPath(api, container));
+    await put();
+  });
+};
+
+const getOne = async (api: Client, container: string, name: string, file: string): Promise<void> => {
+  const response = await api.fetch('object', 'GET', objectPath(api, container, name));
+  if (file === '-') return pipeline(response.body ?? [], process.stdout, { end: false });
+  await withProgress(file, Number(response.headers.get('content-length')), (count) =>
+    saveBody(response, file, count),
+  );
+};
+
+const report = (format: Format, action: string, summary: Summary): void => {
+  const { done, unchanged, failed } = summary;
+  if (format === 'json') printOne(format, { ...summary });
+  else
+    say(
+      `${action} ${done} object${done === 1 ? '' : 's'}, ${bytes(summary.bytes)}${unchanged ? `; ${unchanged} unchanged` : ''}`,
+    );
+  if (failed > 0)
+    throw new ShoalError('CONFLICT', `Skipped ${failed} of ${done + unchanged + failed} objects`);
+};
+
+type Options = { readonly recursive?: true };
 
 export const objectCommands = (program: Command): void => {
   const object = program.command('object').description('upload, download and list objects');
 
-  online(
-    object
-      .command('put <container> <file> [name]')
-      .description('upload a file, creating the container if needed'),
-  ).action(async (container: string, file: string, name: string | undefined, _, command: Command) => {
-    const client = await settingsOf(command).client();
-    const size = sizeOf(file);
-    const target = path(client, container, name ?? basename(file));
-    const put = (): Promise<Response> =>
-      client.fetch('object', 'PUT', target, {
-        body: withProgress(file, createReadStream(file), size),
-        headers: { 'content-length': String(size) },
-      });
-    await put().catch(async (error) => {
-      if (!hasCode(error, 'NOT_FOUND')) throw error;
-      await client.fetch('object', 'PUT', path(client, container));
-      await put();
-    });
-  });
+  verb(object, 'put <container> <file> [name]', 'upload a file, creating the container if needed')
+    .option('-r, --recursive', 'upload all files in the folder FILE, under the prefix NAME')
+    .action(
+      async (
+        container: string,
+        file: string,
+        name: string | undefined,
+        { recursive }: Options,
+        command: Command,
+      ) => {
+        const { client, format } = settingsOf(command);
+        if (recursive) report(format, 'Uploaded', await putTree(await client(), container, file, name ?? ''));
+        else await putOne(await client(), container, file, name ?? basename(file));
+      },
+    );
 
-  online(
-    object
-      .command('get <container> <name> [file]')
-      .description('download an object to a file, or to standard output with -'),
-  ).action(async (container: string, name: string, file: string | undefined, _, command: Command) => {
-    const client = await settingsOf(command).client();
-    const response = await client.fetch('object', 'GET', path(client, container, name));
-    const body = response.body as AsyncIterable<Uint8Array> | null;
-    if (file === '-') return void (await pipeline(body ?? [], process.stdout, { end: false }));
-    const target = file ?? basename(name);
-    const partial = `${target}.partial-${process.pid}`;
-    try {
-      await pipeline(
-        withProgress(
-          target,
-          body ?? (async function* () {})(),
-          Number(response.headers.get('content-length')),
-        ),
-        createWriteStream(partial),
-      );
-      await rename(partial, target);
-    } finally {
-      await rm(partial, { force: true });
-    }
-  });
+  verb(object, 'get <container> [name] [file]', 'download an object to a file, or to standard output with -')
+    .option(
+      '-r, --recursive',
+      'download all objects under the prefix NAME ("" for all) into the folder FILE (default: .)',
+    )
+    .action(
+      async (
+        container: string,
+        name: string | undefined,
+        file: string | undefined,
+        { recursive }: Options,
+        command: Command,
+      ) => {
+        const { client, format } = settingsOf(command);
+        if (recursive)
+          report(format, 'Downloaded', await getTree(await client(), container, name ?? '', file ?? '.'));
+        else if (name === undefined)
+          throw new ShoalError('BAD_REQUEST', 'Give the name of an object, or --recursive');
+        else await getOne(await client(), container, name, file ?? basename(name));
+      },
+    );
 
-  online(object.command('list [container]').description('list the containers, or the objects in one'))
+  verb(object, 'list [container]', 'list the containers, or the objects in one')
     .option('--prefix <text>', 'list only names with this prefix')
-    .action(async (container: string | undefined, options: { prefix?: string }, command: Command) => {
+    .action(async (container: string | undefined, { prefix }: { prefix?: string }, command: Command) => {
       const { client, format } = settingsOf(command);
       const api = await client();
       if (container === undefined)
-        return printList(
-          format,
-          (await Array.fromAsync(pages<ContainerRow>(api, undefined, options.prefix))).flat(),
-          [
-            { title: 'CONTAINER', value: (row) => row.name },
-            { title: 'OBJECTS', value: (row) => row.count, right: true },
-            { title: 'SIZE', value: (row) => bytes(row.bytes), right: true },
-          ],
-        );
-      printList(format, (await Array.fromAsync(pages<ObjectRow>(api, container, options.prefix))).flat(), [
+        return printList(format, await listAll<ContainerRow>(api, undefined, prefix), [
+          { title: 'CONTAINER', value: (row) => row.name },
+          { title: 'OBJECTS', value: (row) => row.count, right: true },
+          { title: 'SIZE', value: (row) => bytes(row.bytes), right: true },
+        ]);
+      printList(format, await listAll(api, container, prefix), [
         { title: 'NAME', value: (row) => row.name },
         { title: 'SIZE', value: (row) => bytes(row.bytes), right: true },
         { title: 'MODIFIED', value: (row) => row.last_modified },
@@ -131,10 +128,14 @@ export const objectCommands = (program: Command): void => {
       ]);
     });
 
-  online(
-    object.command('delete <container> [name]').description('delete an object, or an empty container'),
-  ).action(async (container: string, name: string | undefined, _, command: Command) => {
-    const client = await settingsOf(command).client();
-    await client.fetch('object', 'DELETE', path(client, container, name));
-  });
+  verb(object, 'delete <container> [name]', 'delete an object, or an empty container')
+    .option('-r, --recursive', 'delete all objects under the prefix NAME; without NAME, the whole container')
+    .action(async (container: string, name: string | undefined, { recursive }: Options, command: Command) => {
+      const { client, format } = settingsOf(command);
+      const api = await client();
+      // Refuses an empty name, which is more likely an unset variable than a wish to delete everything.
+      const path = objectPath(api, container, name);
+      if (recursive) report(format, 'Deleted', await deleteTree(api, container, name ?? ''));
+      if (!recursive || name === undefined) await api.fetch('object', 'DELETE', path);
+    });
 };

@@ -1,7 +1,8 @@
-/** The `--wait [seconds]` option of the operator's commands. */
+/** The `--wait [seconds]` option. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { InvalidArgumentError, Option } from 'commander';
+import { Command, InvalidArgumentError, Option, type ParseOptionsResult } from 'commander';
 import { hasCode, ShoalError } from '../../proto/error.ts';
+import { say } from '../output.ts';
 
 const pollMs = 500;
 
@@ -10,9 +11,24 @@ export type Wait = number | true;
 
 export const waitOption = (until: string): Option =>
   new Option('--wait [seconds]', `wait until ${until}; fail after this many seconds`).argParser((text) => {
+    if (text === '') return true;
     if (!/^\d+$/.test(text)) throw new InvalidArgumentError('Give a whole number of seconds.');
     return Number(text);
   });
+
+/** Commander would take `web` in `server stop --wait web` for the seconds. */
+export class WaitingCommand extends Command {
+  override createCommand(name?: string): Command {
+    return new WaitingCommand(name);
+  }
+
+  override parseOptions(args: string[]): ParseOptionsResult {
+    const takesSeconds = this.options.some(({ long, optional }) => long === '--wait' && optional);
+    const hasNone = (arg: string, at: number): boolean =>
+      arg === '--wait' && !/^\d+$/.test(args[at + 1] ?? '');
+    return super.parseOptions(args.map((arg, at) => (takesSeconds && hasNone(arg, at) ? '--wait=' : arg)));
+  }
+}
 
 /**
  * Polls until `pending` returns undefined instead of a reason, and prints each new reason. An agent that is still
@@ -27,7 +43,7 @@ export const waitUntil = async (wait: Wait, pending: () => Promise<string | unde
     });
     if (reason === undefined) return;
     if (performance.now() >= endMs) throw new ShoalError('TIMEOUT', `Gave up after ${wait} s: ${reason}`);
-    if (reason !== printed) process.stderr.write(`Waiting: ${reason}\n`);
+    if (reason !== printed) say(`Waiting: ${reason}`);
     printed = reason;
   }
 };

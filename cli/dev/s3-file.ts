@@ -1,6 +1,6 @@
 /**
  * DIR/s3.env: what S3 clients read from their environment, with a key of the admin's at the first host. Other keys are
- * made by `openstack ec2 credentials create`.
+ * made by `shoal s3-key create`.
  */
 import { existsSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -59,7 +59,7 @@ export const uploadStream = async (
   return checkHash(await session.image(id), hash.digest('hex'));
 };
 
-const hashOfFile = async (path: string, signal: AbortSignal | undefined): Promise<string> => {
+export const hashOfFile = async (path: string, signal?: AbortSignal): Promise<string> => {
   const hash = createHash('sha512');
   for await (const piece of createReadStream(path, { highWaterMark: MiB, signal })) hash.update(piece);
   return hash.digest('hex');

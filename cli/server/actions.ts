@@ -2,20 +2,22 @@
 import type { Command } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
 import type { Client } from '../client.ts';
-import { findByNameOrId } from '../command/find.ts';
-import { listImages } from '../command/image.ts';
-import { online, settingsOf } from '../command/options.ts';
+import { settingsOf } from '../command/options.ts';
 import { type Wait, waitOption, waitUntil } from '../command/wait.ts';
-import { printOne } from '../output.ts';
-import { callCompute, listFlavors } from './compute-api.ts';
-import { listServers } from './servers.ts';
+import { images } from '../image/images.ts';
+import { printList } from '../output.ts';
+import { find, findId } from '../resource/kind.ts';
+import { callCompute } from '../resource/service.ts';
+import { changing, showing, verb } from '../resource/verbs.ts';
+import { flavors } from './flavors.ts';
+import { type ServerRow, servers } from './servers.ts';
 
 interface Options {
-  readonly wait?: Wait;
   readonly hard?: true;
   readonly image?: string;
   readonly flavor?: string;
-  readonly name?: string;
+  readonly host?: string;
+  readonly cold?: true;
 }
 
 interface Verb {
@@ -23,9 +25,6 @@ interface Verb {
   addOptions?(command: Command): void;
   body(options: Options, api: Client): object | Promise<object>;
 }
-
-const imageId = async (api: Client, wanted = ''): Promise<string> =>
-  findByNameOrId('image', await listImages(api), wanted).id;
 
 const plain = (action: string, description: string): Verb => ({
   description,
@@ -40,6 +39,10 @@ const verbs: Readonly<Record<string, Verb>> = {
     addOptions: (command) => command.option('--hard', 'cut the power instead of asking the guest'),
     body: ({ hard }) => ({ reboot: { type: hard ? 'HARD' : 'SOFT' } }),
   },
+  pause: plain('pause', 'freeze a server in memory'),
+  unpause: plain('unpause', 'continue a paused server'),
+  lock: plain('lock', 'protect a server from actions and deletion'),
+  unlock: plain('unlock', 'allow actions on a locked server again'),
   suspend: plain('suspend', "save a server's memory to disk and stop it"),
   resume: plain('resume', 'continue a suspended server'),
   shelve: plain('shelve', 'stop a server and free its host'),
@@ -47,8 +50,8 @@ const verbs: Readonly<Record<string, Verb>> = {
   resize: {
     description: 'restart a server with another flavor; then confirm or revert',
     addOptions: (command) => command.requiredOption('--flavor <flavor>', 'name or id'),
-    body: async ({ flavor = '' }, api) => ({
-      resize: { flavorRef: findByNameOrId('flavor', await listFlavors(api), flavor).id },
+    body: async ({ flavor }, api) => ({
+      resize: { flavorRef: await findId(api, flavors, flavor) },
     }),
   },
   confirm: plain('confirmResize', 'keep the result of a resize or migration'),
@@ -56,65 +59,93 @@ const verbs: Readonly<Record<string, Verb>> = {
   rebuild: {
     description: "replace a server's own disks with an image; their data is lost",
     addOptions: (command) => command.requiredOption('--image <image>', 'name or id'),
-    body: async ({ image }, api) => ({ rebuild: { imageRef: await imageId(api, image) } }),
+    body: async ({ image }, api) => ({ rebuild: { imageRef: await findId(api, images, image) } }),
   },
   rescue: {
     description: 'boot a server from an image, with its own disks attached',
     addOptions: (command) => command.option('--image <image>', "name or id (default: the server's image)"),
     body: async ({ image }, api) => ({
-      rescue: image ? { rescue_image_ref: await imageId(api, image) } : null,
+      rescue: image ? { rescue_image_ref: await findId(api, images, image) } : null,
     }),
   },
   unrescue: plain('unrescue', 'boot a rescued server from its own disk again'),
-  snapshot: {
-    description: "save a server's root disk as an image",
-    addOptions: (command) => command.requiredOption('--name <name>', 'of the new image'),
-    body: ({ name }) => ({ createImage: { name } }),
+  migrate: {
+    description: 'move a running server to another host (admins only)',
+    addOptions: (command) =>
+      command
+        .option('--host <name>', 'where to (default: the best host)')
+        .option('--cold', 'restart it there, which also moves local disks; then confirm or revert'),
+    body: ({ host = null, cold }: { host?: string | null; cold?: true }) =>
+      cold ? { migrate: { host } } : { 'os-migrateLive': { host, block_migration: 'auto' } },
   },
 };
 
-interface State {
-  readonly server: {
-    readonly status: string;
-    readonly 'OS-EXT-STS:task_state': string | null;
-    readonly fault?: { readonly message: string };
-  };
+interface Action {
+  readonly action: string;
+  readonly start_time: string;
+  readonly user_id: string;
+  readonly message: string | null;
 }
 
-const awaitTask = (api: Client, id: string, wait: Wait): Promise<void> =>
-  waitUntil(wait, async () => {
-    const { server } = await callCompute<State>(api, 'GET', `/servers/${id}`);
-    const task = server['OS-EXT-STS:task_state'];
-    if (task) return `the server's task is ${task}`;
-    const { instanceActions } = await callCompute<{ instanceActions: { message: string | null }[] }>(
+/** The newest first. */
+const historyOf = async (api: Client, id: string, query = {}): Promise<Action[]> =>
+  (
+    await callCompute<{ instanceActions: Action[] }>(
       api,
       'GET',
-      `/servers/${id}/os-instance-actions?limit=1`,
-    );
-    if (!instanceActions[0]?.message && server.status !== 'ERROR' && server.status !== 'UNKNOWN')
-      return undefined;
-    throw new ShoalError(
-      'CONFLICT',
-      `The action failed, and the server is ${server.status}. ${server.fault?.message ?? ''}`.trim(),
-    );
-  });
+      `/servers/${id}/os-instance-actions`,
+      undefined,
+      query,
+    )
+  ).instanceActions;
+
+export const act = <Answer>(api: Client, id: string, action: object): Promise<Answer> =>
+  callCompute(api, 'POST', `/servers/${id}/action`, action);
+
+/** Why the server's latest action is not done yet. Throws if it has failed. */
+export const pendingAction = async (api: Client, server: ServerRow): Promise<string | undefined> => {
+  const task = server['OS-EXT-STS:task_state'];
+  if (task && server.status !== 'UNKNOWN') return `the server's task is ${task}`;
+  const [latest] = await historyOf(api, server.id, { limit: '1' });
+  if (!latest?.message && server.status !== 'ERROR' && server.status !== 'UNKNOWN') return undefined;
+  const reason = server.fault?.message ?? '';
+  throw new ShoalError('CONFLICT', `The action failed, and the server is ${server.status}. ${reason}`.trim());
+};
 
 export const actionCommands = (server: Command): void => {
-  for (const [name, verb] of Object.entries(verbs)) {
-    const command = online(server.command(`${name} <server>`).description(verb.description));
-    verb.addOptions?.(command);
-    command.addOption(waitOption('it is done')).action(async (wanted: string, options: Options) => {
-      const { client, format } = settingsOf(command);
-      const api = await client();
-      const { id } = findByNameOrId('server', await listServers(api), wanted);
-      const answer = await callCompute<{ image_id?: string } | null>(
-        api,
-        'POST',
-        `/servers/${id}/action`,
-        await verb.body(options, api),
-      );
-      if (options.wait !== undefined) await awaitTask(api, id, options.wait);
-      if (answer?.image_id) printOne(format, answer);
+  for (const [name, { description, addOptions, body }] of Object.entries(verbs)) {
+    const command = verb(server, `${name} <server>`, description);
+    addOptions?.(command);
+    changing(command, servers, async (api, [wanted = ''], options: Options) => {
+      const { id } = await find(api, servers, wanted);
+      await act(api, id, await body(options, api));
+      return { id, until: (row) => pendingAction(api, row) };
     });
   }
+
+  showing<{ name: string; wait?: Wait }>(
+    verb(server, 'snapshot <server>', "save a server's root disk as an image")
+      .requiredOption('--name <name>', 'of the new image')
+      .addOption(waitOption('it is done')),
+    async (api, [wanted = ''], { name, wait }) => {
+      const { id } = await find(api, servers, wanted);
+      const answer = await act<object>(api, id, { createImage: { name } });
+      if (wait !== undefined)
+        await waitUntil(wait, async () => pendingAction(api, await servers.show(api, id)));
+      return answer;
+    },
+  );
+
+  verb(server, 'history <server>', 'list what was done to a server').action(
+    async (wanted: string, _, command: Command) => {
+      const { client, format } = settingsOf(command);
+      const api = await client();
+      printList(format, await historyOf(api, (await find(api, servers, wanted)).id), [
+        { title: 'TIME', value: (row) => `${row.start_time.slice(0, 19)}Z` },
+        { title: 'ACTION', value: (row) => row.action },
+        { title: 'USER', value: (row) => row.user_id },
+        { title: 'FAILURE', value: (row) => row.message },
+      ]);
+    },
+  );
 };

@@ -1,43 +1,39 @@
 /** The floating IP that `server create` allocates and `server delete` releases. A metadata item links the two. */
-import { computeRoutes } from '../../proto/rest/compute.ts';
 import type { Client } from '../client.ts';
-import { addressesOf, type ServerRow } from './servers.ts';
-
-interface FloatingIp {
-  readonly id: string;
-  readonly ip: string;
-}
+import type { Pairs } from '../command/values.ts';
+import { allocateFloatingIp, floatingIps, portOfServer } from '../network/floating-ips.ts';
+import { unlessMissing } from '../resource/kind.ts';
+import type { Report } from '../resource/report.ts';
+import { callBaseCompute } from '../resource/service.ts';
 
 const metadataKey = 'shoal:floating-ip';
-const path = '/v2.1/os-floating-ips';
 
+/** Without `networkId`, the address comes from the external network of the server's router. */
 export const addFloatingIp = async (
   api: Client,
+  report: Report,
   serverId: string,
-  pool: string | undefined,
+  networkId?: string,
 ): Promise<void> => {
-  const {
-    floating_ip: { id, ip },
-  } = await api.json<{ floating_ip: FloatingIp }>('compute', 'POST', path, { json: { pool } });
-  try {
-    await api.call(computeRoutes.updateMetadata, {
-      params: { serverId },
-      json: { metadata: { [metadataKey]: ip } },
-    });
-    await api.fetch('compute', 'POST', `/v2.1/servers/${serverId}/action`, {
-      json: { addFloatingIp: { address: ip } },
-    });
-  } catch (thrown) {
-    await api.fetch('compute', 'DELETE', `${path}/${id}`);
-    throw thrown;
-  }
+  const made = await allocateFloatingIp(api, networkId, await portOfServer(api, serverId));
+  const metadata = { [metadataKey]: made.floating_ip_address };
+  await callBaseCompute(api, 'POST', `/servers/${serverId}/metadata`, { metadata }).catch(
+    async (thrown: unknown) => {
+      await floatingIps.remove(api, made);
+      throw thrown;
+    },
+  );
+  report({ kind: floatingIps.noun, name: made.floating_ip_address, id: made.id });
 };
 
-/** An address that the user added, or has since taken off this server, is kept. */
-export const releaseFloatingIp = async (api: Client, server: ServerRow): Promise<void> => {
-  const address = server.metadata[metadataKey];
-  if (address === undefined || !addressesOf(server, 'floating').includes(address)) return;
-  const { floating_ips } = await api.json<{ floating_ips: FloatingIp[] }>('compute', 'GET', path);
-  const found = floating_ips.find(({ ip }) => ip === address);
-  if (found) await api.fetch('compute', 'DELETE', `${path}/${found.id}`);
+/** An address that the user added, or has since taken off the server, is kept. */
+export const releaseFloatingIp = async (
+  api: Client,
+  metadata: Pairs,
+  attached: readonly string[],
+): Promise<void> => {
+  const address = metadata[metadataKey];
+  if (address === undefined || !attached.includes(address)) return;
+  const [found] = await floatingIps.query(api, { floating_ip_address: address });
+  if (found) await floatingIps.remove(api, found).catch(unlessMissing);
 };

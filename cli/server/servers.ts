@@ -1,55 +1,72 @@
-/** Reading servers, for the `server` commands. */
-import { setTimeout as sleep } from 'node:timers/promises';
+/** Servers, for the commands that name one. */
 import { ShoalError } from '../../proto/error.ts';
 import type { SshForward } from '../../proto/rest/compute/interface.ts';
 import { computeRoutes } from '../../proto/rest/compute.ts';
 import type { Client } from '../client.ts';
+import { waitUntil } from '../command/wait.ts';
+import { collection } from '../resource/collection.ts';
+import { idColumn, type Kind, nameColumn, statusColumn } from '../resource/kind.ts';
+import { callBaseCompute } from '../resource/service.ts';
+import { releaseFloatingIp } from './floating-ip.ts';
 
 export interface ServerRow {
   readonly id: string;
   readonly name: string;
   readonly status: string;
+  readonly tenant_id: string;
+  /** Empty for a server that boots from a volume. */
+  readonly image: { readonly id: string } | '';
   readonly addresses: Readonly<
     Record<string, readonly { readonly addr: string; readonly 'OS-EXT-IPS:type': string }[]>
   >;
   readonly 'OS-EXT-SRV-ATTR:host'?: string | null;
+  readonly 'OS-EXT-STS:task_state': string | null;
   readonly key_name: string | null;
   readonly metadata: Readonly<Record<string, string>>;
   readonly fault?: { readonly message: string };
 }
 
-const pollMs = 500;
+const rows = collection<ServerRow>(callBaseCompute, 'server', '/detail');
 
-export const listServers = async (client: Client): Promise<ServerRow[]> => {
-  const servers: ServerRow[] = [];
-  for (let marker: string | undefined; ; marker = servers.at(-1)?.id) {
-    const page = await client.json<{ servers: ServerRow[]; servers_links?: unknown[] }>(
-      'compute',
-      'GET',
-      '/v2.1/servers/detail',
-      { query: { marker } },
-    );
-    servers.push(...page.servers);
-    if (!page.servers_links?.length) return servers;
-  }
-};
+export const servers = {
+  ...rows,
+  noun: 'server',
+  columns: [
+    idColumn,
+    nameColumn,
+    statusColumn,
+    {
+      title: 'ADDRESSES',
+      value: (row) =>
+        Object.values(row.addresses)
+          .flat()
+          .map(({ addr }) => addr)
+          .join(', '),
+    },
+    { title: 'HOST', value: (row) => row['OS-EXT-SRV-ATTR:host'] },
+  ],
+  listAllProjects: (api) => rows.list(api, { all_tenants: 'true' }),
+  async remove(api, server) {
+    await rows.remove(api, server);
+    await releaseFloatingIp(api, server.metadata, addressesOf(server, 'floating'));
+  },
+} satisfies Kind<ServerRow>;
 
-export const showServer = async (client: Client, id: string): Promise<ServerRow> =>
-  (await client.json<{ server: ServerRow }>('compute', 'GET', `/v2.1/servers/${id}`)).server;
-
-export const waitForStart = async (client: Client, id: string): Promise<ServerRow> => {
-  for (;;) {
-    const server = await showServer(client, id);
-    if (server.status === 'ERROR')
-      throw new ShoalError(
-        'NO_CAPACITY',
-        `Server "${server.name}" did not start: ${server.fault?.message ?? 'no reason was given'}`,
-      );
-    if (server.status === 'UNKNOWN')
-      throw new ShoalError('UNREACHABLE', `Server "${server.name}" did not start: its host is down`);
-    if (!['BUILD', 'REBOOT', 'HARD_REBOOT', 'REBUILD'].includes(server.status)) return server;
-    await sleep(pollMs);
-  }
+export const waitForStart = async (api: Client, id: string): Promise<ServerRow> => {
+  let server = await servers.show(api, id);
+  const isStarting = (): boolean => ['BUILD', 'REBOOT', 'HARD_REBOOT', 'REBUILD'].includes(server.status);
+  if (isStarting())
+    await waitUntil(true, async () => {
+      server = await servers.show(api, id);
+      return isStarting()
+        ? `the server's task is ${server['OS-EXT-STS:task_state'] ?? 'starting'}`
+        : undefined;
+    });
+  const failure = (reason: string): string => `Server "${server.name}" did not start: ${reason}`;
+  if (server.status === 'ERROR')
+    throw new ShoalError('NO_CAPACITY', failure(server.fault?.message ?? 'no reason was given'));
+  if (server.status === 'UNKNOWN') throw new ShoalError('UNREACHABLE', failure('its host is down'));
+  return server;
 };
 
 export const addressesOf = (server: ServerRow, type: 'fixed' | 'floating'): string[] =>

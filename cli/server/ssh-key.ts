@@ -1,5 +1,5 @@
 /** The key that `server create --ssh` installs and `server ssh` offers. Its private half never leaves this machine. */
-import { execFileSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { homedir } from 'node:os';
@@ -7,6 +7,7 @@ import { dirname, join } from 'node:path';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import { computeRoutes } from '../../proto/rest/compute.ts';
 import type { Client } from '../client.ts';
+import type { Report } from '../resource/report.ts';
 
 const keyName = 'id_ed25519';
 
@@ -23,35 +24,56 @@ export const ownKeyFor = (pairName: string | null): string | undefined => {
   return existsSync(file) && pairNameOf(readFileSync(`${file}.pub`, 'utf8')) === pairName ? file : undefined;
 };
 
+/** Writes `file` and `file.pub`. Neither may exist. */
+export const generateKey = (file: string, comment: string): void => {
+  const { error, status, stderr } = spawnSync('ssh-keygen', [
+    '-q',
+    '-t',
+    'ed25519',
+    '-N',
+    '',
+    '-C',
+    comment,
+    '-f',
+    file,
+  ]);
+  if (error)
+    throw new ShoalError('NOT_FOUND', 'Cannot create an SSH key without ssh-keygen. Install openssh-client');
+  if (status !== 0) throw new ShoalError('BAD_REQUEST', `Cannot create an SSH key: ${String(stderr).trim()}`);
+};
+
 /** Both halves appear with one rename, so commands that run at the same time end up with the same key. */
 const createKey = (): void => {
   mkdirSync(configFolder(), { recursive: true, mode: 0o700 });
   const draft = mkdtempSync(join(configFolder(), 'key-'));
   try {
-    execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-C', 'shoal', '-f', join(draft, keyName)]);
+    generateKey(join(draft, keyName), 'shoal');
     renameSync(draft, dirname(privateKeyFile()));
   } catch (thrown) {
     rmSync(draft, { recursive: true });
-    if (existsSync(privateKeyFile())) return;
-    if ((thrown as NodeJS.ErrnoException).syscall !== 'spawnSync ssh-keygen') throw thrown;
-    throw new ShoalError('NOT_FOUND', 'Cannot create an SSH key without ssh-keygen. Install openssh-client');
+    if (!existsSync(privateKeyFile())) throw thrown;
   }
 };
 
+export const readPublicKey = (file: string): string => {
+  const text = readFileSync(file, 'utf8');
+  if (!text.includes('PRIVATE KEY')) return text;
+  throw new ShoalError('BAD_REQUEST', `Cannot upload ${file}: it is a private key. Give the .pub file`);
+};
+
 /** Imports the public key, by default shoal's own, unless the user has it already. Returns the key pair's name. */
-export const ensureKeyPair = async (api: Client, publicKeyFile?: string): Promise<string> => {
-  if (publicKeyFile === undefined && !existsSync(privateKeyFile())) createKey();
-  const publicKey = readFileSync(publicKeyFile ?? `${privateKeyFile()}.pub`, 'utf8').trim();
-  if (publicKey.includes('PRIVATE KEY'))
-    throw new ShoalError(
-      'BAD_REQUEST',
-      `Cannot upload ${publicKeyFile}: it is a private key. Give the .pub file`,
-    );
+export const ensureKeyPair = async (api: Client, report: Report, publicKeyFile?: string): Promise<string> => {
+  if (publicKeyFile === undefined && !existsSync(privateKeyFile())) {
+    createKey();
+    report({ kind: 'private key', name: privateKeyFile() });
+  }
+  const publicKey = readPublicKey(publicKeyFile ?? `${privateKeyFile()}.pub`).trim();
   const name = pairNameOf(publicKey);
-  await api
-    .call(computeRoutes.createKeyPair, { json: { keypair: { name, public_key: publicKey } } })
-    .catch((thrown: unknown) => {
-      if (!hasCode(thrown, 'CONFLICT')) throw thrown;
-    });
+  try {
+    await api.call(computeRoutes.createKeyPair, { json: { keypair: { name, public_key: publicKey } } });
+    report({ kind: 'key pair', name });
+  } catch (thrown) {
+    if (!hasCode(thrown, 'CONFLICT')) throw thrown;
+  }
   return name;
 };

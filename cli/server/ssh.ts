@@ -5,9 +5,11 @@ import { mkdirSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Command } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
 import { KiB, secondMs } from '../../proto/units.ts';
 import type { Client } from '../client.ts';
+import { wholeNumber } from '../command/values.ts';
 import { plainText } from './plain-text.ts';
 import { addressesOf, type ServerRow, sshForwardOf, waitForStart } from './servers.ts';
 import { configFolder, ownKeyFor } from './ssh-key.ts';
@@ -19,6 +21,12 @@ export interface SshOptions {
   /** Seconds. */
   readonly timeout: number;
 }
+
+export const withSshOptions = (command: Command): Command =>
+  command
+    .option('-l, --login <user>', 'user name (default: root, or the user that cloud-init names)')
+    .option('-i, --identity <file>', 'private key')
+    .option('--timeout <seconds>', 'how long to wait for the guest to boot', wholeNumber, 300);
 
 interface Target {
   readonly address: string;
@@ -43,7 +51,7 @@ const findTarget = async (api: Client, server: ServerRow, options: SshOptions): 
   const refusal = (reason: string): ShoalError =>
     new ShoalError('CONFLICT', `Cannot connect to server "${server.name}": ${reason}`);
   // A guest keeps running while its agent is down, so UNKNOWN is worth a try.
-  if (['SHUTOFF', 'PAUSED'].includes(server.status)) throw refusal(`it is ${server.status}`);
+  if (/^(SHUTOFF|PAUSED|SUSPENDED|SHELVED)/.test(server.status)) throw refusal(`it is ${server.status}`);
   const forward = server.status === 'UNKNOWN' ? null : await sshForwardOf(api, server.id);
   if (forward && !isThisMachine(forward.host))
     throw refusal(`it has user-mode networking. Run this command on its host, ${forward.host}`);
@@ -52,7 +60,7 @@ const findTarget = async (api: Client, server: ServerRow, options: SshOptions): 
   if (address !== undefined) return { address, port: 22 };
   if (server.status === 'UNKNOWN') throw refusal('its host is down');
   if (addressesOf(server, 'fixed').length === 0) throw refusal('it has no address');
-  throw refusal('it has no floating IP. Add one, create the server with --ssh, or use --fixed-ip');
+  throw refusal('it has no floating IP. Add one with "shoal floating-ip create --server", or use --fixed-ip');
 };
 
 /** Host keys are remembered by server id, because addresses and forwarded ports are reused. */

@@ -1,5 +1,6 @@
 /** docs/reference/cli.md, from the definitions that `shoal --help` prints. */
 import type { Command } from 'commander';
+import { examplesOf, pathOf } from '../../cli/examples.ts';
 import { program } from '../../cli/program.ts';
 import { errorTable } from '../../proto/error.ts';
 import { code, generatedNote, page, table } from './markdown.ts';
@@ -12,9 +13,6 @@ const commandsBelow = (command: Command): Command[] =>
     .filter((child) => child.name() !== 'help')
     .flatMap((child) => [child, ...commandsBelow(child)]);
 
-const nameOf = (command: Command): string =>
-  command.parent ? `${nameOf(command.parent)} ${command.name()}` : command.name();
-
 const optionsOf = (command: Command): string[][] => [
   ...help.visibleArguments(command).map((each) => [code(each.name()), help.argumentDescription(each)]),
   ...command.options
@@ -24,16 +22,19 @@ const optionsOf = (command: Command): string[][] => [
 
 /** Most commands take these, so the page lists them once. */
 const common = optionsOf(
-  commandsBelow(program).find((command) => nameOf(command) === 'shoal object list'),
+  commandsBelow(program).find((command) => pathOf(command) === 'shoal object list'),
 ).filter(([flags]) => /--(cloud|data|output) /.test(flags));
+common.push([code('--wait [seconds]'), 'wait until it is done; fail after this many seconds']);
 
 const section = (command: Command): string[] => [
-  `${command.parent === program ? '##' : '###'} ${nameOf(command)}`,
+  `${command.parent === program ? '##' : '###'} ${pathOf(command)}`,
   command
     .description()
     .replace(/^./, (first) => first.toUpperCase())
     .replace(/\.?$/, '.'),
-  command.registeredArguments.length > 0 ? `    ${help.commandUsage(command)}` : '',
+  [...(command.registeredArguments.length > 0 ? [help.commandUsage(command)] : []), ...examplesOf(command)]
+    .map((line) => `    ${line}`)
+    .join('\n'),
   table(
     ['Option', 'Meaning'],
     optionsOf(command).filter((row) => !common.some((each) => `${each}` === `${row}`)),
@@ -49,7 +50,7 @@ export const cliReference = (): string =>
   page(
     '# The shoal command',
     generatedNote,
-    'In a checkout, run it as `npx shoal`. Commands that call the cluster take these options:',
+    'In a checkout, run it as `npx shoal`. Commands that call the cluster take these options, and those that change a resource also take `--wait`:',
     table(['Option', 'Meaning'], common),
     ...commandsBelow(program).flatMap(section),
     '## Exit status',

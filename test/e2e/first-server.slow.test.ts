@@ -10,7 +10,7 @@ import { run } from './cloud.ts';
 
 const checkout = join(import.meta.dirname, '../..');
 const guide = readFileSync(join(checkout, 'docs/guides/first-server.md'), 'utf8');
-const [, guideCommands] = /## Boot it and log in\s+```sh\n(.*?)```/s.exec(guide);
+const [, launchCommands, laterCommands] = [...guide.matchAll(/```sh\n(.*?)```/gs)].map(([, block]) => block);
 const isRoot = process.getuid() === 0;
 const nobody = 65534;
 const missing = lacking('qemu-system-x86', 'openssh-client');
@@ -54,7 +54,7 @@ const openShell = async (t, dropsRoot) => {
 
 const followGuide = async (t, dropsRoot, addressTypes) => {
   const sh = await openShell(t, dropsRoot);
-  t.is((await sh(guideCommands)).split('\n').at(-1), 'dory');
+  t.is((await sh(launchCommands)).split('\n').at(-1), 'dory');
   t.is(await sh("echo piped | shoal server ssh dory -- 'cat; exit 7' || echo $?"), 'piped\n7');
   const addresses = Object.values(
     JSON.parse(await sh('shoal server show dory --output json')).addresses,
@@ -65,7 +65,7 @@ const followGuide = async (t, dropsRoot, addressTypes) => {
   );
   t.true((await sh('shoal server ssh dory -- ip -4 addr')).includes(`inet ${addresses[0].addr}/`));
   t.notRegex(await sh('shoal server console-log dory'), /(?![\t\n])\p{Cc}/u);
-  await sh('shoal server delete dory');
+  t.regex(await sh(laterCommands), /load average/);
 };
 
 skipIf(test.serial, missing ?? (!isRoot && 'it needs root'))(

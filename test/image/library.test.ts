@@ -3,7 +3,7 @@ import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import test from 'ava';
-import { formatsByName } from '../../cli/command/image-format.ts';
+import { formatsByName } from '../../cli/image/format.ts';
 import { openImageClient } from '../../cli/library/image.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { MiB } from '../../proto/units.ts';

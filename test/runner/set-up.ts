@@ -3,8 +3,11 @@ import { installPackages, systemPackages } from '../../cli/system-packages.ts';
 import { debianImage } from '../guest/debian.ts';
 import { guestImage } from '../guest/guest.ts';
 
-const { runtime, guest, test } = systemPackages;
-const missing = installPackages({ ...runtime, ...guest, ...test }, console.log);
+const { runtime, guest, test, slow } = systemPackages;
+const runsSlow = process.argv
+  .slice(2)
+  .some((arg) => arg === '--full' || /^(\.\/)?test\b(?!.*(?<!\.slow)\.test\.ts$)/.test(arg));
+const missing = installPackages({ ...runtime, ...guest, ...test, ...(runsSlow && slow) }, console.log);
 
 if (missing.length > 0) {
   console.error(`Some tests cannot run. As root, run: apt-get install ${missing.join(' ')}`);

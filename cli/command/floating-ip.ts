@@ -1,0 +1,48 @@
+/** shoal floating-ip: create, list, show, attach, detach, delete. */
+import type { Command } from 'commander';
+import { allocateFloatingIp, associationWith, floatingIps, portOfServer } from '../network/floating-ips.ts';
+import { networks } from '../network/networks.ts';
+import { find, findId } from '../resource/kind.ts';
+import { addCommonVerbs, changing, verb } from '../resource/verbs.ts';
+import { servers } from '../server/servers.ts';
+
+type Options = Readonly<Record<'server' | 'fixedIp' | 'description' | 'address', string | undefined>>;
+
+export const floatingIpCommands = (program: Command): void => {
+  const floatingIp = program.command('floating-ip').description('manage the public addresses of servers');
+
+  changing(
+    verb(floatingIp, 'create [network]', 'allocate an address, by default from the default external network')
+      .option('--server <server>', 'attach it to this server')
+      .option('--description <text>', 'description')
+      .option('--address <address>', 'choose the address (admins only)'),
+    floatingIps,
+    async (api, [network], { server, description, address }: Options) => {
+      const target =
+        server === undefined ? undefined : await portOfServer(api, (await find(api, servers, server)).id);
+      const fields = { description, floating_ip_address: address };
+      return allocateFloatingIp(api, await findId(api, networks, network), target, fields);
+    },
+  );
+  addCommonVerbs(floatingIp, floatingIps, 'release floating IPs');
+
+  changing(
+    verb(
+      floatingIp,
+      'attach <floating-ip> <server>',
+      'point an address at a server, also if it is attached to another',
+    ).option('--fixed-ip <address>', "which of the server's addresses (default: the first with a route out)"),
+    floatingIps,
+    async (api, [wanted = '', server = ''], { fixedIp }: Options) => {
+      const { id } = await find(api, floatingIps, wanted);
+      const target = await portOfServer(api, (await find(api, servers, server)).id, fixedIp);
+      return floatingIps.update(api, id, associationWith(target));
+    },
+  );
+  changing(
+    verb(floatingIp, 'detach <floating-ip>', 'take an address off its server, and keep it'),
+    floatingIps,
+    async (api, [wanted = '']) =>
+      floatingIps.update(api, (await find(api, floatingIps, wanted)).id, { port_id: null }),
+  );
+};

@@ -1,0 +1,155 @@
+/** shoal network: create, list, show, set, delete, subnets, and a server's interfaces. */
+import { type Command, Option } from 'commander';
+import { ShoalError } from '../../proto/error.ts';
+import type { Client } from '../client.ts';
+import { addSubnet, freeCidr, type Network, networks, subnets } from '../network/networks.ts';
+import { ports } from '../network/neutron.ts';
+import { attachNetwork, detachNetwork, routers } from '../network/routers.ts';
+import { find } from '../resource/kind.ts';
+import { callCompute } from '../resource/service.ts';
+import { addCommonVerbs, addRename, changing, verb } from '../resource/verbs.ts';
+import { servers } from '../server/servers.ts';
+import { findByNameOrId } from './find.ts';
+import { repeatable, wholeNumber } from './values.ts';
+
+interface CreateOptions {
+  readonly subnet?: readonly string[] | false;
+  readonly dns?: readonly string[];
+  readonly router?: string;
+  readonly description?: string;
+  readonly mtu?: number;
+  readonly shared?: true;
+  readonly external?: true;
+  readonly default?: true;
+  readonly provider?: string;
+  readonly vlan?: number;
+}
+
+const fieldsOf = ({
+  description,
+  mtu,
+  shared,
+  external,
+  provider,
+  vlan,
+  ...more
+}: CreateOptions): object => ({
+  ...{ description, mtu, shared, 'router:external': external, is_default: more.default },
+  'provider:network_type': vlan === undefined ? provider && 'flat' : 'vlan',
+  'provider:physical_network': provider,
+  'provider:segmentation_id': vlan,
+});
+
+/** If a subnet or the router refuses, the network is deleted again. */
+const create = async (api: Client, [name]: string[], options: CreateOptions): Promise<Network> => {
+  if (options.subnet === undefined && (options.external || options.provider))
+    throw new ShoalError('BAD_REQUEST', 'Give the range of an external or provider network with --subnet');
+  const router = options.router === undefined ? undefined : await find(api, routers, options.router);
+  const cidrs = (options.subnet ?? [await freeCidr(api)]) || [];
+  const network = await networks.create(api, { name, ...fieldsOf(options) });
+  try {
+    for (const cidr of cidrs) await addSubnet(api, network, cidr, options.dns);
+    if (router) await attachNetwork(api, router.id, await networks.show(api, network.id));
+    return network;
+  } catch (thrown) {
+    if (router) await detachNetwork(api, router, network).catch(() => {});
+    await networks.remove(api, network).catch(() => {});
+    throw thrown;
+  }
+};
+
+const addInterfaceVerbs = (network: Command): void => {
+  changing(
+    verb(network, 'attach <network> <server>', 'give a server an interface on a network').option(
+      '--fixed-ip <address>',
+      'its address (default: a free one)',
+    ),
+    servers,
+    async (api, [wanted = '', server = ''], { fixedIp }: { fixedIp?: string }) => {
+      const [{ id: net_id }, { id }] = [await find(api, networks, wanted), await find(api, servers, server)];
+      const interfaceAttachment = { net_id, fixed_ips: fixedIp && [{ ip_address: fixedIp }] };
+      await callCompute(api, 'POST', `/servers/${id}/os-interface`, { interfaceAttachment });
+      return { id };
+    },
+  );
+  changing(
+    verb(network, 'detach <network> <server>', "remove a server's interfaces on a network"),
+    servers,
+    async (api, [wanted = '', server = '']) => {
+      const [{ id: network_id }, { id }] = [
+        await find(api, networks, wanted),
+        await find(api, servers, server),
+      ];
+      const attached = () => ports.query(api, { network_id, device_id: id });
+      const found = await attached();
+      if (found.length === 0)
+        throw new ShoalError('NOT_FOUND', `Server "${server}" is not on network "${wanted}"`);
+      for (const port of found) await callCompute(api, 'DELETE', `/servers/${id}/os-interface/${port.id}`);
+      return {
+        id,
+        until: async () =>
+          (await attached()).length > 0 ? 'the guest still holds the interface' : undefined,
+      };
+    },
+  );
+};
+
+export const networkCommands = (program: Command): void => {
+  const network = program.command('network').description('manage networks and their subnets');
+  const dnsOption = [
+    '--dns <address>',
+    "a name server; repeatable (default: the cloud's own)",
+    repeatable,
+  ] as const;
+
+  changing(
+    verb(network, 'create <name>', 'create a network with its subnets')
+      .option(
+        '--subnet <cidr>',
+        'an IPv4 or IPv6 range; repeatable (default: a free 10.N.0.0/24)',
+        repeatable,
+      )
+      .option('--no-subnet', 'create it without a subnet')
+      .option(...dnsOption)
+      .option('--router <router>', 'attach it to this router')
+      .option('--description <text>', 'description')
+      .option('--mtu <bytes>', 'largest packet', wholeNumber)
+      .option('--shared', "let all projects' servers join it (admins only)")
+      .option('--external', 'let routers and floating IPs use it (admins only)')
+      .addOption(
+        new Option('--default', 'make it the default external network (admins only)').implies({
+          external: true,
+        }),
+      )
+      .option('--provider <name>', 'put it on this physical network of the hosts (admins only)')
+      .option('--vlan <id>', 'with this VLAN tag (admins only)', wholeNumber),
+    networks,
+    create,
+  );
+  addCommonVerbs(network, networks, 'delete networks and their subnets');
+  addRename(network, networks);
+
+  changing(
+    verb(network, 'add-subnet <network> <cidr>', 'add an IPv4 or IPv6 range').option(...dnsOption),
+    networks,
+    async (api, [wanted = '', cidr = ''], { dns }: CreateOptions) => {
+      const found = await find(api, networks, wanted);
+      await addSubnet(api, found, cidr, dns);
+      return found;
+    },
+  );
+  changing(
+    verb(network, 'remove-subnet <network> <subnet>', 'remove a subnet, by its range, name or id'),
+    networks,
+    async (api, [wanted = '', subnet = '']) => {
+      const found = await find(api, networks, wanted);
+      const all = await subnets.query(api, { network_id: found.id });
+      await subnets.remove(
+        api,
+        all.find(({ cidr }) => cidr === subnet) ?? findByNameOrId('subnet', all, subnet),
+      );
+      return found;
+    },
+  );
+  addInterfaceVerbs(network);
+};

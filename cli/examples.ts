@@ -1,0 +1,230 @@
+/** The examples in `--help` and in the reference. A test checks that every command has one, and that each is valid. */
+import type { Command } from 'commander';
+
+const lines = `
+launch debian-12-genericcloud-amd64.qcow2
+launch debian --name web --flavor m1.small -- uptime
+
+server create web --image debian --flavor m1.small --ssh
+server create db --volume root --flavor m1.large --network blue --wait
+server list
+server show web --output json
+server delete web db --wait
+server set web --name www --metadata role=frontend
+server convert web
+server start web --wait
+server stop web --wait 60
+server reboot web --hard
+server pause web
+server unpause web
+server lock db
+server unlock db
+server suspend web --wait
+server resume web --wait
+server shelve web --wait
+server unshelve web --wait
+server resize web --flavor m1.large --wait
+server confirm web
+server revert web --wait
+server rebuild web --image debian --wait
+server rescue web --wait
+server unrescue web --wait
+server migrate web --host node2 --wait
+server snapshot web --name web-monday --wait
+server history web
+server ssh web
+server ssh web -l debian -- df -h
+server console web
+server console-url web
+server console-log web --lines 20
+
+image create debian --file debian-12-genericcloud-amd64.qcow2
+image create build --url shoal://artifacts/build-42.qcow2
+image upload debian --file debian-12-genericcloud-amd64.qcow2
+image download debian --file debian.qcow2
+image list
+image show debian
+image delete debian
+image set debian --property hw_firmware_type=uefi --min-ram 1024
+image share debian 5d3f0c1e9a7b4c2d8e6f1a0b3c4d5e6f
+image unshare debian 5d3f0c1e9a7b4c2d8e6f1a0b3c4d5e6f
+image accept debian
+image reject debian
+image members debian
+
+volume create data --size 10 --wait
+volume create root --size 10 --image debian --wait
+volume list
+volume show data
+volume delete data --cascade --wait
+volume set data --name logs
+volume extend data --size 20 --wait
+volume revert data before-upgrade --wait
+volume attach data web --wait
+volume detach data --wait
+volume serve data --socket /run/data.sock
+volume snapshot create before-upgrade --volume data --wait
+volume snapshot list
+volume snapshot show before-upgrade
+volume snapshot delete before-upgrade
+volume backup create tuesday --volume data --incremental --wait
+volume backup restore tuesday --name recovered --wait
+volume backup list
+volume backup show tuesday
+volume backup delete tuesday --wait
+
+network create blue --subnet 10.1.0.0/24 --router edge
+network create public --default --provider physnet1 --subnet 192.0.2.0/24
+network list
+network show blue
+network delete blue
+network set blue --name backend
+network add-subnet blue fd00:1::/64
+network remove-subnet blue fd00:1::/64
+network attach blue web
+network detach blue web --wait
+
+router create edge
+router list
+router show edge
+router delete edge
+router set edge --gateway public
+router attach edge blue
+router detach edge blue
+
+security-group create http
+security-group list
+security-group show http
+security-group delete http
+security-group set http --name web
+security-group rules http
+security-group add-rule http --port 80
+security-group add-rule db --port 5432 --remote-group http
+security-group add-rule default --protocol icmp --remote-ip 192.0.2.0/24
+security-group remove-rule http 0b9f6c1e-52d4-4c8a-9d37-6e1f2a3b4c5d
+security-group attach http web
+security-group detach http web
+
+floating-ip create --server web
+floating-ip list
+floating-ip show 192.0.2.7
+floating-ip delete 192.0.2.7
+floating-ip attach 192.0.2.7 web
+floating-ip detach 192.0.2.7
+
+flavor create c2.small --vcpus 2 --ram 2048 --disk 20
+flavor list
+flavor show m1.small
+flavor delete c2.small
+flavor set c2.small --spec shoal:root_disk=local
+
+keypair create deploy ./deploy-key
+keypair import laptop ~/.ssh/id_ed25519.pub
+keypair list
+keypair show laptop
+keypair delete laptop
+
+quota show
+quota set research --servers 50 --gigabytes 20000 --floating-ips unlimited
+quota reset research
+
+object put photos reef.jpg
+object put --recursive photos ./holiday 2026/holiday
+object get photos reef.jpg
+object get --recursive photos 2026/holiday ./holiday
+object list photos --prefix 2026/
+object delete photos reef.jpg
+object delete --recursive photos 2026/holiday
+
+s3-key create
+s3-key list
+s3-key show 7c1d0e9f3b2a4d5c8e6f0a1b2c3d4e5f
+s3-key delete 7c1d0e9f3b2a4d5c8e6f0a1b2c3d4e5f
+
+init --zone dc1/rack1
+join --token-file token.txt --zone dc1/rack2
+agent --data /var/lib/shoal
+halt --grace 60
+doctor
+invite --uses 3 --expires 12h
+invite list
+invite revoke 3fa85f64
+host list
+host show node2
+host servers node2
+host remove node2
+host drain node2 --wait
+host undrain node2
+host expire node2 --in 86400
+health --wait 300
+admin reset-password
+admin clouds-yaml --file clouds.yaml
+config list
+config get imageUrls
+config set imageUrls '["https://cloud.debian.org/images"]'
+config unset imageUrls
+config check /var/lib/shoal/config.json
+layout show
+layout plan
+layout history
+layout pause
+layout resume
+layout replicas 3
+repair status
+repair run
+scrub status
+scrub run
+event list --follow
+
+user create nemo --project research --password-file -
+user list
+user show nemo
+user delete nemo
+project create research
+project list
+project show research
+project delete research
+role create auditor
+role list
+role show auditor
+role delete auditor
+role add reader --user nemo --project research
+role remove reader --user nemo --project research
+
+dev up --hosts 3 --detach
+dev status
+dev kill shoal-2 --power
+dev start shoal-2
+dev down
+completion bash > ~/.local/share/bash-completion/completions/shoal
+completion zsh > ~/.zfunc/_shoal
+completion fish > ~/.config/fish/completions/shoal.fish
+`
+  .split('\n')
+  .filter(Boolean)
+  .map((line) => `shoal ${line}`);
+
+export const pathOf = (command: Command): string =>
+  command.parent ? `${pathOf(command.parent)} ${command.name()}` : command.name();
+
+const linesBelow = (command: Command): string[] => {
+  const start = `${pathOf(command)} `;
+  return lines.filter((line) => `${line} `.startsWith(start));
+};
+
+/** Without those of its subcommands. */
+export const examplesOf = (command: Command): string[] => {
+  const below = command.commands.flatMap(linesBelow);
+  return linesBelow(command).filter((line) => !below.includes(line));
+};
+
+/** A noun, and the program itself, show the first example of their first few verbs. */
+const shownFor = (command: Command): string[] => {
+  const own = examplesOf(command);
+  return own.length > 0 ? own : command.commands.slice(0, 3).flatMap((each) => shownFor(each).slice(0, 1));
+};
+
+export const addExamples = (command: Command): void => {
+  command.addHelpText('after', () => ['\nExamples:', ...shownFor(command)].join('\n  '));
+  for (const each of command.commands) addExamples(each);
+};

@@ -1,0 +1,65 @@
+/** Guesses an image's formats for a user who did not state them. The cluster checks the guess. */
+import { spawn } from 'node:child_process';
+import { createReadStream } from 'node:fs';
+import type { ContainerFormat, DiskFormat } from '../library/api.d.ts';
+
+const signatures: readonly (readonly [DiskFormat, offset: number, text: string])[] = [
+  ['qcow2', 0, 'QFI\xfb'],
+  ['vmdk', 0, 'KDMV'],
+  ['vhdx', 0, 'vhdxfile'],
+  ['vhd', 0, 'conectix'],
+  ['vdi', 0x40, '\x7f\x10\xda\xbe'],
+  ['iso', 0x8001, 'CD001'],
+];
+
+/** The name tells what a compressed file holds, as in `disk.qcow2.xz`. */
+export const formatsByName = (
+  name: string,
+): { disk_format: DiskFormat; container_format: ContainerFormat } => {
+  const extension = /\.(\w+)$/.exec(name.toLowerCase().replace(/(\.(gz|xz|bz2|zst|tar|zip))+$/, ''))?.[1];
+  if (extension === 'ova') return { disk_format: 'vmdk', container_format: 'ova' };
+  return {
+    disk_format: signatures.find(([format]) => format === extension)?.[0] ?? 'raw',
+    container_format: 'bare',
+  };
+};
+
+const headBytes = 0x8010;
+
+const headOf = async (source: AsyncIterable<Buffer>): Promise<string> => {
+  let head = '';
+  for await (const piece of source) {
+    head += piece.toString('latin1');
+    if (head.length >= headBytes) break;
+  }
+  return head;
+};
+
+/** The start of what a program prints. Empty if it is not installed. */
+const outputOf = (program: string, ...args: string[]): Promise<string> => {
+  const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'ignore'] }).on('error', () => {});
+  return headOf(child.stdout).finally(() => child.kill());
+};
+
+const decompressors = { '\x1f\x8b': 'gzip', '\xfd7zXZ': 'xz', BZh: 'bzip2', '\x28\xb5\x2f\xfd': 'zstd' };
+const diskNames = ['qcow2', 'qcow', 'img', 'raw', 'vmdk', 'vhd', 'vhdx', 'vdi'].map(
+  (end) => `--include=*.${end}`,
+);
+
+/** The start of the disk inside the packaging, because a name such as `disk.img.xz` does not tell its format. */
+const unpackedHead = async (path: string): Promise<string> => {
+  let head = await headOf(createReadStream(path));
+  const [, program] = Object.entries(decompressors).find(([mark]) => head.startsWith(mark)) ?? [];
+  if (program) head = (await outputOf(program, '-dcf', '--', path)) || (await outputOf('bsdcat', '--', path));
+  const isArchive = head.startsWith('ustar', 257) || head.startsWith('PK\x03\x04');
+  return isArchive ? outputOf('bsdtar', '-xOf', path, ...diskNames) : head;
+};
+
+export const formatsOfFile = async (path: string): Promise<ReturnType<typeof formatsByName>> => {
+  const named = formatsByName(path);
+  const head = await unpackedHead(path);
+  const [found] = signatures.find(([, offset, text]) => head.startsWith(text, offset)) ?? [];
+  if (found) return { ...named, disk_format: found };
+  // A fixed VHD begins like a raw disk.
+  return head === '' || named.disk_format === 'vhd' ? named : { ...named, disk_format: 'raw' };
+};

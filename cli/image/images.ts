@@ -1,0 +1,24 @@
+/** Images, for the commands that name one. All calls go through the client library. */
+import type { Client } from '../client.ts';
+import type { Image, ImageClient } from '../library/api.d.ts';
+import { openImageClient } from '../library/image.ts';
+import { bytes } from '../output.ts';
+import { idColumn, type Kind, nameColumn, statusColumn } from '../resource/kind.ts';
+
+/** The client renews its own token. */
+export const libraryOf = (api: Client): Promise<ImageClient> => openImageClient(async () => api);
+
+export const images: Kind<Image> = {
+  noun: 'image',
+  columns: [
+    idColumn,
+    nameColumn,
+    statusColumn,
+    { title: 'VISIBILITY', value: (row) => row.visibility },
+    { title: 'FORMAT', value: (row) => row.disk_format },
+    { title: 'SIZE', value: (row) => row.size && bytes(row.size), right: true },
+  ],
+  list: async (api, query) => (await libraryOf(api)).list(query),
+  show: async (api, id) => (await libraryOf(api)).get(id),
+  remove: async (api, { id }) => (await libraryOf(api)).delete(id),
+};

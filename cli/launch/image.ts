@@ -1,0 +1,77 @@
+/** The image and the flavor for `shoal launch`. */
+import { basename } from 'node:path';
+import { hasCode, ShoalError } from '../../proto/error.ts';
+import { GiB } from '../../proto/units.ts';
+import type { Client } from '../client.ts';
+import { createImage, isFile } from '../image/create.ts';
+import { formatsOfFile } from '../image/format.ts';
+import { images } from '../image/images.ts';
+import type { Image } from '../library/api.d.ts';
+import { hashOfFile } from '../library/upload.ts';
+import { find } from '../resource/kind.ts';
+import type { Report } from '../resource/report.ts';
+import { type FlavorRow, flavors } from '../server/flavors.ts';
+
+/** `web`, or else the first free one of `web-2`, `web-3` and so on. */
+export const unusedName = (base: string, rows: readonly { readonly name: string | null }[]): string => {
+  const taken = new Set(rows.map(({ name }) => name));
+  let name = base;
+  for (let n = 2; taken.has(name); n += 1) name = `${base}-${n}`;
+  return name;
+};
+
+const stemOf = (file: string): string =>
+  basename(file).replace(/(?<=.)(\.(qcow2?|img|raw|vmdk|vhdx?|vdi|ova|iso|tar|zip|gz|xz|bz2|zst))+$/i, '');
+
+/** A file is uploaded unless the project owns, or an admin has published, an image with the same bytes. */
+export const ensureImage = async (api: Client, report: Report, imageOrFile: string): Promise<Image> => {
+  if (!isFile(imageOrFile))
+    return find(api, images, imageOrFile).catch((thrown: unknown) => {
+      if (!hasCode(thrown, 'NOT_FOUND')) throw thrown;
+      throw new ShoalError(
+        'NOT_FOUND',
+        `Cannot launch "${imageOrFile}": it is neither a file nor the name or id of an image`,
+      );
+    });
+  const [sha512, { disk_format }, known] = await Promise.all([
+    hashOfFile(imageOrFile),
+    formatsOfFile(imageOrFile),
+    images.list(api),
+  ]);
+  const same = known
+    .filter((image) => image.owner === api.projectId || image.visibility === 'public')
+    .find(
+      (image) =>
+        image.os_hash_value === sha512 && image.disk_format === disk_format && image.status === 'active',
+    );
+  if (same) return same;
+  const name = unusedName(stemOf(imageOrFile), known);
+  const image = await createImage(api, name, { file: imageOrFile });
+  report({ kind: images.noun, name, id: image.id });
+  return image;
+};
+
+/** Distributions' cloud images do not boot with less. */
+const ramMiBMin = 512;
+/** For an installer, and for a packed image, whose size is known only after its first use. */
+const unknownDiskGiB = 10;
+
+/** The smallest that fits. One with extra specs may need special hosts, so it comes last. */
+export const chooseFlavor = async (api: Client, image: Image): Promise<FlavorRow> => {
+  const isSizeKnown = image.virtual_size !== null && image.disk_format !== 'iso';
+  const disk = Math.max(
+    image.min_disk,
+    1,
+    isSizeKnown ? Math.ceil((image.virtual_size ?? 0) / GiB) : unknownDiskGiB,
+  );
+  const ram = Math.max(image.min_ram, ramMiBMin);
+  const specsOf = (flavor: FlavorRow): number => Object.keys(flavor.extra_specs ?? {}).length;
+  const [smallest] = (await flavors.list(api))
+    .filter((flavor) => flavor.disk >= disk && flavor.ram >= ram)
+    .sort((a, b) => specsOf(a) - specsOf(b) || a.ram - b.ram || a.vcpus - b.vcpus || a.disk - b.disk);
+  if (smallest) return smallest;
+  throw new ShoalError(
+    'NOT_FOUND',
+    `Cannot find a flavor with ${ram} MiB of memory and ${disk} GiB of disk. Give one with --flavor`,
+  );
+};

@@ -1,0 +1,53 @@
+/** Security groups and their rules. */
+import type { Column } from '../output.ts';
+import { idColumn, type Kind, nameColumn } from '../resource/kind.ts';
+import { neutronCollection, type Owned } from './neutron.ts';
+
+export interface Rule extends Owned {
+  readonly direction: 'ingress' | 'egress';
+  readonly ethertype: string;
+  readonly protocol: string | null;
+  readonly port_range_min: number | null;
+  readonly port_range_max: number | null;
+  readonly remote_ip_prefix: string | null;
+  readonly remote_group_id: string | null;
+}
+
+export interface SecurityGroup extends Owned {
+  readonly name: string;
+  readonly description: string;
+  readonly security_group_rules: readonly Rule[];
+}
+
+export const rules = neutronCollection<Rule>('security_group_rule');
+
+/** For ICMP, the two numbers are a type and a code. */
+const portsOf = ({ protocol, port_range_min: min, port_range_max: max }: Rule): string => {
+  if (min === null) return 'any';
+  if (protocol?.includes('icmp')) return `type ${min}${max === null ? '' : ` code ${max}`}`;
+  return min === max ? `${min}` : `${min}-${max}`;
+};
+
+export const ruleColumns = (groups: readonly SecurityGroup[]): Column<Rule>[] => [
+  idColumn,
+  { title: 'DIRECTION', value: (row) => row.direction },
+  { title: 'IP', value: (row) => row.ethertype },
+  { title: 'PROTOCOL', value: (row) => row.protocol ?? 'any' },
+  { title: 'PORTS', value: portsOf },
+  {
+    title: 'REMOTE',
+    value: ({ remote_group_id: id, remote_ip_prefix: cidr }) =>
+      id ? `group ${groups.find((group) => group.id === id)?.name ?? id}` : (cidr ?? 'any'),
+  },
+];
+
+export const securityGroups = {
+  ...neutronCollection<SecurityGroup>('security_group'),
+  noun: 'security group',
+  columns: [
+    idColumn,
+    nameColumn,
+    { title: 'RULES', value: (row) => row.security_group_rules.length, right: true },
+    { title: 'DESCRIPTION', value: (row) => row.description },
+  ],
+} satisfies Kind<SecurityGroup>;

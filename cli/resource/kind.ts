@@ -1,0 +1,62 @@
+/** A kind of resource, as the commands see it: how to list, find, print, delete and wait for one. */
+import { hasCode, ShoalError } from '../../proto/error.ts';
+import type { Client } from '../client.ts';
+import { findByNameOrId } from '../command/find.ts';
+import type { Column } from '../output.ts';
+import type { Query } from './service.ts';
+
+export interface Resource {
+  readonly id: string;
+  readonly name?: string | null;
+  readonly status?: string;
+}
+
+export interface Kind<Row extends Resource> {
+  /** As it stands in a sentence, such as "security group". */
+  readonly noun: string;
+  readonly columns: readonly Column<Row>[];
+  /** What the project can use. */
+  list(api: Client, query?: Query): Promise<Row[]>;
+  /** For admins. */
+  listAllProjects?(api: Client): Promise<Row[]>;
+  show(api: Client, id: string): Promise<Row>;
+  remove(api: Client, row: NoInfer<Row>, query?: Query): Promise<unknown>;
+  /** What users call it, if that is not its `name`. */
+  nameOf?(row: Row): string;
+  /** The work that is under way, as a clause, or undefined if there is none. Throws if the work has failed. */
+  pending?(api: Client, row: Row): Promise<string | undefined>;
+}
+
+export const idColumn: Column<Resource> = { title: 'ID', value: (row) => row.id };
+export const nameColumn: Column<Resource> = { title: 'NAME', value: (row) => row.name };
+export const statusColumn: Column<Resource> = { title: 'STATUS', value: (row) => row.status };
+
+export const nameOf = <Row extends Resource>(kind: Kind<Row>, row: Row): string =>
+  kind.nameOf?.(row) ?? row.name ?? '';
+
+export const unlessMissing = (thrown: unknown): undefined => {
+  if (!hasCode(thrown, 'NOT_FOUND')) throw thrown;
+  return undefined;
+};
+
+const looksLikeId = (text: string): boolean => /^[\da-f]{8}(-?[\da-f]{4}){3}-?[\da-f]{12}$/.test(text);
+
+/** An id also finds what is not listed, such as another project's resource for an admin. Throws NOT_FOUND, CONFLICT. */
+export const find = async <Row extends Resource>(
+  api: Client,
+  kind: Kind<Row>,
+  wanted: string,
+): Promise<Row> => {
+  if (wanted === '') throw new ShoalError('BAD_REQUEST', `Cannot find a ${kind.noun} by an empty name`);
+  const byId = looksLikeId(wanted) && (await kind.show(api, wanted).catch(unlessMissing));
+  if (byId) return byId;
+  const named = (await kind.list(api)).map((row) => ({ id: row.id, name: nameOf(kind, row), row }));
+  return findByNameOrId(kind.noun, named, wanted).row;
+};
+
+/** For an option that may be absent. */
+export const findId = async <Row extends Resource>(
+  api: Client,
+  kind: Kind<Row>,
+  wanted: string | undefined,
+): Promise<string | undefined> => (wanted === undefined ? undefined : (await find(api, kind, wanted)).id);

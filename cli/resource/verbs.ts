@@ -1,0 +1,118 @@
+/** The verbs that all kinds of resource share, and the frame of every verb that changes one. */
+import type { Command } from 'commander';
+import { ShoalError } from '../../proto/error.ts';
+import type { Client } from '../client.ts';
+import { online, settingsOf } from '../command/options.ts';
+import { type Wait, waitOption, waitUntil } from '../command/wait.ts';
+import { printList, printOne } from '../output.ts';
+import type { Collection } from './collection.ts';
+import { find, type Kind, nameOf, type Resource, unlessMissing } from './kind.ts';
+import type { Query } from './service.ts';
+
+export const verb = (noun: Command, usage: string, description: string): Command =>
+  online(noun.command(usage).description(description));
+
+/** Prints what `read` resolves with. */
+export const showing = <Options>(
+  command: Command,
+  read: (api: Client, args: string[], options: Options) => Promise<object>,
+): Command =>
+  command.action(async () => {
+    const { client, format } = settingsOf(command);
+    printOne(format, { ...(await read(await client(), command.args, command.opts() as Options)) });
+  });
+
+export interface Started<Row> {
+  readonly id: string;
+  /** Takes the place of the kind's `pending`. */
+  until?(row: Row): Promise<string | undefined>;
+}
+
+/** `start` makes the request. The resource is then printed: at once, or with `--wait` when its work is done. */
+export const changing = <Row extends Resource, Options>(
+  command: Command,
+  kind: Kind<Row>,
+  start: (api: Client, args: string[], options: Options) => Promise<Started<Row>>,
+): Command =>
+  showing<Options & { wait?: Wait }>(
+    command.addOption(waitOption('it is done')),
+    async (api, args, options) => {
+      const { id, until = async (row: Row) => kind.pending?.(api, row) } = await start(api, args, options);
+      if (options.wait !== undefined)
+        await waitUntil(options.wait, async () => until(await kind.show(api, id)));
+      return kind.show(api, id);
+    },
+  );
+
+/** For a `set` verb, whose options are all optional. */
+export const requireChange = <Fields extends object>(fields: Fields): Fields => {
+  if (Object.values(fields).some((value) => value !== undefined)) return fields;
+  throw new ShoalError('BAD_REQUEST', 'Nothing to change. Add --help to see the options');
+};
+
+const addList = <Row extends Resource>(noun: Command, kind: Kind<Row>): void => {
+  const list = verb(noun, 'list', `list the ${kind.noun}s`);
+  if (kind.listAllProjects) list.option('--all-projects', 'of all projects (admins only)');
+  list.action(async ({ allProjects }: { allProjects?: true }) => {
+    const { client, format } = settingsOf(list);
+    const read = (allProjects && kind.listAllProjects) || kind.list;
+    printList(format, await read(await client()), kind.columns);
+  });
+};
+
+const waitUntilGone = <Row extends Resource>(api: Client, kind: Kind<Row>, rows: Row[], wait: Wait) =>
+  waitUntil(wait, async () => {
+    for (const { id } of rows) {
+      const row = await kind.show(api, id).catch(unlessMissing);
+      if (row?.status === 'error_deleting') return kind.pending?.(api, row);
+      if (row) return `${kind.noun} "${nameOf(kind, row) || id}" is being deleted`;
+    }
+    return undefined;
+  });
+
+/** Adds list, show and delete. Returns delete, whose further options go to the API as its query. */
+export const addCommonVerbs = <Row extends Resource>(
+  noun: Command,
+  kind: Kind<Row>,
+  deleteDescription = `delete ${kind.noun}s`,
+): Command => {
+  addList(noun, kind);
+  showing(verb(noun, `show <${noun.name()}>`, `show one ${kind.noun}`), (api, [wanted = '']) =>
+    find(api, kind, wanted),
+  );
+  const remove = verb(noun, `delete <${noun.name()}...>`, deleteDescription).addOption(
+    waitOption('they are gone'),
+  );
+  return remove.action(
+    async (wanted: string[], { wait, data, cloud, output, ...query }: Query & { wait?: Wait }) => {
+      const { client, format } = settingsOf(remove);
+      const api = await client();
+      // All are looked up first, so that a typing error deletes nothing.
+      const found = new Map<string, Row>();
+      for (const each of wanted) await find(api, kind, each).then((row) => found.set(row.id, row));
+      const rows = [...found.values()];
+      for (const row of rows) await kind.remove(api, row, query);
+      if (wait !== undefined) await waitUntilGone(api, kind, rows, wait);
+      if (format === 'json')
+        printList(
+          format,
+          rows.map((row) => ({ id: row.id, name: nameOf(kind, row) })),
+          [],
+        );
+    },
+  );
+};
+
+/** Adds `set`, for a kind whose only everyday changes are its name and description. */
+export const addRename = <Row extends Resource>(
+  noun: Command,
+  kind: Kind<Row> & Pick<Collection<Row>, 'update'>,
+): void =>
+  void changing(
+    verb(noun, `set <${noun.name()}>`, `change a ${kind.noun}'s name or description`)
+      .option('--name <name>', 'new name')
+      .option('--description <text>', 'new description'),
+    kind,
+    async (api, [wanted = ''], { name, description }: { name?: string; description?: string }) =>
+      kind.update(api, (await find(api, kind, wanted)).id, requireChange({ name, description })),
+  );

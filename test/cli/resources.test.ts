@@ -1,0 +1,231 @@
+/** The nouns of the command line against a real agent, as a member and as an admin. The guests are only boot sectors. */
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { parse, stringify } from 'yaml';
+import { bootSector } from '../compute/samples.ts';
+import { qemuMissing, startCloud } from '../e2e/cloud.ts';
+import { notIsolated } from '../network/fabric/box.ts';
+import { skipIf } from '../skip.ts';
+import { runInProcess, wordsOf } from './in-process.ts';
+
+const context = {};
+const withServers = skipIf(test.serial, notIsolated() || qemuMissing());
+
+const as = (cloud) => async (line) =>
+  JSON.parse((await runInProcess(['--cloud', cloud, '--output', 'json', ...wordsOf(line)])).out || 'null');
+const [admin, nemo] = [as('shoal'), as('nemo')];
+const fails = (t, promise, code, message) => t.throwsAsync(promise, { code, message });
+
+test.before(async () => {
+  context.cloud = await startCloud(1);
+  const { directory } = context.cloud;
+  process.chdir(directory);
+  Object.assign(process.env, {
+    OS_CLIENT_CONFIG_FILE: join(directory, 'clouds.yaml'),
+    XDG_CONFIG_HOME: directory,
+  });
+  writeFileSync('password', 'anemone');
+  writeFileSync('tiny.img', bootSector('A'));
+  await admin('project create reef');
+  await admin('user create nemo --project reef --password-file password');
+  const { clouds } = parse(readFileSync('clouds.yaml', 'utf8'));
+  const auth = { ...clouds.shoal.auth, username: 'nemo', password: 'anemone', project_name: 'reef' };
+  writeFileSync('clouds.yaml', stringify({ clouds: { ...clouds, nemo: { auth } } }));
+});
+test.after.always(() => {
+  process.chdir('/');
+  return context.cloud?.stop();
+});
+
+withServers('launch: creates what is missing, and the next time only a server and its address', async (t) => {
+  const kindsOf = ({ created_resources }) => created_resources.map(({ kind }) => kind);
+  await fails(t, nemo('launch tiny.img --flavor huge'), 'NOT_FOUND', /flavor "huge"/);
+  await fails(t, nemo('launch tiny.igm'), 'NOT_FOUND', /neither a file nor/);
+  const first = await nemo('launch tiny.img');
+  t.like(first, { name: 'tiny', status: 'ACTIVE', flavor: { id: '1' } });
+  t.deepEqual(kindsOf(first), [
+    'image',
+    'network',
+    'router',
+    'private key',
+    'key pair',
+    'security group',
+    'server',
+    'floating IP',
+  ]);
+  const second = await nemo('launch tiny.img');
+  t.deepEqual([second.name, ...kindsOf(second)], ['tiny-2', 'server', 'floating IP']);
+  t.like(await nemo('launch tiny --name tiny'), { id: first.id, created_resources: [] });
+  t.like(await nemo('server delete --wait tiny tiny-2'), [{ id: first.id }, { id: second.id }]);
+  t.deepEqual([await nemo('server list'), await nemo('floating-ip list')], [[], []]);
+});
+
+withServers('a server gets and loses a network, a floating IP and a security group', async (t) => {
+  await nemo('router create edge');
+  t.like(await nemo('network create blue --router edge'), { cidrs: ['10.1.0.0/24'] });
+  t.like(await nemo('network create green'), { cidrs: ['10.2.0.0/24'] });
+  await fails(t, nemo('launch tiny --network green'), 'CONFLICT', /no router connects it/);
+  await nemo('server create web --image tiny --flavor m1.nano --network blue --wait');
+  const { floating_ip_address: address } = await nemo('floating-ip create');
+  t.regex((await nemo(`floating-ip attach ${address} web`)).fixed_ip_address, /^10\.1\.0\./);
+  t.like(await nemo(`floating-ip detach ${address}`), { status: 'DOWN' });
+  await nemo('security-group create extra');
+  t.is((await nemo('security-group attach extra web')).security_groups.length, 2);
+  t.deepEqual((await nemo('security-group detach extra web')).security_groups, [{ name: 'default' }]);
+  t.like(await nemo('server pause web --wait'), { status: 'PAUSED' });
+  t.like(await nemo('server unpause web --wait'), { status: 'ACTIVE' });
+  t.like(await nemo('server set web --name www --metadata a=b'), { name: 'www', metadata: { a: 'b' } });
+  t.like(await nemo('server history www'), [
+    { action: 'unpause' },
+    { action: 'pause' },
+    { action: 'create' },
+  ]);
+  t.like(await admin('server list --all-projects'), [{ name: 'www' }]);
+  await nemo('server delete www --wait');
+  t.like(await nemo('floating-ip list'), [{ floating_ip_address: address }], 'the user made this one');
+});
+
+test.serial('network: one that is refused halfway is removed, and routers attach every subnet', async (t) => {
+  await fails(
+    t,
+    nemo('network create bad --subnet 10.9.0.0/24 --subnet nonsense'),
+    'BAD_REQUEST',
+    /nonsense/,
+  );
+  await fails(t, nemo('network show bad'), 'NOT_FOUND', /network "bad"/);
+  await nemo('router create inner --no-gateway');
+  const { id } = await nemo('network create dual --subnet 10.9.0.0/24 --router inner');
+  await nemo('network add-subnet dual fd00:9::/64');
+  t.like(await nemo('router attach inner dual'), {
+    external_gateway_info: null,
+    networks: [{ id, name: 'dual' }],
+  });
+  await fails(t, nemo('network remove-subnet dual fd00:9::/64'), 'CONFLICT', /./);
+  t.deepEqual((await nemo('router detach inner dual')).networks, []);
+  t.deepEqual((await nemo('network remove-subnet dual fd00:9::/64')).cidrs, ['10.9.0.0/24']);
+  await nemo('router delete inner');
+});
+
+test.serial('names: an ambiguous one lists the ids, and a wrong one in a list deletes nothing', async (t) => {
+  const ids = [
+    (await nemo('volume create twin --size 1')).id,
+    (await nemo('volume create twin --size 1 --wait')).id,
+  ];
+  const { message } = await fails(t, nemo('volume delete twin'), 'CONFLICT', /2 have that name/);
+  t.true(ids.every((id) => message.includes(id)));
+  await fails(t, nemo(`volume delete ${ids[0]} typo`), 'NOT_FOUND', /"typo"/);
+  t.like(await nemo(`volume set ${ids[0]} --name ${ids[0].replace(/^.{8}/, '00000000')}`), { id: ids[0] });
+  t.like(await nemo(`volume show ${ids[0].replace(/^.{8}/, '00000000')}`), { id: ids[0] });
+  await admin(`volume delete ${ids.join(' ')} --wait`);
+  t.deepEqual(await nemo('volume list'), []);
+  await nemo('security-group list');
+  t.like(await admin('security-group show default'), { project_id: (await admin('project show admin')).id });
+});
+
+test.serial(
+  'security-group: rules are added, listed and removed, and none opens everything by accident',
+  async (t) => {
+    const { id } = await nemo('security-group create http');
+    await fails(t, nemo('security-group add-rule http'), 'BAD_REQUEST', /--port or --protocol/);
+    const rule = await nemo('security-group add-rule http --port 80-81 --remote-ip fd00::/8');
+    t.like(rule, {
+      direction: 'ingress',
+      ethertype: 'IPv6',
+      protocol: 'tcp',
+      port_range_min: 80,
+      port_range_max: 81,
+    });
+    t.like(await nemo('security-group add-rule http --protocol any --remote-group http'), {
+      protocol: null,
+      remote_group_id: id,
+    });
+    const { out } = await runInProcess(wordsOf('security-group rules http --cloud nemo'));
+    t.regex(out, /ingress +IPv6 +tcp +80-81 +fd00::\/8\n/);
+    t.regex(out, /ingress +IPv4 +any +any +group http\n/);
+    t.is((await nemo(`security-group remove-rule http ${rule.id}`)).security_group_rules.length, 3);
+  },
+);
+
+test.serial('quota: an admin sets limits in three services, and a member sees them', async (t) => {
+  const limits = async (line) =>
+    Object.fromEntries((await nemo(line)).map((row) => [row.resource, row.limit]));
+  await admin('quota set reef --servers 7 --gigabytes 8 --floating-ips unlimited');
+  t.like(await limits('quota show'), { instances: 7, gigabytes: 8, floatingip: -1 });
+  await fails(t, admin('quota set reef'), 'BAD_REQUEST', /Nothing to change/);
+  await admin('quota reset reef');
+  t.like(await limits('quota show reef'), { instances: 1000, gigabytes: 10_000, floatingip: 50 });
+});
+
+test.serial('flavor, keypair and s3-key: created, shown and deleted', async (t) => {
+  await admin('flavor create own --vcpus 1 --ram 64 --disk 1 --spec a=b --project reef');
+  await admin('flavor set own --spec c=d=e --unset a');
+  t.deepEqual((await nemo('flavor show own')).extra_specs, { c: 'd=e' });
+  t.is((await nemo('keypair create deploy deploy')).public_key, readFileSync('deploy.pub', 'utf8'));
+  t.is(statSync('deploy').mode & 0o777, 0o600);
+  await fails(t, nemo('keypair create other deploy'), 'CONFLICT', /the file exists/);
+  await fails(t, nemo('keypair create deploy second'), 'CONFLICT', /already exists/);
+  t.false(existsSync('second'));
+  const { access, secret, project_id } = await nemo('s3-key create');
+  t.deepEqual(await nemo('s3-key list'), [{ id: access, access, project_id }]);
+  t.like(await nemo(`s3-key show ${access}`), { secret });
+  await nemo(`s3-key delete ${access}`);
+  t.deepEqual(await nemo('s3-key list'), []);
+});
+
+test.serial('image: shared, accepted and changed, and an error is one plain sentence', async (t) => {
+  const { id } = await admin('image create gift --file tiny.img --property a=b --wait');
+  await admin('image share gift reef');
+  await nemo('image accept gift');
+  t.like(await admin('image members gift'), [{ status: 'accepted' }]);
+  t.like(await nemo('image show gift'), { id });
+  t.like(await admin('image set gift --protected --unset a --min-ram 5'), {
+    protected: true,
+    a: undefined,
+    min_ram: 5,
+  });
+  await fails(t, admin('image delete gift'), 'FORBIDDEN', /^Image \S+ is protected/);
+  await fails(t, admin("image set gift --unset '<b>'"), 'CONFLICT', /^\D*<b>/);
+});
+
+test.serial('object: a folder goes up and down, and a second run skips what is unchanged', async (t) => {
+  const files = { 'a b.txt': 'one', 'deep/er/ü?#%.txt': 'two', empty: '' };
+  mkdirSync('up/deep/er', { recursive: true });
+  for (const [name, text] of Object.entries(files)) writeFileSync(join('up', name), text);
+  symlinkSync('..', 'up/loop');
+  t.like(await nemo('object put -r box up/ top'), { done: 3, bytes: 6 });
+  writeFileSync('up/a b.txt', 'ONE');
+  t.like(await nemo('object put -r box up top/'), { done: 1, unchanged: 2 });
+  await nemo('object put box password top-secret');
+  t.like(await nemo('object get -r box top down'), { done: 3 });
+  for (const name of Object.keys(files))
+    t.deepEqual(readFileSync(join('down', name)), readFileSync(join('up', name)));
+  t.like(await nemo('object get -r box top down'), { done: 0, unchanged: 3 });
+  await nemo('object delete -r box top');
+  t.like(await nemo('object list box'), [{ name: 'top-secret' }]);
+});
+
+test.serial('object: no name and no link leads a download out of its folder', async (t) => {
+  const hostile = ['../escaped', 'a/../../escaped', '/absolute', '..', 'link/escaped'];
+  for (const name of [...hostile, 'fine', 'file-link']) await nemo(`object put traps password ${name}`);
+  t.deepEqual(
+    (await nemo('object list traps')).map(({ name }) => name),
+    [...hostile, 'fine', 'file-link'].sort(),
+  );
+  mkdirSync('outer/inner', { recursive: true });
+  symlinkSync('..', 'outer/inner/link');
+  symlinkSync('../escaped', 'outer/inner/file-link');
+  await fails(t, nemo("object get -r traps '' outer/inner"), 'CONFLICT', 'Skipped 5 of 7 objects');
+  t.deepEqual([readdirSync('outer'), readdirSync('outer/inner')], [['inner'], ['file-link', 'fine', 'link']]);
+  await fails(t, nemo("object delete -r traps ''"), 'BAD_REQUEST', /cannot be empty/);
+  t.like(await nemo('object delete -r traps'), { done: 7 });
+  await fails(t, nemo('object list traps'), 'NOT_FOUND', /./);
+});
