@@ -104,6 +104,8 @@ test('proxies: security groups and floating IPs are added to a server and remove
   const { id } = await boot();
   const post = (path, body) => host.call('POST', `/v2.1/${path}`, { body });
   const group = (await post('os-security-groups', { security_group: { name: 'web' } })).body.security_group;
+  const spaced = { security_group: { name: ' two words ' } };
+  t.like((await post('os-security-groups', spaced)).body, spaced);
   const security_group_rule = { parent_group_id: group.id, ip_protocol: 'icmp', from_port: -1, to_port: -1 };
   t.like((await post('os-security-group-rules', { security_group_rule })).body, { security_group_rule });
   t.is((await post('os-security-group-rules', { security_group_rule })).status, 400);

@@ -1,6 +1,6 @@
 /** Nova's proxies for the Network service: security groups, floating IPs and networks. */
 import { Type } from 'typebox';
-import { computeRoute, lastProxyVersion, Name, Nullable, Strict, Text } from './schema.ts';
+import { computeRoute, lastProxyVersion, Nullable, Strict, Text } from './schema.ts';
 
 const Description = Type.Optional(Text);
 const OptionalText = Type.Optional(Nullable(Text));
@@ -56,7 +56,7 @@ export const proxyRoutes = {
     path: '/v2.1/os-security-groups',
     until: lastProxyVersion,
     policy: 'member',
-    body: Type.Object({ security_group: Type.Object({ name: Name, description: Description }, Strict) }),
+    body: Type.Object({ security_group: Type.Object({ name: Text, description: Description }, Strict) }),
     status: 200,
   }),
   updateSecurityGroup: computeRoute({
@@ -66,7 +66,7 @@ export const proxyRoutes = {
     until: lastProxyVersion,
     policy: 'member',
     body: Type.Object({
-      security_group: Type.Object({ name: Type.Optional(Name), description: Description }, Strict),
+      security_group: Type.Object({ name: Type.Optional(Text), description: Description }, Strict),
     }),
     status: 200,
   }),
