@@ -152,7 +152,12 @@ const challenges = (ours: ApiAnswer['headers'], { headers: theirs }: ApiAnswer):
 
 const answerOf = (error: ShoalError, shape: ErrorShape, exchange: Exchange): ApiAnswer => {
   const method = exchange.raw.method ?? '';
-  const answer = shape(error, { requestId: exchange.requestId, method, path: exchange.path });
+  const answer = shape(error, {
+    requestId: exchange.requestId,
+    method,
+    path: exchange.path,
+    headers: exchange.raw.headers,
+  });
   const headers: Record<string, string | readonly string[]> = {};
   if (error.status === 401)
     headers['WWW-Authenticate'] = `Keystone uri="${exchange.origin}${apiPrefix.identity}"`;

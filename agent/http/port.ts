@@ -118,7 +118,7 @@ export type Handler<R extends Route> = (request: ApiRequest<R>) => Promise<ApiAn
 /** How an API words its errors. */
 export type ErrorShape = (
   error: ShoalError,
-  request: { readonly requestId: RequestId; readonly method: string; readonly path: string },
+  request: Pick<ApiRequest, 'requestId' | 'method' | 'path'> & Partial<Pick<ApiRequest, 'headers'>>,
 ) => ApiAnswer;
 
 export interface ApiServer {

@@ -59,6 +59,13 @@ test('microversions: errors carry the version that was asked for', async (t) => 
   const headers = { 'OpenStack-API-Version': 'compute 2.26' };
   const answer = await host.call('POST', '/v2.1/servers', { headers, body: {} });
   t.deepEqual([answer.status, answer.headers.get('OpenStack-API-Version')], [400, 'compute 2.26']);
+  for (const [token, status] of [
+    ['', 401],
+    ['member:p1', 403],
+  ]) {
+    const refusal = await host.call('GET', '/v2.1/os-aggregates', { headers, token });
+    t.deepEqual([refusal.status, refusal.headers.get('OpenStack-API-Version')], [status, 'compute 2.26']);
+  }
 });
 
 test("urls: the caller's project id may follow the version", async (t) => {

@@ -5,12 +5,12 @@ import type { ComputeRoute } from '../../../proto/rest/compute/schema.ts';
 import { isServedAt } from '../../../proto/rest/compute/versions.ts';
 import { computeRoutes } from '../../../proto/rest/compute.ts';
 import type { Route } from '../../../proto/rest/route.ts';
-import type { ApiAnswer, ApiRequest, ApiServer, Handler } from '../../http/port.ts';
+import type { ApiAnswer, ApiRequest, ApiServer, ErrorShape, Handler } from '../../http/port.ts';
 import { novaShape } from '../../http/shape.ts';
 import { asNovaError } from '../server/server-ports.ts';
 import type { Context, Serve } from './context.ts';
 import { handlers } from './handlers.ts';
-import { checkBody, microversionHeaders, readMicroversion } from './microversion.ts';
+import { checkBody, type Microversion, microversionHeaders, readMicroversion } from './microversion.ts';
 
 /** Nova also serves every call under /v2, and with the project's id after the version. */
 const pathsOf = (path: string): string[] => {
@@ -30,32 +30,45 @@ const checkUrlProject = ({ params: { urlProject }, principal, path }: ApiRequest
   );
 };
 
+const withHeaders = (
+  answer: ApiAnswer,
+  { requestId }: Pick<ApiRequest, 'requestId'>,
+  { text }: Microversion,
+): ApiAnswer => ({
+  ...answer,
+  headers: { ...microversionHeaders(text), 'X-Compute-Request-Id': requestId, ...answer.headers },
+});
+
 const handlerOf =
   (context: Context, route: ComputeRoute, serve: Serve): Handler<Route> =>
   async (request) => {
     const version = readMicroversion(request.headers);
-    let answer: ApiAnswer;
     try {
       if (!isServedAt(route, version.minor))
         throw new ShoalError('NOT_FOUND', `This call does not exist in API version ${version.text}`);
       checkUrlProject(request);
       if (route.body) checkBody(route.body, request.body ?? null, version);
-      answer = await serve(context, request, version);
+      return withHeaders(await serve(context, request, version), request, version);
     } catch (thrown) {
-      const error = asNovaError(thrown);
-      // The HTTP layer logs server errors. A client's error is answered here, in the version that it asked for.
-      if (!(error instanceof ShoalError) || error.status >= 499) throw error;
-      answer = novaShape(error, request);
+      throw asNovaError(thrown);
     }
-    const headers = { ...microversionHeaders(version.text), 'X-Compute-Request-Id': request.requestId };
-    return { ...answer, headers: { ...headers, ...answer.headers } };
   };
+
+/** An error names the microversion too, unless the request's own is what is wrong. */
+const errorShape: ErrorShape = (error, request) => {
+  const answer = novaShape(error, request);
+  try {
+    return withHeaders(answer, request, readMicroversion(request.headers ?? {}));
+  } catch {
+    return answer;
+  }
+};
 
 /** The schema of a body depends on the microversion, so the HTTP layer only parses it. */
 const anyJson = Type.Unknown();
 
 export const serveRoutes = (http: ApiServer, context: Context): void => {
-  http.shapeErrors('compute', novaShape);
+  http.shapeErrors('compute', errorShape);
   for (const name of Object.keys(computeRoutes) as (keyof typeof computeRoutes)[]) {
     const route: ComputeRoute = computeRoutes[name];
     const handler = handlerOf(context, route, handlers[name] as Serve);
