@@ -2,7 +2,8 @@
 
 import type { Uuid } from '../../proto/ids.ts';
 import type { Route } from '../../proto/rest/route.ts';
-import { type ApiAnswer, type ApiRequest, actorOf, principalOf } from '../http/port.ts';
+import type { ApiAnswer, ApiRequest } from '../http/port.ts';
+import { recordRequest } from '../http/record-request.ts';
 import type { Journal } from '../journal/port.ts';
 import type { Formats } from '../membership/formats.ts';
 import type { Runtime } from '../runtime/ports.ts';
@@ -54,13 +55,4 @@ export const record = (
   target: string,
   outcome: 'done' | 'refused' = 'done',
   detail?: Readonly<Record<string, unknown>>,
-): void => {
-  journal.append({
-    requestId: request.requestId,
-    actor: actorOf(principalOf(request)),
-    action,
-    target,
-    outcome,
-    ...(detail ? { detail } : {}),
-  });
-};
+): void => recordRequest(journal, request, { action, target, outcome, detail });

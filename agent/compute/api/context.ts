@@ -5,14 +5,8 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { CreateServer } from '../../../proto/rest/compute/server.ts';
 import type { VersionRange } from '../../../proto/rest/compute/versions.ts';
 import type { Route } from '../../../proto/rest/route.ts';
-import {
-  type ApiAnswer,
-  type ApiRequest,
-  actorOf,
-  isAdmin,
-  type Principal,
-  principalOf,
-} from '../../http/port.ts';
+import { type ApiAnswer, type ApiRequest, isAdmin, type Principal, principalOf } from '../../http/port.ts';
+import { recordRequest } from '../../http/record-request.ts';
 import type { Images } from '../../image/port.ts';
 import type { Journal } from '../../journal/port.ts';
 import type { Formats } from '../../membership/formats.ts';
@@ -149,16 +143,7 @@ export const record = (
   action: string,
   target: string,
   detail?: Record<string, unknown>,
-): void => {
-  journal.append({
-    requestId: request.requestId,
-    actor: actorOf(principalOf(request)),
-    action,
-    target,
-    outcome: 'accepted',
-    ...(detail && { detail }),
-  });
-};
+): void => recordRequest(journal, request, { action, target, outcome: 'accepted', detail });
 
 /** The server that the path names, in one of the views of `server-view.ts`. */
 export const viewOfServer = async (
