@@ -4,6 +4,7 @@
  *   server           registers  pk project           sk server id   the API's record: what is wanted and what is so
  *   server-boot      rows       pk server id         sk "boot"      user data and password: large, read once
  *   server-base      rows       pk server id         sk "boot"      the chunks of its image, which it keeps alive
+ *   server-uefi      rows       pk server id         sk "boot"      a copy of its UEFI variables
  *   server-index     rows       pk first 2 digits    sk server id   which project: for admins, over all projects
  *   server-by-host   rows       pk host              sk server id   which project: what a host that lost its disk had
  *   flavor           registers  pk "flavor"          sk flavor id
@@ -154,6 +155,8 @@ export interface Server extends MachineDescription<Flavor> {
   readonly taskState: TaskState | null;
   readonly mode?: Mode | undefined;
   readonly job?: Job | undefined;
+  /** The snapshot that shelving makes. The server keeps its own disks, so it does not depend on that image. */
+  readonly shelvedImageId?: string | undefined;
   /** How many of its tasks have ended. It links an instance action to its outcome. */
   readonly tasksEnded?: number;
   readonly fault: Fault | null;
@@ -175,6 +178,7 @@ export interface Records {
   readonly servers: Registers<Server>;
   readonly boots: Rows<ServerBoot>;
   readonly bases: Rows<StoredImage & { readonly isRetained: boolean }>;
+  readonly uefiVariables: Rows<{ readonly deflated: string }>;
   readonly index: Rows<ServerRef>;
   readonly byHost: Rows<ServerRef>;
   readonly flavors: Registers<Flavor>;
@@ -195,6 +199,7 @@ export const openRecords = (tables: Tables): Records => ({
   servers: tables.registers({ name: 'server' }),
   boots: tables.rows({ name: 'server-boot' }),
   bases: tables.rows({ name: 'server-base' }),
+  uefiVariables: tables.rows({ name: 'server-uefi' }),
   index: tables.rows({ name: indexTable }),
   byHost: tables.rows({ name: 'server-by-host' }),
   flavors: tables.registers({ name: 'flavor', wide: true }),

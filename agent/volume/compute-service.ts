@@ -13,7 +13,7 @@ import type { Caller, Volume, VolumeRequest, Volumes } from './port.ts';
 import type { Resource, VolumeRecord } from './records.ts';
 import { actorOf } from './resources/actor.ts';
 import { newAttachment } from './resources/attachments.ts';
-import { createVolume, findImage, type NewVolume, zonesOf } from './resources/create-volume.ts';
+import { bootFactsOf, createVolume, findImage, type NewVolume, zonesOf } from './resources/create-volume.ts';
 import { createSnapshot, deleteSnapshot } from './resources/snapshots.ts';
 import { requireType, unmetSpec } from './resources/types.ts';
 import { removeVolume } from './resources/volumes.ts';
@@ -130,6 +130,14 @@ export const openComputeService = (context: Context): Omit<Volumes, 'onGrown'> =
       if (volume.diskId) return asVolume(volume);
       await store.transact(caller.projectId, (tx) => removeVolume(tx, actor, volume));
       throw await failureOf(volume);
+    },
+
+    async recordImage(caller, volumeId, imageId) {
+      const image = await images.find(imageId);
+      const facts = image ? bootFactsOf(image) : { isBootable: true, imageMetadata: { image_id: imageId } };
+      await store.transact(caller.projectId, async (tx) =>
+        volumes.save(tx, { ...(await volumes.require(tx, caller, volumeId)), ...facts }),
+      );
     },
 
     async createSnapshot(caller, request) {

@@ -160,6 +160,8 @@ export interface Volumes {
     reservation: Reservation,
     signal?: AbortSignal,
   ): Promise<Volume>;
+  /** Replaces the volume's image metadata, after Compute has overwritten its disk with that image. */
+  recordImage(caller: Caller, volumeId: string, imageId: string): Promise<void>;
   /** Also of a volume in use. `id` is a fresh UUID. Resolves when the snapshot is available. */
   createSnapshot(caller: Caller, request: { id: string; volumeId: string; name: string }): Promise<Snapshot>;
   /** Does nothing if there is no such snapshot. */

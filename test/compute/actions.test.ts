@@ -53,6 +53,8 @@ test('rebuild: a root volume is overwritten only from 2.93 on', async (t) => {
   t.is(await clientOf(host, 92).act(id, { rebuild }), 400);
   await act({ rebuild }, 'ACTIVE');
   t.deepEqual([await disks(), cloud.disks.stored()], [before, stored]);
+  const { volume } = (await callApi(`${host.url}/volume/v3/volumes/${before[0].volumeId}`, 'GET')).body;
+  t.like(volume, { status: 'in-use', volume_image_metadata: { image_id: rebuild.imageRef } });
 });
 
 test('resize: it counts against the quota, and can be reverted or confirmed', async (t) => {
@@ -123,16 +125,38 @@ test('rescue and suspend: the server gets back its disk and its memory', async (
 
 test('shelve: the server frees its host, starts on another, and leaves nothing when deleted', async (t) => {
   const { cloud, host, hosts, user, admin, server, id, act } = await withServer(t, ['one', 'two']);
+  const images = async () => (await clientOf(host, 35).get(`/images/detail?server=${id}`)).images;
   await act({ shelve: null }, 'SHELVED_OFFLOADED');
+  t.is(await user.act(id, { shelve: null }), 409);
+  t.deepEqual(
+    (await images()).map(({ name, status }) => [name, status]),
+    [['one-shelved', 'ACTIVE']],
+  );
   await until('its host is free', () => hosts[hostOf(server)].compute.vitals().machines === 0);
   const other = hostOf(server) === 'one' ? 'two' : 'one';
   t.is(await admin.act(id, { unshelve: { host: other } }), 202);
   t.is(hostOf(await untilStatus(host, id, 'ACTIVE', 'admin')), other);
-  t.is(await user.act(id, { unshelve: null }), 409);
+  t.deepEqual([await user.act(id, { unshelve: null }), await images()], [409, []]);
   await act({ shelve: null }, 'SHELVED_OFFLOADED');
   await user.ok('DELETE', `/servers/${id}`);
   await untilGone(host, id);
-  t.deepEqual(cloud.disks.stored(), []);
+  t.deepEqual([cloud.disks.stored(), await images()], [[], []]);
+});
+
+test('UEFI variables follow a server through a cold migration and through shelving', async (t) => {
+  const { cloud, host, hosts, id, admin, act, machine } = await withServer(t, ['one', 'two']);
+  const image = await cloud.addImage({ properties: { hw_firmware_type: 'uefi' } }, Buffer.from('uefi'));
+  const { server } = await act({ rebuild: { imageRef: image.id } }, 'ACTIVE');
+  machine().firmware = Buffer.from('first entry');
+  t.is(await admin.act(id, { migrate: null }), 202);
+  const target = hostOf(await untilStatus(host, id, 'VERIFY_RESIZE', 'admin'));
+  t.deepEqual([target === hostOf(server), String(machine(target).firmware)], [false, 'first entry']);
+  await act({ confirmResize: null }, 'ACTIVE');
+  machine(target).firmware = Buffer.from('second entry');
+  await act({ shelve: null }, 'SHELVED_OFFLOADED');
+  await until('no host has it', () => Object.keys(hosts).every((name) => !machine(name)));
+  const unshelved = await act({ unshelve: null }, 'ACTIVE');
+  t.is(String(machine(hostOf(unshelved.server)).firmware), 'second entry');
 });
 
 test('image properties: a value that cannot take effect is refused', async (t) => {

@@ -32,6 +32,7 @@ export interface FakeMachine {
   /** Stands for the guest's memory: new at each boot, and carried by a migration. */
   memory?: string;
   isSuspended?: boolean;
+  firmware?: Uint8Array;
   /** The content of local disks, by id. */
   files: Record<string, string>;
 }
@@ -136,6 +137,10 @@ export const fakeHypervisor = (
       defined(id).machine.files[diskId] = await textOf(bytes);
     },
     setBootFile: async (id) => void defined(id),
+    readFirmware: async (id) => disk.get(id)?.firmware,
+    async writeFirmware(id, bytes) {
+      defined(id).machine.firmware = bytes;
+    },
     async *exportDisk(id, diskId) {
       await fake.onStep?.('export', id);
       yield Buffer.from(defined(id).machine.files[diskId]);

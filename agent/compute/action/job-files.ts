@@ -26,7 +26,8 @@ export const cleanUpJob = async ({ disks, images }: JobFileParts, server: Server
     await disks.deleteSnapshot(snapshotOf(job.scratchId));
     await disks.delete(job.scratchId);
   }
-  if (job?.kind !== 'snapshot') return;
+  const imageId = job?.kind === 'snapshot' ? job.imageId : job?.kind === 'offload' && server.shelvedImageId;
+  if (!imageId) return;
   if (rootOf(server).storage !== 'local') await disks.deleteSnapshot(snapshotOf(rootOf(server).id));
-  if ((await images.find(job.imageId))?.data === null) await images.discard(job.imageId);
+  if ((await images.find(imageId))?.data === null) await images.discard(imageId);
 };

@@ -2,6 +2,8 @@
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import type { Images } from '../../image/port.ts';
 import { qcow2Stream } from '../../volume/image/qcow2-stream.ts';
+import type { Volumes } from '../../volume/port.ts';
+import { trustedCaller } from '../disk/volume-disks.ts';
 import { hasLocalDisks } from '../host/description.ts';
 import { type DiskParts, exportDisks, releaseExports } from '../host/machine-disks.ts';
 import type { MachineParts } from '../host/machines.ts';
@@ -9,11 +11,13 @@ import { nextEpoch } from '../move/transitions.ts';
 import type { Server } from '../records.ts';
 import { bindingOf } from '../server/server-ports.ts';
 import { failed } from '../server/server-state.ts';
+import { saveUefiVariables } from '../server/uefi-variables.ts';
 import type { Job } from './job.ts';
 import { cleanUpJob, rootOf, snapshotOf } from './job-files.ts';
 
 export interface JobParts extends MachineParts {
   readonly images: DiskParts['images'] & Pick<Images, 'find' | 'fill' | 'discard'>;
+  readonly volumes: Pick<Volumes, 'recordImage'>;
 }
 
 /** Resolves with the fields of the record that change. */
@@ -41,12 +45,23 @@ const upload = async (
   await images.fill(imageId, { source: qcow2Stream(() => disks.read(ref, signal), sizeBytes), signal });
 };
 
-const snapshot: Run<'snapshot'> = async (parts, server, { imageId, expiredImageIds }, signal) => {
+/** Resolves with false if the user has deleted the image. */
+const fillImage = async (
+  parts: JobParts,
+  server: Server,
+  imageId: string,
+  signal: AbortSignal,
+): Promise<boolean> => {
   const status = (await parts.images.find(imageId))?.status;
   if (status === 'saving') throw new ShoalError('BUSY', 'An earlier attempt still holds the image');
   if (status === 'queued') await upload(parts, server, imageId, signal);
-  // If the user deleted the new image, the old backups stay.
-  if (status) for (const id of expiredImageIds) await parts.images.discard(id);
+  return status !== undefined;
+};
+
+const snapshot: Run<'snapshot'> = async (parts, server, { imageId, expiredImageIds }, signal) => {
+  // Without the new backup, the old ones stay.
+  if (await fillImage(parts, server, imageId, signal))
+    for (const id of expiredImageIds) await parts.images.discard(id);
   return { taskState: null };
 };
 
@@ -67,6 +82,8 @@ const reimage: Run<'reimage'> = async (parts, server, { imageId, scratchId }, si
   await releaseExports(parts, server.id);
   await disks.detach(root.id, server.id);
   await disks.write(root.id, disks.read(ref, signal), signal);
+  if (root.storage === 'volume')
+    await parts.volumes.recordImage(trustedCaller(server), root.volumeId, imageId);
   return { taskState: 'rebuild_spawning' };
 };
 
@@ -90,8 +107,11 @@ const resume: Run<'resume'> = async (parts, server, _job, signal) => {
 };
 
 /** A server whose local disks could not be converted stays shelved on its host. */
-const offload: Run<'offload'> = async (parts, server) => {
-  if (hasLocalDisks(server) || server.vmState === 'error') return {};
+const offload: Run<'offload'> = async (parts, server, _job, signal) => {
+  if (server.vmState === 'error') return {};
+  if (server.shelvedImageId) await fillImage(parts, server, server.shelvedImageId, signal);
+  if (hasLocalDisks(server)) return {};
+  await saveUefiVariables(parts, server);
   await releaseExports(parts, server.id);
   if (server.macAddress === null)
     await parts.ports.rebind(bindingOf(parts.members, { ...server, host: null }));

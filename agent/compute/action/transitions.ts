@@ -111,9 +111,8 @@ export const beginResume = (server: Server): Server => {
   return { ...server, job: { kind: 'resume' }, taskState: 'resuming' };
 };
 
-/** Local disks become replicated ones, so that any host can run the server later. */
+/** Local disks become replicated ones, so that any host can run the server later. The caller checks the state. */
 export const beginShelve = (server: Server, newId: NewId): Server => {
-  requireSettled(server, 'shelve', ['active', 'stopped', 'paused', 'suspended', 'shelved']);
   const replicate = (disk: ServerDisk): ServerDisk[] =>
     disk.storage === 'local'
       ? [

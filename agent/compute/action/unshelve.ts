@@ -6,8 +6,9 @@ import { findTarget, type TargetParts } from '../move/targets.ts';
 import { nextEpoch } from '../move/transitions.ts';
 import type { Records, Server } from '../records.ts';
 import { requireState } from '../server/server-state.ts';
+import { cleanUpJob, type JobFileParts } from './job-files.ts';
 
-interface UnshelveParts extends TargetParts {
+interface UnshelveParts extends TargetParts, JobFileParts {
   readonly records: Records;
   readonly hosts: HostCalls;
 }
@@ -41,6 +42,7 @@ export const unshelve = async (
       wanted: 'running',
       mode: undefined,
       job: undefined,
+      shelvedImageId: undefined,
       taskState: 'unshelving',
     };
   };
@@ -64,4 +66,6 @@ export const unshelve = async (
     // It starts the server, or drops the claim.
     hosts.poke(host, id);
   }
+  if (seen.shelvedImageId) await parts.images.discard(seen.shelvedImageId);
+  await cleanUpJob(parts, seen);
 };

@@ -13,6 +13,7 @@ import {
   beginSuspend,
   beginUnrescue,
   type NewId,
+  requireSettled,
 } from '../action/transitions.ts';
 import { trustedCaller } from '../disk/volume-disks.ts';
 import { resolveHardware } from '../hardware.ts';
@@ -98,7 +99,9 @@ const rescue: Act<Rescue> = async (context, request, value, { minor }) => {
 };
 
 const shelveOffload = simple('offload', (server, newId) => {
-  requireState(server, 'shelveOffload', ['shelved']);
+  // Shelving offloads by itself, and clients that see SHELVED meanwhile may still ask for it.
+  if (server.job?.kind === 'offload' && server.taskState === null) return server;
+  requireSettled(server, 'shelveOffload', ['shelved']);
   return beginShelve(server, newId);
 });
 
@@ -156,7 +159,6 @@ export const hostActions: Readonly<Record<string, Action>> = {
   unrescue: { run: simple('unrescue', beginUnrescue), listedAs: 'unrescue' },
   suspend: { run: simple('suspend', beginSuspend), listedAs: 'suspend' },
   resume: { run: simple('resume', beginResume), listedAs: 'resume' },
-  shelve: { run: simple('shelve', beginShelve), listedAs: 'shelve' },
   shelveOffload: { run: shelveOffload, isAdminOnly: true, listedAs: 'shelveOffload' },
   unshelve: { run: unshelve, body: Unshelve, listedAs: 'unshelve' },
   resize: { run: resize, body: Resize, listedAs: 'resize' },

@@ -1,10 +1,9 @@
-/** The actions `createImage` and `createBackup`. */
-
+/** The actions that make an image of a server: `createImage`, `createBackup` and `shelve`. */
 import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import { CreateBackup, CreateImage } from '../../../proto/rest/compute/action.ts';
 import { type ApiAnswer, type ApiRequest, principalOf } from '../../http/port.ts';
-import { requireSettled } from '../action/transitions.ts';
+import { beginShelve, type NewId, requireSettled } from '../action/transitions.ts';
 import { asNovaQuotaError, trustedCaller, volumesOf } from '../disk/volume-disks.ts';
 import { propertiesOf } from '../hardware.ts';
 import { kinds } from '../hypervisor/kinds.ts';
@@ -17,6 +16,8 @@ import { beginTask, serverIn } from './host-actions.ts';
 import type { Microversion } from './microversion.ts';
 
 type Properties = Readonly<Record<string, string>>;
+
+const copiedStates = ['active', 'stopped', 'paused', 'suspended'] as const;
 
 /** They describe the bytes or the origin of the server's own image, and would be wrong on a copy. */
 const notInherited =
@@ -31,7 +32,7 @@ const queueImage = async (
   own: Properties,
   format: string,
 ) => {
-  requireSettled(server, 'createImage', ['active', 'stopped', 'paused', 'suspended']);
+  requireSettled(server, 'createImage', copiedStates);
   const count = Object.keys(asked.metadata ?? {}).length;
   checkLimit((await context.quotas.limitsOf(server)).user, 'metadata_items', count, count);
   const base = server.image.id === '' ? undefined : await context.images.find(server.image.id);
@@ -52,29 +53,40 @@ const queueImage = async (
   });
 };
 
-const snapshotRoot = async (
+/** Gives the server the task that fills a new image from its root disk. If that is refused, there is no image. */
+const beginCopy = async (
+  context: Context,
+  request: ApiRequest,
+  server: Server,
+  { action, asked, own }: { readonly action: string; readonly asked: CreateImage; readonly own: Properties },
+  next: (server: Server, imageId: string, newId: NewId) => Server,
+): Promise<string> => {
+  const origin = { instance_uuid: server.id, user_id: server.userId, base_image_ref: server.image.id };
+  // A container's snapshot is a tar archive.
+  const format = server.driver === 'lxc' ? 'raw' : 'qcow2';
+  const { id } = await queueImage(context, request, server, asked, { ...origin, ...own }, format);
+  try {
+    await beginTask(context, request, action, (current, newId) => next(current, id, newId));
+  } catch (thrown) {
+    await context.images.discard(id);
+    throw thrown;
+  }
+  return id;
+};
+
+const snapshotRoot = (
   context: Context,
   request: ApiRequest,
   server: Server,
   asked: CreateImage,
   own: Properties,
   expired = (_id: string): string[] => [],
-) => {
-  const origin = { instance_uuid: server.id, user_id: server.userId, base_image_ref: server.image.id };
-  // A container's snapshot is a tar archive.
-  const format = server.driver === 'lxc' ? 'raw' : 'qcow2';
-  const { id } = await queueImage(context, request, server, asked, { ...origin, ...own }, format);
-  const next = (current: Server): Server => {
-    requireSettled(current, 'createImage', ['active', 'stopped', 'paused', 'suspended']);
+): Promise<string> =>
+  beginCopy(context, request, server, { action: 'snapshot', asked, own }, (current, imageId) => {
+    requireSettled(current, 'createImage', copiedStates);
     const taskState = own.backup_type === undefined ? 'image_uploading' : 'image_backup';
-    return { ...current, taskState, job: { kind: 'snapshot', imageId: id, expiredImageIds: expired(id) } };
-  };
-  await beginTask(context, request, 'snapshot', next).catch(async (thrown: unknown) => {
-    await context.images.discard(id);
-    throw thrown;
+    return { ...current, taskState, job: { kind: 'snapshot', imageId, expiredImageIds: expired(imageId) } };
   });
-  return id;
-};
 
 /** As in Nova, the image is empty, and lists a snapshot of each volume. */
 const snapshotVolumes = async (
@@ -152,7 +164,29 @@ const createBackup: Act<CreateBackup> = async (context, request, asked, version)
   return answerWith(id, request, version);
 };
 
+/** Hosts before format 3 would never fill the image. */
+const shelve: Act = async (context, request) => {
+  const server = await serverIn(context, request);
+  const begin = (current: Server, newId: NewId): Server => {
+    requireSettled(current, 'shelve', copiedStates);
+    return beginShelve(current, newId);
+  };
+  if (server.image.id === '' || context.formats.level() < 3)
+    await beginTask(context, request, 'shelve', begin);
+  else {
+    requireSettled(server, 'shelve', copiedStates);
+    const asked = { name: `${[...server.name].slice(0, 247).join('')}-shelved` };
+    const copy = { action: 'shelve', asked, own: { image_type: 'snapshot' } };
+    await beginCopy(context, request, server, copy, (current, shelvedImageId, newId) => ({
+      ...begin(current, newId),
+      shelvedImageId,
+    }));
+  }
+  return {};
+};
+
 export const imageActions: Readonly<Record<string, Action>> = {
   createImage: { run: createImage, body: CreateImage, ignoresLock: true },
   createBackup: { run: createBackup, body: CreateBackup, ignoresLock: true, listedAs: 'createBackup' },
+  shelve: { run: shelve, listedAs: 'shelve' },
 };

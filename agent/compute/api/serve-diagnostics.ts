@@ -1,7 +1,8 @@
 /** `GET /servers/ID/diagnostics`. Before 2.48 each of Nova's drivers had its own form; this is libvirt's. */
 
 import { KiB } from '../../../proto/units.ts';
-import type { Diagnostics } from '../hypervisor/port.ts';
+import { tapName } from '../../network/fabric/plan/host-view.ts';
+import type { Diagnostics, Traffic } from '../hypervisor/port.ts';
 import { requireFeatures } from '../place/offers.ts';
 import { requireHost } from '../server/host-status.ts';
 import type { ServerWithPorts } from './addresses.ts';
@@ -11,15 +12,24 @@ import type { View } from './microversion.ts';
 const nanoseconds = (seconds: number): number => Math.round(seconds * 1e9);
 
 /** Null stands for a counter that the driver does not have. */
-const nicCounters = Object.fromEntries(
-  ['rx', 'tx'].flatMap((way) =>
-    ['octets', 'errors', 'drop', 'packets', 'rate'].map((name) => [`${way}_${name}`, null]),
-  ),
-);
+const viewTraffic = (way: 'rx' | 'tx', traffic: Traffic | undefined): View => ({
+  [`${way}_octets`]: traffic?.bytes ?? null,
+  [`${way}_packets`]: traffic?.packets ?? null,
+  [`${way}_errors`]: traffic?.errors ?? null,
+  [`${way}_drop`]: traffic?.dropped ?? null,
+  [`${way}_rate`]: null,
+});
+
+const viewOldTraffic = (prefix: string, { bytes, packets, errors, dropped }: Traffic): [string, number][] => [
+  [prefix, bytes],
+  [`${prefix}_packets`, packets],
+  [`${prefix}_errors`, errors],
+  [`${prefix}_drop`, dropped],
+];
 
 const viewDiagnostics = (
   server: ServerWithPorts,
-  { uptimeSeconds, residentMiB, cpuSeconds, disks }: Diagnostics,
+  { uptimeSeconds, residentMiB, cpuSeconds, disks, nics = {} }: Diagnostics,
 ): View => ({
   state: server.vmState === 'paused' ? 'paused' : 'running',
   driver: 'libvirt',
@@ -32,7 +42,11 @@ const viewDiagnostics = (
   num_disks: disks.length,
   memory_details: { maximum: server.flavor.memoryMiB, used: Math.min(residentMiB, server.flavor.memoryMiB) },
   cpu_details: cpuSeconds.map((seconds, id) => ({ id, time: nanoseconds(seconds), utilisation: null })),
-  nic_details: server.ports.map(({ macAddress }) => ({ mac_address: macAddress, ...nicCounters })),
+  nic_details: server.ports.map(({ id, macAddress }) => ({
+    mac_address: macAddress,
+    ...viewTraffic('rx', nics[id]?.received),
+    ...viewTraffic('tx', nics[id]?.sent),
+  })),
   disk_details: disks.map((disk) => ({
     read_bytes: disk.readBytes,
     read_requests: disk.reads,
@@ -44,7 +58,7 @@ const viewDiagnostics = (
 
 const viewOldDiagnostics = (
   server: ServerWithPorts,
-  { residentMiB, cpuSeconds, disks }: Diagnostics,
+  { residentMiB, cpuSeconds, disks, nics = {} }: Diagnostics,
 ): View => ({
   memory: server.flavor.memoryMiB * KiB,
   'memory-rss': residentMiB * KiB,
@@ -59,6 +73,12 @@ const viewOldDiagnostics = (
         errors,
       }).map(([name, value]) => [`vd${String.fromCharCode(97 + place)}_${name}`, value]),
     ),
+  ),
+  ...Object.fromEntries(
+    Object.entries(nics).flatMap(([id, { received, sent }]) => [
+      ...viewOldTraffic(`${tapName(id)}_rx`, received),
+      ...viewOldTraffic(`${tapName(id)}_tx`, sent),
+    ]),
   ),
 });
 

@@ -10,6 +10,7 @@ import { buildConfigDrive, configFilesOf } from '../metadata/config-drive.ts';
 import { type InstanceParts, loadInstance } from '../metadata/instance.ts';
 import type { Server } from '../records.ts';
 import { portsOf } from '../server/server-ports.ts';
+import { restoreUefiVariables, saveUefiVariables } from '../server/uefi-variables.ts';
 import { hardwareOf, provideBootFiles } from './boot-files.ts';
 import { disksOf, hasPendingDisks } from './description.ts';
 import { diskSpecsOf } from './disk-specs.ts';
@@ -113,6 +114,7 @@ export const openMachines = (parts: MachineParts): Machines => {
     };
     const definition = await hypervisor.define(spec, signal);
     await provideBootFiles(parts, server, signal);
+    await restoreUefiVariables(parts, server);
     return definition;
   };
 
@@ -154,6 +156,7 @@ export const openMachines = (parts: MachineParts): Machines => {
       if (power === 'stopped') await releaseExports(parts, server.id);
       await syncNics(parts, server, signal);
       if (power === 'running' || power === 'paused') await syncLiveDisks(parts, server, signal);
+      await saveUefiVariables(parts, server);
       if (!server.isBaseRetained && !server.disks) await retainOldBase(server);
       await restoreBases(server, signal);
     },

@@ -64,6 +64,8 @@ export const combineDrivers = async (drivers: Drivers, guard: Guard): Promise<Hy
       owners.delete(id);
     },
     sshPort: async (id) => ownerOf(id).sshPort?.(id),
+    readFirmware: async (id) => ownerOf(id).readFirmware?.(id),
+    writeFirmware: async (id, bytes) => ownerOf(id).writeFirmware?.(id, bytes),
     attach: forward('attach'),
     detach: forward('detach'),
     diskSocket: forward('diskSocket'),

@@ -220,6 +220,8 @@ interface MachineDisks {
   writeDiskFile(id: string, diskId: string, bytes: AsyncIterable<Uint8Array>): Promise<void>;
 }
 
+export type Traffic = Readonly<Record<'bytes' | 'packets' | 'errors' | 'dropped', number>>;
+
 export interface Diagnostics {
   readonly uptimeSeconds: number;
   readonly residentMiB: number;
@@ -228,11 +230,17 @@ export interface Diagnostics {
   readonly disks: readonly Readonly<
     Record<'readBytes' | 'reads' | 'writtenBytes' | 'writes' | 'errors', number>
   >[];
+  /** By NIC id, as the guest sees the directions. A NIC that the driver cannot count is absent. */
+  readonly nics?: Readonly<Record<string, Readonly<Record<'received' | 'sent', Traffic>>>>;
 }
 
 interface MachineBootFiles {
   /** `path` is a verified image file, which is never written. */
   setBootFile(id: string, kind: BootFile, path: string): Promise<void>;
+  /** The machine's UEFI variable store. Undefined until it has started with UEFI here. */
+  readFirmware(id: string): Promise<Uint8Array | undefined>;
+  /** Gives a stopped machine the variables that it had on another host. */
+  writeFirmware(id: string, bytes: Uint8Array): Promise<void>;
 }
 
 interface MachineSnapshots {

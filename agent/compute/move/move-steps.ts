@@ -17,6 +17,7 @@ import { roomAfterMove } from '../host/server-room.ts';
 import type { LeaseHolder } from '../lease/holder.ts';
 import { shutdownGraceMs } from '../limits.ts';
 import type { Server } from '../records.ts';
+import { saveUefiVariables } from '../server/uefi-variables.ts';
 import type { Departures, SourceCalls } from './departures.ts';
 import type { MoveStep } from './move-plan.ts';
 import { abort, advance, pokeBoth, type RecordParts, tellOfMove } from './move-record.ts';
@@ -54,6 +55,7 @@ export const openMoveSteps = (parts: MoveParts, machines: Machines, self: string
   const leave = async (server: Server, signal: AbortSignal): Promise<void> => {
     if (await hypervisor.definition(server.id))
       await hypervisor.setPower(server.id, 'stopped', { graceMs: shutdownGraceMs, signal });
+    await saveUefiVariables(parts, server);
     await releaseExports(parts, server.id);
     await advanceOrThrow(server, (current) => inPhase(current, 'copying'));
     pokeBoth(parts, server);

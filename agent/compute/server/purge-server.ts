@@ -29,12 +29,14 @@ export const purgeServer = async (
   await releasePorts(ports, id);
   if (server) {
     await cleanUpJob(parts, server);
+    if (server.shelvedImageId) await parts.images.discard(server.shelvedImageId);
     await releaseDisks(parts, server);
     await parts.history.keepDeleted(server);
   }
   await parts.serverQuota.release({ id, projectId });
   await baseImages.release(id);
   await records.boots.delete(id, bootKey);
+  await records.uefiVariables.delete(id, bootKey);
   if (host !== null) await records.byHost.delete(host, id);
   await records.servers.change(projectId, id, () => undefined);
   await records.index.delete(indexPartition(id), id);

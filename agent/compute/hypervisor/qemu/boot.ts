@@ -1,7 +1,8 @@
 /** What a machine starts from, besides its disks: the firmware, a CD, or a kernel with its ramdisk. */
-import { chmod, constants, copyFile, link, rename, rm, stat } from 'node:fs/promises';
+import { chmod, constants, copyFile, link, readFile, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../../../proto/error.ts';
+import { writeFileAtomic } from '../../../base/atomic-file.ts';
 import { machineFiles } from '../machine-folder.ts';
 import type { BootFile, Hardware } from '../port.ts';
 import { grant, type Machine } from './machine.ts';
@@ -50,6 +51,12 @@ export const prepareFirmware = async (machine: Machine, { firmware }: Hardware =
   if (own?.size !== template.size) await copyFile(ovmf.variables, path, constants.COPYFILE_FICLONE);
   await grant(machine, [machineFiles.uefiVariables]);
 };
+
+export const readFirmware = (folder: string): Promise<Uint8Array | undefined> =>
+  readFile(join(folder, machineFiles.uefiVariables)).catch(() => undefined);
+
+export const writeFirmware = async ({ folder }: Machine, bytes: Uint8Array): Promise<void> =>
+  writeFileAtomic(join(folder, machineFiles.uefiVariables), bytes);
 
 /** A hard link, which the machine's user can read but not change. The image's own folder stays private. */
 export const setBootFile = async ({ folder }: Machine, kind: BootFile, source: string): Promise<void> => {

@@ -2,8 +2,9 @@
 import { readFile } from 'node:fs/promises';
 import { ShoalError } from '../../../../proto/error.ts';
 import { KiB } from '../../../../proto/units.ts';
+import { tapName } from '../../../network/fabric/plan/host-view.ts';
 import { findMachineProcess } from '../machine-process.ts';
-import type { Diagnostics } from '../port.ts';
+import type { Diagnostics, Nic, Traffic } from '../port.ts';
 import { slotIds } from './components.ts';
 import { slotOf } from './definition.ts';
 import { type Machine, requireDefinition } from './machine.ts';
@@ -25,6 +26,23 @@ const statFields = async (path: string): Promise<(field: number) => number> => {
   return (field) => Number(fields[field - 3]);
 };
 
+/** QEMU runs in the network namespace of its taps. What a tap receives, the guest has sent. */
+const nicTraffic = async (pid: number, nics: readonly Nic[]): Promise<NonNullable<Diagnostics['nics']>> => {
+  const lines = (await readFile(`/proc/${pid}/net/dev`, 'utf8'))
+    .split('\n')
+    .map((line) => line.trim().split(/[:\s]+/));
+  const trafficAt = (fields: string[], first: number): Traffic => {
+    const [bytes = 0, packets = 0, errors = 0, dropped = 0] = fields.slice(first).map(Number);
+    return { bytes, packets, errors, dropped };
+  };
+  return Object.fromEntries(
+    nics.flatMap(({ id }) => {
+      const fields = lines.find(([name]) => name === tapName(id));
+      return fields ? [[id, { sent: trafficAt(fields, 1), received: trafficAt(fields, 9) }]] : [];
+    }),
+  );
+};
+
 export const diagnose = async (machine: Machine): Promise<Diagnostics> => {
   const definition = await requireDefinition(machine);
   const found = await findMachineProcess(machine.folder, machine.id);
@@ -39,6 +57,7 @@ export const diagnose = async (machine: Machine): Promise<Diagnostics> => {
     uptimeSeconds: Math.floor(Number.parseFloat(uptime) - own(22) / ticksPerSecond),
     residentMiB: Math.round((own(24) * 4) / KiB),
     cpuSeconds: threads.map((field) => (field(14) + field(15)) / ticksPerSecond),
+    nics: await nicTraffic(found.pid, definition.nics),
     disks: definition.disks.flatMap((disk) => {
       const stats = blocks.find(
         (block) => block['node-name'] === slotIds(slotOf(definition, disk)).backend,

@@ -17,7 +17,7 @@ import { maintenancePeriodMs, qmpPendingMax } from '../limits.ts';
 import { diskSocketFile, isMachineId } from '../machine-folder.ts';
 import { findMachineProcess, isSuspended } from '../machine-process.ts';
 import type { Capabilities, ConsoleKind, Driver, DriverParts, Hypervisor, QemuSettings } from '../port.ts';
-import { setBootFile } from './boot.ts';
+import { readFirmware, setBootFile, writeFirmware } from './boot.ts';
 import { openConnections } from './connections.ts';
 import { define, destroy } from './define.ts';
 import { loadDefinition, pciSlots } from './definition.ts';
@@ -136,6 +136,8 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
     readDiskFile: (id, diskId) => readDiskFile(machineOf(id), diskId),
     writeDiskFile: (id, diskId, bytes) => locks.run(id, () => writeDiskFile(machineOf(id), diskId, bytes)),
     setBootFile: (id, kind, path) => locks.run(id, () => setBootFile(machineOf(id), kind, path)),
+    readFirmware: async (id) => readFirmware(folderOf(id)),
+    writeFirmware: (id, bytes) => locks.run(id, () => writeFirmware(machineOf(id), bytes)),
     async *exportDisk(id, diskId, signal) {
       const path = await locks.run(id, () => copyDisk(machineOf(id), diskId, signal));
       await using file = await open(path).finally(() => rm(path));
