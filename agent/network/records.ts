@@ -97,4 +97,6 @@ export interface RuleRecord extends Resource, RuleSpec {
   readonly groupId: string;
   /** The protocol as the user gave it: `tcp` or `6`. */
   readonly protocolName: string | null;
+  /** `remoteCidr` as the user gave it, if that has host bits: `10.2.3.124/24`. */
+  readonly givenCidr?: string;
 }

@@ -4,7 +4,7 @@ import test from 'ava';
 import { fixedFormats } from '../../agent/membership/formats.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { until } from '../until.ts';
-import { createServer, showServer, startCloud, untilGone, untilStatus } from './cloud.ts';
+import { callApi, createServer, showServer, startCloud, untilGone, untilStatus } from './cloud.ts';
 import { addNetwork, neutron, serverPorts, startNetworkedCloud } from './networks.ts';
 
 const attach = (host, id, interfaceAttachment) =>
@@ -109,6 +109,13 @@ test('proxies: security groups and floating IPs are added to a server and remove
   const security_group_rule = { parent_group_id: group.id, ip_protocol: 'icmp', from_port: -1, to_port: -1 };
   t.like((await post('os-security-group-rules', { security_group_rule })).body, { security_group_rule });
   t.is((await post('os-security-group-rules', { security_group_rule })).status, 400);
+  const cidr = '10.2.3.124/24';
+  const added = await post('os-security-group-rules', {
+    security_group_rule: { ...security_group_rule, cidr },
+  });
+  const { id: ruleId, ip_range } = added.body.security_group_rule;
+  const inNeutron = await callApi(`${host.url}/network/v2.0/security-group-rules/${ruleId}`, 'GET');
+  t.deepEqual([ip_range.cidr, inNeutron.body.security_group_rule.remote_ip_prefix], [cidr, cidr]);
   t.is(await act(id, { addSecurityGroup: { name: 'web' } }), 202);
   t.is(await act(id, { removeSecurityGroup: { name: 'default' } }), 202);
   t.is(await act(id, { addSecurityGroup: null }), 400);

@@ -25,7 +25,7 @@ const portRangeOf = ({ protocolName, portMin, portMax }: RuleRecord): (number | 
 const viewRule = (rule: RuleRecord, known: readonly SecurityGroupRecord[]): object => {
   const [from_port, to_port] = portRangeOf(rule);
   const remote = known.find(({ id }) => id === rule.remoteGroupId);
-  const cidr = rule.remoteCidr ?? (rule.ipVersion === 4 ? '0.0.0.0/0' : '::/0');
+  const cidr = rule.givenCidr ?? rule.remoteCidr ?? (rule.ipVersion === 4 ? '0.0.0.0/0' : '::/0');
   return {
     id: rule.id,
     parent_group_id: rule.groupId,

@@ -163,7 +163,7 @@ export const ruleView: View<RuleRecord> = {
   protocol: ({ protocolName }) => protocolName,
   port_range_min: ({ portMin }) => portMin,
   port_range_max: ({ portMax }) => portMax,
-  remote_ip_prefix: ({ remoteCidr }) => remoteCidr,
+  remote_ip_prefix: ({ givenCidr, remoteCidr }) => givenCidr ?? remoteCidr,
   remote_group_id: ({ remoteGroupId }) => remoteGroupId,
   remote_address_group_id: () => null,
 };

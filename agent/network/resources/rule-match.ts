@@ -1,6 +1,6 @@
 /** Parses which packets a security group rule matches. */
 import type { CreateBody } from '../../../proto/rest/network/bodies.ts';
-import { type IpVersion, parseIpOrCidr, prefixAt } from '../address/ip.ts';
+import { formatIp, type IpVersion, parseIp, parseIpOrCidr, prefixAt } from '../address/ip.ts';
 import { badRequest, invalidInput } from '../errors.ts';
 import type { RuleRecord } from '../records.ts';
 import type { RuleSpec } from '../topology.ts';
@@ -104,7 +104,7 @@ const checkPorts = ({ protocol, portMin, portMax }: RuleSpec): void => {
 
 export const parseRule = (
   body: Omit<CreateBody<'security_group_rule'>, 'security_group_id'>,
-): RuleSpec & Pick<RuleRecord, 'protocolName'> => {
+): RuleSpec & Pick<RuleRecord, 'protocolName' | 'givenCidr'> => {
   if (body.remote_ip_prefix && body.remote_group_id)
     throw badRequest(
       'SecurityGroupMultipleRemoteEntites',
@@ -124,7 +124,9 @@ export const parseRule = (
     remoteGroupId: body.remote_group_id || null,
   };
   checkPorts(rule);
-  return rule;
+  const [address, length] = body.remote_ip_prefix?.split('/') ?? [];
+  const givenCidr = address && length && `${formatIp(ipVersion, parseIp(address).first)}/${length}`;
+  return givenCidr && givenCidr !== rule.remoteCidr ? { ...rule, givenCidr } : rule;
 };
 
 /** Equal for rules that differ only in spelling. */
