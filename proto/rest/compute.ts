@@ -6,6 +6,7 @@
 import { aboutRoutes } from './compute/about.ts';
 import { aggregateRoutes } from './compute/aggregate.ts';
 import { consoleRoutes } from './compute/console.ts';
+import { externalEventRoutes } from './compute/external-event.ts';
 import { flavorRoutes } from './compute/flavor.ts';
 import { fleetRoutes } from './compute/fleet.ts';
 import { historyRoutes } from './compute/history.ts';
@@ -33,6 +34,7 @@ export const computeRoutes = {
   ...migrationRoutes,
   ...proxyRoutes,
   ...fleetRoutes,
+  ...externalEventRoutes,
   ...aggregateRoutes,
   ...groupRoutes,
   ...historyRoutes,

@@ -64,6 +64,8 @@ test("console: only the project's members get a URL, and only for a running serv
   t.is((await ask('serial', 'serial', 'reader:p1')).status, 403);
   t.is((await ask('spice', 'spice-html5')).status, 400);
   t.is((await ask('vnc', 'serial')).status, 400);
+  const page = new URL((await ask('vnc', 'novnc')).body.remote_console.url);
+  (await connect(`ws://${page.host}/${page.searchParams.get('path')}`)).terminate();
   for (const wrong of [`${url}x`, url.replace('token=', 'token=%ff'), url.split('?')[0]])
     await t.throwsAsync(connect(wrong), { message: /401/ });
   await post('action', { 'os-stop': null });

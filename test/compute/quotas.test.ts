@@ -76,6 +76,9 @@ test('quotas: servers of format 1 count, and a server whose record is gone does 
 test("quotas: a user's limit lies within the project's, which overrides the default class", async (t) => {
   const { cloud, host, admin, user } = await withQuota(t, { ram: 512, metadata_items: 1 });
   await admin.ok('PUT', '/os-quota-class-sets/default', { quota_class_set: { ram: 1, cores: 7 } });
+  const unused = { quota_class_set: { floating_ips: 9 } };
+  t.like(await clientOf(host, 1, 'admin').ok('PUT', '/os-quota-class-sets/default', unused), unused);
+  t.is((await clientOf(host, 1).get('/os-quota-sets/p1')).quota_set.floating_ips, -1);
   t.like((await user.get('/os-quota-sets/p1')).quota_set, { ram: 512, cores: 7, instances: 1000 });
   t.is(await admin.status('PUT', '/os-quota-sets/p1?user_id=u-p1', { quota_set: { ram: 513 } }), 400);
   await admin.ok('PUT', '/os-quota-sets/p1?user_id=u-p1', { quota_set: { ram: 128 } });

@@ -145,3 +145,20 @@ test('fixed IPs: the old actions add and remove an address of a port', async (t)
   t.deepEqual([await old.act(id, remove), await old.act(id, remove)], [202, 400]);
   t.is(await old.status('DELETE', '/os-security-groups/'), 404);
 });
+
+test('admin calls: external events, the audit log, and paths with an empty id', async (t) => {
+  const { cloud, host } = await oneHost(t);
+  const admin = clientOf(host, 35, 'admin');
+  const ids = [(await boot(host, cloud)).id, crypto.randomUUID()];
+  const events = ids.map((server_uuid) => ({ server_uuid, name: 'network-changed' }));
+  const { status, body } = await admin.call('POST', '/os-server-external-events', { events });
+  t.deepEqual([status, ...body.events.map(({ code }) => code)], [207, 200, 404]);
+  t.like((await admin.get('/os-instance_usage_audit_log/2026-01-05 10:00:00')).instance_usage_audit_log, {
+    period_beginning: '2025-12-01 00:00:00',
+    period_ending: '2026-01-01 00:00:00',
+    hosts_not_run: ['one'],
+  });
+  t.is(await admin.status('GET', '/os-instance_usage_audit_log/yesterday'), 400);
+  t.is(await admin.status('GET', '/os-simple-tenant-usage/'), 404);
+  t.is(await admin.status('DELETE', '/images/'), 404);
+});

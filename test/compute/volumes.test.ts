@@ -49,6 +49,11 @@ test('volumes: attach, extend and detach reach Block Storage and the record', as
   await reach(volumeId, 'in-use');
   t.deepEqual([(await attach(id)).status, (await attach(other.id)).status], [400, 400]);
   t.is((await attach(id, { volumeId: crypto.randomUUID() })).status, 404);
+  const swap = (to) =>
+    clientOf(host, 93, 'admin').status('PUT', `/servers/${id}/os-volume_attachments/${volumeId}`, {
+      volumeAttachment: { volumeId: to },
+    });
+  t.deepEqual([await swap(crypto.randomUUID()), await swap(await newVolume())], [400, 501]);
   await callApi(`${host.url}/volume/v3/volumes/${volumeId}/action`, 'POST', {
     headers: { 'OpenStack-API-Version': 'volume 3.42' },
     body: { 'os-extend': { new_size: 2 } },

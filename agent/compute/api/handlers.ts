@@ -4,8 +4,10 @@ import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import type { Serve } from './context.ts';
 import * as action from './serve-action.ts';
 import { aggregateHandlers } from './serve-aggregates.ts';
+import { auditLogHandlers } from './serve-audit-log.ts';
 import * as consoles from './serve-consoles.ts';
 import { showDiagnostics } from './serve-diagnostics.ts';
+import { createExternalEvents } from './serve-external-events.ts';
 import { flavorSettingHandlers } from './serve-flavor-settings.ts';
 import { flavorHandlers } from './serve-flavors.ts';
 import * as floatingIps from './serve-floating-ips.ts';
@@ -31,6 +33,7 @@ import { volumeProxyHandlers } from './serve-volume-proxy.ts';
 export const handlers = {
   ...migrationHandlers,
   ...aggregateHandlers,
+  ...auditLogHandlers,
   ...flavorHandlers,
   ...flavorSettingHandlers,
   ...hypervisorHandlers,
@@ -47,6 +50,7 @@ export const handlers = {
   ...volumeAttachmentHandlers,
   ...volumeProxyHandlers,
   showDiagnostics,
+  createExternalEvents,
   listVersions: versions.listVersions,
   showVersion: versions.showVersion,
   actOnServer: action.actOnServer,

@@ -15,6 +15,7 @@ type Usage = Partial<Limits>;
 
 /** Nova still lists these in old versions. The Network service has the real ones. */
 const networkResources = ['fixed_ips', 'floating_ips', 'security_groups', 'security_group_rules'];
+const resources = Object.keys(builtInLimits) as Resource[];
 const fileResources: readonly Resource[] = [
   'injected_files',
   'injected_file_content_bytes',
@@ -34,15 +35,18 @@ const viewQuotas = (
     { since: networksUntil + 1, before: () => shown(networkResources.map((name) => [name, -1])) },
     { since: 57, before: () => shown(fileResources.map((name) => [name, limits[name]])) },
   ];
-  const current = Object.entries(limits).filter(([name]) => !fileResources.includes(name as Resource));
+  const current = resources
+    .filter((name) => !fileResources.includes(name))
+    .map((name): [string, number] => [name, limits[name]]);
   return downgrade(shown(current), undefined, changes, version);
 };
 
 const viewQuotaSet = (limits: Limits, version: Microversion): View => viewQuotas(limits, version, 35);
 
+/** As in Nova, a class gives back the network quotas that it was given, although they have no effect. */
 const viewClass = (limits: Limits, version: Microversion): View =>
   downgrade(
-    viewQuotas(limits, version, 49),
+    viewQuotas(limits, version, 49, (limit, name) => limits[name as Resource] ?? limit),
     undefined,
     [{ since: 50, added: ['server_groups', 'server_group_members'] }],
     version,
@@ -69,12 +73,11 @@ const usageIn = async (context: Context, { projectId, userId }: Scope): Promise<
   };
 };
 
-const limitsIn = (body: Readonly<Record<string, unknown>>): Partial<Limits> =>
-  Object.fromEntries(
-    Object.keys(builtInLimits).flatMap((name) =>
-      body[name] === undefined ? [] : [[name, Number(body[name])]],
-    ),
-  );
+const limitsIn = (
+  body: Readonly<Record<string, unknown>>,
+  names: readonly string[] = resources,
+): Partial<Limits> =>
+  Object.fromEntries(names.flatMap((name) => (body[name] === undefined ? [] : [[name, Number(body[name])]])));
 
 const checkSettable = (limits: Partial<Limits>, usage: Usage, ceiling: Limits | undefined): void => {
   const amount = (limit = -1): number => (limit < 0 ? Infinity : limit);
@@ -140,7 +143,8 @@ const showQuotaClass: Serve = async ({ quotas }, request, version) => {
 };
 
 const updateQuotaClass: Serve<Routes['updateQuotaClass']> = async (context, request, version) => {
-  const [name, limits] = [param(request, 'className'), limitsIn(request.body.quota_class_set)];
+  const name = param(request, 'className');
+  const limits = limitsIn(request.body.quota_class_set, [...resources, ...networkResources]);
   await context.quotas.setClass(name, limits);
   record(context, request, 'quota.updateClass', name, limits);
   return { body: { quota_class_set: viewClass(await context.quotas.ofClass(name), version) } };

@@ -4,7 +4,9 @@ import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { type ApiRequest, principalOf } from '../../http/port.ts';
 import { volumesOf } from '../disk/volume-disks.ts';
 import type { VolumeDisk } from '../host/description.ts';
+import { badRequestOn } from '../server/server-ports.ts';
 import { isTrue } from '../server/server-request.ts';
+import { callerFrom } from '../server/servers.ts';
 import { listAction, param, record, type Serve } from './context.ts';
 import { type Change, downgrade, type Microversion, type View } from './microversion.ts';
 import { checkParameters, sliceOf } from './query.ts';
@@ -61,6 +63,8 @@ const updateVolumeAttachment: Serve<Routes['updateVolumeAttachment']> = async (c
   const { volumeId, delete_on_termination, ...fixed } = request.body.volumeAttachment;
   const serverId = param(request, 'serverId');
   const disk = await context.attachments.show(...pathOf(request));
+  if (volumeId !== disk.volumeId)
+    await context.volumes.get(callerFrom(principalOf(request)), volumeId).catch(badRequestOn('NOT_FOUND'));
   if (version.minor < 85 || volumeId !== disk.volumeId)
     throw new ShoalError('NOT_IMPLEMENTED', 'Swapping an attached volume for another is not supported');
   const current: View = { id: volumeId, serverId, device: disk.device, tag: disk.tag };

@@ -32,7 +32,10 @@ export interface Consoles {
   close(): void;
 }
 
-const refuse = (socket: Duplex, { status, message }: ShoalError): void => {
+/** A bad token gets no body, because clients of Nova's proxy take any bytes after the head for console data. */
+const refuse = (socket: Duplex, error: ShoalError): void => {
+  const { status } = error;
+  const message = status === 401 ? '' : error.message;
   const head = [
     `HTTP/1.1 ${status} ${STATUS_CODES[status]}`,
     'Connection: close',
@@ -68,9 +71,9 @@ export const openConsoles = (parts: ConsoleParts, hypervisor: Hypervisor | Refus
         { timeoutMs: callTimeoutMs },
       );
       const query = new URLSearchParams({ token: String(token) });
-      const path = `/console/socket?${query}`;
-      if (kind === 'serial') return `${origin.replace(/^http/, 'ws')}${path}`;
-      // Clients of Nova look for the WebSocket's address in `path`.
+      const path = `console/socket?${query}`;
+      if (kind === 'serial') return `${origin.replace(/^http/, 'ws')}/${path}`;
+      // Clients of Nova look for the WebSocket's address in `path`, and put the slash before it.
       query.set('path', path);
       return `${origin}/console/vnc.html?${query}`;
     },

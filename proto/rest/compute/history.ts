@@ -8,6 +8,8 @@ export const historyRoutes = {
     'GET /servers/:serverId/os-instance-actions/:requestId',
     'project',
   ),
-  listUsage: call('listUsage', 'GET /os-simple-tenant-usage', 'admin'),
+  listUsage: call('listUsage', 'GET /os-simple-tenant-usage', 'admin', { exact: true }),
   showUsage: call('showUsage', 'GET /os-simple-tenant-usage/:projectId', 'project'),
+  listAuditLogs: call('listAuditLogs', 'GET /os-instance_usage_audit_log', 'admin'),
+  showAuditLog: call('showAuditLog', 'GET /os-instance_usage_audit_log/:before', 'admin'),
 } as const;

@@ -6,7 +6,7 @@ const images = { until: lastProxyVersion };
 const metadata = { until: 38 };
 
 export const imageProxyRoutes = {
-  listImages: call('listImages', 'GET /images', 'project', images),
+  listImages: call('listImages', 'GET /images', 'project', { ...images, exact: true }),
   listImagesDetail: call('listImagesDetail', 'GET /images/detail', 'project', images),
   showImage: call('showImage', 'GET /images/:imageId', 'project', images),
   deleteImage: call('deleteImage', 'DELETE /images/:imageId', 'member', { ...images, status: 204 }),
