@@ -4,6 +4,7 @@
  */
 
 import { parseArgs } from 'node:util';
+import { benchBoot } from './boot.ts';
 import { benchChunk } from './chunk.ts';
 import { benchCrowd } from './crowd.ts';
 import { benchFailover } from './failover.ts';
@@ -19,6 +20,7 @@ import { benchObject, benchS3 } from './object.ts';
 import { benchRegister } from './register.ts';
 import { benchRing } from './ring.ts';
 import { benchRows } from './rows.ts';
+import { benchServers } from './servers.ts';
 import { sized } from './size.ts';
 import { benchVolume } from './volume.ts';
 
@@ -37,6 +39,7 @@ interface Bench {
 }
 
 const benches: Readonly<Record<string, Bench>> = {
+  boot: { about: "from a request to the guest's greeting, beside bare QEMU", run: benchBoot },
   chunk: { about: 'chunks written and read on four hosts, also while one of them hangs', run: benchChunk },
   crowd: {
     about:
@@ -65,6 +68,7 @@ const benches: Readonly<Record<string, Bench>> = {
   register: { about: 'changes of registers on three hosts, apart and contended', run: benchRegister },
   ring: { about: 'owners of 65,536 partitions on 1,000 hosts, and one host more', run: benchRing },
   s3: { about: 'the same by S3, signed', run: benchS3 },
+  servers: { about: 'creating and listing up to 1,000 servers, on a fake hypervisor', run: benchServers },
   table: { about: 'rows written, read and listed on three hosts', run: benchRows },
   volume: { about: 'fio on a replicated disk of three hosts, beside qemu-nbd', run: benchVolume },
 };

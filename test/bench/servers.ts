@@ -1,0 +1,72 @@
+/** Creating and listing servers on three real agents with a fake hypervisor. */
+import { randomBytes } from 'node:crypto';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { mapLimit } from '../../agent/base/map-limit.ts';
+import { MiB } from '../../proto/units.ts';
+import { callApi } from '../compute/cloud.ts';
+import { startCloud } from '../e2e/cloud.ts';
+import { sized } from './size.ts';
+import { printTable, round } from './table.ts';
+import { quantile } from './times.ts';
+
+const totals = sized([100, 1_000], [3, 6]);
+const samples = sized(30, 2);
+const pollMs = 5;
+
+const medianMs = async (work) => {
+  const times = [];
+  while (times.length < samples) {
+    const startMs = performance.now();
+    await work();
+    times.push(performance.now() - startMs);
+  }
+  return round(quantile(times, 0.5));
+};
+
+const measure = async (cloud) => {
+  const { token, storageUrl } = await cloud.token('shoal');
+  const nova = async (method, path, body?) => {
+    const url = `${new URL(storageUrl).origin}/compute/v2.1${path}`;
+    const answer = await callApi(url, method, {
+      token,
+      body,
+      headers: { 'OpenStack-API-Version': 'compute 2.79' },
+    });
+    if (answer.status >= 300) throw new Error(`${method} ${path}: ${answer.text}`);
+    return answer.body;
+  };
+  const file = join(cloud.directory, 'disk.raw');
+  await writeFile(file, randomBytes(MiB));
+  const image = JSON.parse(
+    await cloud.shoalOk('image', 'create', 'disk', '--file', file, '--output', 'json'),
+  );
+  let count = 0;
+  const create = async () => {
+    const fields = { name: `server-${++count}`, imageRef: image.id, flavorRef: '42', networks: 'none' };
+    const { id } = (await nova('POST', '/servers', { server: fields })).server;
+    for (;;) {
+      await sleep(pollMs);
+      const { server } = await nova('GET', `/servers/${id}`);
+      if (server.fault) throw new Error(server.fault.message);
+      if (server.status === 'ACTIVE') return;
+    }
+  };
+  const rows = [];
+  for (const total of totals) {
+    await mapLimit(Array.from({ length: total - samples - count }), 8, create);
+    rows.push([total, await medianMs(create), await medianMs(() => nova('GET', '/servers/detail'))]);
+  }
+  return rows;
+};
+
+export const benchServers = async (): Promise<void> => {
+  process.env.NODE_OPTIONS = `--import=${import.meta.resolve('./fake-compute.ts')}`;
+  const cloud = await startCloud(3);
+  try {
+    printTable(['servers', 'create to ACTIVE, ms', 'list with details, ms'], await measure(cloud));
+  } finally {
+    await cloud.stop();
+  }
+};
