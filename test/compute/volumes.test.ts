@@ -1,7 +1,7 @@
 import test from 'ava';
 import { until } from '../until.ts';
 import { boot, clientOf, serverBody } from './calls.ts';
-import { callApi, startCloud, untilGone } from './cloud.ts';
+import { callApi, startCloud, untilGone, untilStatus } from './cloud.ts';
 
 const GiB = 2 ** 30;
 
@@ -70,6 +70,21 @@ test('volumes: attach, extend and detach reach Block Storage and the record', as
     'it is not listed',
     async () => (await user.get(`/servers/${id}/os-volume_attachments`)).volumeAttachments.length === 0,
   );
+});
+
+test('volumes: one that is attached to a shelved server is in use at once, and the guest gets it later', async (t) => {
+  const { cloud, host, user, cinder, newVolume, disksOf } = await withHosts(t);
+  const [{ id }, volumeId] = [await boot(host, cloud), await newVolume()];
+  await user.act(id, { shelve: null });
+  await untilStatus(host, id, 'SHELVED_OFFLOADED');
+  await user.ok('POST', `/servers/${id}/os-volume_attachments`, { volumeAttachment: { volumeId } });
+  t.like((await cinder('GET', `/volumes/${volumeId}`)).volume, {
+    status: 'in-use',
+    attachments: [{ server_id: id }],
+  });
+  await user.act(id, { unshelve: null });
+  await untilStatus(host, id, 'ACTIVE');
+  t.like((await disksOf(id))[1], { volumeId, state: 'attached' });
 });
 
 test('volumes: a server boots from a new volume, and takes with it those marked delete_on_termination', async (t) => {

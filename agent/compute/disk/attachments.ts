@@ -25,7 +25,7 @@ import { findVolume, trustedCaller, type VolumeOptions, withVolume } from './vol
 export interface Attachments {
   /** Throws NOT_FOUND unless the server has the volume. */
   show(principal: Principal, serverId: string, volumeId: string): Promise<VolumeDisk>;
-  /** The volume becomes `in-use` once the host has plugged it in. */
+  /** The volume becomes `in-use` once the host has plugged it in, or at once if the server has no host. */
   attach(
     principal: Principal,
     serverId: string,
@@ -146,8 +146,10 @@ export const openAttachments = (
             disks: withVolume(disksOf(current), volume, id, { ...options, role: 'data' }),
           };
         });
-        if (after.host !== null) hosts.poke(after.host, serverId);
-        return requireVolume(after, volumeId);
+        const disk = requireVolume(after, volumeId);
+        if (after.host === null) await reportAttachments(parts).complete(after, disk);
+        else hosts.poke(after.host, serverId);
+        return disk;
       } catch (thrown) {
         // After any other error the record may have changed, and the sweeper decides.
         if (hasCode(thrown, 'CONFLICT', 'FORBIDDEN', 'NOT_FOUND'))
