@@ -125,6 +125,8 @@ test('proxies: security groups and floating IPs are added to a server and remove
   t.is(await act(id, { addFloatingIp: { address } }), 202);
   const server = await showServer(host, id);
   t.deepEqual(server.security_groups, [{ name: 'web' }]);
+  t.is(await act(id, { removeSecurityGroup: { name: 'web' } }), 202);
+  t.false('security_groups' in (await showServer(host, id)));
   t.like(Object.values(server.addresses)[0].at(-1), { addr: address, 'OS-EXT-IPS:type': 'floating' });
   t.like((await host.call('GET', '/v2.1/os-floating-ips')).body.floating_ips, [
     { instance_id: id, pool: 'public' },

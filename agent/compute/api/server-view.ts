@@ -124,7 +124,7 @@ const newestView = (server: ServerWithPorts, viewer: Viewer, extras: Extras): Vi
         : undefined,
     key_name: server.key?.name ?? null,
     config_drive: configDriveOf(server),
-    security_groups: groupNames.map((name) => ({ name })),
+    security_groups: groupNames.length > 0 ? groupNames.map((name) => ({ name })) : undefined,
     locked: Boolean(server.lock),
     locked_reason: server.lock?.reason ?? null,
     description: server.description ?? null,
