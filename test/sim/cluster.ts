@@ -4,7 +4,7 @@ import type { Judge } from '../../agent/chunk/port.ts';
 import { codeOf } from '../../agent/chunk/stripe/name.ts';
 import type { KeyValueWriter } from '../../agent/store/key-value.ts';
 import type { ChunkId, HostId } from '../../proto/ids.ts';
-import { hourMs, secondMs } from '../../proto/units.ts';
+import { hourMs, minuteMs, secondMs } from '../../proto/units.ts';
 import { damaged, rowKind } from './check/cluster.ts';
 import { forkWatch } from './check/fork.ts';
 import { fileOf, idOf, isReadable, keptOn } from './check/kept.ts';
@@ -339,4 +339,19 @@ export const until = async (world: World, withinMs: number, wrong: () => string[
   const endMs = world.nowMs() + withinMs;
   while (wrong().length > 0 && world.nowMs() < endMs) await world.run(world.nowMs() + secondMs);
   return wrong();
+};
+
+export const unsettled = ({ nodes }: Cluster): string[] =>
+  nodes.flatMap(({ id, program }) => {
+    const layout = program?.calls?.ring.describe();
+    return layout?.settled && layout.members.length === nodes.length ? [] : `${id} has not settled`;
+  });
+
+/** Starts the founder, then the others, and runs until their layout has settled. */
+export const joinAll = async (cluster: Cluster, ids: readonly HostId[]): Promise<void> => {
+  for (const some of [ids.slice(0, 1), ids.slice(1)]) {
+    for (const id of some) cluster.join(id);
+    const left = await until(cluster.world, 5 * minuteMs, () => unsettled(cluster));
+    if (left.length > 0) throw new Error(left.join('; '));
+  }
 };

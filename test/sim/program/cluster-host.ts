@@ -54,6 +54,8 @@ export interface ClusterParts {
   /** A range of rows with more splits; absent: none does. */
   readonly splitRows?: number;
   readonly openHolds?: (host: Host) => typeof openHolds;
+  /** A drained host tells the others by gossip. */
+  readonly announcesDrain?: boolean;
   /** Opens a service on top of the others, before they start. */
   openService?(host: Host, core: Record<string, unknown>): Promise<void>;
 }
@@ -149,7 +151,11 @@ export const clusterHost = (host: Host, options: ClusterHostOptions): ClusterHos
     );
     const ring = openRing(
       { ...base, members, signer: fakeSigner(host.id), keyValue: sub(keyValue, 'ring') },
-      { ...rehearsalSettings, ...options.ring, isFounder: options.isFounder, life: parts.life(options.life) },
+      {
+        ...{ ...rehearsalSettings, ...options.ring },
+        ...{ isFounder: options.isFounder, life: parts.life(options.life) },
+        ...(parts.announcesDrain && { draining: members.setDraining }),
+      },
     );
     ring.onChange(() => options.changed(ring));
     options.changed(ring);

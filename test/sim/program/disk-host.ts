@@ -12,7 +12,7 @@ import type { Host } from '../node.ts';
 
 export const logFolder = 'disk-log/';
 
-const settings = {
+const eagerSettings = {
   segmentBytes: 48 * KiB,
   segmentAgeMs: 4 * secondMs,
   refreshEveryMs: 3 * secondMs,
@@ -58,7 +58,12 @@ export interface DiskService {
 
 export type DiskBug = (world: DiskWorld, host: Host) => DiskWorld;
 
-export const openDiskService = async (host: Host, core, plantBug: DiskBug): Promise<DiskService> => {
+export const openDiskService = async (
+  host: Host,
+  core,
+  plantBug: DiskBug,
+  settings = eagerSettings,
+): Promise<DiskService> => {
   const { runtime, rpc, bulk, roster, members, ring, tables, chunks, keyValue } = core;
   const devices = new Map<string, Device>();
   const hosts = openHosts({ ring, members, isOnRoster: roster.has });

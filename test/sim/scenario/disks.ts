@@ -8,12 +8,13 @@ import { minuteMs, secondMs } from '../../../proto/units.ts';
 import { hostId } from '../../membership/fake-network.ts';
 import { historyFaults, snapshotFaults } from '../check/disk-history.ts';
 import { contentOf, diskBytes, type Machines, openGuests } from '../client/guests.ts';
-import { buildCluster, type Cluster, harms, peopleHarms, rowHarms, until } from '../cluster.ts';
+import { buildCluster, joinAll, unsettled, until } from '../cluster.ts';
 import { chunksOn } from '../data-directory.ts';
-import { faultKinds, type Harm, nemesis } from '../nemesis.ts';
+import { diskHarms, watchPower } from '../disk-faults.ts';
+import { faultKinds, nemesis } from '../nemesis.ts';
 import { fairWeather } from '../network.ts';
 import { soundParts } from '../program/cluster-host.ts';
-import { type DiskBug, type DiskService, logFolder, openDiskService } from '../program/disk-host.ts';
+import { type DiskBug, type DiskService, openDiskService } from '../program/disk-host.ts';
 import type { Outcome, Scenario } from '../scenario.ts';
 import type { World } from '../world.ts';
 
@@ -21,78 +22,6 @@ const busyMs = 15 * secondMs;
 const settleMs = 5 * minuteMs;
 const storm = { ...fairWeather, lossRate: 0.2, duplicateRate: 0.1, delayMaxMs: 100 };
 const diskId = 'disk';
-
-/** Counts power cuts, and can end an agent without one. */
-const watchPower = ({ nodes }: Cluster) => {
-  const cuts = new Map<HostId, number>();
-  let isAgentOnly = false;
-  for (const { id, disk } of nodes) {
-    const { crash } = disk;
-    disk.crash = () => {
-      if (isAgentOnly) return;
-      cuts.set(id, (cuts.get(id) ?? 0) + 1);
-      crash();
-    };
-  }
-  const killAgent = (victim: Cluster['nodes'][number]): void => {
-    isAgentOnly = true;
-    victim.crash();
-    isAgentOnly = false;
-  };
-  /** A power cut also hits a host whose agent is down. */
-  const cutPower = ({ id }: Cluster['nodes'][number]): void => void cuts.set(id, (cuts.get(id) ?? 0) + 1);
-  return { cuts, killAgent, cutPower };
-};
-
-/** A log has three copies, so a run loses at most one of them for good. */
-const diskHarms = (
-  cluster: Cluster,
-  power: ReturnType<typeof watchPower>,
-  loss: { isSpent: boolean },
-): Record<string, Harm> => {
-  const { world, nodes } = cluster;
-  const random = world.random.fork();
-  const once =
-    (harm: Harm): Harm =>
-    () => {
-      const done = loss.isSpent ? undefined : harm();
-      loss.isSpent ||= done !== undefined;
-      return done;
-    };
-  const people = peopleHarms(cluster, random);
-  return {
-    ...harms(cluster),
-    ...people,
-    // A layout with two replicas, one of them on the removed host, has no quorum until an operator uses force.
-    replicas: () => (world.faults.has('removed host') ? undefined : people.replicas?.()),
-    ...rowHarms(cluster, random),
-    'killed agent'() {
-      const victim = random.pick(nodes);
-      power.killAgent(victim);
-      return { what: `killed agent of ${victim.id}`, mend: () => victim.start() };
-    },
-    'lost disk': once(() => {
-      const victim = random.pick(nodes);
-      if (!cluster.wipe(victim)) return undefined;
-      power.cutPower(victim);
-      return { what: `lost disk of ${victim.id}`, mend: () => victim.start() };
-    }),
-    removal: once(() => (cluster.remove() ? { what: 'a host is removed', mend() {} } : undefined)),
-    'rotten log': once(() => {
-      const logs = nodes.flatMap(({ id, disk }) =>
-        disk.names().flatMap((name) => {
-          const bytes = name.startsWith(logFolder) ? disk.durable(name) : undefined;
-          return bytes?.length && bytes.length === disk.read(name)?.length ? [{ id, disk, name, bytes }] : [];
-        }),
-      );
-      const log = logs.length > 0 ? random.pick(logs) : undefined;
-      if (!log || logs.filter(({ bytes }) => Buffer.compare(bytes, log.bytes) === 0).length < 3)
-        return undefined;
-      log.disk.rot(log.name, random.int(8 * log.bytes.length));
-      return { what: `bit rot in a log on ${log.id}`, mend() {} };
-    }),
-  };
-};
 
 const run = async (world: World, plantBug: DiskBug): Promise<Outcome> => {
   const { random } = world;
@@ -113,16 +42,7 @@ const run = async (world: World, plantBug: DiskBug): Promise<Outcome> => {
     },
   });
   const { nodes } = cluster;
-  const unsettled = (): string[] =>
-    nodes.flatMap(({ id, program }) => {
-      const layout = program?.calls?.ring.describe();
-      return layout?.settled && layout.members.length === nodes.length ? [] : `${id} has not settled`;
-    });
-  for (const some of [ids.slice(0, 1), ids.slice(1)]) {
-    for (const id of some) cluster.join(id);
-    const left = await until(world, settleMs, unsettled);
-    if (left.length > 0) return { operations: 0, violation: left.join('; ') };
-  }
+  await joinAll(cluster, ids);
 
   const power = watchPower(cluster);
   const loss = { isSpent: false };
@@ -140,7 +60,7 @@ const run = async (world: World, plantBug: DiskBug): Promise<Outcome> => {
     await world.run(world.nowMs() + settleMs, () => result !== undefined);
     if (result) return result.value;
     const problems = nodes.flatMap((node) => machines.serviceOf(node)?.disks.problems() ?? []);
-    throw new Error([`${what} did not finish`, ...problems, ...unsettled()].join('; '));
+    throw new Error([`${what} did not finish`, ...problems, ...unsettled(cluster)].join('; '));
   };
   const call = async <T>(what: string, work: (service: DiskService) => Promise<T>): Promise<T> => {
     const outcome = await finish(

@@ -1,0 +1,78 @@
+/** Every fault of a whole cluster, and those that only matter to replicated disks. */
+import type { HostId } from '../../proto/ids.ts';
+import { type Cluster, harms, peopleHarms, rowHarms } from './cluster.ts';
+import type { Harm } from './nemesis.ts';
+import { logFolder } from './program/disk-host.ts';
+
+/** Counts power cuts, and can end an agent without one. */
+export const watchPower = ({ nodes }: Cluster, onCut = (_id: HostId) => {}) => {
+  const cuts = new Map<HostId, number>();
+  let isAgentOnly = false;
+  for (const { id, disk } of nodes) {
+    const { crash } = disk;
+    disk.crash = () => {
+      if (isAgentOnly) return;
+      cuts.set(id, (cuts.get(id) ?? 0) + 1);
+      onCut(id);
+      crash();
+    };
+  }
+  const killAgent = (victim: Cluster['nodes'][number]): void => {
+    isAgentOnly = true;
+    victim.crash();
+    isAgentOnly = false;
+  };
+  /** A power cut also hits a host whose agent is down. */
+  const cutPower = ({ id }: Cluster['nodes'][number]): void => void cuts.set(id, (cuts.get(id) ?? 0) + 1);
+  return { cuts, killAgent, cutPower };
+};
+
+/** A log has three copies, so a run loses at most one of them for good. */
+export const diskHarms = (
+  cluster: Cluster,
+  power: ReturnType<typeof watchPower>,
+  loss: { isSpent: boolean },
+): Record<string, Harm> => {
+  const { world, nodes } = cluster;
+  const random = world.random.fork();
+  const once =
+    (harm: Harm): Harm =>
+    () => {
+      const done = loss.isSpent ? undefined : harm();
+      loss.isSpent ||= done !== undefined;
+      return done;
+    };
+  const people = peopleHarms(cluster, random);
+  return {
+    ...harms(cluster),
+    ...people,
+    // A layout with two replicas, one of them on the removed host, has no quorum until an operator uses force.
+    replicas: () => (world.faults.has('removed host') ? undefined : people.replicas?.()),
+    ...rowHarms(cluster, random),
+    'killed agent'() {
+      const victim = random.pick(nodes);
+      power.killAgent(victim);
+      return { what: `killed agent of ${victim.id}`, mend: () => victim.start() };
+    },
+    'lost disk': once(() => {
+      const victim = random.pick(nodes);
+      if (!cluster.wipe(victim)) return undefined;
+      power.cutPower(victim);
+      return { what: `lost disk of ${victim.id}`, mend: () => victim.start() };
+    }),
+    removal: once(() => (cluster.remove() ? { what: 'a host is removed', mend() {} } : undefined)),
+    'rotten log': once(() => {
+      const logs = nodes.flatMap(({ id, disk }) =>
+        disk.names().flatMap((name) => {
+          const bytes = name.startsWith(logFolder) ? disk.durable(name) : undefined;
+          return bytes?.length && bytes.length === disk.read(name)?.length ? [{ id, disk, name, bytes }] : [];
+        }),
+      );
+      const log = logs.length > 0 ? random.pick(logs) : undefined;
+      if (!log || logs.filter(({ bytes }) => Buffer.compare(bytes, log.bytes) === 0).length < 3)
+        return undefined;
+      log.disk.rot(log.name, random.int(8 * log.bytes.length));
+      return { what: `bit rot in a log on ${log.id}`, mend() {} };
+    }),
+  };
+};
