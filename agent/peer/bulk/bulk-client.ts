@@ -67,9 +67,13 @@ const errorOf = async (body: AsyncIterable<Uint8Array>): Promise<ShoalError> => 
 /**
  * A large body goes in slices, each when the one before is with the system. In one piece TLS would hold a second copy of all of
  * it, and, as undici puts it together with the head of the request, a third.
+ *
+ * The last slice is too short for undici to wait for it. An answer that arrives during that wait closes the connection.
  */
 function* slicesOf(body: Uint8Array): Generator<Uint8Array, void> {
-  for (let at = 0; at < body.length; at += bulkSliceBytes) yield body.subarray(at, at + bulkSliceBytes);
+  const most = body.subarray(0, -1);
+  for (let at = 0; at < most.length; at += bulkSliceBytes) yield most.subarray(at, at + bulkSliceBytes);
+  yield body.subarray(-1);
 }
 
 export const startBulkClient = (
