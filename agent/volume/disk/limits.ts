@@ -14,6 +14,8 @@ export const pinsMax = 256;
 
 /** Blocks with their checksums, and a salt, that fit in a chunk. */
 export const packSlotsMax = 1022;
+/** Unwanted slots that a read fetches to save a request. */
+export const readGapSlotsMax = 16;
 /** Packs of one compaction on their way to their owners. */
 export const packsInFlightMax = 3;
 /** Compactions on a host at once, 16 MiB each. Recoveries have as many places of their own, and also hold a segment. */
@@ -37,6 +39,9 @@ export const logMessageBytesMax = MiB;
 /** Without a flush, writes wait this long to share a message, unless `sendSoonBytes` have gathered. */
 export const sendDelayMs = 5;
 export const sendSoonBytes = 512 * KiB;
+/** This far beyond the last flush, writes wait longer. A long stream is compacted first, and so is sent only as packs. */
+export const sendAheadBytesMax = 2 * MiB;
+export const streamDelayMs = 5 * secondMs;
 /** Longest wait for a host to create or seal a copy, which takes milliseconds. */
 export const logCallMs = 2 * secondMs;
 /** The same for a host that gossip calls unreachable. */

@@ -5,14 +5,14 @@ import { blocksOf } from './blocks.ts';
 import type { Cipher } from './cipher.ts';
 import { type BaseImages, openBaseImages } from './image/base-images.ts';
 import type { ReadImageChunk } from './image/chunk-cache.ts';
-import { leafBlocks } from './limits.ts';
+import { leafBlocks, readGapSlotsMax } from './limits.ts';
 import { type BlockMaps, openBlockMaps } from './map/block-map.ts';
 import { type MapEditor, mapEditor } from './map/map-editor.ts';
 import { type Inventory, openInventory } from './pack/inventory.ts';
-import { openPackReader } from './pack/pack-reader.ts';
+import { openPackReader, type PackPart } from './pack/pack-reader.ts';
 import { writePacks } from './pack/pack-writer.ts';
 import { blockBytes } from './port.ts';
-import type { DiskRecord, Records, Root } from './record.ts';
+import type { DiskRecord, PackRef, Records, Root } from './record.ts';
 
 export interface Store {
   readonly maps: BlockMaps;
@@ -31,6 +31,22 @@ export const leafBytes = leafBlocks * blockBytes;
 export const allEnded = async (work: readonly Promise<void>[]): Promise<void> => {
   if (work.length > 1) await Promise.allSettled(work);
   for (const each of work) await each;
+};
+
+interface Batch {
+  readonly pack: PackRef;
+  readonly parts: PackPart[];
+  end: number;
+}
+
+/** Scattered writes cut a range into many parts, but those of one pack still lie close together. */
+const addToBatch = (batches: Batch[], pack: PackRef, part: PackPart): void => {
+  const end = part.slot + part.into.length / blockBytes;
+  const batch = batches.findLast((each) => each.pack.id === pack.id);
+  if (batch && part.slot >= batch.end && part.slot - batch.end <= readGapSlotsMax) {
+    batch.parts.push(part);
+    batch.end = end;
+  } else batches.push({ pack, parts: [part], end });
 };
 
 export const openStore = (
@@ -61,15 +77,17 @@ export const openStore = (
     async read(root, block, into) {
       const end = block + into.length / blockBytes;
       const reads: Promise<void>[] = [];
+      const batches: Batch[] = [];
       let next = block;
       for (const { start, count, pack, slot } of await maps.locate(root.map, block, end - block)) {
         if (start > next) reads.push(readBase(root, next, blocksOf(into, next - block, start - next)));
         const part = blocksOf(into, start - block, count);
-        if (pack) reads.push(packs.read(pack, slot, part));
+        if (pack) addToBatch(batches, pack, { slot, into: part });
         else part.fill(0);
         next = start + count;
       }
       if (next < end) reads.push(readBase(root, next, blocksOf(into, next - block, end - next)));
+      for (const { pack, parts } of batches) reads.push(packs.readParts(pack, parts));
       await allEnded(reads);
     },
     async hasData({ map, base }, leaf) {

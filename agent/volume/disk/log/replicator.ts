@@ -6,7 +6,7 @@
 import { hasCode } from '../../../../proto/error.ts';
 import type { HostId } from '../../../../proto/ids.ts';
 import { giveBuffer, takeBuffer } from '../buffers.ts';
-import { logMessageBytesMax, sendDelayMs, sendSoonBytes } from '../limits.ts';
+import { logMessageBytesMax, sendAheadBytesMax, sendDelayMs, sendSoonBytes, streamDelayMs } from '../limits.ts';
 import type { Parts } from '../parts.ts';
 import { type Copy, type Segment, segmentName } from '../record.ts';
 
@@ -79,6 +79,8 @@ export const openReplicator = ({ runtime, append, copies }: Parts, segment: Segm
     follower.isBusy = false;
   };
   const announce = (): void => {
+    cancelDelay?.();
+    cancelDelay = undefined;
     announced = length;
     for (const follower of followers) if (!follower.isBusy && isBehind(follower)) void run(follower);
   };
@@ -86,12 +88,9 @@ export const openReplicator = ({ runtime, append, copies }: Parts, segment: Segm
   return {
     grew(to) {
       length = to;
-      if (length - announced >= sendSoonBytes) announce();
-      else
-        cancelDelay ??= runtime.timers.after(sendDelayMs, () => {
-          cancelDelay = undefined;
-          announce();
-        });
+      const isStream = length - wanted > sendAheadBytesMax;
+      if (!isStream && length - announced >= sendSoonBytes) announce();
+      else cancelDelay ??= runtime.timers.after(isStream ? streamDelayMs : sendDelayMs, announce);
     },
     flush() {
       if (durable >= length) return undefined;

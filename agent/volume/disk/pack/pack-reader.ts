@@ -20,7 +20,15 @@ export const slotPosition = (slot: number): number => (slot * blockBytes) / 16;
 /** A blob starts with its length. */
 export const blobHeadBytes = 4;
 
+/** `into` is filled with the blocks from `slot` on. */
+export interface PackPart {
+  readonly slot: number;
+  readonly into: Uint8Array;
+}
+
 export interface PackReader {
+  /** With one request, which also fetches the slots between the parts. These ascend. */
+  readParts(pack: PackRef, parts: readonly PackPart[]): Promise<void>;
   /** Fills `into` with the blocks from `slot` on. */
   read(pack: PackRef, slot: number, into: Uint8Array): Promise<void>;
   blob(ref: BlobRef): Promise<Uint8Array>;
@@ -42,18 +50,23 @@ export const openPackReader = (chunks: SingleChunks, cipher: Cipher, signal: Abo
     return true;
   };
 
-  const read: PackReader['read'] = async (pack, slot, into) => {
-    const at = slot * slotBytes;
-    const stored = takeBuffer((into.length / blockBytes) * slotBytes);
-    if ((await chunks.readPart(pack.id, at, stored, signal)) && unpack(pack, slot, stored, into))
-      return giveBuffer(stored);
+  const readParts: PackReader['readParts'] = async (pack, parts) => {
+    const first = parts[0]?.slot ?? 0;
+    const end = Math.max(...parts.map(({ slot, into }) => slot + into.length / blockBytes));
+    const unpackAll = (bytes: Buffer): boolean =>
+      parts.every(({ slot, into }) => unpack(pack, slot, bytes.subarray((slot - first) * slotBytes), into));
+    const at = first * slotBytes;
+    const stored = takeBuffer((end - first) * slotBytes);
+    if ((await chunks.readPart(pack.id, at, stored, signal)) && unpackAll(stored)) return giveBuffer(stored);
     const whole = await wholes.get(pack.id, () => chunks.read(pack.id, signal));
-    if (whole.length < at + stored.length || !unpack(pack, slot, asBuffer(whole).subarray(at), into))
-      throw new ShoalError('DAMAGED', `Cannot read slot ${slot} of pack ${pack.id}: its checksum is wrong`);
+    if (whole.length < at + stored.length || !unpackAll(asBuffer(whole).subarray(at)))
+      throw new ShoalError('DAMAGED', `Cannot read slot ${first} of pack ${pack.id}: its checksum is wrong`);
   };
+  const read: PackReader['read'] = (pack, slot, into) => readParts(pack, [{ slot, into }]);
 
   return {
     read,
+    readParts,
     async blob({ pack, slot, count }) {
       const bytes = Buffer.allocUnsafe(count * blockBytes);
       await read(pack, slot, bytes);
