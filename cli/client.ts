@@ -158,7 +158,8 @@ export const connect = async (choice: CloudChoice): Promise<Client> => {
         encodeURIComponent(options?.params?.[name] ?? ''),
       );
       const response = await request(route.api, route.method, path, options);
-      return (response.status === 204 ? undefined : await response.json()) as never;
+      const text = await response.text();
+      return (text === '' ? undefined : JSON.parse(text)) as never;
     },
   };
   return client;

@@ -6,7 +6,13 @@
 import { hasCode } from '../../../../proto/error.ts';
 import type { HostId } from '../../../../proto/ids.ts';
 import { giveBuffer, takeBuffer } from '../buffers.ts';
-import { logMessageBytesMax, sendAheadBytesMax, sendDelayMs, sendSoonBytes, streamDelayMs } from '../limits.ts';
+import {
+  logMessageBytesMax,
+  sendAheadBytesMax,
+  sendDelayMs,
+  sendSoonBytes,
+  streamDelayMs,
+} from '../limits.ts';
 import type { Parts } from '../parts.ts';
 import { type Copy, type Segment, segmentName } from '../record.ts';
 
