@@ -15,7 +15,7 @@ export const pinsMax = 256;
 /** Blocks with their checksums, and a salt, that fit in a chunk. */
 export const packSlotsMax = 1022;
 /** Unwanted slots that a read fetches to save a request. */
-export const readGapSlotsMax = 16;
+export const gapSlotsMax = 16;
 /** Packs of one compaction on their way to their owners. */
 export const packsInFlightMax = 3;
 /** Compactions on a host at once, 16 MiB each. Recoveries have as many places of their own, and also hold a segment. */

@@ -5,7 +5,7 @@ import { blocksOf } from './blocks.ts';
 import type { Cipher } from './cipher.ts';
 import { type BaseImages, openBaseImages } from './image/base-images.ts';
 import type { ReadImageChunk } from './image/chunk-cache.ts';
-import { leafBlocks, readGapSlotsMax } from './limits.ts';
+import { gapSlotsMax, leafBlocks } from './limits.ts';
 import { type BlockMaps, openBlockMaps } from './map/block-map.ts';
 import { type MapEditor, mapEditor } from './map/map-editor.ts';
 import { type Inventory, openInventory } from './pack/inventory.ts';
@@ -43,7 +43,7 @@ interface Batch {
 const addToBatch = (batches: Batch[], pack: PackRef, part: PackPart): void => {
   const end = part.slot + part.into.length / blockBytes;
   const batch = batches.findLast((each) => each.pack.id === pack.id);
-  if (batch && part.slot >= batch.end && part.slot - batch.end <= readGapSlotsMax) {
+  if (batch && part.slot >= batch.end && part.slot - batch.end <= gapSlotsMax) {
     batch.parts.push(part);
     batch.end = end;
   } else batches.push({ pack, parts: [part], end });
