@@ -117,6 +117,7 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
         () => [],
         (error: Error) => [error.message],
       );
+      if (!plan.namespaces.some(({ name }) => name === switchNamespace)) await fence.follow(undefined);
       const applied = await kernel.apply(plan);
       failures = [
         ...unsaved,
