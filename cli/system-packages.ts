@@ -1,6 +1,7 @@
 /**
  * The Debian packages that shoal needs and npm cannot install. `system-packages.json` is the only list of them:
- * `runtime` for a host, `guest` to build the test guest, `test` for the test suites, `slow` for those that `npm test` leaves out.
+ * `runtime` for a host, `guest` to build the test guest, `test` for the test suites, `slow` for those that `npm test` leaves out,
+ * and `hypervisors` for `npm run hypervisors`.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -10,7 +11,9 @@ import list from './system-packages.json' with { type: 'json' };
 /** Maps a package name to a program or an absolute path that exists once the package is installed. */
 export type Packages = Readonly<Record<string, string>>;
 
-export const systemPackages: Readonly<Record<'runtime' | 'guest' | 'test' | 'slow', Packages>> = list;
+export const systemPackages: Readonly<
+  Record<'runtime' | 'guest' | 'test' | 'slow' | 'hypervisors', Packages>
+> = list;
 
 /** On Debian the sbin folders are only on root's PATH. */
 const isPresent = (program: string): boolean =>

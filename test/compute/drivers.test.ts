@@ -1,8 +1,11 @@
 /** Several drivers in one cloud, with models of a container driver and of a remote one. */
+
 import test from 'ava';
+import { failsOver } from '../../agent/compute/host/description.ts';
 import { fixedFormats } from '../../agent/membership/formats.ts';
 import { packVitals, unpackVitals } from '../../proto/message/membership.ts';
 import { fakeHypervisor } from '../fake/hypervisor.ts';
+import { run } from '../guest/run.ts';
 import { until } from '../until.ts';
 import { boot, clientOf, hostOf, serverBody } from './calls.ts';
 import { startCloud, untilGone, untilStatus } from './cloud.ts';
@@ -183,4 +186,24 @@ test('drivers: offers are appended to the vitals only where there are some', (t)
   const mixed = { ...plain, vitals: aVitals({ drivers: [{ name: 'lxc', features: ['pause'] }] }) };
   t.is(packVitals(plain).length, 15);
   for (const record of [plain, mixed]) t.deepEqual(unpackVitals(packVitals(record)), record);
+});
+
+test('drivers: in a cluster that replicates disks, a container keeps a local one and is not moved', async (t) => {
+  const cloud = await startCloud(t);
+  const host = await cloud.addHost('a', { formats, drivers: { lxc: plainDriver('lxc') } });
+  for (const name of ['b', 'c']) await cloud.addHost(name, { formats });
+  const { id } = await boot(host, cloud, { imageRef: await imageWith(cloud, { hypervisor_type: 'lxc' }) });
+  t.like(await host.compute.serversOn(host.id), [{ id, isMovable: false }]);
+  t.false(failsOver(await cloud.records.servers.get('p1', id)));
+});
+
+test('drivers: a host loads only those that it finds or that are configured', async (t) => {
+  const script = `
+    import { registerHooks } from 'node:module';
+    registerHooks({ load: (url, context, next) => (console.log(url), next(url, context)) });
+    const { openDrivers } = await import('./agent/compute/hypervisor/registry.ts');
+    await openDrivers({}, { directory: '/nonexistent', hypervisors: { disabled: ['qemu', 'lxc', 'uml', 'xen'] } });`;
+  const loaded = await run(process.execPath, ['--input-type=module', '--eval', script]);
+  t.regex(loaded, /registry\.ts/);
+  t.notRegex(loaded, /hypervisor\/(qemu|lxc|uml|xen|xenserver|esx|hyperv|local)\//);
 });

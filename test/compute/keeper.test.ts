@@ -12,7 +12,8 @@ import { createServer, startCloud, untilGone, untilStatus } from './cloud.ts';
 import { aServer } from './samples.ts';
 
 const disks = new Map<string, FakeDisk>();
-proveHypervisor(test, 'fake', async () => ({
+proveHypervisor(test.serial, 'fake', async () => ({
+  isModel: true,
   open: (folder) => {
     const disk: FakeDisk = disks.get(folder) ?? new Map();
     disks.set(folder, disk);

@@ -1,48 +1,73 @@
 /**
- * What every hypervisor driver does, on real machines with the built guest. Each test costs boots, so the suite
- * walks one machine through its life and looks at it from all sides.
+ * What every hypervisor driver does, and what each declares beyond that. Boots are slow, so the tests take one machine
+ * through its life, in order. A test's title begins with its row of the feature matrix.
  */
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
+import { createWriteStream, existsSync } from 'node:fs';
+import { pipeline } from 'node:stream/promises';
 import type { ExecutionContext, Implementation } from 'ava';
 import { defaultUserNic } from '../../agent/compute/hypervisor/devices.ts';
+import { featuresOf } from '../../agent/compute/hypervisor/features.ts';
 import { buildIso } from '../../agent/compute/hypervisor/iso9660.ts';
-import type { Hypervisor, MachineSpec } from '../../agent/compute/hypervisor/port.ts';
+import type { Hypervisor, MachineDriver, MachineSpec, Nic } from '../../agent/compute/hypervisor/port.ts';
 import { MiB } from '../../proto/units.ts';
+import { steadyTimers } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 
 export interface HypervisorSubject {
   /** A driver over this folder; called again it is the next agent's. */
-  open(directory: string): Hypervisor | Promise<Hypervisor>;
-  /** A fresh folder, given back at the end of the test. */
-  directory(t: ExecutionContext): string;
+  open(directory: string): MachineDriver | Promise<MachineDriver>;
+  /** A fresh folder, given back by the teardown. */
+  directory(t: Pick<ExecutionContext, 'teardown'>): string;
   readonly baseFile: string;
+  /** Of the image and of snapshots. Default qcow2. */
+  readonly baseFormat?: 'raw';
+  /** Default: user-mode networking. */
+  nic?(index: number): Nic;
+  /** False for a simulator that boots nothing. */
+  readonly runsGuests?: boolean;
+  /** Its guest only pretends to boot, and has no shell and no disk content. */
+  readonly isModel?: boolean;
+  /** The serial log, for a driver that has no `readConsole`. */
+  guestOutput?(id: string): Promise<string>;
+  /** Throws unless the machine is connected to the network of its first NIC. */
+  checkNetwork?(driver: MachineDriver, id: string): Promise<void>;
 }
+
+/** ava cannot skip a test that has begun. One that logs these words counts as skipped in `npm run hypervisors`. */
+export const skipMarks = { absent: 'the driver does not offer this', unseen: 'this set-up cannot show it' };
 
 export const consoleOf = async (driver: Hypervisor, id: string): Promise<string> =>
   Buffer.from(await driver.readConsole(id, MiB)).toString('latin1');
 
-export const specOf = (id: string, baseFile: string, name: string): MachineSpec => ({
-  id,
-  vcpus: 1,
-  memoryMiB: 128,
-  disks: [{ id: 'root', source: { kind: 'image', baseFile, baseFormat: 'qcow2', sizeBytes: 128 * MiB } }],
-  nics: [defaultUserNic('52:54:00:01:02:03', name)],
-  configDrive: buildIso(
-    'config-2',
-    [
-      {
-        path: 'openstack/latest/meta_data.json',
-        bytes: Buffer.from(
-          JSON.stringify({ uuid: id, hostname: name, public_keys: { k: 'ssh-ed25519 AAAAC3Nz suite@test' } }),
-        ),
-      },
-      { path: 'openstack/latest/user_data', bytes: Buffer.from('#!/bin/sh\necho told by user data\n') },
-    ],
-    Date.now(),
-  ),
+/** The second line shows what an earlier guest has left on the disk. */
+const userData = (name: string): string =>
+  `#!/bin/sh\necho told by user data\ncat /root/guests; echo "was here: ${name}" >> /root/guests; sync\n`;
+
+const configFilesOf = (uuid: string, hostname: string) => ({
+  'openstack/latest/meta_data.json': JSON.stringify({
+    uuid,
+    hostname,
+    public_keys: { k: 'ssh-ed25519 AAAAC3Nz suite@test' },
+  }),
+  'openstack/latest/user_data': userData(hostname),
 });
+
+export const specOf = (id: string, baseFile: string, name: string): MachineSpec => {
+  const files = Object.entries(configFilesOf(id, name)).map(([path, text]) => ({
+    path,
+    bytes: Buffer.from(text),
+  }));
+  return {
+    id,
+    vcpus: 1,
+    memoryMiB: 128,
+    disks: [{ id: 'root', source: { kind: 'image', baseFile, baseFormat: 'qcow2', sizeBytes: 128 * MiB } }],
+    nics: [defaultUserNic('52:54:00:01:02:03', name)],
+    configDrive: buildIso('config-2', files, Date.now()),
+  };
+};
 
 export const blankDisk = (id: string) => ({ id, source: { kind: 'blank', sizeBytes: 8 * MiB } }) as const;
 
@@ -68,15 +93,269 @@ const proveDevices = async (t: ExecutionContext, driver: Hypervisor, id: string)
   t.deepEqual(ids(await driver.definition(id)), ids(before));
 };
 
-const proveConsoles = async (t: ExecutionContext, driver: Hypervisor, id: string) => {
-  for (const kind of driver.capabilities.consoles) {
-    const stream = await driver.openConsole(id, kind);
-    if (kind === 'serial') stream.write('\n');
-    const [first] = await once(stream, 'data');
-    t.regex(String(first), kind === 'vnc' ? /^RFB 003/ : /./s);
-    stream.destroy();
-  }
+const { signal } = new AbortController();
+
+/** For states that take a call to another process or host to see. */
+const untilSlowly = (what, look) =>
+  until(what, async () => (await look()) || (await steadyTimers.sleep(200)));
+
+const openWorld = async (subject: HypervisorSubject) => {
+  const teardowns = [];
+  const folder = subject.directory({ teardown: (work) => teardowns.push(work) });
+  const driver = await subject.open(folder);
+  const world = {
+    ...{ subject, folder, driver, teardowns, id: randomUUID(), boots: 0 },
+    seesGuests: subject.runsGuests !== false && Boolean(driver.readConsole ?? subject.guestOutput),
+    spec(id, name, baseFile = subject.baseFile) {
+      const spec = specOf(id, baseFile, name);
+      const [{ source }] = spec.disks;
+      return {
+        ...spec,
+        disks: [{ id: 'root', source: { ...source, baseFormat: subject.baseFormat ?? 'qcow2' } }],
+        ...(subject.nic && { nics: name === 'first-guest' ? [subject.nic(0)] : [] }),
+        ...(driver.capabilities.takesConfigFiles && { configFiles: configFilesOf(id, name) }),
+      };
+    },
+    output: (id = world.id) => (driver.readConsole ? consoleOf(world.driver, id) : subject.guestOutput(id)),
+    untilOutput: (text, id = world.id) =>
+      untilSlowly(`"${text}" on the console`, async () => (await world.output(id)).includes(text)),
+    async untilNextBoot() {
+      world.boots += 1;
+      const count = async () => (await world.output()).match(/shoal-guest: ready \S+ first-guest/g)?.length;
+      if (world.seesGuests)
+        await untilSlowly(`boot ${world.boots}`, async () => (await count()) >= world.boots);
+    },
+    untilPower: (power) => untilSlowly(power, async () => (await world.driver.power(world.id)) === power),
+    /** Types a command into the guest's root shell, until it has taken it. */
+    async type(command) {
+      const serial = await world.driver.openConsole(world.id, 'serial');
+      const mark = randomUUID().slice(0, 8);
+      let text = '';
+      serial.on('data', (bytes) => (text += bytes));
+      await untilSlowly('a prompt', () => text.includes('# ') || void serial.write('\n'));
+      serial.write(`echo ${mark}'' taken; ${command}\n`);
+      await until('its answer', () => text.includes(`${mark} taken`));
+      serial.destroy();
+    },
+  };
+  return world;
 };
+
+const seesGuests = (world) => world.seesGuests;
+const hasShell = ({ seesGuests, subject, driver }) =>
+  seesGuests && !subject.isModel && driver.capabilities.consoles.includes('serial');
+
+/** Each check has a title, the work, and optionally the feature that it needs and whether the set-up can show it. */
+const checks = [
+  {
+    title: 'create: a defined machine is stopped, and defining it again changes nothing',
+    async run(t, { driver, id, spec }) {
+      t.is(await driver.power(id), undefined);
+      await t.throwsAsync(driver.setPower(id, 'running'), { code: 'NOT_FOUND' });
+      const first = spec(id, 'first-guest');
+      t.like(await driver.define(first, signal), { id, hasConfigDrive: true });
+      t.like(await driver.define({ ...first, configDrive: 'keep' }, signal), { id, hasConfigDrive: true });
+      t.is(await driver.power(id), 'stopped');
+      await t.throwsAsync(driver.setPower(id, 'paused'), { message: /Cannot pause/ });
+    },
+  },
+  {
+    title: 'capacity: the driver reports its host, or shares this one',
+    async run(t, { driver }) {
+      const isOutside = driver.capabilities.nicLinks.includes('outside');
+      t.is(Boolean(driver.remoteStatus), isOutside || driver.name === 'xen');
+      if (!driver.remoteStatus) return;
+      const room = await until('the capacity', () => driver.remoteStatus().room);
+      t.true(
+        room.vcpus >= 1 && room.memoryMiB >= 128 && (!isOutside || room.diskGiB >= 1),
+        JSON.stringify(room),
+      );
+    },
+  },
+  {
+    title: 'start: the machine runs, and a second start changes nothing',
+    async run(t, { driver, id, untilNextBoot }) {
+      await driver.setPower(id, 'running');
+      t.is(await driver.power(id), 'running');
+      await driver.setPower(id, 'running');
+      await untilNextBoot();
+    },
+  },
+  {
+    title: 'key and user data: the guest takes both from its config drive',
+    canShow: seesGuests,
+    async run(t, { id, output, untilOutput }) {
+      await untilOutput('user-data exit 0');
+      t.regex(await output(), new RegExp(`metadata from config drive, instance ${id}`));
+      t.regex(await output(), /key ssh-ed25519 AAAAC3Nz suite@test/);
+      t.regex(await output(), /user-data: told by user data/);
+    },
+  },
+  {
+    title: 'agent restart: a new driver finds the running machine',
+    async run(t, world) {
+      await world.driver.close();
+      world.driver = await world.subject.open(world.folder);
+      t.deepEqual(await world.driver.list(), [world.id]);
+      t.is(await world.driver.power(world.id), 'running');
+    },
+  },
+  {
+    title: 'networking: the machine is on its network',
+    canShow: ({ subject, driver }) => subject.checkNetwork ?? driver.sshPort,
+    async run(t, { subject, driver, id }) {
+      if (subject.checkNetwork) await t.notThrowsAsync(subject.checkNetwork(driver, id));
+      else t.truthy(await driver.sshPort(id));
+    },
+  },
+  {
+    title: 'pause: the machine pauses and runs on',
+    needs: 'pause',
+    async run(t, { driver, id }) {
+      for (const power of ['paused', 'paused', 'running']) {
+        await driver.setPower(id, power);
+        t.is(await driver.power(id), power);
+      }
+    },
+  },
+  {
+    title: 'console log: it is cut to the length asked for',
+    needs: 'consoleLog',
+    canShow: seesGuests,
+    run: async (t, { driver, id }) => t.is((await driver.readConsole(id, 10)).length, 10),
+  },
+  {
+    title: 'serial console: the guest answers',
+    needs: 'serial',
+    canShow: seesGuests,
+    async run(t, { driver, id }) {
+      const stream = await driver.openConsole(id, 'serial');
+      stream.write('\n');
+      t.regex(String((await once(stream, 'data'))[0]), /./s);
+      stream.destroy();
+    },
+  },
+  {
+    title: 'VNC console: it speaks RFB',
+    needs: 'vnc',
+    async run(t, { driver, id }) {
+      const stream = await driver.openConsole(id, 'vnc');
+      t.regex(String((await once(stream, 'data'))[0]), /^RFB 003/);
+      stream.destroy();
+    },
+  },
+  {
+    title: 'hot-plug: a running machine takes and gives up a disk and a NIC',
+    needs: 'hotPlug',
+    async run(t, { driver, id }) {
+      await proveDevices(t, driver, id);
+      await proveDevices(t, driver, id);
+    },
+  },
+  {
+    title: 'diagnostics: they count each vCPU',
+    needs: 'diagnostics',
+    run: async (t, { driver, id }) => t.is((await driver.diagnose(id)).cpuSeconds.length, 1),
+  },
+  {
+    title: 'snapshot: a new machine boots from it, with the files of the first',
+    needs: 'snapshot',
+    canShow: ({ subject, seesGuests }) => seesGuests && !subject.isModel,
+    async run(t, { driver, id, folder, spec, output, untilOutput }) {
+      const [file, copyId] = [`${folder}/snapshot`, randomUUID()];
+      await pipeline(driver.exportDisk(id, 'root', signal), createWriteStream(file));
+      t.is(await driver.power(id), 'running');
+      t.teardown(() => driver.destroy(copyId));
+      await driver.define(spec(copyId, 'copy', file), signal);
+      await driver.setPower(copyId, 'running');
+      await untilOutput('user-data exit', copyId);
+      t.regex(await output(copyId), /was here: first-guest/);
+    },
+  },
+  {
+    title: 'suspend: the machine stops, and comes back without a boot',
+    needs: 'suspend',
+    async run(t, { driver, id }) {
+      await driver.suspend(id, signal);
+      t.is(await driver.power(id), 'stopped');
+      await driver.restore(id, signal);
+      t.not(await driver.power(id), 'stopped');
+      await driver.setPower(id, 'running');
+      t.is(await driver.power(id), 'running');
+    },
+  },
+  {
+    title: 'stop: the guest shuts down when it is asked to',
+    async run(t, { driver, id, seesGuests }) {
+      const [begun, graceMs] = [Date.now(), seesGuests ? 240_000 : 1_000];
+      await driver.setPower(id, 'stopped', { graceMs });
+      if (seesGuests) t.true(Date.now() - begun < graceMs, 'the guest heard the request');
+      t.is(await driver.power(id), 'stopped');
+      await driver.setPower(id, 'stopped');
+      for (const kind of driver.capabilities.consoles)
+        await t.throwsAsync(driver.openConsole(id, kind), { code: 'CONFLICT' });
+      t.is(await driver.sshPort?.(id), undefined);
+      if (driver.attach) await proveDevices(t, driver, id);
+    },
+  },
+  {
+    title: 'reboot: the machine boots again from its disk',
+    async run(t, { driver, id, untilNextBoot }) {
+      await driver.setPower(id, 'running');
+      await untilNextBoot();
+      t.is(await driver.power(id), 'running');
+    },
+  },
+  {
+    title: 'state: a guest that reboots itself runs on, and one that powers off is reported',
+    canShow: hasShell,
+    async run(t, { driver, id, type, untilNextBoot, untilPower, subject }) {
+      await type('reboot');
+      await untilNextBoot();
+      t.is(await driver.power(id), 'running');
+      await subject.checkNetwork?.(driver, id);
+      const told = [];
+      t.teardown(driver.onChange((changed) => told.push(changed)));
+      await type('poweroff');
+      await untilPower('off');
+      await until('the word of its end', () => told.includes(id));
+      await driver.setPower(id, 'running');
+      t.is(await driver.power(id), 'running');
+    },
+  },
+  {
+    title: 'delete: nothing of a running machine is left',
+    async run(t, { driver, id, folder }) {
+      await driver.destroy(id);
+      t.deepEqual(await driver.list(), []);
+      t.is(await driver.power(id), undefined);
+      await driver.destroy(id);
+      t.false(existsSync(`${folder}/${id}`));
+    },
+  },
+  {
+    title: 'create: a half-made machine is found, made whole or removed',
+    async run(t, { driver, subject, spec, teardowns }) {
+      t.teardown(async () => {
+        await driver.close();
+        for (const work of teardowns.toReversed()) await work();
+      });
+      const id = randomUUID();
+      await t.throwsAsync(driver.define(spec(id, 'x', `${subject.baseFile}.missing`), signal), {
+        message: /Cannot make the disk/,
+      });
+      t.deepEqual(await driver.list(), [id]);
+      t.is(await driver.power(id), undefined);
+      await driver.define(spec(id, 'x'), signal);
+      await driver.setPower(id, 'running');
+      await driver.setPower(id, 'stopped');
+      t.is(await driver.power(id), 'stopped');
+      await driver.destroy(id);
+      t.deepEqual(await driver.list(), []);
+      await t.throwsAsync(driver.power('../escape'), { message: /UUID/ });
+    },
+  },
+];
 
 /** `test` is `test.serial` or a skipping one, chosen by who knows whether the hypervisor is here. */
 export const proveHypervisor = (
@@ -84,94 +363,16 @@ export const proveHypervisor = (
   name: string,
   subject: () => Promise<HypervisorSubject>,
 ): void => {
-  test(`${name}: a machine boots, reads its config drive, outlives its driver and obeys`, async (t) => {
-    const { open, directory, baseFile } = await subject();
-    const folder = directory(t);
-    const id = randomUUID();
-    const spec = specOf(id, baseFile, 'first-guest');
-    const before = await open(folder);
-    const signal = new AbortController().signal;
-    const ready = (driver: Hypervisor, times: number): Promise<true> =>
-      until('the ready line', async () => {
-        const lines = (await consoleOf(driver, id)).match(/shoal-guest: ready \S+ first-guest/g) ?? [];
-        return lines.length >= times;
-      }).then(() => true);
-
-    t.is(await before.power(id), undefined);
-    await t.throwsAsync(before.setPower(id, 'running'), { message: /not defined/ });
-    t.like(await before.define(spec, signal), { id, hasConfigDrive: true });
-    t.is(await before.power(id), 'stopped');
-    await t.throwsAsync(before.setPower(id, 'paused'), { message: /Cannot pause/ });
-    await before.setPower(id, 'running');
-    t.is(await before.power(id), 'running');
-    await before.setPower(id, 'running');
-    await ready(before, 1);
-    const console = await until('user data', async () => {
-      const text = await consoleOf(before, id);
-      return text.includes('user-data exit 0') && text;
+  let opening: ReturnType<typeof openWorld> | undefined;
+  for (const { title, needs, canShow, run } of checks)
+    test(`${name}: ${title}`, async (t) => {
+      opening ??= subject().then(openWorld);
+      const world = await opening;
+      const { capabilities } = world.driver;
+      const features = [...featuresOf(world.driver), ...(capabilities.hotPlug.length > 0 ? ['hotPlug'] : [])];
+      const mark = needs && !features.includes(needs) ? 'absent' : canShow && !canShow(world) && 'unseen';
+      if (!mark) return run(t, world);
+      t.log(skipMarks[mark]);
+      t.pass();
     });
-    t.regex(console, new RegExp(`metadata from config drive, instance ${id}`));
-    t.regex(console, /key ssh-ed25519 AAAAC3Nz suite@test/);
-    t.regex(console, /user-data: told by user data/);
-    t.true((await before.readConsole(id, 10)).length <= 10, 'the console is cut to what was asked');
-
-    await before.close();
-    const after = await open(folder);
-    t.deepEqual(await after.list(), [id]);
-    t.is(await after.power(id), 'running', 'a new driver finds the running machine');
-    await after.setPower(id, 'running');
-    await after.setPower(id, 'paused');
-    t.is(await after.power(id), 'paused');
-    await after.setPower(id, 'running');
-    t.is(await after.power(id), 'running');
-
-    await proveDevices(t, after, id);
-    await proveDevices(t, after, id);
-    await proveConsoles(t, after, id);
-    t.truthy(await after.sshPort(id));
-
-    const begun = Date.now();
-    await after.setPower(id, 'stopped', { graceMs: 300_000 });
-    t.true(Date.now() - begun < 290_000, 'the guest heard the power button');
-    t.is(await after.power(id), 'stopped');
-    await after.setPower(id, 'stopped');
-
-    await after.setPower(id, 'running');
-    await ready(after, 2);
-    const told: string[] = [];
-    after.onChange((changed) => told.push(changed));
-    await after.setPower(id, 'stopped');
-    t.is(await after.power(id), 'stopped');
-    await until('the word of its end', async () => told.includes(id));
-
-    await proveDevices(t, after, id);
-    await t.throwsAsync(after.openConsole(id, 'serial'), { code: 'CONFLICT' });
-    t.is(await after.sshPort(id), undefined);
-
-    await after.destroy(id);
-    t.deepEqual(await after.list(), []);
-    t.is(await after.power(id), undefined);
-    await after.destroy(id);
-    t.false(existsSync(`${folder}/${id}`));
-    await after.close();
-  });
-
-  test(`${name}: a half-made machine is found, made whole or removed`, async (t) => {
-    const { open, directory, baseFile } = await subject();
-    const folder = directory(t);
-    const driver = await open(folder);
-    const id = randomUUID();
-    const wrong = specOf(id, `${baseFile}.missing`, 'x');
-    await t.throwsAsync(driver.define(wrong, new AbortController().signal), {
-      message: /Cannot make the disk/,
-    });
-    t.deepEqual(await driver.list(), [id]);
-    t.is(await driver.power(id), undefined);
-    await driver.define(specOf(id, baseFile, 'x'), new AbortController().signal);
-    t.is(await driver.power(id), 'stopped');
-    await driver.destroy(id);
-    t.deepEqual(await driver.list(), []);
-    await t.throwsAsync(driver.power('../escape'), { message: /UUID/ });
-    await driver.close();
-  });
 };

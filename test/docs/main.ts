@@ -1,12 +1,15 @@
 /** `npm run docs`: writes the generated reference pages. */
+
 import { writeFileSync } from 'node:fs';
 import { referenceText } from '../cluster/settings/reference.ts';
+import { featureMatrix } from '../hypervisors/matrix.ts';
 import { cliReference } from './cli.ts';
 import { operatorApiReference } from './operator-api.ts';
 
 export const generatedPages = {
   'docs/reference/cli.md': cliReference,
   'docs/reference/configuration.md': referenceText,
+  'docs/reference/hypervisors.md': featureMatrix,
   'docs/reference/operator-api.md': operatorApiReference,
 };
 

@@ -30,6 +30,7 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/compute/host/claims.ts': 'own store only',
   'agent/compute/hypervisor/console-log.ts': 'gives bytes as they are',
   'agent/compute/hypervisor/qemu/boot.ts': 'gives bytes as they are',
+  'agent/compute/hypervisor/local/files.ts': 'own store only',
   'agent/compute/hypervisor/qemu/definition.ts': 'own store only',
   'agent/http/body.ts': 'target "json body" and the routes behind it',
   'agent/http/tls/cluster-certificate.ts': 'own file only, and issued again if it is damaged',

@@ -6,7 +6,7 @@
 import { codec } from '../../../proto/codec.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import type { KeyValue, KeyValueReader } from '../../store/key-value.ts';
-import { isRemote } from '../hypervisor/kinds.ts';
+import { hasOwnRoom } from '../hypervisor/kinds.ts';
 import type { DriverName } from '../hypervisor/port.ts';
 
 export interface Room {
@@ -44,7 +44,7 @@ const listIn = (reader: KeyValueReader): Claim[] =>
   [...reader.range(everything)].map(({ value }) => records.decode(value));
 
 const sharingWith = (driver: DriverName | undefined, claims: readonly Claim[]): Claim[] =>
-  claims.filter((claim) => (isRemote(driver) ? claim.driver === driver : !isRemote(claim.driver)));
+  claims.filter((claim) => (hasOwnRoom(driver) ? claim.driver === driver : !hasOwnRoom(claim.driver)));
 
 const sum = (claims: readonly Claim[]): Room => ({
   vcpus: claims.reduce((total, claim) => total + claim.vcpus, 0),

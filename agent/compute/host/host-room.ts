@@ -4,7 +4,7 @@ import { availableParallelism, loadavg, totalmem } from 'node:os';
 import { MiB } from '../../../proto/units.ts';
 import type { DriverOffer, Vitals } from '../../membership/port.ts';
 import { featuresOf } from '../hypervisor/features.ts';
-import { driverNameOf, isRemote, kinds } from '../hypervisor/kinds.ts';
+import { driverNameOf, hasOwnRoom, kinds } from '../hypervisor/kinds.ts';
 import type { DriverName, Hypervisor, MachineDriver, Refusal } from '../hypervisor/port.ts';
 import type { Claims, Room } from './claims.ts';
 import type { DiskSpace } from './disk-space.ts';
@@ -47,7 +47,8 @@ export const capacityOf = (
   const driver = 'drivers' in host ? host.drivers?.get(name) : undefined;
   if (!driver?.remoteStatus) return driver ? local() : noRoom;
   const { room, problem } = driver.remoteStatus();
-  return room && !problem ? { ...room, vcpus: Math.floor(room.vcpus * vcpuRatio) } : noRoom;
+  if (!room || problem) return noRoom;
+  return { ...room, vcpus: Math.floor(room.vcpus * vcpuRatio), diskGiB: room.diskGiB ?? local().diskGiB };
 };
 
 /** For `shoal health`. */
@@ -92,7 +93,7 @@ export const vitalsOf = (
   const claimed = claims.total();
   const drivers = driversOf(host);
   const names = 'name' in host ? [...new Set([host.name, ...drivers.map(([, { name }]) => name)])] : [];
-  const total = names.some((name) => !isRemote(driverNameOf(name))) ? capacity : noRoom;
+  const total = names.some((name) => !hasOwnRoom(driverNameOf(name))) ? capacity : noRoom;
   const offers = drivers.flatMap(([name, driver]) =>
     name === 'qemu' ? [] : offerOf(claims, name, driver, remoteCapacity),
   );

@@ -25,6 +25,7 @@ export const featuresOf = (driver: MachineDriver): string[] => {
     ...Object.entries(parts).flatMap(([feature, method]) => (driver[method] ? feature : [])),
     // Ports for outside networks are checked only when a server is created.
     ...(driver.attach && nicLinks.includes('fabric') ? ['attach'] : []),
+    ...(driver.capabilities.hasOneCpu ? [] : ['smp']),
     ...(canPause ? ['pause'] : []),
     ...consoles,
     ...diskSources,
@@ -42,6 +43,7 @@ export const hardwareFeaturesOf = (hardware: Hardware = {}): string[] =>
 
 const descriptions: Readonly<Record<string, string>> = {
   pause: 'pausing',
+  smp: 'more than one vCPU',
   consoleLog: 'console output',
   serial: 'a serial console',
   vnc: 'a VNC console',

@@ -26,6 +26,9 @@ export const driverNames = Object.keys(kinds) as readonly DriverName[];
 /** A record without a driver is QEMU's, as all records of formats 1 and 2 are. */
 export const isRemote = (driver: DriverName = 'qemu'): boolean => kinds[driver].isRemote ?? false;
 
+/** Whether the driver's CPUs and memory are other than those that the agent's own kernel sees. */
+export const hasOwnRoom = (driver: DriverName | undefined): boolean => driver === 'xen' || isRemote(driver);
+
 /** The driver behind a name in a host's vitals, where QEMU's name also tells its accelerator. */
 export const driverNameOf = (shown: string): DriverName =>
   driverNames.find((name) => name === shown) ?? 'qemu';

@@ -8,6 +8,8 @@ export const qmpPendingMax = 16;
 export const qmpTimeoutMs = 10 * secondMs;
 /** Until QEMU's monitor answers. Allocating memory and locking disks are the slow parts. */
 export const machineStartTimeoutMs = 30 * secondMs;
+/** The same for LXC, UML and Xen. Xen runs a script for each device. */
+export const supervisedStartTimeoutMs = 3 * minuteMs;
 /** After `quit` or SIGKILL, for the process to flush its disks and exit. */
 export const machineEndTimeoutMs = 30 * secondMs;
 /** A guest that is still booting misses the power button, so it is pressed again. */

@@ -2,10 +2,13 @@
  * The layout of a machine's folder. The folder belongs to the agent, so the machine's process cannot replace its
  * entries. That process can create files only in `run/`, where the agent does nothing but connect to sockets.
  */
+
 import { once } from 'node:events';
-import { constants, open } from 'node:fs/promises';
+import { chmod, constants, mkdir, open, rm } from 'node:fs/promises';
 import { connect, type Socket } from 'node:net';
-import { join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
+import { ShoalError } from '../../../proto/error.ts';
+import { syncFolder } from '../../base/atomic-file.ts';
 
 export const machineFiles = {
   definition: 'machine.json',
@@ -40,6 +43,19 @@ export const diskSocketFile = (diskId: string): string => `${diskId}.sock`;
 
 export const isMachineId = (name: string): boolean =>
   /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(name);
+
+export const machineFolder = (directory: string, id: string): string => {
+  if (isMachineId(id)) return resolve(directory, id);
+  throw new ShoalError('BAD_REQUEST', `Cannot use ${JSON.stringify(id)} as a machine id: expected a UUID`);
+};
+
+/** A folder without a definition is left over from an interrupted attempt, and is emptied. */
+export const createFolder = async ({ folder }: { readonly folder: string }): Promise<void> => {
+  await rm(folder, { recursive: true, force: true });
+  await mkdir(folder, { recursive: true, mode: 0o700 });
+  await chmod(dirname(folder), 0o700);
+  await syncFolder(dirname(folder));
+};
 
 /** Linux's O_PATH, which Node does not export. */
 const pathOnly = 0o10000000;

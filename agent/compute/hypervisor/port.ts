@@ -137,6 +137,7 @@ export interface Capabilities {
   readonly outsideNetworks?: readonly string[];
   /** Its guests cannot mount a config drive. */
   readonly takesConfigFiles?: boolean;
+  readonly hasOneCpu?: boolean;
 }
 
 export interface PowerOptions {
@@ -148,10 +149,12 @@ export interface PowerOptions {
   readonly isForced?: boolean;
 }
 
-/** The capacity of a remote host, as the driver last read it. */
+/** The capacity of a remote host, or of the Xen host around this dom0, as the driver last read it. */
 export interface RemoteStatus {
-  /** Real CPUs, and the memory and disk that machines may take in all. Undefined until the host has answered. */
-  readonly room: Readonly<Record<'vcpus' | 'memoryMiB' | 'diskGiB', number>> | undefined;
+  /** Real CPUs, and the memory and disk (by default this host's) that machines may take. Undefined until it is known. */
+  readonly room:
+    | { readonly vcpus: number; readonly memoryMiB: number; readonly diskGiB?: number }
+    | undefined;
   /** Why the host takes no new machines now. */
   readonly problem?: string | undefined;
 }

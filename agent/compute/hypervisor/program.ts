@@ -1,7 +1,9 @@
 /** Runs a system program to its end. */
+
 import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { access, constants } from 'node:fs/promises';
-import { delimiter, join } from 'node:path';
+import { delimiter, isAbsolute, join } from 'node:path';
 import { MiB } from '../../../proto/units.ts';
 
 export interface Finished {
@@ -36,7 +38,12 @@ export const runProgram = (
 
 /** Where PATH has it, or undefined. */
 export const findProgram = async (name: string): Promise<string | undefined> => {
-  for (const folder of [...(process.env.PATH ?? '').split(delimiter), '/usr/bin', '/usr/local/bin']) {
+  for (const folder of [
+    ...(process.env.PATH ?? '').split(delimiter),
+    '/usr/bin',
+    '/usr/local/bin',
+    '/usr/sbin',
+  ]) {
     const path = join(folder, name);
     if (
       folder &&
@@ -47,5 +54,15 @@ export const findProgram = async (name: string): Promise<string | undefined> => 
     )
       return path;
   }
+  return undefined;
+};
+
+/** `packages` has the Debian package for each program or absolute path. Undefined if all are there. */
+export const missingPrograms = async (
+  packages: Readonly<Record<string, string>>,
+): Promise<{ readonly refusal: string } | undefined> => {
+  for (const [name, debianPackage] of Object.entries(packages))
+    if (!(isAbsolute(name) ? existsSync(name) : await findProgram(name)))
+      return { refusal: `${name} not found: install ${debianPackage}` };
   return undefined;
 };

@@ -1,4 +1,5 @@
 /** Opens the drivers that this host can offer. A driver's code is loaded only if its program or its settings are there. */
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { asShoalError } from '../../../proto/error.ts';
 import { openGuard } from './guard.ts';
@@ -19,8 +20,20 @@ type Settings = HypervisorSettings & QemuSettings & { readonly directory: string
 /** Resolves with undefined if the driver is neither found nor configured. */
 type Probe = (parts: DriverParts, settings: Settings) => Promise<MachineDriver | Refusal | undefined>;
 
+/** Containers, UML and Xen need root, for their namespaces and for tenant networks. */
+const isFound = (path: string): boolean => process.getuid?.() === 0 && existsSync(path);
+
+export const isDom0 = (): boolean =>
+  isFound('/proc/xen/capabilities') && readFileSync('/proc/xen/capabilities', 'utf8').includes('control_d');
+
 const probes: Partial<Record<DriverName, Probe>> = {
   qemu: async (parts, settings) => (await import('./qemu/driver.ts')).openQemu(parts, settings),
+  lxc: async (parts, settings) =>
+    isFound('/usr/bin/lxc-start') ? (await import('./lxc/driver.ts')).openLxc(parts, settings) : undefined,
+  uml: async (parts, settings) =>
+    isFound('/usr/bin/linux.uml') ? (await import('./uml/driver.ts')).openUml(parts, settings) : undefined,
+  xen: async (parts, settings) =>
+    isDom0() ? (await import('./xen/driver.ts')).openXen(parts, settings) : undefined,
 };
 
 const machinesDirectory = (directory: string, name: DriverName): string =>

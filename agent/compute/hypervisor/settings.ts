@@ -1,15 +1,17 @@
 /** The `hypervisors` section of a host's settings. */
+
 import { type Static, Type } from 'typebox';
+import { driverNames } from './kinds.ts';
 
 export const HypervisorSettings = Type.Object(
   {
     disabled: Type.Optional(
-      Type.Array(Type.Enum(['qemu', 'lxc', 'uml', 'xen', 'xenserver', 'esx', 'hyperv']), {
-        description: 'Drivers that this host does not offer, although it finds them.',
+      Type.Array(Type.Enum([...driverNames], { type: 'string' }), {
+        description: 'Drivers that this host does not offer, although it finds them, such as `lxc`.',
       }),
     ),
   },
-  { description: 'The drivers that run servers.' },
+  { description: 'See [Hypervisors](../operate/hypervisors.md).' },
 );
 export type HypervisorSettings = Static<typeof HypervisorSettings>;
 

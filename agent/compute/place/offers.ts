@@ -19,8 +19,13 @@ export const hasDriver = ({ vitals }: Member, driver: DriverName = 'qemu'): bool
 export const offersOf = (members: Hosts, driver: DriverName): DriverOffer[] =>
   members.list().flatMap((member) => offerOf(member, driver) ?? []);
 
-/** What a server's disks and image properties need. */
-export const machineNeedsOf = ({ disks = [], hardware }: Pick<Server, 'disks' | 'hardware'>): string[] => [
+/** What a server's flavor, disks and image properties need. */
+export const machineNeedsOf = ({
+  disks = [],
+  hardware,
+  flavor,
+}: Pick<Server, 'disks' | 'hardware' | 'flavor'>): string[] => [
+  ...(flavor.vcpus > 1 ? ['smp'] : []),
   ...hardwareFeaturesOf(hardware),
   ...disks.flatMap((disk) => {
     if (disk.storage !== 'local') return 'nbd';

@@ -3,7 +3,7 @@
 import type { Members } from '../../membership/port.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import type { Room } from '../host/claims.ts';
-import { isRemote } from '../hypervisor/kinds.ts';
+import { hasOwnRoom } from '../hypervisor/kinds.ts';
 import type { Promised } from './place.ts';
 
 /** Vitals go out at least every 30 s: after that they have told of it, or the host is gone. */
@@ -18,7 +18,7 @@ export const openPromises = (parts: { readonly clock: Clock; readonly members: M
   let made: { hostId: string; room: Room; atMs: number }[] = [];
   return {
     add(hostId, room) {
-      if (!isRemote(room.driver)) made.push({ hostId, room, atMs: parts.clock.wallMs() });
+      if (!hasOwnRoom(room.driver)) made.push({ hostId, room, atMs: parts.clock.wallMs() });
     },
     current() {
       const nowMs = parts.clock.wallMs();

@@ -175,7 +175,11 @@ export const openResolveRequest = (parts: ResolveParts) => {
       caller: callerFrom(principal),
       properties,
       needs: [
-        ...machineNeedsOf({ ...disks, disks: ownDisksOf(flavor, undefined, disks.mappings, 'local') }),
+        ...machineNeedsOf({
+          ...disks,
+          flavor,
+          disks: ownDisksOf(flavor, undefined, disks.mappings, 'local'),
+        }),
         ...(storageFor(flavor, 1) === 'replicated' || planVolumes(disks.mappings).length > 0 ? ['nbd'] : []),
       ],
       nics: nicRequestsOf(asked, countsOf(asked).max),

@@ -4,6 +4,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { CreateServer } from '../../../proto/rest/compute/server.ts';
 import { GiB } from '../../../proto/units.ts';
 import { textOf } from '../../base/text.ts';
+import { isContainerRoot } from '../../image/disk/kind.ts';
 import type { Image } from '../../image/port.ts';
 import type { NicPlan, NicRequest } from '../../network/port.ts';
 import { nicsPerServerMax, serversPerRequestMax } from '../limits.ts';
@@ -96,6 +97,8 @@ export const checkImageFits = (image: Image, flavor: Flavor): void => {
   if (image.status !== 'active' || !image.data) throw bad(`Image ${image.id} is not active.`);
   if (image.diskFormat === 'aki' || image.diskFormat === 'ari')
     throw bad(`Image ${image.id} has the format ${image.diskFormat}, which is not a disk.`);
+  if (isContainerRoot(image) && image.diskFormat !== 'raw')
+    throw bad(`Image ${image.id} is for LXC, and must be a tar archive with the disk format raw.`);
   checkMemoryFits(image.minRamMiB, flavor);
   if (image.diskFormat === 'iso' && flavor.diskGiB === 0)
     throw bad('An ISO image needs a flavor with a root disk.');

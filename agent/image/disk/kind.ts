@@ -11,3 +11,7 @@ export const directBootOf = ({ properties }: Pick<Image, 'properties'>): ImageDi
   properties.kernel_id && properties.kernel_id !== 'nokernel'
     ? { kernelId: properties.kernel_id, ramdiskId: properties.ramdisk_id || null }
     : null;
+
+/** Its archive holds the files of a container, and no disk to unpack. */
+export const isContainerRoot = ({ properties }: Pick<Image, 'properties'>): boolean =>
+  (properties.img_hv_type || properties.hypervisor_type)?.toLowerCase() === 'lxc';

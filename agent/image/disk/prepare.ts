@@ -19,7 +19,7 @@ import { type ImageData, type ImageRow, isLive, type PreparedDisk, statusOf } fr
 import { convert } from './convert.ts';
 import { fileView } from './file-view.ts';
 import { identify } from './identify.ts';
-import { kindOf } from './kind.ts';
+import { isContainerRoot, kindOf } from './kind.ts';
 import { openWorkspace } from './workspace.ts';
 
 type Stored = ImageRow & { readonly data: ImageData };
@@ -97,7 +97,8 @@ export const openPreparer = (parts: Parts, directory: string): Preparer => {
     if (['kernel', 'ramdisk'].includes(kindOf(row))) return plain;
     const chunks = await stores.cluster.content(key);
     const file = fileView(bytes, (range) => content.read(chunks, { ...range, signal: stopping }));
-    const { format, virtualBytes } = await identify(file, declaredBy(row));
+    const { format, virtualBytes, isArchive } = await identify(file, declaredBy(row));
+    if (isArchive && isContainerRoot(row)) return plain;
     if (format === 'qcow2') return { ...plain, format, virtualBytes: virtualBytes ?? bytes };
     return format === 'raw' || format === 'iso' ? plain : undefined;
   };

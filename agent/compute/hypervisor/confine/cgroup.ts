@@ -75,7 +75,7 @@ const locateMount = async (): Promise<string> => {
 };
 
 let mount: Promise<string> | undefined;
-const groupFolder = async (path: string): Promise<string> => {
+export const groupFolder = async (path: string): Promise<string> => {
   mount ??= locateMount();
   return join(await mount, path);
 };

@@ -18,10 +18,13 @@ import { runProgram } from '../program.ts';
 import { createCgroups, type MachineSize } from './cgroup.ts';
 import { grantFiles, machineUid } from './machine-user.ts';
 
-interface Launch {
+export interface Launch {
   readonly folder: string;
   readonly command: readonly string[];
-  readonly size: MachineSize;
+  /** Absent: the hypervisor sets the limits. */
+  readonly size?: MachineSize;
+  /** The command confines the guest itself. */
+  readonly staysRoot?: boolean;
   /** Opened read-only by the agent, and passed as descriptors from `firstSharedFd` on. */
   readonly sharedFiles: readonly string[];
   /** Paths under /dev that the process must be able to open. */
@@ -77,9 +80,9 @@ export const openLauncher = async (runtime: Runtime): Promise<Launcher> => {
     isRoot &&
     (await runProgram('env', [...unshareMounts, 'true'], { timeoutMs: programTimeoutMs })).status === 0;
 
-  const dropPrivileges = async ({ folder, deviceNodes }: Launch): Promise<string[]> => {
+  const dropPrivileges = async ({ folder, deviceNodes, staysRoot }: Launch): Promise<string[]> => {
     const uid = uids && (await machineUid(folder));
-    if (!uid) return [];
+    if (!uid || staysRoot) return [];
     const dataDirectory = resolve(folder, '../..');
     const mounts = [
       ...unshareMounts,
@@ -107,7 +110,7 @@ export const openLauncher = async (runtime: Runtime): Promise<Launcher> => {
       await output.truncate();
       const shared: number[] = [];
       for (const path of sharedFiles) shared.push(files.use(await open(path, 'r')).fd);
-      const cgroups = isRoot ? await createCgroups(runtime, folder, launch.size) : [];
+      const cgroups = isRoot && launch.size ? await createCgroups(runtime, folder, launch.size) : [];
       const chain = [
         ...step(enterScript, String(firstSharedFd + shared.length), machineFiles.pid),
         ...cgroups.flatMap((group) => step(joinCgroupScript, group)),

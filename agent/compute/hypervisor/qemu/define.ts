@@ -1,23 +1,15 @@
 /** Creates, changes and removes a machine's folder. */
-import { chmod, mkdir, rm } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
-import { syncFolder, writeFileAtomic } from '../../../base/atomic-file.ts';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { writeFileAtomic } from '../../../base/atomic-file.ts';
 import { allDisksOf, checkDevices, devicesOf, isLocal } from '../devices.ts';
-import { machineFiles } from '../machine-folder.ts';
+import { createFolder, machineFiles } from '../machine-folder.ts';
 import { findMachineProcess } from '../machine-process.ts';
 import type { Disk, MachineSpec } from '../port.ts';
 import { assignSlots, loadDefinition, type QemuDefinition, saveDefinition } from './definition.ts';
 import { createDisk } from './local-disks.ts';
 import { type Machine, releaseDevice } from './machine.ts';
 import { endProcess } from './power.ts';
-
-/** A folder without a definition is left over from an interrupted attempt, and is emptied. */
-export const createFolder = async ({ folder }: Machine): Promise<void> => {
-  await rm(folder, { recursive: true, force: true });
-  await mkdir(folder, { recursive: true, mode: 0o700 });
-  await chmod(dirname(folder), 0o700);
-  await syncFolder(dirname(folder));
-};
 
 export const saveConfigDrive = ({ folder }: Machine, image: Uint8Array): Promise<void> =>
   writeFileAtomic(join(folder, machineFiles.configDrive), image, { mode: 0o600 });

@@ -5,7 +5,7 @@
 
 import { open, readdir, rm } from 'node:fs/promises';
 import type { Socket } from 'node:net';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { ShoalError } from '../../../../proto/error.ts';
 import { MiB } from '../../../../proto/units.ts';
 import { keyedSerial } from '../../../base/serial.ts';
@@ -14,7 +14,7 @@ import { openLauncher } from '../confine/launcher.ts';
 import { readConsoleLog, trimLogs } from '../console-log.ts';
 import { openGuard } from '../guard.ts';
 import { maintenancePeriodMs, qmpPendingMax } from '../limits.ts';
-import { diskSocketFile, isMachineId } from '../machine-folder.ts';
+import { diskSocketFile, isMachineId, machineFolder } from '../machine-folder.ts';
 import { findMachineProcess, isSuspended } from '../machine-process.ts';
 import type { Capabilities, ConsoleKind, Driver, DriverParts, Hypervisor, QemuSettings } from '../port.ts';
 import { readFirmware, setBootFile, writeFirmware } from './boot.ts';
@@ -86,10 +86,7 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
   const machines = new Map<string, Machine>();
   const locks = keyedSerial('machine', qmpPendingMax);
 
-  const folderOf = (id: string): string => {
-    if (isMachineId(id)) return resolve(directory, id);
-    throw new ShoalError('BAD_REQUEST', `Cannot use ${JSON.stringify(id)} as a machine id: expected a UUID`);
-  };
+  const folderOf = (id: string): string => machineFolder(directory, id);
   const machineOf = (id: string): Machine => {
     const known = machines.get(id);
     if (known) return known;

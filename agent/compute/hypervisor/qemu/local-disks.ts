@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { ShoalError } from '../../../../proto/error.ts';
 import { MiB } from '../../../../proto/units.ts';
 import { lastOutput } from '../console-log.ts';
-import { allDisksOf, isLocal } from '../devices.ts';
+import { allDisksOf, formatCommands, isLocal } from '../devices.ts';
 import { formatTimeoutMs } from '../limits.ts';
 import { diskSocketFile } from '../machine-folder.ts';
 import type { Disk, DiskFormat, Hypervisor } from '../port.ts';
@@ -34,21 +34,6 @@ export const createQcow2 = (
   options: readonly string[] = [],
 ): Promise<void> =>
   run(machine, [machine.programs.image, 'create', '-q', '-f', 'qcow2', ...options, path, `${sizeBytes}`]);
-
-/** cloud-init finds an ephemeral disk by this label. */
-const formatCommands: Readonly<Record<DiskFormat, readonly string[]>> = {
-  swap: ['/usr/sbin/mkswap'],
-  ext4: [
-    '/usr/sbin/mke2fs',
-    '-qF',
-    '-t',
-    'ext4',
-    '-L',
-    'ephemeral0',
-    '-E',
-    'lazy_itable_init,lazy_journal_init',
-  ],
-};
 
 /** Formats a sparse file and converts it. `target` are the last arguments of `qemu-img convert`. */
 const writeFormatted = async (

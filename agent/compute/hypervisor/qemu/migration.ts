@@ -1,4 +1,5 @@
 /** Live migration. QEMU sends and receives on Unix sockets, and the agents carry the bytes between hosts. */
+
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { open, readFile, rm } from 'node:fs/promises';
@@ -11,9 +12,9 @@ import { deadline } from '../../../base/deadline.ts';
 import { lastOutput } from '../console-log.ts';
 import { checkDevices } from '../devices.ts';
 import { migrationDowntimeMs, migrationPollMs, qmpTimeoutMs } from '../limits.ts';
-import { connectIn, machineFiles } from '../machine-folder.ts';
+import { connectIn, createFolder, machineFiles } from '../machine-folder.ts';
 import type { MigrationProgress } from '../port.ts';
-import { createFolder, destroy, saveConfigDrive } from './define.ts';
+import { destroy, saveConfigDrive } from './define.ts';
 import { type QemuDefinition, saveDefinition } from './definition.ts';
 import { grant, type Machine, requireDefinition } from './machine.ts';
 import { powerOf, start } from './power.ts';

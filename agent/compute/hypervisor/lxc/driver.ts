@@ -1,0 +1,67 @@
+/** System containers in user namespaces. `lxc-start` runs under the supervisor, in the data plane's namespace. */
+import { spawn } from 'node:child_process';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { programTimeoutMs } from '../limits.ts';
+import { type Backend, localFiles, type Machine, runFor, vethFor } from '../local/backend.ts';
+import { openLocalDriver } from '../local/driver.ts';
+import { machineFiles } from '../machine-folder.ts';
+import type { Driver } from '../port.ts';
+import { missingPrograms } from '../program.ts';
+import { prepareCgroups, removeContainerCgroups } from './cgroups.ts';
+import { lxcConfig } from './config.ts';
+import { createRoot, mountPoint, packRoot, rootIdOf, withoutSubuid, withRoot } from './root-disk.ts';
+
+const configFile = 'lxc.conf';
+
+/** A guest that powers off makes the kernel end its init with SIGINT, and lxc-start then exits with 130. */
+const supervisor = `
+mkdir ${mountPoint}/config "${mountPoint}/$1"
+cp ${configFile} "${mountPoint}/$1/config"
+mount -n --bind ${localFiles.configFolder} ${mountPoint}/config
+touch ${mountPoint}/${machineFiles.console}
+mount -n --bind ${machineFiles.console} ${mountPoint}/${machineFiles.console}
+${withoutSubuid('lxc-start')} --foreground --close-all-fds -P ${mountPoint} -n "$1" || (($? == 130))
+: > ${localFiles.off}`;
+
+/** LXC's tools find a container by an abstract socket, which exists only in the supervisor's network namespace. */
+const tool = ({ id }: Machine, pid: number, name: string, ...options: string[]): string[] => [
+  ...['nsenter', `--target=${pid}`, '--net', '--mount'],
+  ...[name, '-P', mountPoint, '-n', id, ...options],
+];
+
+const control = (machine: Machine, pid: number, name: string, ...options: string[]): Promise<string> =>
+  runFor(machine, 'change the power', tool(machine, pid, name, ...options), { timeoutMs: programTimeoutMs });
+
+const backend: Backend = {
+  name: 'lxc',
+  capabilities: { diskSources: ['image'], devicesMax: 17, takesConfigFiles: true },
+  create: createRoot,
+  portDevice: async (_machine, nic) => vethFor(nic),
+  async prepare(machine, definition, wiring) {
+    const host = { rootId: await rootIdOf(machine.folder), ...(await prepareCgroups(machine)) };
+    await writeFile(join(machine.folder, configFile), lxcConfig(definition, wiring, host));
+    return { command: withRoot(supervisor, machine.id), networkNamespace: wiring.namespace };
+  },
+  isUp: async (machine, pid) =>
+    (await control(machine, pid, 'lxc-info', '-sH').catch(() => '')).trim() === 'RUNNING',
+  setPaused: async (machine, pid, isPaused) =>
+    void (await control(machine, pid, isPaused ? 'lxc-freeze' : 'lxc-unfreeze')),
+  requestShutdown: async (machine, pid) =>
+    void (await control(machine, pid, 'lxc-stop', '--nowait', '--nokill')),
+  kill: async (machine, pid) => void (await control(machine, pid, 'lxc-stop', '--kill')),
+  cleanUp: removeContainerCgroups,
+  openInput(machine, pid) {
+    // The escape character that this gives is none, so all input reaches the guest.
+    const child = spawn('env', tool(machine, pid, 'lxc-console', '--tty=0', '--escape=`'), {
+      stdio: ['pipe', 'ignore', 'ignore'],
+    });
+    child.on('error', (error) => child.stdin.destroy(error));
+    return child.stdin.once('close', () => child.kill('SIGKILL'));
+  },
+  copyDisk: (machine, _diskId, signal) => packRoot(machine, signal),
+};
+
+export const openLxc: Driver = async (parts, { directory }) =>
+  (await missingPrograms({ 'lxc-start': 'lxc', bsdtar: 'libarchive-tools', mke2fs: 'e2fsprogs' })) ??
+  openLocalDriver(parts, directory, backend);

@@ -1,0 +1,74 @@
+/** A domain's `xl` configuration and the scripts around it. */
+import { localFiles, type Wiring } from '../local/backend.ts';
+import { rawFile } from '../local/raw-disks.ts';
+import { machineFiles } from '../machine-folder.ts';
+import type { MachineDefinition } from '../port.ts';
+
+/** It runs inside the guest, and reads the guest's own /boot/grub/grub.cfg. So dom0 parses no disk and no kernel. */
+export const bootLoader = '/usr/lib/grub-xen/grub-i386-xen_pvh.bin';
+
+export const xenFiles = { config: 'domain.cfg', vifScript: 'vif-script' } as const;
+
+export const domainName = (id: string): string => `shoal-${id}`;
+
+/** A link to the machine's folder. Xen's parsers and scripts split paths at commas and spaces, which this one lacks. */
+export const shortFolder = (id: string): string => `/run/shoal-xen/${id}`;
+
+/**
+ * The backend of a NIC appears in dom0's first network namespace. This moves it to the supervisor's, where a bridge
+ * joins it to the data plane's veth pair. That namespace has no address, so the guest cannot reach dom0.
+ */
+export const vifScript = `#!/bin/sh -e
+[ "$1" = online ] || exit 0
+nsenter --target=1 --net ip link set "$vif" netns $$
+ip link set "$vif" master "br\${XENBUS_PATH##*/}" up
+xenstore-write "$XENBUS_PATH/hotplug-status" connected
+`;
+
+/**
+ * $1: the machine's id. $2: the data plane's namespace. The rest: the free ends of its veth pairs. `xl create -F`
+ * boots the guest again when it reboots, and exits when it is gone. `xl console` ends with each boot.
+ */
+export const supervisor = `
+name=shoal-$1 namespace=$2 index=0
+echo 1 > /proc/sys/net/ipv6/conf/default/disable_ipv6 || true
+for link in "\${@:3}"; do
+  nsenter --net="$namespace" ip link set "$link" netns $$
+  ip link add "br$index" up type bridge mcast_snooping 0
+  ip link set "$link" master "br$index" up
+  index=$((index + 1))
+done
+xl create -F ${xenFiles.config} &
+while kill -0 $! 2> /dev/null; do
+  xl console "$name" <> ${localFiles.input} >> ${machineFiles.console} 2> /dev/null || true
+  sleep 1
+done
+wait $!
+: > ${localFiles.off}`;
+
+export const domainConfig = (machine: MachineDefinition, { nics }: Wiring): string => {
+  const folder = shortFolder(machine.id);
+  const drives = [
+    ...machine.disks.map((disk) => ['rw', rawFile(disk)]),
+    ...(machine.hasConfigDrive ? [['ro', machineFiles.configDrive]] : []),
+  ];
+  const settings = {
+    name: domainName(machine.id),
+    uuid: machine.id,
+    type: 'pvh',
+    kernel: bootLoader,
+    vcpus: machine.vcpus,
+    memory: machine.memoryMiB,
+    on_crash: 'destroy',
+    disk: drives.map(
+      ([access, file], index) =>
+        `format=raw,backendtype=phy,vdev=xvd${String.fromCharCode(97 + index)},access=${access},target=${folder}/${file}`,
+    ),
+    vif: nics.map(
+      ({ macAddress, mtu }) => `mac=${macAddress},mtu=${mtu},script=${folder}/${xenFiles.vifScript}`,
+    ),
+  };
+  return Object.entries(settings)
+    .map(([key, value]) => `${key} = ${JSON.stringify(value)}\n`)
+    .join('');
+};

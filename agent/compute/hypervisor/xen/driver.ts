@@ -1,0 +1,92 @@
+/** Xen guests in PVH mode, from an agent in dom0, with `xl`. */
+import { existsSync } from 'node:fs';
+import { mkdir, rm, symlink, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { programTimeoutMs } from '../limits.ts';
+import { type Backend, type Machine, runFor, shell, vethFor } from '../local/backend.ts';
+import { openLocalDriver } from '../local/driver.ts';
+import { createRawDisk, rawSnapshots } from '../local/raw-disks.ts';
+import { machineFiles } from '../machine-folder.ts';
+import type { Driver } from '../port.ts';
+import { findProgram, missingPrograms, runProgram } from '../program.ts';
+import {
+  bootLoader,
+  domainConfig,
+  domainName,
+  shortFolder,
+  supervisor,
+  vifScript,
+  xenFiles,
+} from './domain.ts';
+
+/** For Xen's own heap, and the page tables of its guests. */
+const overheadShare = 1 / 32;
+
+const xl = (machine: Machine, command: string): Promise<string> =>
+  runFor(machine, 'change the power', ['xl', command, domainName(machine.id)], {
+    timeoutMs: 4 * programTimeoutMs,
+  });
+
+/** The flags of `xl list`, such as `--p---`. Undefined if there is no such domain. */
+const stateOf = async (machine: Machine): Promise<string | undefined> =>
+  /\s([rbpscd-]{6})\s/.exec(await xl(machine, 'list').catch(() => ''))?.[1];
+
+const backend: Backend = {
+  name: 'xen',
+  // Disks are named xvda to xvdz.
+  capabilities: { diskSources: ['image', 'blank'], devicesMax: 25 },
+  ...rawSnapshots,
+  async create(machine, { disks, configDrive }, signal) {
+    for (const disk of disks) await createRawDisk(machine, disk, signal);
+    if (configDrive instanceof Uint8Array)
+      await writeFile(join(machine.folder, machineFiles.configDrive), configDrive, { mode: 0o600 });
+  },
+  portDevice: async (_machine, nic) => vethFor(nic),
+  async prepare({ id, folder }, definition, wiring) {
+    await mkdir(dirname(shortFolder(id)), { recursive: true, mode: 0o700 });
+    await symlink(folder, shortFolder(id));
+    await writeFile(join(folder, xenFiles.vifScript), vifScript, { mode: 0o700 });
+    await writeFile(join(folder, xenFiles.config), domainConfig(definition, wiring));
+    const links = wiring.nics.map(({ linkName }) => linkName);
+    return {
+      command: ['unshare', '--net', ...shell(supervisor, id, wiring.namespace ?? '', ...links)],
+      networkNamespace: undefined,
+    };
+  },
+  // A new domain is paused until its devices are ready.
+  isUp: async (machine) => (await stateOf(machine))?.includes('p') === false,
+  async setPaused(machine, _pid, isPaused) {
+    if ((await stateOf(machine))?.includes('p') !== isPaused)
+      await xl(machine, isPaused ? 'pause' : 'unpause');
+  },
+  requestShutdown: async (machine) => void (await xl(machine, 'shutdown')),
+  kill: async (machine) => void (await xl(machine, 'destroy')),
+  async cleanUp(machine) {
+    if (!existsSync(shortFolder(machine.id))) return;
+    if (await stateOf(machine)) await xl(machine, 'destroy');
+    await rm(shortFolder(machine.id));
+  },
+};
+
+/** dom0 sees only its own share of the CPUs and the memory, so Xen is asked. */
+export const openXen: Driver = async (parts, { directory }) => {
+  const refusal = await missingPrograms({
+    xl: 'xen-utils',
+    [bootLoader]: 'grub-xen-host',
+    'qemu-img': 'qemu-utils',
+  });
+  if (refusal) return refusal;
+  const program = (await findProgram('xl')) ?? 'xl';
+  const ask = (...words: string[]): ReturnType<typeof runProgram> =>
+    runProgram(program, words, { timeoutMs: programTimeoutMs });
+  const [info, dom0] = [await ask('info'), await ask('list', '0')];
+  if (info.status !== 0 || dom0.status !== 0)
+    return { refusal: `xl does not work: ${info.stderr || dom0.stderr}`.slice(0, 300) };
+  const field = (name: string): string => new RegExp(`^${name}\\s*: (.*)$`, 'm').exec(info.stdout)?.[1] ?? '';
+  if (!/\bhvm\b/.test(field('virt_caps')))
+    return { refusal: 'PVH guests need hardware virtualization, which Xen does not find' };
+  const dom0MiB = Number(/\s0\s+(\d+)\s/.exec(dom0.stdout)?.[1] ?? 0);
+  const memoryMiB = Math.max(0, Math.floor(Number(field('total_memory')) * (1 - overheadShare)) - dom0MiB);
+  const room = { vcpus: Number(field('nr_cpus')), memoryMiB };
+  return { ...openLocalDriver(parts, directory, backend), remoteStatus: () => ({ room }) };
+};

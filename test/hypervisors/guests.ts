@@ -1,0 +1,91 @@
+/** The test guest in the forms that LXC, UML and Xen boot. They differ from QEMU's in their console and their disks. */
+import { createHash } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { copyFile, mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { cache } from '../guest/cache.ts';
+import { buildDisk } from '../guest/disk.ts';
+import { guestImage } from '../guest/guest.ts';
+import { kernelPackage, unpacked } from '../guest/packages.ts';
+import { run } from '../guest/run.ts';
+import { buildInitrd, buildRoot, findKernel, packRoot } from '../guest/tree.ts';
+
+const replaceIn = async (path, from, to) => {
+  const text = await readFile(path, 'utf8');
+  if (!text.includes(from)) throw new Error(`Cannot adapt the guest: ${basename(path)} lacks ${from}`);
+  await writeFile(path, text.replaceAll(from, to));
+};
+
+const builders = {
+  /** A container gets /proc, /dev/pts and its config drive mounted, and cannot write to /proc/sys. */
+  async lxc(root, _work, image) {
+    await replaceIn(`${root}/etc/rc`, 'mount -t devpts devpts /dev/pts; ', '');
+    await replaceIn(`${root}/etc/rc`, 'mount -t proc proc /proc', '');
+    await replaceIn(`${root}/etc/rc`, 'echo "$name" > /proc/sys/kernel/hostname', 'hostname "$name"');
+    await replaceIn(
+      `${root}/etc/cloud`,
+      'print host > "/proc/sys/kernel/hostname"',
+      'system("hostname " host)',
+    );
+    await replaceIn(`${root}/etc/cloud`, '  drive=\n', '  drive=/config-drive\n');
+    await replaceIn(`${root}/etc/cloud`, 'mount -o ro', 'mount --bind');
+    await rm(`${root}/lib/modules`, { recursive: true });
+    const script = `cd "$0" && chown -R 0:0 . && chown -R 1000:1000 home/cloud && chmod 4755 usr/sbin/as-root &&
+      chmod 700 root root/.ssh home/cloud home/cloud/.ssh && mknod dev/null c 1 3 && tar -czf "$1" .`;
+    await run('fakeroot', ['sh', '-c', script, root, image]);
+  },
+  /** A file system without a partition table. */
+  async uml(root, _work, image) {
+    await replaceIn(`${root}/etc/cloud`, '/dev/sr0', '/dev/ubdb');
+    await replaceIn(
+      `${root}/etc/rc`,
+      'mount -t proc proc /proc',
+      'mount -t proc proc /proc; mount -t sysfs sys /sys',
+    );
+    await run('qemu-img', ['convert', '-f', 'raw', '-O', 'qcow2', await packRoot(root), image]);
+  },
+  async xen(root, work, image, kernel) {
+    await replaceIn(`${root}/etc/cloud`, '/dev/sr0', '/dev/xvdb');
+    // Each module takes a second to load in a nested guest.
+    await writeFile(`${root}/etc/modules`, 'cdrom isofs\n');
+    const initrd = join(work, 'initrd');
+    await buildInitrd(kernel, initrd, join(work, 'unused.gz'));
+    for (const name of await readdir(`${initrd}/modules`)) await rm(`${initrd}/modules/${name}`);
+    for (const path of ['block/xen-blkfront.ko', 'net/xen-netfront.ko'])
+      await copyFile(`${kernel.modules}/drivers/${path}`, `${initrd}/modules/${basename(path)}`);
+    await run('sh', ['-c', 'find . | cpio -o -H newc -R 0:0 --quiet > "$0"', `${root}/boot/initrd`], {
+      cwd: initrd,
+    });
+    await copyFile(kernel.image, `${root}/boot/vmlinuz`);
+    await mkdir(`${root}/boot/grub`);
+    const menu = 'linux /boot/vmlinuz console=hvc0 quiet\ninitrd /boot/initrd\nboot\n';
+    await writeFile(`${root}/boot/grub/grub.cfg`, menu);
+    await buildDisk(await packRoot(root), work, image);
+  },
+};
+
+const consoles = { lxc: 'console', uml: 'tty0', xen: 'hvc0' };
+
+/** The image's path. Builds it when the cache has none of this recipe. */
+export const guestFor = async (driver: keyof typeof builders): Promise<string> => {
+  const hash = createHash('sha256')
+    .update(await guestImage())
+    .update(await readFile(import.meta.filename));
+  const image = join(
+    cache,
+    `${hash.digest('hex').slice(0, 16)}-${driver}.${driver === 'lxc' ? 'tar.gz' : 'qcow2'}`,
+  );
+  if (existsSync(image)) return image;
+  const work = await mkdtemp(join(cache, 'work-'));
+  try {
+    const [packages, root] = [join(cache, 'packages'), join(work, 'root')];
+    const kernel = await findKernel(await unpacked(packages, await kernelPackage()));
+    await buildRoot(kernel, await unpacked(packages, 'busybox'), root);
+    await replaceIn(`${root}/etc/inittab`, 'ttyS0', consoles[driver]);
+    await builders[driver](root, work, join(work, 'image'), kernel);
+    await rename(join(work, 'image'), image);
+  } finally {
+    await rm(work, { recursive: true, force: true });
+  }
+  return image;
+};

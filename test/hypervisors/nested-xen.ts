@@ -1,0 +1,84 @@
+/**
+ * Runs a command in the dom0 of a Xen that runs in QEMU. Xen's packages are unpacked and not installed, because
+ * installing them would make Xen this machine's default at boot.
+ */
+import { existsSync, globSync } from 'node:fs';
+import { copyFile, mkdir, mkdtemp, readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { cache } from '../guest/cache.ts';
+import { unpacked } from '../guest/packages.ts';
+import { run } from '../guest/run.ts';
+import { findKernel } from '../guest/tree.ts';
+
+/** In load order. */
+const modules = `virtio virtio_ring virtio_pci_legacy_dev virtio_pci_modern_dev virtio_pci netfs fscache 9pnet 9pnet_virtio 9p
+  overlay loop llc stp bridge veth xen-evtchn xen-gntdev xen-gntalloc xen-privcmd xenfs xen-blkback xen-netback`;
+
+const packages = join(cache, 'packages');
+const dependencyOf = async (name, pattern) =>
+  new RegExp(`Depends: (${pattern}\\S*)`).exec(await run('apt-cache', ['depends', name]))[1];
+
+/** The packages of Xen, and those that it needs and this machine lacks, as one tree with a merged /usr. */
+const xenTree = async () => {
+  const tree = join(packages, 'xen-dom0');
+  if (existsSync(tree)) return tree;
+  const hypervisor = await dependencyOf('xen-system-amd64', 'xen-hypervisor-\\d');
+  const wanted = [hypervisor, await dependencyOf('xen-system-amd64', 'xen-utils-\\d'), 'grub-xen-host'];
+  const plan = await run('apt-get', ['--simulate', '--no-install-recommends', 'install', ...wanted]);
+  const names = new Set([...wanted, ...Array.from(plan.matchAll(/^Inst (\S+)/gm), ([, name]) => name)]);
+  const work = await mkdtemp(`${tree}.`);
+  await run(
+    'sh',
+    ['-c', 'chmod 755 .; for name in bin sbin lib; do mkdir -p usr/$name; ln -s usr/$name .; done'],
+    { cwd: work },
+  );
+  for (const name of names)
+    await run('sh', [
+      '-c',
+      'tar -C "$0" -cf - . | tar -C "$1" --keep-directory-symlink -xf -',
+      await unpacked(packages, name),
+      work,
+    ]);
+  await rename(work, tree);
+  return tree;
+};
+
+const quoted = (word) => `'${word.replaceAll("'", "'\\''")}'`;
+
+/** Prepares the files in `work`, and resolves with QEMU's command. The console is its standard output. */
+export const inNestedXen = async (work: string, command: readonly string[]): Promise<string[]> => {
+  const kernel = await findKernel(
+    await unpacked(packages, await dependencyOf('linux-image-amd64', 'linux-image-\\d')),
+  );
+  const [xen, initrd] = [await xenTree(), join(work, 'initrd')];
+  for (const folder of ['bin', 'dev', 'proc', 'modules', 'outer', 'xen', 'changes', 'root'])
+    await mkdir(join(initrd, folder), { recursive: true });
+  await copyFile('/bin/busybox', join(initrd, 'bin/busybox'));
+  await copyFile(join(import.meta.dirname, 'dom0-init'), join(initrd, 'init'));
+  const all = await readdir(kernel.modules, { recursive: true });
+  for (const [order, name] of modules.split(/\s+/).entries()) {
+    const path = all.find((file) => basename(file) === `${name}.ko`);
+    await copyFile(join(kernel.modules, path), join(initrd, 'modules', `${order + 10}-${name}.ko`));
+  }
+  const settings = `folder=${quoted(process.cwd())} cache=${quoted(join(cache, '../..'))}`;
+  await writeFile(join(initrd, 'settings'), `${settings}\nset -- ${command.map(quoted).join(' ')}\n`);
+  await run('sh', ['-c', 'find . | cpio -o -H newc -R 0:0 --quiet > ../initrd.cpio'], { cwd: initrd });
+  await rm(initrd, { recursive: true });
+  await run('sh', ['-c', 'gzip -dc "$0" > "$1"', globSync(`${xen}/boot/xen-*.gz`)[0], join(work, 'xen')]);
+  const share = (tag, path) => [
+    '-virtfs',
+    `local,path=${path},mount_tag=${tag},security_model=none,readonly=on,multidevs=remap`,
+  ];
+  return [
+    // Emulated, because the CPU model `max` has the nested paging that PVH guests need.
+    ...['qemu-system-x86_64', '-M', 'q35', '-accel', 'tcg', '-cpu', 'max', '-m', '2560', '-nodefaults'],
+    ...['-display', 'none', '-serial', 'stdio', '-no-reboot', ...share('outer', '/'), ...share('xen', xen)],
+    ...[
+      '-kernel',
+      join(work, 'xen'),
+      '-append',
+      'dom0_mem=1792M,max:1792M console=com1 loglvl=error guest_loglvl=none spec-ctrl=no',
+    ],
+    ...['-initrd', `${kernel.image} console=hvc0 quiet panic=1 mitigations=off,${join(work, 'initrd.cpio')}`],
+  ];
+};

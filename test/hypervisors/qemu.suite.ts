@@ -1,0 +1,12 @@
+import test from 'ava';
+import { machinesDirectory, openDriver } from '../compute/hypervisor/real-qemu.ts';
+import { proveHypervisor } from '../conform/hypervisor.ts';
+import { guestImage } from '../guest/guest.ts';
+import { untilSshGreets } from './local-subject.ts';
+
+proveHypervisor(test.serial, 'qemu', async () => ({
+  open: openDriver,
+  directory: machinesDirectory,
+  baseFile: await guestImage(),
+  checkNetwork: async (driver, id) => untilSshGreets('127.0.0.1', await driver.sshPort(id)),
+}));

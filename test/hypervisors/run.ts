@@ -1,0 +1,132 @@
+/**
+ * `npm run hypervisors [-- DRIVER...] [--config FILE] [--save] [--verbose]`: installs what each driver needs, runs its
+ * suite and prints one line for it. docs/operate/hypervisors.md explains the options.
+ */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { parseArgs } from 'node:util';
+import { driverNames, isRemote } from '../../agent/compute/hypervisor/kinds.ts';
+import { probeQemu } from '../../agent/compute/hypervisor/qemu/probe.ts';
+import { isDom0 } from '../../agent/compute/hypervisor/registry.ts';
+import { installPackages, systemPackages } from '../../cli/system-packages.ts';
+import { guestImage } from '../guest/guest.ts';
+import { guestFor } from './guests.ts';
+import { featureMatrix, resultsFile, savedResults } from './matrix.ts';
+import { inNestedXen } from './nested-xen.ts';
+import { parseTap, summaryOf } from './tap.ts';
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { config: { type: 'string' }, save: { type: 'boolean' }, verbose: { type: 'boolean' } },
+});
+const unknown = positionals.find((name) => !driverNames.includes(name));
+if (unknown) {
+  console.error(`There is no driver ${unknown}. Use ${driverNames.join(', ')}.`);
+  process.exit(2);
+}
+const configFile = values.config && resolve(process.env.INIT_CWD ?? '.', values.config);
+const realHosts = configFile
+  ? Object.keys(JSON.parse(readFileSync(configFile, 'utf8')).hypervisors ?? {}).filter(
+      (name) => driverNames.includes(name) && isRemote(name),
+    )
+  : [];
+if (configFile && realHosts.length === 0) {
+  console.error(`${configFile} has no hypervisors.xenserver, hypervisors.esx or hypervisors.hyperv section.`);
+  process.exit(2);
+}
+
+/** From the `hypervisors` group of cli/system-packages.json. The remote drivers have a `NAME-setup.ts`. */
+const packagesOf = { lxc: ['lxc'], uml: ['user-mode-linux', 'uml-utilities', 'gcc', 'libc6-dev'] };
+
+const install = async (name) => {
+  const { runtime, guest, hypervisors } = systemPackages;
+  const own = Object.entries(hypervisors).filter(([each]) => packagesOf[name]?.includes(each));
+  const missing = installPackages({ ...runtime, ...guest, ...Object.fromEntries(own) }, console.error);
+  if (missing.length > 0) throw new Error(`As root, run: apt-get install ${missing.join(' ')}`);
+  await guestImage();
+  if (['lxc', 'uml', 'xen'].includes(name)) await guestFor(name);
+  const setup = join(import.meta.dirname, `${name}-setup.ts`);
+  if (existsSync(setup) && !realHosts.includes(name)) await (await import(setup)).install();
+};
+
+const againstOf = async (name) => {
+  if (realHosts.includes(name)) return 'The real hypervisor.';
+  if (name === 'qemu') {
+    const { accel, version } = await probeQemu('auto');
+    return `The real hypervisor: QEMU ${version} ${accel === 'kvm' ? 'with KVM.' : 'with emulation (TCG). KVM did not work on that machine, and was not tested.'}`;
+  }
+  return {
+    lxc: 'The real hypervisor: containers with real agents and networks.',
+    uml: 'The real hypervisor: guests with real agents and networks.',
+    xen: isDom0()
+      ? 'The real hypervisor.'
+      : 'The real hypervisor, nested in QEMU. The driver ran in dom0 without an agent.',
+    esx: "VMware's simulator vcsim, which boots no guests. Not a real ESXi host.",
+    xenserver:
+      'Only our own test server, which follows the published XenAPI and boots the disk in QEMU. Not a real XenServer.',
+    hyperv:
+      'Only our own test cmdlets under real PowerShell 7 and sshd, which boot the disk in QEMU. Not a real Hyper-V host.',
+  }[name];
+};
+
+const outputOf = async ([program, ...args], env) => {
+  const child = spawn(program, args, { env: { ...process.env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] });
+  let output = '';
+  for (const stream of [child.stdout, child.stderr])
+    stream.setEncoding('utf8').on('data', (text) => {
+      output += text;
+      if (values.verbose) process.stderr.write(text);
+    });
+  await once(child, 'close');
+  return output;
+};
+
+const runFile = async (name, file) => {
+  const ava = ['node_modules/.bin/ava', '--tap', file];
+  if (realHosts.includes(name))
+    return outputOf([process.execPath, ...ava], { SHOAL_HYPERVISOR_CONFIG: configFile });
+  const env = { SHOAL_TEST_NODE: process.execPath, NODE_COMPILE_CACHE: resolve('node_modules/.cache/node') };
+  const isolated = ['test/runner/isolated-node', ...ava];
+  if (name !== 'xen' || isDom0()) return outputOf(isolated, env);
+  const work = mkdtempSync(join(tmpdir(), 'shoal-xen-'));
+  try {
+    const settings = Object.entries(env).map((pair) => pair.join('='));
+    return await outputOf(await inNestedXen(work, ['env', ...settings, ...isolated]));
+  } finally {
+    rmSync(work, { recursive: true, force: true });
+  }
+};
+
+const runDriver = async (name) => {
+  if (['lxc', 'uml'].includes(name) && process.getuid() !== 0) {
+    console.error(`The ${name} driver needs root.`);
+    return [{ title: `${name}: as root`, outcome: 'unseen' }];
+  }
+  await install(name);
+  const files = globSync(`test/hypervisors/${name}{,-*}.suite.ts`).sort().toReversed();
+  if (files.length === 0) throw new Error('It has no suite.');
+  const tests = [];
+  for (const file of files) {
+    const output = await runFile(name, file);
+    const results = parseTap(output);
+    if (!values.verbose && results.some(({ outcome }) => outcome === 'failed')) console.error(output);
+    tests.push(...results);
+  }
+  return tests;
+};
+
+for (const name of [positionals, realHosts, driverNames].find((names) => names.length > 0)) {
+  const tests = await runDriver(name).catch((error) => {
+    console.error(`Cannot run the ${name} suite: ${error.message}`);
+    return [{ title: `${name}: set-up`, outcome: 'failed' }];
+  });
+  console.log(`${name}: ${summaryOf(tests)}`);
+  if (tests.some(({ outcome }) => outcome === 'failed')) process.exitCode = 1;
+  if (!values.save) continue;
+  const result = { against: await againstOf(name), date: new Date().toISOString().slice(0, 10), tests };
+  writeFileSync(resultsFile, `${JSON.stringify({ ...savedResults(), [name]: result }, null, 2)}\n`);
+  writeFileSync('docs/reference/hypervisors.md', featureMatrix());
+}

@@ -1,0 +1,30 @@
+/** Reads the outcome of each test from ava's TAP output. Pure. */
+import { skipMarks } from '../conform/hypervisor.ts';
+
+/** `absent` and `unseen` count as skipped. */
+export type Outcome = 'passed' | 'failed' | keyof typeof skipMarks;
+
+export interface TestResult {
+  readonly title: string;
+  readonly outcome: Outcome;
+}
+
+/** Output that lacks the closing plan comes from a run that was cut short, which is a failure. */
+export const parseTap = (text: string): TestResult[] => {
+  const results = text
+    .replaceAll('\r', '')
+    .split(/^(?=(?:not )?ok \d+ - )/m)
+    .flatMap((block): TestResult[] => {
+      const [, not, title, skip] = /^(not )?ok \d+ - (.*?)( # (?:SKIP|TODO).*)?$/m.exec(block) ?? [];
+      if (title === undefined) return [];
+      if (skip) return [{ title, outcome: 'unseen' }];
+      const mark = Object.keys(skipMarks).find((key) => block.includes(skipMarks[key]));
+      return [{ title, outcome: not ? 'failed' : (mark ?? 'passed') }];
+    });
+  return /^1\.\.[1-9]/m.test(text) ? results : [...results, { title: 'the suite ends', outcome: 'failed' }];
+};
+
+export const summaryOf = (results: readonly TestResult[]): string => {
+  const count = (wanted: Outcome) => results.filter(({ outcome }) => outcome === wanted).length;
+  return `${count('passed')} passed, ${count('failed')} failed, ${count('absent') + count('unseen')} skipped`;
+};

@@ -1,0 +1,7 @@
+import test from 'ava';
+import { openUml } from '../../agent/compute/hypervisor/uml/driver.ts';
+import { proveHypervisor } from '../conform/hypervisor.ts';
+import { guestFor } from './guests.ts';
+import { localSubject } from './local-subject.ts';
+
+proveHypervisor(test.serial, 'uml', async () => localSubject(openUml, { baseFile: await guestFor('uml') }));
