@@ -5,6 +5,7 @@ import { diskTargets } from './targets/disk.ts';
 import { documentTargets } from './targets/document.ts';
 import { groundTargets } from './targets/ground.ts';
 import { peerTargets } from './targets/peer.ts';
+import { remoteHypervisorTargets } from './targets/remote-hypervisor.ts';
 import { s3Targets } from './targets/s3.ts';
 import { serviceTargets } from './targets/service.ts';
 
@@ -15,4 +16,5 @@ export const openTargets = async (): Promise<readonly Target[]> => [
   ...(await diskTargets()),
   ...s3Targets(),
   ...documentTargets(),
+  ...remoteHypervisorTargets(),
 ];

@@ -34,6 +34,12 @@ const probes: Partial<Record<DriverName, Probe>> = {
     isFound('/usr/bin/linux.uml') ? (await import('./uml/driver.ts')).openUml(parts, settings) : undefined,
   xen: async (parts, settings) =>
     isDom0() ? (await import('./xen/driver.ts')).openXen(parts, settings) : undefined,
+  xenserver: async (parts, { xenserver, directory }) =>
+    xenserver && (await import('./xenserver/driver.ts')).openXenServer(parts, { ...xenserver, directory }),
+  esx: async (parts, { esx, directory }) =>
+    esx && (await import('./esx/driver.ts')).openEsx(parts, { ...esx, directory }),
+  hyperv: async (parts, { hyperv, directory }) =>
+    hyperv && (await import('./hyperv/driver.ts')).openHyperV(parts, { ...hyperv, directory }),
 };
 
 const machinesDirectory = (directory: string, name: DriverName): string =>

@@ -2,6 +2,7 @@
 
 import { type Static, Type } from 'typebox';
 import { driverNames } from './kinds.ts';
+import { EsxSettings, HyperVSettings, XenServerSettings } from './remote/settings.ts';
 
 export const HypervisorSettings = Type.Object(
   {
@@ -10,6 +11,9 @@ export const HypervisorSettings = Type.Object(
         description: 'Drivers that this host does not offer, although it finds them, such as `lxc`.',
       }),
     ),
+    xenserver: Type.Optional(XenServerSettings),
+    esx: Type.Optional(EsxSettings),
+    hyperv: Type.Optional(HyperVSettings),
   },
   { description: 'See [Hypervisors](../operate/hypervisors.md).' },
 );

@@ -1,0 +1,1 @@
+Remove-ExportCheckpoint (Get-OwnVM)

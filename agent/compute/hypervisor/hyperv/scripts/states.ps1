@@ -1,0 +1,3 @@
+$states = @{}
+foreach ($vm in @(Get-AllVM)) { $states[[string]$vm.Id] = [string]$vm.State }
+$states
