@@ -1,4 +1,4 @@
-/** The test guest in the forms that LXC, UML and Xen boot. They differ from QEMU's in their console and their disks. */
+/** The test guest in the forms that the other drivers boot. They differ from QEMU's in their console and their disks. */
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { copyFile, mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
@@ -62,9 +62,29 @@ const builders = {
     await writeFile(`${root}/boot/grub/grub.cfg`, menu);
     await buildDisk(await packRoot(root), work, image);
   },
+  /** QEMU's guest, with the drivers for the disks, NICs and shutdown requests of real ESX, Hyper-V and XenServer hosts. */
+  async remote(root, work, image, kernel) {
+    await replaceIn(`${root}/etc/cloud`, '/dev/sr0', '/dev/sr0 /dev/xvdb');
+    const initrd = join(work, 'initrd');
+    await buildInitrd(kernel, initrd, join(work, 'unused.gz'));
+    const modules =
+      'vmw_pvscsi vmxnet3 hv_vmbus scsi_transport_fc hv_storvsc hv_netvsc hv_utils xen-blkfront xen-netfront';
+    const paths = await readdir(kernel.modules, { recursive: true });
+    for (const [order, name] of modules.split(' ').entries()) {
+      const path = paths.find((each) => basename(each) === `${name}.ko`);
+      await copyFile(`${kernel.modules}/${path}`, `${initrd}/modules/${order + 50}-${name}.ko`);
+    }
+    await run(
+      'sh',
+      ['-c', 'find . | cpio -o -H newc -R 0:0 --quiet | gzip > "$0"', `${root}/boot/initrd.gz`],
+      { cwd: initrd },
+    );
+    await copyFile(kernel.image, `${root}/boot/vmlinuz`);
+    await buildDisk(await packRoot(root), work, image);
+  },
 };
 
-const consoles = { lxc: 'console', uml: 'tty0', xen: 'hvc0' };
+const consoles = { lxc: 'console', uml: 'tty0', xen: 'hvc0', remote: 'ttyS0' };
 
 /** The image's path. Builds it when the cache has none of this recipe. */
 export const guestFor = async (driver: keyof typeof builders): Promise<string> => {

@@ -48,6 +48,7 @@ const install = async (name) => {
   if (missing.length > 0) throw new Error(`As root, run: apt-get install ${missing.join(' ')}`);
   await guestImage();
   if (['lxc', 'uml', 'xen'].includes(name)) await guestFor(name);
+  if (isRemote(name)) await guestFor('remote');
   const setup = join(import.meta.dirname, `${name}-setup.ts`);
   if (existsSync(setup) && !realHosts.includes(name)) await (await import(setup)).install();
 };
@@ -64,7 +65,7 @@ const againstOf = async (name) => {
     xen: isDom0()
       ? 'The real hypervisor.'
       : 'The real hypervisor, nested in QEMU. The driver ran in dom0 without an agent.',
-    esx: "VMware's simulator vcsim, which boots no guests. Not a real ESXi host.",
+    esx: "VMware's simulator vcsim, which boots no guests: one test boots the uploaded files in QEMU. VNC ran only against our own stand-in. Not a real ESXi host.",
     xenserver:
       'Only our own test server, which follows the published XenAPI and boots the disk in QEMU. Not a real XenServer.',
     hyperv:

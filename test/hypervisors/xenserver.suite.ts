@@ -1,0 +1,11 @@
+import { openXenServer } from '../../agent/compute/hypervisor/xenserver/driver.ts';
+import { proveRemote } from './remote/prove-remote.ts';
+import { startXenServer } from './xenserver/test-host.ts';
+
+proveRemote({
+  name: 'xenserver',
+  open: openXenServer,
+  startHost: startXenServer,
+  imageType: 'xenserver',
+  runsGuests: true,
+});
