@@ -25,7 +25,7 @@ export interface HostParts {
 /** Servers that one error message names. */
 const namedServersMax = 10;
 
-const findHost = (members: Members, wanted = ''): Member => {
+export const findHost = (members: Members, wanted = ''): Member => {
   const [found, ...namesakes] = members
     .list()
     .filter(({ hostId, name }) => hostId === wanted || name === wanted);

@@ -1,5 +1,6 @@
 /** Connects the operator API to the modules that it reports on and controls. */
 import { serveState } from '../cluster/host-state.ts';
+import { startHostUsage } from '../cluster/host-usage.ts';
 import { openInviteBook } from '../cluster/invite-book.ts';
 import { serveOperator } from '../cluster/operator.ts';
 import { recorder } from '../cluster/recorder.ts';
@@ -19,6 +20,7 @@ export const openOperatorApi = (core: Core, { http, compute }: Services, isReady
     state: stateOf({ ring, tables, chunks, clock: runtime.clock, directories, findings: core.findings }),
   };
   serveState(health);
+  core.closing('host usage', startHostUsage({ runtime, rpc, http, members }).stop);
   serveSettings({ ...core, http, recorder: recorder(journal) });
   serveOperator({
     ...{ http, members, journal, health },

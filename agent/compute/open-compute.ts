@@ -54,6 +54,7 @@ import { openRecordings } from './server/recordings.ts';
 import { statusOf } from './server/server-state.ts';
 import { openServers } from './server/servers.ts';
 import { startSweeper } from './server/sweeper.ts';
+import { startServerUsage } from './server-usage.ts';
 
 export interface ComputeParts {
   readonly runtime: Runtime;
@@ -145,9 +146,11 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
   const create = openCreateServer({ ...shared, recordings, ...uses });
   const interfaces = openInterfaces({ ...shared, ...uses });
   const consoles = openConsoles(parts, hypervisor);
+  const usage = startServerUsage({ runtime, rpc, claims }, hypervisor);
   serveRoutes(parts.http, {
     ...shared,
     consoles,
+    usage,
     probes: openProbes(rpc, hypervisor),
     unshelve: (server, destination) => unshelve({ ...shared, promises }, server, destination),
     attachments: openAttachments({ ...shared, ...uses }),
@@ -179,6 +182,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
     },
     async stop() {
       consoles.close();
+      await usage.stop();
       await Promise.all([sweeper?.stop(), host.stop()]);
     },
   };

@@ -6,9 +6,11 @@ import { inviteRoutes } from './cluster/invite.ts';
 import { layoutRoutes } from './cluster/layout.ts';
 import { settingRoutes } from './cluster/setting.ts';
 import { upkeepRoutes } from './cluster/upkeep.ts';
+import { usageRoutes } from './cluster/usage.ts';
 
 export const clusterRoutes = {
   ...hostRoutes,
+  ...usageRoutes,
   ...endpointRoutes,
   ...inviteRoutes,
   ...layoutRoutes,

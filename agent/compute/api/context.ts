@@ -33,6 +33,7 @@ import { asObserved } from '../server/host-status.ts';
 import type { Interfaces } from '../server/interfaces.ts';
 import { portsOf } from '../server/server-ports.ts';
 import { projectOf, type Servers } from '../server/servers.ts';
+import type { ServerUsage } from '../server-usage.ts';
 import type { ServerWithPorts } from './addresses.ts';
 import type { Microversion, View } from './microversion.ts';
 import type { Viewer, viewUpdatedServer } from './server-view.ts';
@@ -60,6 +61,7 @@ export interface Context {
   readonly volumes: Volumes;
   readonly serverQuota: ServerQuota;
   readonly probes: Probes;
+  readonly usage: ServerUsage;
   unshelve(server: Server, destination: Destination): Promise<void>;
   hasProject(projectId: string): Promise<boolean>;
   create(principal: Principal, body: CreateServer, signal: AbortSignal): Promise<Created>;

@@ -22,6 +22,7 @@ import { quotaHandlers } from './serve-quotas.ts';
 import * as groups from './serve-security-groups.ts';
 import { serverGroupHandlers } from './serve-server-groups.ts';
 import { serverListHandlers } from './serve-server-list.ts';
+import { showServerUsage } from './serve-server-usage.ts';
 import { serverHandlers } from './serve-servers.ts';
 import { serviceHandlers } from './serve-services.ts';
 import { tagHandlers } from './serve-tags.ts';
@@ -50,6 +51,7 @@ export const handlers = {
   ...volumeAttachmentHandlers,
   ...volumeProxyHandlers,
   showDiagnostics,
+  showServerUsage,
   createExternalEvents,
   listVersions: versions.listVersions,
   showVersion: versions.showVersion,

@@ -8,6 +8,7 @@ export const historyRoutes = {
     'GET /servers/:serverId/os-instance-actions/:requestId',
     'project',
   ),
+  showServerUsage: call('showServerUsage', 'GET /servers/:serverId/shoal-usage', 'project'),
   listUsage: call('listUsage', 'GET /os-simple-tenant-usage', 'admin', { exact: true }),
   showUsage: call('showUsage', 'GET /os-simple-tenant-usage/:projectId', 'project'),
   listAuditLogs: call('listAuditLogs', 'GET /os-instance_usage_audit_log', 'admin'),

@@ -1,0 +1,67 @@
+/** The usage history of each server. Its host keeps it, so it starts again when the server moves. */
+import { ShoalError } from '../../proto/error.ts';
+import type { HostId } from '../../proto/ids.ts';
+import { MiB } from '../../proto/units.ts';
+import { startReconciler } from '../flow/reconciler.ts';
+import {
+  openUsageHistory,
+  total,
+  type UsageHistory,
+  type UsageReading,
+  usagePeriodMs,
+} from '../flow/usage-history.ts';
+import type { Rpc } from '../peer/port.ts';
+import type { Runtime } from '../runtime/ports.ts';
+import type { Claims } from './host/claims.ts';
+import type { Diagnostics, Hypervisor, Refusal } from './hypervisor/port.ts';
+import { consoleTimeoutMs } from './limits.ts';
+
+export interface ServerUsage {
+  /** Asks the server's host. */
+  read(host: HostId, serverId: string): Promise<unknown>;
+  stop(): Promise<void>;
+}
+
+const readingOf = ({ cpuSeconds, residentMiB, disks, nics = {} }: Diagnostics): UsageReading => ({
+  cpuSeconds: total(cpuSeconds.map((seconds) => seconds / cpuSeconds.length)),
+  memoryBytes: residentMiB * MiB,
+  diskReadBytes: total(disks.map(({ readBytes }) => readBytes)),
+  diskWrittenBytes: total(disks.map(({ writtenBytes }) => writtenBytes)),
+  receivedBytes: total(Object.values(nics).map(({ received }) => received.bytes)),
+  sentBytes: total(Object.values(nics).map(({ sent }) => sent.bytes)),
+});
+
+export const startServerUsage = (
+  { runtime, rpc, claims }: { readonly runtime: Runtime; readonly rpc: Rpc; readonly claims: Claims },
+  hypervisor: Hypervisor | Refusal,
+): ServerUsage => {
+  const histories = new Map<string, UsageHistory>();
+  const serverIds = (): Set<string> => new Set(claims.list().map(({ serverId }) => serverId));
+  const historyOf = (id: string): UsageHistory => {
+    if ('refusal' in hypervisor)
+      throw new ShoalError('CONFLICT', `This host runs no machines: ${hypervisor.refusal}`);
+    const history =
+      histories.get(id) ??
+      openUsageHistory(runtime.clock, async () => readingOf(await hypervisor.diagnose(id)));
+    histories.set(id, history);
+    return history;
+  };
+
+  const reconcile = async (signal: AbortSignal): Promise<void> => {
+    const present = serverIds();
+    for (const id of histories.keys()) if (!present.has(id)) histories.delete(id);
+    if ('refusal' in hypervisor) return;
+    // A machine that is stopped, or whose driver has no counters, has nothing to sample.
+    for (const id of present)
+      if (!signal.aborted)
+        await historyOf(id)
+          .sample()
+          .catch(() => {});
+  };
+
+  rpc.handle('compute.usage', (_from, id) => historyOf(String(id)).read());
+  return {
+    read: (host, id) => rpc.request(host, 'compute.usage', id, { timeoutMs: consoleTimeoutMs }),
+    stop: startReconciler({ runtime, reconcile }, { name: 'server usage', periodMs: usagePeriodMs }).stop,
+  };
+};
