@@ -4,6 +4,8 @@ import { minuteMs } from '../../proto/units.ts';
 /** One page of events: a screen for people, a bounded merge over all hosts' logs for the agent. */
 export const eventsMax = 1_000;
 export const eventsDefault = 50;
+/** A filtered request passes over at most this many events, and then answers with what it has found. */
+export const eventsScannedMax = 10_000;
 /** A long poll ends before clients and proxies commonly give up (30 s). */
 export const eventWaitSecondsMax = 25;
 /** How often a waiting reader looks: what arrives from other hosts pokes nobody here. */

@@ -9,6 +9,7 @@ import { openCertificates } from '../http/tls/certificates.ts';
 import { openPanel } from '../panel/serve.ts';
 import { certificateNames } from './certificate-names.ts';
 import type { Core } from './core.ts';
+import { portsOf } from './host-config.ts';
 
 export interface Frontends {
   readonly api: Frontend;
@@ -96,8 +97,12 @@ export const openFrontends = async (core: Core): Promise<Frontends> => {
         if (!body) throw new ShoalError('BUSY', 'This host has no certificate yet. See "shoal health"');
         return { headers: { 'Content-Type': 'application/x-pem-file' }, body };
       });
-      http.serve(endpointRoutes.listEndpoints, async ({ isSecure }) => ({
-        body: { endpoints: otherEndpoints(core, isSecure), allowHttp: settings.current().allowHttp ?? true },
+      http.serve(endpointRoutes.listEndpoints, async ({ isSecure, origin }) => ({
+        body: {
+          endpoints: otherEndpoints(core, isSecure),
+          allowHttp: settings.current().allowHttp ?? true,
+          s3Url: `${origin.replace(/:\d+$/, '')}:${portsOf(core.config).s3}`,
+        },
       }));
     },
   };

@@ -34,10 +34,15 @@ export const journaled = async <Result>(
   { journal }: Pick<IdentityContext, 'journal'>,
   { requestId, principal }: Pick<ApiRequest, 'requestId' | 'principal'>,
   action: string,
-  target: string,
+  target: string | { readonly id: string; readonly name: string },
   work: () => Promise<Result>,
 ): Promise<Result> => {
-  const event = { requestId, actor: principal ? actorOf(principal) : null, action, target };
+  const event = {
+    requestId,
+    actor: principal ? actorOf(principal) : null,
+    action,
+    ...(typeof target === 'string' ? { target } : { target: target.id, detail: { name: target.name } }),
+  };
   try {
     const result = await work();
     journal.append({ ...event, outcome: 'done' });

@@ -59,7 +59,7 @@ export const recordHandlers: Handlers<typeof recordRoutes> = {
 
   async createImage(context, request) {
     const row = await context.rows.create(principalOf(request), request.body);
-    record(context, request, 'image.create', row.id);
+    record(context, request, 'image.create', row.id, 'done', { name: row.name });
     const importHeaders = context.formats.level() >= 2 && {
       'OpenStack-image-import-methods': importMethods.join(),
       'OpenStack-image-store-ids': context.stores.writable().join(),
@@ -97,7 +97,7 @@ export const recordHandlers: Handlers<typeof recordRoutes> = {
 
   async deleteImage(context, request) {
     const row = await context.rows.delete(principalOf(request), imageOf(request));
-    record(context, request, 'image.delete', row.id);
+    record(context, request, 'image.delete', row.id, 'done', { name: row.name });
     return {};
   },
 

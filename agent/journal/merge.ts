@@ -13,6 +13,8 @@ export interface ReadableLog {
 export interface MergedPage {
   readonly records: readonly JournalRecord[];
   readonly next: JournalCursor;
+  /** Only when reading backwards, and only if there are older records. */
+  readonly previous?: JournalCursor;
 }
 
 interface Head {
@@ -72,10 +74,14 @@ export const readAfter = async (
   return { records, next: { ...after, ...Object.fromEntries(heads.map(({ log, at }) => [log.id, at])) } };
 };
 
-/** The newest, oldest of them first; the cursor then stands at the end of all logs. */
-export const readNewest = async (logs: readonly ReadableLog[], limit: number): Promise<MergedPage> => {
+/** The newest before the cursor, by default the end of all logs. The oldest of them comes first. */
+export const readNewest = async (
+  logs: readonly ReadableLog[],
+  limit: number,
+  before?: JournalCursor,
+): Promise<MergedPage> => {
   const heads = logs.map((log): Head => {
-    const end = log.length();
+    const end = before ? Math.min(before[log.id] ?? 0, log.length()) : log.length();
     return { log, at: end - 1, end, record: undefined };
   });
   for (const head of heads) await load(head, -1);
@@ -90,5 +96,8 @@ export const readNewest = async (logs: readonly ReadableLog[], limit: number): P
   return {
     records: records.reverse(),
     next: Object.fromEntries(heads.map(({ log, end }) => [log.id, end])),
+    ...(heads.some(({ record }) => record) && {
+      previous: Object.fromEntries(heads.map(({ log, at }) => [log.id, at + 1])),
+    }),
   };
 };

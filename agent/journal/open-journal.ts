@@ -123,16 +123,17 @@ export const openJournal = async (
 
   const expire = (): Promise<void> => logs.expire((host) => roster.has(host as HostId));
 
-  const read: Journal['read'] = async ({ after, limit }) => {
+  const read: Journal['read'] = async (options) => {
+    const { after, before, limit } = options;
     if (!Number.isInteger(limit) || limit < 1 || limit > readEventsMax)
       throw new ShoalError('BAD_REQUEST', `Cannot read ${limit} events: ask for 1 to ${readEventsMax}`);
     const held = logs.list();
     try {
-      return await (after ? readAfter(held, after, limit) : readNewest(held, limit));
+      return await (after ? readAfter(held, after, limit) : readNewest(held, limit, before));
     } catch (thrown) {
       if (held.every((one) => logs.list().includes(one))) throw thrown;
       // A log expired while it was read.
-      return read({ limit, ...(after && { after }) });
+      return read(options);
     }
   };
 

@@ -30,9 +30,15 @@ export type JournalCursor = Readonly<Record<string, number>>;
 export interface Journal {
   /** Queued at once, on disk within a moment; never throws (a failure is logged). */
   append(event: Omit<JournalEvent, 'atMs' | 'host'>): void;
-  /** Oldest first after the cursor, over all hosts' logs held here. Without a cursor: the newest `limit`. */
+  /** Oldest first after the cursor, over all hosts' logs held here. Without it: the newest `limit`. */
   read(options: {
     readonly after?: JournalCursor;
+    /** The `previous` of an earlier answer, to go on backwards. */
+    readonly before?: JournalCursor;
     readonly limit: number;
-  }): Promise<{ readonly records: readonly JournalRecord[]; readonly next: JournalCursor }>;
+  }): Promise<{
+    readonly records: readonly JournalRecord[];
+    readonly next: JournalCursor;
+    readonly previous?: JournalCursor;
+  }>;
 }

@@ -18,7 +18,10 @@ const notes = {
   checkReady: 'For load balancers: 200 if this host should get requests, else 503 with the reason.',
   runRepair: 'Starts repair on every reachable host.',
   runScrub: 'Starts a scrub on every reachable host.',
-  listEvents: 'Returns the newest events, or those after the cursor `after`, waiting up to `waitSeconds`.',
+  listEvents:
+    'Returns the newest events, or those after the cursor `after`, waiting up to `waitSeconds`. For older ones, pass `previous` as `before`. `except=token,object` leaves out those kinds.',
+  showHostUsage:
+    'The last hour, oldest first. A host samples every 30 s, and every 4 s at most while it is asked. Its restart empties the history.',
 };
 
 const lineWidth = 100;

@@ -167,7 +167,7 @@ export const serveApplicationCredential = (
       unrestricted: asked.unrestricted ?? false,
       ...(accessRules && { accessRules }),
     };
-    await journaled(context, request, 'application_credential.create', row.id, () =>
+    await journaled(context, request, 'application_credential.create', row, () =>
       directory.changing('application', `${user.id}/${row.id}`, () =>
         directory.applications.create(user.id, row),
       ),

@@ -141,7 +141,7 @@ export const serveProject = (context: IdentityContext): void => {
       options: withOptions({}, asked.options),
       extra: extraOf(asked, own),
     };
-    await journaled(context, request, 'project.create', row.id, async () => {
+    await journaled(context, request, 'project.create', row, async () => {
       await directory.tree.plant(row);
       await directory.changing('project', row.id, () => directory.projects.create(row.domainId, row));
     });
@@ -180,8 +180,7 @@ export const serveProject = (context: IdentityContext): void => {
     const { projectId = '' } = request.params;
     const row = await projectAt(directory, projectId);
     if (row.isDomain) await deleteDomain(context, request, projectId);
-    else
-      await journaled(context, request, 'project.delete', projectId, () => removeProject(context, projectId));
+    else await journaled(context, request, 'project.delete', row, () => removeProject(context, projectId));
     return {};
   });
 };

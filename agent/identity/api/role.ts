@@ -50,7 +50,7 @@ export const serveRole = (context: IdentityContext): void => {
       options: withOptions({}, asked.options),
       extra: extraOf(asked, own),
     };
-    await journaled(context, request, 'role.create', row.id, () =>
+    await journaled(context, request, 'role.create', row, () =>
       directory.changing('role', row.id, () => directory.roles.create(roleScope(row), row)),
     );
     return { body: { role: showRole(request.origin, row) } };
@@ -83,7 +83,7 @@ export const serveRole = (context: IdentityContext): void => {
 
   http.serve(remove, async (request) => {
     const present = await find(request);
-    await journaled(context, request, 'role.delete', present.id, () =>
+    await journaled(context, request, 'role.delete', present, () =>
       removeRole(context, present, (row) => mustBeMutable('role', row)),
     );
     return {};

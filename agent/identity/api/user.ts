@@ -86,7 +86,7 @@ export const serveUser = (context: IdentityContext): void => {
       options,
       extra: extraOf(asked, own),
     };
-    await journaled(context, request, 'user.create', row.id, () =>
+    await journaled(context, request, 'user.create', row, () =>
       directory.changing('user', row.id, () => directory.users.create(domainId, row)),
     );
     return answer(request.origin, row);

@@ -19,7 +19,8 @@ export interface Call extends Omit<ApiParts, 'journal'> {
   readonly id: string;
   readonly body: unknown;
   /** Adds a finished change to the journal. */
-  record(action: string, target: string): void;
+  /** `name` lets the event name its target after that is deleted. */
+  record(action: string, target: string, name?: string): void;
 }
 
 export type Serve = (route: Route, handler: (call: Call) => Promise<ApiAnswer>) => void;
@@ -34,7 +35,14 @@ export const callOf = ({ store, members, journal }: ApiParts, request: ApiReques
     caller: { projectId: actor.projectId ?? '', isAdmin: isAdmin(principal) },
     id: request.params.id ?? '',
     body: request.body,
-    record: (action, target) =>
-      journal.append({ requestId: request.requestId, actor, action, target, outcome: 'done' }),
+    record: (action, target, name) =>
+      journal.append({
+        requestId: request.requestId,
+        actor,
+        action,
+        target,
+        outcome: 'done',
+        ...(name && { detail: { name } }),
+      }),
   };
 };

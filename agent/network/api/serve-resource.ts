@@ -53,6 +53,8 @@ const checkRevision = ({ request }: Call, { revision }: Resource): void => {
     });
 };
 
+const nameOf = (record: Resource & { readonly name?: string }): string | undefined => record.name;
+
 /** Runs `work` in a transaction on the caller's resource that the path names, and adds it to the journal. */
 export const changeResource = async <R extends Resource, Result>(
   api: Access<R>,
@@ -60,13 +62,13 @@ export const changeResource = async <R extends Resource, Result>(
   verb: string,
   work: (tx: Transaction, record: R) => Promise<Result>,
 ): Promise<Result> => {
-  const result = await call.store.transact(call.caller.projectId, async (tx) => {
+  const { name, result } = await call.store.transact(call.caller.projectId, async (tx) => {
     const record = await find(api, tx, call);
     if (!owns(call.caller, record)) throw forbidden(`Only its owner may change ${api.kind} ${record.id}.`);
     checkRevision(call, record);
-    return work(tx, record);
+    return { name: nameOf(record), result: await work(tx, record) };
   });
-  call.record(`${api.kind}.${verb}`, call.id);
+  call.record(`${api.kind}.${verb}`, call.id, name);
   return result;
 };
 
@@ -155,7 +157,7 @@ export const serveResource = <Kind extends ResourceKind, R extends Resource>(
     const records = await call.store.transact(caller.projectId, (tx) =>
       mapLimit(bodies, 1, (body) => api.create(tx, caller, body)),
     );
-    for (const { id } of records) call.record(`${kind}.create`, id);
+    for (const record of records) call.record(`${kind}.create`, record.id, nameOf(record));
     const shown = await show(call, records);
     return { body: bulk ? { [plural]: shown } : { [kind]: shown[0] } };
   });

@@ -64,7 +64,9 @@ const callOf = ({ journal, ...context }: ApiParts, request: ApiRequest, version:
     reader: context.store.reader(),
     async change(action, target, work) {
       const result = await context.store.transact(projectId, work);
-      journal.append({ requestId, actor: actorOf(principal), action, target, outcome: 'accepted' });
+      const { id, name } = (result ?? {}) as { id?: string; name?: string | null };
+      const named = id === target && name ? { detail: { name } } : {};
+      journal.append({ requestId, actor: actorOf(principal), action, target, outcome: 'accepted', ...named });
       await context.runner.idle(target, quickJobMs);
       return result;
     },

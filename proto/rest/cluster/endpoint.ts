@@ -13,6 +13,8 @@ export const endpointRoutes = {
     answer: Type.Object({
       endpoints: Type.Array(Type.Object({ name: Type.String(), url: Type.String() })),
       allowHttp: Type.Boolean(),
+      /** Of the host that answers, under the name that the client used. */
+      s3Url: Type.Optional(Type.String()),
     }),
     status: 200,
   }),

@@ -32,10 +32,18 @@ export const eventRoutes = {
     policy: 'admin',
     query: Type.Object({
       after: Type.Optional(Type.String()),
+      /** The `previous` of an earlier answer: the events before that page. */
+      before: Type.Optional(Type.String()),
+      /** Kinds to leave out, such as `token,object`. */
+      except: Type.Optional(Type.String()),
       limit: Type.Optional(Type.String()),
       waitSeconds: Type.Optional(Type.String()),
     }),
-    answer: Type.Object({ events: Type.Array(Event), next: Type.String() }),
+    answer: Type.Object({
+      events: Type.Array(Event),
+      next: Type.String(),
+      previous: Type.Optional(Type.String()),
+    }),
     status: 200,
   }),
 } as const;
