@@ -1,43 +1,48 @@
 /**
- * The panel's files, straight from the source tree: types are erased when the panel opens, and bare imports become
- * paths, so there is no build step and no bundle that could be older than the code. The page holds no secret;
- * whoever logs in gets what the public APIs give them.
+ * Serves the panel's files without a build step: types are stripped and library names become paths when a file is
+ * first requested. The files hold no secrets; the page uses the public APIs with the user's own token.
  *
- * All that is served is listed before the first request comes: a path is looked up, never made into a file name.
+ * A request's path is only looked up in a list of known files. It never becomes a file name.
  */
 import { createHash } from 'node:crypto';
-import { globSync } from 'node:fs';
+import { existsSync, globSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { stripTypeScriptTypes } from 'node:module';
+import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ShoalError } from '../../proto/error.ts';
+import { libraryFiles, libraryPaths } from './libraries.ts';
 
 export interface PanelFile {
-  /** 200, or 304 when the caller has these bytes. */
+  /** 200, or 304 when the caller already has this version. */
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: Uint8Array;
 }
 
-const types: Readonly<Record<string, string>> = {
-  html: 'text/html; charset=utf-8',
-  css: 'text/css; charset=utf-8',
-  svg: 'image/svg+xml',
-  ts: 'text/javascript; charset=utf-8',
-  mjs: 'text/javascript; charset=utf-8',
+const script = 'text/javascript; charset=utf-8';
+const mediaTypes: Readonly<Record<string, string>> = {
+  '.html': 'text/html; charset=utf-8',
+  '.css': 'text/css; charset=utf-8',
+  '.svg': 'image/svg+xml',
+  '.woff2': 'font/woff2',
+  '.ts': script,
+  '.js': script,
+  '.mjs': script,
 };
 
-/** The libraries the page uses, by their import names; nothing else of node_modules is served. */
-const libraries: readonly string[] = ['preact', 'preact/hooks', 'htm', 'htm/preact'];
-
-/** The page runs and loads only what its own host serves. It talks to that host, or to `others` when that one is down. */
+/**
+ * The page loads only what its own host serves, and calls that host, or `others` while it is down. The consoles need
+ * two exceptions: xterm.js writes style elements, and noVNC decodes images from data URLs.
+ */
 const policyFor = (others: readonly string[]): string =>
   [
     "default-src 'none'",
     "script-src 'self'",
-    "style-src 'self'",
-    "img-src 'self'",
-    ["connect-src 'self'", ...others].join(' '),
+    "style-src 'self' 'unsafe-inline'",
+    "font-src 'self'",
+    "img-src 'self' data:",
+    ["connect-src 'self'", ...others.flatMap((url) => [url, url.replace(/^http/, 'ws')])].join(' '),
     "form-action 'none'",
     "base-uri 'none'",
     "frame-ancestors 'none'",
@@ -45,42 +50,43 @@ const policyFor = (others: readonly string[]): string =>
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 
-const libraryPath = (name: string): string => `panel/lib/${name}.mjs`;
-
-/** URL path without its first slash, to file. */
-const sources = (): Map<string, string> => {
-  const page = globSync('agent/panel/page/*.{ts,css,svg}', { cwd: root });
-  // The page's `../../../proto/` resolves to `/proto/`.
-  const proto = globSync('proto/**/*.ts', { cwd: root });
+/** Maps each URL path, without its first slash, to a file. */
+const listFiles = (): Map<string, string> => {
+  // The page's imports of `../../../proto/` resolve to `/proto/`.
+  const own = globSync(['agent/panel/page/**/*.{ts,js,css,svg}', 'proto/**/*.{ts,js}'], { cwd: root });
   return new Map([
     ['', `${root}agent/panel/page/index.html`],
-    ...page.map((file) => [file.replace('agent/', ''), root + file] as const),
-    ...proto.map((file) => [file, root + file] as const),
-    ...libraries.map((name) => [libraryPath(name), fileURLToPath(import.meta.resolve(name))] as const),
+    ...own.map((file) => [file.replace(/^agent\//, ''), root + file] as const),
+    ...libraryFiles(),
   ]);
 };
 
-const rewriteImports = (code: string): string =>
+/** An installed package has the compiled file, which spares the agent the memory of the type stripper. */
+const readScript = async (file: string): Promise<string> => {
+  const compiled = file.replace(/\.ts$/, '.js');
+  return existsSync(compiled)
+    ? readFile(compiled, 'utf8')
+    : stripTypeScriptTypes(await readFile(file, 'utf8'));
+};
+
+const resolveImports = (code: string): string =>
   code
     .replace(
-      /((?:from|import)\s*)(["'])([^"'./][^"']*)\2/g,
+      /((?:from|import)\s*)(["'])([\w@][\w./-]*)\2/g,
       (whole, verb: string, quote: string, name: string) =>
-        libraries.includes(name) ? `${verb}${quote}/${libraryPath(name)}${quote}` : whole,
+        libraryPaths.has(name) ? `${verb}${quote}/${libraryPaths.get(name)}${quote}` : whole,
     )
     .replace(/^\/\/# sourceMappingURL=.*$/m, '');
 
-const load = async (file: string): Promise<PanelFile & { readonly body: Uint8Array }> => {
-  const ending = file.slice(file.lastIndexOf('.') + 1);
-  let body: Uint8Array = await readFile(file);
-  if (ending === 'ts' || ending === 'mjs') {
-    const text = new TextDecoder().decode(body);
-    body = new TextEncoder().encode(rewriteImports(ending === 'ts' ? stripTypeScriptTypes(text) : text));
-  }
+const load = async (file: string): Promise<PanelFile> => {
+  const mediaType = mediaTypes[extname(file)] ?? 'application/octet-stream';
+  const body =
+    mediaType === script ? Buffer.from(resolveImports(await readScript(file))) : await readFile(file);
   return {
     status: 200,
     body,
     headers: {
-      'content-type': types[ending] ?? 'application/octet-stream',
+      'content-type': mediaType,
       'content-length': String(body.length),
       'cache-control': 'no-cache',
       etag: `"${createHash('sha256').update(body).digest('base64url').slice(0, 22)}"`,
@@ -91,31 +97,26 @@ const load = async (file: string): Promise<PanelFile & { readonly body: Uint8Arr
   };
 };
 
-/**
- * The handler takes a decoded path without its first slash, the caller's If-None-Match, and the origins of other
- * hosts. Throws NOT_FOUND.
- * Files are read once: an agent serves the panel it was started with.
- */
-export const openPanel = (): ((
-  path: string,
-  ifNoneMatch?: string,
-  others?: readonly string[],
-) => Promise<PanelFile>) => {
-  const files = sources();
-  const known = new Map<string, ReturnType<typeof load>>();
+/** Takes a decoded path without its first slash, and the origins of the other hosts. Throws NOT_FOUND. */
+export type Panel = (path: string, ifNoneMatch?: string, others?: readonly string[]) => Promise<PanelFile>;
+
+/** Reads nothing until the first request, and each file once. */
+export const openPanel = (): Panel => {
+  let files: Map<string, string> | undefined;
+  const cache = new Map<string, PanelFile>();
   return async (path, ifNoneMatch, others = []) => {
+    files ??= listFiles();
     const file = files.get(path);
     if (file === undefined)
       throw new ShoalError('NOT_FOUND', `Cannot show "/${path}": the panel is at /, and has no such file`);
-    const loading = known.get(path) ?? load(file);
-    known.set(path, loading);
-    const loaded = await loading;
+    const loaded = cache.get(path) ?? (await load(file));
+    cache.set(path, loaded);
     const found: PanelFile = {
       ...loaded,
       headers: { ...loaded.headers, 'content-security-policy': policyFor(others) },
     };
     const { 'content-length': _, ...headers } = found.headers;
-    // Caches and proxies weaken tags: RFC 9110 13.1.2 compares without the W/.
+    // Proxies weaken tags, so RFC 9110 13.1.2 compares them without the W/.
     const held = ifNoneMatch?.split(',').map((tag) => tag.trim().replace(/^W\//, '')) ?? [];
     return held.includes(headers.etag ?? '') || held.includes('*') ? { status: 304, headers } : found;
   };

@@ -1,13 +1,14 @@
-/** A rehearsed cloud with its panel open in headless Chromium. */
+/** A dev cluster with its panel open in headless Chromium. */
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import anyTest from 'ava';
 import { chromium, type Page } from 'playwright-core';
 import { parse } from 'yaml';
-import { lacking } from '../skip.ts';
-import { patienceMs, startCloud, type TestCloud } from './cloud.ts';
+import { lacking, skipIf } from '../skip.ts';
+import { patienceMs, startCloud } from './cloud.ts';
+import { click, fill } from './steps.ts';
 
-const program = '/usr/bin/chromium';
 const quiet = [
   '--no-sandbox',
   '--disable-gpu',
@@ -18,78 +19,87 @@ const quiet = [
   '--disable-sync',
 ];
 
-export const browserMissing = () => lacking('chromium');
-
-export const desk = { width: 1200, height: 800 };
+export const desktop = { width: 1360, height: 850 };
 export const phone = { width: 375, height: 667 };
-export const adminPages = ['Hosts', 'Layout', 'Servers', 'Images', 'Objects', 'Events'];
-export const memberPages = ['Servers', 'Images', 'Objects'];
+/** Of every user that the tests create. */
+export const password = 'correct horse';
 
-interface Opened {
-  readonly page: Page;
-  /** What went wrong unseen: exceptions, and what the content policy stopped. */
-  readonly errors: string[];
-}
-
-export interface Panels {
-  readonly cloud: TestCloud;
-  readonly password: string;
-  /** Of the first host's panel. */
-  readonly url: string;
-  open(viewport?: typeof desk, colorScheme?: 'light' | 'dark'): Promise<Opened>;
-  fillLogIn(page: Page, name?: string, secret?: string): Promise<void>;
-  /** As admin, unless told otherwise, and waits for the first page. */
-  logIn(page: Page, name?: string, secret?: string): Promise<void>;
-  stop(): Promise<void>;
-}
-
-export const openPanels = async (hosts: number): Promise<Panels> => {
+const openPanels = async (hosts: number) => {
   const cloud = await startCloud(hosts);
-  const { clouds } = parse(await readFile(join(cloud.directory, 'clouds.yaml'), 'utf8')) as {
-    clouds: { shoal: { auth: { password: string } } };
+  const adminPassword = parse(await readFile(join(cloud.directory, 'clouds.yaml'), 'utf8')).clouds.shoal.auth
+    .password;
+  const origins = (await cloud.hosts()).map(({ apiUrl }) => apiUrl);
+  const browser = await chromium.launch({
+    executablePath: '/usr/bin/chromium',
+    args: quiet,
+    timeout: patienceMs,
+  });
+  /** What went wrong unseen: exceptions, policy violations, and requests that leave the cluster. */
+  const errors: string[] = [];
+
+  const pages = new Map();
+  const open = async (): Promise<Page> => {
+    const page = await browser.newPage({ viewport: desktop, reducedMotion: 'reduce' });
+    page.setDefaultTimeout(patienceMs);
+    page.on('pageerror', (error) => errors.push(error.stack ?? error.message));
+    page.on('dialog', (dialog) => errors.push(`a browser dialog: ${dialog.message()}`));
+    page.on(
+      'console',
+      (message) => message.text().includes('Content Security Policy') && errors.push(message.text()),
+    );
+    page.on('request', (request) => {
+      const { origin, protocol } = new URL(request.url());
+      if (protocol !== 'data:' && !origins.includes(origin)) errors.push(`a request to ${request.url()}`);
+    });
+    await page.goto(origins[0]);
+    return page;
   };
-  const { password } = clouds.shoal.auth;
-  const url = `${(await cloud.host('shoal-1')).apiUrl}/`;
-  const browser = await chromium.launch({ executablePath: program, args: quiet, timeout: patienceMs });
-  const panels: Panels = {
+  const fillLogIn = async (page, user, secret = user === 'admin' ? adminPassword : password) => {
+    await fill(page, { User: user, Password: secret });
+    await click(page, 'Log in');
+  };
+  return {
     cloud,
-    password,
-    url,
-    async open(viewport = desk, colorScheme = 'light') {
-      const page = await browser.newPage({ viewport, colorScheme });
-      page.setDefaultTimeout(patienceMs);
-      const errors: string[] = [];
-      page.on('pageerror', (error) => errors.push(error.message));
-      page.on(
-        'console',
-        (message) => void (message.text().includes('Content Security Policy') && errors.push(message.text())),
-      );
-      await page.goto(url);
-      await page.locator('input:focus').waitFor();
-      return { page, errors };
-    },
-    async fillLogIn(page, name = 'admin', secret = password) {
-      await page.getByLabel('User').fill(name);
-      await page.getByLabel('Password').fill(secret);
-      await page.getByRole('button', { name: 'Log in' }).click();
-    },
-    async logIn(page, name, secret) {
-      await panels.fillLogIn(page, name, secret);
-      await page.getByRole('navigation').waitFor();
+    errors,
+    origins,
+    adminPassword,
+    open,
+    fillLogIn,
+    /** The page on which this user is logged in. It stays open from test to test. */
+    async as(user) {
+      if (!pages.has(user)) {
+        pages.set(user, await open());
+        await fillLogIn(pages.get(user), user);
+        await pages.get(user).getByRole('heading', { name: 'Overview' }).waitFor();
+      }
+      return pages.get(user);
     },
     async stop() {
       await browser.close();
       await cloud.stop();
     },
   };
-  return panels;
 };
 
-/** By its link, until its first answer is there. */
-export const goTo = async (page: Page, title: string): Promise<void> => {
-  await page.getByRole('link', { name: title, exact: true }).click();
-  // The page that was left is still there until the browser has told of the new address.
-  await page.locator('nav a[aria-current="page"]', { hasText: title }).waitFor();
-  await page.locator('main h1').waitFor();
-  await page.locator('main [aria-busy]').waitFor({ state: 'detached' });
+/** One cluster and one browser for a test file. Its tests run in order, and fail on any unseen error. */
+export const panelSuite = ({ hosts, missing = undefined, hasFakeHypervisor = false }) => {
+  const skipped = lacking('chromium') || missing;
+  const panels = {};
+  anyTest.before(async (t) => {
+    t.timeout(600_000);
+    if (hasFakeHypervisor)
+      process.env.NODE_OPTIONS = `--import=${import.meta.resolve('../bench/fake-compute.ts')}`;
+    if (!skipped) Object.assign(panels, await openPanels(hosts));
+  });
+  anyTest.after.always(async (t) => {
+    t.timeout(600_000);
+    await panels.stop?.();
+  });
+  const test = (title, run) =>
+    skipIf(anyTest.serial, skipped)(title, async (t) => {
+      t.timeout(900_000);
+      await run(t);
+      t.deepEqual(panels.errors.splice(0), []);
+    });
+  return { panels, test };
 };

@@ -9,6 +9,7 @@ import { takePorts } from '../ports.ts';
 import { lacking, skipIf } from '../skip.ts';
 import { until } from '../until.ts';
 import { clientsMissing, openstackProgram, run, shoalBin, startCloud, type TestCloud } from './cloud.ts';
+import { submit } from './steps.ts';
 
 const skipped =
   clientsMissing() ||
@@ -247,9 +248,8 @@ scenario('the CLI and an open panel go on through another host when theirs dies'
   const page = await openPanel(t);
   await cloud.shoalOk('dev', 'kill', 'shoal-1');
   await page.getByText(/The panel now works through shoal-[23]/).waitFor();
-  await page.getByLabel('New container').fill('elsewhere');
-  await page.getByRole('button', { name: 'Create' }).click();
-  await page.getByRole('link', { name: 'elsewhere' }).waitFor();
+  await submit(page, 'Create bucket', { Name: 'elsewhere' });
+  await page.getByRole('heading', { name: 'elsewhere' }).waitFor();
   const env = { OS_CLIENT_CONFIG_FILE: file('mine.yaml') };
   t.regex(await ok(process.execPath, [shoalBin, 'object', 'list'], env), /elsewhere/);
   t.regex(await cloud.shoalOk('object', 'list'), /elsewhere/);

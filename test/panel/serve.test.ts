@@ -1,32 +1,51 @@
 import { globSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
+import { dirname, join } from 'node:path';
 import test from 'ava';
 import { openPanel } from '../../agent/panel/serve.ts';
 
 const panel = openPanel();
 const textOf = async (path: string): Promise<string> => new TextDecoder().decode((await panel(path)).body);
-const importsIn = (code: string): string[] =>
-  [...code.matchAll(/(?:from|import)\s*["']([^"']+)["']/g)].map((match) => match[1] ?? '');
+const staticImport = /^\s*(?:import|export)\b[^'"();=]*?from\s*["']([^"']+)["']|^import\s*["']([^"']+)["']/gm;
+const dynamicImport = /import\('([^']+)'\)/g;
 
-test('panel: every import of every page leads to a file that is served, and none stays bare', async (t) => {
-  const seen = new Set<string>();
-  const visit = async (path: string): Promise<void> => {
-    if (seen.has(path)) return;
-    seen.add(path);
-    for (const name of importsIn(await textOf(path))) {
-      t.regex(name, /^[./]/, `${name} in ${path}`);
-      await visit(new URL(name, `http://host/${path}`).pathname.slice(1));
+const reachable = async (entries: string[], patterns: RegExp[]): Promise<Set<string>> => {
+  const seen = new Set(entries);
+  for (const path of seen) {
+    const code = await textOf(path);
+    for (const [, name, bare] of patterns.flatMap((pattern) => [...code.matchAll(pattern)])) {
+      if (!/^[./]/.test(name ?? bare)) throw new Error(`${path} imports ${name ?? bare} by a bare name`);
+      seen.add(new URL(name ?? bare, `http://host/${path}`).pathname.slice(1));
     }
-  };
-  await visit('panel/page/main.ts');
-  const pages = globSync('agent/panel/page/*.ts').map((file) => file.replace('agent/', ''));
+  }
+  return seen;
+};
+
+test('panel: every import leads to a file that is served', async (t) => {
+  const seen = await reachable(['panel/page/main.ts'], [staticImport, dynamicImport]);
+  const unused = globSync('agent/panel/page/**/*.ts').filter((file) => !seen.has(file.replace('agent/', '')));
+  for (const file of unused)
+    t.is((await textOf(file.replace('agent/', ''))).replace(/\/\*.*?\*\//gs, '').trim(), '', file);
+  for (const library of [
+    'preact.mjs',
+    'uplot.mjs',
+    '@xterm/xterm.mjs',
+    'novnc/vendor/pako/lib/zlib/inflate.js',
+  ])
+    t.true(seen.has(`panel/lib/${library}`), library);
+});
+
+test('panel: opening a page loads no large library until it is needed', async (t) => {
+  const routes = 'panel/page/shell/routes.ts';
+  const pages = [...(await textOf(routes)).matchAll(dynamicImport)].map(([, name]) =>
+    join(dirname(routes), name),
+  );
+  t.true(pages.length > 20);
+  const seen = await reachable(['panel/page/main.ts', ...pages], [staticImport]);
   t.deepEqual(
-    pages.filter((path) => !seen.has(path)),
+    [...seen].filter((path) => /lib\/(?!preact|htm)/.test(path)),
     [],
   );
-  for (const library of ['preact', 'preact/hooks', 'htm', 'htm/preact'])
-    t.true(seen.has(`panel/lib/${library}.mjs`), library);
-  t.true(seen.has('proto/rest/route.ts'));
 });
 
 test('panel: the page names only scripts, styles and images of its own, and holds no script in itself', async (t) => {
@@ -37,7 +56,7 @@ test('panel: the page names only scripts, styles and images of its own, and hold
   const sheets = [...page.matchAll(/rel="stylesheet" href="\/([^"]+)"/g)].map((match) => match[1]);
   t.deepEqual(
     sheets.toSorted(),
-    globSync('agent/panel/page/*.css')
+    globSync('agent/panel/page/**/*.css')
       .map((file) => file.replace('agent/', ''))
       .toSorted(),
   );
@@ -48,7 +67,7 @@ test('panel: what leaves is JavaScript without types, or what it was', async (t)
   const code = await textOf('panel/page/session.ts');
   t.notRegex(code, /interface |: string/);
   t.notThrows(() => stripTypeScriptTypes(code));
-  t.regex(await textOf('panel/page/style.css'), /^\/\*/);
+  t.regex(await textOf('panel/page/style/base.css'), /^\/\*/);
   t.regex(await textOf('panel/page/icon.svg'), /^<svg/);
 });
 
@@ -61,6 +80,8 @@ for (const path of [
   'panel/page/',
   'panel/serve.ts',
   'panel/lib/libp2p.mjs',
+  'panel/lib/novnc/package.json',
+  'panel/lib/novnc/core/../../../../package.json',
   'panel/lib/preact.mjs/../../../package.json',
   'panel/lib/constructor.mjs',
   'proto/../package.json',
@@ -82,7 +103,7 @@ test('panel: a file may not be framed, sniffed, or run what its host does not se
   for (const path of [
     '',
     'panel/page/main.ts',
-    'panel/page/style.css',
+    'panel/page/style/base.css',
     'panel/page/icon.svg',
     'panel/lib/htm.mjs',
   ]) {
@@ -99,7 +120,10 @@ test('panel: a file may not be framed, sniffed, or run what its host does not se
       "frame-ancestors 'none'",
     ])
       t.true(policy.split('; ').includes(part), `${part} for ${path}`);
-    t.notRegex(policy, /unsafe|\*|data:|blob:/);
+    t.deepEqual(
+      policy.split('; ').filter((part) => /unsafe|\*|data:|blob:/.test(part)),
+      ["style-src 'self' 'unsafe-inline'", "img-src 'self' data:"],
+    );
   }
   t.is((await panel('')).headers['content-type'], 'text/html; charset=utf-8');
   t.is((await panel('panel/page/main.ts')).headers['content-type'], 'text/javascript; charset=utf-8');
@@ -119,6 +143,6 @@ test('panel: whoever holds a file gets its tag and no bytes; another tag gets th
     t.is(answer.headers.etag, tag);
     t.is(answer.headers['content-length'], undefined);
   }
-  for (const held of ['"old"', '', tag.slice(1, -1), (await panel('panel/page/live.ts')).headers.etag])
+  for (const held of ['"old"', '', tag.slice(1, -1), (await panel('panel/page/ui/live.ts')).headers.etag])
     t.is((await panel('panel/page/main.ts', held)).status, 200, held);
 });

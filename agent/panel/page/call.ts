@@ -1,12 +1,12 @@
-/** Calls to the public APIs, made like any client's: to the host that served the page, or to another while it is down. */
-import { type ApiName, apiPrefix, type Method } from '../../../proto/rest/route.ts';
-import { chooseHost, substituteHost, tellReach } from './reach.ts';
+/** One HTTP request to the cluster's APIs, with a timeout, failover to another host, and a readable error. */
+import type { Method } from '../../../proto/rest/route.ts';
+import { apiOrigin, chooseHost, markReached } from './reach.ts';
 
-/** A host that is stopped, rather than gone, takes connections and never answers them. */
-const answerMs = 20_000;
+/** A frozen host accepts connections and never answers. */
+const timeoutMsDefault = 30_000;
 
-/** An answer that is not a success: its sentence, for people. Status 0: there was no answer. */
-export class Refusal extends Error {
+/** A failed request. The status is 0 if no answer came. */
+export class ApiError extends Error {
   readonly status: number;
   constructor(status: number, message: string) {
     super(message);
@@ -14,83 +14,73 @@ export class Refusal extends Error {
   }
 }
 
-/** Fired at the window when a call finds that the token is no longer good. */
-export const sessionEnded = 'shoal-session-ended';
+export const hasStatus = (error: unknown, status: number): boolean =>
+  error instanceof ApiError && error.status === status;
 
-/** Each API wraps its sentence differently: JSON with one object that has a message, or a page of HTML. */
-export const sentenceOf = (body: string, status: number): string => {
+/** For `catch`: a 404 becomes `undefined`. */
+export const ignoreNotFound = (error: unknown): undefined => {
+  if (!hasStatus(error, 404)) throw error;
+};
+
+/** The APIs send errors as JSON with one object that has a message, as an HTML page, or as plain text. */
+export const errorOf = (status: number, body: string): ApiError => {
   try {
     const [inner] = Object.values(JSON.parse(body) as Record<string, { message?: unknown }>);
-    if (typeof inner?.message === 'string') return inner.message;
+    if (typeof inner?.message === 'string') return new ApiError(status, inner.message);
   } catch {
     // Not JSON.
   }
-  const page = new DOMParser().parseFromString(body, 'text/html').body;
-  const title = page.querySelector('h1');
-  title?.remove();
-  const text = page.textContent?.replace(/\s+/g, ' ').trim();
-  return text || title?.textContent || `The host answered with status ${status}`;
+  const page = /^\s*<(!doctype|html)/i.test(body) && new DOMParser().parseFromString(body, 'text/html').body;
+  if (page) page.querySelector('h1')?.remove();
+  const text = (page ? page.textContent : body).replace(/\s+/g, ' ').trim();
+  return new ApiError(status, text || `The host answered with status ${status}.`);
 };
 
-export interface Caller {
-  readonly token: string;
-}
+export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
 
 export interface CallOptions {
-  readonly query?: Readonly<Record<string, string>>;
+  readonly query?: Query | undefined;
+  readonly headers?: Readonly<Record<string, string>>;
   readonly json?: unknown;
+  readonly body?: string;
   readonly signal?: AbortSignal;
-  /** Default `answerMs`; more for a call that waits for something to happen. */
-  readonly answerMs?: number;
-  /** May it be sent again, to another host, if no answer came? Default only for GET and HEAD. */
+  readonly timeoutMs?: number;
+  /** May it be sent again to another host if no answer came? By default only GET and HEAD may. */
   readonly isRepeatable?: boolean;
 }
 
-export const urlOf = (api: ApiName, path: string, query: Readonly<Record<string, string>> = {}): string => {
-  const text = new URLSearchParams(query).toString();
-  return `${substituteHost()?.url ?? ''}${apiPrefix[api]}${path}${text ? `?${text}` : ''}`;
+export const urlOf = (path: string, query: Query = {}): string => {
+  const pairs = Object.entries(query).flatMap(([name, value]) =>
+    value === undefined ? [] : `${name}=${encodeURIComponent(value)}`,
+  );
+  return `${apiOrigin()}${path}${pairs.length > 0 ? `?${pairs.join('&')}` : ''}`;
 };
 
-/** Throws a Refusal, or what `signal` was aborted with. */
-export const call = async (
-  caller: Caller | null,
-  api: ApiName,
-  method: Method,
-  path: string,
-  options: CallOptions = {},
-  isRetry = false,
-): Promise<Response> => {
-  const patience = AbortSignal.timeout(options.answerMs ?? answerMs);
-  let response: Response;
-  try {
-    response = await fetch(urlOf(api, path, options.query), {
-      method,
-      headers: {
-        ...(caller && { 'x-auth-token': caller.token }),
-        ...(options.json !== undefined && { 'content-type': 'application/json' }),
-      },
-      ...(options.json !== undefined && { body: JSON.stringify(options.json) }),
-      signal: options.signal ? AbortSignal.any([options.signal, patience]) : patience,
+const send = (method: Method, path: string, options: CallOptions): Promise<Response> => {
+  const { json, signal, timeoutMs = timeoutMsDefault } = options;
+  return fetch(urlOf(path, options.query), {
+    method,
+    cache: 'no-store',
+    headers: { ...(json !== undefined && { 'content-type': 'application/json' }), ...options.headers },
+    body: json === undefined ? (options.body ?? null) : JSON.stringify(json),
+    signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal ? [signal] : [])]),
+  });
+};
+
+/** Throws an ApiError, or the reason with which `signal` was aborted. */
+export const call = async (method: Method, path: string, options: CallOptions = {}): Promise<Response> => {
+  const { isRepeatable = method === 'GET' || method === 'HEAD' } = options;
+  const response = await send(method, path, options)
+    .catch(async (error: unknown) => {
+      if (options.signal?.aborted || !(await chooseHost()) || !isRepeatable) throw error;
+      return send(method, path, options);
+    })
+    .catch((error: unknown) => {
+      if (options.signal?.aborted) throw error;
+      const doubt = isRepeatable ? '' : ' The change may have taken effect: check before you repeat it.';
+      throw new ApiError(0, `The host does not answer.${doubt}`);
     });
-  } catch (error) {
-    if (options.signal?.aborted) throw error;
-    const { isRepeatable = method === 'GET' || method === 'HEAD' } = options;
-    if ((await chooseHost()) && isRepeatable && !isRetry)
-      return call(caller, api, method, path, options, true);
-    const doubt = isRepeatable ? '' : ' The change may have taken effect: check before you repeat it.';
-    throw new Refusal(0, `The host does not answer.${doubt}`);
-  }
-  tellReach(true);
-  // The token ran out or was revoked: the panel goes back to the login.
-  if (response.status === 401 && caller) dispatchEvent(new Event(sessionEnded));
-  if (!response.ok) throw new Refusal(response.status, sentenceOf(await response.text(), response.status));
+  markReached();
+  if (!response.ok) throw errorOf(response.status, await response.text());
   return response;
 };
-
-export const callJson = async <Answer>(
-  caller: Caller | null,
-  api: ApiName,
-  method: Method,
-  path: string,
-  options?: CallOptions,
-): Promise<Answer> => (await call(caller, api, method, path, options)).json() as Promise<Answer>;

@@ -1,32 +1,36 @@
-/** Which host the page talks to: its own, or another while its own is down. Whoever shows it listens. */
-const changed = 'shoal-reach';
+/** Which host the page calls: the one that served it, or another while that one is down. */
+import { createStore } from './ui/store.ts';
+
 /** A host that takes longer to answer a trivial request counts as down. */
-const probeMs = 5_000;
+const probeTimeoutMs = 5_000;
 
 export interface Endpoint {
   readonly name: string;
   readonly url: string;
 }
 
-let reached = true;
+interface Reach {
+  /** Does any host answer? */
+  readonly isReached: boolean;
+  /** The host in use, if it is not the page's own. */
+  readonly substitute?: Endpoint | undefined;
+}
+
+export const reach = createStore<Reach>({ isReached: true });
+
 let others: readonly Endpoint[] = [];
-let substitute: Endpoint | undefined;
 let choosing: Promise<boolean> | undefined;
 
-/** Does any host answer? */
-export const isReached = (): boolean => reached;
 export const otherHosts = (): readonly Endpoint[] => others;
-/** The host in use, if it is not the page's own. */
-export const substituteHost = (): Endpoint | undefined => substitute;
 
-export const tellReach = (now: boolean): void => {
-  if (now === reached) return;
-  reached = now;
-  dispatchEvent(new Event(changed));
+export const apiOrigin = (): string => reach.get().substitute?.url ?? location.origin;
+
+export const markReached = (): void => {
+  if (!reach.get().isReached) reach.set({ ...reach.get(), isReached: true });
 };
 
 const probe = async (host?: Endpoint): Promise<Endpoint | undefined> => {
-  const signal = AbortSignal.timeout(probeMs);
+  const signal = AbortSignal.timeout(probeTimeoutMs);
   const response = await fetch(`${host?.url ?? ''}/cluster/v1/endpoints`, { signal });
   // The page's content policy allows only the hosts that its own host named.
   if (!host && response.ok) others = ((await response.json()) as { endpoints: Endpoint[] }).endpoints;
@@ -34,28 +38,21 @@ const probe = async (host?: Endpoint): Promise<Endpoint | undefined> => {
 };
 
 const choose = async (): Promise<boolean> => {
+  const current = reach.get().substitute;
   try {
-    substitute = await probe()
-      .catch(() => (substitute ? probe(substitute) : Promise.reject()))
+    const substitute = await probe()
+      .catch(() => (current ? probe(current) : Promise.reject()))
       .catch(() => Promise.any(others.map(probe)));
-    reached = true;
+    reach.set({ isReached: true, substitute });
   } catch {
-    substitute = undefined;
-    reached = false;
+    reach.set({ isReached: false });
   }
   choosing = undefined;
-  dispatchEvent(new Event(changed));
-  return reached;
+  return reach.get().isReached;
 };
 
-/** Picks the page's own host if that answers, else another. Resolves with whether any does. */
+/** Picks the page's own host if it answers, else another. Resolves to whether any host answers. */
 export const chooseHost = (): Promise<boolean> => {
   choosing ??= choose();
   return choosing;
-};
-
-/** Returns how to stop listening. */
-export const onReach = (listener: () => void): (() => void) => {
-  addEventListener(changed, listener);
-  return () => removeEventListener(changed, listener);
 };

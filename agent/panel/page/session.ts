@@ -1,115 +1,135 @@
-/** Who is logged in. The tokens live in this tab alone (sessionStorage): closing the tab logs out. */
-import { call, callJson, Refusal, urlOf } from './call.ts';
+/** Who is logged in, and what they may do. The tokens live in sessionStorage, so closing the tab logs out. */
+import { ApiError, call, hasStatus } from './call.ts';
+import { createStore } from './ui/store.ts';
 
-export interface Project {
+export interface Named {
   readonly id: string;
   readonly name: string;
 }
 
 export interface Session {
-  /** Scoped to `project`: all calls carry it. */
+  /** Scoped to `project`. */
   readonly token: string;
-  /** Unscoped: the way to another project. */
+  /** The unscoped token, for switching to another project. */
   readonly key: string;
-  readonly userName: string;
-  readonly project: Project;
-  readonly projects: readonly Project[];
+  readonly user: Named & { readonly domain: Named };
+  readonly project: Named;
   readonly roles: readonly string[];
+  readonly region: string;
 }
-
-export const isAdmin = (session: Session): boolean => session.roles.includes('admin');
 
 const storageKey = 'shoal.session';
-/** The project last chosen in this browser; whoever logs in next and has no role there gets another. */
-const projectKey = 'shoal.project';
+const lastProjectKey = 'shoal.project';
+const tokensPath = '/identity/v3/auth/tokens';
 
-export const storedSession = (): Session | null => {
+const restore = (): Session | undefined => {
   try {
-    return JSON.parse(sessionStorage.getItem(storageKey) ?? 'null') as Session | null;
+    const stored = JSON.parse(sessionStorage.getItem(storageKey) ?? '{}') as Session;
+    return stored.user ? stored : undefined;
   } catch {
-    return null;
+    return undefined;
   }
 };
-export const storeSession = (session: Session | null): void => {
-  if (session) sessionStorage.setItem(storageKey, JSON.stringify(session));
-  else sessionStorage.clear();
+
+/** `notice` tells the login page why the last session ended. */
+export const login = createStore<{ readonly session?: Session | undefined; readonly notice?: string }>({
+  session: restore(),
+});
+
+/** Throws if nobody is logged in. */
+export const session = (): Session => {
+  const current = login.get().session;
+  if (!current) throw new ApiError(401, 'You are logged out.');
+  return current;
 };
 
-interface TokenBody {
-  readonly token: {
-    readonly user: { readonly name: string };
-    readonly roles?: readonly { readonly name: string }[];
-  };
+export type Role = 'reader' | 'member' | 'admin';
+
+/** Keystone expands implied roles in a token, but an operator can delete the implications. */
+export const hasRole = (role: Role): boolean =>
+  role === 'reader' || session().roles.includes(role) || session().roles.includes('admin');
+
+/** May the user change a resource of this project? */
+export const mayChange = (projectId: string): boolean =>
+  hasRole('admin') || (hasRole('member') && projectId === session().project.id);
+
+export const endSession = (notice = ''): void => {
+  sessionStorage.clear();
+  login.set({ notice });
+};
+
+interface Token extends Pick<Session, 'user' | 'project'> {
+  readonly roles: readonly Named[];
+  readonly catalog?: readonly { readonly endpoints: readonly { readonly region_id: string }[] }[];
 }
 
-const authenticate = async (
-  identity: unknown,
-  scope: unknown,
-): Promise<{ readonly token: string; readonly body: TokenBody['token'] }> => {
-  const response = await call(null, 'identity', 'POST', '/v3/auth/tokens', {
+const authenticate = async (identity: unknown, scope: unknown): Promise<Token & { readonly id: string }> => {
+  const response = await call('POST', tokensPath, {
     json: { auth: { identity, scope } },
     isRepeatable: true,
   });
-  const { token } = (await response.json()) as TokenBody;
-  return { token: response.headers.get('x-subject-token') ?? '', body: token };
+  const { token } = (await response.json()) as { token: Token };
+  return { ...token, id: response.headers.get('x-subject-token') ?? '' };
 };
 
-const enter = async (key: string, projects: readonly Project[], project: Project): Promise<Session> => {
-  const { token, body } = await authenticate(
+const enter = async (key: string, projectId: string): Promise<void> => {
+  const token = await authenticate(
     { methods: ['token'], token: { id: key } },
-    { project: { id: project.id } },
+    { project: { id: projectId } },
   );
-  const roles = (body.roles ?? []).map((role) => role.name);
-  return { token, key, userName: body.user.name, project, projects, roles };
+  const next: Session = {
+    token: token.id,
+    key,
+    user: token.user,
+    project: token.project,
+    roles: token.roles.map(({ name }) => name),
+    region: token.catalog?.[0]?.endpoints[0]?.region_id ?? '',
+  };
+  sessionStorage.setItem(storageKey, JSON.stringify(next));
+  localStorage.setItem(lastProjectKey, projectId);
+  login.set({ session: next });
 };
 
 const revoke = (token: string): Promise<unknown> =>
-  fetch(urlOf('identity', '/v3/auth/tokens'), {
-    method: 'DELETE',
-    headers: { 'x-auth-token': token, 'x-subject-token': token },
-    // The page may be closing.
-    keepalive: true,
-  }).catch(() => {});
+  call('DELETE', tokensPath, { headers: { 'x-auth-token': token, 'x-subject-token': token } }).catch(
+    () => {},
+  );
 
-/** Throws a Refusal, also when the user has no role anywhere. */
-export const logIn = async (name: string, domain: string, password: string): Promise<Session> => {
-  const user = { name, password, domain: { name: domain } };
-  const { token } = await authenticate({ methods: ['password'], password: { user } }, 'unscoped').catch(
-    (error) => {
-      // Keystone says the same of all three, and only that authentication is required.
-      throw error instanceof Refusal && error.status === 401
-        ? new Refusal(
-            401,
-            'Cannot log in: the user, the password or the domain is wrong, or the user is disabled.',
-          )
-        : error;
-    },
-  );
-  const { projects } = await callJson<{ projects: Project[] }>(
-    { token },
-    'identity',
-    'GET',
-    '/v3/auth/projects',
-  );
-  const last = localStorage.getItem(projectKey);
+export const listOwnProjects = async (key = session().key): Promise<Named[]> => {
+  const response = await call('GET', '/identity/v3/auth/projects', { headers: { 'x-auth-token': key } });
+  const { projects } = (await response.json()) as { projects: Named[] };
+  return projects.sort((a, b) => a.name.localeCompare(b.name));
+};
+
+/** Throws an ApiError, also when the user has no role on any project. */
+export const logIn = async (name: string, domain: string, password: string): Promise<void> => {
+  const identity = {
+    methods: ['password'],
+    password: { user: { name, password, domain: { name: domain } } },
+  };
+  const { id: key } = await authenticate(identity, 'unscoped').catch((error: Error) => {
+    // Keystone gives one answer for all of these. It explains only a lockout or an expired password.
+    if (!hasStatus(error, 401) || !error.message.includes('requires authentication')) throw error;
+    throw new ApiError(401, 'The user, the password or the domain is wrong, or the user is disabled.');
+  });
+  const projects = await listOwnProjects(key);
   const chosen =
-    projects.find(({ id }) => id === last) ??
+    projects.find(({ id }) => id === localStorage.getItem(lastProjectKey)) ??
     projects.find((project) => project.name === name) ??
     projects[0];
-  if (!chosen)
-    throw new Refusal(403, `${name} has no role on any project yet: ask an admin of the cloud to give one.`);
-  return enter(token, projects, chosen);
+  if (!chosen) throw new ApiError(403, `The user ${name} has no role on any project. Ask an admin for one.`);
+  await enter(key, chosen.id);
 };
 
-export const switchProject = async (session: Session, project: Project): Promise<Session> => {
-  const next = await enter(session.key, session.projects, project);
-  localStorage.setItem(projectKey, project.id);
-  void revoke(session.token);
-  return next;
+export const switchProject = async (projectId: string): Promise<void> => {
+  const { key, token } = session();
+  await enter(key, projectId);
+  void revoke(token);
 };
 
-export const logOut = async (session: Session): Promise<void> => {
-  storeSession(null);
-  await revoke(session.token);
-  await revoke(session.key);
+export const logOut = async (): Promise<void> => {
+  const { key, token } = session();
+  endSession();
+  await revoke(token);
+  await revoke(key);
 };

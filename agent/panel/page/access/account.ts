@@ -1,0 +1,97 @@
+/** The user's identity, a clouds.yaml, and the password change. */
+import { keystone, path } from '../api.ts';
+import { call, hasStatus } from '../call.ts';
+import { logIn, session } from '../session.ts';
+import { type Action, buttons } from '../ui/action.ts';
+import { openForm } from '../ui/form.ts';
+import { FieldError } from '../ui/form-errors.ts';
+import { type Children, html } from '../ui/html.ts';
+import { page } from '../ui/page.ts';
+import { card, facts, mono } from '../ui/parts.ts';
+import { saveCloudsYaml } from './clouds-yaml.ts';
+import { createCredential } from './credentials.ts';
+import { accessTabs } from './tabs.ts';
+
+/** The change revokes the user's tokens, so it is followed by a new login. */
+const changePassword = async (original_password: string, password: string): Promise<void> => {
+  const { user } = session();
+  // Not through `keystone`: a wrong password gives 401, which would end the session.
+  await call('POST', keystone.base + path`/users/${user.id}/password`, {
+    json: { user: { original_password, password } },
+  }).catch((error: unknown) => {
+    throw hasStatus(error, 401) ? new FieldError('current', 'This is not your current password.') : error;
+  });
+  await logIn(user.name, user.domain.name, password);
+};
+
+const passwordAction: Action = {
+  label: 'Change password',
+  role: 'reader',
+  run: () =>
+    openForm('Change your password', {
+      intro: 'Your other sessions end. Keys and application credentials keep working.',
+      fields: [
+        {
+          name: 'current',
+          label: 'Current password',
+          type: 'password',
+          attributes: { autocomplete: 'current-password' },
+        },
+        {
+          name: 'password',
+          label: 'New password',
+          type: 'password',
+          attributes: { autocomplete: 'new-password' },
+        },
+        {
+          name: 'repeated',
+          label: 'Repeat the new password',
+          type: 'password',
+          attributes: { autocomplete: 'new-password' },
+          check: (value, { password }) => value !== password && 'The two passwords differ.',
+        },
+      ],
+      submitLabel: 'Change password',
+      success: 'Your password is changed.',
+      submit: ({ current, password }) => changePassword(current, password),
+    }),
+};
+
+const downloads: readonly Action[] = [
+  {
+    label: 'Download clouds.yaml',
+    role: 'reader',
+    isPrimary: true,
+    run: async () =>
+      saveCloudsYaml(await createCredential({ name: `clouds.yaml of ${new Date().toISOString()}` })),
+  },
+  { label: 'Download without a secret', role: 'reader', run: () => saveCloudsYaml() },
+];
+
+export const AccountPage = (): Children => {
+  const { user, project, roles } = session();
+  return page(
+    { title: 'Access', tabs: accessTabs, actions: [passwordAction] },
+    html`<div class="columns">
+      ${card(
+        'You',
+        facts({
+          User: user.name,
+          Domain: user.domain.name,
+          Project: project.name,
+          'Project ID': mono(project.id),
+          Roles: roles.join(', '),
+        }),
+      )}
+      ${card(
+        'Command line and tools',
+        html`<div class="stack tight">
+          <p>Save the file as ${mono('~/.config/openstack/clouds.yaml')} and set ${mono('OS_CLOUD=shoal')}. The shoal command,
+            ${' '}the openstack client, OpenTofu and Ansible all read it.</p>
+          <p class="hint">It contains a new application credential for this project, which you can delete at any time.</p>
+          <div class="buttons">${buttons(downloads)}</div>
+        </div>`,
+      )}
+    </div>`,
+  );
+};

@@ -1,0 +1,46 @@
+/** SSH key pairs. They belong to the user, whatever the project. */
+import { compute } from '../api.ts';
+import { session } from '../session.ts';
+import { saveFile } from '../ui/copy.ts';
+
+export interface KeyPair {
+  readonly name: string;
+  readonly type: string;
+  readonly fingerprint: string;
+  readonly public_key: string;
+}
+
+const downloadedKey = (name: string): string => `shoal.key-file.${session().user.id}.${name}`;
+
+export const listKeyPairs = async (): Promise<KeyPair[]> =>
+  (await compute.get<{ keypair: KeyPair }[]>('/os-keypairs', 'keypairs')).map(({ keypair }) => keypair);
+
+/** Without a public key, the cluster generates the pair and the browser saves the private key. */
+export const createKeyPair = async (name: string, publicKey: string): Promise<void> => {
+  const { keypair } = await compute.post<{ keypair: { private_key?: string } }>('/os-keypairs', {
+    keypair: { name, public_key: publicKey.trim() || undefined },
+  });
+  if (keypair.private_key === undefined) return localStorage.removeItem(downloadedKey(name));
+  saveFile(`${name}.pem`, keypair.private_key);
+  localStorage.setItem(downloadedKey(name), `${name}.pem`);
+};
+
+/** The name of the private key's file, if this browser downloaded it. */
+export const keyFileOf = (name: string | null): string | null =>
+  name && localStorage.getItem(downloadedKey(name));
+
+export const freeKeyName = (pairs: readonly KeyPair[]): string => {
+  const base = `${session().user.name.replace(/\W+/g, '') || 'my'}-key`;
+  let name = base;
+  for (let number = 2; pairs.some((pair) => pair.name === name); number++) name = `${base}-${number}`;
+  return name;
+};
+
+export const publicKeyField = {
+  label: 'Public key',
+  type: 'textarea',
+  hint: 'The content of a file such as ~/.ssh/id_ed25519.pub.',
+  errors: /public.key|fingerprint|data is invalid/i,
+  check: (text: string) =>
+    text.includes('PRIVATE KEY') && 'This is your private key. Paste the .pub file instead.',
+} as const;

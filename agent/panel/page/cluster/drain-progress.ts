@@ -1,0 +1,89 @@
+/** How far the drain of a host is: its servers, its data, and then its removal. */
+import { useRef } from 'preact/hooks';
+import type { Host, HostServer } from '../../../../proto/rest/cluster/host.ts';
+import type { Layout, LayoutPlan } from '../../../../proto/rest/cluster/layout.ts';
+import { all, cluster, compute } from '../api.ts';
+import { listServerNames } from '../servers/server.ts';
+import { nameIn, plural } from '../ui/format.ts';
+import { type Children, html } from '../ui/html.ts';
+import { useLive } from '../ui/live.ts';
+import { bar, card, link, status, whenLoaded } from '../ui/parts.ts';
+import { holdsNoData, movingText } from './host.ts';
+
+const periodMs = 1_000;
+const movesShown = 5;
+/** Older moves away from the host are taken to have had another reason. */
+const recentMs = 3_600_000;
+
+interface Migration {
+  readonly id: number;
+  readonly instance_uuid: string;
+  readonly dest_compute: string | null;
+  readonly status: string;
+}
+
+const load = (host: Host) =>
+  all({
+    left: cluster.get<HostServer[]>(`/hosts/${host.hostId}/servers`, 'servers'),
+    moves: compute.get<Migration[]>('/os-migrations', 'migrations', {
+      source_compute: host.name,
+      'changes-since': new Date(Date.now() - recentMs).toISOString(),
+      limit: movesShown,
+    }),
+    names: listServerNames({ all_tenants: true }),
+    plan: cluster.get<LayoutPlan>('/layout/plan', 'plan'),
+  });
+
+const step = (isDone: boolean, title: string, content: Children): Children =>
+  html`<li class=${isDone ? 'done' : undefined}><div><strong>${title}</strong>${content}</div></li>`;
+
+const moveStatus = ({ status: word }: Migration): string =>
+  ['completed', 'confirmed', 'done'].includes(word) ? 'done' : word === 'running' ? 'moving' : word;
+
+export const DrainProgress = ({
+  host,
+  layout,
+}: {
+  readonly host: Host;
+  readonly layout: Layout;
+}): Children => {
+  const live = useLive(() => load(host), { periodMs });
+  // The API reports only what is left, so the bars measure against the most that this page has seen.
+  const most = useRef({ servers: 1, bytes: 1 }).current;
+  const progress = whenLoaded(live, ({ left, moves, names, plan }) => {
+    const isDataGone = holdsNoData(host, layout);
+    const bytesLeft = layout.moving?.bytesLeft ?? (host.partitions > 0 ? most.bytes : 0);
+    most.servers = Math.max(most.servers, left.length);
+    most.bytes = Math.max(most.bytes, bytesLeft);
+    const stuck = left.filter(({ isMovable }) => isMovable === false);
+    const waiting = host.partitions > 0 && `Waiting for the next layout${plan.hold ? `: ${plan.hold}` : ''}.`;
+    const isDone = isDataGone && left.length === 0;
+    return html`<ol class="steps">
+      ${step(
+        left.length === 0,
+        'Move its servers',
+        html`${bar('Servers moved', 1 - left.length / most.servers, left.length > 0 ? 'busy' : 'good')}
+          <small>${left.length === 0 ? 'No servers are left.' : `${plural(left.length, 'server')} to go.`}</small>
+          ${moves.map(
+            (move) => html`<p key=${move.id}>
+              ${link(nameIn(names, move.instance_uuid), 'servers', move.instance_uuid)} to ${move.dest_compute} ${status(moveStatus(move))}
+            </p>`,
+          )}
+          ${stuck.length > 0 && html`<p>These have local disks, so you must migrate or delete them yourself: ${stuck.map(({ name }) => name).join(', ')}.</p>`}`,
+      )}
+      ${step(
+        isDataGone,
+        'Copy its data to other hosts',
+        html`${bar('Data copied', isDataGone ? 1 : 0.95 * (1 - bytesLeft / most.bytes), isDataGone ? 'good' : 'busy')}
+          <small>${isDataGone ? 'The other hosts have all of its data.' : waiting || movingText(layout)}</small>`,
+      )}
+      ${step(
+        false,
+        'Remove it, or undrain it after maintenance',
+        html`<small role="status">${isDone ? 'The host is drained and safe to switch off.' : 'Wait for the steps above.'}
+          ${host.self && " To remove it, use another host's panel."}</small>`,
+      )}
+    </ol>`;
+  });
+  return card('Drain', progress);
+};

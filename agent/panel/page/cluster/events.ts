@@ -1,0 +1,108 @@
+/** The audit journal: who did what, on any host. */
+import type { Event } from '../../../../proto/rest/cluster/event.ts';
+import { dateTime, words } from '../ui/format.ts';
+import { type Children, html } from '../ui/html.ts';
+import { list } from '../ui/list.ts';
+import { page } from '../ui/page.ts';
+import { link, status, twoLines } from '../ui/parts.ts';
+import { setQuery, useQuery } from '../ui/router.ts';
+import { useEventFeed } from './event-feed.ts';
+import { idPattern, type Known, useNames } from './event-names.ts';
+
+/** These can outnumber all other events, so they are shown only on request. */
+const busyKinds = { token: 'Logins', object: 'Object changes' };
+
+const kindNames: Readonly<Record<string, string>> = {
+  token: 'Login',
+  container: 'Bucket',
+  floatingip: 'Floating IP',
+  keypair: 'Key pair',
+  roster: 'Host',
+};
+
+const rowOf = (event: Event, names: ReadonlyMap<string, Known>) => {
+  const named = (text: string): string =>
+    text.replace(idPattern, (id) => names.get(id)?.name ?? id.slice(0, 8));
+  const [noun = '', ...verb] = event.action.split('.');
+  const kind = kindNames[noun] ?? words(noun);
+  const details = Object.entries(event.detail ?? {}).filter(
+    ([key, value]) => key !== 'name' && value && typeof value !== 'object',
+  );
+  return {
+    event,
+    kind,
+    action: `${kind}: ${words(verb.join(' ')).toLowerCase()}`,
+    target:
+      names.get(event.target)?.name ??
+      (/^(object|container)$/.test(noun) ? event.target.replace(/^AUTH_\w+\//, '') : named(event.target)),
+    page: names.get(event.target)?.page,
+    details: details
+      .map(([key, value]) => `${words(key.replace(/Id$/, '')).toLowerCase()} ${named(String(value))}`)
+      .join(', '),
+    user: event.actor?.userName ?? 'shoal',
+    project: named(event.actor?.projectId ?? ''),
+    host: named(event.host),
+  };
+};
+
+export const EventsPage = (): Children => {
+  const query = useQuery();
+  const {
+    value: events,
+    error,
+    loadOlder,
+  } = useEventFeed(
+    Object.keys(busyKinds)
+      .filter((kind) => !query.has(kind))
+      .join(),
+  );
+  const names = useNames(events ?? []);
+  const isNamed = names !== undefined && (names.size > 0 || events?.length === 0);
+  return page(
+    {
+      title: 'Events',
+      summary: 'Every change, on any host, as it happens.',
+      actions: loadOlder ? [{ label: 'Load older events', run: loadOlder }] : [],
+    },
+    list<ReturnType<typeof rowOf>>({
+      live: { value: isNamed ? events?.map((event) => rowOf(event, names)) : undefined, error },
+      noun: 'events',
+      keyOf: ({ event }) => `${event.host}/${event.sequence}`,
+      sort: '-Time',
+      columns: [
+        { title: 'Event', value: (row) => row.action },
+        {
+          title: 'Target',
+          value: (row) => `${row.target} ${row.details}`,
+          cell: ({ event, target, page: path, details }) =>
+            twoLines(
+              html`<span class="long" title=${event.target}>${path ? link(target, path, event.target) : target}</span>`,
+              details,
+            ),
+        },
+        { title: 'Outcome', value: ({ event }) => event.outcome, cell: ({ event }) => status(event.outcome) },
+        { title: 'User', value: (row) => row.user },
+        { title: 'Project', value: (row) => row.project },
+        { title: 'Host', value: (row) => row.host },
+        {
+          title: 'Time',
+          value: ({ event }) => event.atMs,
+          cell: ({ event }) => html`<time>${dateTime(event.atMs)}</time>`,
+        },
+      ],
+      filters: [
+        { title: 'Kind', value: (row) => row.kind },
+        { title: 'User', value: (row) => row.user },
+        { title: 'Project', value: (row) => row.project },
+        { title: 'Host', value: (row) => row.host },
+        { title: 'Outcome', value: ({ event }) => words(event.outcome) },
+      ],
+      controls: Object.entries(busyKinds).map(
+        ([kind, label]) => html`<label key=${kind} class="check">
+          <input type="checkbox" checked=${query.has(kind)} onChange=${() => setQuery({ [kind]: query.has(kind) ? '' : 'shown' })} />${label}
+        </label>`,
+      ),
+      empty: { icon: 'clock', title: 'No recent events', text: 'Every change appears here by itself.' },
+    }),
+  );
+};

@@ -1,0 +1,76 @@
+/** Draining a host, taking it back, and removing it. */
+import type { Host } from '../../../../proto/rest/cluster/host.ts';
+import { cluster } from '../api.ts';
+import { type Action, destructive } from '../ui/action.ts';
+import { openForm } from '../ui/form.ts';
+import { FieldError } from '../ui/form-errors.ts';
+import { href, navigate } from '../ui/router.ts';
+import { isUp } from './host.ts';
+
+const setDrained = (host: Host, drained: boolean): Promise<unknown> =>
+  cluster.patch(`/hosts/${host.hostId}`, { drained });
+
+const openRemove = (host: Host): void =>
+  openForm(`Remove ${host.name}?`, {
+    intro:
+      host.state === 'alive'
+        ? 'It has not been drained, so its data has one replica fewer until the other hosts have copied it. It cannot rejoin with its data.'
+        : 'It leaves the cluster for good, and cannot rejoin with its data.',
+    fields: [
+      { name: 'abandonServers', label: 'Give up its servers, with their local disks', type: 'checkbox' },
+      {
+        name: 'force',
+        label: 'Force it, even without a quorum',
+        type: 'checkbox',
+        hint: 'Only for a host that is lost for good. Writes that no other host has are lost.',
+        isShown: () => !isUp(host),
+      },
+      {
+        name: 'confirmation',
+        label: "Type the host's name to confirm",
+        check: (text) => text !== host.name && `Type ${host.name}.`,
+      },
+    ],
+    submitLabel: 'Remove',
+    isDestructive: true,
+    success: `${host.name} is removed.`,
+    async submit({ abandonServers, force }) {
+      await cluster
+        .delete(`/hosts/${host.hostId}`, { abandonServers: abandonServers !== '', force: force !== '' })
+        .catch((error: Error) => {
+          throw new FieldError(
+            error.message.includes('--abandon-servers') ? 'abandonServers' : '',
+            error.message,
+          );
+        });
+      navigate(href('hosts'));
+    },
+  });
+
+/** The API does not let a host remove itself. */
+export const removeAction = (host: Host): Action => ({
+  label: 'Remove',
+  isDestructive: true,
+  when: !host.self,
+  run: () => openRemove(host),
+});
+
+export const hostActions = (host: Host): Action[] => {
+  const drain = async (): Promise<void> => {
+    await setDrained(host, true);
+    navigate(href('hosts', host.name));
+  };
+  return [
+    destructive(
+      'Drain',
+      host.name,
+      'Its servers and data move to other hosts while they keep running. You can undo this.',
+      drain,
+      {
+        when: isUp(host) && host.state !== 'draining',
+      },
+    ),
+    { label: 'Undrain', when: host.state === 'draining', run: () => setDrained(host, false) },
+    removeAction(host),
+  ];
+};

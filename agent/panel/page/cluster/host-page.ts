@@ -1,0 +1,70 @@
+/** The page of one host: its capacity, its servers and its graphs. */
+import type { Host } from '../../../../proto/rest/cluster/host.ts';
+import { all, cluster, path } from '../api.ts';
+import { listServers } from '../servers/server.ts';
+import { serverList } from '../servers/server-list.ts';
+import { type Children, element, html } from '../ui/html.ts';
+import { useLive } from '../ui/live.ts';
+import { detailPage, section } from '../ui/page.ts';
+import { banner, card, facts, meter, mono, status } from '../ui/parts.ts';
+import { href } from '../ui/router.ts';
+import { usageCharts } from '../ui/usage-charts.ts';
+import { useProjectColumn } from './all-servers.ts';
+import { DrainProgress } from './drain-progress.ts';
+import { isUp, showLayout, stateOf, vitalsOf } from './host.ts';
+import { hostActions } from './host-actions.ts';
+import { resources } from './resources.ts';
+
+const periodMs = 2_000;
+
+const Servers = ({ host }: { readonly host: Host }): Children => {
+  const live = useLive(() => listServers({ all_tenants: true, host: host.name }), { periodMs });
+  const text = host.vitals?.computeRefusal ?? 'New servers go to a host that has room and is not drained.';
+  return serverList(
+    { live, isPart: true, empty: { icon: 'server', title: 'No servers on this host', text } },
+    [useProjectColumn()],
+  );
+};
+
+const details = (host: Host): Children =>
+  facts({
+    Zone: host.zone,
+    Panel: html`<a href=${`${location.protocol}//${URL.parse(host.apiUrl)?.host}/${location.hash}`}>${host.apiUrl}</a>`,
+    Version: host.version,
+    Hypervisors: host.vitals?.hypervisors.join(', '),
+    ID: mono(host.hostId),
+  });
+
+const capacity = (host: Host): Children =>
+  facts({
+    ...Object.fromEntries(
+      resources.map(({ title, used, total, format }) => [
+        title,
+        vitalsOf(host) && meter(title, used(host), total(host), format),
+      ]),
+    ),
+    Load: vitalsOf(host)?.load.toFixed(2),
+  });
+
+export const HostPage = ({ name }: { readonly name: string }): Children => {
+  const live = useLive(
+    () => all({ host: cluster.get<Host>(path`/hosts/${name}`, 'host'), layout: showLayout() }),
+    { periodMs },
+  );
+  return detailPage(live, { label: 'Hosts', href: href('hosts') }, ({ host, layout }) => [
+    { title: host.name, badge: status(stateOf(host, layout)), actions: hostActions(host) },
+    !isUp(host) &&
+      banner(
+        'bad',
+        'This host is down. Start it, or remove it if it is lost. Servers on replicated disks restart elsewhere.',
+      ),
+    host.state === 'draining' && element(DrainProgress, { host, layout }),
+    html`<div class="columns">${card('Details', details(host))}${card('Capacity in use', capacity(host))}</div>`,
+    section('Servers', [], element(Servers, { host })),
+    isUp(host) &&
+      usageCharts({
+        load: () => cluster.get(`/hosts/${host.hostId}/usage`, 'samples'),
+        memoryBytes: (host.vitals?.memoryTotalMiB ?? 0) * 2 ** 20,
+      }),
+  ]);
+};

@@ -1,0 +1,37 @@
+/** Hosts and the layout, from the operator API. */
+import type { Host } from '../../../../proto/rest/cluster/host.ts';
+import type { Layout } from '../../../../proto/rest/cluster/layout.ts';
+import { cluster } from '../api.ts';
+import { bytes, duration, plural } from '../ui/format.ts';
+import type { Link } from '../ui/page.ts';
+import { href } from '../ui/router.ts';
+
+export const hostTabs: readonly Link[] = [
+  { label: 'Hosts', href: href('hosts') },
+  { label: 'All servers', href: href('all-servers') },
+  { label: 'Invites', href: href('invites') },
+];
+
+export const listHosts = (): Promise<Host[]> => cluster.get('/hosts', 'hosts');
+export const showLayout = (): Promise<Layout> => cluster.get('/layout', 'layout');
+
+export const isUp = ({ state }: Host): boolean => state !== 'dead' && state !== 'left';
+
+/** What a host last reported no longer holds once it is down. */
+export const vitalsOf = (host: Host): Host['vitals'] => (isUp(host) ? host.vitals : null);
+
+/** Do the other hosts have all of its data? */
+export const holdsNoData = (host: Host, layout: Layout): boolean => host.partitions === 0 && layout.settled;
+
+export const stateOf = (host: Host, layout: Layout): string => {
+  if (host.state === 'left') return 'stopped';
+  return host.state === 'draining' && holdsNoData(host, layout) && !host.vitals?.machines
+    ? 'drained'
+    : host.state;
+};
+
+export const movingText = ({ moving }: Layout): string => {
+  if (!moving) return 'The hosts are confirming the new layout.';
+  const time = moving.secondsLeft === null ? '' : `, about ${duration(moving.secondsLeft)}`;
+  return `${bytes(moving.bytesLeft)} and ${plural(moving.rowsLeft, 'record')} are left to copy${time}.`;
+};

@@ -1,0 +1,91 @@
+/** All hosts, with their state and how full they are. */
+import type { Host } from '../../../../proto/rest/cluster/host.ts';
+import { all } from '../api.ts';
+import { count, words } from '../ui/format.ts';
+import { type Children, element, html } from '../ui/html.ts';
+import { list } from '../ui/list.ts';
+import { useLive } from '../ui/live.ts';
+import { page } from '../ui/page.ts';
+import { banner, bar, link, meter, status, tile, twoLines, usageBar, whenLoaded } from '../ui/parts.ts';
+import type { PageProps } from '../ui/router.ts';
+import { type Column, numberColumn } from '../ui/table.ts';
+import { hostTabs, isUp, listHosts, movingText, showLayout, stateOf, vitalsOf } from './host.ts';
+import { hostActions } from './host-actions.ts';
+import { HostPage } from './host-page.ts';
+import { inviteAction } from './invites.ts';
+import { type Resource, resources } from './resources.ts';
+
+const periodMs = 2_000;
+
+const totals = (hosts: readonly Host[]): Children => {
+  const up = hosts.filter(isUp);
+  const sum = (part: (host: Host) => number): number => up.reduce((total, host) => total + part(host), 0);
+  return html`<div class="tiles">
+    ${tile('Hosts up', html`${up.length} <small>of ${hosts.length}</small>`, bar('Hosts up', up.length / hosts.length, up.length < hosts.length ? 'warning' : 'good'))}
+    ${resources.map(({ title, used, total, format }) =>
+      tile(
+        title,
+        html`${format(sum(used))} <small>of ${format(sum(total))}</small>`,
+        usageBar(title, sum(used), sum(total)),
+      ),
+    )}
+  </div>`;
+};
+
+const resourceColumn = ({ title, used, total, format }: Resource): Column<Host> => ({
+  title,
+  value: (host) => used(host) / (total(host) || 1),
+  cell: (host) => vitalsOf(host) && meter(title, used(host), total(host), format),
+});
+
+const HostList = (): Children =>
+  page(
+    { title: 'Hosts', tabs: hostTabs, actions: [inviteAction] },
+    whenLoaded(
+      useLive(() => all({ hosts: listHosts(), layout: showLayout() }), { periodMs }),
+      ({ hosts, layout }) => [
+        !layout.settled &&
+          banner('busy', html`${link('Data is moving between hosts.', 'layout')} ${movingText(layout)}`),
+        totals(hosts),
+        list<Host>({
+          live: { value: hosts },
+          noun: 'hosts',
+          keyOf: ({ hostId }) => hostId,
+          columns: [
+            {
+              title: 'Name',
+              value: ({ name }) => name,
+              cell: ({ name, self }) => twoLines(link(name, 'hosts', name), self && 'Serves this page'),
+            },
+            {
+              title: 'State',
+              value: (host) => stateOf(host, layout),
+              cell: (host) => status(stateOf(host, layout)),
+            },
+            { title: 'Zone', value: ({ zone }) => zone },
+            ...resources.map(resourceColumn),
+            numberColumn('Servers', (host) => vitalsOf(host)?.machines ?? 0, count),
+            numberColumn(
+              'Load',
+              (host) => vitalsOf(host)?.load ?? 0,
+              (load) => load.toFixed(2),
+            ),
+          ],
+          filters: [
+            { title: 'State', value: (host) => words(stateOf(host, layout)) },
+            { title: 'Zone', value: ({ zone }) => zone },
+          ],
+          actions: hostActions,
+          empty: {
+            icon: 'host',
+            title: 'No hosts',
+            text: 'Invite a machine to join the cluster.',
+            action: inviteAction,
+          },
+        }),
+      ],
+    ),
+  );
+
+export const HostsPage = ({ segments: [name] }: PageProps): Children =>
+  name ? element(HostPage, { name }) : element(HostList, {});

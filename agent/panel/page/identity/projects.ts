@@ -1,0 +1,145 @@
+/** All projects, and the page of one with its members and quotas. */
+import { all, keystone, path } from '../api.ts';
+import { loadUsage, openQuotaForm, usageTiles } from '../overview/quota.ts';
+import { session } from '../session.ts';
+import { type Action, destructive } from '../ui/action.ts';
+import { openForm } from '../ui/form.ts';
+import { count, nameIn, nameOf } from '../ui/format.ts';
+import { type Children, element } from '../ui/html.ts';
+import { byId, list } from '../ui/list.ts';
+import { select, useLive } from '../ui/live.ts';
+import { detailPage, page, section } from '../ui/page.ts';
+import { link, mono, twoLines } from '../ui/parts.ts';
+import { href, navigate, type PageProps } from '../ui/router.ts';
+import { numberColumn } from '../ui/table.ts';
+import { Assignments } from './assignments.ts';
+import {
+  domainField,
+  enabledBadge,
+  enabledText,
+  listAssignments,
+  listDomains,
+  listProjects,
+  type Project,
+} from './directory.ts';
+
+const fieldsOf = (project?: Project) =>
+  [
+    { name: 'name', label: 'Name', value: project?.name, errors: /duplicate|conflict/i },
+    { name: 'description', label: 'Description', value: project?.description, isOptional: true },
+  ] as const;
+
+const createAction: Action = {
+  label: 'Create project',
+  icon: 'plus',
+  isPrimary: true,
+  run: async () =>
+    openForm('Create a project', {
+      fields: [...fieldsOf(), domainField(await listDomains())],
+      submitLabel: 'Create',
+      async submit({ domain, ...values }) {
+        const { project } = await keystone.post<{ project: Project }>('/projects', {
+          project: { ...values, domain_id: domain || 'default' },
+        });
+        navigate(href('projects', project.id));
+      },
+    }),
+};
+
+/** Keystone would delete the project and leave its resources running without an owner. */
+const deleteProject = async ({ id }: Project): Promise<void> => {
+  const left = (await loadUsage(id)).filter(
+    ({ name, used }) => used > 0 && ['instances', 'volumes', 'bytes', 'floatingip'].includes(name),
+  );
+  if (left.length > 0)
+    throw new Error(
+      `The project still has resources. Delete these first: ${left.map(({ label }) => label).join(', ')}.`,
+    );
+  await keystone.delete(`/projects/${id}`);
+  navigate(href('projects'));
+};
+
+const projectActions = (project: Project): Action[] => {
+  const { id, name, enabled } = project;
+  const update = (changes: object): Promise<unknown> =>
+    keystone.patch(`/projects/${id}`, { project: changes });
+  const isOther = id !== session().project.id;
+  return [
+    {
+      label: 'Edit',
+      run: () => openForm(`Edit ${name}`, { fields: fieldsOf(project), submitLabel: 'Save', submit: update }),
+    },
+    { label: 'Edit quotas', run: () => openQuotaForm(id, name) },
+    { label: 'Enable', when: !enabled, run: () => update({ enabled: true }) },
+    destructive(
+      'Disable',
+      name,
+      'Nobody can log in to it. Its servers keep running.',
+      () => update({ enabled: false }),
+      { when: enabled && isOther },
+    ),
+    destructive(
+      'Delete',
+      name,
+      'Its members lose their roles on it. This cannot be undone.',
+      () => deleteProject(project),
+      { when: isOther },
+    ),
+  ];
+};
+
+const ProjectList = (): Children => {
+  const live = useLive(() =>
+    all({ projects: listProjects(), domains: listDomains(), assignments: listAssignments() }),
+  );
+  const members = Map.groupBy(live.value?.assignments ?? [], ({ scope }) => scope.project?.id);
+  return page(
+    { title: 'Projects', actions: [createAction] },
+    list<Project>({
+      live: select(live, ({ projects }) => projects),
+      noun: 'projects',
+      keyOf: byId,
+      columns: [
+        {
+          title: 'Name',
+          value: nameOf,
+          cell: (project) => twoLines(link(project.name, 'projects', project.id), project.description),
+        },
+        { title: 'Status', value: enabledText, cell: enabledBadge },
+        { title: 'Domain', value: (project) => nameIn(live.value?.domains ?? [], project.domain_id) },
+        numberColumn(
+          'Members',
+          ({ id }) => new Set(members.get(id)?.map(({ user, group }) => (user ?? group)?.id)).size,
+          count,
+        ),
+      ],
+      actions: projectActions,
+      empty: {
+        icon: 'project',
+        title: 'No projects',
+        text: 'A project owns servers, volumes and buckets.',
+        action: createAction,
+      },
+    }),
+  );
+};
+
+const ProjectPage = ({ id }: { readonly id: string }): Children => {
+  const live = useLive(() =>
+    all({ project: keystone.get<Project>(path`/projects/${id}`, 'project'), usage: loadUsage(id) }),
+  );
+  return detailPage(live, { label: 'Projects', href: href('projects') }, ({ project, usage }) => [
+    {
+      title: project.name,
+      badge: enabledBadge(project),
+      summary: [project.description && `${project.description} · `, mono(id)],
+      actions: projectActions(project).slice(0, 2),
+      moreActions: projectActions(project).slice(2),
+    },
+    element(Assignments, { of: 'project', id }),
+    section('Usage and quotas', [], usageTiles(usage, false)),
+  ]);
+};
+
+export const ProjectsPage = ({ segments: [id] }: PageProps): Children =>
+  id ? element(ProjectPage, { id }) : element(ProjectList, {});

@@ -1,0 +1,106 @@
+/** The images that the project can use, and the page of one. */
+import { glance } from '../api.ts';
+import { session } from '../session.ts';
+import { bytes, dateTime, gibibytes, mebibytes, nameOf, none, words } from '../ui/format.ts';
+import { type Children, element } from '../ui/html.ts';
+import { byId, list } from '../ui/list.ts';
+import { useLive } from '../ui/live.ts';
+import { detailPage, page } from '../ui/page.ts';
+import { banner, card, facts, link, mono, status, twoLines } from '../ui/parts.ts';
+import { href, type PageProps } from '../ui/router.ts';
+import { numberColumn, timeColumn } from '../ui/table.ts';
+import { type Image, imagePath, listVisibleImages } from './image.ts';
+import { imageActions } from './image-actions.ts';
+import { importAction, uploadAction } from './image-forms.ts';
+import { Members, Offers } from './sharing.ts';
+
+const statusOf = (image: Image): string =>
+  image.status === 'queued' && image.os_glance_failed_import ? 'import failed' : image.status;
+
+const ownerOf = ({ owner }: Image): string =>
+  owner === session().project.id ? 'This project' : 'Another project';
+
+const ImageList = (): Children =>
+  page(
+    { title: 'Images', actions: [importAction, uploadAction] },
+    element(Offers, {}),
+    list<Image>({
+      live: useLive(listVisibleImages),
+      noun: 'images',
+      keyOf: byId,
+      columns: [
+        {
+          title: 'Name',
+          value: nameOf,
+          cell: (image) =>
+            twoLines(link(nameOf(image), 'images', image.id), image.instance_uuid && 'Snapshot of a server'),
+        },
+        { title: 'Status', value: statusOf, cell: (image) => status(statusOf(image)) },
+        { title: 'Visibility', value: (image) => words(image.visibility) },
+        { title: 'Owner', value: ownerOf },
+        { title: 'Format', value: (image) => image.disk_format ?? '' },
+        numberColumn(
+          'Size',
+          (image) => image.size ?? 0,
+          (size) => (size === 0 ? none : bytes(size)),
+        ),
+        timeColumn('Created', (image) => image.created_at),
+      ],
+      filters: [
+        { title: 'Owner', value: ownerOf },
+        { title: 'Visibility', value: (image) => words(image.visibility) },
+      ],
+      actions: imageActions,
+      empty: {
+        icon: 'image',
+        title: 'No images yet',
+        text: 'Servers boot from images. Upload a cloud image, such as the qcow2 file of Debian or Ubuntu.',
+        action: uploadAction,
+      },
+    }),
+  );
+
+const load = async (id: string) => {
+  const image = await glance.get<Image>(imagePath({ id }));
+  const tasks =
+    image.status === 'queued'
+      ? await glance.get<{ message: string }[]>(`${imagePath(image)}/tasks`, 'tasks').catch(() => [])
+      : [];
+  return { image, problem: tasks.find(({ message }) => message)?.message };
+};
+
+const ImagePage = ({ id }: { readonly id: string }): Children =>
+  detailPage(
+    useLive(() => load(id)),
+    { label: 'Images', href: href('images') },
+    ({ image, problem }) => [
+      {
+        title: nameOf(image),
+        badge: status(statusOf(image)),
+        actions: imageActions(image).slice(0, 3),
+        moreActions: imageActions(image).slice(3),
+      },
+      problem && banner('bad', problem),
+      card(
+        'Details',
+        facts({
+          Format: image.disk_format,
+          'File size': image.size && bytes(image.size),
+          'Disk size': image.virtual_size && bytes(image.virtual_size),
+          'Minimum disk': image.min_disk > 0 && gibibytes(image.min_disk),
+          'Minimum memory': image.min_ram > 0 && mebibytes(image.min_ram),
+          'Login user': image.os_admin_user,
+          Visibility: words(image.visibility),
+          Owner: ownerOf(image),
+          Protected: image.protected ? 'Yes' : 'No',
+          'SHA-512': image.os_hash_value && mono(image.os_hash_value),
+          Created: dateTime(image.created_at),
+          ID: mono(id),
+        }),
+      ),
+      image.visibility === 'shared' && image.owner === session().project.id && element(Members, { image }),
+    ],
+  );
+
+export const ImagesPage = ({ segments: [id] }: PageProps): Children =>
+  id ? element(ImagePage, { id }) : element(ImageList, {});

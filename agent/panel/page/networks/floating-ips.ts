@@ -1,0 +1,123 @@
+/** The floating IPs of the project. */
+import { all, neutron } from '../api.ts';
+import { listServerNames } from '../servers/server.ts';
+import { type Action, destructive } from '../ui/action.ts';
+import { optionsOf } from '../ui/field.ts';
+import { openForm } from '../ui/form.ts';
+import { nameIn } from '../ui/format.ts';
+import type { Children } from '../ui/html.ts';
+import { byId, list } from '../ui/list.ts';
+import { select, useLive } from '../ui/live.ts';
+import { page } from '../ui/page.ts';
+import { badge, link, mono } from '../ui/parts.ts';
+import * as api from './network.ts';
+
+export const FloatingIpsPage = (): Children => {
+  const live = useLive(() =>
+    all({
+      ips: api.listFloatingIps(),
+      networks: api.listNetworks(),
+      ports: api.listPorts(),
+      servers: listServerNames(),
+    }),
+  );
+  const { ips = [], networks = [], ports = [], servers = [] } = live.value ?? {};
+  const externals = networks.filter(api.isExternal);
+  const serverIdOf = (ip: api.FloatingIp): string =>
+    ports.find(({ id }) => id === ip.port_id)?.device_id ?? '';
+  const portOptions = () =>
+    optionsOf(
+      ports
+        .filter((port) => api.isServerPort(port) && !ips.some((ip) => ip.port_id === port.id))
+        .map((port) => ({
+          id: port.id,
+          name: `${nameIn(servers, port.device_id)} (${api.ipsOf(port).join(', ')})`,
+        })),
+    );
+
+  const allocate: Action = {
+    label: 'Allocate floating IP',
+    icon: 'plus',
+    isPrimary: true,
+    when: externals.length > 0,
+    run: () =>
+      openForm('Allocate a floating IP', {
+        fields: [
+          {
+            name: 'network',
+            label: 'External network',
+            options: optionsOf(externals),
+            errors: /quota|no more/i,
+          },
+          {
+            name: 'port',
+            label: 'Server',
+            options: [{ value: '', label: 'None yet' }, ...portOptions()],
+            errors: /reachable|router/,
+          },
+        ],
+        submitLabel: 'Allocate',
+        submit: ({ network, port }) =>
+          neutron.post('/floatingips', {
+            floatingip: { floating_network_id: network, port_id: port || null },
+          }),
+      }),
+  };
+  const openAssociate = (ip: api.FloatingIp): void => {
+    const options = portOptions();
+    if (options.length === 0) throw new Error('There is no server without a floating IP.');
+    openForm(`Associate ${ip.floating_ip_address}`, {
+      fields: [{ name: 'port', label: 'Server', options }],
+      submitLabel: 'Associate',
+      submit: ({ port }) => api.associate(ip.id, port),
+    });
+  };
+
+  return page(
+    { title: 'Floating IPs', actions: [allocate] },
+    list<api.FloatingIp>({
+      live: select(live, () => ips),
+      noun: 'floating IPs',
+      keyOf: byId,
+      columns: [
+        {
+          title: 'Address',
+          value: (ip) => ip.floating_ip_address,
+          cell: (ip) => mono(ip.floating_ip_address),
+        },
+        {
+          title: 'Status',
+          value: (ip) => (ip.port_id ? 'In use' : 'Free'),
+          cell: (ip) => (ip.port_id ? badge('In use', 'good') : badge('Free')),
+        },
+        {
+          title: 'Server',
+          value: (ip) => nameIn(servers, serverIdOf(ip)),
+          cell: (ip) => serverIdOf(ip) && link(nameIn(servers, serverIdOf(ip)), 'servers', serverIdOf(ip)),
+        },
+        {
+          title: 'Fixed IP',
+          value: (ip) => ip.fixed_ip_address ?? '',
+          cell: (ip) => ip.fixed_ip_address && mono(ip.fixed_ip_address),
+        },
+        { title: 'Network', value: (ip) => nameIn(networks, ip.floating_network_id) },
+      ],
+      actions: (ip) => [
+        { label: 'Associate', when: ip.port_id === null, run: () => openAssociate(ip) },
+        api.disassociateAction(ip),
+        destructive('Release', ip.floating_ip_address, 'You may not get this address again.', () =>
+          neutron.delete(`/floatingips/${ip.id}`),
+        ),
+      ],
+      empty: {
+        icon: 'globe',
+        title: 'No floating IPs',
+        text:
+          externals.length > 0
+            ? 'A floating IP makes a server reachable from outside, and can move to another server.'
+            : 'Floating IPs come from an external network. Ask an admin to create one.',
+        action: allocate,
+      },
+    }),
+  );
+};

@@ -1,0 +1,190 @@
+/** The networks that the project can use, and the page of one. */
+import { all, neutron, path } from '../api.ts';
+import { listServerNames } from '../servers/server.ts';
+import { mayChange, type Named } from '../session.ts';
+import { type Action, destructive } from '../ui/action.ts';
+import { nameIn, nameOf, words } from '../ui/format.ts';
+import { type Children, element } from '../ui/html.ts';
+import { byId, list } from '../ui/list.ts';
+import { select, useLive } from '../ui/live.ts';
+import { detailPage, page, section } from '../ui/page.ts';
+import { card, facts, lines, link, mono, status, twoLines } from '../ui/parts.ts';
+import { href, navigate, type PageProps } from '../ui/router.ts';
+import * as api from './network.ts';
+import { createNetworkAction, openAddSubnet } from './network-forms.ts';
+import { editAction } from './rename.ts';
+
+const kindOf = (network: api.Network): string =>
+  api.isExternal(network) ? 'External' : network.shared ? 'Shared' : 'Private';
+
+const addSubnetAction = (network: api.Network): Action => ({
+  label: 'Add subnet',
+  icon: 'plus',
+  when: mayChange(network.project_id),
+  run: () => openAddSubnet(network),
+});
+
+/** Neutron refuses while a router is connected. That is undone first, unless servers make it pointless. */
+const deleteNetwork = async ({ id }: api.Network): Promise<void> => {
+  const ports = await neutron.list<api.Port>('/ports', 'ports', { network_id: id });
+  if (ports.some(api.isServerPort))
+    throw new Error('Servers still use this network. Detach or delete them first.');
+  for (const port of ports.filter(api.isRouterInterface))
+    await neutron.put(`/routers/${port.device_id}/remove_router_interface`, { port_id: port.id });
+  await neutron.delete(`/networks/${id}`);
+  navigate(href('networks'));
+};
+
+const networkActions = (network: api.Network): Action[] => [
+  editAction('network', network),
+  destructive(
+    'Delete',
+    nameOf(network),
+    'It is disconnected from its routers, and its subnets are deleted.',
+    () => deleteNetwork(network),
+    {
+      when: mayChange(network.project_id),
+    },
+  ),
+];
+
+const NetworkList = (): Children => {
+  const live = useLive(() => all({ networks: api.listNetworks(), subnets: api.listSubnets() }));
+  const cidrsOf = ({ id }: api.Network): string[] =>
+    live.value?.subnets.filter((subnet) => subnet.network_id === id).map(({ cidr }) => cidr) ?? [];
+  return page(
+    { title: 'Networks', tabs: api.networkTabs, actions: [createNetworkAction] },
+    list<api.Network>({
+      live: select(live, ({ networks }) => networks),
+      noun: 'networks',
+      keyOf: byId,
+      columns: [
+        {
+          title: 'Name',
+          value: nameOf,
+          cell: (network) => twoLines(link(nameOf(network), 'networks', network.id), network.description),
+        },
+        { title: 'Status', value: (network) => network.status, cell: (network) => status(network.status) },
+        { title: 'Kind', value: kindOf },
+        {
+          title: 'Subnets',
+          value: (network) => cidrsOf(network).join(' '),
+          cell: (network) => lines(cidrsOf(network).map(mono)),
+        },
+      ],
+      actions: (network) => [addSubnetAction(network), ...networkActions(network)],
+      empty: {
+        icon: 'network',
+        title: 'No networks yet',
+        text: 'Your first server gets a default network. Create one yourself to choose its addresses.',
+        action: createNetworkAction,
+      },
+    }),
+  );
+};
+
+const subnetList = (subnets: readonly api.Subnet[]): Children =>
+  list<api.Subnet>({
+    live: { value: subnets },
+    noun: 'subnets',
+    isPart: true,
+    keyOf: byId,
+    columns: [
+      { title: 'Address range', value: (subnet) => subnet.cidr, cell: (subnet) => mono(subnet.cidr) },
+      { title: 'Name', value: (subnet) => subnet.name },
+      { title: 'Gateway', cell: (subnet) => subnet.gateway_ip && mono(subnet.gateway_ip) },
+      { title: 'DHCP', value: (subnet) => (subnet.enable_dhcp ? 'On' : 'Off') },
+      { title: 'DNS servers', cell: (subnet) => lines(subnet.dns_nameservers.map(mono)) },
+    ],
+    actions: (subnet) => [
+      destructive(
+        'Delete',
+        subnet.cidr,
+        'No server or router may be using it.',
+        () => neutron.delete(`/subnets/${subnet.id}`),
+        {
+          when: mayChange(subnet.project_id),
+        },
+      ),
+    ],
+    empty: {
+      icon: 'network',
+      title: 'No subnets',
+      text: 'A network needs a subnet before servers can join it.',
+    },
+  });
+
+const portList = (ports: readonly api.Port[], devices: readonly Named[]): Children => {
+  const isKnown = (port: api.Port): boolean => devices.some(({ id }) => id === port.device_id);
+  const deviceOf = (port: api.Port): string =>
+    isKnown(port)
+      ? nameIn(devices, port.device_id)
+      : words(port.device_owner.replace(/^.*:/, '')) || 'Nothing';
+  return list<api.Port>({
+    live: { value: ports },
+    noun: 'ports',
+    isPart: true,
+    keyOf: byId,
+    columns: [
+      {
+        title: 'Addresses',
+        value: (port) => api.ipsOf(port).join(' '),
+        cell: (port) => lines(api.ipsOf(port).map(mono)),
+      },
+      {
+        title: 'Used by',
+        value: deviceOf,
+        cell: (port) =>
+          isKnown(port)
+            ? link(deviceOf(port), api.isServerPort(port) ? 'servers' : 'routers', port.device_id)
+            : deviceOf(port),
+      },
+      { title: 'Status', value: (port) => port.status, cell: (port) => status(port.status) },
+      { title: 'MAC address', value: (port) => port.mac_address, cell: (port) => mono(port.mac_address) },
+    ],
+    actions: (port) => [
+      destructive(
+        'Delete',
+        'this port',
+        'Its addresses become free.',
+        () => neutron.delete(`/ports/${port.id}`),
+        { when: port.device_owner === '' },
+      ),
+    ],
+    empty: {
+      icon: 'server',
+      title: 'Nothing is connected',
+      text: 'Choose this network when you launch a server.',
+    },
+  });
+};
+
+const NetworkPage = ({ id }: { readonly id: string }): Children => {
+  const live = useLive(() =>
+    all({
+      network: neutron.get<api.Network>(path`/networks/${id}`, 'network'),
+      subnets: neutron.list<api.Subnet>('/subnets', 'subnets', { network_id: id }),
+      ports: neutron.list<api.Port>('/ports', 'ports', { network_id: id }),
+      servers: listServerNames(),
+      routers: api.listRouters(),
+    }),
+  );
+  return detailPage(
+    live,
+    { label: 'Networks', href: href('networks') },
+    ({ network, subnets, ports, servers, routers }) => [
+      {
+        title: nameOf(network),
+        badge: status(network.status),
+        summary: network.description,
+        actions: networkActions(network),
+      },
+      card('Details', facts({ Kind: kindOf(network), MTU: network.mtu, ID: mono(id) })),
+      section('Subnets', [addSubnetAction(network)], subnetList(subnets)),
+      section('Ports', [], portList(ports, [...servers, ...routers])),
+    ],
+  );
+};
+
+export const NetworksPage = ({ segments: [id] }: PageProps): Children =>
+  id ? element(NetworkPage, { id }) : element(NetworkList, {});

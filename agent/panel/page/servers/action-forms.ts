@@ -1,0 +1,139 @@
+/** The dialogs of the server actions that need input. */
+import { compute } from '../api.ts';
+import { listHosts } from '../cluster/host.ts';
+import { listBootImages } from '../images/image.ts';
+import { copyable } from '../ui/copy.ts';
+import { openNotice } from '../ui/dialog.ts';
+import { choices, optionsOf } from '../ui/field.ts';
+import { openForm } from '../ui/form.ts';
+import { atField } from '../ui/form-errors.ts';
+import { html } from '../ui/html.ts';
+import { act, flavorOption, hostOf, isIn, listFlavors, type Server, serverPath } from './server.ts';
+
+const imageIdOf = ({ image }: Server): string => (image === '' ? '' : image.id);
+
+export const openEdit = (server: Server): void =>
+  openForm(`Edit ${server.name}`, {
+    fields: [
+      { name: 'name', label: 'Name', value: server.name },
+      { name: 'description', label: 'Description', value: server.description, isOptional: true },
+      {
+        name: 'tags',
+        label: 'Tags',
+        value: server.tags.join(', '),
+        isOptional: true,
+        hint: 'Separated by commas.',
+      },
+    ],
+    submitLabel: 'Save',
+    async submit({ name, description, tags }) {
+      await compute.put(serverPath(server), { server: { name, description: description || null } });
+      if (tags === server.tags.join(', ')) return;
+      const list = tags.split(/\s*,\s*/).filter(Boolean);
+      await compute.put(`${serverPath(server)}/tags`, { tags: list }).catch(atField('tags'));
+    },
+  });
+
+export const openLock = (server: Server): void =>
+  openForm(`Lock ${server.name}`, {
+    intro: 'Only admins can change or delete a locked server.',
+    fields: [{ name: 'reason', label: 'Reason', isOptional: true }],
+    submitLabel: 'Lock',
+    submit: ({ reason }) => act(server, 'lock', reason ? { locked_reason: reason } : null),
+  });
+
+export const openSnapshot = (server: Server): void =>
+  openForm(`Take a snapshot of ${server.name}`, {
+    intro: 'The snapshot is an image of the root disk. For a consistent file system, stop the server first.',
+    fields: [
+      { name: 'name', label: 'Name', value: `${server.name}-${new Date().toISOString().slice(0, 10)}` },
+    ],
+    submitLabel: 'Take snapshot',
+    success: 'The snapshot is being saved.',
+    submit: ({ name }) => act(server, 'createImage', { name }),
+  });
+
+export const openResize = async (server: Server): Promise<void> => {
+  const { original_name: current, disk } = server.flavor;
+  const flavors = (await listFlavors()).filter(
+    (flavor) => flavor.name !== current && (server.image === '' || flavor.disk >= disk),
+  );
+  if (flavors.length === 0) throw new Error('No other flavor has a disk that is large enough.');
+  openForm(`Resize ${server.name}`, {
+    intro: `It is now ${current}. It restarts with the new size, which you then confirm or revert.`,
+    fields: [{ name: 'flavorRef', label: 'New size', type: 'cards', options: flavors.map(flavorOption) }],
+    submitLabel: 'Resize',
+    submit: (values) => act(server, 'resize', values),
+  });
+};
+
+/** Also restores a snapshot. From microversion 2.93, a root volume is overwritten too. */
+export const rebuild = (server: Server, imageRef: string): Promise<unknown> =>
+  compute.call('POST', `${serverPath(server)}/action`, {
+    headers: { 'openstack-api-version': 'compute 2.93' },
+    json: { rebuild: { imageRef } },
+  });
+
+export const openRebuild = async (server: Server): Promise<void> => {
+  const options = optionsOf(await listBootImages());
+  const value = options.find((option) => option.value === imageIdOf(server))?.value;
+  openForm(`Rebuild ${server.name}?`, {
+    intro: 'The root disk is erased and made again from the image. Addresses and other volumes are kept.',
+    fields: [{ name: 'image', label: 'Image', options, value }],
+    submitLabel: 'Rebuild',
+    isDestructive: true,
+    submit: ({ image }) => rebuild(server, image),
+  });
+};
+
+export const openRescue = async (server: Server): Promise<void> => {
+  const options = [{ value: '', label: "The server's own image" }, ...optionsOf(await listBootImages())];
+  openForm(`Rescue ${server.name}?`, {
+    intro: 'The server restarts from a fresh disk, with its own disks attached so that you can repair them.',
+    fields: [{ name: 'image', label: 'Rescue image', options }],
+    submitLabel: 'Rescue',
+    async submit({ image }) {
+      const { adminPass } = await act<{ adminPass: string }>(
+        server,
+        'rescue',
+        image ? { rescue_image_ref: image } : {},
+      );
+      openNotice(
+        'Rescue password',
+        html`<p>Images that read a password from the config drive use this one.</p>${copyable('the password', adminPass)}`,
+      );
+    },
+  });
+};
+
+/** A migration, or an evacuation if the server's host is down. */
+export const openMove = async (server: Server): Promise<void> => {
+  const hosts = (await listHosts()).filter(({ name, state }) => state === 'alive' && name !== hostOf(server));
+  const options = [
+    { value: '', label: 'Any host with room' },
+    ...hosts.map(({ name }) => ({ value: name, label: name })),
+  ];
+  const isDown = isIn(server, 'UNKNOWN');
+  const verb = isDown ? 'Evacuate' : 'Migrate';
+  openForm(`${verb} ${server.name}`, {
+    intro:
+      isDown &&
+      'Its host is down. It starts on another host, where local disks are made again from their image.',
+    fields: [
+      { name: 'host', label: 'To host', options },
+      {
+        name: 'mode',
+        label: 'Method',
+        options: choices({ live: 'Live: it keeps running', cold: 'Cold: it restarts, and you confirm' }),
+        errors: /local disks/,
+        isShown: () => isIn(server, 'ACTIVE', 'PAUSED'),
+      },
+    ],
+    submitLabel: verb,
+    isDestructive: isDown,
+    submit: ({ host, mode }) =>
+      mode === 'live'
+        ? act(server, 'os-migrateLive', { host: host || null, block_migration: 'auto' })
+        : act(server, isDown ? 'evacuate' : 'migrate', host ? { host } : {}),
+  });
+};

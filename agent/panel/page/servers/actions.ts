@@ -1,0 +1,168 @@
+/** Everything that can be done to a server, and the states in which the API allows it. */
+import { compute, neutron } from '../api.ts';
+import { hasRole } from '../session.ts';
+import { type Action, destructive, forEach } from '../ui/action.ts';
+import { nameOf, plural } from '../ui/format.ts';
+import { currentLocation, href, navigate } from '../ui/router.ts';
+import * as forms from './action-forms.ts';
+import { act, addressesOf, isIn, isRunning, ownFloatingIpKey, type Server, serverPath } from './server.ts';
+
+export const isUnlocked = (server: Server): boolean => !server.locked || hasRole('admin');
+
+/** Is it in one of these states, with no task under way and no lock against this user? */
+export const isReady = (server: Server, ...statuses: readonly string[]): boolean =>
+  isIn(server, ...statuses) && server['OS-EXT-STS:task_state'] === null && isUnlocked(server);
+
+const simple = (server: Server, label: string, name: string, ...from: readonly string[]): Action => ({
+  label,
+  when: isReady(server, ...from),
+  run: () => act(server, name),
+});
+
+const deleteServer = async (server: Server): Promise<void> => {
+  const own = addressesOf(server, 'floating').find(
+    (address) => address === server.metadata[ownFloatingIpKey],
+  );
+  await compute.delete(serverPath(server));
+  if (own === undefined) return;
+  for (const { id } of await neutron.list<{ id: string }>('/floatingips', 'floatingips', {
+    floating_ip_address: own,
+  }))
+    await neutron.delete(`/floatingips/${id}`);
+};
+
+const deleteEffect =
+  'Its disks are erased, and a floating IP from its launch is released. Volumes that you attached are kept.';
+const stopEffect = 'The guest is asked to shut down, and is powered off if it does not. Its disks are kept.';
+
+/** The next step from the server's state. These get buttons of their own. */
+export const mainActions = (server: Server): Action[] => [
+  simple(server, 'Start', 'os-start', 'SHUTOFF'),
+  simple(server, 'Unpause', 'unpause', 'PAUSED'),
+  simple(server, 'Resume', 'resume', 'SUSPENDED'),
+  simple(server, 'Unshelve', 'unshelve', 'SHELVED', 'SHELVED_OFFLOADED'),
+  simple(server, 'Leave rescue mode', 'unrescue', 'RESCUE'),
+  simple(server, 'Confirm resize', 'confirmResize', 'VERIFY_RESIZE'),
+  simple(server, 'Revert resize', 'revertResize', 'VERIFY_RESIZE'),
+  ...[
+    destructive('Stop', server.name, stopEffect, () => act(server, 'os-stop'), {
+      when: isReady(server, 'ACTIVE'),
+    }),
+    destructive(
+      'Reboot',
+      server.name,
+      'The guest shuts down and starts again.',
+      () => act(server, 'reboot', { type: 'SOFT' }),
+      {
+        when: isReady(server, 'ACTIVE'),
+      },
+    ),
+  ].map((action) => ({ ...action, isDestructive: false })),
+];
+
+export const snapshotAction = (server: Server): Action => ({
+  label: 'Take snapshot',
+  when: isReady(server, 'ACTIVE', 'SHUTOFF', 'PAUSED', 'SUSPENDED'),
+  run: () => forms.openSnapshot(server),
+});
+
+export const mayRebuild = (server: Server): boolean => isReady(server, 'ACTIVE', 'SHUTOFF', 'ERROR');
+
+const adminActions = (server: Server): Action[] =>
+  [
+    {
+      label: 'Migrate',
+      when: isReady(server, 'ACTIVE', 'PAUSED', 'SHUTOFF'),
+      run: () => forms.openMove(server),
+    },
+    { label: 'Evacuate', when: isIn(server, 'UNKNOWN'), run: () => forms.openMove(server) },
+    {
+      label: 'Reset state',
+      when: isIn(server, 'ERROR'),
+      run: () => act(server, 'os-resetState', { state: 'active' }),
+    },
+  ].map((action) => ({ ...action, role: 'admin' }));
+
+export const otherActions = (server: Server): Action[] => {
+  const { name } = server;
+  const remove = async (): Promise<void> => {
+    await deleteServer(server);
+    if (currentLocation.get().segments[1] === server.id) navigate(href('servers'));
+  };
+  const mayReset = isIn(server, 'ACTIVE', 'SHUTOFF', 'PAUSED', 'SUSPENDED', 'ERROR', 'REBOOT', 'HARD_REBOOT');
+  return [
+    { label: 'Edit', when: isUnlocked(server) && !isIn(server, 'BUILD'), run: () => forms.openEdit(server) },
+    snapshotAction(server),
+    { label: 'Resize', when: isReady(server, 'ACTIVE', 'SHUTOFF'), run: () => forms.openResize(server) },
+    simple(server, 'Pause', 'pause', 'ACTIVE'),
+    simple(server, 'Suspend', 'suspend', 'ACTIVE'),
+    { label: 'Lock', when: !server.locked, run: () => forms.openLock(server) },
+    { label: 'Unlock', when: server.locked, run: () => act(server, 'unlock') },
+    { label: 'Rescue', when: mayRebuild(server), run: () => forms.openRescue(server) },
+    ...adminActions(server),
+    destructive(
+      'Shelve',
+      name,
+      'It shuts down and gives up its host. Its disks and addresses are kept.',
+      () => act(server, 'shelve'),
+      {
+        when: isReady(server, 'ACTIVE', 'SHUTOFF', 'PAUSED', 'SUSPENDED'),
+      },
+    ),
+    destructive(
+      'Hard reboot',
+      name,
+      'This cuts its power. Unsaved data is lost.',
+      () => act(server, 'reboot', { type: 'HARD' }),
+      {
+        when: mayReset && isUnlocked(server),
+      },
+    ),
+    destructive(
+      'Crash',
+      name,
+      'The guest gets a non-maskable interrupt. If it is set up for it, it writes a crash dump.',
+      () => act(server, 'trigger_crash_dump'),
+      {
+        when: isReady(server, 'ACTIVE', 'PAUSED', 'RESCUE'),
+      },
+    ),
+    { label: 'Rebuild', isDestructive: true, when: mayRebuild(server), run: () => forms.openRebuild(server) },
+    destructive('Delete', name, deleteEffect, remove, { when: isUnlocked(server) }),
+  ];
+};
+
+export const rowActions = (server: Server): Action[] => [
+  {
+    label: 'Open console',
+    when: isRunning(server),
+    run: () => navigate(href('servers', server.id, 'console')),
+  },
+  ...mainActions(server),
+  ...otherActions(server),
+];
+
+export const bulkActions = (servers: readonly Server[]): Action[] => {
+  const stopped = servers.filter((server) => isReady(server, 'SHUTOFF'));
+  const running = servers.filter((server) => isReady(server, 'ACTIVE'));
+  const unlocked = servers.filter(isUnlocked);
+  const ask = (verb: string, some: readonly Server[], effect: string, work: typeof deleteServer): Action =>
+    destructive(
+      verb,
+      plural(some.length, 'server'),
+      `${some.map(nameOf).join(', ')}. For each: ${effect}`,
+      () => forEach(some, nameOf, work),
+      {
+        when: some.length > 0,
+      },
+    );
+  return [
+    {
+      label: 'Start',
+      when: stopped.length > 0,
+      run: () => forEach(stopped, nameOf, (each) => act(each, 'os-start')),
+    },
+    ask('Stop', running, stopEffect, (each) => act(each, 'os-stop')),
+    ask('Delete', unlocked, deleteEffect, deleteServer),
+  ];
+};

@@ -1,0 +1,107 @@
+/** A server's details, how to log in to it, and its graphs. */
+import type { SshForward } from '../../../../proto/rest/compute/interface.ts';
+import { keyFileOf } from '../access/key-pair.ts';
+import { all, compute, glance, path } from '../api.ts';
+import { ignoreNotFound } from '../call.ts';
+import type { Image } from '../images/image.ts';
+import { hasRole } from '../session.ts';
+import { buttons } from '../ui/action.ts';
+import { copyable, shellWord } from '../ui/copy.ts';
+import { dateTime, nameOf } from '../ui/format.ts';
+import { type Children, html } from '../ui/html.ts';
+import { useLive } from '../ui/live.ts';
+import { card, facts, lines, link, mono, twoLines, whenLoaded } from '../ui/parts.ts';
+import { usageCharts } from '../ui/usage-charts.ts';
+import { addFloatingIpAction } from './network-tab.ts';
+import { addressesOf, hostOf, isIn, isRunning, type Server, serverPath, sizeText } from './server.ts';
+
+/** The default users of common cloud images. */
+const distributionUsers = /ubuntu|debian|fedora|centos|rocky|almalinux|alpine|cirros|freebsd/;
+
+const userOf = (image: Image | undefined): string =>
+  image?.os_admin_user?.match(/^\w[\w.-]*$/)?.[0] ??
+  `${image?.os_distro} ${image?.name}`.toLowerCase().match(distributionUsers)?.[0] ??
+  'root';
+
+interface Access {
+  readonly image: Image | undefined;
+  readonly forward: SshForward | null;
+}
+
+const sshCommand = (server: Server, { image, forward }: Access, address: string): string => {
+  const file = keyFileOf(server.key_name);
+  const ssh = [
+    'ssh',
+    file && `-i ${shellWord(file)}`,
+    forward && `-p ${forward.port}`,
+    `${userOf(image)}@${address}`,
+  ];
+  return `${file ? `chmod 600 ${shellWord(file)}\n` : ''}${ssh.filter(Boolean).join(' ')}`;
+};
+
+const howToConnect = (server: Server, access: Access): Children => {
+  const [floating] = addressesOf(server, 'floating');
+  const address = access.forward ? '127.0.0.1' : (floating ?? addressesOf(server, 'fixed')[0]);
+  if (isIn(server, 'BUILD')) return html`<p>The SSH command appears here when the server has started.</p>`;
+  if (!isRunning(server)) return html`<p>The server is not running.</p>`;
+  if (!address) return html`<p>The server has no address. Attach a network, or use its console.</p>`;
+  const key = server.key_name;
+  return html`<div class="stack tight">
+    ${copyable('the SSH command', sshCommand(server, access, address))}
+    ${access.forward && html`<p class="hint">Run this on the server's host, ${access.forward.host}, which has user-mode networking.</p>`}
+    ${
+      !access.forward &&
+      !floating &&
+      html`<p class="hint">This address is reachable only from the server's network.</p>
+        <div class="buttons">${buttons([addFloatingIpAction(server)])}</div>`
+    }
+    <p class="hint">
+      ${key ? `It accepts the key pair ${key}.` : 'It has no key pair, so the image or the user data must provide a login.'}
+      ${keyFileOf(key) && ' Run the commands in the folder with your downloads.'}
+      ${' The guest may need a minute to boot.'}
+    </p>
+  </div>`;
+};
+
+const details = (server: Server, image: Image | undefined): Children =>
+  facts({
+    Size: twoLines(server.flavor.original_name, sizeText(server.flavor)),
+    Image: server.image === '' ? 'Boots from a volume' : image && link(nameOf(image), 'images', image.id),
+    Addresses: lines(addressesOf(server).map(mono)),
+    Host: hasRole('admin') && hostOf(server) && link(hostOf(server), 'hosts', hostOf(server)),
+    Zone: server['OS-EXT-AZ:availability_zone'],
+    Tags: server.tags.length > 0 && server.tags.join(', '),
+    Created: dateTime(server.created),
+    ID: mono(server.id),
+  });
+
+export const Overview = ({ server }: { readonly server: Server }): Children => {
+  const imageId = server.image === '' ? '' : server.image.id;
+  const access = useLive<Access>(
+    () =>
+      all({
+        image: imageId ? glance.get<Image>(path`/images/${imageId}`).catch(ignoreNotFound) : undefined,
+        forward: isRunning(server)
+          ? compute
+              .get<SshForward | null>(`${serverPath(server)}/shoal-ssh-forward`, 'ssh_forward')
+              .catch(() => null)
+          : null,
+      }),
+    { inputs: [imageId, server.status, hostOf(server)], periodMs: 60_000 },
+  );
+  return html`
+    <div class="columns">
+      ${card('Details', details(server, access.value?.image))}
+      ${card(
+        'Connect',
+        whenLoaded(access, (value) => howToConnect(server, value)),
+      )}
+    </div>
+    ${
+      isRunning(server) &&
+      usageCharts({
+        load: () => compute.get(`${serverPath(server)}/shoal-usage`, 'samples'),
+        memoryBytes: server.flavor.ram * 2 ** 20,
+      })
+    }`;
+};

@@ -1,0 +1,64 @@
+/** The page of one server, with a tab for each of its aspects. */
+import { compute } from '../api.ts';
+import { hasRole, type Role } from '../session.ts';
+import { type Children, element } from '../ui/html.ts';
+import { useLive } from '../ui/live.ts';
+import { detailPage } from '../ui/page.ts';
+import { banner } from '../ui/parts.ts';
+import { href } from '../ui/router.ts';
+import { mainActions, otherActions } from './actions.ts';
+import { ConsoleLog, GraphicalConsole, SerialConsole } from './console-tabs.ts';
+import { History } from './history-tab.ts';
+import { Networking } from './network-tab.ts';
+import { Overview } from './overview-tab.ts';
+import { isIn, type Server, serverPath, serverStatus } from './server.ts';
+import { Snapshots, Volumes } from './storage-tabs.ts';
+
+const periodMs = 2_000;
+
+type Tab = readonly [path: string, label: string, (props: { readonly server: Server }) => Children, Role?];
+
+const tabs: readonly Tab[] = [
+  ['', 'Overview', Overview],
+  ['console', 'Console', GraphicalConsole, 'member'],
+  ['serial', 'Serial console', SerialConsole, 'member'],
+  ['log', 'Log', ConsoleLog, 'member'],
+  ['volumes', 'Volumes', Volumes],
+  ['network', 'Network', Networking],
+  ['snapshots', 'Snapshots', Snapshots],
+  ['history', 'History', History],
+];
+
+const notice = (server: Server): Children => {
+  if (server.fault) return banner('bad', server.fault.message);
+  if (isIn(server, 'VERIFY_RESIZE'))
+    return banner(
+      'warning',
+      'Check that the server works, then confirm the resize or migration, or revert it.',
+    );
+  return (
+    server.locked &&
+    banner('warning', `This server is locked${server.locked_reason ? `: ${server.locked_reason}` : '.'}`)
+  );
+};
+
+export const ServerPage = ({ id, tab }: { readonly id: string; readonly tab: string }): Children => {
+  const live = useLive(() => compute.get<Server>(serverPath({ id }), 'server'), { periodMs });
+  const visible = tabs.filter(([, , , role = 'reader']) => hasRole(role));
+  const content = visible.find(([path]) => path === tab)?.[2] ?? Overview;
+  return detailPage(live, { label: 'Servers', href: href('servers') }, (server) => [
+    {
+      title: server.name,
+      badge: serverStatus(server),
+      summary: server.description,
+      actions: mainActions(server),
+      moreActions: otherActions(server),
+      tabs: visible.map(([path, label]) => ({
+        label,
+        href: path ? href('servers', id, path) : href('servers', id),
+      })),
+    },
+    notice(server),
+    element(content, { server }),
+  ]);
+};

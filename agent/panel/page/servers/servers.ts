@@ -1,0 +1,18 @@
+/** The servers of the project. */
+import { hasRole } from '../session.ts';
+import { type Children, element } from '../ui/html.ts';
+import { useLive } from '../ui/live.ts';
+import { page } from '../ui/page.ts';
+import type { PageProps } from '../ui/router.ts';
+import { listServers } from './server.ts';
+import { hostColumn, launchAction, noServers, serverList } from './server-list.ts';
+import { ServerPage } from './server-page.ts';
+
+const ServerListPage = (): Children =>
+  page(
+    { title: 'Servers', actions: [launchAction] },
+    serverList({ live: useLive(listServers), empty: noServers }, hasRole('admin') ? [hostColumn] : []),
+  );
+
+export const ServersPage = ({ segments: [id, tab = ''] }: PageProps): Children =>
+  id ? element(ServerPage, { id, tab }) : element(ServerListPage, {});

@@ -1,0 +1,126 @@
+/** The one form of the panel. It keeps its input when a request fails, and shows the error at the field it is about. */
+import { Fragment } from 'preact';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { openDialog } from './dialog.ts';
+import { type Field, FieldInput, type Values } from './field.ts';
+import { type Errors, placeError, validate } from './form-errors.ts';
+import { type Children, element, html } from './html.ts';
+import { refreshAll } from './live.ts';
+import { isCancellation, showFailure, showSuccess } from './toast.ts';
+
+export interface FormProps<Name extends string> {
+  readonly intro?: Children;
+  readonly fields: readonly Field<Name>[];
+  readonly submitLabel: string;
+  readonly isDestructive?: boolean;
+  /** Two fields side by side. */
+  readonly isCompact?: boolean;
+  /** Shown after a successful submit. */
+  readonly success?: string;
+  /** Between the fields and the buttons. */
+  footer?(values: Values<NoInfer<Name>>): Children;
+  /** `file` is that of the form's file field. */
+  submit(values: Values<NoInfer<Name>>, file: File | undefined): Promise<unknown>;
+  /** Adds a Cancel button, and is also called after a successful submit. */
+  close?(): void;
+}
+
+const initialValue = ({ value, options, type }: Field): string => {
+  if (typeof value === 'boolean') return value ? 'on' : '';
+  return String(value ?? (type === 'checkboxes' ? '' : (options?.[0]?.value ?? '')));
+};
+
+const cleanValue = ({ type, options }: Field, value = ''): string =>
+  options || type === 'password' || type === 'textarea' ? value : value.trim();
+
+const Form = (props: FormProps<string>): Children => {
+  const { fields, submitLabel, close } = props;
+  const [typed, setTyped] = useState<Values<string>>({});
+  const [errors, setErrors] = useState<Errors>({});
+  const [isBusy, setBusy] = useState(false);
+  const ref = useRef<HTMLFormElement>(null);
+  // State changes only at the next render, which is too late for a double click.
+  const now = useRef<{ isBusy: boolean; file?: File | undefined }>({ isBusy: false }).current;
+  const values = {
+    ...Object.fromEntries(fields.map((field) => [field.name, initialValue(field)])),
+    ...typed,
+  };
+  const shown = fields.filter((field) => field.isShown?.(values) ?? true);
+
+  const [failures, setFailures] = useState(0);
+  useLayoutEffect(() => ref.current?.querySelector<HTMLElement>('[aria-invalid]')?.focus(), [failures]);
+  const fail = (found: Errors): void => {
+    setErrors(found);
+    setFailures((count) => count + 1);
+  };
+
+  const submit = async (event: Event): Promise<void> => {
+    event.preventDefault();
+    if (now.isBusy) return;
+    const clean = Object.fromEntries(
+      fields.map((field) => [field.name, shown.includes(field) ? cleanValue(field, values[field.name]) : '']),
+    );
+    const invalid = validate(shown, clean);
+    fail(invalid);
+    if (Object.keys(invalid).length > 0) return;
+    now.isBusy = true;
+    setBusy(true);
+    try {
+      await props.submit(clean, now.file);
+      if (props.success) showSuccess(props.success);
+      close?.();
+    } catch (error) {
+      if (!ref.current?.isConnected) showFailure(`${submitLabel} failed`, error);
+      else if (!isCancellation(error)) fail(placeError(error as Error, shown, clean));
+    }
+    now.isBusy = false;
+    setBusy(false);
+    refreshAll();
+  };
+
+  const input = (field: Field): Children =>
+    element(FieldInput, {
+      field,
+      value: values[field.name] ?? '',
+      error: errors[field.name],
+      change(value, file) {
+        if (field.type === 'file') now.file = file;
+        setTyped(
+          (old) => ({ ...old, [field.name]: value, ...field.onChange?.(value, values) }) as Values<string>,
+        );
+        setErrors(({ [field.name]: _, ...others }) => others);
+      },
+    });
+
+  return html`<form ref=${ref} class="stack ${props.isCompact ? 'compact' : ''}" novalidate onSubmit=${submit}>
+    ${props.intro && html`<div class="intro">${props.intro}</div>`}
+    ${shown.map(
+      (field) =>
+        html`<${Fragment} key=${field.name}>${field.heading && html`<h2>${field.heading}</h2>`}${input(field)}<//>`,
+    )}
+    ${props.footer?.(values)}
+    ${errors[''] && html`<p class="banner bad" role="alert">${errors['']}</p>`}
+    <div class="form-buttons">
+      ${close && html`<button type="button" onClick=${close}>${isBusy ? 'Continue in background' : 'Cancel'}</button>`}
+      <button class=${props.isDestructive ? 'destructive' : 'primary'} aria-disabled=${isBusy}>
+        ${isBusy && html`<span class="spinner" />`}${submitLabel}
+      </button>
+    </div>
+  </form>`;
+};
+
+export const form = <const Name extends string>(props: FormProps<Name>): Children =>
+  element(Form, props as FormProps<string>);
+
+export const openForm = <const Name extends string>(title: string, props: FormProps<Name>): void =>
+  openDialog(title, (close) => form({ ...props, close }));
+
+/** Asks before a destructive action. Cancel has the focus, and a refusal appears in the dialog. */
+export const confirm = (verb: string, subject: string, effect: Children, run: () => Promise<unknown>): void =>
+  openForm(`${verb} ${subject}?`, {
+    intro: effect,
+    fields: [],
+    submitLabel: verb,
+    isDestructive: true,
+    submit: run,
+  });

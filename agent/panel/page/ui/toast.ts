@@ -1,0 +1,45 @@
+/** Short messages in a corner of the page. A failure stays until the user closes it. */
+import { type Children, html } from './html.ts';
+import { icon } from './icon.ts';
+import { createStore, useStore } from './store.ts';
+
+const successShownMs = 5_000;
+const shownMax = 3;
+
+interface Toast {
+  readonly id: number;
+  readonly text: string;
+  readonly isFailure: boolean;
+}
+
+const toasts = createStore<readonly Toast[]>([]);
+let lastId = 0;
+
+const dismiss = (id: number): void => toasts.set(toasts.get().filter((toast) => toast.id !== id));
+
+const show = (text: string, isFailure: boolean): void => {
+  const id = ++lastId;
+  toasts.set([...toasts.get(), { id, text, isFailure }].slice(-shownMax));
+  if (!isFailure) setTimeout(() => dismiss(id), successShownMs);
+};
+
+export const showSuccess = (text: string): void => show(text, false);
+
+export const isCancellation = (error: unknown): boolean => (error as Error).name === 'AbortError';
+
+export const showFailure = (what: string, error: unknown): void => {
+  if (!isCancellation(error)) show(`${what}: ${(error as Error).message}`, true);
+};
+
+export const clearToasts = (): void => toasts.set([]);
+
+export const Toasts = (): Children => html`<div class="toasts" aria-live="polite">
+  ${useStore(toasts).map(
+    ({ id, text, isFailure }) => html`
+      <div key=${id} class="toast ${isFailure ? 'bad' : 'good'}" role=${isFailure ? 'alert' : undefined}>
+        ${icon(isFailure ? 'warning' : 'check')}
+        <p>${text}</p>
+        <button class="plain" aria-label="Dismiss" onClick=${() => dismiss(id)}>${icon('close')}</button>
+      </div>`,
+  )}
+</div>`;

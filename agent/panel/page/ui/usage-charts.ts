@@ -1,0 +1,50 @@
+/** The CPU, memory, disk and network graphs of a server or a host. */
+import type { UsageSample } from '../../../../proto/rest/usage.ts';
+import { bytes } from './format.ts';
+import { type Children, element, html } from './html.ts';
+import { lazy } from './lazy.ts';
+import { useLive } from './live.ts';
+import { emptyState } from './page.ts';
+import { whenLoaded } from './parts.ts';
+
+const periodMs = 5_000;
+const chart = lazy(async () => (await import('./chart.ts')).Chart);
+
+const rate = { format: (value: number) => `${bytes(value)}/s`, topMin: 4096, isBytes: true };
+
+const charts = (samples: readonly UsageSample[], memoryBytes: number): Children => {
+  const timesMs = samples.map(({ atMs }) => atMs);
+  const line = (label: string, name: keyof UsageSample) => ({
+    label,
+    values: samples.map((each) => each[name]),
+  });
+  const percent = (value: number): string => `${Math.round(value)}%`;
+  const disk = [line('Read', 'diskReadBytesPerSecond'), line('Written', 'diskWrittenBytesPerSecond')];
+  const network = [line('Received', 'receivedBytesPerSecond'), line('Sent', 'sentBytesPerSecond')];
+  const memory = [line('Used', 'memoryBytes')];
+  return html`<div class="columns">
+    ${chart({ title: 'CPU', timesMs, series: [line('Busy', 'cpuPercent')], topMin: 100, format: percent })}
+    ${chart({ title: 'Memory', timesMs, series: memory, topMin: memoryBytes, isBytes: true, format: bytes })}
+    ${chart({ title: 'Disk', timesMs, series: disk, ...rate })}
+    ${chart({ title: 'Network', timesMs, series: network, ...rate })}
+  </div>`;
+};
+
+interface UsageProps {
+  load(): Promise<readonly UsageSample[]>;
+  readonly memoryBytes: number;
+}
+
+const UsageCharts = ({ load, memoryBytes }: UsageProps): Children => {
+  const { value, error } = useLive(load, { periodMs });
+  if (value?.length) return charts(value, memoryBytes);
+  const empty = error
+    ? { title: 'No graphs', text: error.message }
+    : { title: 'Collecting figures', text: 'The graphs start in a few seconds, and cover the last hour.' };
+  return whenLoaded(
+    { value: value ?? error },
+    () => html`<div class="card">${emptyState({ icon: 'health', ...empty })}</div>`,
+  );
+};
+
+export const usageCharts = (props: UsageProps): Children => element(UsageCharts, props);

@@ -1,0 +1,60 @@
+/** Snapshots of volumes. */
+import { all, cinder } from '../api.ts';
+import { destructive } from '../ui/action.ts';
+import { nameOf } from '../ui/format.ts';
+import { type Children, element } from '../ui/html.ts';
+import { byId, list } from '../ui/list.ts';
+import { select, useLive } from '../ui/live.ts';
+import { page } from '../ui/page.ts';
+import { copyColumns } from './copy-columns.ts';
+import { listVolumes, type VolumeCopy, volumeTabs } from './volume.ts';
+import { openCreateFrom } from './volume-actions.ts';
+
+export const SnapshotList = ({ volumeId }: { readonly volumeId?: string }): Children => {
+  const live = useLive(() =>
+    all({
+      snapshots: cinder.list<VolumeCopy>('/snapshots/detail', 'snapshots', { volume_id: volumeId }),
+      volumes: listVolumes(),
+    }),
+  );
+  const { snapshots = [], volumes = [] } = live.value ?? {};
+  // The API reverts only a detached volume, to its latest snapshot, which it lists first.
+  const mayRevert = ({ id, volume_id, size }: VolumeCopy): boolean =>
+    snapshots.find((each) => each.volume_id === volume_id)?.id === id &&
+    volumes.some(
+      (volume) => volume.id === volume_id && volume.status === 'available' && volume.size === size,
+    );
+  return list<VolumeCopy>({
+    live: select(live, () => snapshots),
+    noun: 'snapshots',
+    isPart: volumeId !== undefined,
+    keyOf: byId,
+    sort: '-Created',
+    columns: copyColumns(volumes),
+    actions: (snapshot) => [
+      {
+        label: 'Create volume',
+        when: snapshot.status === 'available',
+        run: () => openCreateFrom(snapshot, 'snapshot_id'),
+      },
+      destructive(
+        'Revert',
+        `to ${nameOf(snapshot)}`,
+        'All changes to the volume since this snapshot are lost.',
+        () => cinder.post(`/volumes/${snapshot.volume_id}/action`, { revert: { snapshot_id: snapshot.id } }),
+        { when: mayRevert(snapshot) },
+      ),
+      destructive('Delete', nameOf(snapshot), 'The volume itself is kept.', () =>
+        cinder.delete(`/snapshots/${snapshot.id}`),
+      ),
+    ],
+    empty: {
+      icon: 'volume',
+      title: 'No snapshots',
+      text: "Choose “Take snapshot” in a volume's menu to keep its current state.",
+    },
+  });
+};
+
+export const SnapshotsPage = (): Children =>
+  page({ title: 'Volumes', tabs: volumeTabs }, element(SnapshotList, {}));
