@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import test from 'ava';
+import { ShoalError } from '../../../proto/error.ts';
 import { GiB, KiB, MiB } from '../../../proto/units.ts';
 import { until } from '../../until.ts';
 import { startRig } from './rig.ts';
@@ -42,6 +43,18 @@ test('takeover: a writer that is cut off cannot flush, and its successor has wha
   await untilState(rig.host, 'lost');
   t.false(existsSync(rig.host.socketOf('d')));
   await t.throwsAsync(rig.host.attach('d', 3), { code: 'CONFLICT', message: /must be released/ });
+});
+
+test('takeover: a follower whose promotion met a full disk is promoted by the next attempt', async (t) => {
+  await using rig = await startWritten(randomBytes(512));
+  const [, target] = rig.hosts;
+  await target.attach('d', 2, { follow: true });
+  const { transact } = target.keyValue;
+  target.keyValue.transact = () => Promise.reject(new ShoalError('DISK_FULL', 'The disk is full'));
+  await t.throwsAsync(target.attach('d', 2), { code: 'DISK_FULL' });
+  target.keyValue.transact = transact;
+  await target.attach('d', 2);
+  t.is(target.stateOf('d'), 'serving');
 });
 
 test('takeover: other writers, and lower or equal epochs on other hosts, are refused and leave nothing', async (t) => {

@@ -109,6 +109,7 @@ export const startRig = async (count = 3, settings = {}, chunkSettings = {}) => 
       );
     const host = {
       id: self,
+      keyValue,
       disks: await open(),
       content: chunks.content,
       cacheDirectory: join(directory, 'disk-cache'),

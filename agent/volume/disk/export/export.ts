@@ -178,7 +178,12 @@ export const openExport = (
     writer: () => (signal.aborted ? undefined : writer),
     ready: () => opened.promise,
     async update(request) {
-      await save({ request });
+      const before = saved.request;
+      await save({ request }).catch((error: unknown) => {
+        // Or the caller's next attempt would look like a repetition, and start nothing.
+        saved = { ...saved, request: before };
+        throw error;
+      });
       if (!request.follow) start();
     },
     async close(reason) {
