@@ -29,8 +29,8 @@ const portModel = () => {
   };
 };
 
-/** No server runs twice, or resumes from older memory than it last ran with. */
-const memoryChecker = (world: World, runningOn) => {
+/** No server runs twice, or resumes from older memory than it last ran with. A lying host may spoil its own guest's. */
+const memoryChecker = (world: World, runningOn, isHonest) => {
   const latest = new Map();
   const boots = new Map();
   let stamp = 0;
@@ -41,7 +41,7 @@ const memoryChecker = (world: World, runningOn) => {
       const guest = first?.guests.get(id);
       if (!guest) continue;
       if (guest.memory.startsWith('epoch')) boots.set(id, (boots.get(id) ?? 0) + 1);
-      else if (guest.memory !== latest.get(id))
+      else if (guest.memory !== latest.get(id) && isHonest())
         world.fail(new Error(`${id} resumed from outdated memory on ${first.id}`));
       guest.memory = `state ${stamp++}`;
       latest.set(id, guest.memory);
@@ -90,7 +90,7 @@ export const buildCloud = async (world: World, plantBug) => {
   const ports = portModel();
   const runningOn = (id) =>
     [...machines.values()].filter(({ guests, nowMs }) => powerOn(guests, id, nowMs()) === 'running');
-  const { check, boots } = memoryChecker(world, runningOn);
+  const { check, boots } = memoryChecker(world, runningOn, () => cluster.isHonest());
 
   const cluster = buildCluster(world, ids, {
     ...soundParts,
