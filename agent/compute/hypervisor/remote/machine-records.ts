@@ -35,11 +35,18 @@ export interface MachineRecords {
   remove(id: string): Promise<void>;
 }
 
+/** A record that cannot be read stops the driver. To pass over it would be to forget a VM that may be running. */
 const load = async (folder: string): Promise<MachineRecord | undefined> => {
   const bytes = await readFileIfExists(join(folder, machineFiles.definition));
-  const record = bytes && (JSON.parse(Buffer.from(bytes).toString()) as MachineRecord);
-  if (!record || record.format === 1) return record;
-  throw new ShoalError('CONFLICT', `Cannot read the machine in ${folder}: a newer release defined it`);
+  if (!bytes) return undefined;
+  try {
+    const record = JSON.parse(Buffer.from(bytes).toString()) as MachineRecord;
+    if (record.format === 1) return record;
+  } catch {}
+  throw new ShoalError(
+    'CONFLICT',
+    `Cannot read the machine in ${folder}: it is damaged, or from a newer release`,
+  );
 };
 
 const isComplete = (record: MachineRecord | undefined): record is CompleteRecord =>
