@@ -17,6 +17,6 @@ case $line in
   *) echo 'The command is not recognized.' >&2; exit 1 ;;
 esac
 # .NET makes a named pipe a socket in TMPDIR.
-export HOME="$1/home" TMPDIR="$1" POWERSHELL_TELEMETRY_OPTOUT=1 POWERSHELL_UPDATECHECK=Off DOTNET_EnableDiagnostics=0
+export TMPDIR="$1" POWERSHELL_TELEMETRY_OPTOUT=1 POWERSHELL_UPDATECHECK=Off DOTNET_EnableDiagnostics=0
 printf 'A login script says hello.\r\n'
 exec "$pwsh" -ConfigurationFile "$1/session.pssc" ${line#powershell.exe }

@@ -35,6 +35,9 @@ const startSshd = async (folder: string, cmdletPort: number) => {
     'PasswordAuthentication no',
     'KbdInteractiveAuthentication no',
     'PidFile none',
+    // The start-up files of the real account must not run.
+    `SetEnv HOME=${folder}/home`,
+    'PermitUserRC no',
     'Subsystem sftp sftp',
     `ForceCommand exec '${import.meta.dirname}/cmd.sh' '${folder}' ${cmdletPort} '${pwshProgram}'`,
   ];

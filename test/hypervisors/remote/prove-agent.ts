@@ -54,7 +54,7 @@ export const proveAgent = (remote: Remote): void =>
     };
     await restart(() => writeFileSync(configFile, JSON.stringify(config)));
     const call = await clientOf(cloud, name);
-    const findings = async () => (await cloud.health()).findings.join();
+    const findings = async () => JSON.stringify(await call('GET', '/cluster/v1/health'));
 
     const properties = { disk_format: 'qcow2', container_format: 'bare', hypervisor_type: remote.imageType };
     const image = await call('POST', '/image/v2/images', { name: 'guest', ...properties });
@@ -139,7 +139,7 @@ export const proveAgent = (remote: Remote): void =>
     await boots(1);
 
     const shown = [
-      await cloud.shoalOk('config', 'show', '--cloud', name),
+      await cloud.shoalOk('config', 'list', '--output', 'json', '--cloud', name),
       readFileSync(join(dataDir, 'agent.log'), 'utf8'),
       commandLines(),
     ];
