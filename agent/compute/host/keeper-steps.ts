@@ -116,8 +116,11 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
     tell(server, 'server.create', 'done');
   };
 
-  const stop = (serverId: string, gently: boolean, signal: AbortSignal): Promise<void> =>
-    hypervisor.setPower(serverId, 'stopped', { graceMs: gently ? shutdownGraceMs : 0, signal });
+  /** A host that lost its disk has no machine for a server whose own disks are replicated. */
+  const stop = async (serverId: string, gently: boolean, signal: AbortSignal): Promise<void> => {
+    if (await hypervisor.definition(serverId))
+      await hypervisor.setPower(serverId, 'stopped', { graceMs: gently ? shutdownGraceMs : 0, signal });
+  };
 
   const reboot = async (server: Server, gently: boolean, signal: AbortSignal): Promise<void> => {
     if (rebooted.get(server.id) !== server.updatedAtMs) {

@@ -85,6 +85,13 @@ test('live migration: a target that cannot take the machine leaves it running wh
   await until('the record', async () => String(await history()) === 'live-migration a to b: error');
 });
 
+test('a hard reboot starts a server whose host has lost the machine, from its replicated disk', async (t) => {
+  const { a, id, actUntil, guestOn } = await setUp(t);
+  a.hypervisor.disk.delete(id);
+  await actUntil({ reboot: { type: 'HARD' } }, 'ACTIVE');
+  t.is(guestOn(a).power, 'running');
+});
+
 test('bad requests to move a server change nothing', async (t) => {
   const { api, id, act, history, record } = await setUp(t, { isLocal: true });
   const before = (await record()).updatedAtMs;
