@@ -11,7 +11,7 @@ import { run } from '../guest/run.ts';
 import { findKernel } from '../guest/tree.ts';
 
 /** In load order. */
-const modules = `virtio virtio_ring virtio_pci_legacy_dev virtio_pci_modern_dev virtio_pci netfs fscache 9pnet 9pnet_virtio 9p
+const modules = `virtio_ring virtio virtio_pci_legacy_dev virtio_pci_modern_dev virtio_pci netfs fscache 9pnet 9pnet_virtio 9p
   overlay loop llc stp bridge veth xen-evtchn xen-gntdev xen-gntalloc xen-privcmd xenfs xen-blkback xen-netback`;
 
 const packages = join(cache, 'packages');

@@ -77,6 +77,8 @@ const outsideNics = async (
 
 const tryDriver = async (parts: Parts, driver: DriverName, request: DriverRequest): Promise<DriverChoice> => {
   if (driver === 'qemu') return { driver: undefined, nics: request.nics };
+  // Placement could not tell: a server gets its volumes after its record.
+  if (request.needs.includes('nbd')) throw unsupported(driver, 'nbd');
   const offers = offersOf(parts.members, driver);
   const outside =
     isRemote(driver) && offers.length > 0 ? await outsideNics(parts, driver, request) : undefined;

@@ -27,7 +27,7 @@ xenstore-write "$XENBUS_PATH/hotplug-status" connected
 
 /**
  * $1: the machine's id. $2: the data plane's namespace. The rest: the free ends of its veth pairs. `xl create -F`
- * boots the guest again when it reboots, and exits when it is gone. `xl console` ends with each boot.
+ * boots the guest again when it reboots, and exits when it is gone. Each boot has a new console.
  */
 export const supervisor = `
 name=shoal-$1 namespace=$2 index=0
@@ -38,12 +38,16 @@ for link in "\${@:3}"; do
   ip link set "$link" master "br$index" up
   index=$((index + 1))
 done
-xl create -F ${xenFiles.config} &
-while kill -0 $! 2> /dev/null; do
-  xl console "$name" <> ${localFiles.input} >> ${machineFiles.console} 2> /dev/null || true
+xl create -F ${xenFiles.config} & monitor=$!
+while kill -0 $monitor; do
+  if domain=$(xl domid "$name") && tty=$(xenstore-read "/local/domain/$domain/console/tty"); then
+    cat <> ${localFiles.input} > "$tty" &
+    cat "$tty" >> ${machineFiles.console} || true
+    kill $! || true
+  fi
   sleep 1
-done
-wait $!
+done 2> /dev/null
+wait $monitor
 : > ${localFiles.off}`;
 
 export const domainConfig = (machine: MachineDefinition, { nics }: Wiring): string => {
