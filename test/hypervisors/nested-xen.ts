@@ -3,7 +3,7 @@
  * installing them would make Xen this machine's default at boot.
  */
 import { existsSync, globSync } from 'node:fs';
-import { copyFile, mkdir, mkdtemp, readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { cache } from '../guest/cache.ts';
 import { unpacked } from '../guest/packages.ts';
@@ -43,6 +43,21 @@ const xenTree = async () => {
   return tree;
 };
 
+/** Under emulation, Xen would take many seconds to decompress the kernel. */
+const decompressed = async (image) => {
+  const file = `${image}.elf`;
+  if (existsSync(file)) return file;
+  const start = (await readFile(image)).indexOf('\xfd7zXZ\0', 0, 'latin1') + 1;
+  await run('sh', [
+    '-c',
+    'tail -c "+$0" "$1" | xz -dc --single-stream > "$2.new" && mv "$2.new" "$2"',
+    String(start),
+    image,
+    file,
+  ]);
+  return file;
+};
+
 const quoted = (word) => `'${word.replaceAll("'", "'\\''")}'`;
 
 /** Prepares the files in `work`, and resolves with QEMU's command. The console is its standard output. */
@@ -70,15 +85,29 @@ export const inNestedXen = async (work: string, command: readonly string[]): Pro
     `local,path=${path},mount_tag=${tag},security_model=none,readonly=on,multidevs=remap`,
   ];
   return [
-    // Emulated, because the CPU model `max` has the nested paging that PVH guests need.
-    ...['qemu-system-x86_64', '-M', 'q35', '-accel', 'tcg', '-cpu', 'max', '-m', '2560', '-nodefaults'],
+    // PVH guests need nested paging. With the CPU model `max`, dom0 crashes at its start.
+    ...[
+      'qemu-system-x86_64',
+      '-M',
+      'q35',
+      '-accel',
+      'tcg',
+      '-cpu',
+      'Opteron_G3,-misalignsse,+npt,+ssse3,+sse4.1,+sse4.2',
+      '-m',
+      '2560',
+      '-nodefaults',
+    ],
     ...['-display', 'none', '-serial', 'stdio', '-no-reboot', ...share('outer', '/'), ...share('xen', xen)],
     ...[
       '-kernel',
       join(work, 'xen'),
       '-append',
-      'dom0_mem=1792M,max:1792M console=com1 loglvl=error guest_loglvl=none spec-ctrl=no',
+      'dom0_mem=1792M,max:1792M com1=115200,8n1 console=com1 loglvl=warning guest_loglvl=warning',
     ],
-    ...['-initrd', `${kernel.image} console=hvc0 quiet panic=1 mitigations=off,${join(work, 'initrd.cpio')}`],
+    ...[
+      '-initrd',
+      `${await decompressed(kernel.image)} console=hvc0 quiet panic=1 mitigations=off nokaslr,${join(work, 'initrd.cpio')}`,
+    ],
   ];
 };

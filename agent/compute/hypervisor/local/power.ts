@@ -99,9 +99,10 @@ const start = async (backend: Backend, machine: Machine, definition: MachineDefi
   });
   const endMs = clock.monotonicMs() + supervisedStartTimeoutMs;
   while (clock.monotonicMs() < endMs && child.exitCode === null && child.signalCode === null) {
-    const pid = await supervisorOf(machine);
+    const [pid, askedAtMs] = [await supervisorOf(machine), clock.monotonicMs()];
     if (pid && (await backend.isUp(machine, pid))) return;
-    await timers.sleep(4 * processPollMs);
+    // On a busy host, asking must not take the CPU from the start itself.
+    await timers.sleep(4 * Math.max(processPollMs, clock.monotonicMs() - askedAtMs));
   }
   if (hasMark(machine, localFiles.off)) return;
   const reason = (await lastOutput(folder)) || 'it ended at once';

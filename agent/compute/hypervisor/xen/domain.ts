@@ -20,8 +20,8 @@ export const shortFolder = (id: string): string => `/run/shoal-xen/${id}`;
  */
 export const vifScript = `#!/bin/sh -e
 [ "$1" = online ] || exit 0
-nsenter --target=1 --net ip link set "$vif" netns $$
-ip link set "$vif" master "br\${XENBUS_PATH##*/}" up
+nsenter --target=1 --net ip link set dev "$vif" netns $$
+ip link set dev "$vif" master "br\${XENBUS_PATH##*/}" up
 xenstore-write "$XENBUS_PATH/hotplug-status" connected
 `;
 
@@ -33,9 +33,9 @@ export const supervisor = `
 name=shoal-$1 namespace=$2 index=0
 echo 1 > /proc/sys/net/ipv6/conf/default/disable_ipv6 || true
 for link in "\${@:3}"; do
-  nsenter --net="$namespace" ip link set "$link" netns $$
+  nsenter --net="$namespace" ip link set dev "$link" netns $$
   ip link add "br$index" up type bridge mcast_snooping 0
-  ip link set "$link" master "br$index" up
+  ip link set dev "$link" master "br$index" up
   index=$((index + 1))
 done
 xl create -F ${xenFiles.config} & monitor=$!
