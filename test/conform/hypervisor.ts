@@ -117,13 +117,16 @@ const openWorld = async (subject: HypervisorSubject) => {
       };
     },
     output: (id = world.id) => (driver.readConsole ? consoleOf(world.driver, id) : subject.guestOutput(id)),
-    untilOutput: (text, id = world.id) =>
-      untilSlowly(`"${text}" on the console`, async () => (await world.output(id)).includes(text)),
+    untilConsole: (what, holds, id = world.id) =>
+      untilSlowly(what, async () => holds(await world.output(id))).catch(async ({ message }) => {
+        throw new Error(`${message}. The console ends with: ${(await world.output(id)).slice(-2_000)}`);
+      }),
+    untilOutput: (wanted, id) => world.untilConsole(wanted, (text) => text.includes(wanted), id),
     async untilNextBoot() {
       world.boots += 1;
-      const count = async () => (await world.output()).match(/shoal-guest: ready \S+ first-guest/g)?.length;
+      const count = (text) => text.match(/shoal-guest: ready \S+ first-guest/g)?.length;
       if (world.seesGuests)
-        await untilSlowly(`boot ${world.boots}`, async () => (await count()) >= world.boots);
+        await world.untilConsole(`boot ${world.boots}`, (text) => count(text) >= world.boots);
     },
     untilPower: (power) => untilSlowly(power, async () => (await world.driver.power(world.id)) === power),
     /** Types a command into the guest's root shell, until it has taken it. */

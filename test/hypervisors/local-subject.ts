@@ -32,7 +32,7 @@ const bridgeFabric = {
 };
 
 const startNetwork = async () => {
-  const links = JSON.parse(await ip('-json link show up')).map(({ ifname }) => ifname);
+  const links = JSON.parse(await ip('-json link show up')).flatMap(({ ifname }) => ifname ?? []);
   if (links.join() !== 'lo')
     throw new Error('This suite needs a network namespace of its own: use npm run hypervisors');
   await ip('link add suite address 02:00:00:00:00:01 up type bridge');

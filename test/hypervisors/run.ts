@@ -2,11 +2,13 @@
  * `npm run hypervisors [-- DRIVER...] [--config FILE] [--save] [--verbose]`: installs what each driver needs, runs its
  * suite and prints one line for it. docs/operate/hypervisors.md explains the options.
  */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { driverNames, isRemote } from '../../agent/compute/hypervisor/kinds.ts';
 import { probeQemu } from '../../agent/compute/hypervisor/qemu/probe.ts';
@@ -94,7 +96,10 @@ const runFile = async (name, file) => {
   if (name !== 'xen' || isDom0()) return outputOf(isolated, env);
   const work = mkdtempSync(join(tmpdir(), 'shoal-xen-'));
   try {
-    const settings = Object.entries(env).map((pair) => pair.join('='));
+    // Erasing types is slow under emulation. Importing the suite here fills the cache, and then fails without ava.
+    const erased = `--import=${pathToFileURL('cli/erased.js')}`;
+    await outputOf([process.execPath, erased, '--eval', `import('./${file}').catch(() => {})`]);
+    const settings = [`SHOAL_TEST_NODE=${process.execPath}`, `NODE_OPTIONS=${erased}`];
     return await outputOf(await inNestedXen(work, ['env', ...settings, ...isolated]));
   } finally {
     rmSync(work, { recursive: true, force: true });
