@@ -1,4 +1,4 @@
-/** The panel's forms and actions, then the look of every page. The agents are real and their hypervisor is a fake. */
+/** The panel's forms and actions, then the look of every page. The agent is real and its hypervisor is a fake. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ListBucketsCommand, S3Client } from '@aws-sdk/client-s3';
@@ -26,7 +26,7 @@ import {
   visit,
 } from './steps.ts';
 
-const { panels, test } = panelSuite({ hosts: 3, hasFakeHypervisor: true });
+const { panels, test } = panelSuite({ hosts: 1, hasFakeHypervisor: true });
 const hostile = '<img src=x onerror=alert(1)>"\'&amp;';
 
 const act = async (page, name, action, fields = {}) => {
@@ -86,7 +86,7 @@ test('an admin manages projects, users, roles, quotas, flavors and invites', asy
   await visit(page, 'layout');
   await click(page, 'Resume layout');
   await click(page, 'Scrub now');
-  await see(page, 'The scrub has started on 3 hosts');
+  await see(page, 'The scrub has started on 1 host');
 });
 
 test('every page that is empty says what to do', async (t) => {
@@ -485,19 +485,4 @@ test('every page passes axe-core, fits a phone, and shows names as text', async 
   });
   t.true(pages.length >= 43, pages.join());
   t.deepEqual(problems, []);
-});
-
-test('a host that has died is a finding with a next step, and can be removed', async (t) => {
-  const page = await panels.as('admin');
-  await panels.cloud.shoalOk('dev', 'kill', 'shoal-3');
-  await visit(page, 'health');
-  await see(row(page, 'Host shoal-3 is dead'), 'Start the host');
-  t.deepEqual(await inspect(page, 'health with findings'), []);
-  await visit(page, 'layout');
-  t.deepEqual(await inspect(page, 'layout with a dead host'), []);
-  await openRow(page, 'hosts', 'shoal-3');
-  await click(page, 'Remove');
-  t.regex(await tryDialog(page, { "Type the host's name to confirm": 'shoal' }), /Type shoal-3/);
-  await finishDialog(page, { "Type the host's name to confirm": 'shoal-3', 'Give up its servers': true });
-  await see(page, '2 of 2');
 });

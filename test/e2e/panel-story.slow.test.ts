@@ -20,6 +20,7 @@ import {
   row,
   see,
   submit,
+  tryDialog,
   visit,
 } from './steps.ts';
 
@@ -149,4 +150,20 @@ test('deleting the server releases its floating IP and keeps its volume', async 
   t.deepEqual((await request(page, 'GET', '/network/v2.0/floatingips')).floatingips, []);
   await visit(page, 'volumes');
   await see(row(page, 'web-data'), 'Available');
+});
+
+test('a host that has died is a finding with a next step, and can be removed', async (t) => {
+  const page = await panels.as('admin');
+  await panels.cloud.shoalOk('health', '--wait');
+  await panels.cloud.shoalOk('dev', 'kill', 'shoal-3');
+  await visit(page, 'health');
+  await see(row(page, 'Host shoal-3 is dead'), 'Start the host');
+  t.deepEqual(await inspect(page, 'health with findings'), []);
+  await visit(page, 'layout');
+  t.deepEqual(await inspect(page, 'layout with a dead host'), []);
+  await openRow(page, 'hosts', 'shoal-3');
+  await click(page, 'Remove');
+  t.regex(await tryDialog(page, { "Type the host's name to confirm": 'shoal' }), /Type shoal-3/);
+  await finishDialog(page, { "Type the host's name to confirm": 'shoal-3' });
+  await see(page, '2 of 2');
 });

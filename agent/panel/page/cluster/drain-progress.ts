@@ -30,7 +30,6 @@ const load = (host: Host) =>
       'changes-since': new Date(Date.now() - recentMs).toISOString(),
       limit: movesShown,
     }),
-    names: listServerNames({ all_tenants: true }),
     plan: cluster.get<LayoutPlan>('/layout/plan', 'plan'),
   });
 
@@ -48,9 +47,10 @@ export const DrainProgress = ({
   readonly layout: Layout;
 }): Children => {
   const live = useLive(() => load(host), { periodMs });
+  const names = useLive(() => listServerNames({ all_tenants: true }), { periodMs: 30_000 }).value ?? [];
   // The API reports only what is left, so the bars measure against the most that this page has seen.
   const most = useRef({ servers: 1, bytes: 1 }).current;
-  const progress = whenLoaded(live, ({ left, moves, names, plan }) => {
+  const progress = whenLoaded(live, ({ left, moves, plan }) => {
     const isDataGone = holdsNoData(host, layout);
     const bytesLeft = layout.moving?.bytesLeft ?? (host.partitions > 0 ? most.bytes : 0);
     most.servers = Math.max(most.servers, left.length);
@@ -69,7 +69,7 @@ export const DrainProgress = ({
               ${link(nameIn(names, move.instance_uuid), 'servers', move.instance_uuid)} to ${move.dest_compute} ${status(moveStatus(move))}
             </p>`,
           )}
-          ${stuck.length > 0 && html`<p>These have local disks, so you must migrate or delete them yourself: ${stuck.map(({ name }) => name).join(', ')}.</p>`}`,
+          ${stuck.length > 0 && html`<p>These have local disks, and stay until you migrate them or replicate their disks: ${stuck.map(({ name }) => name).join(', ')}.</p>`}`,
       )}
       ${step(
         isDataGone,

@@ -82,10 +82,11 @@ export const Members = ({ image }: { readonly image: Image }): Children => {
 export const Offers = (): Children => {
   const { id: projectId } = session().project;
   const offered = useLive(async () => {
-    const images = await listImages({ visibility: 'shared', member_status: 'pending' });
-    const foreign = images.filter(({ owner }) => owner !== projectId);
     // An admin's listing has every image, and so says nothing about offers.
-    return hasRole('admin') ? [] : foreign;
+    const images = hasRole('admin')
+      ? []
+      : await listImages({ visibility: 'shared', member_status: 'pending' });
+    return images.filter(({ owner }) => owner !== projectId);
   });
   const answer = (image: Image, label: string, word: string): Action => ({
     label,

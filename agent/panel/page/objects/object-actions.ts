@@ -114,14 +114,21 @@ export const objectActions = (bucket: store.BucketDetails, folder: string, entry
 export const isDeleteMarker = (version: store.StoredObject): boolean =>
   version.content_type.startsWith('application/x-deleted');
 
-export const versionActions = (bucket: string, entry: store.Entry): Action[] => {
+export const versionActions = (
+  { name: bucket, isVersioned }: store.BucketDetails,
+  entry: store.Entry,
+): Action[] => {
   if (!store.isObject(entry)) return [];
   const request = (method: 'PUT' | 'DELETE') => async () =>
     swift.call(method, store.objectPath(bucket, entry.name), { query: { 'version-id': entry.version_id } });
   const effect = `The version of ${baseName(entry.name)} from ${dateTime(entry.last_modified)} is erased for good.`;
   return [
     { ...downloadAction(bucket, entry), when: !isDeleteMarker(entry) },
-    { label: 'Restore', when: !isDeleteMarker(entry) && !entry.is_latest, run: request('PUT') },
+    {
+      label: 'Restore',
+      when: isVersioned && !isDeleteMarker(entry) && !entry.is_latest,
+      run: request('PUT'),
+    },
     destructive('Delete', 'this version', effect, request('DELETE')),
   ];
 };

@@ -159,7 +159,7 @@ export const ObjectList = (props: ObjectListProps): Children => {
         columns: columnsOf(props),
         keyOf: (entry) => Object.values(markerOf(entry)).join('\n'),
         actions: (entry) =>
-          hasVersions ? versionActions(bucket.name, entry) : objectActions(bucket, folder, entry),
+          hasVersions ? versionActions(bucket, entry) : objectActions(bucket, folder, entry),
         bulkActions: (some) => (hasVersions ? [] : [deleteAction(bucket, some)]),
         sort,
         onSort: (order) => restart({ sort: order }),

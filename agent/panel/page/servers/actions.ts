@@ -68,12 +68,28 @@ export const snapshotAction = (server: Server): Action => ({
 
 export const mayRebuild = (server: Server): boolean => isReady(server, 'ACTIVE', 'SHUTOFF', 'ERROR');
 
+const migrationPath = async (server: Server): Promise<string> => {
+  const [migration] = await compute.get<{ id: number }[]>(`${serverPath(server)}/migrations`, 'migrations');
+  if (!migration) throw new Error('The migration has already ended.');
+  return `${serverPath(server)}/migrations/${migration.id}`;
+};
+
 const adminActions = (server: Server): Action[] =>
   [
     {
       label: 'Migrate',
       when: isReady(server, 'ACTIVE', 'PAUSED', 'SHUTOFF'),
       run: () => forms.openMove(server),
+    },
+    {
+      label: 'Abort migration',
+      when: isIn(server, 'MIGRATING'),
+      run: async () => compute.delete(await migrationPath(server)),
+    },
+    {
+      label: 'Pause to finish migration',
+      when: isIn(server, 'MIGRATING'),
+      run: async () => compute.post(`${await migrationPath(server)}/action`, { force_complete: null }),
     },
     { label: 'Evacuate', when: isIn(server, 'UNKNOWN'), run: () => forms.openMove(server) },
     {

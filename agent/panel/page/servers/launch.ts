@@ -8,6 +8,7 @@ import {
   type Port,
   type SecurityGroup,
 } from '../networks/network.ts';
+import { ensureDefaultNetwork } from '../networks/routing.ts';
 import { atField } from '../ui/form-errors.ts';
 import { showFailure } from '../ui/toast.ts';
 import { ownFloatingIpKey } from './server.ts';
@@ -82,7 +83,11 @@ const connect = async (serverId: string, ip: FloatingIp): Promise<void> => {
 };
 
 /** Returns the server's id. A failure keeps the key pair and the group for the next try, and releases the address. */
-export const launch = async (request: LaunchRequest): Promise<string> => {
+export const launch = async (asked: LaunchRequest): Promise<string> => {
+  const networkId =
+    asked.networkId ??
+    (asked.externalId && (await ensureDefaultNetwork(asked.externalId).catch(atField('network'))));
+  const request = { ...asked, networkId };
   if (request.key?.isNew)
     await ensureKeyPair(request.key).catch(atField(request.key.publicKey ? 'publicKey' : 'keyName'));
   const sshGroups = request.allowsSsh ? [await ensureSshGroup().catch(atField('ssh'))] : [];

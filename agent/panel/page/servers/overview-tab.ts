@@ -12,8 +12,9 @@ import { type Children, html } from '../ui/html.ts';
 import { useLive } from '../ui/live.ts';
 import { card, facts, lines, link, mono, twoLines, whenLoaded } from '../ui/parts.ts';
 import { usageCharts } from '../ui/usage-charts.ts';
+import { isReady } from './actions.ts';
 import { addFloatingIpAction } from './network-tab.ts';
-import { addressesOf, hostOf, isIn, isRunning, type Server, serverPath, sizeText } from './server.ts';
+import { act, addressesOf, hostOf, isIn, isRunning, type Server, serverPath, sizeText } from './server.ts';
 
 /** The default users of common cloud images. */
 const distributionUsers = /ubuntu|debian|fedora|centos|rocky|almalinux|alpine|cirros|freebsd/;
@@ -26,6 +27,7 @@ const userOf = (image: Image | undefined): string =>
 interface Access {
   readonly image: Image | undefined;
   readonly forward: SshForward | null;
+  readonly storage: { readonly failover: boolean; readonly disks: readonly { readonly storage: string }[] };
 }
 
 const sshCommand = (server: Server, { image, forward }: Access, address: string): string => {
@@ -63,10 +65,25 @@ const howToConnect = (server: Server, access: Access): Children => {
   </div>`;
 };
 
-const details = (server: Server, image: Image | undefined): Children =>
+const diskFacts = (server: Server, { failover, disks }: Access['storage']): Children => {
+  if (!disks.some(({ storage }) => storage === 'local'))
+    return twoLines('Replicated', failover && 'It restarts elsewhere if its host fails.');
+  const replicate = {
+    label: 'Replicate disks',
+    when: isReady(server, 'SHUTOFF'),
+    run: () => act(server, 'shoal-convertDisks'),
+  };
+  return [
+    twoLines('Local', 'They are lost with the host. You can replicate them while the server is stopped.'),
+    buttons([replicate]),
+  ];
+};
+
+const details = (server: Server, { image, storage }: Partial<Access> = {}): Children =>
   facts({
     Size: twoLines(server.flavor.original_name, sizeText(server.flavor)),
     Image: server.image === '' ? 'Boots from a volume' : image && link(nameOf(image), 'images', image.id),
+    Disks: storage && diskFacts(server, storage),
     Addresses: lines(addressesOf(server).map(mono)),
     Host: hasRole('admin') && hostOf(server) && link(hostOf(server), 'hosts', hostOf(server)),
     Zone: server['OS-EXT-AZ:availability_zone'],
@@ -81,17 +98,18 @@ export const Overview = ({ server }: { readonly server: Server }): Children => {
     () =>
       all({
         image: imageId ? glance.get<Image>(path`/images/${imageId}`).catch(ignoreNotFound) : undefined,
+        storage: compute.get<Access['storage']>(`${serverPath(server)}/shoal-disks`),
         forward: isRunning(server)
           ? compute
               .get<SshForward | null>(`${serverPath(server)}/shoal-ssh-forward`, 'ssh_forward')
               .catch(() => null)
           : null,
       }),
-    { inputs: [imageId, server.status, hostOf(server)], periodMs: 60_000 },
+    { inputs: [imageId, server.status, hostOf(server), server['OS-EXT-STS:task_state']], periodMs: 60_000 },
   );
   return html`
     <div class="columns">
-      ${card('Details', details(server, access.value?.image))}
+      ${card('Details', details(server, access.value))}
       ${card(
         'Connect',
         whenLoaded(access, (value) => howToConnect(server, value)),
@@ -101,6 +119,7 @@ export const Overview = ({ server }: { readonly server: Server }): Children => {
       isRunning(server) &&
       usageCharts({
         load: () => compute.get(`${serverPath(server)}/shoal-usage`, 'samples'),
+        memoryLabel: 'Taken on the host',
         memoryBytes: server.flavor.ram * 2 ** 20,
       })
     }`;

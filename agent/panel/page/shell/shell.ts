@@ -111,7 +111,7 @@ export const Shell = (): Children => {
       <div class="account">${userMenu()}</div>
     </header>
     <nav class="sidebar ${isSidebarOpen ? 'open' : ''}" aria-label="Pages" onClick=${() => setSidebarOpen(false)}>
-      ${sidebarLinks(route)}
+      <div>${sidebarLinks(route)}</div>
     </nav>
     <main id="main" ref=${main} tabindex="-1">${content(route, segments)}</main>
     <section class="corner" aria-label="Messages"><${Transfers} /><${Toasts} /></section>

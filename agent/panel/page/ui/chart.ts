@@ -42,7 +42,7 @@ const optionsOf = ({ series, topMin, isBytes, format }: ChartProps, box: HTMLEle
       {
         ...axis,
         size: 28,
-        space: 80,
+        space: 64,
         values: (_plot, ticks, _axis, _space, step) => ticks.map((tick) => clock(tick, step < 60)),
       },
       {

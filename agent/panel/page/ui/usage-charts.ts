@@ -12,7 +12,10 @@ const chart = lazy(async () => (await import('./chart.ts')).Chart);
 
 const rate = { format: (value: number) => `${bytes(value)}/s`, topMin: 4096, isBytes: true };
 
-const charts = (samples: readonly UsageSample[], memoryBytes: number): Children => {
+const charts = (
+  samples: readonly UsageSample[],
+  { memoryBytes, memoryLabel = 'Used' }: UsageProps,
+): Children => {
   const timesMs = samples.map(({ atMs }) => atMs);
   const line = (label: string, name: keyof UsageSample) => ({
     label,
@@ -21,7 +24,7 @@ const charts = (samples: readonly UsageSample[], memoryBytes: number): Children 
   const percent = (value: number): string => `${Math.round(value)}%`;
   const disk = [line('Read', 'diskReadBytesPerSecond'), line('Written', 'diskWrittenBytesPerSecond')];
   const network = [line('Received', 'receivedBytesPerSecond'), line('Sent', 'sentBytesPerSecond')];
-  const memory = [line('Used', 'memoryBytes')];
+  const memory = [line(memoryLabel, 'memoryBytes')];
   return html`<div class="columns">
     ${chart({ title: 'CPU', timesMs, series: [line('Busy', 'cpuPercent')], topMin: 100, format: percent })}
     ${chart({ title: 'Memory', timesMs, series: memory, topMin: memoryBytes, isBytes: true, format: bytes })}
@@ -33,11 +36,12 @@ const charts = (samples: readonly UsageSample[], memoryBytes: number): Children 
 interface UsageProps {
   load(): Promise<readonly UsageSample[]>;
   readonly memoryBytes: number;
+  readonly memoryLabel?: string;
 }
 
-const UsageCharts = ({ load, memoryBytes }: UsageProps): Children => {
-  const { value, error } = useLive(load, { periodMs });
-  if (value?.length) return charts(value, memoryBytes);
+const UsageCharts = (props: UsageProps): Children => {
+  const { value, error } = useLive(props.load, { periodMs });
+  if (value?.length) return charts(value, props);
   const empty = error
     ? { title: 'No graphs', text: error.message }
     : { title: 'Collecting figures', text: 'The graphs start in a few seconds, and cover the last hour.' };
