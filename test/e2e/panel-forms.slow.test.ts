@@ -158,7 +158,7 @@ test('buckets have folders, versions, sharing and presigned links', async (t) =>
   t.is(await (await fetch(link)).text(), 'x');
   await click(page, 'Done');
   await openTab(page, 'Sharing and settings');
-  await submit(page, 'Revoke');
+  await submit(page, 'Revoke links');
   t.is((await fetch(link)).status, 401);
 
   for (const name of ['tree/a', 'tree%2F..%2Fa.txt', 'tree/deep/b'])
@@ -399,7 +399,6 @@ test('a reader is offered only what the APIs allow a reader', async (t) => {
   t.deepEqual([...offered].sort(), [
     'All servers',
     'Change password',
-    'Create S3 key',
     'Create credential',
     'Download',
     'Download clouds.yaml',
@@ -412,9 +411,6 @@ test('a reader is offered only what the APIs allow a reader', async (t) => {
   await submit(page, 'Generate key pair');
   await visit(page, 'application-credentials');
   await submit(page, 'Create credential', { Name: 'mine' });
-  await visit(page, 's3-keys');
-  await click(page, 'Create S3 key');
-  await click(page, 'Done');
   t.deepEqual(refused, []);
 });
 

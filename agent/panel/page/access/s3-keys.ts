@@ -35,7 +35,6 @@ const showKey = async ({ access, secret }: S3Key): Promise<void> => {
 
 const createAction: Action = {
   label: 'Create S3 key',
-  role: 'reader',
   icon: 'plus',
   isPrimary: true,
   run: async () =>
@@ -63,18 +62,14 @@ export const S3KeysPage = (): Children =>
       ],
       actions: (key) => [
         { label: 'Show secret', role: 'reader', run: () => showKey(key) },
-        destructive(
-          'Delete',
-          'this S3 key',
-          'Programs that use it lose access.',
-          () => keystone.delete(keysPath() + path`/${key.access}`),
-          { role: 'reader' },
+        destructive('Delete', 'this S3 key', 'Programs that use it lose access.', () =>
+          keystone.delete(keysPath() + path`/${key.access}`),
         ),
       ],
       empty: {
         icon: 'key',
         title: 'No S3 keys yet',
-        text: "An S3 key lets the AWS CLI, rclone or an SDK use this project's buckets.",
+        text: 'Members of this project can create a key for the AWS CLI, rclone or an SDK.',
         action: createAction,
       },
     }),

@@ -20,6 +20,10 @@ const kindNames: Readonly<Record<string, string>> = {
   roster: 'Host',
 };
 
+/** The target of a grant is `USER project/PROJECT ROLE`. */
+const readableGrant = (target: string): string =>
+  target.replace(/^(\w+) (?:project|domain)\/(\w+) (\w+)/, '$1 as $3 of $2');
+
 const rowOf = (event: Event, names: ReadonlyMap<string, Known>) => {
   const named = (text: string): string =>
     text.replace(idPattern, (id) => names.get(id)?.name ?? id.slice(0, 8));
@@ -34,7 +38,9 @@ const rowOf = (event: Event, names: ReadonlyMap<string, Known>) => {
     action: `${kind}: ${words(verb.join(' ')).toLowerCase()}`,
     target:
       names.get(event.target)?.name ??
-      (/^(object|container)$/.test(noun) ? event.target.replace(/^AUTH_\w+\//, '') : named(event.target)),
+      (/^(object|container)$/.test(noun)
+        ? event.target.replace(/^AUTH_\w+\//, '')
+        : named(readableGrant(event.target))),
     page: names.get(event.target)?.page,
     details: details
       .map(([key, value]) => `${words(key.replace(/Id$/, '')).toLowerCase()} ${named(String(value))}`)
@@ -83,7 +89,11 @@ export const EventsPage = (): Children => {
         { title: 'Outcome', value: ({ event }) => event.outcome, cell: ({ event }) => status(event.outcome) },
         { title: 'User', value: (row) => row.user },
         { title: 'Project', value: (row) => row.project },
-        { title: 'Host', value: (row) => row.host },
+        {
+          title: 'Host',
+          value: (row) => row.host,
+          cell: (row) => html`<span class="unbroken">${row.host}</span>`,
+        },
         {
           title: 'Time',
           value: ({ event }) => event.atMs,

@@ -43,7 +43,7 @@ const hostBox = (placement: Placement, layout: Layout, cells: number): Children 
   return html`<a key=${host.hostId} class="placement" href=${href('hosts', host.name)}>
     <strong>${host.name}</strong>
     <div class="cells">${Array.from({ length: cells }, (_, at) => html`<i class=${at < cells - affected ? 'good' : tone} />`)}</div>
-    <small>${condition} · ${bytes(held)} · ${Number(share.toFixed(1))}% of partitions</small>
+    <small>${condition} · ${bytes(held)}<br />${Number(share.toFixed(1))}% of partitions</small>
   </a>`;
 };
 

@@ -25,6 +25,8 @@ export interface GraphProps {
 const [width, height] = [226, 50];
 /** Below this width the graph runs downwards. */
 const wideScreenPx = 700;
+/** A graph shrinks to fit down to this scale, and then scrolls. */
+const scaleMin = 0.65;
 
 const shorten = (text: string, length: number): string =>
   text.length > length ? `${text.slice(0, length - 1)}…` : text;
@@ -51,7 +53,7 @@ const curve = (from: Point, to: Point, isWide: boolean): string => {
 };
 
 const box = (node: Node, { x, y }: Point): Children => html`
-  <a key=${node.id} href=${node.href} class=${node.style} aria-label=${`${node.label}, ${node.detail}`}>
+  <a key=${node.id} href=${node.href} class=${node.style}>
     <g transform="translate(${x - width / 2} ${y - height / 2})">
       <title>${node.label}: ${node.detail}</title>
       <rect width=${width} height=${height} rx="9" />
@@ -70,7 +72,8 @@ export const Graph = (props: GraphProps): Children => {
   );
   const size = graph.graph();
   return html`<div class="card topology">
-    <svg width=${size.width} height=${size.height} role="group" aria-label=${label}>
+    <svg width=${size.width} viewBox="0 0 ${size.width} ${size.height}" style=${{ minWidth: `${scaleMin * (size.width ?? 0)}px` }}
+      role="group" aria-label=${label}>
       ${edges.map(([from, to]) => html`<path class="edge" d=${curve(graph.node(from), graph.node(to), isWide)} />`)}
       ${nodes.map((node) => box(node, graph.node(node.id)))}
     </svg>

@@ -1,5 +1,5 @@
 /** What can be done in a folder, to an object, and to one of its versions. */
-import { swift } from '../api.ts';
+import { path, swift } from '../api.ts';
 import { ignoreNotFound } from '../call.ts';
 import { type Action, destructive, forEach, perform } from '../ui/action.ts';
 import { confirm, openForm } from '../ui/form.ts';
@@ -119,15 +119,22 @@ export const versionActions = (
   entry: store.Entry,
 ): Action[] => {
   if (!store.isObject(entry)) return [];
-  const request = (method: 'PUT' | 'DELETE') => async () =>
-    swift.call(method, store.objectPath(bucket, entry.name), { query: { 'version-id': entry.version_id } });
+  const request =
+    (method: 'PUT' | 'DELETE', headers = {}) =>
+    async () =>
+      swift.call(method, store.objectPath(bucket, entry.name), {
+        query: { 'version-id': entry.version_id },
+        headers,
+      });
+  // What was stored before versioning began can only be copied, not made current.
+  const source = entry.version_id === 'null' ? { 'x-copy-from': path`${bucket}/${entry.name}` } : {};
   const effect = `The version of ${baseName(entry.name)} from ${dateTime(entry.last_modified)} is erased for good.`;
   return [
     { ...downloadAction(bucket, entry), when: !isDeleteMarker(entry) },
     {
       label: 'Restore',
       when: isVersioned && !isDeleteMarker(entry) && !entry.is_latest,
-      run: request('PUT'),
+      run: request('PUT', source),
     },
     destructive('Delete', 'this version', effect, request('DELETE')),
   ];

@@ -50,13 +50,16 @@ const publicAccess = (bucket: BucketDetails): Children => {
     'Public access',
     html`<p>The bucket is private. To share one object, create a link from its menu.</p>`,
     destructive('Publish', name, effect, () => setAccess(name, everyone, 'read')),
-    destructive(
-      'Revoke',
-      'all presigned links',
-      'Every link that was created here stops working.',
-      () => replaceLinkKey(name),
-      { when: bucket.linkKey !== null },
-    ),
+    {
+      ...destructive(
+        'Revoke',
+        'all presigned links',
+        'Every link that was created here stops working.',
+        () => replaceLinkKey(name),
+        { when: bucket.linkKey !== null },
+      ),
+      label: 'Revoke links',
+    },
   );
 };
 

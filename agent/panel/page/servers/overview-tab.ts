@@ -108,13 +108,11 @@ export const Overview = ({ server }: { readonly server: Server }): Children => {
     { inputs: [imageId, server.status, hostOf(server), server['OS-EXT-STS:task_state']], periodMs: 60_000 },
   );
   return html`
-    <div class="columns">
-      ${card('Details', details(server, access.value))}
       ${card(
         'Connect',
         whenLoaded(access, (value) => howToConnect(server, value)),
       )}
-    </div>
+      ${card('Details', html`<div class="two-columns">${details(server, access.value)}</div>`)}
     ${
       isRunning(server) &&
       usageCharts({

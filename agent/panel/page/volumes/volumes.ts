@@ -19,11 +19,9 @@ const attachments = (volume: Volume, servers: readonly Named[]): Children =>
   lines(
     volume.attachments
       .filter(({ server_id }) => server_id)
-      .map(({ server_id, device }) => [
-        link(nameIn(servers, server_id), 'servers', server_id),
-        ' ',
-        mono(device),
-      ]),
+      .map(({ server_id, device }) =>
+        twoLines(link(nameIn(servers, server_id), 'servers', server_id), device),
+      ),
   );
 
 const bulkActions = (volumes: readonly Volume[]): Action[] => {
