@@ -134,7 +134,13 @@ export const makeHost = async (
     fillDisk() {
       if (!host.hasOwnDisk) return;
       const { bavail, bsize } = statfsSync(home);
-      execFile('fallocate', ['-l', String(Math.max(1, bavail * bsize)), filler], () => {});
+      // fallocate takes nothing if the agent has written meanwhile, so it leaves the last part to cat.
+      const most = String(Math.max(1, bavail * bsize - 2 ** 26));
+      execFile(
+        'sh',
+        ['-c', 'exec 3>> "$1"; fallocate -l "$0" /dev/fd/3; cat /dev/zero >&3', most, filler],
+        () => {},
+      );
     },
     freeDisk: () => rmSync(filler, { force: true }),
     async close() {
