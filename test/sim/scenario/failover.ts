@@ -25,38 +25,45 @@ const healMs = 5 * minuteMs;
 const failoverMs = 45 * secondMs;
 const storm = { ...fairWeather, lossRate: 0.2, duplicateRate: 0.1, delayMaxMs: 100 };
 
-/** Runs the world until `work` has ended. */
+/** Runs the world until `work` has ended. Even a calm network loses messages, so the work may be repeated. */
 const perform = async <T>(world: World, work: () => Promise<T>): Promise<T | undefined> => {
   let outcome: { value: T } | undefined;
-  work().then((value) => {
-    outcome = { value };
-  }, world.fail);
+  const attempt = () => {
+    world.wake();
+    work().then(
+      (value) => {
+        outcome = { value };
+      },
+      (error) => (error.retryable ? world.after(secondMs, attempt) : world.fail(error)),
+    );
+  };
+  attempt();
   await world.run(world.nowMs() + minuteMs, () => outcome !== undefined);
   return outcome?.value;
 };
 
-const createServers = ({ world, cluster, serviceOf }: Cloud) =>
-  perform(world, async () => {
-    for (const id of serverIds) {
-      const { id: host } = world.random.pick(cluster.nodes);
-      const { records, hosts } = serviceOf(host);
-      const root = { id: `disk-${id}`, role: 'root', storage: 'replicated', origin: { kind: 'blank' } };
-      const disks = [{ ...root, sizeBytes: GiB, state: 'attaching' }];
-      const server = aServer({
-        id,
-        image: { id: 'image', name: null },
-        macAddress: null,
-        host,
-        epoch: 1,
-        taskState: 'spawning',
-        disks,
-      });
+const createServers = async ({ world, cluster, serviceOf }: Cloud) => {
+  for (const id of serverIds) {
+    const { id: host } = world.random.pick(cluster.nodes);
+    const { records, hosts } = serviceOf(host);
+    const root = { id: `disk-${id}`, role: 'root', storage: 'replicated', origin: { kind: 'blank' } };
+    const server = aServer({
+      id,
+      image: { id: 'image', name: null },
+      macAddress: null,
+      host,
+      epoch: 1,
+      taskState: 'spawning',
+      disks: [{ ...root, sizeBytes: GiB, state: 'attaching' }],
+    });
+    await perform(world, async () => {
       await records.index.put(indexPartition(id), id, { projectId: server.projectId });
-      await records.servers.change(server.projectId, id, () => server);
+      await records.servers.change(server.projectId, id, (current) => current ?? server);
       await records.byHost.put(host, id, { projectId: server.projectId });
       hosts.poke(host, id);
-    }
-  });
+    });
+  }
+};
 
 const stopAsPlanned = ({ serviceOf, power }: Cloud, node) => {
   const service = serviceOf(node.id);
