@@ -108,22 +108,25 @@ test('a local disk is converted, and keeps its files', async (t) => {
 test('a live migration that is stuck is aborted, and the next one moves the running guest', async (t) => {
   const [source, boot] = [await reaches('ACTIVE'), await bootId()];
   const others = world.cloud.hosts.filter((host) => host !== source);
+  const { token } = await world.cloud.token('shoal');
   const starting = follow('openstack server migrate --live-migration db1');
   const twin = await until('a second machine', async () =>
     (await Promise.all(others.map(machineOn))).find(Boolean),
   );
   process.kill(twin.pid, 'SIGSTOP');
+  // The client takes too long to start: the hosts would give up on the migration first.
+  const url = `${source.apiUrl}/compute/v2.1/servers/${world.server.id}/migrations`;
+  const headers = { 'x-auth-token': token, 'openstack-api-version': 'compute 2.65' };
+  const { migrations } = await (await fetch(url, { headers })).json();
+  t.is((await fetch(`${url}/${migrations[0].id}`, { method: 'DELETE', headers })).status, 202);
   await starting;
-  const list = await follow('openstack server migration list --server db1');
-  const id = /^\| +(\d+) .*live-migration/m.exec(list)?.[1];
-  t.truthy(id, list);
-  await follow('openstack server migration abort db1 MIGRATION', { MIGRATION: id });
   t.is(await reaches('ACTIVE'), source);
   await until('one machine', async () => !(await Promise.all(others.map(machineOn))).some(Boolean));
 
   await follow('openstack server migrate --live-migration db1');
   t.not(await reaches('ACTIVE'), source);
   t.is(await bootId(), boot);
+  t.regex(await follow('openstack server migration list --server db1'), /cancelled/);
 });
 
 test('a cold migration is confirmed', async (t) => {
