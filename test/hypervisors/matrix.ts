@@ -45,7 +45,7 @@ const table = (head: readonly string[], rows: readonly (readonly string[])[]): s
 export const featureMatrix = (): string => {
   const results = savedResults();
   const runs = driverNames.map((name) => {
-    const { against = 'It has not been run.', date = '', tests = [] } = results[name] ?? {};
+    const { against = 'No run of the suite is recorded.', date = '', tests = [] } = results[name] ?? {};
     return [kinds[name].title, against, summaryOf(tests), date];
   });
   const rows = features.map((feature) => [
@@ -60,6 +60,8 @@ export const featureMatrix = (): string => {
 ## What each driver ran against
 
 ${table(['Driver', 'Ran against', 'Tests', 'Date'], runs)}
+
+The suite uses KVM wherever it works. KVM is untested unless QEMU's row names it.
 
 ## Features
 
