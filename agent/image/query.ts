@@ -184,7 +184,6 @@ const sortValue = (row: ImageRow, view: View, key: string): unknown =>
 
 export interface ImagePage {
   readonly rows: readonly ImageRow[];
-  readonly images: readonly View[];
   /** Marker of the next page, when there may be one. */
   readonly next?: string;
 }
@@ -220,7 +219,6 @@ export const pageOf = (
   const last = images.at(-1);
   return {
     rows: images.map(({ row }) => row),
-    images: images.map(({ view }) => view),
     ...(last && images.length === limit ? { next: last.row.id } : {}),
   };
 };

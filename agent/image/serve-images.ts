@@ -10,6 +10,7 @@ import { parsePatch, patchDraft } from './patch.ts';
 import { pageOf } from './query.ts';
 import type { ImageRow } from './records.ts';
 import { schemas } from './schema.ts';
+import { clusterStoreName } from './store/port.ts';
 import { updateImage } from './update-image.ts';
 import { imageView } from './view.ts';
 
@@ -26,8 +27,16 @@ const listVersions: Serve = async (_context, request) => ({
   },
 });
 
-const viewOf = ({ runtime }: Context, request: ApiRequest, row: ImageRow) =>
-  imageView(row, runtime.clock.wallMs(), principalOf(request));
+/**
+ * Like a Glance with one store, a cluster without outside stores does not name the store of an uploaded image. Older
+ * Terraform providers take `stores` for a property, and plan to remove it on every run. Those who import wait for it.
+ */
+const viewOf = (context: Context, request: ApiRequest, row: ImageRow): Record<string, unknown> => {
+  const { stores, ...view } = imageView(row, context.runtime.clock.wallMs(), principalOf(request));
+  const isImplied =
+    stores === clusterStoreName && !row.tasks?.length && context.stores.writable().length === 1;
+  return stores === undefined || isImplied ? view : { ...view, stores };
+};
 
 const setActive =
   (active: boolean): Serve =>
@@ -70,13 +79,10 @@ export const recordHandlers: Handlers<typeof recordRoutes> = {
     };
   },
 
-  async listImages({ rows, runtime }, request) {
-    const { images, next } = pageOf(
-      await rows.list(),
-      request.query,
-      principalOf(request),
-      runtime.clock.wallMs(),
-    );
+  async listImages(context, request) {
+    const nowMs = context.runtime.clock.wallMs();
+    const { rows, next } = pageOf(await context.rows.list(), request.query, principalOf(request), nowMs);
+    const images = rows.map((row) => viewOf(context, request, row));
     return { body: { images, ...pageLinks('images', request.query, next), schema: '/v2/schemas/images' } };
   },
 

@@ -60,6 +60,17 @@ const directoryStore = async (t, name: string) => {
   return { folder, store: { name, type: 'directory', url: `file://${folder}` } };
 };
 
+test('an uploaded image names its store only where there is a choice', async (t) => {
+  const settings = {};
+  const { create, upload, show, call } = await serveImages(t, { settings });
+  const { id } = await create();
+  await upload(id, data);
+  t.false('stores' in (await show(id)));
+  t.false('stores' in (await (await call('GET', '/v2/images')).json()).images[0]);
+  settings.imageStores = [{ name: 'other', type: 'directory', url: 'file:///nowhere' }];
+  t.is((await show(id)).stores, 'cluster');
+});
+
 test('glance-direct: staged bytes become the image, and are stored once', async (t) => {
   const { create, stage, start, run, show, upload, download, content, call } = await importing(t);
   const { id } = await create();
