@@ -126,6 +126,8 @@ export const connect = async (choice: CloudChoice): Promise<Client> => {
     path: string,
     options: CallOptions = {},
   ): Promise<Response> => {
+    // The URL parser would resolve these, and the request would reach another resource.
+    if (/\/\.\.?(\/|$)/.test(path)) throw new ShoalError('BAD_REQUEST', 'Cannot use "." or ".." as a name');
     const token = await freshToken();
     const url = new URL(hosts.origin() + apiPrefix[api] + path);
     for (const [name, value] of Object.entries(options.query ?? {}))

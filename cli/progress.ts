@@ -1,23 +1,28 @@
-/** A progress line on a terminal's standard error; silent elsewhere. */
-import { bytes } from './output.ts';
+/** Progress on standard error: one line that is redrawn on a terminal, and elsewhere a new line now and then. */
+import { bytes, say } from './output.ts';
 
 const redrawMs = 200;
+/** A short transfer prints nothing into a log. */
+const logMs = 5_000;
 
 /** `total` is undefined if it is not known. Disposing ends the line. */
 export const progressLine = (label: string): Disposable & { show(done: number, total?: number): void } => {
+  const { isTTY } = process.stderr;
   let text = '';
-  let drawnMs = 0;
+  let drawnMs = isTTY ? Number.NEGATIVE_INFINITY : performance.now();
+  const redraw = (end = ''): void =>
+    void process.stderr.write(`\r${text.replace(/\p{Cc}/gu, '?')}\u001b[K${end}`);
   return {
     show(done, total) {
-      if (!process.stderr.isTTY) return;
       const share = total ? ` of ${bytes(total)}, ${Math.floor((100 * done) / total)} %` : '';
-      text = `\r${label}: ${bytes(done)}${share}\u001b[K`;
-      if (Date.now() - drawnMs <= redrawMs) return;
-      drawnMs = Date.now();
-      process.stderr.write(text);
+      text = `${label}: ${bytes(done)}${share}`;
+      if (performance.now() - drawnMs <= (isTTY ? redrawMs : logMs)) return;
+      drawnMs = performance.now();
+      if (isTTY) redraw();
+      else say(text);
     },
     [Symbol.dispose]() {
-      if (text) process.stderr.write(`${text}\n`);
+      if (text && isTTY) redraw('\n');
     },
   };
 };

@@ -3,7 +3,7 @@ import { pipeline } from 'node:stream/promises';
 import { type Command, Option } from 'commander';
 import type { Method } from '../../proto/rest/route.ts';
 import type { Client } from '../client.ts';
-import { checkFile, createImage, type ImageOptions, showingProgress } from '../image/create.ts';
+import { checkFile, createImage, type ImageOptions, showingProgress, uploadImage } from '../image/create.ts';
 import { images, libraryOf } from '../image/images.ts';
 import type { Visibility } from '../library/api.d.ts';
 import { printList, printOne } from '../output.ts';
@@ -136,12 +136,9 @@ export const imageCommands = (program: Command): void => {
       .requiredOption('--file <file>', 'the disk')
       .option(...storeOption),
     images,
-    async (api, [wanted = ''], { file = '', store }: ImageOptions) => {
-      checkFile(wanted, file);
-      const [library, { id }] = [await libraryOf(api), await find(api, images, wanted)];
-      return showingProgress(wanted, (progress) =>
-        library.upload(id, file, { ...progress, ...(store && { store }) }),
-      );
+    async (api, [wanted = ''], options: ImageOptions) => {
+      checkFile(wanted, options.file ?? '');
+      return uploadImage(api, wanted, (await find(api, images, wanted)).id, options);
     },
   );
 

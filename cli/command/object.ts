@@ -31,7 +31,7 @@ const withProgress = async (
   });
 };
 
-const putOne = async (api: Client, container: string, file: string, name: string): Promise<void> => {
+const putOne = async (api: Client, container: string, file: string, name: string): Promise<object> => {
   const found = statSync(file, { throwIfNoEntry: false });
   if (!found?.isFile())
     throw new ShoalError(
@@ -45,14 +45,26 @@ const putOne = async (api: Client, container: string, file: string, name: string
     await api.fetch('object', 'PUT', objectPath(api, container));
     await put();
   });
+  return { container, name, file, bytes: found.size };
 };
 
-const getOne = async (api: Client, container: string, name: string, file: string): Promise<void> => {
+const getOne = async (
+  api: Client,
+  container: string,
+  name: string,
+  file: string,
+): Promise<object | undefined> => {
   const response = await api.fetch('object', 'GET', objectPath(api, container, name));
-  if (file === '-') return pipeline(response.body ?? [], process.stdout, { end: false });
+  if (file === '-') return void (await pipeline(response.body ?? [], process.stdout, { end: false }));
   await withProgress(file, Number(response.headers.get('content-length')), (count) =>
     saveBody(response, file, count),
   );
+  return { container, name, file, bytes: statSync(file).size };
+};
+
+/** For people, a single transfer succeeds silently. */
+const reportOne = (format: Format, result: object | undefined): void => {
+  if (format === 'json' && result) printOne(format, { ...result });
 };
 
 const report = (format: Format, action: string, summary: Summary): void => {
@@ -83,7 +95,7 @@ export const objectCommands = (program: Command): void => {
       ) => {
         const { client, format } = settingsOf(command);
         if (recursive) report(format, 'Uploaded', await putTree(await client(), container, file, name ?? ''));
-        else await putOne(await client(), container, file, name ?? basename(file));
+        else reportOne(format, await putOne(await client(), container, file, name ?? basename(file)));
       },
     );
 
@@ -105,7 +117,7 @@ export const objectCommands = (program: Command): void => {
           report(format, 'Downloaded', await getTree(await client(), container, name ?? '', file ?? '.'));
         else if (name === undefined)
           throw new ShoalError('BAD_REQUEST', 'Give the name of an object, or --recursive');
-        else await getOne(await client(), container, name, file ?? basename(name));
+        else reportOne(format, await getOne(await client(), container, name, file ?? basename(name)));
       },
     );
 
@@ -137,5 +149,6 @@ export const objectCommands = (program: Command): void => {
       const path = objectPath(api, container, name);
       if (recursive) report(format, 'Deleted', await deleteTree(api, container, name ?? ''));
       if (!recursive || name === undefined) await api.fetch('object', 'DELETE', path);
+      if (!recursive) reportOne(format, { container, name });
     });
 };

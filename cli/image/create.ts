@@ -1,9 +1,9 @@
 /** Makes an image of a file or a URL. */
 import { statSync } from 'node:fs';
-import { ShoalError } from '../../proto/error.ts';
+import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { Client } from '../client.ts';
 import type { Pairs } from '../command/values.ts';
-import type { Image, ImageFields, TransferOptions } from '../library/api.d.ts';
+import type { Image, ImageClient, ImageFields, ImportOptions, TransferOptions } from '../library/api.d.ts';
 import { isTransient } from '../library/session.ts';
 import { say } from '../output.ts';
 import { progressLine } from '../progress.ts';
@@ -35,6 +35,18 @@ export const showingProgress = async <T>(
   return await transfer({ onProgress: (progress) => line.show(progress.bytes, progress.totalBytes) });
 };
 
+export const uploadImage = async (
+  api: Client,
+  label: string,
+  id: string,
+  { file = '', store }: ImageOptions,
+): Promise<Image> => {
+  const library = await libraryOf(api);
+  return showingProgress(label, (progress) =>
+    library.upload(id, file, { ...progress, ...(store && { store }) }),
+  );
+};
+
 const fieldsOf = async (name: string, options: ImageOptions): Promise<ImageFields> => {
   const { file, url = '', diskFormat, containerFormat, property } = options;
   const guessed = file === undefined ? formatsByName(url.replace(/[?#].*/, '')) : await formatsOfFile(file);
@@ -47,6 +59,21 @@ const fieldsOf = async (name: string, options: ImageOptions): Promise<ImageField
   } as ImageFields;
 };
 
+/** Ubuntu and CirrOS publish qcow2 files as `.img`. The cluster refuses a wrong qcow2 at its first bytes, but takes anything as raw. */
+const importImg = async (
+  library: ImageClient,
+  id: string,
+  url: string,
+  where: ImportOptions,
+): Promise<Image> => {
+  await library.update(id, { disk_format: 'qcow2' });
+  return library.importFrom(id, url, where).catch(async (thrown: unknown) => {
+    if (!hasCode(thrown, 'UNSUPPORTED_MEDIA')) throw thrown;
+    await library.update(id, { disk_format: 'raw' });
+    return library.importFrom(id, url, where);
+  });
+};
+
 /** Resolves when the image is active. After a failure there is no image, unless its upload can be resumed. */
 export const createImage = async (api: Client, name: string, options: ImageOptions): Promise<Image> => {
   const { file, url = '', store } = options;
@@ -56,9 +83,10 @@ export const createImage = async (api: Client, name: string, options: ImageOptio
   const { id } = await library.create(await fieldsOf(name, options));
   const where = store ? { store } : {};
   try {
-    if (file !== undefined)
-      return await showingProgress(name, (progress) => library.upload(id, file, { ...where, ...progress }));
+    if (file !== undefined) return await uploadImage(api, name, id, options);
     say('Waiting: the cluster is fetching the image');
+    if (options.diskFormat === undefined && /\.img([?#]|$)/i.test(url))
+      return await importImg(library, id, url, where);
     return await library.importFrom(id, url, where);
   } catch (error) {
     if (file !== undefined && isTransient(error))

@@ -3,7 +3,7 @@ import { basename } from 'node:path';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import { GiB } from '../../proto/units.ts';
 import type { Client } from '../client.ts';
-import { createImage, isFile } from '../image/create.ts';
+import { createImage, isFile, uploadImage } from '../image/create.ts';
 import { formatsOfFile } from '../image/format.ts';
 import { images } from '../image/images.ts';
 import type { Image } from '../library/api.d.ts';
@@ -22,6 +22,9 @@ export const unusedName = (base: string, rows: readonly { readonly name: string 
 
 const stemOf = (file: string): string =>
   basename(file).replace(/(?<=.)(\.(qcow2?|img|raw|vmdk|vhdx?|vdi|ova|iso|tar|zip|gz|xz|bz2|zst))+$/i, '');
+
+/** Lets a later launch resume an interrupted upload of the same file. */
+const sourceProperty = 'shoal_source_sha512';
 
 /** A file is uploaded unless the project owns, or an admin has published, an image with the same bytes. */
 export const ensureImage = async (api: Client, report: Report, imageOrFile: string): Promise<Image> => {
@@ -45,8 +48,13 @@ export const ensureImage = async (api: Client, report: Report, imageOrFile: stri
         image.os_hash_value === sha512 && image.disk_format === disk_format && image.status === 'active',
     );
   if (same) return same;
-  const name = unusedName(stemOf(imageOrFile), known);
-  const image = await createImage(api, name, { file: imageOrFile });
+  const begun = known.find(
+    (image) => image.owner === api.projectId && image[sourceProperty] === sha512 && image.size === null,
+  );
+  const name = begun?.name ?? unusedName(stemOf(imageOrFile), known);
+  const image = await (begun
+    ? uploadImage(api, name, begun.id, { file: imageOrFile })
+    : createImage(api, name, { file: imageOrFile, property: { [sourceProperty]: sha512 } }));
   report({ kind: images.noun, name, id: image.id });
   return image;
 };

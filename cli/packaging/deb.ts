@@ -10,7 +10,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import manifest from '../../package.json' with { type: 'json' };
 import { systemPackages } from '../system-packages.ts';
 import { stage } from './stage.ts';
@@ -33,6 +33,12 @@ Description: OpenStack-compatible cloud without a control plane
  The shoal agent and command, with their own copy of Node.js.
 `;
 
+const completionFiles = {
+  bash: 'usr/share/bash-completion/completions/shoal',
+  zsh: 'usr/share/zsh/vendor-completions/_shoal',
+  fish: 'usr/share/fish/vendor_completions.d/shoal.fish',
+};
+
 /** Returns the path of the package. */
 export const buildDeb = (file?: string): string => {
   process.umask(0o022);
@@ -47,6 +53,13 @@ export const buildDeb = (file?: string): string => {
   cpSync(join(import.meta.dirname, 'systemd'), join(root, 'lib/systemd/system'), { recursive: true });
   cpSync(join(import.meta.dirname, 'prometheus'), join(root, 'usr/share/shoal'), { recursive: true });
   cpSync(join(import.meta.dirname, 'debian'), join(root, 'DEBIAN'), { recursive: true });
+  for (const [shell, path] of Object.entries(completionFiles)) {
+    mkdirSync(dirname(join(root, path)), { recursive: true });
+    writeFileSync(
+      join(root, path),
+      `${output(process.execPath, join(home, 'cli/bin.js'), 'completion', shell)}\n`,
+    );
+  }
 
   const architecture = output('dpkg', '--print-architecture');
   const sizeKiB = Number.parseInt(output('du', '-sk', root), 10);

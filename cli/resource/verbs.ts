@@ -28,21 +28,25 @@ export interface Started<Row> {
   until?(row: Row): Promise<string | undefined>;
 }
 
-/** `start` makes the request. The resource is then printed: at once, or with `--wait` when its work is done. */
+/**
+ * `start` makes the request. The resource is then printed: at once, or with `--wait` when its work is done. A table shows
+ * all fields after `create` and `set`, and otherwise the resource's line of the list.
+ */
 export const changing = <Row extends Resource, Options>(
   command: Command,
   kind: Kind<Row>,
   start: (api: Client, args: string[], options: Options) => Promise<Started<Row>>,
 ): Command =>
-  showing<Options & { wait?: Wait }>(
-    command.addOption(waitOption('it is done')),
-    async (api, args, options) => {
-      const { id, until = async (row: Row) => kind.pending?.(api, row) } = await start(api, args, options);
-      if (options.wait !== undefined)
-        await waitUntil(options.wait, async () => until(await kind.show(api, id)));
-      return kind.show(api, id);
-    },
-  );
+  command.addOption(waitOption('it is done')).action(async () => {
+    const { client, format } = settingsOf(command);
+    const [api, { wait }] = [await client(), command.opts<{ wait?: Wait }>()];
+    const started = await start(api, command.args, command.opts() as Options);
+    const { id, until = async (row: Row) => kind.pending?.(api, row) } = started;
+    if (wait !== undefined) await waitUntil(wait, async () => until(await kind.show(api, id)));
+    const row = await kind.show(api, id);
+    if (format === 'json' || ['create', 'set'].includes(command.name())) printOne(format, Object(row));
+    else printList(format, [row], kind.columns);
+  });
 
 /** For a `set` verb, whose options are all optional. */
 export const requireChange = <Fields extends object>(fields: Fields): Fields => {

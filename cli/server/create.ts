@@ -32,7 +32,7 @@ export interface CreateOptions {
   readonly wait?: boolean;
 }
 
-const sshGroup = { name: 'shoal-ssh', description: 'Allows SSH. Made by the shoal command.' };
+export const sshGroup = { name: 'shoal-ssh', description: 'Allows SSH. Made by the shoal command.' };
 
 /** Returns the group's id. Rules that the user has narrowed since are left alone. */
 const ensureSshGroup = async (api: Client, report: Report): Promise<string> => {

@@ -21,6 +21,7 @@ export interface ServerRow {
   >;
   readonly 'OS-EXT-SRV-ATTR:host'?: string | null;
   readonly 'OS-EXT-STS:task_state': string | null;
+  readonly security_groups?: readonly { readonly name: string }[];
   readonly key_name: string | null;
   readonly metadata: Readonly<Record<string, string>>;
   readonly fault?: { readonly message: string };

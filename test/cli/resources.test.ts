@@ -1,4 +1,6 @@
 /** The nouns of the command line against a real agent, as a member and as an admin. The guests are only boot sectors. */
+
+import { hash } from 'node:crypto';
 import {
   existsSync,
   mkdirSync,
@@ -11,8 +13,10 @@ import {
 import { join } from 'node:path';
 import test from 'ava';
 import { parse, stringify } from 'yaml';
+import { connectImages } from '../../cli/library/image.ts';
 import { bootSector } from '../compute/samples.ts';
 import { qemuMissing, startCloud } from '../e2e/cloud.ts';
+import { qcow2 } from '../image/disks.ts';
 import { notIsolated } from '../network/fabric/box.ts';
 import { skipIf } from '../skip.ts';
 import { runInProcess, wordsOf } from './in-process.ts';
@@ -67,6 +71,21 @@ withServers('launch: creates what is missing, and the next time only a server an
   t.like(await nemo('launch tiny --name tiny'), { id: first.id, created_resources: [] });
   t.like(await nemo('server delete --wait tiny tiny-2'), [{ id: first.id }, { id: second.id }]);
   t.deepEqual([await nemo('server list'), await nemo('floating-ip list')], [[], []]);
+});
+
+withServers('launch: finishes the upload and the floating IP of an interrupted run', async (t) => {
+  writeFileSync('other.img', bootSector('B'));
+  const images = await connectImages({ cloud: 'nemo' });
+  const begun = await images.create({
+    name: 'other',
+    disk_format: 'raw',
+    shoal_source_sha512: hash('sha512', bootSector('B')),
+  });
+  const { image, metadata } = await nemo('launch other.img --flavor m1.nano');
+  t.is(image.id, begun.id);
+  await nemo(`floating-ip delete ${metadata['shoal:floating-ip']}`);
+  t.like(await nemo('launch other.img --name other'), { created_resources: [{ kind: 'floating IP' }] });
+  await nemo('server delete other --wait');
 });
 
 withServers('a server gets and loses a network, a floating IP and a security group', async (t) => {
@@ -168,6 +187,7 @@ test.serial('quota: an admin sets limits in three services, and a member sees th
 test.serial('flavor, keypair and s3-key: created, shown and deleted', async (t) => {
   await admin('flavor create own --vcpus 1 --ram 64 --disk 1 --spec a=b --project reef');
   await admin('flavor set own --spec c=d=e --unset a');
+  await fails(t, admin('flavor set own --unset ..'), 'BAD_REQUEST', /as a name/);
   t.deepEqual((await nemo('flavor show own')).extra_specs, { c: 'd=e' });
   t.is((await nemo('keypair create deploy deploy')).public_key, readFileSync('deploy.pub', 'utf8'));
   t.is(statSync('deploy').mode & 0o777, 0o600);
@@ -195,6 +215,18 @@ test.serial('image: shared, accepted and changed, and an error is one plain sent
   await fails(t, admin('image delete gift'), 'FORBIDDEN', /^Image \S+ is protected/);
   await fails(t, admin("image set gift --unset '<b>'"), 'CONFLICT', /^\D*<b>/);
 });
+
+test.serial(
+  'image: a file named .img is declared as what it is, also when the cluster fetches it',
+  async (t) => {
+    writeFileSync('cloud.img', qcow2());
+    for (const [file, disk_format] of Object.entries({ 'cloud.img': 'qcow2', 'tiny.img': 'raw' })) {
+      await nemo(`object put disks ${file}`);
+      for (const source of [`--file ${file}`, `--url shoal://disks/${file}`])
+        t.like(await nemo(`image create guessed ${source}`), { status: 'active', disk_format }, source);
+    }
+  },
+);
 
 test.serial('object: a folder goes up and down, and a second run skips what is unchanged', async (t) => {
   const files = { 'a b.txt': 'one', 'deep/er/ü?#%.txt': 'two', empty: '' };

@@ -26,7 +26,7 @@ const shells = {
   bash: ['bash --norc', 'source ./script; shoal() { echo "shoal $*" >> lines; }'],
   zsh: [
     'zsh -f',
-    'autoload -U compinit; compinit -u -D; source ./script; shoal() { echo "shoal $*" >> lines; }',
+    'cp script _shoal; fpath+=$PWD; autoload -U compinit; compinit -u -D; shoal() { echo "shoal $*" >> lines; }',
   ],
   fish: ['fish --no-config', 'source ./script; function shoal; echo "shoal $argv" >> lines; end'],
 };

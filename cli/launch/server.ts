@@ -1,0 +1,89 @@
+/** The server for `shoal launch`, and the way into it. */
+import { accessSync } from 'node:fs';
+import { ShoalError } from '../../proto/error.ts';
+import type { Client } from '../client.ts';
+import { findByNameOrId } from '../command/find.ts';
+import { portOfServer } from '../network/floating-ips.ts';
+import { networks } from '../network/networks.ts';
+import { say } from '../output.ts';
+import { find, findId } from '../resource/kind.ts';
+import type { Report } from '../resource/report.ts';
+import { createServer, sshGroup } from '../server/create.ts';
+import { flavors } from '../server/flavors.ts';
+import { addFloatingIp } from '../server/floating-ip.ts';
+import { keyPairs } from '../server/key-pairs.ts';
+import { addressesOf, type ServerRow, servers, sshForwardOf, waitForStart } from '../server/servers.ts';
+import type { SshOptions } from '../server/ssh.ts';
+import { chooseFlavor, ensureImage, unusedName } from './image.ts';
+import { ensureNetwork, isProviderNetwork, namedNetwork } from './network.ts';
+
+export interface LaunchOptions extends SshOptions {
+  readonly name?: string;
+  readonly flavor?: string;
+  readonly network?: string;
+  readonly keyName?: string;
+  readonly userData?: string;
+}
+
+const hasWayIn = async (api: Client, server: ServerRow): Promise<boolean> =>
+  addressesOf(server, 'floating').length > 0 || (await sshForwardOf(api, server.id)) !== null;
+
+/** A launch that was interrupted during the boot has left a server in the SSH group, but without its floating IP. */
+const finish = async (api: Client, report: Report, { id }: ServerRow): Promise<ServerRow> => {
+  const server = await waitForStart(api, id);
+  const isForSsh =
+    server.status === 'ACTIVE' && server.security_groups?.some(({ name }) => name === sshGroup.name);
+  if (!isForSsh || (await hasWayIn(api, server)) || !(await portOfServer(api, id)).externalId) return server;
+  await addFloatingIp(api, report, id);
+  return servers.show(api, id);
+};
+
+/** Looks up all that the user named before it creates anything. */
+export const launch = async (
+  api: Client,
+  report: Report,
+  imageOrFile: string,
+  options: LaunchOptions,
+): Promise<ServerRow> => {
+  const { keyName, userData, identity } = options;
+  const publicKey = keyName === undefined && identity !== undefined ? `${identity}.pub` : undefined;
+  for (const file of [userData, publicKey]) if (file !== undefined) accessSync(file);
+  await findId(api, keyPairs, keyName);
+  const namedFlavor = options.flavor === undefined ? undefined : await find(api, flavors, options.flavor);
+  const named = options.network === undefined ? undefined : await namedNetwork(api, options.network);
+  const existing = await servers.list(api);
+  if (existing.some(({ name }) => name === options.name)) {
+    say(`Server ${options.name} exists already`);
+    return finish(api, report, findByNameOrId(servers.noun, existing, options.name ?? ''));
+  }
+
+  const image = await ensureImage(api, report, imageOrFile);
+  const flavor = namedFlavor ?? (await chooseFlavor(api, image));
+  const { network, isRouted } = named ?? (await ensureNetwork(api, report));
+  say(
+    `Using image ${image.name ?? image.id}, flavor ${flavor.name} and network ${network.name || network.id}`,
+  );
+  const name = options.name ?? unusedName(image.name?.slice(0, 200) || 'server', existing);
+  return createServer(api, report, name, {
+    ...{ image: image.id, flavor: flavor.id, network: [network.id], ssh: true },
+    ...(keyName !== undefined && { keyName }),
+    ...(publicKey !== undefined && { publicKey }),
+    ...(userData !== undefined && { userData }),
+    ...(!isRouted && { floatingIp: false }),
+  });
+};
+
+/** Whether ssh must use the fixed IP. Throws if there is no way in. */
+export const needsFixedIp = async (api: Client, server: ServerRow): Promise<boolean> => {
+  if (server.status !== 'ACTIVE' || (await hasWayIn(api, server))) return false;
+  if (
+    (await networks.list(api)).some(
+      (network) => isProviderNetwork(network) && network.name in server.addresses,
+    )
+  )
+    return true;
+  throw new ShoalError(
+    'CONFLICT',
+    `Server "${server.name}" is running, but it has no floating IP. Try "shoal floating-ip create --server", or "shoal server console"`,
+  );
+};
