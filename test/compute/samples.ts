@@ -63,7 +63,7 @@ export const aVitals = (changes: Partial<Vitals> = {}): Vitals => ({
 /** A disk whose boot sector writes one character to the serial port, and halts. */
 export const bootSector = (character: string) => {
   const sector = Buffer.alloc(512);
-  sector.write(`baf803b0${Buffer.from(character).toString('hex')}eef4`, 'hex');
+  sector.write(`baf803b0${Buffer.from(character).toString('hex')}eef4ebfd`, 'hex');
   sector.write('55aa', 510, 'hex');
   return sector;
 };

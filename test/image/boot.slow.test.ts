@@ -57,9 +57,6 @@ const boot = async (t, form, ...properties: string[]) => {
   }
 };
 
-for (const [name, form] of Object.entries(forms))
-  withQemu(`the guest boots from ${name}`, async (t) => t.is(await boot(t, form), 'ready'));
-
 withQemu('the guest boots from a kernel, a ramdisk and a bare file system', async (t) => {
   await shell(cloud.directory, 'dd if=disk.raw of=root.img bs=1M skip=1 conv=sparse');
   const kernel = await create(['aki', "debugfs -R 'dump /boot/vmlinuz out' root.img", 'aki']);
@@ -83,3 +80,6 @@ withQemu('a boot loader starts from a compressed ISO', async (t) => {
 withQemu('a server on a qcow2 that is declared as raw fails and says why', async (t) => {
   t.regex(await boot(t, ['raw', forms.qcow2[1]]), /declared as raw, but the data is qcow2/);
 });
+
+for (const [name, form] of Object.entries(forms))
+  withQemu(`the guest boots from ${name}`, async (t) => t.is(await boot(t, form), 'ready'));

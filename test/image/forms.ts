@@ -27,6 +27,11 @@ export const forms: Record<string, readonly [string, string, string?]> = {
   'qcow2.bz2': ['qcow2', `${inner('qcow2', 'd.qcow2')} && bzip2 -1 < d.qcow2 > out`],
   'raw.zst': ['raw', 'zstd -q < disk.raw > out'],
   'sparse tar.gz': ['raw', 'echo hello > README && tar -cS README ./disk.raw | gzip -1 > out'],
+  'raw in tar.xz': ['raw', 'tar -cS disk.raw | xz -0 > out'],
+  'qcow2 named .img in tar.gz': [
+    'qcow2',
+    `${inner('qcow2', 'box.img')} && echo {} > metadata.json && tar czf out metadata.json box.img`,
+  ],
   'vhd.zip': [
     'vhd',
     `mkdir -p 'a dir' && ${inner('vpc -o force_size=on', "'a dir/dísk [1].vhd'")} && bsdtar --format zip -cf out 'a dir'`,

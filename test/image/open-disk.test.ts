@@ -3,6 +3,7 @@ import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import test from 'ava';
+import { formatsOfFile } from '../../cli/image/format.ts';
 import { MiB } from '../../proto/units.ts';
 import { lacking, skipIf } from '../skip.ts';
 import { iso } from './disks.ts';
@@ -34,6 +35,8 @@ withTools('every form of a disk opens with the same contents', async (t) => {
   const { open, folder, content, directory } = await opening(t);
   for (const [name, [format, command, container]] of Object.entries(forms)) {
     const opened = await open(command, format, container);
+    // The command sees through the packaging, whatever the name says. Only a fixed VHD has no mark at its start.
+    t.is((await formatsOfFile(join(folder, 'out'))).disk_format, name === 'fixed vhd' ? 'raw' : format, name);
     const bytes = Buffer.concat(await Array.fromAsync(content.read(opened.content)));
     t.like(
       opened,

@@ -1,0 +1,28 @@
+/** Runs docs/examples/stack.tf with the commands of docs/guides/automation.md. */
+import test from 'ava';
+import { qemuMissing } from '../e2e/cloud.ts';
+import { notIsolated } from '../network/fabric/box.ts';
+import { skipIf } from '../skip.ts';
+import { checkStack, condaLacks, guideBlocks, openProject } from './stack.ts';
+
+skipIf(test, notIsolated() || qemuMissing() || condaLacks('tofu'))(
+  'OpenTofu applies the stack, plans no change, and destroys all of it',
+  async (t) => {
+    const sh = await openProject(t);
+    const [mirror, apply, destroy] = guideBlocks('OpenTofu');
+    await sh(guideBlocks('Before you start').at(-1) + mirror + apply);
+    await checkStack(t, sh);
+    t.regex(await sh('tofu plan -no-color -detailed-exitcode'), /No changes/);
+    await sh(destroy);
+    const json = async (line) => JSON.parse(await sh(`shoal ${line} --output json`));
+    const used = (await json('quota show'))
+      .filter(({ in_use }) => in_use > 0)
+      .map(({ resource }) => resource);
+    t.deepEqual(used, ['security_group', 'security_group_rule']);
+    t.deepEqual(
+      (await json('security-group list')).map(({ name }) => name),
+      ['default'],
+    );
+    t.deepEqual([await json('image list'), await json('keypair list')], [[], []]);
+  },
+);
