@@ -112,7 +112,13 @@ export const EventsPage = (): Children => {
           <input type="checkbox" checked=${query.has(kind)} onChange=${() => setQuery({ [kind]: query.has(kind) ? '' : 'shown' })} />${label}
         </label>`,
       ),
-      empty: { icon: 'clock', title: 'No recent events', text: 'Every change appears here by itself.' },
+      empty: {
+        icon: 'clock',
+        title: 'No recent events',
+        text: loadOlder
+          ? 'The newest events are all logins or object changes. Show those, or load older events.'
+          : 'Every change appears here by itself.',
+      },
     }),
   );
 };

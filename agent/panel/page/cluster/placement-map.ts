@@ -14,8 +14,10 @@ export interface Placement {
   readonly repair: RepairState | null;
 }
 
-/** The host with the most partitions gets this many cells. Large clusters get one row each. */
-const cellsMax = (hosts: number): number => (hosts > 12 ? 16 : 64);
+/** With more hosts, each gets a small box with one row of cells, and its figures become a tooltip. */
+const detailedHostsMax = 24;
+/** The host with the most partitions gets this many cells. */
+const cellsMax = (hosts: number): number => (hosts > detailedHostsMax ? 16 : 64);
 
 const legend: readonly (readonly [Tone, string])[] = [
   ['good', 'In place'],
@@ -40,7 +42,7 @@ const hostBox = (placement: Placement, layout: Layout, cells: number): Children 
   const affectedShare = condition === 'Unreachable' ? 1 : lacking / (held + lacking || 1);
   const affected = tone === 'good' ? 0 : Math.max(1, Math.ceil(cells * affectedShare));
   const share = (100 * host.partitions) / 2 ** layout.partitionBits;
-  return html`<a key=${host.hostId} class="placement" href=${href('hosts', host.name)}>
+  return html`<a key=${host.hostId} class="placement" href=${href('hosts', host.name)} title="${condition}, ${bytes(held)}">
     <strong>${host.name}</strong>
     <div class="cells">${Array.from({ length: cells }, (_, at) => html`<i class=${at < cells - affected ? 'good' : tone} />`)}</div>
     <small>${condition} · ${bytes(held)}<br />${Number(share.toFixed(1))}% of partitions</small>
@@ -53,7 +55,7 @@ export const placementMap = (placements: readonly Placement[], layout: Layout): 
     Math.ceil((cellsMax(placements.length) * host.partitions) / most);
   const zones = [...Map.groupBy(placements, ({ host }) => host.zone)].sort(([a], [b]) => compareText(a, b));
   return html`<div class="stack tight">
-    <div class="zones">
+    <div class="zones ${placements.length > detailedHostsMax ? 'dense' : ''}">
       ${zones.map(
         ([
           zone,
