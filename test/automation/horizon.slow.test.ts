@@ -1,13 +1,14 @@
-/** Debian's Horizon in Chromium: a member logs in and launches a server. */
-import { writeFileSync } from 'node:fs';
+/** Debian's Horizon in Chromium: a member launches a server, and a member and an admin open every page. */
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
+import { parse } from 'yaml';
 import { wordsOf } from '../cli/in-process.ts';
 import { bootSector } from '../compute/samples.ts';
 import { qemuMissing, startCloud } from '../e2e/cloud.ts';
 import { notIsolated } from '../network/fabric/box.ts';
 import { lacking, skipIf } from '../skip.ts';
-import { startHorizon } from './horizon.ts';
+import { crawl, startHorizon } from './horizon.ts';
 import { addMember, member } from './stack.ts';
 
 const missing = notIsolated() || qemuMissing() || lacking('chromium', 'openstack-dashboard');
@@ -30,7 +31,12 @@ test.before(async () => {
     `image create tiny --file ${disk}`,
     'router create edge',
     'network create blue --router edge',
+    'floating-ip create',
     `keypair create key ${directory}/key`,
+    'volume create data --size 1 --wait',
+    'volume snapshot create snap --volume data',
+    'volume backup create copy --volume data',
+    `object put box ${disk} folder/disk`,
   ])
     await shoal(line);
   context.page = await context.horizon.logIn(member);
@@ -56,4 +62,25 @@ withHorizon('Horizon: a member launches a server with the wizard', async (t) => 
   await wizard.locator('button.finish').click();
   await page.locator('#instances tr', { hasText: 'web' }).getByText('Running').waitFor();
   t.like(await shoal('server show web'), { status: 'ACTIVE', key_name: 'key' });
+});
+
+withHorizon('Horizon: the pages and forms of a member open without an error', async (t) => {
+  const { visited, faults } = await crawl(
+    context.horizon,
+    context.page,
+    /^\/(project|identity|settings|ngdetails)\//,
+  );
+  t.is(faults.length, 0, faults.join('\n'));
+  t.true(visited.includes('/project/instances/ID/resize'), visited.join(' '));
+});
+
+withHorizon("Horizon: the admin's pages and forms open without an error", async (t) => {
+  const { auth } = parse(readFileSync(join(context.cloud.directory, 'clouds.yaml'), 'utf8')).clouds.shoal;
+  const { visited, faults } = await crawl(
+    context.horizon,
+    await context.horizon.logIn(auth),
+    /^\/(admin|identity)\//,
+  );
+  t.is(faults.length, 0, faults.join('\n'));
+  t.true(visited.includes('/admin/instances/ID/live_migrate'), visited.join(' '));
 });

@@ -35,6 +35,12 @@ export const startHorizon = async (directory, apiUrl) => {
 
   return {
     url,
+    /** What Horizon has logged since the last call. */
+    takeLog() {
+      const taken = log;
+      log = '';
+      return taken;
+    },
     async logIn({ username, password }) {
       const page = await browser.newPage({ baseURL: url, viewport: { width: 1400, height: 1000 } });
       page.setDefaultTimeout(patienceMs);
@@ -51,4 +57,58 @@ export const startHorizon = async (directory, apiUrl) => {
       await once(server, 'exit');
     },
   };
+};
+
+/** Links, forms that open as dialogs, and tabs that load when they are chosen. */
+const linksIn = (html, path) =>
+  [
+    ...[...html.matchAll(/<a\s[^>]*href=["'](\/[^"'#]*)/g)].map(([, link]) => link),
+    ...[...html.matchAll(/href="(\?tab=[^"]*)"[^>]*data-loaded='false'/g)].map(
+      ([, tab]) => path.split('?')[0] + tab,
+    ),
+  ].map((link) => link.replaceAll('&amp;', '&'));
+
+const patternOf = (path) =>
+  path.replace(/[\da-f-]{32,36}|(?<=\/)\d+(?=\/)/g, 'ID').replace(/\?(?!tab=).*/, '');
+
+const drawnByAngular = /^\/\w+\/(images|key_pairs|server_groups|containers|roles|metadata_defs)\/?$/;
+
+const skipped = [
+  // Horizon's template for this dialog is broken when it is opened as a page.
+  /\/backups\/.*\/restore\//,
+  // Only a form that has just been sent leads here.
+  /\/application_credentials\/success\//,
+  // Horizon shows a project's details to admins only, and members cannot see an external subnet.
+  /^\/identity\/[\da-f]{32}\/detail\//,
+  /^\/project\/networks\/subnets\//,
+  // shoal has no DHCP agents.
+  /\/agents\/add/,
+];
+
+/** Opens one page of each kind. Those that Angular draws run in the browser; the rest are only fetched, which is much faster. */
+export const crawl = async (horizon, page, within) => {
+  const faults = [];
+  page.on('response', (response) => {
+    if (response.status() >= 400) faults.push(`${response.url()}: ${response.status()}`);
+  });
+  const menu = linksIn(await page.innerHTML('#sidebar'), '');
+  const queue = new Map(menu.filter((path) => within.test(path)).map((path) => [path, path]));
+  horizon.takeLog();
+  for (const path of queue.values()) {
+    const response = await (drawnByAngular.test(path)
+      ? page.goto(path, { waitUntil: 'networkidle' })
+      : page.request.get(path));
+    const html = await (drawnByAngular.test(path) ? page.content() : response.text());
+    const alerts =
+      html
+        .replace(/<script.*?<\/script>/gs, '')
+        .match(/(?<=<strong>(Error|Danger|Warning): <\/strong>)[^<]*/g) ?? [];
+    const logged = horizon.takeLog().match(/^.*(Recoverable error|Not Found|Exception|Error:).*$/gm) ?? [];
+    const status = response.ok() ? [] : [response.status()];
+    faults.push(...[...status, ...alerts, ...logged].map((fault) => `${path}: ${fault}`));
+    for (const link of linksIn(html, path))
+      if (within.test(link) && !skipped.some((pattern) => pattern.test(link)) && !queue.has(patternOf(link)))
+        queue.set(patternOf(link), link);
+  }
+  return { visited: [...queue.keys()], faults };
 };
