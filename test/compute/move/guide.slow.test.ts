@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import ava from 'ava';
+import { lockHolder } from '../../../agent/compose/data-lock.ts';
 import { findMachineProcess } from '../../../agent/compute/hypervisor/machine-process.ts';
 import { MiB } from '../../../proto/units.ts';
 import { qemuMissing, run, shoalBin } from '../../e2e/cloud.ts';
@@ -168,7 +169,8 @@ test('a host that halts shuts its guest down, and another host starts it', async
   // Only a clean shutdown writes this.
   await ssh(`sudo sh -c 'sed -i "1i ::shutdown:/bin/touch /clean" /etc/inittab; kill -HUP 1'`);
   source.isDown = true;
-  await world.cloud.shoalOk('dev', 'kill', source.name);
+  process.kill(source.pid, 'SIGTERM');
+  await until('the agent has stopped', () => !lockHolder(source.dataDir));
   await follow('shoal halt --grace 120', { 120: ['120', '--data', source.dataDir] });
   await until('another host', async () => (await reaches('ACTIVE')) !== source);
   t.is(await ssh('ls /clean'), '/clean');
