@@ -23,7 +23,7 @@ import { claimKind } from './pack/inventory.ts';
 import type { Hosts, Parts } from './parts.ts';
 import type { Disks } from './port.ts';
 import { startJanitor } from './reclaim/janitor.ts';
-import { openRecords } from './record.ts';
+import { openRecords, type Segment } from './record.ts';
 import { openStore } from './store.ts';
 
 export interface DiskWorld {
@@ -44,7 +44,7 @@ export interface DiskWorld {
 export interface OpenDisks extends Disks {
   /** One sentence for each disk that needs an operator's attention. */
   problems(): string[];
-  /** Resolves when no log of this host's disks has a copy on a host that matches. */
+  /** Resolves when no log of this host's disks has a copy on a host that matches, or a smaller quorum than the layout. */
   moveLogsFrom(matches: Hosts['isLeaving'], signal: AbortSignal): Promise<void>;
   /** Guests keep running. Their exports resume at the next start. */
   stop(): Promise<void>;
@@ -111,10 +111,11 @@ export const openDisks = async (
       ...janitor.problems(),
     ],
     async moveLogsFrom(matches, signal) {
+      const mustMove = (diskId: string, { copies, quorum }: Segment): boolean =>
+        quorum < parts.hosts.placement(diskId).quorum ||
+        copies.slice(1).some(({ hostId }) => matches(hostId));
       for (const log of logs())
-        while (
-          log.segments.some(({ segment }) => segment.copies.slice(1).some(({ hostId }) => matches(hostId)))
-        )
+        while (log.segments.some(({ segment }) => mustMove(log.latest().id, segment)))
           await orAbort(log.checkpoint(true), signal);
     },
     async stop() {
