@@ -30,6 +30,7 @@ server rebuild web --image debian --wait
 server rescue web --wait
 server unrescue web --wait
 server migrate web --host node2 --wait
+server evacuate web --wait
 server snapshot web --name web-monday --wait
 server history web
 server ssh web

@@ -78,6 +78,11 @@ const verbs: Readonly<Record<string, Verb>> = {
     body: ({ host = null, cold }: { host?: string | null; cold?: true }) =>
       cold ? { migrate: { host } } : { 'os-migrateLive': { host, block_migration: 'auto' } },
   },
+  evacuate: {
+    description: 'start a server of a dead host on another one; local disks are made anew (admins only)',
+    addOptions: (command) => command.option('--host <name>', 'where to (default: the best host)'),
+    body: ({ host }: { host?: string }) => ({ evacuate: { host } }),
+  },
 };
 
 interface Action {

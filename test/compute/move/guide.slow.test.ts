@@ -186,7 +186,7 @@ test('a server that opts out stays with its dead host until it is evacuated', as
   await sleep(40_000);
   t.is(await reaches('UNKNOWN'), source);
   world.cloud.env.OS_CLOUD = world.cloud.hosts.find(isUp).name;
-  await follow('openstack server evacuate db1');
+  await follow('shoal server evacuate db1 --wait');
   t.not(await reaches('ACTIVE'), source);
   t.is(await ssh('cat note'), 'kept');
 });
