@@ -17,7 +17,7 @@ import { sized } from './size.ts';
 import { printTable, round } from './table.ts';
 import { quantile } from './times.ts';
 
-const rounds = sized(5, 1);
+const rounds = sized(3, 1);
 /** The tiny size ends at the first output, because a boot takes as long at any size. */
 const greeting = sized(/shoal-guest: ready/, /^/);
 const storages = sized(['local', 'replicated'], ['local']);
