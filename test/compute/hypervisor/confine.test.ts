@@ -1,11 +1,21 @@
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { planCgroups, removeCgroups } from '../../../agent/compute/hypervisor/confine/cgroup.ts';
+import { grantFiles, machineUid } from '../../../agent/compute/hypervisor/confine/machine-user.ts';
 import { connectIn } from '../../../agent/compute/hypervisor/machine-folder.ts';
 import { MiB } from '../../../proto/units.ts';
 import { fakeRuntime } from '../../fake/http.ts';
@@ -43,6 +53,20 @@ asRoot('cgroups: an agent without /sys/fs/cgroup creates groups, and one with it
   t.true(groups.every(existsSync));
   await removeCgroups(fakeRuntime(), folder);
   t.false(groups.some(existsSync));
+});
+
+asRoot('users: callers that ask at once for the user of a new machine all get the same', async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'shoal-user-'));
+  t.teardown(() => rmSync(directory, { recursive: true }));
+  const folder = join(directory, 'machine');
+  mkdirSync(join(folder, 'run'), { recursive: true });
+  const ask = async (name) => {
+    writeFileSync(join(folder, name), '');
+    await grantFiles({ first: 10_000, last: 60_000 }, folder, [name]);
+    return statSync(join(folder, name)).uid;
+  };
+  const uids = await Promise.all(['a', 'b', 'c'].map(ask));
+  t.deepEqual([...new Set(uids)], [await machineUid(folder)]);
 });
 
 test('sockets: the agent does not follow a link in place of a socket', async (t) => {
