@@ -3,11 +3,11 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { buildIso } from '../../agent/compute/hypervisor/iso9660.ts';
 import { probeQemu } from '../../agent/compute/hypervisor/qemu/probe.ts';
 import { probeKernel } from '../../agent/network/fabric/system/probe.ts';
+import { bootSector } from '../compute/samples.ts';
 import { qemuMissing } from '../e2e/cloud.ts';
 import { guestImage } from '../guest/guest.ts';
 import { run } from '../guest/run.ts';
@@ -18,8 +18,7 @@ import { printTable, round } from './table.ts';
 import { quantile } from './times.ts';
 
 const rounds = sized(3, 1);
-/** The tiny size ends at the first output, because a boot takes as long at any size. */
-const greeting = sized(/shoal-guest: ready/, /^/);
+const greeting = sized('shoal-guest: ready', '!');
 const storages = sized(['local', 'replicated'], ['local']);
 const memoryMiB = 128;
 const pollMs = 100;
@@ -40,8 +39,11 @@ const bootBare = async (directory, image) => {
   ]);
   const closed = once(qemu, 'close');
   try {
-    for await (const line of createInterface(qemu.stdout))
-      if (greeting.test(line)) return performance.now() - startMs;
+    let output = '';
+    for await (const piece of qemu.stdout) {
+      output += piece;
+      if (output.includes(greeting)) return performance.now() - startMs;
+    }
     throw new Error('QEMU ended before the guest greeted');
   } finally {
     qemu.kill('SIGKILL');
@@ -57,7 +59,7 @@ const bootServer = async ({ nova }, server) => {
     const answer = await nova('POST', `/servers/${id}/action`, { 'os-getConsoleOutput': {} }).catch(
       () => ({}),
     );
-    return Boolean(answer.output) && greeting.test(answer.output);
+    return answer.output?.includes(greeting);
   });
   const tookMs = performance.now() - startMs;
   await nova('DELETE', `/servers/${id}`);
@@ -65,8 +67,16 @@ const bootServer = async ({ nova }, server) => {
   return tookMs;
 };
 
+/** For the tiny size: a boot sector that greets at once. */
+const tinyImage = async ({ directory }) => {
+  const [raw, image] = [join(directory, 'tiny.raw'), join(directory, 'tiny.qcow2')];
+  await writeFile(raw, bootSector(greeting));
+  await run('qemu-img', ['convert', '-f', 'raw', '-O', 'qcow2', raw, image]);
+  return image;
+};
+
 const measure = async (cloud) => {
-  const image = await guestImage();
+  const image = await sized(() => guestImage(), tinyImage)(cloud);
   const [imageRef, network] = [await cloud.addImage(image), await cloud.addNetwork({ cidr: '10.1.0.0/24' })];
   const boots = { 'bare QEMU': () => bootBare(cloud.directory, image) };
   for (const name of storages) {
@@ -100,7 +110,7 @@ export const benchBoot = async (): Promise<void> => {
   const kernel = await probeKernel();
   const obstacle = 'refusal' in kernel ? kernel.refusal : qemuMissing();
   if (obstacle) return console.log(`boot: not measured, ${obstacle}`);
-  const cloud = await startDevCloud(3);
+  const cloud = await startDevCloud(sized(3, 1));
   try {
     printTable(['boot', 'median, ms', 'against bare QEMU', 'all'], await measure(cloud));
   } finally {
