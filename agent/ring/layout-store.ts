@@ -63,7 +63,8 @@ export const layoutStore = (keyValue: KeyValue, self: HostId) => {
       const bytes = store.get(ownKey);
       if (!bytes) return { history: emptyHistory, memory: { votesFrom: 0, life: 0 } };
       const own = ownCodec.decode(bytes) as Own | null | undefined;
-      if (!own) throw new ShoalError('DAMAGED', 'Cannot read the stored layout progress of this host');
+      if (!own || !Number.isSafeInteger(own.oldest))
+        throw new ShoalError('DAMAGED', 'Cannot read the stored layout progress of this host');
       const live = readAll(own.oldest);
       const progress: Progress = {
         ack: { [self]: live.at(-1)?.version ?? 0 },
