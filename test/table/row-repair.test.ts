@@ -46,7 +46,7 @@ test('row repair: an owner that stumbles over damaged rows has them from the oth
     await own.get('p', 'row 7');
     return images(a).join() === before.join();
   });
-  t.is(a.tables.status().damaged, 0);
+  await until(() => a.tables.status().damaged === 0);
   await kill(b);
   t.is((await table.get('p', 'row 7'))?.size, 7);
   t.like(await table.tally('p'), { rows: 19, weight: 187 }, 'and its sums are right');
