@@ -16,6 +16,11 @@ const releases = [
     commit: '9855c50',
     refusal: /its data has format \d+, and this release reads formats up to 2/,
   },
+  {
+    format: 3,
+    commit: '8614ff9',
+    refusal: /its data has format \d+, and this release reads formats up to 3/,
+  },
 ];
 
 const uploadImage = async (host, token, bytes) => {
