@@ -52,7 +52,7 @@ export const startAgent = async (
   tables.start();
   chunks.start();
   closing('background work', () => stopping.abort());
-  const vitals = setInterval(() => {
+  const publishVitals = (): void => {
     const { usedBytes, freeBytes } = chunks.status();
     members.setVitals({
       ...compute.vitals(),
@@ -61,7 +61,9 @@ export const startAgent = async (
       storageUsedBytes: usedBytes,
       storageFreeBytes: freeBytes,
     });
-  }, vitalsEveryMs);
+  };
+  publishVitals();
+  const vitals = setInterval(publishVitals, vitalsEveryMs);
   closing('vitals', () => clearInterval(vitals));
   // After the API has ended and before anything else does: from then on nobody asks this host.
   closing('membership', () => members.leave());

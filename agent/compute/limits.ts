@@ -36,6 +36,9 @@ export const claimTimeoutMs = 5 * secondMs;
 export const consoleTimeoutMs = 10 * secondMs;
 /** Hosts asked for room, best first, before a server is told that there is none. */
 export const candidatesMax = 32;
+/** How long a new server that finds no host waits for live hosts to report their capacity, and how often it looks. */
+export const vitalsWaitMs = 10 * secondMs;
+export const vitalsPollMs = 200;
 
 // --- API ---
 /** Servers of one POST: Nova's `max_count` quota is the project's; each is a saga of its own here. */

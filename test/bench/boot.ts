@@ -56,6 +56,8 @@ const bootServer = async ({ nova }, server) => {
   const { id } = (await nova('POST', '/servers', { server })).server;
   await until('the greeting', async () => {
     await sleep(pollMs);
+    const { fault } = (await nova('GET', `/servers/${id}`)).server;
+    if (fault) throw new Error(fault.message);
     const answer = await nova('POST', `/servers/${id}/action`, { 'os-getConsoleOutput': {} }).catch(
       () => ({}),
     );

@@ -20,7 +20,7 @@ import { aServer, aVitals } from './samples.ts';
 const room = { vcpus: 4, memoryMiB: 1024, diskGiB: 10 };
 
 /** Two hosts with books of their own; the first may refuse. */
-const fresh = async (options: { readonly isFull?: boolean; readonly isGone?: boolean } = {}) => {
+const fresh = async (options = {}) => {
   const stored = openState({ runtime: impatient, tables: fakeTables(), formats: fixedFormats() });
   const { records } = stored;
   const books = new Map<string, Claims>(['a', 'b'].map((host) => [host, openClaims(memoryKeyValue())]));
@@ -47,7 +47,7 @@ const fresh = async (options: { readonly isFull?: boolean; readonly isGone?: boo
         name: host,
         state: 'alive',
         incarnation: 1,
-        vitals: aVitals(),
+        vitals: (options.vitals ?? aVitals)(),
       })),
     get: () => undefined,
     isReachable: () => true,
@@ -170,4 +170,12 @@ test('create: hosts that refuse are passed over, and the fault tells what they s
     row?.fault?.message ?? '',
     /^No valid host was found\. Cannot take it: full; Cannot take it: full\.$/,
   );
+});
+
+test('create: a server waits for the capacity of hosts that have just started', async (t) => {
+  let looks = 0;
+  const world = await fresh({ vitals: () => (++looks > 40 ? aVitals() : undefined) });
+  let state = world.state;
+  for (const one of world.kind.steps) state = await one.act(state, signal);
+  t.truthy((await world.rowOf()).host);
 });

@@ -22,10 +22,10 @@ import type { Caller, Volumes } from '../../volume/port.ts';
 import type { BootVolumes, VolumePlan } from '../disk/boot-volumes.ts';
 import type { HostCalls } from '../host/host-calls.ts';
 import { roomOf } from '../host/server-room.ts';
-import { candidatesMax } from '../limits.ts';
+import { candidatesMax, vitalsPollMs, vitalsWaitMs } from '../limits.ts';
 import type { Groups } from '../place/groups.ts';
 import type { HostHints } from '../place/hints.ts';
-import { rankHosts } from '../place/place.ts';
+import { type Placement, type Ranking, rankHosts } from '../place/place.ts';
 import type { Placer } from '../place/placer.ts';
 import type { Promises } from '../place/promises.ts';
 import type { ServerQuota } from '../quota/server-quota.ts';
@@ -98,6 +98,17 @@ export const createSaga = (parts: {
     );
   };
 
+  /** Just after a start, of this agent or another, a live host's capacity is not known yet. */
+  const rankOnceKnown = async (placement: Placement, signal: AbortSignal): Promise<Ranking> => {
+    for (let waitedMs = 0; ; waitedMs += vitalsPollMs) {
+      const known = members.list();
+      const ranking = rankHosts(known, placement, promises.current(), runtime.chance.random);
+      const isComplete = known.every(({ state, vitals }) => state !== 'alive' || vitals);
+      if (ranking.candidates.length > 0 || isComplete || waitedMs >= vitalsWaitMs) return ranking;
+      await runtime.timers.sleep(vitalsPollMs, signal);
+    }
+  };
+
   return {
     name: createSagaName,
     indexedSteps: ['record', 'choose', 'claim', 'assign'],
@@ -165,14 +176,13 @@ export const createSaga = (parts: {
       },
       {
         name: 'choose',
-        async act(state) {
+        async act(state, signal) {
           const placement = {
             ...roomOf(state.server),
             ...(await placer.rulesFor(state.server)),
             hints: state.hints,
           };
-          const known = members.list();
-          const ranking = rankHosts(known, placement, promises.current(), runtime.chance.random);
+          const ranking = await rankOnceKnown(placement, signal);
           const candidates = ranking.candidates.slice(0, candidatesMax).map(({ hostId }) => hostId);
           const [first] = candidates;
           if (first !== undefined) promises.add(first, roomOf(state.server));
