@@ -9,6 +9,7 @@ import { type Identity, openIdentity } from '../identity/open-identity.ts';
 import { openImages } from '../image/open-images.ts';
 import { serveNetworkApi } from '../network/api/serve.ts';
 import { type NetworkService, openNetwork } from '../network/open-network.ts';
+import { openUserFirewall } from '../network/user-firewall.ts';
 import { openAccessLog } from '../object/access-log/open-access-log.ts';
 import { openObjects } from '../object/open-objects.ts';
 import { verifySignature } from '../peer/host-key.ts';
@@ -118,6 +119,10 @@ export const openServices = async (core: Core): Promise<Services> => {
       formats,
       network,
       fabric,
+      userFirewall: openUserFirewall(
+        { runtime, source: network.topology, findPort: network.ports.get },
+        peer.self,
+      ),
       keyValue: sub(keyValue, 'compute'),
       journal,
       http,

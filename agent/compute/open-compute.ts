@@ -11,6 +11,7 @@ import type { Formats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
 import type { Fabric } from '../network/fabric/port.ts';
 import type { Network } from '../network/port.ts';
+import type { UserFirewall } from '../network/user-firewall.ts';
 import type { Bulk, Rpc } from '../peer/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { KeyValue } from '../store/key-value.ts';
@@ -72,6 +73,7 @@ export interface ComputeParts {
   readonly network: Network;
   /** Undefined without root: servers then get user-mode networking and a config drive. */
   readonly fabric?: Fabric | undefined;
+  readonly userFirewall?: UserFirewall;
   readonly sagas: Sagas;
   /** This host's own, for its claims. */
   readonly keyValue: KeyValue;

@@ -55,9 +55,11 @@ export const checkDevices = (capabilities: Capabilities, machine: DeviceLists, h
     refuse(`stop it first to attach a device of kind ${kindOf(hotPlugged)}`);
 };
 
+export const portlessNicId = 'default';
+
 /** The NIC of a server that has no network port, as all servers of format 1 do. */
 export const defaultUserNic = (macAddress: string, hostName: string): Nic => ({
-  id: 'default',
+  id: portlessNicId,
   macAddress,
   mtu: 1500,
   link: { kind: 'user', address: '10.0.2.15', cidr: '10.0.2.0/24', gateway: '10.0.2.2', hostName },

@@ -10,6 +10,7 @@
  */
 import type { Duplex } from 'node:stream';
 import type { Fabric } from '../../network/fabric/port.ts';
+import type { UserFirewall } from '../../network/user-firewall.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 
 export type DriverName = 'qemu' | 'lxc' | 'uml' | 'xen' | 'xenserver' | 'esx' | 'hyperv';
@@ -345,6 +346,8 @@ export interface DriverParts {
   readonly runtime: Runtime;
   /** Undefined on a host without root. */
   readonly fabric?: Pick<Fabric, 'namespace' | 'plug' | 'unplug'> | undefined;
+  /** The security groups of user-mode NICs. */
+  readonly userFirewall?: UserFirewall;
 }
 
 export interface QemuSettings {

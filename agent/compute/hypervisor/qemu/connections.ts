@@ -3,9 +3,11 @@ import { lstatSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { serial } from '../../../base/serial.ts';
+import type { PortFirewall } from '../../../network/user-firewall.ts';
+import { portlessNicId } from '../devices.ts';
 import { qmpPendingMax } from '../limits.ts';
 import { connectIn, machineFiles } from '../machine-folder.ts';
-import type { ConsoleKind } from '../port.ts';
+import type { ConsoleKind, DriverParts } from '../port.ts';
 import { type QemuDefinition, slotOf } from './definition.ts';
 import { startFrameRelay } from './frame-relay.ts';
 import { openQmp, type Qmp } from './qmp.ts';
@@ -25,7 +27,11 @@ const powerEvents = new Set(['SHUTDOWN', 'STOP', 'RESUME', 'GUEST_PANICKED']);
 export const isLegacyProcess = (folder: string): boolean =>
   lstatSync(join(folder, machineFiles.legacyMonitor), { throwIfNoEntry: false })?.isSocket() ?? false;
 
-export const openConnections = (folder: string, onPowerChange: () => void): Connections => {
+export const openConnections = (
+  { userFirewall }: DriverParts,
+  folder: string,
+  onPowerChange: () => void,
+): Connections => {
   const relays = new Map<number, Socket>();
   const relayLock = serial('frame relays', qmpPendingMax);
   let serialSession: Socket | undefined;
@@ -51,8 +57,10 @@ export const openConnections = (folder: string, onPowerChange: () => void): Conn
         if (isLegacyProcess(folder)) return;
         for (const nic of machine.nics) {
           const slot = slotOf(machine, nic);
-          if (nic.link.kind === 'user' && !relays.get(slot)?.readable)
-            relays.set(slot, await startFrameRelay(await monitor(), folder, slot, nic.link));
+          if (nic.link.kind !== 'user' || relays.get(slot)?.readable) continue;
+          const openFirewall = (): PortFirewall | undefined =>
+            nic.id === portlessNicId ? undefined : userFirewall?.(nic.id);
+          relays.set(slot, await startFrameRelay(await monitor(), folder, slot, nic.link, openFirewall));
         }
       }),
     async openConsole(kind) {

@@ -91,7 +91,7 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
     const known = machines.get(id);
     if (known) return known;
     const folder = folderOf(id);
-    const qemu = openConnections(folder, () => {
+    const qemu = openConnections(parts, folder, () => {
       for (const listener of listeners) listener(id);
     });
     const machine = { ...parts, id, folder, qemu, programs, launcher, capabilities };

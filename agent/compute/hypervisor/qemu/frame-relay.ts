@@ -5,6 +5,7 @@
  */
 import type { Socket } from 'node:net';
 import { KiB, MiB } from '../../../../proto/units.ts';
+import type { PortFirewall } from '../../../network/user-firewall.ts';
 import { connectIn } from '../machine-folder.ts';
 import type { UserLink } from '../port.ts';
 import { redirector, slotIds, socketFile } from './components.ts';
@@ -43,6 +44,7 @@ export const startFrameRelay = async (
   folder: string,
   slot: number,
   link: UserLink,
+  openFirewall: () => PortFirewall | undefined,
 ): Promise<Socket> => {
   const { outbound, allowed } = slotIds(slot);
   // A redirector never reads again once its client has disconnected, so each relay creates a new one.
@@ -51,7 +53,9 @@ export const startFrameRelay = async (
   const to = await connectIn(folder, socketFile(allowed));
   try {
     const from = await connectIn(folder, socketFile(outbound));
-    relay(from, to, frameFilter(link));
+    const firewall = openFirewall();
+    from.on('close', () => firewall?.close());
+    relay(from, to, frameFilter(link, firewall?.allows ?? (() => true)));
     return from;
   } catch (error) {
     to.destroy();
