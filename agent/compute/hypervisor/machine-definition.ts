@@ -1,0 +1,100 @@
+/** What a machine consists of, in terms that every driver understands. */
+
+export type DriverName = 'qemu' | 'lxc' | 'uml' | 'xen' | 'xenserver' | 'esx' | 'hyperv';
+
+export type DiskFormat = 'swap' | 'ext4';
+
+export type DiskSource =
+  /** A writable layer over a verified image file, which is never written. At least the image's virtual size. */
+  | {
+      readonly kind: 'image';
+      readonly baseFile: string;
+      readonly baseFormat: 'qcow2' | 'raw';
+      readonly sizeBytes: number;
+    }
+  | { readonly kind: 'blank'; readonly sizeBytes: number; readonly format?: DiskFormat | undefined }
+  /** Served at `diskSocket`. The guest waits while the server is away, and pauses on an error. */
+  | { readonly kind: 'nbd'; readonly sizeBytes: number; readonly isReadOnly?: boolean };
+
+export interface Disk {
+  /** Letters, digits and hyphens. */
+  readonly id: string;
+  /** The guest sees the first 20 characters. Default: the id. */
+  readonly serial?: string;
+  readonly source: DiskSource;
+  /** A new local disk starts as a copy of this one, which has the same source. */
+  readonly copyOf?: string;
+}
+
+/** User-mode networking: NAT inside the hypervisor, whose own DHCP server hands out `address`. IPv4 only. */
+export interface UserLink {
+  readonly kind: 'user';
+  readonly address: string;
+  readonly cidr: string;
+  readonly gateway: string | null;
+  readonly hostName: string;
+}
+
+/** A port group, network or switch that exists on a remote host. It has no DHCP from us, and no security groups. */
+export interface OutsideLink {
+  readonly kind: 'outside';
+  /** The `provider:physical_network` of a flat network, and one of the driver's `outsideNetworks`. */
+  readonly physicalNetwork: string;
+}
+
+/** The driver plugs a `fabric` link into the data plane before each start or attach, and unplugs it afterwards. */
+export type NicLink = { readonly kind: 'fabric'; readonly networkId: string } | UserLink | OutsideLink;
+
+export interface Nic {
+  /** The id of its network port. */
+  readonly id: string;
+  readonly macAddress: string;
+  readonly mtu: number;
+  /** All NICs of a machine have the same kind of link. */
+  readonly link: NicLink;
+  /** The PCI slot that it had on another host, and gets again if it is free. Guests name interfaces by slot. */
+  readonly slot?: number | undefined;
+}
+
+export type BootFile = 'cdrom' | 'kernel' | 'ramdisk';
+
+/** Where a machine differs from the default: BIOS, the i440FX chipset, and virtio devices. */
+export interface Hardware {
+  readonly firmware?: 'uefi';
+  readonly chipset?: 'q35';
+  /** Of the boot disk and the disks without a serial number of their own. The others are virtio, for hot-plug. */
+  readonly diskBus?: 'scsi' | 'sata' | 'ide';
+  readonly nicModel?: 'e1000' | 'e1000e' | 'rtl8139' | 'vmxnet3';
+  /** Ids of images. For each, the machine needs `setBootFile` before it starts. */
+  readonly cdromId?: string;
+  readonly kernelId?: string;
+  readonly ramdiskId?: string;
+  readonly commandLine?: string;
+}
+
+export interface MachineDefinition {
+  /** The server's id, a UUID. The guest sees it as its SMBIOS UUID. */
+  readonly id: string;
+  /** The server's epoch. It tells a current process from one that was left behind when the server moved. */
+  readonly epoch?: number;
+  /** Absent: QEMU. */
+  readonly driver?: DriverName | undefined;
+  readonly vcpus: number;
+  readonly memoryMiB: number;
+  readonly hardware?: Hardware | undefined;
+  /** The machine boots from the first. Device ids are unique across disks and NICs. */
+  readonly disks: readonly Disk[];
+  /** Disks that the guest does not see. */
+  readonly keptDisks?: readonly Disk[];
+  readonly nics: readonly Nic[];
+  readonly hasConfigDrive: boolean;
+}
+
+export interface MachineSpec extends Omit<MachineDefinition, 'hasConfigDrive'> {
+  /** An ISO 9660 image, or `keep` for what the machine has. */
+  readonly configDrive: Uint8Array | null | 'keep';
+  /** The files of a new config drive by their paths, for a driver that asks for them with `takesConfigFiles`. */
+  readonly configFiles?: Readonly<Record<string, string | Uint8Array>>;
+}
+
+export type Device = Disk | Nic;
