@@ -36,6 +36,7 @@ const { values, positionals } = parseArgs({
     capacity: { type: 'string' },
     profile: { type: 'string' },
     chunks: { type: 'string', multiple: true },
+    mdns: { type: 'string' },
     'token-file': { type: 'string' },
     seed: { type: 'string', multiple: true, default: [] },
     bootstrap: { type: 'string', multiple: true, default: [] },
@@ -61,6 +62,7 @@ const options = (): HostOptions => ({
   capacity: values.capacity,
   profile: values.profile,
   chunks: values.chunks,
+  mdns: values.mdns,
 });
 
 const createDirectory = (): Promise<unknown> =>

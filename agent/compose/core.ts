@@ -34,7 +34,7 @@ export interface Core extends Node {
 /** Ring, tables and chunks are not started yet: the services declare their tables first. */
 export const openCore = async (node: Node): Promise<Core> => {
   const { runtime, directory, config, closing, cluster, keyValue, peer } = node;
-  const { gossip, bulk, roster, key } = peer;
+  const { gossip, bulk, roster, key, neighbours } = peer;
   const profile = profiles[config.profile];
 
   const card: MemberCard = {
@@ -49,7 +49,15 @@ export const openCore = async (node: Node): Promise<Core> => {
   };
   const hostSigner = { sign: key.sign, verify: verifySignature };
   const members = await openMembers(
-    { runtime, rpc: peer.rpc, gossip, roster, signer: hostSigner, keyValue: sub(keyValue, 'members') },
+    {
+      runtime,
+      rpc: peer.rpc,
+      gossip,
+      roster,
+      neighbours,
+      signer: hostSigner,
+      keyValue: sub(keyValue, 'members'),
+    },
     { card, swim: profile.swim },
   );
   closing('members', () => members.stop());

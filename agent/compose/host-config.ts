@@ -26,6 +26,8 @@ export interface HostOptions {
   readonly capacity: string | undefined;
   readonly profile: string | undefined;
   readonly chunks: readonly string[] | undefined;
+  /** `on` or `off`. */
+  readonly mdns?: string | undefined;
 }
 
 const portDefault = 9700;
@@ -89,6 +91,8 @@ export const planConfig = (options: HostOptions): Omit<HostConfig, 'hostId'> => 
       'BAD_REQUEST',
       `Cannot use --profile ${profile}: expected one of ${Object.keys(profiles).join(', ')}`,
     );
+  if (options.mdns !== undefined && !['on', 'off'].includes(options.mdns))
+    throw new ShoalError('BAD_REQUEST', `Cannot use --mdns ${options.mdns}: expected on or off`);
   const chunkDirectories = options.chunks && chunkDirectoriesOf(options.chunks);
   const planned: Omit<HostConfig, 'hostId'> = {
     version: 1,
@@ -103,6 +107,7 @@ export const planConfig = (options: HostOptions): Omit<HostConfig, 'hostId'> => 
     profile: profile as keyof typeof profiles,
     region: 'RegionOne',
     ...(chunkDirectories && { chunkDirectories }),
+    ...(options.mdns && { mdns: options.mdns === 'on' }),
   };
   // Only --address, --port and --zone can still be wrong, and their settings have the same names.
   const { error } = validate(settingsSchema, { ...planned, hostId: '' });

@@ -67,6 +67,7 @@ const updatedConfig = (
   ...(options.port && { port: planned.port }),
   ...(options.capacity && { capacityBytes: planned.capacityBytes }),
   ...(planned.chunkDirectories && { chunkDirectories: planned.chunkDirectories }),
+  ...(planned.mdns !== undefined && { mdns: planned.mdns }),
 });
 
 /** Safe to repeat, also after an interruption. Throws INVITE_REFUSED, UNREACHABLE, CONFLICT, BAD_REQUEST. */
@@ -85,7 +86,9 @@ export const joinHost = async (
         `Cannot use --bootstrap ${JSON.stringify(node)}: expected HOST:PORT`,
       );
 
-  const settings = { directory, seeds, bootstrap, wait, onRetry, mdns: profiles[planned.profile].mdns };
+  const stored = hasConfig(directory) ? readConfig(directory) : undefined;
+  const mdns = planned.mdns ?? stored?.mdns ?? profiles[planned.profile].mdns;
+  const settings = { directory, seeds, bootstrap, wait, onRetry, mdns };
   const { cluster, hostId } = await joinCluster(world, token, { ...settings, hostName: planned.name }).catch(
     async (thrown: unknown) => {
       if (!wait || options.hostName !== undefined || !hasCode(thrown, 'CONFLICT')) throw thrown;
@@ -101,9 +104,7 @@ export const joinHost = async (
     const address = options.address ?? (await detectAddress(world.runtime, directory));
     return { ...planConfig({ ...options, hostName, address }), hostId };
   };
-  const config = hasConfig(directory)
-    ? { ...updatedConfig(readConfig(directory), planned, options), hostId }
-    : await newConfig();
+  const config = stored ? { ...updatedConfig(stored, planned, options), hostId } : await newConfig();
   await createCertificate(world.runtime, directory, cluster.secret, config);
   await writeConfig(directory, { ...config, ...(bootstrap.length > 0 && { bootstrap: [...bootstrap] }) });
   return describeHost(config);

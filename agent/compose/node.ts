@@ -51,7 +51,7 @@ export const openNode = async (context: AgentContext): Promise<Node | OutdatedSt
       cluster,
       listen: [`/${config.address.includes(':') ? 'ip6' : 'ip4'}/${config.address}/tcp/${ports.peer}`],
       bulk: { host: config.address, port: ports.bulk },
-      mdns: profile.mdns,
+      mdns: config.mdns ?? profile.mdns,
       seeds: config.seeds ?? [],
       mayVote: () => isSure,
       discovery: {

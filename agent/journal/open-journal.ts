@@ -93,6 +93,7 @@ export const openJournal = async (
       .catch((thrown) => log.debug('logs not exchanged', { host: hostId, error: thrown }));
   }
 
+  discovery?.connectTo(() => true);
   discovery?.onConnection((hostId, connection) => {
     if (stopped) return;
     connections.set(connection, hostId);

@@ -46,6 +46,8 @@ export interface MembersWorld {
   readonly roster: MemberRoster;
   readonly keyValue: KeyValue;
   readonly signer: CardSigner;
+  /** The hosts to prefer, if the cluster is too large to connect to all. Asked after each change of the roster. */
+  readonly neighbours?: () => readonly HostId[] | undefined;
 }
 
 export interface MembersSettings {
@@ -68,6 +70,9 @@ export interface OwnMembers extends Members {
   readonly healthScore: number;
 }
 
+/** Older agents ignore load reports in gossip. */
+const vitalsGossipFormat = 4;
+
 const checkNews = checker('members news', MembersNews);
 const checkVitals = checker('vitals', VitalsRecord);
 const checkCardsRequest = checker('cards request', CardsRequest);
@@ -84,6 +89,8 @@ export const openMembers = async (world: MembersWorld, settings: MembersSettings
   const listeners = new Set<(member: Member) => void>();
   /** As the roster has them. */
   let names: ReadonlyMap<HostId, string | undefined> = new Map();
+
+  let neighbours: readonly HostId[] | undefined;
 
   const core = swim({
     self,
@@ -141,6 +148,10 @@ export const openMembers = async (world: MembersWorld, settings: MembersSettings
     ...{ clock: runtime.clock, timers: runtime.timers, isReachable },
     incarnation: () => core.own.incarnation,
     tell: (host, record) => rpc.notify(host, 'membership.vitals', packVitals(record)),
+    gossip: {
+      isOn: () => neighbours !== undefined && parseHostVersion(ownCard.version).writes >= vitalsGossipFormat,
+      publish: (record) => gossip.publish('members', { facts: [], vitals: packVitals(record) }),
+    },
   });
 
   const cards = cardIndex({
@@ -216,6 +227,7 @@ export const openMembers = async (world: MembersWorld, settings: MembersSettings
     guarded('members', (from, body) => {
       const news = checkNews(body);
       if (news.card?.host === from) cards.put(news.card, from);
+      if (news.vitals) takeVitals(from, checkVitals(unpackVitals(news.vitals)));
       core.learn(believed(from, parseFacts(news.facts)), coreRuntime);
     }),
   );
@@ -226,6 +238,8 @@ export const openMembers = async (world: MembersWorld, settings: MembersSettings
 
   const followRoster = (): void => {
     const members = roster.list();
+    neighbours = world.neighbours?.();
+    core.setNeighbours(neighbours, coreRuntime);
     for (const { hostId } of members) core.introduce(hostId, coreRuntime);
     for (const { host, incarnation } of [...core.list()]) {
       if (host === self || roster.has(host)) continue;

@@ -12,7 +12,7 @@
  * of its messages. A link that is cut one way is still found, by the one that no longer hears.
  */
 import type { HostId } from '../../proto/ids.ts';
-import type { HostPool } from './host-pool.ts';
+import type { Contacts } from './contacts.ts';
 import type { LocalHealth } from './local-health.ts';
 import type { SwimSettings } from './settings.ts';
 import type { SwimRuntime } from './swim-runtime.ts';
@@ -36,7 +36,7 @@ const relaysMax = 1_000;
 
 export interface ProberWorld {
   readonly settings: SwimSettings;
-  readonly reachable: HostPool;
+  readonly reachable: Contacts;
   readonly health: LocalHealth;
   send(
     to: HostId,

@@ -14,6 +14,7 @@
  */
 import type { HostId } from '../../proto/ids.ts';
 import { factsPerMessageMax, type MemberFact, type SwimMessage } from '../../proto/message/membership.ts';
+import { contactsAmong } from './contacts.ts';
 import type { HostNumbers } from './host-numbers.ts';
 import { localHealth } from './local-health.ts';
 import type { MemberTable } from './member-table.ts';
@@ -47,6 +48,7 @@ export const swim = (options: SwimOptions) => {
   const health = localHealth(settings.lifeguard, settings.healthScoreMax);
   const held = views({ ...options, health, isRostered });
   const { table } = held;
+  const contacts = contactsAmong(table.reachable);
 
   const send = (
     to: HostId,
@@ -56,7 +58,7 @@ export const swim = (options: SwimOptions) => {
 
   const probe = prober({
     settings,
-    reachable: table.reachable,
+    reachable: contacts,
     health,
     send,
     failed: (target, runtime) => held.accuse(target, 'suspect', runtime),
@@ -77,13 +79,13 @@ export const swim = (options: SwimOptions) => {
   };
 
   const gossip = (runtime: SwimRuntime): void => {
-    for (const to of table.reachable.pick(settings.gossipFanout, () => runtime.random()))
+    for (const to of contacts.pick(settings.gossipFanout, () => runtime.random()))
       if (held.hasNews) send(to, { kind: 'gossip' }, runtime);
     held.rearmGossip(runtime);
   };
 
   const exchange = (runtime: SwimRuntime): void => {
-    compare(table.reachable.pick(1, () => runtime.random())[0], runtime);
+    compare(contacts.pick(1, () => runtime.random())[0], runtime);
     runtime.after(settings.exchangePeriodMs, { kind: 'exchange' });
   };
 
@@ -132,8 +134,13 @@ export const swim = (options: SwimOptions) => {
     introduce(host: HostId, runtime: SwimRuntime): void {
       if (table.get(host)) return;
       held.introduce(host, runtime);
-      runtime.after(runtime.random() * settings.probePeriodMs, { kind: 'greet', host });
+      if (contacts.isNeighbour(host))
+        runtime.after(runtime.random() * settings.probePeriodMs, { kind: 'greet', host });
     },
+
+    /** Limits regular messages to these hosts. Undefined lifts the limit. */
+    setNeighbours: (hosts: readonly HostId[] | undefined, runtime: SwimRuntime): void =>
+      contacts.setNeighbours(hosts, () => runtime.random()),
 
     /** Off the roster: as if it had never been. */
     remove(host: HostId): void {
@@ -185,7 +192,7 @@ export const swim = (options: SwimOptions) => {
     leave(runtime: SwimRuntime): void {
       if (held.own.state === 'left') return;
       held.changeSelf({ state: 'left' }, runtime);
-      for (const to of table.reachable.pick(Math.max(1, settings.gossipFanout), () => runtime.random()))
+      for (const to of contacts.pick(Math.max(1, settings.gossipFanout), () => runtime.random()))
         send(to, { kind: 'gossip' }, runtime);
     },
 

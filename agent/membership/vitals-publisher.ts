@@ -7,6 +7,8 @@
  *
  * News begins a round at most once a second, silence one each 30 s; a host that comes is told first. The pace is
  * fixed, so what it costs does not grow with the cluster: there only the rounds grow longer.
+ *
+ * A cluster that is too large for a connection between each pair uses gossip after all, once in the time of a round.
  */
 import type { HostId } from '../../proto/ids.ts';
 import type { VitalsRecord } from '../../proto/message/membership.ts';
@@ -45,6 +47,8 @@ export interface VitalsWorld {
   incarnation(): number;
   isReachable(host: HostId): boolean;
   tell(host: HostId, record: VitalsRecord): void;
+  /** Used in place of `tell` while `isOn`. */
+  readonly gossip?: { isOn(): boolean; publish(record: VitalsRecord): void };
 }
 
 export const vitalsPublisher = (world: VitalsWorld) => {
@@ -91,7 +95,19 @@ export const vitalsPublisher = (world: VitalsWorld) => {
     return undefined;
   };
 
+  const gossipDueMs = (): number =>
+    round ? round.atMs + Math.max(vitalsPeriodMsMax, circle.length * vitalsTellMs) : clock.monotonicMs();
+
+  const publishIfDue = (vitals: Vitals): void => {
+    if (gossipDueMs() <= clock.monotonicMs()) {
+      begin(vitals, clock.monotonicMs());
+      world.gossip?.publish(record(vitals));
+    }
+    arm();
+  };
+
   const dueMs = (): number => {
+    if (world.gossip?.isOn()) return gossipDueMs();
     if (first.size > 0 || left > 0) return toldAtMs + vitalsTellMs;
     if (!round || !newest) return clock.monotonicMs();
     return round.atMs + (isVitalsNews(round.vitals, newest) ? vitalsPeriodMsMin : vitalsPeriodMsMax);
@@ -99,6 +115,10 @@ export const vitalsPublisher = (world: VitalsWorld) => {
 
   const look = (): void => {
     if (!newest) return;
+    if (world.gossip?.isOn()) {
+      publishIfDue(newest);
+      return;
+    }
     const now = clock.monotonicMs();
     const isNews = !round || isVitalsNews(round.vitals, newest);
     const sinceMs = now - (round?.atMs ?? Number.NEGATIVE_INFINITY);

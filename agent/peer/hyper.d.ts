@@ -72,7 +72,6 @@ declare module 'hyperswarm' {
     constructor(options: {
       readonly keyPair: KeyPair;
       readonly dht: HyperDHT;
-      readonly maxPeers?: number;
       /** True: refuse. */
       readonly firewall?: (remotePublicKey: Uint8Array) => boolean;
     });

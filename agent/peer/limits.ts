@@ -43,10 +43,23 @@ export const reconnectCapMs = 15 * secondMs;
 export const reconnectTickMs = 500;
 /** ... and where none is missing, the others in case that nobody was told. */
 export const reconnectQuietMs = 5 * secondMs;
-/** Connections held open by themselves; others are dialled when needed. Gossip needs 12, probes are random. */
-export const connectionsKept = 32;
-/** libp2p closes idle ones beyond this. Every host of a 1,000-host cluster may probe us. */
+
+export interface ConnectionLimits {
+  /** Hosts that this one stays connected to. It dials the others when it needs them. */
+  readonly neighbours: number;
+  /** Above this many connected hosts, unused connections are closed. A cluster up to this size may be a full mesh. */
+  readonly idleMax: number;
+  /** A connection is unused if it carried no message for this long. A shorter time would trade memory for handshakes. */
+  readonly idleMs: number;
+}
+export const connectionLimits: ConnectionLimits = { neighbours: 32, idleMax: 256, idleMs: minuteMs };
+/** The hard limit, for connections in use: libp2p refuses further ones. */
 export const connectionsMax = 2_000;
+/** How long the other end has to agree that a connection is closed. Requests to that host wait meanwhile. */
+export const releaseTimeoutMs = secondMs;
+export const releasesAtOnceMax = 8;
+/** After this idle time the kernel checks that the other end still exists. */
+export const tcpKeepAliveMs = minuteMs;
 /** Hosts not on the roster that may hold a connection at once (they can only speak the join protocol). */
 export const strangersMax = 16;
 /** A join is three short messages and one register change. */
@@ -90,7 +103,7 @@ export const expiryLookMs = secondMs;
 /** A host asks for its vote after this long, and again when that failed: a program that dies at its start has none. */
 export const voterAfterMs = 2 * secondMs;
 /** Those behind others that might ask look more seldom: a place that is free draws a few hosts, not a thousand. */
-export const voterTurnsMax = 30;
+export const voterTurnsMax = 300;
 /** An expired host comes off the roster by the first voter's word; the next one waits this much longer, and so on. */
 export const expiryTurnMs = 2 * secondMs;
 /** How often a random peer is asked whether its roster differs: the cure for lost gossip. */
@@ -138,6 +151,13 @@ export const discoveryDebounceMs = 250;
  * of them, hosts that lost each other find each other this late.
  */
 export const announceMs = minuteMs;
+/**
+ * An announcement asks up to 20 nodes several times, and the more nodes there are, the less likely all forget it. So its
+ * period and its delay grow with every so many hosts ...
+ */
+export const announceHostsPerStep = 4;
+/** ... up to this factor, which keeps the period at half of the 20 minutes that nodes remember an announcement. */
+export const announceStepsMax = 10;
 /** hyperdht's own bound on a record: it must fit one UDP packet. */
 export const recordBytesMax = 1_000;
 /** Between two looks for the same lost host: each asks up to 20 nodes, a dead host may be dialled 5 times a second. */
@@ -160,8 +180,8 @@ export const swarmDialMs = 30 * secondMs;
 export const swarmRestMs = 10 * minuteMs;
 /** Time for the last packets of closed swarm connections to leave. */
 export const swarmFarewellMs = 50;
-/** hyperswarm connections, for journals only: twice `connectionsKept`, and hyperswarm counts each four times. */
-export const swarmPeersMax = 4 * 64;
+/** A host dials no swarm connections beyond this many, and accepts none beyond twice as many. */
+export const swarmConnectionsMax = 64;
 
 /** Values in one message: 256 layouts of 1,000 hosts have as many. They are walked through before any is believed. */
 export const checkedValuesMax = 2_000_000;

@@ -11,6 +11,7 @@ import { startMdns } from './discovery/mdns.ts';
 import { addAnnounced, addSeed } from './discovery/seeds.ts';
 import { type HostKey, openHostKey } from './host-key.ts';
 import { type Invites, startInvites } from './join/invites.ts';
+import { type ConnectionLimits, connectionLimits } from './limits.ts';
 import type { Bulk, Gossip, Rpc } from './port.ts';
 import { startHello } from './roster/hello.ts';
 import { type OwnRoster, openRoster, type Roster } from './roster/roster.ts';
@@ -37,6 +38,8 @@ export interface PeerSettings {
   readonly mdns?: boolean;
   /** Multiaddrs that end in `/p2p/HOSTID`, tried besides the addresses known from before. */
   readonly seeds?: readonly string[];
+  /** Default `connectionLimits`. */
+  readonly limits?: ConnectionLimits;
   /** Is it sure that its roster file tells all that it voted? Default yes. */
   readonly mayVote?: () => boolean;
 }
@@ -51,6 +54,8 @@ export interface Peer {
   readonly roster: Roster & RosterChanges & Pick<OwnRoster, 'isOver' | 'setNeeded'>;
   readonly invites: Invites;
   readonly connections: Pick<Connections, 'connected'>;
+  /** The hosts that this one stays connected to. Undefined if the cluster is small enough to connect to all. */
+  neighbours(): readonly HostId[] | undefined;
   readonly discovery: Discovery | undefined;
   /** Where others reach this host: for its member card. */
   addresses(): HostAddresses & { readonly bulk: string };
@@ -69,7 +74,7 @@ export const openPeer = async (
   world: { readonly runtime: Runtime },
   settings: PeerSettings,
 ): Promise<Peer> => {
-  const { cluster, directory } = settings;
+  const { cluster, directory, limits = connectionLimits } = settings;
   const runtime = { ...world.runtime, log: world.runtime.log.with({ part: 'peer' }) };
   const clusterId = cluster.clusterId as ClusterId;
   const key = await openHostKey(directory);
@@ -95,10 +100,20 @@ export const openPeer = async (
     peer: libp2p.getMultiaddrs().map(bareAddress),
     bulk: settings.bulk.announce ?? `${settings.bulk.host}:${bulk.port}`,
   });
+  // Hosts may connect while discovery starts.
+  let neighbours = (): readonly HostId[] => [];
   const discovery =
     settings.discovery &&
     (await startDiscovery(
-      { runtime, key, roster, book, libp2p, addresses: listening },
+      {
+        runtime,
+        key,
+        roster,
+        book,
+        libp2p,
+        addresses: listening,
+        isNeighbour: (host) => neighbours().includes(host),
+      },
       { ...settings.discovery, topic: Buffer.from(cluster.topic, 'base64url') },
     ));
   parts.defer(async () => discovery?.stop());
@@ -117,14 +132,16 @@ export const openPeer = async (
     self,
     roster,
     book,
+    limits,
     strangers,
     seek: (hostId) => discovery?.seek(hostId),
     isJoining: invites.isJoining,
   });
   parts.defer(() => connections.stop());
+  ({ neighbours } = connections);
   const rpc = await startRpc(
-    { runtime, libp2p, self, isAllowed, connect: connections.connect, bulk },
-    { clusterId },
+    { runtime, libp2p, self, isAllowed, connect: connections.connect, neighbours, bulk },
+    { clusterId, limits },
   );
   parts.defer(() => rpc.stop());
   const gossip = startGossip({ log: runtime.log, libp2p, isAllowed }, { clusterId });
@@ -139,7 +156,9 @@ export const openPeer = async (
   if (settings.mdns) {
     const own = libp2p.getMultiaddrs().map(String);
     const found = (address: string): void => addAnnounced({ book, isAllowed }, address);
-    parts.use(startMdns(runtime, { topic: cluster.topic, own, found }));
+    parts.use(
+      startMdns(runtime, { topic: cluster.topic, own, found, isSearching: connections.isNeighbourMissing }),
+    );
   }
   const running = parts.move();
 
@@ -154,6 +173,7 @@ export const openPeer = async (
     roster: { ...roster, ...changes },
     invites,
     connections,
+    neighbours: () => (roster.list().length > limits.idleMax ? neighbours() : undefined),
     discovery,
     addresses,
     addressesOf: book.get,

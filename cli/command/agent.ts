@@ -69,7 +69,8 @@ const withHostOptions = (command: Command): Command =>
       '--chunks <dir>',
       'directory for object data; repeat for each disk (default: in the data directory)',
       collect,
-    );
+    )
+    .option('--mdns <on|off>', 'find hosts on the LAN by multicast DNS (default: on)');
 
 /** Runs a command of the agent program with the options and arguments that the user gave. */
 const handOver = (name: string) =>

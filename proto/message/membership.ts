@@ -191,6 +191,8 @@ export type CardRecord = Static<typeof CardRecord>;
 export const MembersNews = Type.Object({
   facts: Type.Array(Type.Unknown(), { maxItems: factsPerMessageMax }),
   card: Type.Optional(CardRecord),
+  /** The author's load, from `packVitals`. */
+  vitals: Type.Optional(Type.Array(Type.Unknown())),
 });
 
 /** rpc `membership.cards`. */

@@ -23,6 +23,13 @@ const configWith = async (t: ExecutionContext, change: Readonly<Record<string, u
   return () => readConfig(data);
 };
 
+test('config: --mdns off is stored, and another word is refused', async (t) => {
+  const plan = async (mdns) => planConfig({ data: await folder(t), hostName: 'a', mdns }).mdns;
+  t.deepEqual([await plan('off'), await plan('on'), await plan(undefined)], [false, true, undefined]);
+  await t.throwsAsync(plan('no'), { message: 'Cannot use --mdns no: expected on or off' });
+  t.false((await configWith(t, { mdns: false }))().mdns);
+});
+
 test('config: seeds, bootstrap nodes and the public DHT are read as they stand, and none of them must be there', async (t) => {
   const places = { seeds: [seed], bootstrap: ['192.0.2.53:49737', '[2001:db8::1]:9704'], publicDht: true };
   t.like((await configWith(t, places))(), places);

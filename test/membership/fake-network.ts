@@ -43,11 +43,13 @@ export const fakeNetwork = () => {
   const lines: Line[] = [];
   let isCut = (_a: HostId, _b: HostId): boolean => false;
   let gossipWorks = true;
+  const dropped = new Set<string>();
   const copy = (body: unknown): unknown => unpack(pack(body));
 
   const call = async (from: HostId, to: HostId, method: string, body: unknown): Promise<unknown> => {
     await new Promise((resolve) => setImmediate(resolve));
-    if (isCut(from, to)) throw new ShoalError('TIMEOUT', `Cannot reach ${to}: silence`);
+    if (isCut(from, to) || dropped.has(method))
+      throw new ShoalError('TIMEOUT', `Cannot reach ${to}: silence`);
     const handler = handlers.get(to)?.get(method);
     if (!handlers.has(to) || !handlers.has(from))
       throw new ShoalError('UNREACHABLE', `Cannot reach ${to}: refused`);
@@ -101,6 +103,7 @@ export const fakeNetwork = () => {
     cut(cuts: (a: HostId, b: HostId) => boolean): void {
       isCut = cuts;
     },
+    drop: (method: string): void => void dropped.add(method),
     stopGossip(): void {
       gossipWorks = false;
     },

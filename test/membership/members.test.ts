@@ -4,6 +4,7 @@ import type { MemberCard, Vitals } from '../../agent/membership/port.ts';
 import { loopbackSettings, type SwimSettings } from '../../agent/membership/settings.ts';
 import type { KeyValue } from '../../agent/store/key-value.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
+import { formatHostVersion } from '../../proto/format.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { fakeSigner } from '../fake/signer.ts';
 import { until } from '../until.ts';
@@ -46,7 +47,7 @@ const vitalsOf = (change: Partial<Vitals> = {}): Vitals => ({
   ...change,
 });
 
-const village = (count: number) => {
+const village = (count: number, more = {}) => {
   const hosts = Array.from({ length: count }, (_, index) => hostId(index));
   const network = fakeNetwork();
   const roster = fakeRoster(hosts);
@@ -65,6 +66,7 @@ const village = (count: number) => {
         keyValue,
         signer: fakeSigner(host),
         ...network.join(host),
+        ...more,
       };
       const members = await openMembers(world, { card, swim: quick });
       opened.push(members);
@@ -259,3 +261,19 @@ test('members: the ack is the answer of the ping, and an answer that is no messa
   t.true(heard > 0);
   t.is(a.get(first)?.state, 'alive');
 });
+
+for (const [format, way] of [
+  [3, 'directly'],
+  [4, 'by gossip'],
+])
+  test(`members: in a large cluster of format ${format} loads travel ${way}`, async (t) => {
+    const { hosts, network, start } = village(2, { neighbours: () => [] });
+    const version = formatHostVersion({ release: '0.1.0', reads: 4, writes: format });
+    const [a, b] = await Promise.all(hosts.map((host) => start(host, { ...cardOf(host), version })));
+    t.teardown(() => [a, b].map((members) => members.stop()));
+    await until('they have the cards', () => a.get(b.self)?.card && b.get(a.self)?.card);
+    if (way === 'directly') network.stopGossip();
+    else network.drop('membership.vitals');
+    a.setVitals(vitalsOf({ machines: 7 }));
+    t.is((await until('the load arrives', () => b.get(a.self)?.vitals)).machines, 7);
+  });

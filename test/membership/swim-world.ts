@@ -34,7 +34,8 @@ export const swimWorld = (options: {
   readonly loss?: number;
   readonly settings?: Partial<SwimSettings>;
   /** Hears of each message as it is sent. */
-  readonly sending?: (from: HostId, message: SwimMessage) => void;
+  readonly sending?: (from: HostId, message: SwimMessage, to: HostId) => void;
+  readonly neighboursOf?: (host: HostId) => readonly HostId[];
 }) => {
   const settings = { ...lanSettings, ...options.settings };
   const random = seeded(options.seed ?? 1);
@@ -95,7 +96,7 @@ export const swimWorld = (options: {
     random,
     send(to: HostId, message: SwimMessage) {
       sent.set(host, (sent.get(host) ?? 0) + 1);
-      options.sending?.(host, message);
+      options.sending?.(host, message, to);
       if (random() < loss || isCut(host, to)) return;
       const arrivesMs = nowMs + 0.5 + random();
       push(arrivesMs, () =>
@@ -132,6 +133,7 @@ export const swimWorld = (options: {
       runtime: runtimeOf(host, life),
     };
     nodes.set(host, node);
+    node.core.setNeighbours(options.neighboursOf?.(host), node.runtime);
     for (const other of contacts) node.core.introduce(other, node.runtime);
     node.core.start(node.runtime);
   };

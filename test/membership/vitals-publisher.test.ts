@@ -26,7 +26,7 @@ const vitals = (change: Partial<Vitals> = {}): Vitals => ({
 const hosts = (count: number): HostId[] => Array.from({ length: count }, (_, index) => hostId(index + 1));
 
 /** Time that moves when it is told to. */
-const world = (others: readonly HostId[]) => {
+const world = (others: readonly HostId[], gossip = undefined) => {
   let nowMs = 0;
   let armed: { readonly atMs: number; readonly work: () => void }[] = [];
   const away = new Set<HostId>();
@@ -43,6 +43,7 @@ const world = (others: readonly HostId[]) => {
       },
     },
     incarnation: () => 7,
+    gossip,
     isReachable: (host) => !away.has(host),
     tell: (to, record) => told.push({ atMs: nowMs, to, machines: record.vitals.machines }),
   });
@@ -168,4 +169,22 @@ test('vitals: a trembling load or a full percent of disk is no news, a machine o
     { storageFreeBytes: 0.9e12 },
   ])
     t.true(isVitalsNews(before, vitals(change)), JSON.stringify(change));
+});
+
+test('vitals: among 1,000 hosts a report goes out by gossip every 100 s, and none directly', (t) => {
+  const published = [];
+  let isOn = true;
+  const { publisher, told, run } = world(hosts(1_000), {
+    isOn: () => isOn,
+    publish: (record) => published.push(record.vitals.machines),
+  });
+  for (let second = 0; second < 250; second++) {
+    publisher.set(vitals({ machines: second }));
+    run((second + 1) * 1_000);
+  }
+  t.deepEqual([published, told], [[0, 99, 199], []]);
+  isOn = false;
+  publisher.set(vitals({ machines: 250 }));
+  run(360_000);
+  t.is(new Set(told.map(({ to }) => to)).size, 1_000, 'the cluster has shrunk, and all are told directly');
 });

@@ -16,9 +16,9 @@ import type { Roster } from '../../agent/peer/roster/roster.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { InviteBody } from '../../proto/message/peer.ts';
 import { emptyRoster } from '../journal/alone.ts';
-import { skipIf } from '../skip.ts';
 import { until } from '../until.ts';
 import { recordingRuntime, startCluster, type TestHost, takeDiscovery, tempDirectory } from './cluster.ts';
+import { withMulticast } from './multicast.ts';
 
 const discovery = { host: '127.0.0.1', port: 0 };
 
@@ -45,24 +45,6 @@ const deadAddress = async (): Promise<string> => {
   await once(server, 'close');
   return `/ip4/127.0.0.1/tcp/${typeof address === 'object' ? address?.port : 1}`;
 };
-
-/** Does a datagram to the mDNS group come back on this machine? */
-const hasMulticast = async (): Promise<boolean> => {
-  const socket = createSocket({ type: 'udp4', reuseAddr: true });
-  try {
-    await once(socket.bind(0, '0.0.0.0'), 'listening');
-    socket.addMembership('224.0.0.251');
-    const heard = once(socket, 'message', { signal: AbortSignal.timeout(1_000) });
-    socket.send('here', socket.address().port, '224.0.0.251');
-    await heard;
-    return true;
-  } catch {
-    return false;
-  } finally {
-    socket.close();
-  }
-};
-const withMulticast = skipIf(test, !(await hasMulticast()) && 'multicast does not work here');
 
 test('discovery: two hosts that both came back at other addresses find each other through the DHT', async (t) => {
   const { a, b } = await three(t);
@@ -224,7 +206,7 @@ test('discovery: a seed is enough for a host that has forgotten all addresses', 
   await t.throwsAsync(b.restart({ seeds: ['/ip4/127.0.0.1/tcp/1'] }), { message: /Cannot use seed/ });
 });
 
-withMulticast(
+withMulticast(test)(
   'discovery: on one LAN mDNS is enough, for hosts that have forgotten all addresses and for a newcomer',
   async (t) => {
     const { hosts, register } = await startCluster(t, 2);

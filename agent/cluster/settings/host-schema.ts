@@ -71,6 +71,13 @@ export const HostSettings = Type.Object({
   ),
   hypervisors: Type.Optional(HypervisorSettings),
   network: Type.Optional(NetworkSettings),
+  mdns: Type.Optional(
+    Type.Boolean({
+      default: true,
+      description:
+        'Find hosts on the LAN by multicast DNS, and answer their queries. A dev cluster has it off.',
+    }),
+  ),
   publicDht: Type.Optional(
     Type.Boolean({ default: false, description: "Also announce and find hosts in hyperswarm's public DHT." }),
   ),

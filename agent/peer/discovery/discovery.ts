@@ -5,7 +5,7 @@
  *
  * Swarm connections follow libp2p's. UDP alone learns of a dead process after 15 s and then waits longer and
  * longer before it tries again (10 minutes in the end); libp2p's TCP connection ends with the process, and begins
- * with the next. So what libp2p has lost is dropped here at once, and what it has is dialled.
+ * with the next. So what libp2p has lost is dropped here at once, and a wanted host that it has is dialled.
  */
 import type { PeerId } from '@libp2p/interface';
 import Hyperswarm, { type SwarmConnection } from 'hyperswarm';
@@ -14,7 +14,15 @@ import type { HostAddresses } from '../../../proto/message/peer.ts';
 import { compareBytes } from '../../base/bytes.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { type HostKey, hostIdOfPublicKey, publicKeyOf } from '../host-key.ts';
-import { announceMs, discoveryDebounceMs, swarmFarewellMs, swarmPeersMax, swarmTickMs } from '../limits.ts';
+import {
+  announceHostsPerStep,
+  announceMs,
+  announceStepsMax,
+  discoveryDebounceMs,
+  swarmConnectionsMax,
+  swarmFarewellMs,
+  swarmTickMs,
+} from '../limits.ts';
 import type { Roster } from '../roster/roster.ts';
 import { hostIdOfPeer } from '../transport/guard.ts';
 import type { ShoalLibp2p } from '../transport/libp2p.ts';
@@ -27,6 +35,11 @@ export interface Discovery {
   /** `host:port` of this host's DHT node. */
   readonly dhtAddress: string | undefined;
   readonly seek: Lookout['seek'];
+  /**
+   * Says which hosts this one wants swarm connections to; at first none. Call it again when the answer changes.
+   * Only one of two hosts dials, so both must want the connection.
+   */
+  connectTo(isWanted: (hostId: HostId) => boolean): void;
   /** Each connection to a rostered host, those that are open already included. */
   onConnection(listener: (hostId: HostId, connection: SwarmConnection) => void): void;
   stop(): Promise<void>;
@@ -39,6 +52,7 @@ export const startDiscovery = async (
     readonly roster: Roster;
     readonly book: AddressBook;
     readonly libp2p: ShoalLibp2p;
+    readonly isNeighbour: (hostId: HostId) => boolean;
     /** Where this host is reached; discovery adds the DHT node. */
     readonly addresses: () => HostAddresses;
   },
@@ -64,13 +78,16 @@ export const startDiscovery = async (
   const swarm = new Hyperswarm({
     keyPair: key.keyPair,
     dht: own.dht,
-    maxPeers: swarmPeersMax,
     firewall: (publicKey) => !rosteredHost(publicKey),
   });
+  const hostsOfConnections = new Map<SwarmConnection, HostId>();
   swarm.on('connection', (connection) => {
     connection.on('error', (error) => log.debug('swarm connection ended', { error }));
     const hostId = rosteredHost(connection.remotePublicKey);
-    if (!hostId) return void connection.destroy();
+    // hyperswarm's own limits apply neither to incoming connections nor to hosts that are dialled by key.
+    if (!hostId || swarm.connections.size > 2 * swarmConnectionsMax) return void connection.destroy();
+    hostsOfConnections.set(connection, hostId);
+    connection.once('close', () => hostsOfConnections.delete(connection));
     log.debug('swarm connection', { host: hostId, isInitiator: connection.isInitiator });
     for (const listener of listeners) listener(hostId, connection);
   });
@@ -80,12 +97,19 @@ export const startDiscovery = async (
   const dials = (publicKey: Uint8Array): boolean => compareBytes(key.publicKey, publicKey) < 0;
   const turns = swarmDials(clock);
   const leave = (hostId: HostId): void => swarm.leavePeer(Buffer.from(publicKeyOf(hostId)));
+  let isWanted = (_hostId: HostId): boolean => false;
   const dial = (): void => {
-    const linked = new Set([...swarm.connections].map((one) => hostIdOfPublicKey(one.remotePublicKey)));
-    const peers = libp2p.getPeers().map(hostIdOfPeer);
-    const wanted = peers.filter(
-      (hostId) => !linked.has(hostId) && roster.has(hostId) && dials(publicKeyOf(hostId)),
-    );
+    for (const [connection, hostId] of hostsOfConnections)
+      if (connection.isInitiator && !isWanted(hostId)) {
+        leave(hostId);
+        connection.destroy();
+      }
+    const linked = new Set(hostsOfConnections.values());
+    const wanted = libp2p
+      .getPeers()
+      .map(hostIdOfPeer)
+      .filter((host) => isWanted(host) && !linked.has(host) && roster.has(host) && dials(publicKeyOf(host)))
+      .slice(0, Math.max(0, swarmConnectionsMax - linked.size));
     for (const hostId of turns.choose(wanted, leave)) swarm.joinPeer(Buffer.from(publicKeyOf(hostId)));
   };
   let stopTick: () => void = () => {};
@@ -100,7 +124,8 @@ export const startDiscovery = async (
   let isDue = false;
   const announceIn = (delayMs: number): void => {
     stopAnnounce();
-    stopAnnounce = timers.after(delayMs, announce);
+    const steps = Math.ceil(roster.list().length / announceHostsPerStep);
+    stopAnnounce = timers.after(delayMs * Math.min(Math.max(steps, 1), announceStepsMax), announce);
   };
   /** To the nodes known by now, which may have forgotten: they keep all in memory. */
   function announce(): void {
@@ -120,7 +145,8 @@ export const startDiscovery = async (
   const cameOnline = ({ detail: peer }: CustomEvent<PeerId>): void => {
     turns.forget(hostIdOfPeer(peer));
     dial();
-    announceSoon();
+    // Other hosts come and go all the time in a large cluster.
+    if (world.isNeighbour(hostIdOfPeer(peer))) announceSoon();
   };
   const wentOffline = ({ detail: peer }: CustomEvent<PeerId>): void => {
     const hostId = hostIdOfPeer(peer);
@@ -147,14 +173,17 @@ export const startDiscovery = async (
   return {
     dhtAddress: own.address,
     seek: lookout.seek,
+    connectTo(wanted) {
+      isWanted = wanted;
+      dial();
+    },
     onConnection(listener) {
       listeners.push(listener);
-      for (const connection of swarm.connections) {
-        const hostId = rosteredHost(connection.remotePublicKey);
-        if (hostId) listener(hostId, connection);
-      }
+      for (const [connection, hostId] of hostsOfConnections)
+        if (roster.has(hostId)) listener(hostId, connection);
     },
     async stop() {
+      isWanted = () => false;
       stopTick();
       stopAnnounce();
       stopBook();

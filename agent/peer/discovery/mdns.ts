@@ -3,14 +3,19 @@
  *
  * libp2p's own module sends on the default route only and announces private addresses only. Clusters often have a
  * network of their own without a gateway, so this one chooses its interfaces.
+ *
+ * Every host receives every packet. So a host asks only while it misses another, and only a few answer: they tell
+ * the asker where the others are.
  */
 import { networkInterfaces } from 'node:os';
 import multicastDns from 'multicast-dns';
 import type { Runtime } from '../../runtime/ports.ts';
 
 const queryEveryMs = 10_000;
-/** All queries that arrive within this time share one answer. */
+/** A host answers after a random time up to this ... */
 export const mdnsAnswerDelayMs = 500;
+/** ... unless this many hosts have answered by then. */
+const answersWanted = 3;
 const recordTtlSeconds = 120;
 const addressPrefix = 'dnsaddr=';
 
@@ -21,6 +26,8 @@ export interface MdnsSettings {
   readonly own: readonly string[];
   /** Receives each multiaddr that is announced. Anybody on the LAN may have sent it. */
   found(address: string): void;
+  /** Queries are sent only while this is true. */
+  isSearching(): boolean;
 }
 
 /** The interfaces that this host listens on, or else all that have an IPv4 address. */
@@ -43,16 +50,18 @@ const startOnInterface = (
   const socket = multicastDns({ interface: ip, bind: '0.0.0.0' });
   let cancelQuery: (() => void) | undefined;
   let cancelAnswer: (() => void) | undefined;
+  let answersHeard = 0;
 
   const scheduleQuery = (delayMs: number): void => {
     cancelQuery?.();
     cancelQuery = timers.after(delayMs, () => {
-      socket.query({ questions: [{ name: service, type: 'PTR' }] });
+      if (settings.isSearching()) socket.query({ questions: [{ name: service, type: 'PTR' }] });
       scheduleQuery(queryEveryMs);
     });
   };
   const answer = (): void => {
     cancelAnswer = undefined;
+    if (answersHeard >= answersWanted) return;
     const ttl = recordTtlSeconds;
     socket.respond([
       { name: service, type: 'PTR', ttl, data: instance },
@@ -70,9 +79,11 @@ const startOnInterface = (
     if (!questions.some(({ name }) => name === service)) return;
     // Answers are multicast, so one host's query serves all (RFC 6762, 7.3).
     scheduleQuery(queryEveryMs * (1 + chance.random()));
-    if (settings.own.length > 0) cancelAnswer ??= timers.after(mdnsAnswerDelayMs, answer);
+    answersHeard = 0;
+    if (settings.own.length > 0) cancelAnswer ??= timers.after(mdnsAnswerDelayMs * chance.random(), answer);
   });
   socket.on('response', ({ answers = [] }) => {
+    if (answers.some(({ name }) => name === service)) answersHeard++;
     for (const record of answers) {
       if (record.type !== 'TXT' || record.name === instance || !record.name.endsWith(service)) continue;
       for (const text of [record.data].flat().map(String))

@@ -45,6 +45,7 @@ const searchLan = async (runtime: Runtime, topic: string): Promise<Set<string>> 
   using _search = startMdns(runtime, {
     topic,
     own: [],
+    isSearching: () => true,
     found(address) {
       if (addresses.size < topicHostsMax) addresses.add(address);
     },

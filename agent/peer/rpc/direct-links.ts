@@ -18,6 +18,7 @@ import { type RpcClient, rpcClient } from './rpc-client.ts';
 export interface DirectLinks {
   /** Counts a request to the host. Undefined: there is no link for it now. */
   use(to: HostId): Pick<RpcClient, 'request'> | undefined;
+  has(to: HostId): boolean;
   /** What waits on the host's links fails with UNREACHABLE. */
   cut(to: HostId): void;
   stop(): void;
@@ -115,6 +116,7 @@ export const directLinks = (world: {
       if (!link && count === directRequestsMin) void dial(to);
       return link;
     },
+    has: (to) => open.values().some((link) => link.to === to),
     cut(to) {
       for (const link of open)
         if (link.to === to) link.abort(new Error('the host is not connected any more'));

@@ -22,6 +22,8 @@ interface Waiting {
 
 export interface RpcClient {
   readonly isOpen: boolean;
+  /** Does a request wait for its answer? */
+  isBusy(): boolean;
   request(
     method: string,
     body: unknown,
@@ -140,6 +142,7 @@ export const rpcClient = (
     get isOpen() {
       return ended === undefined;
     },
+    isBusy: () => waiting.size > 0,
     request: (method, body, timeoutMs, signal) =>
       new Promise((resolve, reject) => {
         if (ended) return reject(ended);

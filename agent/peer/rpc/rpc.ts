@@ -11,6 +11,8 @@ import { orAbort } from '../../base/or-abort.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { BulkNode } from '../bulk/bulk.ts';
 import {
+  type ConnectionLimits,
+  connectionLimits,
   dialMemoryMs,
   dialTimeoutMs,
   requestsInFlightMax,
@@ -22,6 +24,7 @@ import { hostIdOfPeer, type IsAllowed } from '../transport/guard.ts';
 import type { ShoalLibp2p } from '../transport/libp2p.ts';
 import { type Carrier, socketCarrier, streamCarrier } from './carrier.ts';
 import { directLinks } from './direct-links.ts';
+import { closeIdleConnections, releaseMethod } from './idle-connections.ts';
 import { type RpcClient, rpcClient } from './rpc-client.ts';
 import { refuseStream, serveRpc } from './rpc-server.ts';
 
@@ -37,10 +40,12 @@ export const startRpc = async (
     readonly isAllowed: IsAllowed;
     /** An open connection, or a new one. Throws UNREACHABLE. */
     readonly connect: (to: HostId, signal: AbortSignal) => Promise<Connection>;
+    /** The hosts whose connections stay open even if unused. */
+    readonly neighbours?: () => readonly HostId[];
     /** Absent: no direct links. */
     readonly bulk?: Pick<BulkNode, 'upgrade' | 'serveUpgrade'>;
   },
-  settings: { readonly clusterId: ClusterId },
+  settings: { readonly clusterId: ClusterId; readonly limits?: ConnectionLimits },
 ): Promise<RpcNode> => {
   const { runtime, libp2p, self, isAllowed, bulk } = world;
   const { clock, log } = runtime;
@@ -50,8 +55,26 @@ export const startRpc = async (
   const opening = new Map<HostId, Promise<RpcClient>>();
   const failures = new Map<HostId, { readonly untilMs: number; readonly error: ShoalError }>();
 
-  const serve = (from: HostId, carrier: Carrier): void =>
-    serveRpc({ runtime, log, carrier, from, handlers, isAllowed: () => isAllowed(from) });
+  const isNeeded = (host: HostId): boolean =>
+    Boolean(
+      world.neighbours?.().includes(host) ||
+        clients.get(host)?.isBusy() ||
+        opening.has(host) ||
+        links?.has(host),
+    );
+  const idle = closeIdleConnections(
+    { runtime, libp2p, isNeeded, clientOf: (host) => clientOf(host) },
+    settings.limits ?? connectionLimits,
+  );
+  handlers.set(releaseMethod, idle.agree);
+
+  const serve = (from: HostId, carrier: Carrier): void => {
+    const isAccepted = (): boolean => {
+      idle.use(from);
+      return isAllowed(from);
+    };
+    serveRpc({ runtime, log, carrier, from, handlers, isAllowed: isAccepted });
+  };
   const direct = `${directProtocol}.${settings.clusterId}`;
   const links =
     bulk && directLinks({ runtime, dial: async (to) => socketCarrier(await bulk.upgrade(to, direct)) });
@@ -111,6 +134,8 @@ export const startRpc = async (
   };
 
   const clientOf = (to: HostId): RpcClient | Promise<RpcClient> => {
+    const closing = idle.closing(to);
+    if (closing) return closing.then(() => clientOf(to));
     const client = clients.get(to);
     if (client?.isOpen) return client;
     const pending = opening.get(to);
@@ -149,6 +174,7 @@ export const startRpc = async (
         return await orAbort(callSelf(method, body, limit.signal), limit.signal);
       }
       checkAllowed(to);
+      idle.use(to);
       const startedMs = clock.monotonicMs();
       let client = clientOf(to);
       if (client instanceof Promise) {
@@ -177,6 +203,7 @@ export const startRpc = async (
       const send = async (): Promise<void> => {
         if (to === self) return void (await callSelf(method, body, new AbortController().signal));
         checkAllowed(to);
+        idle.use(to);
         (await clientOf(to)).notify(method, body);
       };
       send().catch((thrown) => log.debug('notify lost', { to, method, error: thrown }));
@@ -186,6 +213,7 @@ export const startRpc = async (
       handlers.set(method, handler);
     },
     async stop() {
+      idle.stop();
       links?.stop();
       for (const client of clients.values())
         client.abort(new ShoalError('UNREACHABLE', 'This agent is stopping'));

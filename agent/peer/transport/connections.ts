@@ -12,7 +12,7 @@ import { backoffMs } from '../../base/backoff.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { AddressBook } from '../discovery/address-book.ts';
 import {
-  connectionsKept,
+  type ConnectionLimits,
   dialTimeoutMs,
   forcedSilenceMs,
   reconnectBaseMs,
@@ -30,6 +30,10 @@ export interface Connections {
   connect(to: HostId, signal: AbortSignal): Promise<Connection>;
   /** Rostered hosts with an open connection. */
   connected(): readonly HostId[];
+  /** The hosts that this one stays connected to. */
+  neighbours(): readonly HostId[];
+  /** Is a neighbour without a connection? */
+  isNeighbourMissing(): boolean;
   /** Is it silent for long, and does not take a call either? Asked before another's word about it is believed. */
   isGone(host: HostId): Promise<boolean>;
   /** After a connection to or from a rostered host has opened. */
@@ -38,13 +42,14 @@ export interface Connections {
 }
 
 /** The hosts that this one stays connected to: a fixed random-looking choice, so the whole is one mesh. */
-const keptHosts = (self: HostId, hosts: readonly HostId[]): readonly HostId[] => {
-  if (hosts.length <= connectionsKept) return hosts;
+export const chooseNeighbours = (self: HostId, all: readonly HostId[], count: number): readonly HostId[] => {
+  const hosts = all.filter((host) => host !== self);
+  if (hosts.length <= count) return hosts;
   const rank = (host: HostId): string => createHash('sha256').update(self).update(host).digest('hex');
   return hosts
     .map((host) => ({ host, rank: rank(host) }))
     .sort((a, b) => (a.rank < b.rank ? -1 : 1))
-    .slice(0, connectionsKept)
+    .slice(0, count)
     .map(({ host }) => host);
 };
 
@@ -61,6 +66,7 @@ export const watchConnections = (world: {
   readonly self: HostId;
   readonly roster: Roster;
   readonly book: AddressBook;
+  readonly limits: ConnectionLimits;
   /** Connections by hosts that were not on the roster when they came, each with its timer; the gater counts them. */
   readonly strangers: Map<Connection, () => void>;
   /** The host is not where it was: look for it, and tell the address book. */
@@ -76,6 +82,12 @@ export const watchConnections = (world: {
   const lostAtMs = new Map<HostId, number>();
   const startMs = clock.monotonicMs();
   let stopped = false;
+
+  const currentNeighbours = (): readonly HostId[] => {
+    const hosts = roster.list().map(({ hostId }) => hostId);
+    return roster.has(self) ? chooseNeighbours(self, hosts, world.limits.neighbours) : [];
+  };
+  let neighbours = currentNeighbours();
 
   const openConnection = (to: HostId): Connection | undefined =>
     libp2p.getConnections(peerIdFromString(to)).find((connection) => connection.status === 'open');
@@ -102,11 +114,7 @@ export const watchConnections = (world: {
   /** Is one missing? */
   const tick = (): boolean => {
     let isOneMissing = false;
-    const others = roster
-      .list()
-      .map((member) => member.hostId)
-      .filter((hostId) => hostId !== self);
-    for (const hostId of roster.has(self) ? keptHosts(self, others) : []) {
+    for (const hostId of neighbours) {
       if (openConnection(hostId)) continue;
       isOneMissing = true;
       const retry = retries.get(hostId) ?? { attempt: 0, nextMs: 0 };
@@ -172,6 +180,7 @@ export const watchConnections = (world: {
         connection.abort(new Error('not on the roster'));
       }
     }
+    neighbours = currentNeighbours();
     retries.clear();
     for (const hostId of lostAtMs.keys()) if (!roster.has(hostId)) lostAtMs.delete(hostId);
     run();
@@ -191,6 +200,8 @@ export const watchConnections = (world: {
           .filter((hostId) => roster.has(hostId)),
       ),
     ],
+    neighbours: () => neighbours,
+    isNeighbourMissing: () => neighbours.some((host) => !openConnection(host)),
     async isGone(host) {
       const sinceMs = clock.monotonicMs() - (lostAtMs.get(host) ?? startMs);
       if (host === self || openConnection(host) || sinceMs < forcedSilenceMs) return false;

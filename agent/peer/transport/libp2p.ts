@@ -13,6 +13,7 @@ import {
   gossipHeartbeatMs,
   gossipScoreMs,
   strangersMax,
+  tcpKeepAliveMs,
 } from '../limits.ts';
 import { gathered } from './gathered.ts';
 import { guarded, type IsAllowed, rosterGater } from './guard.ts';
@@ -27,6 +28,8 @@ export interface Libp2pSettings {
 
 export type ShoalLibp2p = Libp2p<{ identify: Identify; gossip: GossipSub }>;
 
+const keepAlive = { keepAlive: true, keepAliveInitialDelay: tcpKeepAliveMs };
+
 export const startLibp2p = (
   world: { readonly key: HostKey; readonly isAllowed: IsAllowed; readonly strangers: () => number },
   settings: Libp2pSettings,
@@ -36,7 +39,15 @@ export const startLibp2p = (
     privateKey: world.key.libp2pKey,
     nodeInfo: { name: 'shoal', version: '1', userAgent: 'shoal' },
     addresses: { listen: [...settings.listen], announce: [...settings.announce] },
-    transports: [tcp()],
+    transports: [
+      tcp({
+        // By default a socket is reset after two idle minutes. `idle-connections.ts` decides that instead.
+        inboundSocketInactivityTimeout: 0,
+        outboundSocketInactivityTimeout: 0,
+        dialOpts: keepAlive,
+        listenOpts: keepAlive,
+      }),
+    ],
     streamMuxers: [yamux()],
     connectionEncrypters: [gathered(noise({ crypto: noiseCrypto }))],
     connectionGater: rosterGater(isAllowed, () => world.strangers() < strangersMax),
@@ -63,7 +74,12 @@ export const startLibp2p = (
           doPX: false,
           maxInboundDataLength: gossipBytesMax,
           heartbeatInterval: gossipHeartbeatMs,
-          scoreParams: { decayInterval: gossipScoreMs },
+          // The roster decides who is heard. These penalties would silence hosts that share an address, or are overloaded.
+          scoreParams: {
+            decayInterval: gossipScoreMs,
+            IPColocationFactorWeight: 0,
+            behaviourPenaltyWeight: 0,
+          },
         })(guarded(components, isAllowed)),
     },
   });
