@@ -99,33 +99,39 @@ const types: Record<EntryKind, EntryType> = {
   },
 };
 
-/** Tells the neighbors about the addresses that this host has stopped sharing. Resolves with what failed. */
-export const reclaimProxies = (
-  namespace: Namespace,
-  before: NamespacePlan,
-  plan: NamespacePlan,
-): Promise<string[]> => {
-  const shared = new Set(before.entries.proxy).difference(new Set(before.exclusiveProxies));
-  const lines = (plan.exclusiveProxies ?? []).flatMap((entry) =>
-    shared.has(entry) ? addProxy(entry, plan) : [],
-  );
-  return runBatch(inside(namespace, ['ip']), lines);
+/** Does nothing if the plan does not list the kind. Resolves with what failed. */
+const applyKind = async (namespace: Namespace, plan: NamespacePlan, kind: EntryKind): Promise<string[]> => {
+  const [type, entries] = [types[kind], plan.entries[kind]];
+  if (!entries) return [];
+  const program = inside(namespace, type.program.split(' '));
+  const rows: Row[] = JSON.parse(await run([...program, '-json', ...type.list.split(' ')]));
+  const [found, wanted] = [new Set(rows.flatMap(type.read)), new Set(entries)];
+  return runBatch(program, [
+    ...[...found.difference(wanted)].map((entry) => `${type.remove} ${entry}`),
+    ...[...wanted.difference(found)].flatMap((entry) => type.add(entry, plan)),
+  ]);
 };
 
-/** Only the kinds of entries that the plan lists are touched. Resolves with what failed. */
+/** All but the proxy entries. Resolves with what failed. */
 export const applyEntries = async (namespace: Namespace, plan: NamespacePlan): Promise<string[]> => {
   const failures: string[] = [];
-  for (const [kind, type] of Object.entries(types)) {
-    const entries = plan.entries[kind as EntryKind];
-    if (!entries) continue;
-    const program = inside(namespace, type.program.split(' '));
-    const rows: Row[] = JSON.parse(await run([...program, '-json', ...type.list.split(' ')]));
-    const [found, wanted] = [new Set(rows.flatMap(type.read)), new Set(entries)];
-    const lines = [
-      ...[...found.difference(wanted)].map((entry) => `${type.remove} ${entry}`),
-      ...[...wanted.difference(found)].flatMap((entry) => type.add(entry, plan)),
-    ];
-    failures.push(...(await runBatch(program, lines)));
-  }
+  for (const kind of Object.keys(types) as EntryKind[])
+    if (kind !== 'proxy') failures.push(...(await applyKind(namespace, plan, kind)));
   return failures;
+};
+
+/** Announces new addresses, and those that this host has stopped sharing. Resolves with what failed. */
+export const applyProxies = async (
+  namespace: Namespace,
+  before: NamespacePlan | undefined,
+  plan: NamespacePlan,
+): Promise<string[]> => {
+  const shared = new Set(before?.entries.proxy).difference(new Set(before?.exclusiveProxies));
+  const reclaimed = (plan.exclusiveProxies ?? []).flatMap((entry) =>
+    shared.has(entry) ? addProxy(entry, plan) : [],
+  );
+  return [
+    ...(await applyKind(namespace, plan, 'proxy')),
+    ...(await runBatch(inside(namespace, ['ip']), reclaimed)),
+  ];
 };

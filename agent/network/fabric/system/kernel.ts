@@ -8,7 +8,7 @@ import { dropTable, hookChain, table } from '../plan/nftables.ts';
 import type { HostPlan } from '../plan/plan-host.ts';
 import { inside, type Namespace, nftCommand, run } from './command.ts';
 import { applyDnsmasq, findDnsmasq } from './dnsmasq.ts';
-import { applyEntries, reclaimProxies } from './entries.ts';
+import { applyEntries, applyProxies } from './entries.ts';
 import { applyLinks, type LinkContext } from './links.ts';
 import { openNamespaces } from './namespaces.ts';
 
@@ -88,7 +88,6 @@ export const openKernel = (dataDirectory: string): Kernel => {
       }
       failures.push(...links.failures, ...(await applyEntries(namespace, plan)));
     }
-    if (before) failures.push(...(await reclaimProxies(namespace, before, plan)));
     if (!before || !isSame('dnsmasq') || !(await findDnsmasq(namespace, folder)))
       await applyDnsmasq(namespace, folder, plan.dnsmasq);
     if (failures.length === 0) applied.set(plan.name, { pid: namespace.pid, plan });
@@ -124,12 +123,22 @@ export const openKernel = (dataDirectory: string): Kernel => {
           applied.delete(part.name);
           failures.set(part.name, [error.message]);
         });
-      for (const [part, namespace] of targets.filter(([{ name }]) => !failures.has(name))) {
-        const failed = await applyNamespace(part, namespace, context).catch((error: Error) => [
-          error.message,
-        ]);
-        if (failed.length > 0) failures.set(part.name, failed);
+      const prepared = targets.filter(([{ name }]) => !failures.has(name));
+      const attempt = async (name: string, work: Promise<string[]>): Promise<void> => {
+        const failed = await work.catch((error: Error) => [error.message]);
+        if (failed.length === 0) return;
+        applied.delete(name);
+        failures.set(name, [...(failures.get(name) ?? []), ...failed]);
+      };
+      const earlier = new Map<string, NamespacePlan | undefined>();
+      for (const [part, namespace] of prepared) {
+        earlier.set(part.name, applied.get(part.name)?.plan);
+        await attempt(part.name, applyNamespace(part, namespace, context));
       }
+      // Last, because an announced floating IP draws its traffic here at once, and its router must be ready.
+      for (const [part, namespace] of prepared)
+        if (part.entries.proxy && !isDeepStrictEqual(part, earlier.get(part.name)))
+          await attempt(part.name, applyProxies(namespace, earlier.get(part.name), part));
       const unwanted = (await held.names()).filter((name) => !namespaces.has(name));
       for (const name of unwanted) await remove(name, context);
       if (!plan.tunnelFilter && unwanted.length > 0) {
