@@ -106,7 +106,10 @@ export const openCore = async (node: Node): Promise<Core> => {
     clusterId: cluster.clusterId as ClusterId,
     retentionDays: () => node.settings.current().journalRetentionDays,
   };
-  const journal = await openJournal({ runtime, key, rpc, roster, discovery: peer.discovery }, place);
+  const journal = await openJournal(
+    { runtime, key, rpc, roster, discovery: peer.discovery, cluster: { members, formats } },
+    place,
+  );
   closing('journal', () => journal.stop());
   // Each change once: by the host that signed it.
   roster.onChange((fresh) => {

@@ -1,6 +1,6 @@
 /**
  * A block of a log: events of one moment. They name the same people and places, so many of them are kept and sent as zstd:
- * 64 uploads are 1.4 KB in place of 17, on the disk of every host.
+ * 64 uploads are 1.4 KB in place of 17, on the disk of every holder.
  */
 import { zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import { codec } from '../../proto/codec.ts';

@@ -1,5 +1,5 @@
 /** Bounds of the journal. */
-import { KiB, secondMs } from '../../proto/units.ts';
+import { KiB, minuteMs, secondMs } from '../../proto/units.ts';
 
 /** Events that wait for the disk. At 80,000 appends a second in batches this is an eighth of a second. */
 export const queueEventsMax = 10_000;
@@ -27,8 +27,6 @@ export const eventBytesMax = 16 * KiB;
 export const unpackedBytesMax = 4 * (blockBytesMax + eventBytesMax);
 /** One page of events. */
 export const readEventsMax = 1_000;
-/** Logs held here: up to four for each of 512 hosts (see retention.ts). Beyond it no new ones are fetched. */
-export const logsMax = 2_048;
 /** The default of the setting `journalRetentionDays`. */
 export const retentionDaysDefault = 90;
 /** Of one host: so many times it has lost its disk below a kept key. A host that makes logs up harms itself. */
@@ -37,3 +35,27 @@ export const logsPerHostMax = 16;
 export const exchangeMs = 20 * secondMs;
 /** What a connection brought before it was closed is written within this. */
 export const connectionFarewellMs = 50;
+
+/** Hosts that keep a log, its author included. */
+export const holdersPerLog = 3;
+/** Other zones are sought among this many hosts only. Otherwise a zone of one host would get every log. */
+export const holderCandidatesMax = 16;
+/** A holder that is unreachable for this long is replaced, as an owner of data is. */
+export const holderLostMs = 10 * minuteMs;
+/** Changes of membership within this time share one round of offers. */
+export const offerDelayMs = 500;
+export const offersAtOnceMax = 8;
+/** A swarm connection is kept this long after the last offer that needed it: three of the longest rounds. */
+export const partnerMs = 90 * secondMs;
+
+/** A reader reuses the hosts' lists of logs for this long per host, so it sends at most 50 requests a second ... */
+export const indexAgePerHostMs = 20;
+/** ... up to 500 hosts. Beyond that it asks more often, so that events are not late by more than this. */
+export const indexAgeMsMax = 10 * secondMs;
+/** A host that hangs delays a read by this much. Its logs are read from the other holders. */
+export const indexTimeoutMs = 2 * secondMs;
+export const indexesAtOnceMax = 64;
+/** Logs whose first record is fetched at the same time. */
+export const headsAtOnceMax = 32;
+/** An answer takes no further block beyond this size. The reader keeps one answer per log. */
+export const fetchBytesMax = 64 * KiB;

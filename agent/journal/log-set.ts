@@ -11,26 +11,31 @@ import { join } from 'node:path';
 import Hypercore, { type CoreStorage } from 'hypercore';
 import { ShoalError } from '../../proto/error.ts';
 import type { ClusterId } from '../../proto/ids.ts';
-import { type LogName, LogNames } from '../../proto/message/journal.ts';
+import { LogCopies, type LogName, LogNames, logsMax } from '../../proto/message/journal.ts';
 import { readFileIfExists, writeFileAtomic } from '../base/atomic-file.ts';
 import { isDiskFull } from '../base/disk-full.ts';
 import { serial } from '../base/serial.ts';
 import { checker } from '../peer/check.ts';
 import type { HostKey } from '../peer/host-key.ts';
 import type { Clock, Log } from '../runtime/ports.ts';
-import { logsMax, logsPerHostMax } from './limits.ts';
+import { logsPerHostMax } from './limits.ts';
 import { type HostLog, isLogName, logId, openLog, signLogName } from './log.ts';
 import { readNewest } from './merge.ts';
 import { isDueForRotation, isExpired, type Retention } from './retention.ts';
 
 export interface LogSet {
   list(): readonly HostLog[];
+  get(id: string): HostLog | undefined;
   /** Where this host's events go. */
   own(): HostLog;
   /** Opens those that are not held yet and that their hosts have signed, up to `logsMax`, `logsPerHostMax` of each. */
   adopt(names: readonly LogName[]): Promise<void>;
   /** Starts a new own log when it is time, deletes the logs past their retention and frees their space. */
   expire(isOnRoster: (host: string) => boolean): Promise<void>;
+  /** Is the log past its retention, by what this host knows? */
+  hasExpired(name: LogName): boolean;
+  /** Deletes copies that other hosts hold now. */
+  drop(surplus: readonly HostLog[]): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -42,6 +47,7 @@ const fullCompaction = {
 };
 
 export const checkLogNames = checker('journal logs', LogNames);
+export const checkLogCopies = checker('copies of journal logs', LogCopies);
 
 export const openLogSet = async (
   world: {
@@ -62,6 +68,8 @@ export const openLogSet = async (
   const coresPath = join(directory, 'cores');
   const changes = serial('journal logs', logsMax);
   const logs = new Map<string, HostLog>();
+  /** Deleted logs of removed hosts. Their names do not show that they have expired, so they would be fetched again. */
+  const abandoned = new Set<string>();
   let storage: CoreStorage;
   let own: HostLog;
   let closed = false;
@@ -103,10 +111,19 @@ export const openLogSet = async (
     await storage.deleteCore(pointer);
   };
 
+  const removeAll = async (unwanted: readonly HostLog[]): Promise<void> => {
+    if (unwanted.length === 0) return;
+    for (const one of unwanted) await remove(one);
+    await writeNames(names());
+    await storage.compact(fullCompaction);
+  };
+
   /** A removed host starts no further log, so its logs go by the time of their last event. */
   const isAbandoned = async (one: HostLog, { nowMs, keepMs }: Retention): Promise<boolean> => {
     const [last] = (await readNewest([one], 1)).records;
-    return nowMs - (last?.atMs ?? one.name.epoch) > keepMs;
+    const isOld = nowMs - (last?.atMs ?? one.name.epoch) > keepMs;
+    if (isOld && last && one.blocks() === one.core.length) abandoned.add(one.id);
+    return isOld;
   };
 
   /** hypercore closes a log with two versions; what is held stays readable, and our own goes on under a new name. */
@@ -167,12 +184,15 @@ export const openLogSet = async (
 
   return {
     list: () => [...logs.values()],
+    get: (id) => logs.get(id),
     own: () => own,
     adopt: (wanted) =>
       changes.run(async () => {
         const held = new Map<string, number>();
         for (const { name } of logs.values()) held.set(name.host, (held.get(name.host) ?? 0) + 1);
-        const unknown = wanted.filter((name) => !logs.has(logId(name)) && isTrue(name));
+        const unknown = wanted.filter(
+          (name) => !logs.has(logId(name)) && !abandoned.has(logId(name)) && isTrue(name),
+        );
         const all = [...names(), ...unknown];
         const fresh = unknown
           .filter((name) => !isExpired(name, all, settings.retention()))
@@ -192,15 +212,19 @@ export const openLogSet = async (
         const retention = settings.retention();
         if (own.length() > 0 && isDueForRotation(own.name, retention)) await rotate();
         const all = names();
+        const expired: HostLog[] = [];
         for (const one of [...logs.values()].filter(({ id }) => id !== own.id))
           if (
             isExpired(one.name, all, retention) ||
             (!isOnRoster(one.name.host) && (await isAbandoned(one, retention)))
           )
-            await remove(one);
-        if (logs.size === all.length) return;
-        await writeNames(names());
-        await storage.compact(fullCompaction);
+            expired.push(one);
+        await removeAll(expired);
+      }),
+    hasExpired: (name) => abandoned.has(logId(name)) || isExpired(name, names(), settings.retention()),
+    drop: (surplus) =>
+      changes.run(async () => {
+        if (!closed) await removeAll(surplus.filter((one) => logs.get(one.id) === one));
       }),
     close: () =>
       changes.run(async () => {

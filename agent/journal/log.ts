@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { Duplex } from 'node:stream';
-import Hypercore, { type CoreStorage } from 'hypercore';
+import Hypercore, { type CoreStorage, type Manifest } from 'hypercore';
 import type { ClusterId, HostId } from '../../proto/ids.ts';
 import { type LogName, StoredEvent } from '../../proto/message/journal.ts';
 import { toBase64Url } from '../base/bytes.ts';
@@ -23,6 +23,9 @@ export interface HostLog {
   readonly core: Hypercore;
   /** Exchange it with the host at the other end. A log with two versions is read but no longer exchanged. */
   replicate(connection: Duplex): void;
+  readonly isContradicted: boolean;
+  /** Blocks that are here, from the first on and without a gap. */
+  readonly blocks: () => number;
   /** Sequences that can be read here: 0 up to this, excluded. Not every one has a record. */
   readonly length: () => number;
   /**
@@ -46,6 +49,48 @@ export const isLogName = (clusterId: ClusterId, name: LogName): boolean =>
 
 const checkEvent = checker('journal event', StoredEvent);
 
+export const manifestOf = (clusterId: ClusterId, { host, epoch }: LogName): Manifest => {
+  const namespace = createHash('sha256').update(`shoal journal\n${clusterId}\n${epoch}`).digest();
+  return { version: 1, signers: [{ publicKey: Buffer.from(publicKeyOf(host as HostId)), namespace }] };
+};
+
+/** Reads records by sequence from a log's blocks. It keeps the last block decoded, because readers walk in order. */
+export const recordReader = (
+  log: Log,
+  { host }: LogName,
+  readBlock: (number: number) => Promise<Uint8Array | null | undefined>,
+): HostLog['record'] => {
+  let newest: { readonly number: number; readonly events: Promise<readonly unknown[]> } | undefined;
+
+  const readEvents = async (number: number): Promise<readonly unknown[]> => {
+    const block = await readBlock(number);
+    if (!block) {
+      // It may come yet.
+      newest = undefined;
+      return [];
+    }
+    try {
+      return decodeBlock(block);
+    } catch (thrown) {
+      log.warn('journal block holds no events', { host, block: number, error: thrown });
+      return [];
+    }
+  };
+
+  return async (sequence) => {
+    const number = Math.floor(sequence / blockEventsMax);
+    if (newest?.number !== number) newest = { number, events: readEvents(number) };
+    const event = (await newest.events)[sequence % blockEventsMax];
+    if (event === undefined) return undefined;
+    try {
+      return { ...checkEvent(event), host, sequence } as JournalRecord;
+    } catch (thrown) {
+      log.warn('ignoring a malformed journal record', { host, sequence, error: thrown });
+      return undefined;
+    }
+  };
+};
+
 export const openLog = async (
   world: {
     readonly log: Log;
@@ -62,11 +107,8 @@ export const openLog = async (
   },
 ): Promise<HostLog> => {
   const { name } = settings;
-  const host = name.host as HostId;
-  const namespace = createHash('sha256')
-    .update(`shoal journal\n${settings.clusterId}\n${name.epoch}`)
-    .digest();
-  const manifest = { version: 1, signers: [{ publicKey: Buffer.from(publicKeyOf(host)), namespace }] };
+  const { host } = name;
+  const manifest = manifestOf(settings.clusterId, name);
   const key = Hypercore.key(manifest);
   const own = settings.key && {
     publicKey: Buffer.from(settings.key.keyPair.publicKey),
@@ -89,23 +131,6 @@ export const openLog = async (
   // Its own host, too, may lack blocks: after its disk forgot some, others' copies give them back.
   core.download({ start: 0, end: -1 });
 
-  const readBlock = async (number: number): Promise<readonly unknown[]> => {
-    const block = await core.get(number, { wait: false });
-    if (!block) {
-      // It may come yet.
-      newest = undefined;
-      return [];
-    }
-    try {
-      return decodeBlock(block);
-    } catch (thrown) {
-      world.log.warn('journal block holds no events', { host, block: number, error: thrown });
-      return [];
-    }
-  };
-  /** Readers walk from one sequence to the next. */
-  let newest: { readonly number: number; readonly events: Promise<readonly unknown[]> } | undefined;
-
   return {
     name,
     id: logId(name),
@@ -114,18 +139,9 @@ export const openLog = async (
     replicate(connection) {
       if (!settings.contradicted) core.replicate(connection);
     },
+    isContradicted: settings.contradicted ?? false,
+    blocks: () => core.contiguousLength,
     length: () => (own ? core.length : core.contiguousLength) * blockEventsMax,
-    async record(sequence) {
-      const number = Math.floor(sequence / blockEventsMax);
-      if (newest?.number !== number) newest = { number, events: readBlock(number) };
-      const event = (await newest.events)[sequence % blockEventsMax];
-      if (event === undefined) return undefined;
-      try {
-        return { ...checkEvent(event), host, sequence } as JournalRecord;
-      } catch (thrown) {
-        world.log.warn('ignoring a malformed journal record', { host, sequence, error: thrown });
-        return undefined;
-      }
-    },
+    record: recordReader(world.log, name, (number) => core.get(number, { wait: false })),
   };
 };

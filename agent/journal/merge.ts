@@ -2,6 +2,8 @@
  * One order over many logs: by time, but never against the order within a log, whatever its host's clock did.
  * Pure; a log is what can be read by position.
  */
+import { mapLimit } from '../base/map-limit.ts';
+import { headsAtOnceMax } from './limits.ts';
 import type { JournalCursor, JournalRecord } from './port.ts';
 
 export interface ReadableLog {
@@ -62,7 +64,7 @@ export const readAfter = async (
       record: undefined,
     };
   });
-  for (const head of heads) await load(head, 1);
+  await mapLimit(heads, headsAtOnceMax, (head) => load(head, 1));
   const records: JournalRecord[] = [];
   while (records.length < limit) {
     const head = first(heads, older);
@@ -84,7 +86,7 @@ export const readNewest = async (
     const end = before ? Math.min(before[log.id] ?? 0, log.length()) : log.length();
     return { log, at: end - 1, end, record: undefined };
   });
-  for (const head of heads) await load(head, -1);
+  await mapLimit(heads, headsAtOnceMax, (head) => load(head, -1));
   const records: JournalRecord[] = [];
   while (records.length < limit) {
     const head = first(heads, (a, b) => older(b, a));

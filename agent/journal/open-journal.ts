@@ -1,9 +1,9 @@
 /**
- * The signed event log of the cluster as this host holds it: its own hypercore and a copy of every other host's,
- * in `journal/` of the data directory. Copies travel on the hyperswarm connections of `peer`.
+ * The signed event log of the cluster: this host's own hypercore and copies of other hosts', in `journal/` of the data
+ * directory. Copies travel on the hyperswarm connections of `peer`.
  *
- *   append ──> own log ──┐                      ┌──> copy at host B
- *   read <── merge <─────┴── copies <── swarm ──┴──> copy at host C
+ * Up to three hosts, and below format 4, every host copies every log and reads locally. Otherwise `sharding.ts`
+ * keeps each log on three hosts, and a read merges the logs of all hosts.
  */
 import { join } from 'node:path';
 import Hypercore from 'hypercore';
@@ -19,8 +19,9 @@ import type { Roster } from '../peer/roster/roster.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { connectionFarewellMs, exchangeMs, readEventsMax, retentionDaysDefault } from './limits.ts';
 import { checkLogNames, openLogSet } from './log-set.ts';
-import { readAfter, readNewest } from './merge.ts';
+import { type MergedPage, type ReadableLog, readAfter, readNewest } from './merge.ts';
 import type { Journal } from './port.ts';
+import { type JournalCluster, openSharding, type Sharding } from './sharding.ts';
 import { journalWriter } from './writer.ts';
 
 export interface OpenJournal extends Journal {
@@ -40,6 +41,8 @@ export const openJournal = async (
     readonly roster: Roster;
     /** Absent: the journal is kept here only. */
     readonly discovery: Discovery | undefined;
+    /** Absent: every host holds every log. */
+    readonly cluster?: JournalCluster;
   },
   settings: {
     readonly directory: string;
@@ -54,6 +57,7 @@ export const openJournal = async (
   const connections = new Map<SwarmConnection, HostId>();
   const rewritten = new Set<string>();
   let stopped = false;
+  let sharding: Sharding | undefined;
 
   const logs = await openLogSet(
     {
@@ -64,6 +68,7 @@ export const openJournal = async (
         for (const connection of connections.keys()) one.replicate(connection);
       },
       changed: () => {
+        sharding?.offerSoon();
         for (const hostId of connections.values()) exchange(hostId);
       },
     },
@@ -79,21 +84,33 @@ export const openJournal = async (
   const writer = journalWriter({ log, timers, append: (blocks) => logs.own().core.append(blocks) });
 
   const names = (): readonly LogName[] => logs.list().map((one) => one.name);
-  const adopt = (offered: unknown): Promise<void> =>
-    logs.adopt(checkLogNames(offered).filter(({ host }) => roster.has(host as HostId)));
+  const connect = (): void =>
+    discovery?.connectTo((host) => !stopped && (sharding?.wantsConnection(host) ?? true));
+  if (world.cluster) {
+    const runtime = { ...world.runtime, log };
+    sharding = openSharding(
+      { ...world.cluster, runtime, rpc, roster, logs, partnersChanged: connect },
+      settings.clusterId,
+    );
+  }
+  const adopt = (offered: unknown): Promise<void> => {
+    const checked = checkLogNames(offered);
+    return sharding?.adopt(checked) ?? logs.adopt(checked.filter(({ host }) => roster.has(host as HostId)));
+  };
   // Both sides tell what they hold, so of two agents that start together the later one tells enough for both.
   rpc.handle('journal.logs', async (_from, body) => {
     await adopt(body);
     return names();
   });
   function exchange(hostId: HostId): void {
+    if (sharding?.isOn()) return;
     rpc
       .request(hostId, 'journal.logs', names())
       .then(adopt)
       .catch((thrown) => log.debug('logs not exchanged', { host: hostId, error: thrown }));
   }
 
-  discovery?.connectTo(() => true);
+  connect();
   discovery?.onConnection((hostId, connection) => {
     if (stopped) return;
     connections.set(connection, hostId);
@@ -128,12 +145,14 @@ export const openJournal = async (
     const { after, before, limit } = options;
     if (!Number.isInteger(limit) || limit < 1 || limit > readEventsMax)
       throw new ShoalError('BAD_REQUEST', `Cannot read ${limit} events: ask for 1 to ${readEventsMax}`);
+    const merge = (all: readonly ReadableLog[]): Promise<MergedPage> =>
+      after ? readAfter(all, after, limit) : readNewest(all, limit, before);
     const held = logs.list();
     try {
-      return await (after ? readAfter(held, after, limit) : readNewest(held, limit, before));
+      return await (sharding?.isOn() ? sharding.withAll(merge) : merge(held));
     } catch (thrown) {
       if (held.every((one) => logs.list().includes(one))) throw thrown;
-      // A log expired while it was read.
+      // A log was deleted here while it was read.
       return read(options);
     }
   };
@@ -158,6 +177,7 @@ export const openJournal = async (
     flush: writer.flush,
     async stop() {
       stopTimer();
+      sharding?.stop();
       stopped = true;
       await writer.flush();
       // What still arrives would be written into a closed store.

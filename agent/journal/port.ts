@@ -1,4 +1,4 @@
-/** The signed event log: every accepted change, in a hypercore per host, replicated to the others. */
+/** The signed event log: every accepted change, in a hypercore per host, replicated to some others. */
 import type { HostId, RequestId } from '../../proto/ids.ts';
 
 export interface JournalEvent {
@@ -30,7 +30,7 @@ export type JournalCursor = Readonly<Record<string, number>>;
 export interface Journal {
   /** Queued at once, on disk within a moment; never throws (a failure is logged). */
   append(event: Omit<JournalEvent, 'atMs' | 'host'>): void;
-  /** Oldest first after the cursor, over all hosts' logs held here. Without it: the newest `limit`. */
+  /** Oldest first after the cursor, over all hosts' logs. Without it: the newest `limit`. */
   read(options: {
     readonly after?: JournalCursor;
     /** The `previous` of an earlier answer, to go on backwards. */

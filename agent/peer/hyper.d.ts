@@ -95,7 +95,27 @@ declare module 'hypercore' {
     readonly publicKey: Uint8Array;
     readonly secretKey: Uint8Array;
   }
-  interface Manifest {
+  interface TreeNode {
+    readonly index: number;
+    readonly size: number;
+    readonly hash: Uint8Array;
+  }
+  export interface Proof {
+    readonly fork: number;
+    readonly block: {
+      readonly index: number;
+      readonly value: Uint8Array | null;
+      readonly nodes: readonly TreeNode[];
+    };
+    readonly upgrade: {
+      readonly start: number;
+      readonly length: number;
+      readonly nodes: readonly TreeNode[];
+      readonly additionalNodes: readonly TreeNode[];
+      readonly signature: Uint8Array;
+    };
+  }
+  export interface Manifest {
     readonly version?: number;
     readonly signers: readonly { readonly publicKey: Uint8Array; readonly namespace?: Uint8Array }[];
   }
@@ -160,8 +180,31 @@ declare module 'hypercore' {
       index: number,
       options?: { readonly wait?: boolean; readonly timeout?: number },
     ): Promise<Uint8Array | null>;
+    proof(request: {
+      readonly block: { readonly index: number; readonly nodes: number };
+      readonly upgrade: { readonly start: number; readonly length: number };
+    }): Promise<Proof>;
     download(range: { readonly start: number; readonly end: number }): unknown;
     replicate(stream: Duplex): Duplex;
     close(): Promise<void>;
+  }
+}
+
+declare module 'hypercore/lib/merkle-tree.js' {
+  import type { Proof } from 'hypercore';
+
+  export const MerkleTree: {
+    /** Resolves with the tree that the proof describes. Throws unless the block belongs to it. Checks no signature. */
+    verify(known: object, proof: Proof): Promise<object>;
+  };
+}
+
+declare module 'hypercore/lib/verifier.js' {
+  import type { Manifest } from 'hypercore';
+
+  export default class Verifier {
+    static createManifest(manifest: Manifest): Manifest;
+    constructor(key: Uint8Array, manifest: Manifest);
+    verify(tree: object, signature: Uint8Array): boolean;
   }
 }

@@ -1,7 +1,10 @@
 /** What rostered hosts say to the ground rooms: membership, layouts, tables, chunks, journals. */
 import { decodeBlock, encodeBlock } from '../../../agent/journal/block.ts';
+import { verifyBlock } from '../../../agent/journal/block-proof.ts';
+import { checkOfferAnswer } from '../../../agent/journal/copies.ts';
 import { signLogName } from '../../../agent/journal/log.ts';
-import { checkLogNames } from '../../../agent/journal/log-set.ts';
+import { checkBlockProofs, checkBlocksRequest } from '../../../agent/journal/log-calls.ts';
+import { checkLogCopies, checkLogNames } from '../../../agent/journal/log-set.ts';
 import { signCard } from '../../../agent/membership/signed-card.ts';
 import { checker } from '../../../agent/peer/check.ts';
 import { verifySignature } from '../../../agent/peer/host-key.ts';
@@ -14,8 +17,12 @@ import { StoredEvent } from '../../../proto/message/journal.ts';
 import { packVitals, parseSwimMessage } from '../../../proto/message/membership.ts';
 import { BatchAnswer, operations } from '../../../proto/message/table.ts';
 import { card, clusterId, facts, nowMs, other, own, third, vitals } from '../samples.ts';
-import { bytesTarget, packedTarget, type Target, textTarget, valueTarget } from '../target.ts';
+import { bytesTarget, packedTarget, type Target, textTarget, valueTarget, withoutValid } from '../target.ts';
 import { type GroundWorld, lastLoggedError, openGround } from '../world.ts';
+
+const treeNode = (index) => ({ index, size: 3, hash: 'A'.repeat(43) });
+const firstLog = signLogName(own, clusterId, 1);
+const readProofs = (body) => verifyBlock(clusterId, firstLog, 0, checkBlockProofs(body)[0]);
 
 const swimMessages = [
   { kind: 'ping', probe: 1, facts },
@@ -218,6 +225,29 @@ export const groundTargets = async (): Promise<readonly Target[]> => [
   valueTarget({ name: 'journal.logs', refusals: ['BAD_REQUEST'], run: checkLogNames }, [
     [signLogName(own, clusterId, nowMs), signLogName(other, clusterId, 1)],
   ]),
+  valueTarget({ name: 'journal.offer', refusals: ['BAD_REQUEST'], run: checkLogCopies }, [
+    [{ name: signLogName(own, clusterId, nowMs), blocks: 3, isHolder: true }],
+  ]),
+  valueTarget({ name: 'answer of journal.offer', refusals: ['BAD_REQUEST'], run: checkOfferAnswer }, [
+    [3, null, 'expired'],
+  ]),
+  valueTarget({ name: 'journal.blocks', refusals: ['BAD_REQUEST'], run: checkBlocksRequest }, [
+    { log: `${own.hostId}.1`, numbers: [3, 2] },
+  ]),
+  withoutValid(
+    valueTarget({ name: 'answer of journal.blocks', refusals: ['BAD_REQUEST', 'DAMAGED'], run: readProofs }, [
+      [
+        {
+          block: 'AAAA',
+          path: [treeNode(2)],
+          roots: [treeNode(4)],
+          laterRoots: [],
+          length: 3,
+          signature: 'AAAA',
+        },
+      ],
+    ]),
+  ),
   packedTarget({ name: 'journal block', refusals: ['BAD_REQUEST', 'DAMAGED'], run: readBlock }, [
     event,
     { ...event, actor: null, detail: undefined },

@@ -1,0 +1,72 @@
+/**
+ * Which hosts hold a host's logs: that host and the next ones in rendezvous order, in other zones where possible.
+ *
+ * Each host works this out from its own view of the members, so two hosts may disagree for a moment. That is safe:
+ * a copy is deleted only on the word of its holders (`copies.ts`), and readers ask every host what it has.
+ */
+import type { HostId } from '../../proto/ids.ts';
+import type { Members } from '../membership/port.ts';
+import { rendezvousOrder, seedOf } from '../ring/rendezvous.ts';
+import type { Clock } from '../runtime/ports.ts';
+import { holderCandidatesMax, holderLostMs, holdersPerLog } from './limits.ts';
+
+/** How many levels two zones such as `dc1/rack2` share. */
+const sharedLevels = (a: string, b: string): number => {
+  const [left, right] = [a.split('/'), b.split('/')];
+  const differs = left.findIndex((level, at) => level !== right[at]);
+  return differs < 0 ? left.length : differs;
+};
+
+/** `zones` has the zone of each host that can hold logs. The author need not be among them. */
+export const chooseHolders = (author: HostId, zones: ReadonlyMap<HostId, string>): HostId[] => {
+  const others = [...zones.keys()].filter((host) => host !== author);
+  let candidates = rendezvousOrder(others, seedOf(author).first).slice(0, holderCandidatesMax);
+  const holders = zones.has(author) ? [author] : [];
+  const overlap = (host: HostId): number =>
+    Math.max(0, ...holders.map((holder) => sharedLevels(zones.get(host) ?? '', zones.get(holder) ?? '')));
+  while (holders.length < holdersPerLog) {
+    const [best] = candidates.toSorted((a, b) => overlap(a) - overlap(b));
+    if (best === undefined) break;
+    holders.push(best);
+    candidates = candidates.filter((host) => host !== best);
+  }
+  return holders;
+};
+
+export interface Holders {
+  of(author: string): readonly HostId[];
+  /** Takes a new look at the members. */
+  refresh(): void;
+}
+
+/** A host holds logs from its first start until it has been unreachable for `holderLostMs`. */
+export const trackHolders = (clock: Pick<Clock, 'monotonicMs'>, members: Members): Holders => {
+  const chosen = new Map<string, readonly HostId[]>();
+  let lostAtMs = new Map<HostId, number>();
+  let zones: Map<HostId, string> | undefined;
+
+  const currentZones = (): Map<HostId, string> => {
+    const nowMs = clock.monotonicMs();
+    const all = members.list();
+    const lost = all.filter(({ hostId }) => hostId !== members.self && !members.isReachable(hostId));
+    lostAtMs = new Map(lost.map(({ hostId }) => [hostId, lostAtMs.get(hostId) ?? nowMs]));
+    return new Map(
+      all.flatMap(({ hostId, card }) =>
+        card && nowMs - (lostAtMs.get(hostId) ?? nowMs) < holderLostMs ? [[hostId, card.zone]] : [],
+      ),
+    );
+  };
+
+  return {
+    of(author) {
+      zones ??= currentZones();
+      const holders = chosen.get(author) ?? chooseHolders(author as HostId, zones);
+      chosen.set(author, holders);
+      return holders;
+    },
+    refresh() {
+      zones = undefined;
+      chosen.clear();
+    },
+  };
+};
