@@ -27,7 +27,7 @@ export interface Cluster extends AsyncDisposable {
 /** Linux counts in hundredths of a second. */
 const ticksPerSecond = 100;
 
-const cpuSecondsOf = async (pid: number): Promise<number> => {
+export const cpuSecondsOf = async (pid: number): Promise<number> => {
   const stat = await readFile(`/proc/${pid}/stat`, 'utf8');
   // The second field is the program's name in brackets and may hold blanks.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');

@@ -8,6 +8,7 @@ import { benchBoot } from './boot.ts';
 import { benchChunk } from './chunk.ts';
 import { benchCrowd } from './crowd.ts';
 import { benchFailover } from './failover.ts';
+import { benchHosts } from './hosts.ts';
 import { benchIdentity } from './identity.ts';
 import { benchIdle } from './idle.ts';
 import { benchJournal } from './journal.ts';
@@ -27,6 +28,10 @@ import { benchVolume } from './volume.ts';
 export interface BenchOptions {
   /** Of the crowd. */
   readonly members: number;
+  /** The cluster sizes of `hosts`. */
+  readonly hosts: readonly number[];
+  /** `hosts` measures the idle cost only. */
+  readonly idle: boolean;
   /** How long each case runs. */
   readonly seconds: number;
   /** Use the smallest sizes: see `size.ts`. */
@@ -49,6 +54,11 @@ const benches: Readonly<Record<string, Bench>> = {
   failover: {
     about: 'a real guest: bytes of a first boot, live migration, and a power cut',
     run: benchFailover,
+  },
+  hosts: {
+    about:
+      'real agents in network namespaces: idle cost, a rolling restart and the loss of a zone; needs root',
+    run: benchHosts,
   },
   identity: { about: 'tokens checked and issued, alone and through one host of three', run: benchIdentity },
   idle: { about: 'CPU and memory of an agent that nobody asks, one of three', run: benchIdle },
@@ -79,6 +89,8 @@ const usage = (): string =>
     ...Object.entries(benches).map(([name, { about }]) => `  ${name.padEnd(8)} ${about}`),
     '  --seconds N  how long each case runs, default 5',
     '  --members N  how large the crowd is, default 1,000',
+    '  --hosts N,N  the cluster sizes of `hosts`, from 3 to 250, default 3,16,48',
+    '  --idle       `hosts` leaves out the restart and the loss of a zone',
     '  --tiny       the smallest sizes, to check that the benchmark runs',
     '  --list       print the names of all benchmarks',
   ].join('\n');
@@ -88,6 +100,8 @@ const { positionals, values } = parseArgs({
   options: {
     seconds: { type: 'string', default: sized('5', '0.2') },
     members: { type: 'string', default: sized('1000', '3') },
+    hosts: { type: 'string', default: sized('3,16,48', '3') },
+    idle: { type: 'boolean', default: false },
     tiny: { type: 'boolean', default: false },
     list: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
@@ -97,10 +111,12 @@ const [name, ...rest] = positionals;
 const bench = name === undefined || !Object.hasOwn(benches, name) ? undefined : benches[name];
 const seconds = Number(values.seconds);
 const members = Number(values.members);
+const hosts = values.hosts.split(',').map(Number);
+const areSizes = hosts.every((size) => Number.isInteger(size) && size >= 3 && size <= 250);
 
 if (values.help) console.log(usage());
 else if (values.list) console.log(Object.keys(benches).join('\n'));
-else if (!bench || rest.length > 0 || !(seconds > 0) || !(members > 0)) {
+else if (!bench || rest.length > 0 || !(seconds > 0) || !(members > 0) || !areSizes) {
   console.error(usage());
   process.exitCode = 2;
-} else await bench.run({ seconds, members, tiny: values.tiny });
+} else await bench.run({ seconds, members, hosts, idle: values.idle, tiny: values.tiny });

@@ -21,6 +21,11 @@ export interface HostSettings {
   readonly capacityBytes: number;
   /** Its data lies on a file system of its own of this size, so that it can be full. */
   readonly diskBytes?: number;
+  /** Default: `rehearsal`, and a zone of its own. */
+  readonly profile?: string;
+  readonly zone?: string;
+  /** How long `init` and `join` may take. */
+  readonly commandMs?: number;
 }
 
 export interface ChaosHost {
@@ -31,10 +36,11 @@ export interface ChaosHost {
   readonly logFile: string;
   readonly hasOwnDisk: boolean;
   readonly hostId: string;
+  readonly pid: number | undefined;
   readonly isUp: boolean;
   readonly isPaused: boolean;
   init(): Promise<void>;
-  join(token: string): Promise<void>;
+  join(token: string, ...options: string[]): Promise<void>;
   start(): void;
   kill(): Promise<void>;
   stop(): Promise<void>;
@@ -51,7 +57,7 @@ export const makeHost = async (
   /** The agent ended and nobody had asked for it. */
   ended: (host: ChaosHost, how: string) => void,
 ): Promise<ChaosHost> => {
-  const { index, place, diskBytes } = settings;
+  const { index, place, diskBytes, profile = 'rehearsal', zone = `z${index}` } = settings;
   const name = `host-${index}`;
   const home = join(settings.directory, name);
   const logFile = join(settings.directory, `${name}.log`);
@@ -68,10 +74,14 @@ export const makeHost = async (
   const command = async (...words: readonly string[]): Promise<void> => {
     const options = [
       ...['--data', dataDir, '--host-name', name, '--address', place.address, '--port', String(place.port)],
-      ...['--capacity', String(settings.capacityBytes), '--profile', 'rehearsal', '--zone', `z${index}`],
+      ...['--capacity', String(settings.capacityBytes), '--profile', profile, '--zone', zone],
     ];
     const [program = '', ...rest] = [...place.prefix, ...node, ...words, ...options];
-    await run(program, rest, { env: agentEnv(), timeout: commandMsMax, killSignal: 'SIGKILL' });
+    await run(program, rest, {
+      env: agentEnv(),
+      timeout: settings.commandMs ?? commandMsMax,
+      killSignal: 'SIGKILL',
+    });
   };
   const signal = (given: NodeJS.Signals): void => void child?.kill(given);
   const end = async (given: NodeJS.Signals): Promise<void> => {
@@ -95,6 +105,9 @@ export const makeHost = async (
     get hostId() {
       return (JSON.parse(readFileSync(join(dataDir, 'config.json'), 'utf8')) as { hostId: string }).hostId;
     },
+    get pid() {
+      return child?.pid;
+    },
     get isUp() {
       return child !== undefined;
     },
@@ -102,7 +115,7 @@ export const makeHost = async (
       return paused;
     },
     init: () => command('init', '--cluster', 'chaos'),
-    join: (token) => command('join', token),
+    join: (token, ...options) => command('join', token, ...options),
     start() {
       if (child) return;
       const [program = '', ...rest] = [...place.prefix, ...node, 'run', '--data', dataDir];

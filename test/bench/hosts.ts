@@ -1,0 +1,87 @@
+/**
+ * Clusters of real agents, one for each size in `--hosts`: what an idle host costs. The last cluster then takes uploads
+ * through a rolling restart and the loss of a zone, and must lose nothing that it acknowledged.
+ *
+ * `SHOAL_BENCH_KEEP=DIRECTORY` keeps the hosts' logs and data there.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { minuteMs, secondMs } from '../../proto/units.ts';
+import { namespacesMissing } from '../chaos/network.ts';
+import { type HostCost, measureCost } from './host-cost.ts';
+import { openLoad } from './hosts-load.ts';
+import { type LanCluster, report, startLanCluster } from './lan-cluster.ts';
+import type { BenchOptions } from './main.ts';
+import { sized } from './size.ts';
+import { printTable, round } from './table.ts';
+
+/** Bulk connections close and the heap shrinks in this time. */
+const settleMs = sized(40 * secondMs, 0);
+/** /proc counts CPU in hundredths of a second. */
+const idleSecondsMin = sized(minuteMs / secondMs, 1);
+/** Long enough for the others to declare the zone dead. */
+const outageMs = sized(30 * secondMs, secondMs);
+
+const printCosts = (costs: ReadonlyMap<number, HostCost>): void =>
+  printTable(
+    [
+      'hosts',
+      'CPU %',
+      'RSS MiB',
+      'anonymous MiB',
+      'TCP connections',
+      'journal logs',
+      'sent B/s',
+      'packets/s',
+    ],
+    [...costs].map(([size, cost]) => [size, ...Object.values(cost).map(round)]),
+  );
+
+const surviveFaults = async (cluster: LanCluster): Promise<void> => {
+  const load = await openLoad(cluster);
+  const restart = await load.during(async () => {
+    for (const host of sized(cluster.hosts, cluster.otherZone)) {
+      load.serving.delete(host);
+      await host.stop();
+      host.start();
+      await cluster.untilReady(host);
+      load.serving.add(host);
+      if (host.index % 8 === 0) report(`restarted up to ${host.name}`);
+    }
+  });
+  report(`rolling restart: ${restart.acknowledged.length} uploads acknowledged, ${restart.failed} failed`);
+
+  const outage = await load.during(async () => {
+    await sleep(outageMs / 10);
+    for (const host of cluster.otherZone) load.serving.delete(host);
+    await Promise.all(cluster.otherZone.map(cluster.cutPower));
+    await sleep(outageMs);
+  });
+  const outcome = `${outage.acknowledged.length} uploads acknowledged, ${outage.failed} failed`;
+  report(`power cut in a zone of ${cluster.otherZone.length}: ${outcome}`);
+  report(`without the zone, all ${await load.checkObjects()} objects are intact`);
+  // A host that loses power may take its last events with it, so only the restart's are certain.
+  await load.checkEvents(restart.acknowledged);
+  report('without the zone, the journal has every upload of the rolling restart');
+  if (sized(false, true)) return;
+
+  cluster.otherZone.forEach(cluster.powerOn);
+  await cluster.untilGreen();
+  for (const host of cluster.otherZone) load.serving.add(host);
+  report(`the zone is back and health is green; all ${await load.checkObjects()} objects are intact`);
+};
+
+export const benchHosts = async (options: BenchOptions): Promise<void> => {
+  const obstacle = await namespacesMissing();
+  if (obstacle) throw new Error(`Cannot run this benchmark: ${obstacle}`);
+  const costs = new Map<number, HostCost>();
+  for (const size of options.hosts) {
+    await using cluster = await startLanCluster(size);
+    await cluster.untilGreen();
+    report(`${size} hosts are green`);
+    await sleep(settleMs);
+    costs.set(size, await measureCost(cluster.hosts, Math.max(options.seconds, idleSecondsMin)));
+    printCosts(costs);
+    if (size === options.hosts.at(-1) && !options.idle) await surviveFaults(cluster);
+    if (cluster.crashes.length > 0) throw new Error(`Agents ended by themselves: ${cluster.crashes}`);
+  }
+};

@@ -1,0 +1,133 @@
+/** Real agents with production timeouts, each in a network namespace, in three zones on one bridge. Needs root. */
+import { execFileSync } from 'node:child_process';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { GiB, minuteMs, secondMs } from '../../proto/units.ts';
+import { type CloudUser, openUser } from '../chaos/client.ts';
+import { type ChaosHost, makeHost } from '../chaos/host.ts';
+import { openNamespaces, type Place } from '../chaos/network.ts';
+
+const waitMsMax = 10 * minuteMs;
+const reportEveryMs = 20 * secondMs;
+const zones = 3;
+
+export interface LanCluster extends AsyncDisposable {
+  readonly hosts: readonly ChaosHost[];
+  readonly first: ChaosHost;
+  readonly user: CloudUser;
+  /** The hosts of a zone that the first host is not in. */
+  readonly otherZone: readonly ChaosHost[];
+  /** Agents that ended by themselves. */
+  readonly crashes: readonly string[];
+  /** Pulls the cable first, so that the others get no reset. */
+  cutPower(host: ChaosHost): Promise<void>;
+  powerOn(host: ChaosHost): void;
+  untilReady(host: ChaosHost): Promise<void>;
+  untilGreen(): Promise<void>;
+}
+
+export const report = (line: string): void =>
+  console.log(`${String(Math.round(performance.now() / secondMs)).padStart(4)} s  ${line}`);
+
+/** Repeats `trouble` until it finds none, and reports now and then what it finds. */
+export const untilNo = async (trouble: () => Promise<string | undefined>, pauseMs: number): Promise<void> => {
+  const startMs = performance.now();
+  for (let reportedMs = startMs; ; await sleep(pauseMs)) {
+    const found = await trouble();
+    if (found === undefined) return;
+    if (performance.now() - startMs > waitMsMax) throw new Error(`Gave up waiting: ${found}`);
+    if (performance.now() - reportedMs < reportEveryMs) continue;
+    reportedMs = performance.now();
+    report(`waiting: ${found.slice(0, 300)}`);
+  }
+};
+
+const ipIn = ({ prefix: [program = '', ...prefix] }: Place, commands: readonly string[]): void =>
+  void execFileSync(program, [...prefix, 'ip', '-batch', '-'], { input: `${commands.join('\n')}\n` });
+
+const macOf = ({ address }: Place): string =>
+  `02:00:00:00:00:${Number(address.split('.')[3]).toString(16).padStart(2, '0')}`;
+
+/** All namespaces share the kernel's 1,024 ARP entries, which 33 hosts use up. Permanent entries do not count. */
+const staticArp = (places: readonly Place[]): string[] =>
+  places.map((other) => `neigh replace ${other.address} lladdr ${macOf(other)} dev eth0 nud permanent`);
+
+/** All hosts but the first join at the same time with one token, and then start at the same time. */
+export const startLanCluster = async (size: number): Promise<LanCluster> => {
+  await using parts = new AsyncDisposableStack();
+  const kept = process.env.SHOAL_BENCH_KEEP;
+  const directory = await mkdtemp(join(kept ?? tmpdir(), 'shoal-bench-hosts-'));
+  if (!kept) parts.defer(() => rm(directory, { recursive: true, force: true }));
+  const network = await openNamespaces();
+  parts.defer(network.close);
+
+  const crashes: string[] = [];
+  const crashed = ({ name }: ChaosHost, how: string): void => {
+    crashes.push(name);
+    report(`${name} ended by itself: ${how}`);
+  };
+  const places = new Map<ChaosHost, Place>();
+  for (let index = 1; index <= size; index++) {
+    const place = await network.addHost(index);
+    const settings = { index, directory, place, capacityBytes: 10 * GiB, commandMs: waitMsMax };
+    const host = await makeHost({ ...settings, profile: 'lan', zone: `zone-${index % zones}` }, crashed);
+    parts.defer(host.close);
+    places.set(host, place);
+  }
+  const plugIn = (place: Place): void =>
+    ipIn(place, [`link set eth0 address ${macOf(place)} up`, ...staticArp([...places.values()])]);
+  places.forEach(plugIn);
+
+  const hosts = [...places.keys()];
+  const [first, ...others] = hosts as [ChaosHost, ...ChaosHost[]];
+  await first.init();
+  first.start();
+  const user = openUser(join(first.dataDir, 'clouds.yaml'));
+
+  const untilReady = (host: ChaosHost): Promise<void> =>
+    untilNo(async () => {
+      if (!host.isUp) throw new Error(`${host.name} does not run`);
+      const { status, body, error } = await user.call(host, 'GET', '/cluster/v1/ready', { token: '' });
+      return status === 200 ? undefined : `${host.name} is not ready: ${error || body}`;
+    }, 200);
+  const untilGreen = (): Promise<void> =>
+    untilNo(async () => {
+      const { status, body, error } = await user.call(first, 'GET', '/cluster/v1/health');
+      if (status !== 200) return `health answers ${status} ${error}`;
+      const { health } = JSON.parse(String(body));
+      if (health.status !== 'green' || health.hosts.alive < size)
+        return `${health.status}, ${health.hosts.alive} alive: ${health.findings.join('; ')}`;
+      const { layout } = JSON.parse(String((await user.call(first, 'GET', '/cluster/v1/layout')).body));
+      return layout?.settled && layout.members.length === size ? undefined : 'the layout has not settled';
+    }, 2 * secondMs);
+
+  await untilReady(first);
+  const invited = await user.call(first, 'POST', '/cluster/v1/invites', {
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ uses: others.length }),
+  });
+  if (invited.status !== 201) throw new Error(`Cannot invite: ${invited.status} ${invited.error}`);
+  report(`${others.length} hosts join with one token`);
+  await Promise.all(others.map((host) => host.join(JSON.parse(String(invited.body)).invite.token, '--wait')));
+  report('all have joined, and start');
+  for (const host of others) host.start();
+  for (const host of others) await untilReady(host);
+  report('all are ready');
+
+  const running = parts.move();
+  return {
+    ...{ hosts, first, user, crashes, untilReady, untilGreen },
+    otherZone: hosts.filter(({ index }) => index % zones === 0),
+    async cutPower(host) {
+      ipIn(places.get(host) as Place, ['link set eth0 down']);
+      await host.kill();
+    },
+    powerOn(host) {
+      plugIn(places.get(host) as Place);
+      host.start();
+    },
+    [Symbol.asyncDispose]: () => running.disposeAsync(),
+  };
+};
