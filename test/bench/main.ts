@@ -18,6 +18,7 @@ import { benchMemory } from './memory.ts';
 import { benchMoving } from './moving.ts';
 import { benchNetwork } from './network.ts';
 import { benchObject, benchS3 } from './object.ts';
+import { benchPlacement } from './placement.ts';
 import { benchRegister } from './register.ts';
 import { benchRing } from './ring.ts';
 import { benchRows } from './rows.ts';
@@ -75,6 +76,7 @@ const benches: Readonly<Record<string, Bench>> = {
     about: 'PUT, GET, LIST and DELETE of objects through one host of three, by Swift',
     run: benchObject,
   },
+  placement: { about: '100,000 servers placed by 1,000 simulated agents at once', run: benchPlacement },
   register: { about: 'changes of registers on three hosts, apart and contended', run: benchRegister },
   ring: { about: 'owners of 65,536 partitions on 1,000 hosts, and one host more', run: benchRing },
   s3: { about: 'the same by S3, signed', run: benchS3 },

@@ -88,9 +88,22 @@ export interface Ranking {
   readonly reasons: string;
 }
 
+/** Up to this many hosts that fit are asked strictly by their free memory. */
+const strictOrderHostsMax = 8;
+
+/** How many such servers fit. A resource that the server does not need sets no limit. */
+const slotsOf = (free: Room, wanted: Room): number =>
+  Math.min(
+    free.vcpus / (wanted.vcpus || 1),
+    free.memoryMiB / (wanted.memoryMiB || 1),
+    wanted.diskGiB > 0 ? free.diskGiB / wanted.diskGiB : Number.POSITIVE_INFINITY,
+  );
+
 /**
- * Spread: most free memory first. `random`, uniform in [0, 1), orders equals, so that agents that place at the same
- * moment do not all ask the same host.
+ * Spreads servers. Among a few hosts, the one with most free memory comes first, and chance orders equals.
+ *
+ * Among many, all agents would ask the same emptiest host until its next load report. So each host comes first with a
+ * probability in proportion to its free capacity (Efraimidis and Spirakis, 2006). `random` is uniform in [0, 1).
  */
 export const rankHosts = (
   members: readonly Member[],
@@ -99,16 +112,22 @@ export const rankHosts = (
   random: () => number,
 ): Ranking => {
   const lost = new Map<string, number>();
-  const passing: { candidate: Candidate; tie: number }[] = [];
+  const passing: { candidate: Candidate; draw: number; weightedDraw: number }[] = [];
   for (const member of members) {
     const free = freeOf(member, placement, promised);
     const failed =
       placement.rules?.find((rule) => !rule.allows(member)) ??
       filters.find((filter) => !filter.passes(member, placement, free));
     if (failed) lost.set(failed.why, (lost.get(failed.why) ?? 0) + 1);
-    else passing.push({ candidate: { hostId: member.hostId, free }, tie: random() });
+    else {
+      const draw = random();
+      const weightedDraw = -Math.log(1 - draw) / slotsOf(free, placement);
+      passing.push({ candidate: { hostId: member.hostId, free }, draw, weightedDraw });
+    }
   }
-  passing.sort((a, b) => b.candidate.free.memoryMiB - a.candidate.free.memoryMiB || a.tie - b.tie);
+  if (passing.length <= strictOrderHostsMax)
+    passing.sort((a, b) => b.candidate.free.memoryMiB - a.candidate.free.memoryMiB || a.draw - b.draw);
+  else passing.sort((a, b) => a.weightedDraw - b.weightedDraw);
   const refusals = new Set(members.flatMap(({ vitals }) => vitals?.computeRefusal ?? []));
   const reasons = [...lost].map(([why, count]) => `${count} of ${members.length} hosts ${why}`);
   if (refusals.size > 0) reasons.push(...[...refusals].slice(0, refusalsShownMax));

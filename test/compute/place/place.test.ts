@@ -4,6 +4,7 @@ import { openPromises } from '../../../agent/compute/place/promises.ts';
 import type { Member } from '../../../agent/membership/port.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { aVitals } from '../samples.ts';
+import { simulatePlacement } from './simulation.ts';
 
 const member = (hostId: string, changes: Partial<Member> = {}): Member => ({
   hostId: hostId as HostId,
@@ -82,4 +83,19 @@ test('placement: room promised since the last vitals counts as taken, and no lon
   promises.add('b', one);
   nowMs += 60_000;
   t.is(promises.current().size, 0, 'a promise does not last');
+});
+
+test('placement: 100 agents that place at once by stale loads seldom ask a full host', async (t) => {
+  const outcome = await simulatePlacement({
+    hosts: 100,
+    servers: 3_000,
+    fill: 0.9,
+    sizes: [1, 2, 4],
+    seed: 1,
+  });
+  t.like(outcome, { unplaced: 0, overcommittedHosts: 0 });
+  t.true(
+    outcome.claimsPerServer > 1 && outcome.claimsPerServer < 1.5,
+    `${outcome.claimsPerServer} claims each`,
+  );
 });
