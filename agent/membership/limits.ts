@@ -3,8 +3,12 @@ import { secondMs } from '../../proto/units.ts';
 
 /** Load is news at most this often: placement that races is decided by the host that is asked anyway. */
 export const vitalsPeriodMsMin = secondMs;
-/** And told again at least this often, in case a notice was lost. */
+/** And told again this often, in case a notice was lost. */
 export const vitalsPeriodMsMax = 30 * secondMs;
+/** A repetition, or a report of the load average alone, also waits this long for each other host ... */
+export const quietPeriodPerHostMs = 2 * secondMs;
+/** ... up to the time that a round takes among 1,000 hosts. */
+export const quietPeriodMsMax = 100 * secondMs;
 /**
  * Each host tells every other directly, one after another at this pace: 10 notices of some 140 bytes are 1.4 kB/s,
  * whatever the size of the cluster. A round takes 0.2 s for three hosts, 10 s for a hundred, 100 s for a thousand.

@@ -31,7 +31,7 @@ export interface DriverOffer {
   readonly remote?: { readonly total: Room; readonly claimed: Room; readonly isReady: boolean };
 }
 
-/** Load, at most once a second, at least every 30 s. */
+/** Load, at most once a second, and without news every 30 to 100 s. */
 export interface Vitals {
   readonly atMs: number;
   readonly storageUsedBytes: number;

@@ -5,7 +5,7 @@
  *     circle   a  b  c  d  e  f  g        news: all of the circle are to be told, from where it stands on;
  *                       ^ next            what is told is what holds at that moment
  *
- * News begins a round at most once a second, silence one each 30 s; a host that comes is told first. The pace is
+ * News begins a round at most once a second, silence one each 30 to 100 s; a host that comes is told first. The pace is
  * fixed, so what it costs does not grow with the cluster: there only the rounds grow longer.
  *
  * A cluster that is too large for a connection between each pair uses gossip after all, once in the time of a round.
@@ -15,6 +15,8 @@ import type { VitalsRecord } from '../../proto/message/membership.ts';
 import type { Clock, Timers } from '../runtime/ports.ts';
 import {
   loadChangeMin,
+  quietPeriodMsMax,
+  quietPeriodPerHostMs,
   vitalsChangeMin,
   vitalsPeriodMsMax,
   vitalsPeriodMsMin,
@@ -106,11 +108,18 @@ export const vitalsPublisher = (world: VitalsWorld) => {
     arm();
   };
 
+  /** Only what placement needs is urgent. The rest waits longer in a larger cluster, so that an idle host's cost is flat. */
+  const periodMs = (before: Vitals, after: Vitals): number => {
+    if (isVitalsNews(before, { ...after, load: before.load })) return vitalsPeriodMsMin;
+    const quietMs = Math.min(circle.length * quietPeriodPerHostMs, quietPeriodMsMax);
+    return Math.max(quietMs, isVitalsNews(before, after) ? vitalsPeriodMsMin : vitalsPeriodMsMax);
+  };
+
   const dueMs = (): number => {
     if (world.gossip?.isOn()) return gossipDueMs();
     if (first.size > 0 || left > 0) return toldAtMs + vitalsTellMs;
     if (!round || !newest) return clock.monotonicMs();
-    return round.atMs + (isVitalsNews(round.vitals, newest) ? vitalsPeriodMsMin : vitalsPeriodMsMax);
+    return round.atMs + periodMs(round.vitals, newest);
   };
 
   const look = (): void => {
@@ -120,10 +129,8 @@ export const vitalsPublisher = (world: VitalsWorld) => {
       return;
     }
     const now = clock.monotonicMs();
-    const isNews = !round || isVitalsNews(round.vitals, newest);
-    const sinceMs = now - (round?.atMs ?? Number.NEGATIVE_INFINITY);
-    if (sinceMs >= (isNews ? vitalsPeriodMsMin : vitalsPeriodMsMax) && (isNews || left === 0))
-      begin(newest, now);
+    const isDue = !round || now - round.atMs >= periodMs(round.vitals, newest);
+    if (isDue && (!round || left === 0 || isVitalsNews(round.vitals, newest))) begin(newest, now);
     if (now - toldAtMs >= vitalsTellMs) {
       const host = draw();
       if (host !== undefined) {

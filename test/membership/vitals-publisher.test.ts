@@ -188,3 +188,12 @@ test('vitals: among 1,000 hosts a report goes out by gossip every 100 s, and non
   run(360_000);
   t.is(new Set(told.map(({ to }) => to)).size, 1_000, 'the cluster has shrunk, and all are told directly');
 });
+
+test('vitals: a load average that keeps changing costs one message in 2 s among 48 hosts', (t) => {
+  const { publisher, told, run } = world(hosts(47));
+  for (let second = 0; second < 940; second++) {
+    publisher.set(vitals({ load: second }));
+    run((second + 1) * 1_000 - 1);
+  }
+  t.is(toldBetween(told, 94_000, 940_000).length, 9 * 47);
+});

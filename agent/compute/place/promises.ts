@@ -6,7 +6,7 @@ import type { Room } from '../host/claims.ts';
 import { hasOwnRoom } from '../hypervisor/kinds.ts';
 import type { Promised } from './place.ts';
 
-/** Vitals go out at least every 30 s: after that they have told of it, or the host is gone. */
+/** Up to 300 hosts, vitals have told of a claim by then. Beyond that, a promise that ends early costs one refused claim at most. */
 const promiseKeptMs = 30_000;
 
 export interface Promises {
