@@ -51,8 +51,15 @@ export interface ConnectionLimits {
   readonly idleMax: number;
   /** A connection is unused if it carried no message for this long. A shorter time would trade memory for handshakes. */
   readonly idleMs: number;
+  /** A host with this many outgoing bulk connections closes unused ones when it opens another. */
+  readonly bulkSockets: number;
 }
-export const connectionLimits: ConnectionLimits = { neighbours: 32, idleMax: 256, idleMs: minuteMs };
+export const connectionLimits: ConnectionLimits = {
+  neighbours: 32,
+  idleMax: 256,
+  idleMs: minuteMs,
+  bulkSockets: 512,
+};
 /** The hard limit, for connections in use: libp2p refuses further ones. */
 export const connectionsMax = 2_000;
 /** How long the other end has to agree that a connection is closed. Requests to that host wait meanwhile. */

@@ -94,7 +94,10 @@ export const openPeer = async (
     },
   );
   parts.defer(() => libp2p.stop());
-  const bulk = await startBulk({ log: runtime.log, key, roster, book }, settings.bulk);
+  const bulk = await startBulk(
+    { log: runtime.log, key, roster, book },
+    { ...settings.bulk, socketsMax: limits.bulkSockets },
+  );
   parts.defer(() => bulk.stop());
   const listening = (): HostAddresses & { bulk: string } => ({
     peer: libp2p.getMultiaddrs().map(bareAddress),

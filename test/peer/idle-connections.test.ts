@@ -1,10 +1,11 @@
 import test from 'ava';
+import { connectionLimits } from '../../agent/peer/limits.ts';
 import { until } from '../until.ts';
 import { startCluster } from './cluster.ts';
 
 /** The hosts start as a full mesh. From `limit()` on, they keep one neighbour each and close all that they can. */
 const startLimited = async (t, size, idleMs) => {
-  const limits = { neighbours: size, idleMax: size, idleMs };
+  const limits = { ...connectionLimits, neighbours: size, idleMax: size, idleMs };
   const { hosts } = await startCluster(t, size, { limits });
   Object.assign(limits, { neighbours: 1, idleMax: 1 });
   const listen = hosts.map(({ peer }) => peer.addresses().peer);

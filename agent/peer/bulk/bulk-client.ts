@@ -78,10 +78,22 @@ function* slicesOf(body: Uint8Array): Generator<Uint8Array, void> {
 
 export const startBulkClient = (
   world: { readonly roster: Roster; readonly book: AddressBook },
-  settings: { readonly key: string; readonly certificate: string },
+  settings: { readonly key: string; readonly certificate: string; readonly socketsMax: number },
 ): BulkClient => {
   const { book, roster } = world;
+  /** The least recently used comes first. */
   const pools = new Map<HostId, HostPool>();
+
+  const makeRoomForSocket = (except: HostId): void => {
+    let sockets = pools.values().reduce((sum, { pool }) => sum + pool.stats.connected, 0);
+    for (const [hostId, { pool }] of pools) {
+      if (sockets < settings.socketsMax) return;
+      if (hostId === except || pool.stats.size > 0) continue;
+      sockets -= pool.stats.connected;
+      pools.delete(hostId);
+      pool.close().catch(() => {});
+    }
+  };
 
   const openPool = (to: HostId, address: string): Pool =>
     new Pool(`https://${address}`, {
@@ -90,6 +102,7 @@ export const startBulkClient = (
       keepAliveTimeout: bulkClientIdleMs,
       keepAliveMaxTimeout: bulkClientIdleMs,
       connect(_options, callback) {
+        makeRoomForSocket(to);
         pinnedSocket(settings, to, address).then(
           (socket) => callback(null, socket),
           (error) => callback(error, null),
@@ -108,10 +121,10 @@ export const startBulkClient = (
   const poolOf = (to: HostId): Pool => {
     const address = addressOf(to);
     const known = pools.get(to);
-    if (known?.address === address) return known.pool;
+    const pool = known?.address === address ? known.pool : openPool(to, address);
     // Requests under way on the old address end as they can.
-    known?.pool.close().catch(() => {});
-    const pool = openPool(to, address);
+    if (pool !== known?.pool) known?.pool.close().catch(() => {});
+    pools.delete(to);
     pools.set(to, { address, pool });
     return pool;
   };

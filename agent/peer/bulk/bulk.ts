@@ -26,7 +26,7 @@ async function* oneOrMany(body: BulkAnswer['body']): AsyncIterable<Uint8Array> {
 
 export const startBulk = async (
   world: { readonly log: Log; readonly key: HostKey; readonly roster: Roster; readonly book: AddressBook },
-  settings: { readonly host: string; readonly port: number },
+  settings: { readonly host: string; readonly port: number; readonly socketsMax: number },
 ): Promise<BulkNode> => {
   const self: HostId = world.key.hostId;
   const handlers = new Map<string, BulkHandler>();
@@ -39,7 +39,7 @@ export const startBulk = async (
     { log: world.log, roster: world.roster, find: (prefix) => handlers.get(prefix), upgrades },
     { ...settings, ...identity },
   );
-  const client = startBulkClient(world, identity);
+  const client = startBulkClient(world, { ...identity, socketsMax: settings.socketsMax });
 
   return {
     port: server.port,
