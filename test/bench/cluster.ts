@@ -20,6 +20,8 @@ export interface Cluster extends AsyncDisposable {
   shoal(...words: string[]): Promise<string>;
   /** Seconds of one core that the first host's agent has used so far. */
   cpuSeconds(): Promise<number>;
+  /** Its established TCP connections. */
+  connections(): Promise<number>;
   /** What it holds in memory, pages of files that it maps included. */
   residentBytes(): Promise<number>;
 }
@@ -62,6 +64,10 @@ export const startCluster = async (): Promise<Cluster> => {
       directories,
       shoal,
       cpuSeconds: async () => cpuSecondsOf(await firstPid()),
+      async connections() {
+        const owner = `pid=${await firstPid()},`;
+        return (await run('ss', ['-Htnp', 'state', 'established'])).stdout.split(owner).length - 1;
+      },
       residentBytes: async () => residentBytesOf(await firstPid()),
       [Symbol.asyncDispose]: down,
     };

@@ -17,9 +17,11 @@ import type { MemberCard, Vitals } from '../../agent/membership/port.ts';
 import { readClusterFile } from '../../agent/peer/cluster-file.ts';
 import { bareAddress } from '../../agent/peer/discovery/address-book.ts';
 import { openHostKey, verifySignature } from '../../agent/peer/host-key.ts';
+import { connectionLimits } from '../../agent/peer/limits.ts';
 import type { Rpc, RpcHandler } from '../../agent/peer/port.ts';
 import { readRoster } from '../../agent/peer/roster/roster-file.ts';
 import { startRpc } from '../../agent/peer/rpc/rpc.ts';
+import { chooseNeighbours } from '../../agent/peer/transport/connections.ts';
 import { startGossip } from '../../agent/peer/transport/gossip.ts';
 import { startLibp2p } from '../../agent/peer/transport/libp2p.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
@@ -84,6 +86,9 @@ const open = async (own: string): Promise<() => Promise<void>> => {
   const { state } = await readRoster(own, clusterId);
   const isAllowed = (host: HostId): boolean => state.members.has(host);
   const roster = { list: () => [...state.members.values()], has: isAllowed, onChange: () => () => {} };
+  const hosts = [...state.members.keys()];
+  const near = chooseNeighbours(key.hostId, hosts, connectionLimits.neighbours);
+  const neighbours = () => (hosts.length > connectionLimits.idleMax ? near : undefined);
   const libp2p = await startLibp2p(
     { key, isAllowed, strangers: () => 0 },
     { listen: ['/ip4/127.0.0.1/tcp/0'], announce: [] },
@@ -95,7 +100,10 @@ const open = async (own: string): Promise<() => Promise<void>> => {
     return open ?? libp2p.dial(multiaddr(seed), { signal });
   };
   const rpc = crowdRpc(
-    await startRpc({ runtime, libp2p, self: key.hostId, isAllowed, connect }, { clusterId }),
+    await startRpc(
+      { runtime, libp2p, self: key.hostId, isAllowed, connect, neighbours: () => near },
+      { clusterId },
+    ),
   );
   const peerAddresses = libp2p.getMultiaddrs().map(bareAddress);
   const position = { version: state.version, digest: state.digest };
@@ -110,7 +118,7 @@ const open = async (own: string): Promise<() => Promise<void>> => {
   return async () => {
     const member = await openMembers(
       {
-        ...{ runtime, rpc, roster, gossip, keyValue: memoryKeyValue() },
+        ...{ runtime, rpc, roster, gossip, neighbours, keyValue: memoryKeyValue() },
         signer: { sign: key.sign, verify: verifyOnce },
       },
       { card },

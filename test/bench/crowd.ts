@@ -1,6 +1,6 @@
 /**
  * What a large cluster costs an agent that nobody asks: one of three agents, alone and among 1,000 members that probe
- * it, tell it their loads and are probed and told by it, each over a connection of its own (crowd-member.ts).
+ * it, tell it their loads and are probed and told by it, over real connections (crowd-member.ts).
  *
  * The agents are of a rehearsal, which probe a third more often than hosts of a network. The members are put on the roster by hand, while the agents are down: a thousand joins would say nothing more.
  */
@@ -62,13 +62,14 @@ const startCrowd = async (directory: string, seeds: readonly string[]): Promise<
   return { [Symbol.dispose]: () => child.disconnect() };
 };
 
-const measure = async (cluster: Cluster, seconds: number): Promise<{ cpu: number; resident: number }> => {
+const measure = async (cluster: Cluster, seconds: number) => {
   await sleep(sized(minuteMs, 0));
   const before = await cluster.cpuSeconds();
   await sleep(seconds * secondMs);
   return {
     cpu: ((await cluster.cpuSeconds()) - before) / seconds,
     resident: await cluster.residentBytes(),
+    connections: await cluster.connections(),
   };
 };
 
@@ -91,19 +92,21 @@ export const benchCrowd = async (options: BenchOptions): Promise<void> => {
     crowdUpMs,
   );
   const among = await measure(cluster, seconds);
-  const row = (name: string, { cpu, resident }: typeof alone): string[] => [
+  const row = (name: string, { cpu, resident, connections }: typeof alone): string[] => [
     name,
     `${round(100 * cpu)} %`,
     `${round(resident / MiB)} MiB`,
+    `${round(connections)}`,
   ];
   printTable(
-    ['an idle agent of three', 'CPU', 'memory (RSS)'],
+    ['an idle agent of three', 'CPU', 'memory (RSS)', 'TCP connections'],
     [
       row('alone', alone),
       row(`among ${options.members} members`, among),
       row('a member adds', {
         cpu: (among.cpu - alone.cpu) / options.members,
         resident: (among.resident - alone.resident) / options.members,
+        connections: (among.connections - alone.connections) / options.members,
       }),
     ],
   );
