@@ -13,12 +13,15 @@ export interface PlanHost {
   /** Without a break, as this host has seen it; 0 when it is not so. */
   readonly aliveForMs: number;
   readonly deadForMs: number;
+  /** How long this host has known it to be on the roster without hearing from it; absent once its card has come. */
+  readonly silentForMs?: number;
   /** Absent until its card has come. */
   readonly offer?: { readonly name: string; readonly zone: string; readonly capacityBytes: number };
 }
 
 export interface PlanSettings {
   readonly joinStableMs: number;
+  readonly startWaitMs: number;
   readonly deadRemoveMs: number;
 }
 
@@ -53,7 +56,7 @@ export interface Plan {
   }[];
 }
 
-/** A first host that is due waits at most this many times `joinStableMs` for others that are about to be. */
+/** A host that is due waits this many times `joinStableMs` for others, or `startWaitMs` if that is longer. */
 const companyPatience = 3;
 /** A card that tells less of a change than this moves no data. */
 const capacityChangeMin = 0.1;
@@ -94,9 +97,12 @@ export const planLayout = (world: PlanWorld, settings: PlanSettings): Plan => {
       isRostered && offer && aliveForMs > 0 && !isLeaving(hostId) && !memberIds.has(hostId),
   );
   const due = candidates.filter((host) => host.aliveForMs >= settings.joinStableMs);
+  const isStarting = ({ hostId, isRostered, silentForMs = Number.POSITIVE_INFINITY }: PlanHost): boolean =>
+    isRostered && silentForMs < settings.startWaitMs && !isLeaving(hostId) && !memberIds.has(hostId);
+  const waitMsMax = Math.max(companyPatience * settings.joinStableMs, settings.startWaitMs);
   const isCompanyNear =
-    due.length < candidates.length &&
-    due.every((host) => host.aliveForMs < companyPatience * settings.joinStableMs);
+    (due.length < candidates.length || world.hosts.some(isStarting)) &&
+    due.every((host) => host.aliveForMs < waitMsMax);
   const joining = isUrgent || isCompanyNear ? [] : due;
 
   const staying = isUrgent ? kept : kept.map((member) => renewed(member, byId.get(member.hostId), settings));

@@ -51,8 +51,17 @@ export const planner = (world: PlannerWorld, settings: RingSettings) => {
     settings,
   );
 
+  const silentSinceMs = new Map<HostId, number>();
+  const silentForMs = (host: HostId): number => {
+    const nowMs = runtime.clock.monotonicMs();
+    const sinceMs = silentSinceMs.get(host) ?? nowMs;
+    silentSinceMs.set(host, sinceMs);
+    return nowMs - sinceMs;
+  };
+
   const hostsOf = (newest: Layout): PlanHost[] => {
     const ids = new Set([self, ...roster.list().map(({ hostId }) => hostId), ...hostIdsOf(newest)]);
+    for (const host of silentSinceMs.keys()) if (!ids.has(host)) silentSinceMs.delete(host);
     return [...ids].map((hostId) => {
       const card = members.get(hostId)?.card;
       const isOver = roster.isOver?.(hostId) ?? false;
@@ -61,7 +70,7 @@ export const planner = (world: PlannerWorld, settings: RingSettings) => {
         isRostered: isRostered(hostId),
         isOver,
         ...seen.of(hostId),
-        ...(card && { offer: card }),
+        ...(card ? { offer: card } : { silentForMs: silentForMs(hostId) }),
       };
     });
   };

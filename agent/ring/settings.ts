@@ -6,6 +6,8 @@ export interface RingSettings {
   readonly partitionBits: number;
   /** A host joins the layout once it has been alive for so long: one that flaps moves no data. */
   readonly joinStableMs: number;
+  /** Hosts that are ready to join the layout wait this long for others that are on the roster and still starting. */
+  readonly startWaitMs: number;
   /** A dead host leaves the layout after so long: a reboot moves no data. */
   readonly deadRemoveMs: number;
   /** The second in line proposes this much after the first, the third twice: about a round of votes with retries. */
@@ -17,6 +19,7 @@ export interface RingSettings {
 export const defaultSettings: RingSettings = {
   partitionBits: 8,
   joinStableMs: 10 * secondMs,
+  startWaitMs: minuteMs,
   deadRemoveMs: 10 * minuteMs,
   proposerStepMs: 3 * secondMs,
   tickMs: 500,

@@ -4,7 +4,7 @@ import type { HostId } from '../../proto/ids.ts';
 import { hostId } from '../membership/fake-network.ts';
 import { firstLayout, layoutAfter, memberOf } from './make.ts';
 
-const settings = { joinStableMs: 10_000, deadRemoveMs: 600_000 };
+const settings = { joinStableMs: 10_000, startWaitMs: 60_000, deadRemoveMs: 600_000 };
 const [a, b, c, d] = [hostId(1), hostId(2), hostId(3), hostId(4)] as [HostId, HostId, HostId, HostId];
 const member = memberOf;
 const newest = layoutAfter(firstLayout(member(a), 8), [member(a), member(b)], '');
@@ -43,7 +43,22 @@ test('layout plan: a host joins once it has been alive long enough and its card 
 test('layout plan: hosts that come about together join in one version, but not for ever', (t) => {
   const late = host(d, { aliveForMs: 4_000 });
   t.is(draft([host(a), host(b), host(c, { aliveForMs: 12_000 }), late]), undefined);
-  t.deepEqual(idsOf(draft([host(a), host(b), host(c, { aliveForMs: 30_000 }), late])), [a, b, c]);
+  t.deepEqual(idsOf(draft([host(a), host(b), host(c, { aliveForMs: 60_000 }), late])), [a, b, c]);
+});
+
+test('layout plan: a host that is on the roster and still starting is waited for, but not for ever', (t) => {
+  const starting = (silentForMs: number) => ({
+    hostId: d,
+    isRostered: true,
+    aliveForMs: 0,
+    deadForMs: 0,
+    silentForMs,
+  });
+  const next = (aliveForMs: number, silentForMs: number) =>
+    idsOf(draft([host(a), host(b), host(c, { aliveForMs }), starting(silentForMs)]));
+  t.is(next(59_999, 59_999), undefined);
+  t.deepEqual(next(10_000, 60_000), [a, b, c]);
+  t.deepEqual(next(60_000, 0), [a, b, c]);
 });
 
 test('layout plan: a dead host stays for ten minutes, one off the roster goes at once', (t) => {

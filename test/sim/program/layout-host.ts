@@ -66,7 +66,7 @@ export const layoutHost = (host: Host, options: LayoutHostOptions): LayoutHost =
     const members: OwnMembers = await openMembers(world, { card: cardOf(host.id), swim: loopbackSettings });
     const opened = openRing(
       { ...world, members },
-      { ...rehearsalSettings, ...{ partitionBits: 3, isFounder, life } },
+      { ...rehearsalSettings, ...{ partitionBits: 3, startWaitMs: 0, isFounder, life } },
     );
     tokens = openTokens({
       ...{ rpc, timers: world.runtime.timers, keyValue: sub(store, 'tokens') },
