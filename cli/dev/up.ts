@@ -1,6 +1,7 @@
 /** shoal dev up: real agents, real invites and joins, on one machine. Doing it twice does no harm. */
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import { connect } from '../client.ts';
@@ -18,12 +19,28 @@ const inviteSeconds = 300;
 /** `config.json` is the last thing that init and join write. */
 const belongs = (host: RehearsalHost): boolean => existsSync(join(host.dataDir, 'config.json'));
 
-const joinCluster = async (rehearsal: Rehearsal, host: RehearsalHost): Promise<void> => {
+/** More agents than cores starting at once would starve the running ones, which then take each other for dead. */
+const onEachCore = async (
+  hosts: readonly RehearsalHost[],
+  work: (host: RehearsalHost) => Promise<unknown>,
+): Promise<void> => {
+  const waiting = [...hosts];
+  const workOff = async (): Promise<void> => {
+    for (let host = waiting.shift(); host; host = waiting.shift()) await work(host);
+  };
+  await Promise.all(Array.from({ length: availableParallelism() }, workOff));
+};
+
+const joinCluster = async (rehearsal: Rehearsal, hosts: readonly RehearsalHost[]): Promise<void> => {
   const { invite } = await patiently(async () => {
     const client = await connect({ data: rehearsal.directory });
-    return client.call(clusterRoutes.createInvite, { json: { expiresInSeconds: inviteSeconds } });
+    return client.call(clusterRoutes.createInvite, {
+      json: { expiresInSeconds: inviteSeconds, uses: hosts.length },
+    });
   });
-  await runAgentCommand(['join', invite.token, ...hostArguments(rehearsal, host)]);
+  await onEachCore(hosts, (host) =>
+    runAgentCommand(['join', invite.token, ...hostArguments(rehearsal, host)]),
+  );
 };
 
 export const bringUp = async (
@@ -49,10 +66,12 @@ export const bringUp = async (
   const known = rehearsal.hosts.filter(belongs);
   if (known.length > 1) say(`Starting ${known.map((host) => host.name).join(', ')} ...`);
   await Promise.all(known.map(start));
-  for (const host of others.filter((other) => !belongs(other))) {
-    say(`Joining ${host.name} ...`);
-    await joinCluster(rehearsal, host);
-    await start(host);
+  // All are on the roster before the first starts, so they enter the layout in one version.
+  const added = others.filter((other) => !belongs(other));
+  if (added.length > 0) {
+    say(`Joining ${added.map((host) => host.name).join(', ')} ...`);
+    await joinCluster(rehearsal, added);
+    await onEachCore(added, start);
   }
   await waitUntilHealthy(rehearsal, say);
   await patiently(() => writeS3File(rehearsal));

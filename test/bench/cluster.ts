@@ -1,4 +1,4 @@
-/** Three hosts on this machine, as `shoal dev up` makes them, and what each of their processes costs. */
+/** Hosts on this machine, as `shoal dev up` makes them, and what each of their processes costs. */
 import { execFile } from 'node:child_process';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -42,7 +42,7 @@ export const residentBytesOf = async (pid: number): Promise<number> => {
   return Number(kibibytes) * KiB;
 };
 
-export const startCluster = async (): Promise<Cluster> => {
+export const startCluster = async (size = 3): Promise<Cluster> => {
   const data = await mkdtemp(join(tmpdir(), 'shoal-bench-cluster-'));
   const shoal = async (...words: string[]): Promise<string> =>
     (await run('npm', ['run', '--silent', 'shoal', '--', ...words, '--data', data])).stdout;
@@ -51,7 +51,15 @@ export const startCluster = async (): Promise<Cluster> => {
     await rm(data, { recursive: true, force: true });
   };
   try {
-    await shoal('dev', 'up', '--hosts', '3', '--port', String(await takePorts(30)), '--detach');
+    await shoal(
+      'dev',
+      'up',
+      '--hosts',
+      String(size),
+      '--port',
+      String(await takePorts(10 * size)),
+      '--detach',
+    );
     const clouds = parse(await readFile(join(data, 'clouds.yaml'), 'utf8'));
     const { auth_url: authUrl, password } = clouds.clouds.shoal.auth;
     const hosts = async () => JSON.parse(await shoal('dev', 'status', '--output', 'json'));

@@ -11,6 +11,7 @@ import { benchFailover } from './failover.ts';
 import { benchHosts } from './hosts.ts';
 import { benchIdentity } from './identity.ts';
 import { benchIdle } from './idle.ts';
+import { benchJoin } from './join.ts';
 import { benchJournal } from './journal.ts';
 import { benchLimits } from './limits.ts';
 import { benchListing } from './listing.ts';
@@ -63,6 +64,7 @@ const benches: Readonly<Record<string, Bench>> = {
   },
   identity: { about: 'tokens checked and issued, alone and through one host of three', run: benchIdentity },
   idle: { about: 'CPU and memory of an agent that nobody asks, one of three', run: benchIdle },
+  join: { about: 'time until 3 and 16 empty hosts are healthy', run: benchJoin },
   journal: { about: 'events signed, on disk, and readable on another host', run: benchJournal },
   limits: { about: 'what TLS, hashes and the disk of this machine can do', run: benchLimits },
   listing: { about: 'pages out of a thousand rows and out of a million', run: benchListing },
