@@ -100,6 +100,8 @@ export const startAgent = async (host: RehearsalHost): Promise<void> => {
     if (child.pid === undefined)
       throw new ShoalError('INTERNAL', `Cannot start ${host.name}: its process could not be started`);
     writeFileSync(pidFile(host), String(child.pid));
+    // On a busy machine the new process has no command line for a moment, and `pidOf` would take it for ended.
+    while (pidOf(host) === null && child.exitCode === null && child.signalCode === null) await sleep(pollMs);
   }
   const end = Date.now() + startMaxMs;
   while (!(await answers(host))) {
