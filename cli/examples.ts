@@ -171,6 +171,7 @@ layout history
 layout pause
 layout resume
 layout replicas 3
+layout partitions 1024
 repair status
 repair run
 scrub status

@@ -54,6 +54,7 @@ export const errorTable = {
   CONTENDED: meaning(503, 6, true, 'too many concurrent changes to one record; nothing was changed'),
   STALE_LAYOUT: meaning(503, 6, true, 'the sender uses an outdated layout'),
   RANGE_MOVED: meaning(503, 6, true, 'the rows have moved to other hosts'),
+  PARTITION_SPLIT: meaning(503, 6, true, 'the partition has been split, or is being split'),
   RATE_LIMITED: meaning(429, 6, true, 'the caller has exceeded a rate limit'),
   NO_CAPACITY: meaning(409, 4, true, 'no host has the requested capacity'),
   DISK_FULL: meaning(507, 6, false, 'a data directory is full'),

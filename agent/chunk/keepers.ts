@@ -20,7 +20,7 @@ import * as limits from './limits.ts';
 import { type Loop, startLoop } from './pacing/loop.ts';
 import type { Throttle } from './pacing/throttle.ts';
 import type { Judges } from './port.ts';
-import { compareWith } from './repair/compare.ts';
+import { compareTimeoutMs, compareWith } from './repair/compare.ts';
 import { comparisons } from './repair/comparisons.ts';
 import { repair as openRepair, type Repair } from './repair/repair.ts';
 import { type RepairCause, type RepairQueue, repairQueue } from './repair/repair-queue.ts';
@@ -124,7 +124,12 @@ export const openKeepers = (
   const scrub = openScrub({ ...parts, store: storeOf('scrub'), throttle: throttles.scrub });
   const listed = census(parts);
   const own = kind.shares ? census({ ...parts, files: { list: kind.shares } }) : listed;
-  const compare = compareWith({ ask, census: own, files });
+  const compare = compareWith({
+    ask: askOver(rpc, name, (host) => compareTimeoutMs(members.get(host))),
+    census: own,
+    files,
+    ring,
+  });
   const collect = collector(
     { ...parts, throttle: throttles.collect },
     { graceMs: settings.collectGraceMs ?? limits.collectGraceMsDefault },

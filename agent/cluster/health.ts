@@ -7,6 +7,7 @@ import type { Health } from '../../proto/rest/cluster/upkeep.ts';
 import { MiB } from '../../proto/units.ts';
 import { formatFindings } from '../membership/format-findings.ts';
 import type { Member, Members } from '../membership/port.ts';
+import { growthFillMax } from '../ring/growth.ts';
 import type { LayoutDescription } from '../ring/layout-report.ts';
 import { acceptorsMax } from '../ring/limits.ts';
 import { quorumOf } from '../ring/owner-index.ts';
@@ -90,11 +91,16 @@ const rebalancingText = ({ layout, states, settlesForMs, nameOf }: View): string
   return `Rebalancing to layout ${layout.newest}${left}${stalled}`;
 };
 
+const growthText = ({ partitionsWanted, partitionsPlaced, settled }: LayoutDescription): string =>
+  `Growing to ${partitionsWanted} partitions: ${partitionsPlaced} are placed` +
+  (settled ? `. The next step waits while a host is down, leaving or over ${100 * growthFillMax}% full` : '');
+
 const layoutFindings = (view: View): string[] => {
   const { layout, states, overstaying, nameOf } = view;
   const findings: string[] = [];
   if (layout.paused) findings.push(`The layout is paused by ${layout.paused.by}: no host joins or leaves it`);
   if (!layout.settled) findings.push(rebalancingText(view));
+  if (layout.partitionsPlaced < layout.partitionsWanted) findings.push(growthText(layout));
   for (const { hostId, why } of overstaying)
     findings.push(
       `The membership of ${nameOf(hostId)} has expired, but the host is still needed: ${why}. ` +

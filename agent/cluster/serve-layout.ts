@@ -52,8 +52,13 @@ export const serveLayout = (parts: {
   http.serve(clusterRoutes.listLayouts, async () => ({ body: { versions: layout.history().map(named) } }));
 
   http.serve(clusterRoutes.changeLayout, async (request) => {
-    const { paused, replicas } = request.body;
+    const { paused, replicas, partitions } = request.body;
     const by = recorder.actorOf(request).userName;
+    // First, so that a count that is refused changes nothing.
+    if (partitions !== undefined) {
+      await layout.setPartitions(partitions, by);
+      recorder.record(request, { action: 'layout.partitions', target: 'layout', detail: { partitions } });
+    }
     if (paused !== undefined) {
       await layout.pause(paused, by);
       recorder.record(request, { action: paused ? 'layout.pause' : 'layout.resume', target: 'layout' });

@@ -69,7 +69,7 @@ export const openCore = async (node: Node): Promise<Core> => {
   closing('formats', formats.stop);
 
   const ring = openRing(
-    { runtime, rpc, gossip, roster, members, signer: hostSigner, keyValue: sub(keyValue, 'ring') },
+    { runtime, rpc, gossip, roster, members, formats, signer: hostSigner, keyValue: sub(keyValue, 'ring') },
     {
       ...profile.ring,
       isFounder: cluster.founder === peer.self,

@@ -8,6 +8,7 @@
  * of the weights: `balance.ts`. Sums and alternatives: docs/design/0004-layout.md.
  */
 import type { HostId } from '../../proto/ids.ts';
+import type { Growth } from '../../proto/message/layout.ts';
 import { chooseOwners } from './owners.ts';
 import { type Ranking, rank } from './ranking.ts';
 import { parsePlace, spreadCaps } from './zone.ts';
@@ -40,12 +41,20 @@ const numbered = (names: readonly string[]): Uint16Array => {
   });
 };
 
+/** Adds the partitions that are not placed yet, each with the owners of the one that it was split from. */
+const withUnplaced = (placed: Uint16Array, slots: number, slotsBefore: number): Uint16Array =>
+  Uint16Array.from(
+    { length: slots },
+    (_, slot) => placed[slot < placed.length ? slot : slot % slotsBefore] ?? 0,
+  );
+
 /** With `previous` (any earlier assignment) it is faster, the owners are the same. */
 export const assign = (
   members: readonly AssignMember[],
   replicas: number,
   partitionBits: number,
   previous?: Assignment,
+  growth?: Growth,
 ): Assignment => {
   const stores = members.filter((member) => member.weight > 0).sort((a, b) => (a.hostId < b.hostId ? -1 : 1));
   const partitions = 2 ** partitionBits;
@@ -53,10 +62,10 @@ export const assign = (
   const places = stores.map((member) => parsePlace(member.zone));
   const ranking = rank(
     stores.map((member) => ({ id: member.hostId, weight: member.weight })),
-    partitions,
+    growth?.placed ?? partitions,
     previous?.ranking,
   );
-  const owners = chooseOwners(
+  const chosen = chooseOwners(
     ranking,
     {
       zones: numbered(places.map((place) => place.zone)),
@@ -65,7 +74,17 @@ export const assign = (
     copies,
     spreadCaps(places, copies),
   );
+  const owners = growth ? withUnplaced(chosen, partitions * copies, growth.from * copies) : chosen;
   return { hosts: stores.map((member) => member.hostId), partitions, replicas: copies, owners, ranking };
+};
+
+/** The owners as indexes into `hosts`. A partition of a later, larger count has those of the one that it was split from. */
+export const ownerIndexesOf = (
+  { owners, partitions, replicas }: Assignment,
+  partition: number,
+): Uint16Array => {
+  const start = (partition % partitions) * replicas;
+  return owners.subarray(start, start + replicas);
 };
 
 /** Partitions of each host, in the order of `assignment.hosts`. */

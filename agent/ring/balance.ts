@@ -17,6 +17,7 @@ import type { HostId } from '../../proto/ids.ts';
 import type { LayoutMember } from '../../proto/message/layout.ts';
 import { type Assignment, assign, loadsOf } from './assign.ts';
 import { fairShares } from './fair-share.ts';
+import type { Partitioning } from './growth.ts';
 import { balanceRoundsMax } from './limits.ts';
 import { parsePlace, spreadCaps } from './zone.ts';
 
@@ -71,8 +72,7 @@ const goalOf = (load: number, share: number, isFresh: boolean, round: number): n
   return isFresh && Math.abs(load - share) > off ? share : undefined;
 };
 
-export interface BalanceOptions {
-  readonly partitionBits: number;
+export interface BalanceOptions extends Partitioning {
   /** The members of the version before; without them all begin anew. */
   readonly before?: readonly LayoutMember[];
   /** Their assignment, for speed. */
@@ -83,7 +83,7 @@ export interface BalanceOptions {
 export const balance = (
   members: readonly Draft[],
   replicas: number,
-  { partitionBits, before = [], previous }: BalanceOptions,
+  { partitionBits, growth, before = [], previous }: BalanceOptions,
 ): Balanced => {
   const sorted = members.toSorted((a, b) => (a.hostId < b.hostId ? -1 : 1));
   const stores = sorted.filter(({ capacityBytes }) => capacityBytes > 0);
@@ -106,7 +106,7 @@ export const balance = (
       zone,
       weight: weights[at] ?? 0,
     }));
-    assignment = assign(weighed, replicas, partitionBits, assignment);
+    assignment = assign(weighed, replicas, partitionBits, assignment, growth);
     let corrected = 0;
     loadsOf(assignment).forEach((load, at) => {
       const goal = goalOf(load, shares[at] ?? 0, isFresh[at] ?? false, round);

@@ -3,6 +3,7 @@ import type { HostId } from '../../proto/ids.ts';
 import type { Layout } from '../../proto/message/layout.ts';
 import type { Assignment } from './assign.ts';
 import { balance } from './balance.ts';
+import { partitioningOf } from './growth.ts';
 import { nextLayout, type Proposal, replicasFor } from './layout.ts';
 
 export const forcedLayout = (
@@ -14,7 +15,7 @@ export const forcedLayout = (
 ): Layout => {
   const rest = previous.members.filter((member) => member.hostId !== removeHost);
   const { members } = balance(rest, replicasFor(rest, previous.replicasWanted), {
-    partitionBits: previous.partitionBits,
+    ...partitioningOf(previous),
     before: previous.members,
     ...(assignment ? { previous: assignment } : {}),
   });

@@ -2,8 +2,16 @@
 import type { HostId } from '../../proto/ids.ts';
 import type { Layout, LayoutMember, Wishes } from '../../proto/message/layout.ts';
 import type { Draft } from './balance.ts';
-import { hostIdsOf } from './layout.ts';
-import { isDrained, pauseOf, replicasOf } from './wishes.ts';
+import {
+  type GrowthSettings,
+  growthFillMax,
+  type Partitioning,
+  partitioningOf,
+  placedOf,
+  planGrowth,
+} from './growth.ts';
+import { hostIdsOf, replicasFor } from './layout.ts';
+import { isDrained, partitionBitsOf, pauseOf, replicasOf } from './wishes.ts';
 
 export interface PlanHost {
   readonly hostId: HostId;
@@ -15,11 +23,13 @@ export interface PlanHost {
   readonly deadForMs: number;
   /** How long this host has known it to be on the roster without hearing from it; absent once its card has come. */
   readonly silentForMs?: number;
+  /** The share of its chunk directories that is in use, 0 to 1; absent until it has reported that. */
+  readonly fill?: number;
   /** Absent until its card has come. */
   readonly offer?: { readonly name: string; readonly zone: string; readonly capacityBytes: number };
 }
 
-export interface PlanSettings {
+export interface PlanSettings extends GrowthSettings {
   readonly joinStableMs: number;
   readonly startWaitMs: number;
   readonly deadRemoveMs: number;
@@ -34,12 +44,15 @@ export interface PlanWorld {
   /** All on the roster or in the newest version. */
   readonly hosts: readonly PlanHost[];
   readonly wishes: Wishes;
+  /** Every host can read a layout with more partitions. */
+  readonly mayGrow: boolean;
 }
 
 /** A version without its weights: those take a moment to compute, and only who proposes it needs them. */
 export interface LayoutDraft {
   readonly members: readonly Draft[];
   readonly replicasWanted: number;
+  readonly partitioning: Partitioning;
   readonly reason: string;
 }
 
@@ -76,6 +89,9 @@ const renewed = (member: Draft, host: PlanHost | undefined, settings: PlanSettin
 };
 
 const bare = ({ hostId, zone, capacityBytes }: LayoutMember): Draft => ({ hostId, zone, capacityBytes });
+
+const countStoring = (members: readonly Draft[]): number =>
+  members.filter(({ capacityBytes }) => capacityBytes > 0).length;
 
 export const planLayout = (world: PlanWorld, settings: PlanSettings): Plan => {
   const { newest, isSettled, blockers, wishes } = world;
@@ -133,12 +149,24 @@ export const planLayout = (world: PlanWorld, settings: PlanSettings): Plan => {
     })),
   ];
 
+  // Replacing the replicas of a host that is down or leaves comes first.
+  const isWhole = gone.length + drained.length + leaving.length === 0;
+  const hasSpace = kept.every(({ hostId }) => (byId.get(hostId)?.fill ?? 0) <= growthFillMax);
+  const demand = {
+    hostsBefore: countStoring(before),
+    hosts: countStoring(members),
+    replicas: replicasFor(members, replicasWanted),
+    partitionBits: partitionBitsOf(wishes),
+  };
+  const grown = world.mayGrow && isWhole && hasSpace ? planGrowth(newest, demand, settings) : undefined;
+
   const parts = [
     ['joined', list(joining.map(({ hostId }) => hostId))],
     ['removed', list(gone)],
     ['drained', list(drained)],
     ['changed', list(changed.map(({ hostId }) => hostId))],
     ['replicas', replicasWanted === newest.replicasWanted ? '' : String(replicasWanted)],
+    ['partitions', grown ? `${placedOf(grown)} of ${2 ** grown.partitionBits} placed` : ''],
   ] as const;
   const reason = parts
     .filter(([, what]) => what !== '')
@@ -154,6 +182,7 @@ export const planLayout = (world: PlanWorld, settings: PlanSettings): Plan => {
       : !isSettled && !isUrgent
         ? `rebalancing to layout ${newest.version} must finish first and waits for ${list(blockers) || 'nobody'}`
         : undefined;
-  const draft = { members, replicasWanted, reason: reason.slice(0, reasonCharsMax) };
+  const partitioning = grown ?? partitioningOf(newest);
+  const draft = { members, replicasWanted, partitioning, reason: reason.slice(0, reasonCharsMax) };
   return hold === undefined ? { draft, coming } : { draft, hold, coming };
 };

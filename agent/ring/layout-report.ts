@@ -2,14 +2,15 @@
 import type { HostId } from '../../proto/ids.ts';
 import type { Layout, Wishes } from '../../proto/message/layout.ts';
 import type { LayoutPlan, Layout as LayoutRest, LayoutVersion } from '../../proto/rest/cluster/layout.ts';
-import { type Assignment, loadsOf } from './assign.ts';
+import { type Assignment, loadsOf, ownerIndexesOf } from './assign.ts';
 import type { Balanced } from './balance.ts';
+import { placedOf } from './growth.ts';
 import { hostIdsOf } from './layout.ts';
 import { type History, newestOf } from './layout-history.ts';
 import type { Plan } from './layout-plan.ts';
 import type { Moving } from './moving.ts';
 import type { OwnerIndex } from './owner-index.ts';
-import { pauseOf } from './wishes.ts';
+import { partitionBitsOf, pauseOf } from './wishes.ts';
 
 /** As the operator API shows it, but for the names of hosts, which the ring does not keep. */
 type Nameless<T> = Omit<T, 'name' | 'hostId'> & { readonly hostId: HostId };
@@ -31,7 +32,7 @@ export type LayoutPlanDescription = {
     | null;
   readonly hold: string | null;
   readonly coming: readonly Nameless<LayoutPlan['coming'][number]>[];
-  /** Pairs of partition and owner now. */
+  /** Pairs of partition and owner now, counted in the partitions of the next version. */
   readonly pairs: number;
 };
 
@@ -58,6 +59,8 @@ export const reportLayout = (
     newest: newest?.version ?? 0,
     oldest: live[0]?.version ?? 0,
     partitionBits: newest?.partitionBits ?? 0,
+    partitionsPlaced: newest ? placedOf(newest) : 0,
+    partitionsWanted: newest ? 2 ** Math.max(newest.partitionBits, partitionBitsOf(wishes) ?? 0) : 0,
     replicas: newest?.replicas ?? 0,
     replicasWanted: newest?.replicasWanted ?? 0,
     members: (newest?.members ?? []).map(({ hostId, zone, capacityBytes }) => ({
@@ -82,7 +85,7 @@ export const countMoves = (before: Assignment, after: Assignment): number => {
   const was = after.hosts.map((host) => place.get(host) ?? -1);
   let moves = 0;
   for (let partition = 0; partition < after.partitions; partition++) {
-    const held = before.owners.subarray(partition * before.replicas, (partition + 1) * before.replicas);
+    const held = ownerIndexesOf(before, partition);
     for (let slot = partition * after.replicas; slot < (partition + 1) * after.replicas; slot++)
       if (!held.includes(was[after.owners[slot] as number] as number)) moves++;
   }
@@ -115,7 +118,7 @@ export const reportPlan = (
         : null,
     hold: plan.hold ?? null,
     coming: plan.coming,
-    pairs: before.partitions * before.replicas,
+    pairs: (balanced?.assignment ?? before).partitions * before.replicas,
   };
 };
 

@@ -6,6 +6,7 @@ import type { HostId } from '../../proto/ids.ts';
 import { Layout, type LayoutMember } from '../../proto/message/layout.ts';
 import { toHex } from '../base/bytes.ts';
 import { checker } from '../peer/check.ts';
+import { growthFaultOf, type Partitioning, partitioningOf } from './growth.ts';
 import { acceptorsMax, replicasDefault } from './limits.ts';
 import { rendezvousOrder } from './rendezvous.ts';
 
@@ -45,6 +46,7 @@ const digestAnew = (layout: Layout): string =>
         layout.reason,
         layout.atMs,
         layout.by,
+        ...(layout.growth ? [layout.growth.splits, layout.growth.from, layout.growth.placed] : []),
       ]),
     ),
   );
@@ -97,6 +99,7 @@ export const nextLayout = (
     Proposal & {
       readonly members: readonly LayoutMember[];
       readonly replicasWanted?: number;
+      readonly partitioning?: Partitioning;
       readonly forced?: readonly HostId[];
     },
 ): Layout => {
@@ -104,7 +107,7 @@ export const nextLayout = (
   return {
     version: previous.version + 1,
     previous: digestOf(previous),
-    partitionBits: previous.partitionBits,
+    ...partitioningOf(next.partitioning ?? previous),
     replicas: replicasFor(members, replicasWanted),
     replicasWanted,
     assignment: 2,
@@ -121,14 +124,13 @@ export const faultOf = (previous: Layout, next: Layout): string | undefined => {
   if (next.version !== previous.version + 1)
     return `version ${next.version} does not follow ${previous.version}`;
   if (next.previous !== digestOf(previous)) return `its predecessor is another version ${previous.version}`;
-  if (next.partitionBits !== previous.partitionBits) return 'it changes the number of partitions';
   if (next.replicas !== replicasFor(next.members, next.replicasWanted))
     return `${next.replicas} replicas do not fit its members`;
   if (next.members.some((member, at) => at > 0 && member.hostId <= (next.members[at - 1]?.hostId ?? '')))
     return 'its members are not in order, or one is there twice';
   if (next.members.some(({ capacityBytes, weight }) => capacityBytes > 0 !== weight > 0))
     return 'a member has a weight and no capacity, or a capacity and no weight';
-  return undefined;
+  return growthFaultOf(previous, next);
 };
 
 /** Who votes on the version after this one. */

@@ -8,11 +8,13 @@
 import { asShoalError, ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { Layout } from '../../proto/message/layout.ts';
+import { type Formats, fixedFormats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
 import type { Gossip, Rpc } from '../peer/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { KeyValue } from '../store/key-value.ts';
 import { voteOnForce } from './force-vote.ts';
+import { growthFormat, type Partitioning, splitsOf } from './growth.ts';
 import { foundLayout, isMember } from './layout.ts';
 import { layoutChain } from './layout-chain.ts';
 import { newestOf, waitedFor } from './layout-history.ts';
@@ -53,6 +55,8 @@ export interface RingWorld {
   readonly roster: RingRoster;
   readonly keyValue: KeyValue;
   readonly signer: VoteSigner;
+  /** Without it the partition count never grows. */
+  readonly formats?: Formats;
 }
 
 export interface OwnRing extends Ring, RingOperator {
@@ -76,7 +80,7 @@ export interface RingOptions extends Partial<RingSettings> {
 
 /** Throws DAMAGED when the layouts on disk cannot be read. */
 export const openRing = (world: RingWorld, options: RingOptions = {}): OwnRing => {
-  const { runtime, rpc, gossip, members, roster, signer } = world;
+  const { runtime, rpc, gossip, members, roster, signer, formats = fixedFormats(growthFormat - 1) } = world;
   const { self } = rpc;
   const settings: RingSettings = { ...defaultSettings, ...options };
   const log = runtime.log.with({ part: 'ring' });
@@ -106,6 +110,7 @@ export const openRing = (world: RingWorld, options: RingOptions = {}): OwnRing =
   index.update(keeper.history);
   const newest = () => newestOf(keeper.history);
   const newestVersion = (): number => newest()?.version ?? 0;
+  const partitioning = (): Partitioning => newest() ?? settings;
 
   const wasRostered = (host: HostId): boolean => host === self || roster.hasHad(host);
   const wishes = wishBook({
@@ -174,6 +179,7 @@ export const openRing = (world: RingWorld, options: RingOptions = {}): OwnRing =
     {
       ...{ runtime, log, self, members, roster, index, wishes, isRostered, isReachable, agree: chain.agree },
       history: () => keeper.history,
+      mayGrow: () => formats.level() >= growthFormat,
       agreed: async (layout) => void (await takeOver(layout)),
     },
     settings,
@@ -232,12 +238,15 @@ export const openRing = (world: RingWorld, options: RingOptions = {}): OwnRing =
   return {
     self,
     get partitionCount() {
-      return 2 ** (newest()?.partitionBits ?? settings.partitionBits);
+      return 2 ** partitioning().partitionBits;
+    },
+    get splits() {
+      return splitsOf(partitioning());
     },
     get rowPartitionCount() {
-      return rowPartitionsOf(2 ** (newest()?.partitionBits ?? settings.partitionBits));
+      return rowPartitionsOf(partitioning());
     },
-    partitionOf: (key) => partitionOf(key, newest()?.partitionBits ?? settings.partitionBits),
+    partitionOf: (key) => partitionOf(key, partitioning().partitionBits, splitsOf(partitioning())),
     ownerSets: index.sets,
     owners: index.owners,
     wideOwners: index.wide,
@@ -281,7 +290,7 @@ export const openRing = (world: RingWorld, options: RingOptions = {}): OwnRing =
       recall.stop();
     },
     ...ringOperator({
-      ...{ self, log, store, index, wishes, moving, newest, planNext: plan.planNext },
+      ...{ self, log, store, index, wishes, moving, formats, newest, planNext: plan.planNext },
       clock: runtime.clock,
       history: () => keeper.history,
       impose: takeOver,

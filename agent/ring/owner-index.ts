@@ -1,6 +1,6 @@
 /** Owners by partition, for the hot path: assigned once a version, each partition's sets built once and kept. */
 import type { HostId } from '../../proto/ids.ts';
-import { type Assignment, assign } from './assign.ts';
+import { type Assignment, assign, ownerIndexesOf } from './assign.ts';
 import { digestOf } from './layout.ts';
 import { completeVersion, forcedOut, type History } from './layout-history.ts';
 import type { OwnerSet, Partition, WideOwners } from './port.ts';
@@ -28,26 +28,22 @@ export const ownerIndex = (self: HostId) => {
     if (held) return held;
     const previous = assignments.get(digest) ?? [...assignments.values()].at(-1);
     const members = layout.members.map((member) => ({ ...member, hostId: member.hostId as HostId }));
-    const fresh = assign(members, width ?? layout.replicas, layout.partitionBits, previous);
+    const fresh = assign(members, width ?? layout.replicas, layout.partitionBits, previous, layout.growth);
     assignments.set(key, fresh);
     return fresh;
   };
 
-  const ownersIn = (assignment: Assignment, partition: Partition): HostId[] => {
-    const start = partition * assignment.replicas;
-    return Array.from(
-      assignment.owners.subarray(start, start + assignment.replicas),
-      (index) => assignment.hosts[index] as HostId,
-    );
-  };
+  const ownersIn = (assignment: Assignment, partition: Partition): HostId[] =>
+    Array.from(ownerIndexesOf(assignment, partition), (index) => assignment.hosts[index] as HostId);
 
   const build = (partition: Partition): Sets => {
     const sets: OwnerSet[] = [];
     const complete = history && completeVersion(history, self);
+    // Partitions are numbered as in the newest version.
+    const ordinary = 2 ** (history?.live.at(-1)?.partitionBits ?? 0);
+    const isWide = partition >= ordinary;
     history?.live.forEach((layout, at) => {
       const { version } = layout;
-      const ordinary = 2 ** layout.partitionBits;
-      const isWide = partition >= ordinary;
       const assignment = assignmentOf(at, isWide ? wideReplicasOf(layout) : undefined);
       const gone = history ? forcedOut(history, version) : [];
       const assigned = assignment ? ownersIn(assignment, isWide ? partition - ordinary : partition) : [];
@@ -83,8 +79,10 @@ export const ownerIndex = (self: HostId) => {
     /** Not kept by partition: they are asked for per chunk, and walked for all partitions. */
     wide: (partition: Partition, width: number): WideOwners[] =>
       (history?.live ?? []).flatMap(({ version }, at) => {
-        const assignment = assignmentOf(at, width);
-        const owners = assignment ? ownersIn(assignment, partition) : [];
+        // Ranking every host for every partition would take minutes in a large cluster.
+        const isAll = width === Number.POSITIVE_INFINITY;
+        const assignment = assignmentOf(at, isAll ? undefined : width);
+        const owners = !assignment ? [] : isAll ? assignment.hosts : ownersIn(assignment, partition);
         const forced = history ? forcedOut(history, version) : [];
         const gone = owners.filter((host) => forced.includes(host));
         return owners.length > 0 ? [{ layoutVersion: version, owners, gone }] : [];

@@ -1,7 +1,7 @@
 /** From what this host sees to a version that is proposed: collects the facts, lets the plan decide, adds the weights. */
 import type { HostId } from '../../proto/ids.ts';
 import type { Layout } from '../../proto/message/layout.ts';
-import type { Members } from '../membership/port.ts';
+import type { Members, Vitals } from '../membership/port.ts';
 import type { Log, Runtime } from '../runtime/ports.ts';
 import { balance } from './balance.ts';
 import { hostIdsOf, isMember, nextLayout, replicasFor } from './layout.ts';
@@ -25,11 +25,15 @@ export interface PlannerWorld {
   readonly index: OwnerIndex;
   readonly wishes: WishBook;
   history(): History;
+  mayGrow(): boolean;
   isRostered(host: HostId): boolean;
   isReachable(host: HostId): boolean;
   agree(previous: Layout, next: Layout, signal: AbortSignal): Promise<Layout>;
   agreed(layout: Layout): Promise<void>;
 }
+
+const fillOf = ({ storageUsedBytes, storageFreeBytes }: Vitals): number =>
+  storageUsedBytes / Math.max(1, storageUsedBytes + storageFreeBytes);
 
 export const planner = (world: PlannerWorld, settings: RingSettings) => {
   const { runtime, log, self, members, roster, index, isRostered, isReachable, agree, agreed } = world;
@@ -38,14 +42,20 @@ export const planner = (world: PlannerWorld, settings: RingSettings) => {
   const propose = proposer(
     {
       ...{ runtime, log, self, isReachable, agree, agreed },
-      complete(newest, { members: drafts, replicasWanted, reason }) {
+      complete(newest, { members: drafts, replicasWanted, partitioning, reason }) {
         const balanced = balance(drafts, replicasFor(drafts, replicasWanted), {
-          partitionBits: newest.partitionBits,
+          ...partitioning,
           before: newest.members,
           previous: index.assignment(newest.version),
         });
         const proposal = { atMs: runtime.clock.wallMs(), by: self };
-        return nextLayout(newest, { members: balanced.members, replicasWanted, reason, ...proposal });
+        return nextLayout(newest, {
+          members: balanced.members,
+          replicasWanted,
+          partitioning,
+          reason,
+          ...proposal,
+        });
       },
     },
     settings,
@@ -63,13 +73,14 @@ export const planner = (world: PlannerWorld, settings: RingSettings) => {
     const ids = new Set([self, ...roster.list().map(({ hostId }) => hostId), ...hostIdsOf(newest)]);
     for (const host of silentSinceMs.keys()) if (!ids.has(host)) silentSinceMs.delete(host);
     return [...ids].map((hostId) => {
-      const card = members.get(hostId)?.card;
+      const { card, vitals } = members.get(hostId) ?? {};
       const isOver = roster.isOver?.(hostId) ?? false;
       return {
         hostId,
         isRostered: isRostered(hostId),
         isOver,
         ...seen.of(hostId),
+        ...(vitals && { fill: fillOf(vitals) }),
         ...(card ? { offer: card } : { silentForMs: silentForMs(hostId) }),
       };
     });
@@ -79,7 +90,10 @@ export const planner = (world: PlannerWorld, settings: RingSettings) => {
     const blockers = waitedFor(history, 'syncAck');
     const isSettled = history.live.length === 1;
     const wishes = world.wishes.held;
-    return planLayout({ newest, isSettled, blockers, hosts: hostsOf(newest), wishes }, settings);
+    return planLayout(
+      { newest, isSettled, blockers, hosts: hostsOf(newest), wishes, mayGrow: world.mayGrow() },
+      settings,
+    );
   };
 
   return {

@@ -4,7 +4,7 @@
  */
 import type { HostId } from '../../proto/ids.ts';
 
-/** 0 to 2^p - 1. */
+/** 0 to 2^p - 1. When the count grows, a key's partition changes: look it up again after an await. */
 export type Partition = number;
 
 export interface OwnerSet {
@@ -48,9 +48,11 @@ export interface Syncer {
 export interface Ring {
   readonly self: HostId;
   readonly partitionCount: number;
+  /** How often the count has doubled since the cluster was created. Partition p of n splits into p and p + n. */
+  readonly splits: number;
   /** With the wide partitions, which follow the ordinary ones and hold rows only (`wide.ts`). */
   readonly rowPartitionCount: number;
-  /** BLAKE3 of the key, its first p bits. */
+  /** From the first p bits of the key's BLAKE3. */
   partitionOf(key: string): Partition;
   /** One per live version, oldest first. Never empty once the host has joined. */
   ownerSets(partition: Partition): readonly OwnerSet[];
@@ -59,6 +61,7 @@ export interface Ring {
   /**
    * As `ownerSets` for what is spread over more hosts than rows are: `width` of them a version, or all where there are
    * fewer. A host keeps its place in the order while its version lives, also when it was removed by force.
+   * A width of Infinity gives all hosts that store, in no particular order.
    */
   wideOwners(partition: Partition, width: number): readonly WideOwners[];
   /** Newest version this host knows, and the oldest that is still live. */

@@ -3,9 +3,11 @@ import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { Layout } from '../../proto/message/layout.ts';
 import { coalesce } from '../base/coalesce.ts';
+import type { Formats } from '../membership/formats.ts';
 import type { Clock, Log } from '../runtime/ports.ts';
 import { balance } from './balance.ts';
 import { forcedLayout } from './forced.ts';
+import { checkPartitionCount, growthFormat } from './growth.ts';
 import { isMember, replicasFor } from './layout.ts';
 import type { History } from './layout-history.ts';
 import type { Plan } from './layout-plan.ts';
@@ -46,6 +48,11 @@ export interface RingOperator {
   pause(paused: boolean, by: string): Promise<void>;
   /** Copies of everything, 1 to 7; fewer while fewer hosts store. Throws BAD_REQUEST. */
   setReplicas(replicas: number, by: string): Promise<void>;
+  /**
+   * Raises the partition count, which otherwise follows the number of hosts. Throws BAD_REQUEST for a count that is not
+   * possible, and CONFLICT before all hosts are upgraded.
+   */
+  setPartitions(count: number, by: string): Promise<void>;
   /** The host takes no new load and leaves the next layout; it serves on. `false` takes it back. */
   drain(host: HostId, drained: boolean, by: string): Promise<void>;
   /** Why the live layouts cannot go on without it, where so many others are left; undefined: they can. */
@@ -73,6 +80,7 @@ export const ringOperator = (world: {
   agreeSoon(previous: Layout, next: Layout): Promise<Layout | undefined>;
   readonly index: OwnerIndex;
   readonly wishes: WishBook;
+  readonly formats: Formats;
   readonly moving: ReturnType<typeof moving>;
   history(): History;
   newest(): Layout | undefined;
@@ -83,7 +91,7 @@ export const ringOperator = (world: {
   const { self, index, wishes } = world;
   const need: RingOperator['needOf'] = (host, isLeft) => {
     const newest = world.newest();
-    const partitions = newest ? rowPartitionsOf(2 ** newest.partitionBits) : 0;
+    const partitions = newest ? rowPartitionsOf(newest) : 0;
     const sets = Array.from({ length: partitions }, (_, partition) => index.sets(partition)).flat();
     return newest && needOf(host, isLeft, newest, sets);
   };
@@ -138,7 +146,7 @@ export const ringOperator = (world: {
       const balanced =
         draft && isPossible
           ? balance(draft.members, replicasFor(draft.members, draft.replicasWanted), {
-              partitionBits: newest.partitionBits,
+              ...draft.partitioning,
               before: newest.members,
               previous: before,
             })
@@ -156,6 +164,12 @@ export const ringOperator = (world: {
           `Cannot keep ${replicas} replicas: give a whole number from 1 to ${replicasMost}`,
         );
       await wishes.wish('replicas', replicas, by);
+    },
+    async setPartitions(count, by) {
+      world.formats.require(growthFormat, 'raise the partition count');
+      const newest = world.newest();
+      if (newest) checkPartitionCount(newest, count);
+      await wishes.wish('partitionBits', Math.log2(count), by);
     },
     drain: (host, drained, by) => wishes.wish(drainOf(host), Number(drained), by),
     checkSpare(host, isLeft, name = host) {

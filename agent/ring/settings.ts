@@ -1,8 +1,9 @@
 /** How eager the ring is. `defaultSettings` for production, `rehearsalSettings` for hosts on one machine. */
 import { minuteMs, secondMs } from '../../proto/units.ts';
+import type { GrowthSettings } from './growth.ts';
 
-export interface RingSettings {
-  /** Of a ring that is founded: 2^bits partitions for ever. 8 serves 8 hosts evenly, 12 some 100, 16 some 2,000. */
+export interface RingSettings extends GrowthSettings {
+  /** A new cluster has 2^bits partitions. Tables need it to be 8 or less. */
   readonly partitionBits: number;
   /** A host joins the layout once it has been alive for so long: one that flaps moves no data. */
   readonly joinStableMs: number;
@@ -18,6 +19,9 @@ export interface RingSettings {
 
 export const defaultSettings: RingSettings = {
   partitionBits: 8,
+  // One partition is then 3% of a host's share, which lets balancing keep every host within 10%.
+  partitionsPerHostMin: 32,
+  growthSteps: 16,
   joinStableMs: 10 * secondMs,
   startWaitMs: minuteMs,
   deadRemoveMs: 10 * minuteMs,

@@ -6,6 +6,7 @@ import { asShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { backoffMs } from '../base/backoff.ts';
 import type { Log, Runtime } from '../runtime/ports.ts';
+import { ownerIndexesOf } from './assign.ts';
 import { hostIdsOf, isMember } from './layout.ts';
 import { forcedOut, type History, newestOf } from './layout-history.ts';
 import { retryBaseMs, retryCapMs } from './limits.ts';
@@ -50,13 +51,12 @@ export const mayCopy = (
     const left = before.hosts.map((host) => !gone.includes(host));
     const place = mine.hosts.indexOf(self);
     for (let partition = 0; partition < mine.partitions; partition++) {
-      const own = mine.owners.subarray(partition * mine.replicas, (partition + 1) * mine.replicas);
-      if (!own.includes(place)) continue;
-      const owners = before.owners.subarray(partition * before.replicas, (partition + 1) * before.replicas);
+      if (!ownerIndexesOf(mine, partition).includes(place)) continue;
+      const owners = ownerIndexesOf(before, partition);
       const counted = owners.filter((owner) => left[owner]).length;
       if (counted > 0 && owners.filter((owner) => acked[owner]).length < quorumOf(counted)) return false;
     }
-    for (let wide = mine.partitions; wide < rowPartitionsOf(mine.partitions); wide++) {
+    for (let wide = mine.partitions; wide < rowPartitionsOf(newest); wide++) {
       const sets = index.sets(wide);
       const set = sets.find(({ layoutVersion }) => layoutVersion === old.version);
       if (set && sets.at(-1)?.owners.includes(self) && set.owners.filter(hasAcked).length < set.quorum)

@@ -4,15 +4,17 @@
  * Every host must compute the same owners: changing anything here needs a new format level.
  */
 import type { Layout } from '../../proto/message/layout.ts';
+import { type Partitioning, splitsOf } from './growth.ts';
 import { parsePlace, spreadCaps } from './zone.ts';
 
 const wideReplicas = 5;
 /** Enough to spread the load over 160 hosts, and few enough to add little to anti-entropy. */
 const widePartitionsMax = 32;
 
-/** The ordinary and the wide partitions together. */
-export const rowPartitionsOf = (partitions: number): number =>
-  partitions + Math.min(partitions, widePartitionsMax);
+/** The ordinary and the wide partitions together. Wide partitions are never split. */
+export const rowPartitionsOf = (partitioning: Partitioning): number =>
+  2 ** partitioning.partitionBits +
+  Math.min(2 ** (partitioning.partitionBits - splitsOf(partitioning)), widePartitionsMax);
 
 /**
  * Owners of a wide partition. It keeps the ordinary number if there are too few hosts, or if five owners would put a

@@ -14,7 +14,7 @@ export interface RosterLook {
   wasRostered(host: HostId): boolean;
 }
 
-type WishName = 'paused' | 'replicas' | `drain/${HostId}`;
+type WishName = 'paused' | 'replicas' | 'partitionBits' | `drain/${HostId}`;
 
 export const drainOf = (host: HostId): WishName => `drain/${host}`;
 
@@ -56,4 +56,5 @@ export const nextWish = (held: Wishes, name: WishName, wish: Omit<Wish, 'sequenc
 export const pauseOf = (wishes: Wishes): Pick<Wish, 'by' | 'atMs'> | undefined =>
   wishes.paused?.value === 1 ? wishes.paused : undefined;
 export const replicasOf = (wishes: Wishes): number | undefined => wishes.replicas?.value;
+export const partitionBitsOf = (wishes: Wishes): number | undefined => wishes.partitionBits?.value;
 export const isDrained = (wishes: Wishes, host: HostId): boolean => wishes[drainOf(host)]?.value === 1;

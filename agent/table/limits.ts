@@ -108,6 +108,11 @@ export const settlesInFlightMax = 64;
 /** How long a tally waits for owners that differ to become the same; after a long absence healing takes longer. */
 export const tallyPatienceMs = 2 * secondMs;
 
+/** A tally asks this often whether the owners have split its partition. */
+export const splitPollMs = 50;
+/** Rows that move to the index of a new partition in one transaction: about 10 ms of the main thread. */
+export const reindexRowsMax = 250;
+
 /** Names whose place in the ring is remembered: two hashes spared. */
 export const placesKeptMax = 20_000;
 /** Of them with one partition key, which are looked through one by one: more than a project has tables. */

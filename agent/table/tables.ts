@@ -18,10 +18,13 @@ import type { Ring } from '../ring/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { countWrites } from '../store/count-writes.ts';
 import type { KeyValue, KeyValueReader } from '../store/key-value.ts';
+import { collectStates, heldRange } from './gc/collect-states.ts';
 import { type Collector, type CollectSettings, collector } from './gc/collector.ts';
 import { type CollectState, openCutoffs, readCutoff } from './gc/cutoff.ts';
-import { heldRange, openHolds } from './gc/holds.ts';
+import { openHolds } from './gc/holds.ts';
 import { type Overdue, overdueTombstones } from './gc/overdue.ts';
+import { openReindexer, type ReindexSettings } from './growth/reindexer.ts';
+import { rowRing } from './growth/row-ring.ts';
 import { stampReportMs } from './limits.ts';
 import type { LedKeys, RegisterSchema, Registers, RowSchema, Rows, Tables } from './port.ts';
 import { outbox } from './quorum/outbox.ts';
@@ -91,24 +94,40 @@ export const openTables = (
     readonly openHolds?: typeof openHolds;
   },
   settings: CollectSettings &
+    ReindexSettings &
     SplitSettings & { readonly compareEveryMs?: number; readonly scrubEveryMs?: number } = {},
 ): OpenTables => {
-  const { rpc, ring, members, runtime, formats = fixedFormats() } = world;
+  const { rpc, members, runtime, formats = fixedFormats() } = world;
+  const ring = rowRing(world.ring);
   const keyValue = countWrites(world.keyValue);
   const { clock, timers, chance } = runtime;
   const log = runtime.log.with({ part: 'table' });
   const { self } = rpc;
-  const findPlace = placeFinder(ring);
+  const findPlace = placeFinder(world.ring);
+  const reindexer = openReindexer({ ring, keyValue, findPlace, timers, log }, settings);
+  const checkReady = reindexer.check;
   const stopping = new AbortController();
   // Readings that callers of the turn share begin first, and then what was asked of other hosts is sent, those readings among it.
   const end = turnEnd(world.soon ?? turn.questions);
 
   // Hosts of format 1 refuse to help recover a wide partition.
   const isUnused = (partition: number): boolean =>
-    partition >= ring.partitionCount && isBeforeWideFormat(members.list());
+    ring.isWide(partition) && isBeforeWideFormat(members.list());
   const whole = wholeness({ self, ring, keyValue, timers, log }, (life, signal) =>
     rebirth(
-      { self, ring, keyValue, outbox: out, healer: heal, findPlace, timers, chance, log, isUnused },
+      {
+        self,
+        ring,
+        keyValue,
+        outbox: out,
+        healer: heal,
+        findPlace,
+        timers,
+        chance,
+        log,
+        isUnused,
+        checkReady,
+      },
       lifeOfDisk(life),
       signal,
     ),
@@ -132,7 +151,17 @@ export const openTables = (
     doubted: (partition) => collecting?.doubt(partition),
   });
   const ownerWorld = {
-    ...{ keyValue, findPlace, clock, log, refusedStamp, checkWhole: whole.check, groundOf, cutoffs },
+    ...{
+      keyValue,
+      findPlace,
+      clock,
+      log,
+      refusedStamp,
+      checkWhole: whole.check,
+      checkReady,
+      groundOf,
+      cutoffs,
+    },
     splits: (table: string) => families.has(familyOf(table)),
     collected: (partition: number) => collecting?.drop(partition),
   };
@@ -176,7 +205,7 @@ export const openTables = (
   const repair = openRowRepair({ ...ownerWorld, self, ring, outbox: out, timers, chance, isWhole }, settings);
 
   const perform: Perform = performer(
-    { self, ring, findPlace, log, own: owner(ownerWorld), registers, heal, repair },
+    { self, ring, findPlace, log, checkReady, own: owner(ownerWorld), registers, heal, repair },
     stopping.signal,
   );
 
@@ -203,11 +232,11 @@ export const openTables = (
     return openRegisters({ ...coordinator, chance, registers, lead, soon: end.first }, schema);
   };
   const overdue = overdueTombstones({ ring, members, keyValue, clock }, settings);
-  const states = register<CollectState>({ name: partitionTable });
+  const states = collectStates(register<CollectState>({ name: partitionTable }), findPlace);
   collecting = collector(
     {
       ...{ self, ring, members, leaders: first, outbox: out, healer: heal, cutoffs, keyValue, findPlace },
-      ...{ clock, timers, log, states },
+      ...{ clock, timers, log, states, reindexer },
       finish: (hold) => {
         const { family, rangeKey } = heldRange(hold);
         return split.finish(family, rangeKey, stopping.signal);
@@ -254,8 +283,9 @@ export const openTables = (
     rows: (schema) => (schema.wide ? wide : plain).rows(schema),
     registers: (schema) => (schema.wide ? wide : plain).registers(schema),
     isMoving: wide.isMoving,
-    keysLed: (table) => keysLed({ self, leaders: first, keyValue, timers }, table),
+    keysLed: (table) => keysLed({ self, leaders: first, keyValue, findPlace, timers }, table),
     start() {
+      reindexer.start();
       whole.restore(stopping.signal).catch((thrown: unknown) => {
         if (!stopping.signal.aborted) log.error('cannot copy the rows of this host', { error: thrown });
       });
@@ -268,6 +298,7 @@ export const openTables = (
     heal: entropy.hurry,
     async stop() {
       stopping.abort(new ShoalError('ABORTED', 'The agent is stopping'));
+      await reindexer.stop();
       await collecting?.stop();
       await watch.stop();
       await wide.stopped();

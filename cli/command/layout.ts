@@ -1,4 +1,4 @@
-/** shoal layout show|plan|history|pause|resume|replicas: which host owns what, was and will. */
+/** shoal layout show|plan|history|pause|resume|replicas|partitions: which host owns what, was and will. */
 import type { Command } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
 import type { Layout } from '../../proto/rest/cluster/layout.ts';
@@ -24,6 +24,8 @@ const showLayout = async (command: Command): Promise<void> => {
   say(
     `layout ${layout.newest}${layout.settled ? ', settled' : `, settling since ${layout.oldest}`}: ${2 ** layout.partitionBits} partitions, ${layout.replicas}${wanted} replicas`,
   );
+  if (layout.partitionsPlaced < layout.partitionsWanted)
+    say(`growing to ${layout.partitionsWanted} partitions: ${layout.partitionsPlaced} are placed`);
   if (layout.paused) say(`paused by ${layout.paused.by} at ${time(layout.paused.atMs)}`);
   const moving = movingLine(layout);
   if (moving) say(moving);
@@ -79,7 +81,7 @@ const showHistory = async (command: Command): Promise<void> => {
 
 const change = async (
   command: Command,
-  json: { readonly paused?: boolean; readonly replicas?: number },
+  json: { readonly paused?: boolean; readonly replicas?: number; readonly partitions?: number },
   told: string,
 ): Promise<void> => {
   const { operator } = settingsOf(command);
@@ -91,6 +93,12 @@ const replicasOf = (text: string): number => {
   const replicas = Number(text);
   if (Number.isInteger(replicas) && replicas >= 1 && replicas <= 7) return replicas;
   throw new ShoalError('BAD_REQUEST', `Cannot keep "${text}" replicas: give a whole number from 1 to 7`);
+};
+
+const partitionsOf = (text: string): number => {
+  const partitions = Number(text);
+  if (/^\d+$/.test(text) && partitions >= 1 && partitions <= 2 ** 16) return partitions;
+  throw new ShoalError('BAD_REQUEST', `Cannot use "${text}" partitions: give a power of two, such as 512`);
 };
 
 export const layoutCommands = (program: Command): void => {
@@ -122,4 +130,15 @@ export const layoutCommands = (program: Command): void => {
       );
     },
   );
+  verb(
+    'partitions <count>',
+    'raise the number of partitions to a power of two; it cannot be lowered again',
+  ).action((count: string, _, command: Command) => {
+    const partitions = partitionsOf(count);
+    return change(
+      command,
+      { partitions },
+      `The partition count is set to ${partitions}. "shoal layout show" shows the progress.`,
+    );
+  });
 };

@@ -14,6 +14,8 @@ export const partHeader = 'x-shoal-part';
 const Id = Type.Unsafe<ChunkId>(Type.String({ pattern: '^[0-9a-f]{64}$' }));
 const Ids = Type.Array(Id, { maxItems: 1024 });
 const Partitions = Type.Array(Type.Integer({ minimum: 0 }), { maxItems: 65536 });
+/** How often the sender's partitions were split. The receiver refuses numbers that mean other partitions there. Absent: 0. */
+const splits = Type.Optional(Type.Integer({ minimum: 0 }));
 
 /** Which of these does the receiver hold? A name on its disk; with `verified` a copy that it has just read and found good. */
 const HaveRequest = Type.Object({ ids: Ids, verified: Type.Optional(Type.Boolean()) });
@@ -35,11 +37,12 @@ const DifferRequest = Type.Object({
   digests: Type.Array(Type.Tuple([Type.Integer({ minimum: 0 }), Type.String()]), { maxItems: 1024 }),
   /** Count anew: set in the first message of a comparison, which must see all that was acknowledged before it. */
   fresh: Type.Boolean(),
+  splits,
 });
 const DifferAnswer = Type.Object({ partitions: Partitions });
 
 /** The receiver's ids in these partitions, ascending after `after`. */
-const ListRequest = Type.Object({ partitions: Partitions, after: Type.Union([Id, Type.Null()]) });
+const ListRequest = Type.Object({ partitions: Partitions, after: Type.Union([Id, Type.Null()]), splits });
 const ListAnswer = Type.Object({ ids: Ids, more: Type.Boolean() });
 
 /** Is the receiver, in this life, at uploads of these users? */

@@ -39,12 +39,25 @@ export const LayoutProof = Type.Object({
 });
 export type LayoutProof = Static<typeof LayoutProof>;
 
+/** How the partition count has grown (agent/ring/growth.ts). Format 4. */
+export const Growth = Type.Object({
+  /** How often the count has doubled since the cluster was created. */
+  splits: Type.Integer({ minimum: 1, maximum: 6 }),
+  /** The count before it last grew. */
+  from: Type.Integer({ minimum: 1, maximum: 2 ** 16 }),
+  /** Partitions below this number have owners of their own. The others still have those of their number modulo `from`. */
+  placed: Type.Integer({ minimum: 1, maximum: 2 ** 16 }),
+});
+export type Growth = Static<typeof Growth>;
+
 export const Layout = Type.Object({
   version: Version,
   /** BLAKE3 of the predecessor (agent/ring/layout.ts); null for version 1. */
   previous: Type.Union([Digest, Type.Null()]),
-  /** The key space has 2^partitionBits partitions. The same in all versions. */
+  /** The key space has 2^partitionBits partitions. Never decreases. */
   partitionBits: Type.Integer({ minimum: 0, maximum: 16 }),
+  /** Absent while the cluster has the partitions that it was created with. */
+  growth: Type.Optional(Growth),
   replicas: Replicas,
   /** What operators asked for; `replicas` are fewer while fewer hosts store. */
   replicasWanted: Replicas,
@@ -75,11 +88,11 @@ export const Progress = Type.Object({ ack: Numbers, sync: Numbers, syncAck: Numb
 export type Progress = Static<typeof Progress>;
 
 /**
- * What operators want of the ring, by name: `paused` (0 or 1), `replicas`, `drain/HOST` (0 or 1). Each is a value that
+ * What operators want of the ring, by name: `paused` (0 or 1), `replicas`, `partitionBits` (format 4), `drain/HOST` (0 or 1). Each is a value that
  * the newest sequence wins, the larger host id between equals: on every host's disk, gossiped, merged.
  */
 export const Wish = Type.Object({
-  value: Type.Integer({ minimum: 0, maximum: 7 }),
+  value: Type.Integer({ minimum: 0, maximum: 16 }),
   sequence: Type.Integer({ minimum: 1, maximum: 2 ** 48 }),
   /** The host that was asked, when, and by which user. */
   host: HostId,
@@ -88,9 +101,9 @@ export const Wish = Type.Object({
 });
 export type Wish = Static<typeof Wish>;
 export const Wishes = Type.Record(
-  Type.String({ pattern: '^(paused|replicas|drain/12D3Koo[1-9A-HJ-NP-Za-km-z]{45})$' }),
+  Type.String({ pattern: '^(paused|replicas|partitionBits|drain/12D3Koo[1-9A-HJ-NP-Za-km-z]{45})$' }),
   Wish,
-  { additionalProperties: false, maxProperties: membersMax + 2 },
+  { additionalProperties: false, maxProperties: membersMax + 3 },
 );
 export type Wishes = Static<typeof Wishes>;
 

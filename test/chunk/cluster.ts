@@ -155,6 +155,7 @@ export const startCluster = async (
     return {
       self,
       partitionCount,
+      splits: 0,
       partitionOf: (key) => Number.parseInt(key.slice(0, 2), 16) % partitionCount,
       ownerSets,
       wideOwners: (_, width) =>

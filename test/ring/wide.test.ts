@@ -18,7 +18,7 @@ const indexOf = (...live) => {
   return index;
 };
 const wideSets = (index) =>
-  Array.from({ length: rowPartitionsOf(256) - 256 }, (_, at) => index.sets(256 + at)[0]);
+  Array.from({ length: rowPartitionsOf({ partitionBits: 8 }) - 256 }, (_, at) => index.sets(256 + at)[0]);
 
 test('wide: every wide partition keeps its quorum without any 2 of 7 hosts', (t) => {
   for (const zones of ['a a a a a a a', 'a a a b b b b', 'a a a b b c c', 'a b c d e f g']) {

@@ -11,6 +11,7 @@ import { clusterBugs } from './bugs/cluster.ts';
 import { diskBugs } from './bugs/disks.ts';
 import { failoverBugs } from './bugs/failover.ts';
 import { flowBugs } from './bugs/flow.ts';
+import { growthBugs } from './bugs/growth.ts';
 import { membershipBugs } from './bugs/membership.ts';
 import { registerBugs } from './bugs/register.ts';
 import { ringBugs } from './bugs/ring.ts';
@@ -20,6 +21,7 @@ import { clusterScenario } from './scenario/cluster.ts';
 import { disksScenario } from './scenario/disks.ts';
 import { failoverScenario } from './scenario/failover.ts';
 import { flowScenario } from './scenario/flow.ts';
+import { growthScenario } from './scenario/growth.ts';
 import { lossScenario } from './scenario/loss.ts';
 import { membershipScenario } from './scenario/membership.ts';
 import { namesScenario } from './scenario/names.ts';
@@ -209,6 +211,12 @@ const planted: Readonly<Record<string, Planted>> = {
         seed,
         seen: /two running copies|outdated memory/,
       },
+    ]),
+  ),
+  ...Object.fromEntries(
+    Object.entries(growthBugs).map(([bug, { parts, ...where }]) => [
+      bug,
+      { broken: growthScenario(parts), sound: growthScenario(), ...where },
     ]),
   ),
   ...Object.fromEntries(entries(register).map(([bug, seed]) => [bug, inRegister(bug, seed)])),

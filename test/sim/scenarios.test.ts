@@ -3,7 +3,17 @@ import test from 'ava';
 import { runSeed } from './scenario.ts';
 import { scenarioOf } from './scenarios.ts';
 
-for (const name of ['membership', 'ring', 'register', 'rows', 'cluster', 'flow', 'disks', 'failover'])
+for (const name of [
+  'membership',
+  'ring',
+  'register',
+  'rows',
+  'cluster',
+  'growth',
+  'flow',
+  'disks',
+  'failover',
+])
   test.serial(`simulator: the agent passes a seed of the scenario ${name}`, async (t) => {
     t.is((await runSeed(scenarioOf(name), 1)).violation, undefined);
   });

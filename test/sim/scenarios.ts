@@ -6,6 +6,7 @@ import { clusterScenario } from './scenario/cluster.ts';
 import { disksScenario } from './scenario/disks.ts';
 import { failoverScenario } from './scenario/failover.ts';
 import { flowScenario } from './scenario/flow.ts';
+import { growthScenario } from './scenario/growth.ts';
 import { lossScenario } from './scenario/loss.ts';
 import { membershipScenario } from './scenario/membership.ts';
 import { namesScenario } from './scenario/names.ts';
@@ -26,6 +27,7 @@ export const scenarios: readonly Scenario[] = [
   wideScenario(),
   clusterScenario(),
   splitScenario(),
+  growthScenario(),
   watchScenario(),
   lossScenario(),
   flowScenario(),

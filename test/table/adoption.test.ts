@@ -22,7 +22,7 @@ const open = (collected: readonly { readonly cutoff: number; readonly cleared?: 
   const ask = async (host: string) => collected.find((_, at) => hostId(at) === host);
   const adoption = openAdoption({
     ...{ keyValue, findPlace, cutoffs, outbox: { ask } as unknown as Outbox },
-    ...{ layout: () => 1, collected() {} },
+    ...{ layout: () => 1, collected() {}, checkReady() {} },
   });
   return { adoption, keyValue, cutoffs };
 };

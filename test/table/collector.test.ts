@@ -1,8 +1,10 @@
 /** The conditions under which the collector may decide a round. The other owners are scripted. */
 import test from 'ava';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
+import { collectStates } from '../../agent/table/gc/collect-states.ts';
 import { collector } from '../../agent/table/gc/collector.ts';
 import { nothingCollected, stateKey } from '../../agent/table/gc/cutoff.ts';
+import { rowRing } from '../../agent/table/growth/row-ring.ts';
 import { placeFinder } from '../../agent/table/storage/keys.ts';
 import { wrapValue } from '../../agent/table/storage/row.ts';
 import { writeRow } from '../../agent/table/storage/row-store.ts';
@@ -53,11 +55,12 @@ const collect = async ({ row = tombstone, stands = () => true, healed, prepare }
     {
       ...fakeRuntime(),
       self,
-      ring,
+      ring: rowRing(ring),
+      reindexer: { isReady: () => true, check() {} },
       members,
       keyValue,
       findPlace,
-      states,
+      states: collectStates(states, findPlace),
       leaders: { of: () => self },
       outbox: { ask },
       healer: { healAll },

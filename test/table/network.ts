@@ -98,7 +98,12 @@ const unreachable = (to: HostId): ShoalError => new ShoalError('UNREACHABLE', `H
 
 /** Layout versions that a test sets by hand; shared by all hosts of the test, as if gossip took no time. */
 export interface Layouts {
-  versions: { readonly version: number; readonly hosts: readonly HostId[]; readonly replicas?: number }[];
+  versions: {
+    readonly version: number;
+    readonly hosts: readonly HostId[];
+    readonly replicas?: number;
+    readonly splits?: number;
+  }[];
   readonly listeners: Set<() => void>;
   set(versions: Layouts['versions']): void;
 }
@@ -137,22 +142,30 @@ export const testRing = (
 ): TestRing => {
   const ranked = (partition: number, hosts: readonly HostId[]): HostId[] =>
     [...hosts].sort((a, b) => Buffer.compare(rank(partition, a), rank(partition, b)));
+  const splitsNow = (): number => all.versions.at(-1)?.splits ?? 0;
+  const countNow = (): number => partitionCount << splitsNow();
   const ownerSets = (partition: number): OwnerSet[] =>
-    all.versions.map(({ version, hosts, replicas = 3 }) => {
-      const owners = ranked(partition, hosts).slice(
-        0,
-        partition >= partitionCount && hosts.length >= 5 ? 5 : replicas,
-      );
+    all.versions.map(({ version, hosts, replicas = 3, splits = 0 }) => {
+      const isWide = partition >= countNow();
+      const seed = isWide ? partitionCount + partition - countNow() : partition % (partitionCount << splits);
+      const owners = ranked(seed, hosts).slice(0, isWide && hosts.length >= 5 ? 5 : replicas);
       return { layoutVersion: version, owners, quorum: Math.floor(owners.length / 2) + 1 };
     });
   const syncers: Syncer[] = [];
   return {
     self,
-    partitionCount,
-    rowPartitionCount: partitionCount + widePartitions,
+    get partitionCount() {
+      return countNow();
+    },
+    get splits() {
+      return splitsNow();
+    },
+    get rowPartitionCount() {
+      return countNow() + widePartitions;
+    },
     syncers,
     life,
-    partitionOf: (key) => hash(key).readUInt16BE() % partitionCount,
+    partitionOf: (key) => hash(key).readUInt16BE() % countNow(),
     ownerSets,
     wideOwners: (partition, width) =>
       all.versions.map(({ version, hosts }) => ({

@@ -37,7 +37,9 @@ export const census = ({
   readonly files: Pick<ChunkFiles, 'list'>;
   readonly ring: Ring;
 }): Census => {
-  let taken: { readonly atMs: number; readonly sums: Promise<Map<Partition, Uint8Array>> } | undefined;
+  let taken:
+    | { readonly atMs: number; readonly splits: number; readonly sums: Promise<Map<Partition, Uint8Array>> }
+    | undefined;
 
   const take = async (): Promise<Map<Partition, Uint8Array>> => {
     const sums = new Map<Partition, Uint8Array>();
@@ -55,7 +57,9 @@ export const census = ({
   return {
     async digests(fresh) {
       const nowMs = clock.monotonicMs();
-      if (fresh || !taken || nowMs - taken.atMs > censusAgeMs) taken = { atMs: nowMs, sums: take() };
+      const { splits } = ring;
+      if (fresh || !taken || taken.splits !== splits || nowMs - taken.atMs > censusAgeMs)
+        taken = { atMs: nowMs, splits, sums: take() };
       const sums = await taken.sums;
       return (partition) => {
         const sum = sums.get(partition);

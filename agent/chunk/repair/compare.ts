@@ -3,11 +3,20 @@
  * differ. The cost is proportional to the partitions that differ, not to what is held.
  */
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
+import { GiB, secondMs } from '../../../proto/units.ts';
+import type { Member } from '../../membership/port.ts';
 import type { Partition, Ring } from '../../ring/port.ts';
 import type { Census } from '../disk/census.ts';
 import type { ChunkFiles } from '../disk/chunk-files.ts';
-import { digestsPerMessageMax } from '../limits.ts';
+import { askTimeoutMs, digestsPerMessageMax } from '../limits.ts';
 import type { Ask } from '../replica/ask.ts';
+
+/**
+ * The other host answers after a walk over the names of all its chunks, so a full one needs longer. One second for each
+ * GiB is enough for chunks of 32 KiB.
+ */
+export const compareTimeoutMs = (other: Pick<Member, 'vitals'> | undefined): number =>
+  askTimeoutMs + Math.floor((other?.vitals?.storageUsedBytes ?? 0) / GiB) * secondMs;
 
 export type Compare = (
   peer: HostId,
@@ -22,24 +31,27 @@ export const compareWith =
     ask,
     census,
     files,
+    ring,
   }: {
     readonly ask: Ask;
     readonly census: Census;
     readonly files: ChunkFiles;
+    readonly ring: Pick<Ring, 'splits'>;
   }): Compare =>
   async (peer, partitions, lacking, signal) => {
+    const { splits } = ring;
     const digestOf = await census.digests(true);
     for (let at = 0; at < partitions.length; at += digestsPerMessageMax) {
       const digests = partitions
         .slice(at, at + digestsPerMessageMax)
         .map((partition): [number, string] => [partition, digestOf(partition)]);
-      const differ = (await ask(peer, 'differ', { digests, fresh: at === 0 }, signal)).partitions;
+      const differ = (await ask(peer, 'differ', { digests, fresh: at === 0, splits }, signal)).partitions;
       if (differ.length === 0) continue;
       for (let after: ChunkId | null = null, more = true; more; ) {
         const page: { ids: ChunkId[]; more: boolean } = await ask(
           peer,
           'list',
-          { partitions: differ, after },
+          { partitions: differ, after, splits },
           signal,
         );
         const here = await Promise.all(page.ids.map((id) => files.has(id)));

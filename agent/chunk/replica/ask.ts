@@ -22,12 +22,12 @@ export type AskedOf = 'chunk' | 'stripe';
 const methodOf = (of: AskedOf, name: keyof Methods): string => `${of}.${name}`;
 
 export const askOver =
-  (rpc: Rpc, of: AskedOf = 'chunk'): Ask =>
+  (rpc: Rpc, of: AskedOf = 'chunk', timeoutMsOf = (_to: HostId): number => askTimeoutMs): Ask =>
   async (to, name, request, signal) => {
     const { answer } = chunkMethods[name];
     const method = methodOf(of, name);
     const body = await rpc.request(to, method, request, {
-      timeoutMs: askTimeoutMs,
+      timeoutMs: timeoutMsOf(to),
       isFrequent: name === 'have' || name === 'keep',
       ...(signal ? { signal } : {}),
     });

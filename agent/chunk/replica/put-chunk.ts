@@ -113,12 +113,11 @@ export const putChunk = ({
       },
       () => {},
     );
-    const partition = ring.partitionOf(id);
     // Asked before this host puts it itself.
     const isKnown =
       bytes.length < offerBytesMin
         ? Promise.resolve(false)
-        : ring.owners(partition).includes(ring.self)
+        : ring.owners(ring.partitionOf(id)).includes(ring.self)
           ? files.has(id).catch(() => false)
           : Promise.resolve(true);
     const sending = new Map<HostId, { readonly stop: AbortController; readonly ended: Promise<void> }>();
@@ -143,7 +142,8 @@ export const putChunk = ({
       const lagging = [...sending].filter(([host]) => !acknowledged.has(host) && !failed.has(host));
       const tolerated = lagging.map(([host, { ended, stop }]) => late.tolerate(host, ended, stop));
       // Those never sent to, and those that failed before; a straggler speaks for itself when it fails.
-      for (const host of ring.owners(partition)) if (failed.has(host) || !sending.has(host)) missed(host, id);
+      for (const host of ring.owners(ring.partitionOf(id)))
+        if (failed.has(host) || !sending.has(host)) missed(host, id);
       void Promise.all(tolerated).then(() => outcome.resolve());
     };
     const abort = (): void => finish(abortReason(signal));
@@ -167,7 +167,7 @@ export const putChunk = ({
 
     const judge = (): void => {
       if (over) return;
-      const sets = ring.ownerSets(partition);
+      const sets = ring.ownerSets(ring.partitionOf(id));
       const count = (owners: readonly HostId[], has: (host: HostId) => boolean): number =>
         owners.filter(has).length;
       for (const { owners, quorum } of sets) {

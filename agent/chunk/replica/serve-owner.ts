@@ -1,4 +1,5 @@
 /** What this host answers to the other owners. */
+import { ShoalError } from '../../../proto/error.ts';
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { Rpc } from '../../peer/port.ts';
@@ -36,10 +37,24 @@ export const serveOwner = ({
     return { kept: await Promise.all(ids.map((id) => files.keep(id))) };
   });
   answer('check', async ({ ids }, from) => ({ queued: await suspect(ids, from) }));
-  answer('differ', async ({ digests, fresh }) => {
-    const digestOf = await census.digests(fresh);
+  /** The count never decreases, so a walk that begins and ends with the sender's count used no other. */
+  const withSplits = async <T>(splits: number, walk: () => Promise<T>): Promise<T> => {
+    const check = (): void => {
+      if (splits !== ring.splits)
+        throw new ShoalError(
+          'PARTITION_SPLIT',
+          'Cannot compare chunks: the two hosts have different partition counts',
+        );
+    };
+    check();
+    return walk().finally(check);
+  };
+  answer('differ', async ({ digests, fresh, splits = 0 }) => {
+    const digestOf = await withSplits(splits, () => census.digests(fresh));
     const different = digests.filter(([partition, digest]) => digestOf(partition) !== digest);
     return { partitions: different.map(([partition]) => partition) };
   });
-  answer('list', ({ partitions, after }) => census.page(new Set(partitions), after ?? undefined));
+  answer('list', ({ partitions, after, splits = 0 }) =>
+    withSplits(splits, () => census.page(new Set(partitions), after ?? undefined)),
+  );
 };

@@ -74,6 +74,9 @@ export const stripeRing = (ring: Ring): StripeRing => {
     get partitionCount() {
       return codes.length * ring.partitionCount;
     },
+    get splits() {
+      return ring.splits;
+    },
     partitionOf,
     ownerSets,
     owners: (partition) => [...new Set(ownerSets(partition).flatMap(({ owners }) => owners))],

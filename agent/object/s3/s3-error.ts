@@ -211,6 +211,7 @@ const codeOf: Readonly<Record<ErrorCode, S3Code>> = {
   RATE_LIMITED: 'SlowDown',
   STALE_LAYOUT: 'ServiceUnavailable',
   RANGE_MOVED: 'ServiceUnavailable',
+  PARTITION_SPLIT: 'ServiceUnavailable',
   NO_CAPACITY: 'ServiceUnavailable',
   DISK_FULL: 'ServiceUnavailable',
   NOT_ON_ROSTER: 'AccessDenied',

@@ -12,7 +12,7 @@ import type { HostId } from '../../../proto/ids.ts';
 import { keyedSerial } from '../../base/serial.ts';
 import { type Ballot, isBelow } from '../../register/ballot.ts';
 import type { Partition } from '../../ring/port.ts';
-import type { KeyValue } from '../../store/key-value.ts';
+import type { KeyValue, KeyValueWriter } from '../../store/key-value.ts';
 import { adoptionsWaitingMax } from '../limits.ts';
 import type { Outbox } from '../quorum/outbox.ts';
 import { raiseFloor } from '../recovery/life-notes.ts';
@@ -28,6 +28,7 @@ interface AdoptionWorld {
   readonly outbox: Outbox;
   readonly cutoffs: Cutoffs;
   layout(): number;
+  checkReady(partition: Partition): void;
   collected(partition: Partition): void;
 }
 
@@ -49,6 +50,11 @@ const aheadOf = (mine: Collected, { cutoff, cleared }: Collected): Ahead | undef
 export const openAdoption = (world: AdoptionWorld) => {
   const { keyValue, cutoffs, findPlace } = world;
   const turns = keyedSerial('the adoption of partition', adoptionsWaitingMax);
+  const transact = (partition: Partition, work: (writer: KeyValueWriter) => void): Promise<void> =>
+    keyValue.transact((writer) => {
+      world.checkReady(partition);
+      work(writer);
+    });
 
   return {
     /**
@@ -69,7 +75,7 @@ export const openAdoption = (world: AdoptionWorld) => {
         if (!ahead) return { done: await work({}), isEven };
         const { upTo = -1, cleared = null } = ahead;
         // From here on no change below it is taken that the other does not know.
-        if (cleared) await keyValue.transact((writer) => raiseFloor(writer, partition, cleared));
+        if (cleared) await transact(partition, (writer) => raiseFloor(writer, partition, cleared));
         return cutoffs.whileAdopting(partition, { upTo, cleared }, async () => {
           // Twice: which heirs are grown at the other is among what comes with the first.
           await work(ahead);
@@ -79,7 +85,7 @@ export const openAdoption = (world: AdoptionWorld) => {
               'BUSY',
               `Cannot take over partition ${partition} from ${peer} yet: ${done.left} registers are being changed`,
             );
-          await keyValue.transact((writer) => raiseCutoff(writer, partition, upTo, cleared));
+          await transact(partition, (writer) => raiseCutoff(writer, partition, upTo, cleared));
           world.collected(partition);
           return { done, isEven };
         });
@@ -97,7 +103,7 @@ export const openAdoption = (world: AdoptionWorld) => {
       { upTo = -1, cleared }: Ahead,
     ): Promise<void> {
       if (upTo < 0 && !cleared) return;
-      await keyValue.transact((writer) => {
+      await transact(partition, (writer) => {
         for (const key of differing) {
           const row = readByDigest(writer, partition, Buffer.from(key, 'latin1'));
           if (!row) continue;

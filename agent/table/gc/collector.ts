@@ -27,25 +27,20 @@ import type { NamedGroup } from '../../../proto/message/row.ts';
 import { openNap } from '../../base/nap.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Ballot } from '../../register/ballot.ts';
-import type { Partition, Ring } from '../../ring/port.ts';
+import type { Partition } from '../../ring/port.ts';
 import type { Clock, Log, Timers } from '../../runtime/ports.ts';
 import type { KeyValue } from '../../store/key-value.ts';
+import type { Reindexer } from '../growth/reindexer.ts';
+import type { RowRing } from '../growth/row-ring.ts';
 import { collectAgeMs, collectEveryMs, doubtRetryMs } from '../limits.ts';
-import type { Registers } from '../port.ts';
 import { isOneVersion } from '../quorum/one-version.ts';
 import type { Outbox } from '../quorum/outbox.ts';
 import type { Leaders } from '../registers/leaders.ts';
 import { heirsToGrow } from '../split/heirs.ts';
 import type { FindPlace } from '../storage/keys.ts';
 import type { Healer } from '../sync/healer.ts';
-import {
-  type CollectState,
-  type Cutoffs,
-  nothingCollected,
-  readCutoff,
-  settleFence,
-  stateKey,
-} from './cutoff.ts';
+import type { CollectStates } from './collect-states.ts';
+import { type CollectState, type Cutoffs, nothingCollected, readCutoff, settleFence } from './cutoff.ts';
 import { dropDeleted, dropPromises, emptiesByAge } from './empty-registers.ts';
 import { dropTombstones, oldestTombstone } from './tombstones.ts';
 
@@ -58,7 +53,8 @@ export interface CollectSettings {
 
 export interface CollectorWorld {
   readonly self: HostId;
-  readonly ring: Ring;
+  readonly ring: RowRing;
+  readonly reindexer: Pick<Reindexer, 'isReady' | 'check'>;
   readonly members: Pick<Members, 'isReachable' | 'get'>;
   readonly leaders: Leaders;
   readonly outbox: Outbox;
@@ -66,7 +62,7 @@ export interface CollectorWorld {
   readonly cutoffs: Cutoffs;
   readonly keyValue: KeyValue;
   readonly findPlace: FindPlace;
-  readonly states: Registers<CollectState>;
+  readonly states: CollectStates;
   /** Goes on with the split of a range that holds up its partition (`holds.ts`). */
   finish(hold: string): Promise<void>;
   readonly clock: Clock;
@@ -96,21 +92,14 @@ export const collector = (world: CollectorWorld, settings: CollectSettings = {})
   let running: Promise<void> | undefined;
 
   /** Ends what is on in the partition, and begins the next epoch. */
-  const nextEpoch = async (partition: Partition): Promise<CollectState> => {
-    const state = await states.change(String(partition), stateKey, (now = nothingCollected) => ({
-      ...now,
-      epoch: now.epoch + 1,
-    }));
-    return state ?? nothingCollected;
-  };
-  const decide = async (partition: Partition, epoch: number, upTo: number): Promise<CollectState> => {
-    const state = await states.change(String(partition), stateKey, (now) =>
-      now?.epoch === epoch
+  const nextEpoch = (partition: Partition): Promise<CollectState> =>
+    states.change(partition, (now) => ({ ...now, epoch: now.epoch + 1 }));
+  const decide = (partition: Partition, epoch: number, upTo: number): Promise<CollectState> =>
+    states.change(partition, (now) =>
+      now.epoch === epoch
         ? { ...now, epoch: epoch + 1, decided: epoch, cutoff: Math.max(upTo, now.cutoff) }
         : now,
     );
-    return state ?? nothingCollected;
-  };
 
   /** Nearly always there is nothing to drop, and no commit for that. */
   const dropAll = async (partition: Partition): Promise<void> => {
@@ -130,7 +119,10 @@ export const collector = (world: CollectorWorld, settings: CollectSettings = {})
   };
   const resolveDoubt = async (partition: Partition): Promise<void> => {
     const state = await nextEpoch(partition);
-    await keyValue.transact((writer) => settleFence(writer, world.findPlace, partition, state));
+    await keyValue.transact((writer) => {
+      world.reindexer.check(partition);
+      settleFence(writer, world.findPlace, partition, state);
+    });
     await dropAll(partition);
   };
 
@@ -199,9 +191,11 @@ export const collector = (world: CollectorWorld, settings: CollectSettings = {})
   };
 
   const areAllThere = (partition: Partition): boolean =>
+    ring.isCurrent(partition) &&
     ring.newest === ring.oldest &&
     ring.owners(partition).every((owner) => owner === self || members.isReachable(owner));
   const isDue = (partition: Partition): boolean =>
+    ring.isCurrent(partition) &&
     world.leaders.of({ partition }) === self &&
     (oldDeleted(partition) !== undefined ||
       oldestTombstone(keyValue, partition, world.clock.wallMs() - ageMs) !== undefined);
@@ -218,8 +212,9 @@ export const collector = (world: CollectorWorld, settings: CollectSettings = {})
   };
 
   const look = async (): Promise<void> => {
-    for (let partition = 0; partition < ring.rowPartitionCount && !stopping.signal.aborted; partition++) {
-      if (!ring.owners(partition).includes(self)) continue;
+    for (const partition of ring.partitions) {
+      if (stopping.signal.aborted) return;
+      if (!world.reindexer.isReady(partition) || !ring.owners(partition).includes(self)) continue;
       if (world.cutoffs.isInDoubt(keyValue, partition)) doubted.add(partition);
       else {
         await attempt('drop tombstones', partition, () => dropAll(partition));
@@ -236,7 +231,10 @@ export const collector = (world: CollectorWorld, settings: CollectSettings = {})
       await attempt('drop tombstones', partition, () => dropAll(partition));
     }
     for (const partition of doubted)
-      if (await attempt('settle a fence', partition, () => resolveDoubt(partition)))
+      if (
+        !ring.isCurrent(partition) ||
+        (await attempt('settle a fence', partition, () => resolveDoubt(partition)))
+      )
         doubted.delete(partition);
   };
 

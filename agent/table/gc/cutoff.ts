@@ -25,6 +25,7 @@ import type { KeyValue, KeyValueReader, KeyValueWriter } from '../../store/key-v
 import { raiseFloor, readLives } from '../recovery/life-notes.ts';
 import { grow, isGrowing } from '../split/heirs.ts';
 import { cutoffKey, type FindPlace, type Place } from '../storage/keys.ts';
+import { inherited } from '../storage/row-partition.ts';
 
 /** The partition's register: which round is on, the last one that came to its end, and up to where that collected. */
 export interface CollectState {
@@ -33,6 +34,8 @@ export interface CollectState {
   readonly cutoff: number;
   /** Ranges of the partition that are being split: while there are any, nothing is collected (`holds.ts`). */
   readonly holds?: readonly string[];
+  /** The partition was split, and this is its final state (`collect-states.ts`). */
+  readonly isSealed?: true;
 }
 export const nothingCollected: CollectState = { epoch: 0, decided: 0, cutoff: 0 };
 /** The sort key of the one register of a partition. */
@@ -58,8 +61,9 @@ export interface Cutoff {
 const codecOfCutoff = codec<Cutoff>('table cutoff');
 const none: Cutoff = { cutoff: 0, fence: null };
 
+/** A partition that was split off has its parent's until it writes its own. */
 export const readCutoff = (reader: KeyValueReader, partition: Partition): Cutoff => {
-  const bytes = reader.get(cutoffKey(partition));
+  const bytes = inherited(partition, (each) => reader.get(cutoffKey(each)));
   return bytes ? codecOfCutoff.decode(bytes) : none;
 };
 /** Up to here writers' rows are not taken, now or ever. */
@@ -96,7 +100,11 @@ export const settleFence = (
   const isDecided = fence.epoch === state.decided;
   if (isDecided) {
     raiseCutoff(writer, partition, Math.min(fence.upTo, state.cutoff), fence.clears);
-    if (fence.by) grow(writer, findPlace, fence.grows ?? [], { wallMs: fence.upTo, by: fence.by });
+    // An inherited fence also names the heirs of the other half, whose cutoff does not rise here.
+    const heirs = (fence.grows ?? []).filter(
+      (heir) => findPlace(heir.table, heir.partitionKey).partition === partition,
+    );
+    if (fence.by) grow(writer, findPlace, heirs, { wallMs: fence.upTo, by: fence.by });
   } else writeCutoff(writer, partition, { ...collected, fence: null });
   return isDecided;
 };

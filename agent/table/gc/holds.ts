@@ -8,9 +8,9 @@
  */
 import { ShoalError } from '../../../proto/error.ts';
 import { holdsMax } from '../limits.ts';
-import type { Registers } from '../port.ts';
 import type { FindPlace } from '../storage/keys.ts';
-import { type CollectState, nothingCollected, stateKey } from './cutoff.ts';
+import { type CollectStates, holdOn } from './collect-states.ts';
+import type { CollectState } from './cutoff.ts';
 
 export interface Holds {
   /** Harmless to do twice. Gives the partition's cutoff. Throws BUSY where too many ranges are split there. */
@@ -18,23 +18,15 @@ export interface Holds {
   letGo(family: string, rangeKey: string): Promise<void>;
 }
 
-const nameOf = (family: string, rangeKey: string): string => `${family}\0${rangeKey}`;
-export const heldRange = (name: string): { readonly family: string; readonly rangeKey: string } => {
-  const end = name.indexOf('\0');
-  return { family: name.slice(0, end), rangeKey: name.slice(end + 1) };
-};
-
 export const openHolds = (world: {
-  readonly states: Registers<CollectState>;
+  readonly states: CollectStates;
   readonly findPlace: FindPlace;
 }): Holds => {
   const change = (family: string, rangeKey: string, next: (now: CollectState) => CollectState) =>
-    world.states.change(String(world.findPlace(family, rangeKey).partition), stateKey, (now) =>
-      next(now ?? nothingCollected),
-    );
+    world.states.change(world.findPlace(family, rangeKey).partition, next);
   return {
     async take(family, rangeKey) {
-      const name = nameOf(family, rangeKey);
+      const name = holdOn(family, rangeKey);
       const state = await change(family, rangeKey, (now) => {
         const { holds = [], epoch } = now;
         if (holds.includes(name)) return now;
@@ -45,10 +37,10 @@ export const openHolds = (world: {
           );
         return { ...now, epoch: epoch + 1, holds: [...holds, name] };
       });
-      return state?.cutoff ?? 0;
+      return state.cutoff;
     },
     async letGo(family, rangeKey) {
-      const name = nameOf(family, rangeKey);
+      const name = holdOn(family, rangeKey);
       await change(family, rangeKey, (now) =>
         now.holds?.includes(name) ? { ...now, holds: now.holds.filter((each) => each !== name) } : now,
       );

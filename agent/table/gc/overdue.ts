@@ -5,9 +5,9 @@
  */
 import type { HostId } from '../../../proto/ids.ts';
 import type { Members } from '../../membership/port.ts';
-import type { Ring } from '../../ring/port.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import type { KeyValue } from '../../store/key-value.ts';
+import type { RowRing } from '../growth/row-ring.ts';
 import { collectAgeMs, collectEveryMs, overdueLookMs } from '../limits.ts';
 import type { CollectSettings } from './collector.ts';
 import { oldestTombstone } from './tombstones.ts';
@@ -28,7 +28,7 @@ export const overdueTombstones = (
     keyValue,
     clock,
   }: {
-    readonly ring: Pick<Ring, 'self' | 'owners' | 'rowPartitionCount' | 'newest' | 'oldest'>;
+    readonly ring: Pick<RowRing, 'self' | 'owners' | 'partitions' | 'newest' | 'oldest'>;
     readonly members: Pick<Members, 'isReachable'>;
     readonly keyValue: KeyValue;
     readonly clock: Clock;
@@ -43,7 +43,7 @@ export const overdueTombstones = (
     const dueMs = nowMs - ageMs - 2 * everyMs;
     let oldestMs = Number.POSITIVE_INFINITY;
     const absent = new Set<HostId>();
-    for (let partition = 0; partition < ring.rowPartitionCount; partition++) {
+    for (const partition of ring.partitions) {
       const owners = ring.owners(partition);
       if (!owners.includes(ring.self)) continue;
       const atMs = oldestTombstone(keyValue, partition, dueMs);

@@ -17,6 +17,11 @@ export interface OwnerWorld {
   refusedStamp(from: HostId, aheadMs: number): void;
   /** Throws BUSY while this host may have lost rows of the partition that it once vouched for. */
   checkWhole(partition: Partition): void;
+  /**
+   * Throws PARTITION_SPLIT unless the partition is ready (`reindexer.ts`). Work on a whole partition checks before it
+   * starts and in each of its transactions, because a split may come in between.
+   */
+  checkReady(partition: Partition): void;
   /** What holds for all registers of the partition; no floor while this host copies what it lost. */
   groundOf(reader: KeyValueReader, partition: Partition): Ground;
   readonly cutoffs: Cutoffs;

@@ -110,8 +110,7 @@ export const owner = (world: OwnerWorld): Owner => {
       const main = placeRow(partitionKey, { table, sortKey, state });
       // A fence may be among what this host lost.
       if (expects) world.checkWhole(main.place.partition);
-      for (const each of placed)
-        checkCompanion({ ...main.place, ...(expects && { expects }) }, sortKey, each.place, each.sortKey);
+      for (const each of placed) checkCompanion(main.place, sortKey, each.place, each.sortKey);
       placed.push(main);
       const how = expects === 'unborn' ? 'moved' : repair ? 'repair' : 'put';
       return keyValue.transact((writer) => {
@@ -161,6 +160,7 @@ export const owner = (world: OwnerWorld): Owner => {
       world.checkWhole(partition);
       checkRequest(from, { kind: 'prepare', ballot }, world.clock.wallMs());
       return keyValue.transact((writer) => {
+        world.checkReady(partition);
         const isNoted = readLives(writer)[from] === life && sameBallot(readFloor(writer, partition), ballot);
         if (isNoted) return { promised: null };
         const promised = highestPromise(writer, partition);
@@ -191,14 +191,17 @@ export const owner = (world: OwnerWorld): Owner => {
             `Cannot collect partition ${partition}: "${table}" has no child range ${JSON.stringify(partitionKey)} there`,
           );
       if (fence?.clears) checkRequest(by, { kind: 'prepare', ballot: fence.clears }, world.clock.wallMs());
-      const { hasRisen, stands } = await keyValue.transact((writer) => ({
-        hasRisen: settleFence(writer, findPlace, partition, state),
-        // A fence in the future would keep out what is new: whoever asks for it has a wild clock, or means harm.
-        stands:
-          fence === null ||
-          (fence.upTo <= Math.max(world.clock.wallMs(), readCutoff(writer, partition).cutoff) &&
-            world.cutoffs.fence(writer, partition, state.epoch, { ...fence, by })),
-      }));
+      const { hasRisen, stands } = await keyValue.transact((writer) => {
+        world.checkReady(partition);
+        return {
+          hasRisen: settleFence(writer, findPlace, partition, state),
+          // A fence in the future would keep out what is new: whoever asks for it has a wild clock, or means harm.
+          stands:
+            fence === null ||
+            (fence.upTo <= Math.max(world.clock.wallMs(), readCutoff(writer, partition).cutoff) &&
+              world.cutoffs.fence(writer, partition, state.epoch, { ...fence, by })),
+        };
+      });
       if (hasRisen) world.collected(partition);
       return { wallMs: world.clock.wallMs(), stands };
     },

@@ -3,7 +3,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import type { Operation } from '../../../proto/message/table.ts';
 import { coalesce } from '../../base/coalesce.ts';
-import type { Ring } from '../../ring/port.ts';
+import type { Partition, Ring } from '../../ring/port.ts';
 import type { Log } from '../../runtime/ports.ts';
 import type { RowRepair } from '../recovery/row-repair.ts';
 import type { RowRegisters } from '../registers/row-registers.ts';
@@ -19,6 +19,7 @@ interface PerformerWorld {
   readonly ring: Pick<Ring, 'owners'>;
   readonly findPlace: FindPlace;
   readonly log: Log;
+  checkReady(partition: Partition): void;
   readonly own: Owner;
   readonly registers: Pick<RowRegisters, 'run'>;
   readonly heal: Pick<Healer, 'heal'>;
@@ -26,7 +27,7 @@ interface PerformerWorld {
 }
 
 export const performer = (
-  { self, ring, findPlace, log, own, registers, heal, repair }: PerformerWorld,
+  { self, ring, findPlace, log, checkReady, own, registers, heal, repair }: PerformerWorld,
   stopping: AbortSignal,
 ): Perform => {
   const change = ({ table, partitionKey, ...wish }: Operation<'change'>, from: HostId) =>
@@ -57,6 +58,8 @@ export const performer = (
     // The store may be closed already; a late message is weather, not a bug.
     if (stopping.aborted) throw new ShoalError('BUSY', `Host ${self} is stopping`);
     if (operation.do === 'change') return change(operation, from);
+    if ('partition' in operation) checkReady(operation.partition);
+    if (operation.do === 'roots') for (const partition of operation.partitions) checkReady(partition);
     if (operation.do === 'reconcile') return reconcile(operation);
     if (
       (operation.do === 'push' || operation.do === 'recall' || operation.do === 'collect') &&

@@ -8,7 +8,6 @@ import type { Partition } from '../../ring/port.ts';
 import type { KeyValueReader, KeyValueWriter } from '../../store/key-value.ts';
 import { scrubPageRows } from '../limits.ts';
 import {
-  afterPrefix,
   digest,
   digestBehindOrder,
   digestBytes,
@@ -17,11 +16,10 @@ import {
   justAfter,
   type RowName,
   rowKey,
-  rowKeyHeadBytes,
   rowName,
-  rowsPrefix,
   tombstonesBefore,
 } from '../storage/keys.ts';
+import { nameOfKey, partitionRows } from '../storage/partition-rows.ts';
 import { encodeRow, markOf, readableRow } from '../storage/row.ts';
 import { scanLeaf, sumGroup, waitingKey } from '../storage/row-store.ts';
 import { leafOf, setLeaf, xor } from '../storage/tree.ts';
@@ -30,20 +28,15 @@ import { leafOf, setLeaf, xor } from '../storage/tree.ts';
 export const findDamaged = (
   reader: KeyValueReader,
   partition: Partition,
-  from: Uint8Array = rowsPrefix(partition),
+  from?: Uint8Array,
 ): { readonly found: readonly RowName[]; readonly next?: Uint8Array } => {
-  const to = afterPrefix(rowsPrefix(partition));
   const found: RowName[] = [];
-  let [seen, last]: [number, Uint8Array | undefined] = [0, undefined];
-  for (const { key, value } of reader.range({ from, ...(to && { to }), limit: scrubPageRows })) {
-    seen++;
-    const isBad = !readableRow(value);
-    if (!isBad && seen < scrubPageRows) continue;
-    last = Uint8Array.from(key);
-    const group = last.subarray(rowKeyHeadBytes - digestBytes, rowKeyHeadBytes);
-    if (isBad) found.push({ group, sortKey: last.subarray(rowKeyHeadBytes) });
+  let seen = 0;
+  for (const { position, key, value } of partitionRows(reader, partition, from)) {
+    if (!readableRow(value)) found.push(nameOfKey(key));
+    if (++seen === scrubPageRows) return { found, next: justAfter(position) };
   }
-  return { found, ...(last && seen === scrubPageRows && { next: justAfter(last) }) };
+  return { found };
 };
 
 /** Under which key such a row waited to be collected it cannot tell any more. */

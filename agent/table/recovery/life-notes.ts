@@ -11,8 +11,10 @@ import type { Partition } from '../../ring/port.ts';
 import type { KeyValueReader, KeyValueWriter } from '../../store/key-value.ts';
 import { repairsPerDisk } from '../limits.ts';
 import { acceptorOf } from '../registers/row-acceptor.ts';
-import { afterPrefix, floorKey, livesKey, rowsPrefix } from '../storage/keys.ts';
+import { floorKey, livesKey } from '../storage/keys.ts';
+import { partitionRows } from '../storage/partition-rows.ts';
 import { readableRow } from '../storage/row.ts';
+import { inherited } from '../storage/row-partition.ts';
 
 const livesCodec = codec<Lives>('table lives');
 const floorCodec = codec<Ballot>('table floor');
@@ -43,8 +45,9 @@ export const nextLife = (reader: KeyValueReader, host: HostId, ringLife: number)
   return next < lifeOfDisk(ringLife + 1) ? next : undefined;
 };
 
+/** A partition that was split off has its parent's until it writes its own. */
 export const readFloor = (reader: KeyValueReader, partition: Partition): Ballot | null => {
-  const bytes = reader.get(floorKey(partition));
+  const bytes = inherited(partition, (each) => reader.get(floorKey(each)));
   return bytes ? floorCodec.decode(bytes) : null;
 };
 export const raiseFloor = (writer: KeyValueWriter, partition: Partition, ballot: Ballot): void =>
@@ -55,11 +58,9 @@ export const raiseFloor = (writer: KeyValueWriter, partition: Partition, ballot:
 
 /** The highest ballot that was promised for any register of the partition. Reads all its rows: for a rebirth only. */
 export const highestPromise = (reader: KeyValueReader, partition: Partition): Ballot | null => {
-  const from = rowsPrefix(partition);
-  const to = afterPrefix(from);
   let highest = readFloor(reader, partition);
   // To a damaged one this host answers nothing, and has it back under a promise of today (`row-repair.ts`).
-  for (const { value } of reader.range({ from, ...(to && { to }) }))
+  for (const { value } of partitionRows(reader, partition))
     highest = maxBallot(highest, acceptorOf(readableRow(value)?.state).promised);
   return highest;
 };

@@ -15,9 +15,10 @@ import { backoffMs } from '../../base/backoff.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import { type Ballot, ballotSource, maxBallot } from '../../register/ballot.ts';
 import { type CountLives, countLives, type Lives, recallNeeded } from '../../register/lives.ts';
-import type { OwnerSet, Partition, Ring } from '../../ring/port.ts';
+import type { OwnerSet, Partition } from '../../ring/port.ts';
 import type { Chance, Log, Timers } from '../../runtime/ports.ts';
 import type { KeyValue } from '../../store/key-value.ts';
+import type { RowRing } from '../growth/row-ring.ts';
 import { healPartitionsInFlightMax, syncBackoffBaseMs, syncBackoffCapMs } from '../limits.ts';
 import type { Outbox } from '../quorum/outbox.ts';
 import type { FindPlace } from '../storage/keys.ts';
@@ -27,7 +28,7 @@ import { restamp } from './restamp.ts';
 
 export interface RebirthWorld {
   readonly self: HostId;
-  readonly ring: Pick<Ring, 'rowPartitionCount' | 'ownerSets' | 'newest'>;
+  readonly ring: Pick<RowRing, 'partitions' | 'ownerSets' | 'newest'>;
   readonly keyValue: KeyValue;
   readonly outbox: Outbox;
   readonly healer: Pick<Healer, 'compare' | 'copy'>;
@@ -35,6 +36,7 @@ export interface RebirthWorld {
   readonly timers: Pick<Timers, 'sleep'>;
   readonly chance: Pick<Chance, 'random'>;
   readonly log: Log;
+  checkReady(partition: Partition): void;
   /** Nothing was ever written to it, so there is nothing to recover. */
   isUnused(partition: Partition): boolean;
 }
@@ -58,7 +60,7 @@ export const setsAtStake = (
       ({ owners, layoutVersion }) => layoutVersion <= upTo && owners.length > 1 && owners.includes(self),
     );
 
-/** Resolves when this host holds all that it can have vouched for in an earlier life. Rejects when the signal aborts. */
+/** Resolves when this host holds all that it can have vouched for in an earlier life. Rejects when the signal aborts, and after a split. */
 export const rebirth = async (world: RebirthWorld, life: number, signal: AbortSignal): Promise<void> => {
   const { self, ring, keyValue, outbox, healer } = world;
   const random = (): number => world.chance.random();
@@ -66,8 +68,7 @@ export const rebirth = async (world: RebirthWorld, life: number, signal: AbortSi
   let above: Ballot | null = null;
   await keyValue.transact((writer) => noteLife(writer, self, life));
   const newest = ring.newest;
-  const all = Array.from({ length: ring.rowPartitionCount }, (_, partition) => partition);
-  const left = new Set<Partition>(all);
+  const left = new Set<Partition>(ring.partitions);
 
   const recall = async (host: HostId, ballot: Ballot, tries: ReadonlyMap<Partition, Try>) => {
     const asked = [...tries].map(async ([partition, { counts, told }]): Promise<Partition[]> => {
@@ -107,6 +108,7 @@ export const rebirth = async (world: RebirthWorld, life: number, signal: AbortSi
 
   const finish = async (partition: Partition, ballot: Ballot, told: readonly Lives[]): Promise<void> => {
     await keyValue.transact((writer) => {
+      world.checkReady(partition);
       for (const lives of told) noteLives(writer, lives);
       raiseFloor(writer, partition, ballot);
     });

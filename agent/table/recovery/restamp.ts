@@ -5,32 +5,16 @@ import type { KeyValue, KeyValueWriter } from '../../store/key-value.ts';
 import { readCutoff } from '../gc/cutoff.ts';
 import { restampRowsMax } from '../limits.ts';
 import { isCleared } from '../registers/row-acceptor.ts';
-import {
-  afterPrefix,
-  digest,
-  digestBytes,
-  encodeSortKey,
-  type FindPlace,
-  justAfter,
-  rowKeyHeadBytes,
-  rowName,
-  rowsPrefix,
-} from '../storage/keys.ts';
+import { digest, encodeSortKey, type FindPlace, justAfter, type RowName, rowName } from '../storage/keys.ts';
+import { nameOfKey, partitionRows } from '../storage/partition-rows.ts';
 import { readByDigest, readRow, writeRow } from '../storage/row-store.ts';
 
 /** Names of rows from a key on, and where to go on. */
-const namesFrom = (writer: KeyValueWriter, from: Uint8Array, to: Uint8Array | undefined) => {
-  const names: { readonly group: Uint8Array; readonly sortKey: Uint8Array }[] = [];
-  let next: Uint8Array | undefined;
-  for (const { key } of writer.range({ from, ...(to && { to }), limit: restampRowsMax })) {
-    const kept = Uint8Array.from(key);
-    names.push({
-      group: kept.subarray(rowKeyHeadBytes - digestBytes, rowKeyHeadBytes),
-      sortKey: kept.subarray(rowKeyHeadBytes),
-    });
-    next = justAfter(kept);
-  }
-  return { names, next: names.length < restampRowsMax ? undefined : next };
+const namesFrom = (writer: KeyValueWriter, partition: Partition, from: Uint8Array | undefined) => {
+  const names: RowName[] = [];
+  for (const { position, key } of partitionRows(writer, partition, from))
+    if (names.push(nameOfKey(key)) === restampRowsMax) return { names, next: justAfter(position) };
+  return { names, next: undefined };
 };
 
 export const restamp = async (
@@ -38,11 +22,10 @@ export const restamp = async (
   partition: Partition,
   ballot: Ballot,
 ): Promise<void> => {
-  const to = afterPrefix(rowsPrefix(partition));
-  for (let from: Uint8Array | undefined = rowsPrefix(partition); from; ) {
-    const start: Uint8Array = from;
+  let from: Uint8Array | undefined;
+  do {
     from = await keyValue.transact((writer) => {
-      const { names, next } = namesFrom(writer, start, to);
+      const { names, next } = namesFrom(writer, partition, from);
       const { cleared = null } = readCutoff(writer, partition);
       for (const { group, sortKey } of names) {
         const named = readByDigest(writer, partition, digest(rowName(group, sortKey)));
@@ -62,5 +45,5 @@ export const restamp = async (
       }
       return next;
     });
-  }
+  } while (from);
 };

@@ -186,6 +186,7 @@ export const rowRecall = (world: RecallWorld) => {
     if (others.length > 0) await mergeRows(world, partition, others);
     if (back.length > 0) {
       await keyValue.transact((writer) => {
+        world.checkReady(partition);
         for (const each of lives) noteLives(writer, each);
         raiseFloor(writer, partition, ballot);
         replaceDamaged(writer, partition, back, (row) => bringersOf(findPlace, writer, partition, row));

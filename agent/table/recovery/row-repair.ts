@@ -7,16 +7,18 @@ import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { coalesce } from '../../base/coalesce.ts';
 import { openNap } from '../../base/nap.ts';
-import type { Partition, Ring } from '../../ring/port.ts';
+import type { Partition } from '../../ring/port.ts';
 import type { Timers } from '../../runtime/ports.ts';
+import type { RowRing } from '../growth/row-ring.ts';
 import { mendTriesMax, scrubRowsEveryMs, syncBackoffCapMs } from '../limits.ts';
 import { isWeather } from '../split/ranges.ts';
 import type { RowName } from '../storage/keys.ts';
+import { isWithin } from '../storage/row-partition.ts';
 import { findDamaged } from './damaged-rows.ts';
 import { type RecallWorld, rowRecall } from './row-recall.ts';
 
 interface RepairWorld extends RecallWorld {
-  readonly ring: Pick<Ring, 'rowPartitionCount' | 'ownerSets' | 'owners' | 'newest' | 'life'>;
+  readonly ring: Pick<RowRing, 'partitions' | 'isCurrent' | 'ownerSets' | 'owners' | 'newest' | 'life'>;
   readonly timers: Timers;
   isWhole(): boolean;
 }
@@ -65,6 +67,12 @@ export const openRowRepair = (
   const treat = coalesce(async (partition: Partition): Promise<boolean> => {
     const { life } = ring;
     if (!world.isWhole() || life === undefined) return false;
+    if (!ring.isCurrent(partition)) {
+      damaged.delete(partition);
+      for (const part of ring.partitions) if (isWithin(part, partition)) suspect(part);
+      return true;
+    }
+    world.checkReady(partition);
     // What it no longer owns others do not tell it, and nobody counts on it.
     const rows = ring.owners(partition).includes(self) ? await look(partition) : [];
     if (rows.length > 0 && !damaged.has(partition))
@@ -78,11 +86,9 @@ export const openRowRepair = (
 
   /** The next partition that this host owns. */
   const nextOwned = (after: Partition): Partition | undefined => {
-    for (let step = 1; step <= ring.rowPartitionCount; step++) {
-      const partition = (after + step) % ring.rowPartitionCount;
-      if (ring.owners(partition).includes(self)) return partition;
-    }
-    return undefined;
+    const isOwned = (partition: Partition): boolean => ring.owners(partition).includes(self);
+    const { partitions } = ring;
+    return partitions.slice(partitions.indexOf(after) + 1).find(isOwned) ?? partitions.find(isOwned);
   };
 
   const run = async (): Promise<void> => {

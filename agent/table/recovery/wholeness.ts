@@ -10,9 +10,10 @@
  */
 import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
-import type { Partition, Ring } from '../../ring/port.ts';
+import type { Partition } from '../../ring/port.ts';
 import type { Log, Timers } from '../../runtime/ports.ts';
 import type { KeyValue } from '../../store/key-value.ts';
+import type { RowRing } from '../growth/row-ring.ts';
 import { syncBackoffCapMs } from '../limits.ts';
 import { markerKey } from '../storage/keys.ts';
 import { setsAtStake } from './rebirth.ts';
@@ -30,7 +31,7 @@ export interface Wholeness {
 export const wholeness = (
   world: {
     readonly self: HostId;
-    readonly ring: Ring;
+    readonly ring: RowRing;
     readonly keyValue: KeyValue;
     readonly timers: Pick<Timers, 'sleep'>;
     readonly log: Log;

@@ -97,8 +97,9 @@ export const rowRegisters = (world: RowRegistersWorld): RowRegisters => {
   };
 
   /** The register core's world and access for one call, and whether that call can have changed anything. */
-  const access = ({ table, partitionKey, partition }: Place, sortKey: string) => {
-    let view: View = viewOf(world.ring, { partition });
+  const access = (place: Place, sortKey: string) => {
+    const { table, partitionKey } = place;
+    let view: View = viewOf(world.ring, place);
     let acceptSent = false;
     // One request object for all owners of a phase.
     const phases = new WeakMap<Request, CountLives>();
@@ -125,7 +126,7 @@ export const rowRegisters = (world: RowRegistersWorld): RowRegisters => {
       options: {
         name: `row ${JSON.stringify(sortKey)} of table "${table}"`,
         sets: () => {
-          view = viewOf(world.ring, { partition });
+          view = viewOf(world.ring, place);
           return view.sets;
         },
       },

@@ -6,7 +6,7 @@ import type { HostId } from '../../../proto/ids.ts';
 import type { Timers } from '../../runtime/ports.ts';
 import type { KeyValueReader } from '../../store/key-value.ts';
 import type { Leaders } from '../registers/leaders.ts';
-import { justAfter, partitionOfGroup } from '../storage/keys.ts';
+import { type FindPlace, justAfter } from '../storage/keys.ts';
 import { listGroups } from '../storage/row-store.ts';
 
 export async function* keysLed(
@@ -14,20 +14,22 @@ export async function* keysLed(
     self,
     leaders,
     keyValue,
+    findPlace,
     timers,
   }: {
     readonly self: HostId;
     readonly leaders: Pick<Leaders, 'of'>;
     readonly keyValue: KeyValueReader;
+    readonly findPlace: FindPlace;
     readonly timers: Pick<Timers, 'sleep'>;
   },
   table: string,
 ): AsyncGenerator<string, void> {
   for (let from: Uint8Array | undefined; ; ) {
     const groups = listGroups(keyValue, from);
-    for (const { key, record } of groups) {
+    for (const { record } of groups) {
       if (record.table !== table || record.rows === 0) continue;
-      if (leaders.of({ partition: partitionOfGroup(key) }) === self) yield record.partitionKey;
+      if (leaders.of(findPlace(table, record.partitionKey)) === self) yield record.partitionKey;
     }
     const last = groups.at(-1);
     if (!last) return;

@@ -14,7 +14,7 @@ import type { Clock, Timers } from '../../runtime/ports.ts';
 import type { Outbox } from '../quorum/outbox.ts';
 import type { Poller } from '../quorum/poll.ts';
 import type { View, ViewRing } from '../quorum/view.ts';
-import { type FindPlace, groupOf, type Place } from '../storage/keys.ts';
+import { expecting, type FindPlace, groupOf, type Place } from '../storage/keys.ts';
 import { compareLww, type LwwState } from '../storage/row.ts';
 
 export interface Coordinator {
@@ -123,7 +123,7 @@ export const readLww = async (
   if (!state || hasQuorum(view.sets, holders)) return held;
   const { stamp, weight, value } = state;
   // Owners that do not know yet that it is watched get the row as well.
-  const to = place.expects === 'watched' ? { ...place, expects: 'open' as const } : place;
+  const to = place.expects === 'watched' ? expecting(place, 'open', place.aboveMs) : place;
   const put = {
     ...({ do: 'put', ...groupOf(to), sortKey, stamp, weight, value, repair: true } as const),
     ...(along.length > 0 && { along: [...along] }),

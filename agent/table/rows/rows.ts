@@ -29,7 +29,7 @@ import type { Companion, Page, RowForPut, RowSchema, Rows, TableRange } from '..
 import { withView } from '../quorum/view.ts';
 import { countRanges, digestRanges, walkRanges } from '../split/range-walk.ts';
 import type { Router } from '../split/ranges.ts';
-import { encodeSortKey, type Place } from '../storage/keys.ts';
+import { encodeSortKey, expecting, type Place } from '../storage/keys.ts';
 import { checkCompanion } from './companions.ts';
 import { readPage } from './pages.ts';
 import { askHeld, type Coordinator, type Held, readLww } from './read-row.ts';
@@ -158,7 +158,7 @@ export const openRows = <Row>(
     expects?: Place['expects'],
   ): Promise<RowForPut<Row>> => {
     const held = await at(partitionKey, sortKey, (found) => {
-      const place = expects ? { ...found, expects } : found;
+      const place = expects ? expecting(found, expects, found.aboveMs) : found;
       return withView(world, place, (view) => readLww(world, view, place, sortKey));
     });
     const bytes = held.state?.value;
@@ -175,7 +175,7 @@ export const openRows = <Row>(
     expects?: Place['expects'],
   ): Promise<Page<Row>> => {
     const page = await walkRanges(router, partitionKey, wanted, (found, part) => {
-      const place = expects ? { ...found, expects } : found;
+      const place = expects ? expecting(found, expects, found.aboveMs) : found;
       return withView(world, place, (view) =>
         readPage(world, {
           ...{ place, view, range: part },

@@ -14,14 +14,14 @@ import type { AnswerOf } from '../../../proto/message/table.ts';
 import { compareBytes } from '../../base/bytes.ts';
 import { ownersOf } from '../../register/quorum.ts';
 import type { Timers } from '../../runtime/ports.ts';
-import { tallyPatienceMs } from '../limits.ts';
+import { splitPollMs, tallyPatienceMs } from '../limits.ts';
 import type { Tally } from '../port.ts';
 import type { View } from '../quorum/view.ts';
 import { groupOf, type Place } from '../storage/keys.ts';
 import type { PagesWorld } from './pages.ts';
 
 type Sums = AnswerOf<'tally'>;
-type TallyWorld = PagesWorld & { readonly self: HostId; readonly timers: Pick<Timers, 'after'> };
+type TallyWorld = PagesWorld & { readonly self: HostId; readonly timers: Pick<Timers, 'after' | 'sleep'> };
 
 export const tallyGroup = async (world: TallyWorld, view: View, place: Place): Promise<Tally> => {
   try {
@@ -53,15 +53,34 @@ const countWithout = async (
     const hosts = [...answers.keys()];
     const leader = hosts.includes(world.self) ? world.self : (hosts[0] as HostId);
     const others = hosts.filter((host) => host !== leader);
-    const reconciled = world.outbox.ask<'reconcile'>(leader, view.layout, {
-      ...{ do: 'reconcile', partition: place.partition, with: others },
-    });
-    await withPatience(world, reconciled);
+    await withPatience(world, reconcile(world, view, place, leader, others));
     const sums = await world.outbox.ask<'tally'>(leader, view.layout, { do: 'tally', ...groupOf(place) });
     return { rows: sums.rows, weight: sums.weight };
   }
   const [{ rows, weight } = { rows: 0, weight: 0 }] = answers.values();
   return { rows, weight };
+};
+
+/** Owners cannot compare a partition while they split it, so this waits for them as long as the tally does. */
+const reconcile = async (
+  world: TallyWorld,
+  view: View,
+  place: Place,
+  leader: HostId,
+  others: HostId[],
+): Promise<void> => {
+  for (let waitedMs = 0; waitedMs <= tallyPatienceMs; waitedMs += splitPollMs)
+    try {
+      await world.outbox.ask<'reconcile'>(leader, view.layout, {
+        do: 'reconcile',
+        partition: place.partition,
+        with: others,
+      });
+      return;
+    } catch (thrown) {
+      if (!hasCode(thrown, 'PARTITION_SPLIT')) throw thrown;
+      await world.timers.sleep(splitPollMs);
+    }
 };
 
 /** What all rows of the group are. Undefined where the owners do not agree now. */

@@ -9,14 +9,8 @@ import type { NamedGroup } from '../../../proto/message/row.ts';
 import { growingHeirsMax } from '../../../proto/message/table.ts';
 import type { Partition } from '../../ring/port.ts';
 import type { KeyValueReader, KeyValueWriter } from '../../store/key-value.ts';
-import {
-  type FindPlace,
-  groupKey,
-  isHeir,
-  justAfter,
-  type Place,
-  partitionOfGroup,
-} from '../storage/keys.ts';
+import { type FindPlace, groupKey, isHeir, justAfter, type Place, partitionOfKey } from '../storage/keys.ts';
+import { rootPartitionOf } from '../storage/row-partition.ts';
 import { listGroups, readRow, writeRow } from '../storage/row-store.ts';
 import { fenceKeys, isFenceTable, lookAtFence } from './fence.ts';
 
@@ -37,9 +31,11 @@ export const heirsToGrow = async (
   for (let from = groupKey(partition, new Uint8Array()); ; ) {
     const groups = listGroups(keyValue, from);
     for (const { key, record } of groups) {
-      if (partitionOfGroup(key) !== partition || heirs.length === growingHeirsMax) return heirs;
+      if (partitionOfKey(key) !== rootPartitionOf(partition) || heirs.length === growingHeirsMax)
+        return heirs;
       const { table, partitionKey } = record;
       if (!isFenceTable(table) || !isHeir(partitionKey)) continue;
+      if (findPlace(table, partitionKey).partition !== partition) continue;
       const fence = lookAtFence(keyValue, findPlace, record);
       if (fence.has('born') && !fence.has('grown') && !fence.has('gone')) heirs.push({ table, partitionKey });
     }

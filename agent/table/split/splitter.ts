@@ -12,7 +12,7 @@ import type { Holds } from '../gc/holds.ts';
 import { copyPassesMax, copyRowsClosedMax, copyRowsFew } from '../limits.ts';
 import type { Registers, Rows } from '../port.ts';
 import type { Coordinator } from '../rows/read-row.ts';
-import { isSubTable, type Place } from '../storage/keys.ts';
+import { expecting, isSubTable } from '../storage/keys.ts';
 import { type FenceKey, fenceTableOf } from './fence.ts';
 import { copyRange } from './range-copy.ts';
 import { closeRange, handOver, planSplit, type Range, type RangeMap, rootOf, wholeMap } from './range-map.ts';
@@ -81,10 +81,10 @@ export const splitter = (
     let copied = 0;
     for (const table of tables)
       for (const [index, span] of spans.entries()) {
-        const heir: Place = { ...findPlace(table, heirs[index] ?? ''), expects: 'unborn' };
+        const heir = expecting(findPlace(table, heirs[index] ?? ''), 'unborn');
         copied += await copyRange(
           world,
-          { from: { ...findPlace(table, key), expects }, to: heir, span },
+          { from: expecting(findPlace(table, key), expects), to: heir, span },
           signal,
         );
       }

@@ -12,6 +12,8 @@
  *   p partition round key-digest  one of which there is only a promise
  *   c partition                   what was collected, and the fence of who collects (`cutoff.ts`)
  *
+ * Rows and groups are stored under their root partition (`row-partition.ts`), so a split rewrites neither.
+ *
  * A group is all rows of one table and partition key. It is named by 16 bytes of BLAKE3, so a partition key of
  * any length leaves the sort key its room; the group's record holds the full names and unmasks a collision.
  */
@@ -25,6 +27,7 @@ import {
   sortKeyBytesMax,
   tableNameCharsMax,
 } from '../limits.ts';
+import { atDepth, type Counts, fromRing, rootCountOf, rootPartitionOf } from './row-partition.ts';
 
 export const digestBytes = 16;
 /** By way of text: a buffer that an addon makes has a finalizer, which costs more than the hash. */
@@ -34,16 +37,37 @@ export const digest = (bytes: Uint8Array): Uint8Array => {
   return first;
 };
 
-export interface Place {
+type Expects = 'open' | 'closed' | 'unborn' | 'watched' | 'unwatched';
+
+/** A class, so that a spread cannot copy `partition`: a request may outlast a split, and must follow it. */
+export class Place {
   readonly table: string;
   readonly partitionKey: string;
-  readonly partition: Partition;
   /** 16 bytes. */
   readonly group: Uint8Array;
   /** What an owner must know of it to answer; absent: it may be any group. See `fence.ts`. */
-  readonly expects?: 'open' | 'closed' | 'unborn' | 'watched' | 'unwatched';
+  readonly expects?: Expects;
   /** Writers' stamps must be later: what is older may have been deleted and collected before the rows came here. */
   readonly aboveMs?: number;
+  readonly locate: () => Partition;
+
+  constructor(
+    of: Pick<Place, 'table' | 'partitionKey' | 'group' | 'locate'>,
+    expects?: Expects,
+    aboveMs?: number,
+  ) {
+    this.table = of.table;
+    this.partitionKey = of.partitionKey;
+    this.group = of.group;
+    this.locate = of.locate;
+    if (expects) this.expects = expects;
+    if (aboveMs !== undefined) this.aboveMs = aboveMs;
+  }
+
+  /** The current one, numbered as in `row-partition.ts`. */
+  get partition(): Partition {
+    return this.locate();
+  }
 }
 
 /** NUL and a number behind a key whose rows were split; no other partition key of a table that splits has NUL. */
@@ -58,14 +82,8 @@ export const groupOf = ({
   expects ? { table, partitionKey, expects } : { table, partitionKey };
 
 /** The same place, for who expects that of it. */
-export const expecting = (
-  { table, partitionKey, partition, group }: Place,
-  expects: NonNullable<Place['expects']>,
-  aboveMs: number | undefined,
-): Place =>
-  aboveMs === undefined
-    ? { table, partitionKey, partition, group, expects }
-    : { table, partitionKey, partition, group, expects, aboveMs };
+export const expecting = (place: Place, expects: Expects, aboveMs?: number): Place =>
+  new Place(place, expects, aboveMs);
 
 /** Tables whose names agree up to a slash are one family: their rows with one partition key have the same owners. */
 export const familyOf = (table: string): string =>
@@ -80,17 +98,28 @@ const widePrefix = 'wide:';
 export const wideName = (table: string): string => widePrefix + table;
 
 /** Throws BAD_REQUEST for names that cannot be kept. Remembers the newest. */
-export const placeFinder = (ring: Pick<Ring, 'partitionOf' | 'partitionCount' | 'rowPartitionCount'>) => {
+export const placeFinder = (ring: Counts & Pick<Ring, 'partitionOf'>) => {
   /** By partition key, then by table: one text of both would have to be made, and hashed, for each look. */
   const known = new Map<string, Place[]>();
   let kept = 0;
   const partitionIn = (table: string, partitionKey: string): Partition => {
-    const { partitionCount, rowPartitionCount } = ring;
-    if (table === partitionTable) return Number(partitionKey) % rowPartitionCount || 0;
+    const roots = rootCountOf(ring);
+    const wideCount = ring.rowPartitionCount - ring.partitionCount;
+    if (table === partitionTable) {
+      const named = Number(partitionKey) & 0xffff;
+      const root = rootPartitionOf(named);
+      // The register of a partition that was split stays with its first part.
+      return root < roots ? atDepth(named, ring.splits) : root % (roots + wideCount);
+    }
     const partition = ring.partitionOf(`${familyOf(table)}\0${partitionKey}`);
-    return table.startsWith(widePrefix)
-      ? partitionCount + (partition % (rowPartitionCount - partitionCount))
-      : partition;
+    return table.startsWith(widePrefix) ? roots + (partition % wideCount) : fromRing(ring, partition);
+  };
+  const locator = (table: string, partitionKey: string): (() => Partition) => {
+    let [splits, partition] = [-1, 0];
+    return () => {
+      if (splits !== ring.splits) [splits, partition] = [ring.splits, partitionIn(table, partitionKey)];
+      return partition;
+    };
   };
   return (table: string, partitionKey: string): Place => {
     const sharing = known.get(partitionKey) ?? [];
@@ -99,7 +128,7 @@ export const placeFinder = (ring: Pick<Ring, 'partitionOf' | 'partitionCount' | 
       throw new ShoalError('BAD_REQUEST', `Cannot use ${table.length} characters as a table's name`);
     checkKey('partition key', partitionKey, partitionKeyBytesMax);
     const group = Uint8Array.from(digest(Buffer.from(`${table}\0${partitionKey}`)));
-    const place = { table, partitionKey, partition: partitionIn(table, partitionKey), group };
+    const place = new Place({ table, partitionKey, group, locate: locator(table, partitionKey) });
     if (++kept > placesKeptMax) {
       known.clear();
       kept = 0;
@@ -156,10 +185,11 @@ const keyOf = (kind: number, partition: Partition, first?: Uint8Array, second?: 
 };
 
 export const rowKey = (partition: Partition, group: Uint8Array, sortKey: Uint8Array): Uint8Array =>
-  keyOf(kinds.row, partition, group, sortKey);
+  keyOf(kinds.row, rootPartitionOf(partition), group, sortKey);
 export const groupKey = (partition: Partition, group: Uint8Array): Uint8Array =>
-  keyOf(kinds.group, partition, group);
-export const partitionOfGroup = (key: Uint8Array): Partition => Buffer.from(key).readUInt16BE(1);
+  keyOf(kinds.group, rootPartitionOf(partition), group);
+/** Of a row's or a group's key this is the root partition. */
+export const partitionOfKey = (key: Uint8Array): Partition => Buffer.from(key).readUInt16BE(1);
 export interface RowName {
   /** 16 bytes. */
   readonly group: Uint8Array;
@@ -172,6 +202,10 @@ export const rowName = (group: Uint8Array, sortKey: Uint8Array): Uint8Array =>
 export const groupsPrefix: Uint8Array = Uint8Array.of(kinds.group);
 export const indexKey = (partition: Partition, keyDigest: Uint8Array): Uint8Array =>
   keyOf(kinds.index, partition, keyDigest);
+export const indexOfPartition = (partition: Partition) => ({
+  from: keyOf(kinds.index, partition),
+  to: indexKey(partition, new Uint8Array(digestBytes + 1).fill(0xff)),
+});
 export const treeKey = (level: number, partition: Partition, index: number): Uint8Array => {
   const key = Buffer.allocUnsafe(6);
   key[0] = kinds.tree;
@@ -213,7 +247,7 @@ const wholeBytes = (number: number): Uint8Array => {
 /** The time of a tombstone's key, the round of an empty register's ballot, and the digest of the row that either is of. */
 export const orderOf = (key: Uint8Array): number => Number(Buffer.from(key).readBigUInt64BE(3));
 export const digestBehindOrder = (key: Uint8Array): Uint8Array => Uint8Array.from(key.subarray(11));
-/** Of all rows of a partition. */
+/** Of all rows of a root partition. */
 export const rowsPrefix = (partition: Partition): Uint8Array => keyOf(kinds.row, partition);
 export const rowKeyHeadBytes = 3 + digestBytes;
 export const indexKeyHeadBytes = 3;

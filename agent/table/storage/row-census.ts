@@ -3,17 +3,15 @@
  * first rows in the order of their digests. Both are uniform, so a few thousand keys tell it within some percent.
  */
 import type { HostId } from '../../../proto/ids.ts';
-import type { Partition, Ring } from '../../ring/port.ts';
+import type { Partition } from '../../ring/port.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import type { KeyValueReader } from '../../store/key-value.ts';
+import type { RowRing } from '../growth/row-ring.ts';
 import { censusAgeMs, censusPartitionsMax, censusRowsMax } from '../limits.ts';
-import { digestBytes, indexKey, indexKeyHeadBytes } from './keys.ts';
-
-const lowest = new Uint8Array(digestBytes);
-const highest = new Uint8Array(digestBytes + 1).fill(0xff);
+import { indexKeyHeadBytes, indexOfPartition } from './keys.ts';
 
 const rowsIn = (reader: KeyValueReader, partition: Partition): number => {
-  const range = { from: indexKey(partition, lowest), to: indexKey(partition, highest), limit: censusRowsMax };
+  const range = { ...indexOfPartition(partition), limit: censusRowsMax };
   let rows = 0;
   let last = 0;
   for (const { key } of reader.range(range)) {
@@ -25,7 +23,7 @@ const rowsIn = (reader: KeyValueReader, partition: Partition): number => {
 
 export const rowCensus = (world: {
   readonly self: HostId;
-  readonly ring: Pick<Ring, 'partitionCount' | 'owners'>;
+  readonly ring: Pick<RowRing, 'partitions' | 'isWide' | 'owners'>;
   readonly keyValue: KeyValueReader;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }): (() => number) => {
@@ -34,8 +32,8 @@ export const rowCensus = (world: {
   return () => {
     const atMs = clock.monotonicMs();
     if (atMs - taken.atMs < censusAgeMs) return taken.rows;
-    const owned = Array.from({ length: ring.partitionCount }, (_, partition) => partition).filter(
-      (partition) => ring.owners(partition).includes(self),
+    const owned = ring.partitions.filter(
+      (partition) => !ring.isWide(partition) && ring.owners(partition).includes(self),
     );
     const step = Math.max(1, owned.length / censusPartitionsMax);
     const sample: Partition[] = [];

@@ -38,6 +38,7 @@ import {
   type StoredRow,
   weightOf,
 } from './row.ts';
+import { inherited, parentOf } from './row-partition.ts';
 import { leafOf, leafStart, updateTree, xor } from './tree.ts';
 
 export interface GroupRecord {
@@ -92,6 +93,39 @@ export const readRow = (reader: KeyValueReader, place: Place, sortKey: Uint8Arra
   return bytes && decodeRow(bytes);
 };
 
+/** Moves a row's index entry, its mark in the tree and its waiting key to a part of the partition that was split. */
+export const moveIndexEntry = (
+  writer: KeyValueWriter,
+  name: Uint8Array,
+  from: Partition,
+  to: Partition,
+): void => {
+  const keyDigest = digest(name);
+  writer.delete(indexKey(from, keyDigest));
+  const bytes = writer.get(rowKey(from, name.subarray(0, digestBytes), name.subarray(digestBytes)));
+  if (!bytes) return;
+  // A damaged row has no state to go by. Its repair sums up the leaf again.
+  const state = readableRow(bytes)?.state;
+  const mark = Uint8Array.from(markOfBytes(bytes));
+  const [waited, waits] = [from, to].map((partition) => waitingKey(partition, keyDigest, state));
+  writer.put(indexKey(to, keyDigest), name);
+  if (waited) writer.delete(waited);
+  if (waits) writer.put(waits, new Uint8Array());
+  for (const partition of [from, to]) updateTree(writer, partition, keyDigest, mark);
+};
+
+/** Before a stored row changes: it may still be indexed under an ancestor of its partition (`reindexer.ts`). */
+const indexUnder = (
+  writer: KeyValueWriter,
+  partition: Partition,
+  name: Uint8Array,
+  keyDigest: Uint8Array,
+): void => {
+  if (parentOf(partition) === undefined) return;
+  const holder = inherited(partition, (each) => writer.get(indexKey(each, keyDigest)) && each);
+  if (holder !== undefined && holder !== partition) moveIndexEntry(writer, name, holder, partition);
+};
+
 /** Puts `state` in the place of `old` (what `readRow` gave in this transaction). */
 export const writeRow = (
   writer: KeyValueWriter,
@@ -105,6 +139,7 @@ export const writeRow = (
   const keyDigest = digest(name);
   const mark = markOf(keyDigest, state);
   const change = xor(old?.mark ?? noMark, mark);
+  if (old) indexUnder(writer, partition, name, keyDigest);
   writer.put(rowKey(partition, group, sortKey), encodeRow({ state, mark }));
   if (!old) writer.put(indexKey(partition, keyDigest), name);
   noteDeleted(writer, partition, keyDigest, old?.state, state);
@@ -154,7 +189,9 @@ export const dropRow = (
   old: StoredRow,
 ): void => {
   const { partition, group } = place;
-  const keyDigest = digest(rowName(group, sortKey));
+  const name = rowName(group, sortKey);
+  const keyDigest = digest(name);
+  indexUnder(writer, partition, name, keyDigest);
   writer.delete(rowKey(partition, group, sortKey));
   writer.delete(indexKey(partition, keyDigest));
   noteDeleted(writer, partition, keyDigest, old.state, undefined);

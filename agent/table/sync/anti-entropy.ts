@@ -9,9 +9,10 @@
 import type { HostId } from '../../../proto/ids.ts';
 import { openNap } from '../../base/nap.ts';
 import type { Members } from '../../membership/port.ts';
-import type { Partition, Ring } from '../../ring/port.ts';
+import type { Partition } from '../../ring/port.ts';
 import type { Clock, Log, Timers } from '../../runtime/ports.ts';
 import type { CountedKeyValue } from '../../store/count-writes.ts';
+import type { RowRing } from '../growth/row-ring.ts';
 import { compareEveryMs, compareQuietMs } from '../limits.ts';
 import type { Healer } from './healer.ts';
 
@@ -35,7 +36,7 @@ export interface AntiEntropy {
 
 export interface AntiEntropyWorld {
   readonly self: HostId;
-  readonly ring: Pick<Ring, 'rowPartitionCount' | 'ownerSets' | 'onChange'>;
+  readonly ring: Pick<RowRing, 'partitions' | 'ownerSets' | 'onChange'>;
   readonly members: Pick<Members, 'isReachable' | 'onChange'>;
   readonly healer: Healer;
   readonly keyValue: Pick<CountedKeyValue, 'writes'>;
@@ -52,7 +53,7 @@ const sharedPartitions = (
   world: Pick<AntiEntropyWorld, 'self' | 'ring'>,
 ): ReadonlyMap<HostId, readonly Partition[]> => {
   const shared = new Map<HostId, Partition[]>();
-  for (let partition = 0; partition < world.ring.rowPartitionCount; partition++) {
+  for (const partition of world.ring.partitions) {
     const owners = world.ring.ownerSets(partition)[0]?.owners ?? [];
     if (!owners.includes(world.self)) continue;
     for (const owner of owners) {

@@ -189,8 +189,13 @@ export const healer = (world: HealerWorld): Healer => {
     return { pulled: there.length, pushed: news.length, stuck };
   };
 
-  const adopting: typeof adoption.run = (peer, partition, work) =>
-    world.watch(partition, () => adoption.run(peer, partition, work));
+  const adopting: typeof adoption.run = async (peer, partition, work) => {
+    world.checkReady(partition);
+    const result = await world.watch(partition, () => adoption.run(peer, partition, work));
+    // After a split this host's side of the comparison was incomplete.
+    world.checkReady(partition);
+    return result;
+  };
   const heal = async (peer: HostId, partition: Partition, progress = unwatched): Promise<Healed> => {
     const { done, isEven } = await adopting(peer, partition, (ahead) =>
       healUp(peer, partition, progress, ahead),
@@ -230,6 +235,7 @@ export const healer = (world: HealerWorld): Healer => {
     const differing: Partition[] = [];
     for (let at = 0; at < partitions.length; at += rootsMax) {
       const part = partitions.slice(at, at + rootsMax);
+      for (const partition of part) world.checkReady(partition);
       const digests = Buffer.concat(part.map((partition) => healRoot(keyValue, partition)));
       differing.push(
         ...(await outbox.ask<'roots'>(peer, world.layout(), { do: 'roots', partitions: part, digests })),

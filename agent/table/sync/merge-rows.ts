@@ -14,13 +14,17 @@ import { readRow, writeRow } from '../storage/row-store.ts';
 
 /** Merges copies from another owner in one transaction. */
 export const mergeRows = async (
-  world: Pick<OwnerWorld, 'keyValue' | 'findPlace' | 'clock' | 'groundOf' | 'cutoffs' | 'splits'>,
+  world: Pick<
+    OwnerWorld,
+    'keyValue' | 'findPlace' | 'clock' | 'checkReady' | 'groundOf' | 'cutoffs' | 'splits'
+  >,
   partition: Partition,
   rows: readonly NamedRow[],
   how: 'copy' | 'adopted' = 'copy',
   /** Up to where the owner that they are of has cleared registers, if that is further than here. */
   cleared: Ballot | null = null,
 ): Promise<{ readonly refused: number[] }> => {
+  world.checkReady(partition);
   const placed = rows.map((row) => {
     const place = world.findPlace(row.table, row.partitionKey);
     if (place.partition !== partition)
@@ -39,6 +43,7 @@ export const mergeRows = async (
     return { place, sortKey: encodeSortKey(row.sortKey), state: row.state };
   });
   return world.keyValue.transact((writer) => {
+    world.checkReady(partition);
     const refused: number[] = [];
     const ground = world.groundOf(writer, partition);
     const isDropped = droppedGroups(world, writer);

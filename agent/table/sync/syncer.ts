@@ -7,14 +7,15 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { mapLimit } from '../../base/map-limit.ts';
-import type { DataSize, OwnerSet, Partition, Ring, Syncer } from '../../ring/port.ts';
+import type { DataSize, OwnerSet, Partition, Syncer } from '../../ring/port.ts';
 import type { Chance, Log, Timers } from '../../runtime/ports.ts';
+import type { RowRing } from '../growth/row-ring.ts';
 import { healPartitionsInFlightMax, syncBackoffBaseMs, syncBackoffCapMs } from '../limits.ts';
 import type { Healer } from './healer.ts';
 
 export interface SyncerWorld {
   readonly self: HostId;
-  readonly ring: Pick<Ring, 'rowPartitionCount' | 'ownerSets'>;
+  readonly ring: Pick<RowRing, 'partitions' | 'ownerSets'>;
   readonly healer: Healer;
   readonly timers: Pick<Timers, 'sleep'>;
   readonly chance: Pick<Chance, 'random'>;
@@ -74,7 +75,7 @@ export const tableSyncer = (world: SyncerWorld): Syncer => {
       const wanted = new Map<Partition, readonly OwnerSet[]>();
       /** Where nobody will be left who could tell this host what a row was that rotted here. */
       const alone: Partition[] = [];
-      for (let partition = 0; partition < world.ring.rowPartitionCount; partition++) {
+      for (const partition of world.ring.partitions) {
         const sets = world.ring.ownerSets(partition);
         const older = sets.filter((set) => set.layoutVersion < layoutVersion);
         const mine = sets.find((set) => set.layoutVersion === layoutVersion);

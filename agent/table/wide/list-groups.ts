@@ -7,9 +7,9 @@ import type { Formats } from '../../membership/formats.ts';
 import { checker } from '../../peer/check.ts';
 import type { Rpc } from '../../peer/port.ts';
 import { hasQuorum } from '../../register/quorum.ts';
-import type { Ring } from '../../ring/port.ts';
 import type { Log, Timers } from '../../runtime/ports.ts';
 import type { KeyValueReader } from '../../store/key-value.ts';
+import type { RowRing } from '../growth/row-ring.ts';
 import { groupsPrefix, justAfter } from '../storage/keys.ts';
 import { listGroups } from '../storage/row-store.ts';
 import { wideFormat } from './stage.ts';
@@ -32,7 +32,7 @@ const checkAnswer = checker('group list', Answer);
 
 export interface GroupListWorld {
   readonly rpc: Rpc;
-  readonly ring: Ring;
+  readonly ring: RowRing;
   readonly formats: Formats;
   readonly keyValue: KeyValueReader;
   readonly timers: Timers;
@@ -73,7 +73,9 @@ export const openGroupList = (world: GroupListWorld): ListGroups => {
 
   return async (tables) => {
     const layout = ring.newest;
-    const sets = Array.from({ length: ring.partitionCount }, (_, at) => ring.ownerSets(at)).flat();
+    const sets = ring.partitions.flatMap((partition) =>
+      ring.isWide(partition) ? [] : ring.ownerSets(partition),
+    );
     const groups = new Map<string, Group>();
     const answered = new Set<HostId>();
     const scan = async (host: HostId): Promise<void> => {

@@ -81,10 +81,12 @@ export const openMover = (
     log.info('wide tables are in place');
   };
 
-  const isMover = (waitedMs: number): boolean =>
-    waitedMs < helpAfterMs
-      ? world.leaders.of({ partition: 0 }) === ring.self
-      : ring.owners(0).includes(ring.self);
+  const isMover = (waitedMs: number): boolean => {
+    const [partition = 0] = ring.partitions;
+    return waitedMs < helpAfterMs
+      ? world.leaders.of({ partition }) === ring.self
+      : ring.owners(partition).includes(ring.self);
+  };
 
   /** Resolves with true when nothing is left to do. */
   const attempt = async (waitedMs: number): Promise<boolean> => {

@@ -22,6 +22,10 @@ export const Layout = Type.Object({
   newest: Type.Number(),
   oldest: Type.Number(),
   partitionBits: Type.Number(),
+  /** Fewer than 2^partitionBits while the count grows: the others still share the hosts of an older partition. */
+  partitionsPlaced: Type.Number(),
+  /** More than 2^partitionBits until a count that an operator asked for takes effect. */
+  partitionsWanted: Type.Number(),
   /** Copies now, and as operators want it: fewer while fewer hosts store. */
   replicas: Type.Number(),
   replicasWanted: Type.Number(),
@@ -130,6 +134,8 @@ export const layoutRoutes = {
       {
         paused: Type.Optional(Type.Boolean()),
         replicas: Type.Optional(Type.Integer({ minimum: 1, maximum: 7 })),
+        /** A power of two, not below the current count. */
+        partitions: Type.Optional(Type.Integer({ minimum: 1, maximum: 2 ** 16 })),
       },
       { additionalProperties: false },
     ),

@@ -6,7 +6,6 @@
 import { openChunkFiles } from '../../../agent/chunk/disk/chunk-files.ts';
 import type { Rpc } from '../../../agent/peer/port.ts';
 import type { KeyValue, KeyValueReader, KeyValueWriter } from '../../../agent/store/key-value.ts';
-import { stateKey } from '../../../agent/table/gc/cutoff.ts';
 import { markerKey } from '../../../agent/table/storage/keys.ts';
 import {
   decodeRow,
@@ -145,7 +144,7 @@ const collectedWhileSplit: ClusterParts = {
       async take(family, rangeKey) {
         await shellRuntime(host).timers.sleep(5000);
         const { partition } = findPlace(family, rangeKey);
-        return (await states.get(String(partition), stateKey))?.cutoff ?? 0;
+        return (await states.change(partition, (now) => now)).cutoff;
       },
       async letGo() {},
     }),

@@ -7,6 +7,7 @@
 import type { Ring } from '../../../agent/ring/port.ts';
 import type { KeyValue } from '../../../agent/store/key-value.ts';
 import { readCutoff } from '../../../agent/table/gc/cutoff.ts';
+import { rowRing } from '../../../agent/table/growth/row-ring.ts';
 import { encodeSortKey, placeFinder } from '../../../agent/table/storage/keys.ts';
 import type { LwwState } from '../../../agent/table/storage/row.ts';
 import { readRow } from '../../../agent/table/storage/row-store.ts';
@@ -67,7 +68,7 @@ export const acknowledged =
       const store = storeOf(host);
       return store ? readCutoff(store, place.partition).cutoff : 0;
     };
-    const owners = ring.owners(place.partition);
+    const owners = rowRing(ring).owners(place.partition);
     const before = new Map(owners.map((host) => [host, versionOf(heldBy(host))]));
     const collected = new Map(owners.map((host) => [host, cutoffOf(host)]));
 
@@ -103,7 +104,7 @@ export const acknowledged =
           return store !== undefined && readCutoff(store, place.partition).cutoff >= written.stamp.wallMs;
         return state.kind === 'lww' && compareStamps(state.stamp, written.stamp) >= 0;
       };
-      const sets = ring.ownerSets(place.partition);
+      const sets = rowRing(ring).ownerSets(place.partition);
       const [short, ...more] = sets.filter(({ owners: own, quorum }) => own.filter(has).length < quorum);
       // Changes of registers are run by an owner, which may know only the older of two versions, or that it is over.
       if (!short || (table === 'register' && more.length + 1 < sets.length)) return undefined;

@@ -4,8 +4,8 @@ import type { KeyValue } from '../../../agent/store/key-value.ts';
 import { roundsOf } from '../../../agent/table/gc/empty-registers.ts';
 import { oldestTombstone } from '../../../agent/table/gc/tombstones.ts';
 import {
-  afterPrefix,
-  partitionOfGroup,
+  indexOfPartition,
+  partitionOfKey,
   rowKeyHeadBytes,
   rowsPrefix,
 } from '../../../agent/table/storage/keys.ts';
@@ -22,6 +22,7 @@ import type { Disk } from '../disk.ts';
 import type { Node } from '../node.ts';
 import type { ClusterHost } from '../program/cluster-host.ts';
 import { idOf, keptOn, sharesOf } from './kept.ts';
+import { ownedPartitions, ownsRow, storedRows, tableView } from './stored-rows.ts';
 
 export const rowKind = rowsPrefix(0)[0] ?? 0;
 type Nodes = readonly Node<ClusterHost>[];
@@ -38,13 +39,15 @@ export const unrest = (nodes: Nodes, newest: number): string[] =>
   nodes.flatMap(({ id, program, paused }) => {
     const { ring, tables, chunks } = program?.calls ?? {};
     if (paused || !ring || !tables || !chunks) return [`${id} is not open`];
-    const { settled, newest: own, oldest, members } = ring.describe();
+    const { settled, newest: own, oldest, members, partitionsPlaced, partitionsWanted } = ring.describe();
     const table = tables.status();
     const chunk = chunks.status();
     const wrong: string[] = [];
     if (!settled || own !== newest) wrong.push(`layouts ${oldest} to ${own} of ${newest}`);
     if (members.length !== nodes.length || nodes.some((node) => !members.some((m) => m.hostId === node.id)))
       wrong.push(`a layout with ${members.length} members, not ${nodes.length}`);
+    if (partitionsPlaced < partitionsWanted)
+      wrong.push(`${partitionsPlaced} of ${partitionsWanted} partitions`);
     if (!table.whole) wrong.push('lost rows');
     if (table.rowsToHeal > 0 || table.hostsToCompare > 0) wrong.push('rows to heal');
     if (chunk.queued > 0) wrong.push(`${chunk.queued} chunks in queues`);
@@ -57,9 +60,19 @@ export const damaged = (nodes: Stores, all = false): string[] =>
     const { tableStore, ring } = program?.calls ?? {};
     if (!tableStore || !ring) return [];
     const rows = tableStore.range({ from: Uint8Array.of(rowKind), to: Uint8Array.of(rowKind + 1) });
-    const counts = (key: Uint8Array): boolean => all || ring.owners(partitionOfGroup(key)).includes(id);
+    const counts = (key: Uint8Array): boolean => all || ownsRow(ring, tableStore, key);
     const bad = [...rows].filter(({ key, value }) => !readableRow(value) && counts(key));
     return bad.length > 0 ? [`${id} has ${bad.length} damaged rows`] : [];
+  });
+
+/** Hosts with rows that are still indexed under a partition that was split. */
+export const unsplit = (nodes: Stores): string[] =>
+  nodes.flatMap(({ id, program }) => {
+    const { tableStore, ring } = program?.calls ?? {};
+    if (!tableStore || !ring || ring.splits === 0) return [];
+    const index = tableStore.range({ from: indexOfPartition(0).from, to: indexOfPartition(0xffff).to });
+    const left = [...index].filter(({ key }) => !tableView(ring).ring.isCurrent(partitionOfKey(key)));
+    return left.length > 0 ? [`${id} has ${left.length} rows in partitions that were split`] : [];
   });
 
 /** Owners that differ in their rows. */
@@ -68,8 +81,9 @@ export const apart = (nodes: Stores): string[] => {
   const byId = new Map(nodes.map((node) => [node.id, node]));
   const ring = nodes[0]?.program?.calls?.ring;
   if (!ring) return ['nobody is there'];
-  for (let partition = 0; partition < ring.rowPartitionCount; partition++) {
-    const roots = ring.owners(partition).map((host) => {
+  const { partitions, owners } = tableView(ring).ring;
+  for (const partition of partitions) {
+    const roots = owners(partition).map((host) => {
       const store = byId.get(host)?.program?.calls?.tableStore;
       return store ? Buffer.from(rootOf(store, partition)).toString('hex') : `nothing of ${host}`;
     });
@@ -102,9 +116,7 @@ export const unburied = (nodes: Nodes, beforeMs: number): string[] =>
   nodes.flatMap(({ id, program }) => {
     const { tableStore, ring } = program?.calls ?? {};
     if (!tableStore || !ring) return [`${id} is not open`];
-    const owned = Array.from({ length: ring.rowPartitionCount }, (_, partition) => partition).filter(
-      (partition) => ring.owners(partition).includes(id),
-    );
+    const owned = ownedPartitions(ring);
     const kept = owned.filter((partition) => oldestTombstone(tableStore, partition, beforeMs) !== undefined);
     return kept.length > 0 ? [`${id} keeps tombstones in ${kept.join(' ')}`] : [];
   });
@@ -114,9 +126,7 @@ export const uncleared = (nodes: Stores): string[] =>
   nodes.flatMap(({ id, program }) => {
     const { tableStore, ring } = program?.calls ?? {};
     if (!tableStore || !ring) return [`${id} is not open`];
-    const owned = Array.from({ length: ring.rowPartitionCount }, (_, partition) => partition).filter(
-      (partition) => ring.owners(partition).includes(id),
-    );
+    const owned = ownedPartitions(ring);
     return (['deleted', 'promise'] as const).flatMap((empty) => {
       const kept = owned.filter((partition) => roundsOf(empty, tableStore, partition) !== undefined);
       return kept.length > 0 ? [`${id} keeps registers (${empty}) in ${kept.join(' ')}`] : [];
@@ -133,7 +143,7 @@ export const leaked = (nodes: Nodes, isDead: (user: string) => boolean): string[
       const row = Buffer.from(key);
       const user = row.subarray(rowKeyHeadBytes).toString();
       const isLive = presenceOfBytes(value) === presence.live && isDead(user);
-      return isLive && ring.owners(row.readUInt16BE(1)).includes(id) ? [user] : [];
+      return isLive && ownsRow(ring, store, key) ? [user] : [];
     });
     return held.length > 0 ? [`${id} keeps references of ${held.join(' ')}`] : [];
   });
@@ -143,19 +153,16 @@ export const untrueTrees = (nodes: Stores): string[] =>
   nodes.flatMap(({ id, program }) => {
     const { ring, tableStore } = program?.calls ?? {};
     if (!ring || !tableStore) return [];
-    return Array.from({ length: ring.rowPartitionCount }, (_, partition) => partition).flatMap(
-      (partition) => {
-        const from = rowsPrefix(partition);
-        const to = afterPrefix(from);
-        const rows = [...tableStore.range({ from, ...(to && { to }) })].map(({ value }) => value);
-        // What it no longer owns nobody mends before it owns it again.
-        if (!ring.owners(partition).includes(id) && !rows.every(readableRow)) return [];
-        const root = rows.reduce((sum, value) => xor(sum, markOfBytes(value)), noMark);
-        return Buffer.compare(root, rootOf(tableStore, partition)) === 0
-          ? []
-          : [`${id} has another tree than rows in partition ${partition}`];
-      },
-    );
+    const { partitions, owners } = tableView(ring).ring;
+    return partitions.flatMap((partition) => {
+      const rows = storedRows(ring, tableStore, partition).map(({ value }) => value);
+      // What it no longer owns nobody mends before it owns it again.
+      if (!owners(partition).includes(id) && !rows.every(readableRow)) return [];
+      const root = rows.reduce((sum, value) => xor(sum, markOfBytes(value)), noMark);
+      return Buffer.compare(root, rootOf(tableStore, partition)) === 0
+        ? []
+        : [`${id} has another tree than rows in partition ${partition}`];
+    });
   });
 
 export const uncollected = (nodes: Nodes, garbage: readonly ChunkId[]): string[] =>

@@ -7,13 +7,13 @@ import { compareBallots } from '../../../agent/register/ballot.ts';
 import type { OwnRing } from '../../../agent/ring/open-ring.ts';
 import type { KeyValue } from '../../../agent/store/key-value.ts';
 import { readCutoff } from '../../../agent/table/gc/cutoff.ts';
-import { afterPrefix, rowsPrefix } from '../../../agent/table/storage/keys.ts';
 import { compareLww, decodeRow, isLive } from '../../../agent/table/storage/row.ts';
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
 import type { RowState } from '../../../proto/message/row.ts';
 import type { Disk } from '../disk.ts';
 import { dueIn, fileOf } from './kept.ts';
 import type { CopyWatch } from './settle.ts';
+import { storedRows, tableView } from './stored-rows.ts';
 
 /** Of a copy that another part of the host has just made the name may not be on disk yet. @param used acknowledged and not released */
 export const chunksCopied =
@@ -36,11 +36,9 @@ export const chunksCopied =
 type Rows = ReadonlyMap<string, RowState>;
 
 /** But for those of which only a promise is there. */
-const rowsOf = (store: KeyValue, partition: number): Rows => {
-  const from = rowsPrefix(partition);
-  const to = afterPrefix(from);
+const rowsOf = (ring: OwnRing, store: KeyValue, partition: number): Rows => {
   const rows = new Map<string, RowState>();
-  for (const { key, value } of store.range({ from, ...(to && { to }) })) {
+  for (const { key, value } of storedRows(ring, store, partition)) {
     // Of bytes of its own: the store's may rot while the copy is made.
     const { state } = decodeRow(Uint8Array.from(value));
     if (state.kind === 'lww' || state.accepted) rows.set(Buffer.from(key).toString('latin1'), state);
@@ -69,24 +67,26 @@ export const rowsCopied =
   (storeOf: (host: HostId) => KeyValue | undefined): CopyWatch =>
   (ring: OwnRing, syncer, version) => {
     if (syncer !== 'table') return () => undefined;
-    const due = Array.from({ length: ring.partitionCount }, (_, partition) => {
-      const sets = ring.ownerSets(partition);
+    const { partitions, ownerSets } = tableView(ring).ring;
+    const due = partitions.slice(0, ring.partitionCount).map((partition) => {
+      const sets = ownerSets(partition);
       const isMine = sets.some((set) => set.layoutVersion === version && set.owners.includes(ring.self));
       const older = isMine ? sets.filter((set) => set.layoutVersion < version) : [];
       return older.map(({ owners }) => {
         const stores = owners.flatMap((host) => storeOf(host) ?? []);
         const quorum = Math.floor(owners.length / 2) + 1;
         return shownBy(
-          stores.map((store) => rowsOf(store, partition)),
+          stores.map((store) => rowsOf(ring, store, partition)),
           quorum,
         );
       });
     });
     return () => {
       const store = storeOf(ring.self);
-      const lacking = due.flatMap((sets, partition) => {
+      const lacking = due.flatMap((sets, at) => {
+        const partition = partitions[at];
         if (!store || sets.every((rows) => rows.size === 0)) return [];
-        const own = rowsOf(store, partition);
+        const own = rowsOf(ring, store, partition);
         const { cutoff } = readCutoff(store, partition);
         return sets.flatMap((rows) =>
           [...rows].filter(([key, state]) => {

@@ -7,6 +7,7 @@ import { type Chunks, openChunks } from '../../../agent/chunk/chunks.ts';
 import { openChunkFiles } from '../../../agent/chunk/disk/chunk-files.ts';
 import type { Judge } from '../../../agent/chunk/port.ts';
 import type { ChunkSettings } from '../../../agent/chunk/settings.ts';
+import { fixedFormats } from '../../../agent/membership/formats.ts';
 import { openMembers } from '../../../agent/membership/members.ts';
 import type { MemberCard } from '../../../agent/membership/port.ts';
 import { loopbackSettings } from '../../../agent/membership/settings.ts';
@@ -19,6 +20,7 @@ import type { KeyValue } from '../../../agent/store/key-value.ts';
 import { sub } from '../../../agent/store/namespace.ts';
 import type { CollectSettings } from '../../../agent/table/gc/collector.ts';
 import type { openHolds } from '../../../agent/table/gc/holds.ts';
+import type { ReindexSettings } from '../../../agent/table/growth/reindexer.ts';
 import type { LedKeys, Registers, Rows, Tables } from '../../../agent/table/port.ts';
 import { type OpenTables, openTables } from '../../../agent/table/tables.ts';
 import { hasCode } from '../../../proto/error.ts';
@@ -53,6 +55,9 @@ export interface ClusterParts {
   readonly tableSettings: CollectSettings;
   /** A range of rows with more splits; absent: none does. */
   readonly splitRows?: number;
+  /** With these settings of the ring and the tables the partition count can grow; absent: it cannot. */
+  readonly growth?: Partial<RingSettings> & ReindexSettings;
+  readonly hasWideRegisters?: boolean;
   readonly openHolds?: (host: Host) => typeof openHolds;
   /** A drained host tells the others by gossip. */
   readonly announcesDrain?: boolean;
@@ -150,9 +155,15 @@ export const clusterHost = (host: Host, options: ClusterHostOptions): ClusterHos
       { card, swim: loopbackSettings },
     );
     const ring = openRing(
-      { ...base, members, signer: fakeSigner(host.id), keyValue: sub(keyValue, 'ring') },
       {
-        ...{ ...rehearsalSettings, ...options.ring },
+        ...base,
+        members,
+        signer: fakeSigner(host.id),
+        keyValue: sub(keyValue, 'ring'),
+        ...(parts.growth && { formats: fixedFormats() }),
+      },
+      {
+        ...{ ...rehearsalSettings, ...options.ring, ...parts.growth },
         ...{ isFounder: options.isFounder, life: parts.life(options.life) },
         ...(parts.announcesDrain && { draining: members.setDraining }),
       },
@@ -175,12 +186,12 @@ export const clusterHost = (host: Host, options: ClusterHostOptions): ClusterHos
         soon: (work) => void runtime.timers.after(0, work),
         ...(parts.openHolds && { openHolds: parts.openHolds(host) }),
       },
-      { ...parts.tableSettings, splitRows, lookMs: splitLookMs, scrubEveryMs },
+      { ...parts.tableSettings, ...parts.growth, splitRows, lookMs: splitLookMs, scrubEveryMs },
     );
     const splits = splitRows !== undefined;
     const rows = tables.rows<string>({ name: 'row', weight: (row) => row.length, splits });
     const companions = tables.rows<string>({ name: 'row/companion', splits });
-    const registers = tables.registers<string>({ name: 'register' });
+    const registers = tables.registers<string>({ name: 'register', wide: parts.hasWideRegisters });
     const chunks = await openChunks(
       {
         ...{ runtime, bulk: fenced.bulk, members, keyValue: sub(keyValue, 'chunks') },

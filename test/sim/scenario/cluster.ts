@@ -16,6 +16,7 @@ import {
   uncleared,
   uncollected,
   unrest,
+  unsplit,
   untrueTrees,
 } from '../check/cluster.ts';
 import { chunksCopied, rowsCopied } from '../check/copied.ts';
@@ -53,6 +54,9 @@ const collectMs = 4 * minuteMs;
 const clockSlackMs = 15 * secondMs;
 /** Requests that one quiet host may have under way: membership's and the ring's small talk. */
 const waitingMax = 64;
+
+/** More would only make runs longer. */
+const growthSplitsMax = 3;
 
 const peopleSalt = 0x5ca1ab34;
 const shapeSalt = 0x5ba9e;
@@ -109,6 +113,19 @@ const rotAt = (cluster: Cluster): Nemesis | undefined => {
       ...{ everyMs: secondMs, lastMs: [5 * secondMs, 15 * secondMs], storm, random },
     },
   );
+};
+
+/** An operator doubles or quadruples the partition count, up to three times. */
+const growAt = ({ world, nodes }: Cluster): void => {
+  const random = world.random.fork();
+  const ask = (): void => {
+    const ring = random.pick(nodes).program?.calls?.ring;
+    if (!ring || ring.splits >= growthSplitsMax) return;
+    world.fault('more partitions');
+    ring.setPartitions(ring.partitionCount * random.pick([2, 2, 4]), 'operator').catch(() => {});
+    world.wake();
+  };
+  for (let times = 0; times < 3; times++) world.after(random.between(0.05, 0.9) * busyMs, ask);
 };
 
 /** Asks everything of every host. */
@@ -213,8 +230,8 @@ export const runCluster = async (
   const records = openRecords(
     world,
     { ...shape(random), ...(isLong && { keys: keysLong }), ...(isFickle && { deleteShare: 0.5 }) },
-    // Rows of a range that splits move on.
-    parts.splitRows === undefined ? acknowledged(() => cluster.nodes) : undefined,
+    // Rows of a range that splits move on, and wide registers have other owners.
+    parts.splitRows === undefined && !parts.hasWideRegisters ? acknowledged(() => cluster.nodes) : undefined,
   );
   const nodeOf = (host: HostId) => cluster.nodes.find(({ id }) => id === host);
   const watches: readonly CopyWatch[] = [
@@ -275,6 +292,7 @@ export const runCluster = async (
   );
   const people = peopleAt(cluster);
   const rot = rotAt(cluster);
+  if (parts.growth) growAt(cluster);
   const meanThinkMs = random.pick([20, 80, 200]);
   const count = 2 + random.int(4);
   const clients: Client[] = [];
@@ -315,6 +333,7 @@ export const runCluster = async (
     ...unrest(nodes, fork.newest),
     ...misplaced(nodes, liveIds(), hasAny),
     ...damaged(nodes),
+    ...unsplit(nodes),
   ]);
   if (left.length > 0) return done(['not at rest', ...left]);
   const untrue = untrueTrees(nodes);

@@ -1,0 +1,42 @@
+import test from 'ava';
+import { census } from '../../agent/chunk/disk/census.ts';
+import { serveOwner } from '../../agent/chunk/replica/serve-owner.ts';
+import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
+
+const { clock } = systemRuntime({ level: 'error' });
+const id = 'ab'.repeat(32);
+
+/** An owner with one chunk, which is in partition 0 and after a split in partition 1. */
+const owner = () => {
+  const handlers = new Map();
+  const ring = { splits: 0, partitionOf: () => ring.splits };
+  const files = {
+    onWalk() {},
+    async *list() {
+      yield id;
+      files.onWalk();
+    },
+  };
+  const rpc = { handle: (method, handler) => handlers.set(method, handler) };
+  serveOwner({ rpc, ring, files, of: 'chunk', census: census({ clock, files, ring }) });
+  return { ring, files, ask: async (name, body) => handlers.get(`chunk.${name}`)('peer', body) };
+};
+
+test('partition growth: an owner does not list chunks by partition numbers that mean something else to it', async (t) => {
+  const { ring, files, ask } = owner();
+  const list = (splits) => ask('list', { partitions: [splits ?? 0], after: null, ...(splits && { splits }) });
+  t.deepEqual((await list()).ids, [id]);
+  await t.throwsAsync(list(1), { code: 'PARTITION_SPLIT' });
+  files.onWalk = () => {
+    ring.splits = 1;
+  };
+  await t.throwsAsync(list(), { code: 'PARTITION_SPLIT' }, 'it split during the walk');
+  t.deepEqual((await list(1)).ids, [id]);
+});
+
+test('partition growth: digests from before a split are not used after it', async (t) => {
+  const { ring, ask } = owner();
+  t.deepEqual(await ask('differ', { digests: [[0, id]], fresh: true }), { partitions: [] });
+  ring.splits = 1;
+  t.deepEqual(await ask('differ', { digests: [[1, id]], fresh: false, splits: 1 }), { partitions: [] });
+});
