@@ -1,5 +1,6 @@
 import test from 'ava';
 import { compareRetryMs } from '../../agent/chunk/limits.ts';
+import { compareTimeoutMs } from '../../agent/chunk/repair/compare.ts';
 import { comparisons } from '../../agent/chunk/repair/comparisons.ts';
 import type { Ring } from '../../agent/ring/port.ts';
 import type { HostId } from '../../proto/ids.ts';
@@ -9,6 +10,7 @@ const everyMs = 600_000;
 
 test('comparisons: with everybody once a period, in between with who came back or could not be asked', async (t) => {
   let nowMs = 0;
+  let takesMs = 1_000;
   const compared: HostId[] = [];
   const silent = new Set<HostId>();
   const ring = {
@@ -19,7 +21,7 @@ test('comparisons: with everybody once a period, in between with who came back o
     {
       ...{ ring, clock: { monotonicMs: () => nowMs }, members: { isReachable: () => true } },
       async compare(host) {
-        nowMs += 1_000;
+        nowMs += takesMs;
         if (silent.has(host)) throw new Error('silence');
         compared.push(host);
       },
@@ -42,4 +44,12 @@ test('comparisons: with everybody once a period, in between with who came back o
   t.deepEqual(await turn(), ['b', everyMs - 1_000]);
   nowMs += everyMs;
   t.deepEqual(await turn(), ['b,c', everyMs]);
+  takesMs = 100_000;
+  owners.hurry();
+  t.deepEqual(await turn(), ['b,c', 2_000_000], 'a long round is followed by ten times as much rest');
+});
+
+test('comparisons: a host that holds more gets more time to answer', (t) => {
+  t.is(compareTimeoutMs(undefined), 10_000);
+  t.is(compareTimeoutMs({ vitals: { storageUsedBytes: 100 * 2 ** 30 } }), 110_000);
 });

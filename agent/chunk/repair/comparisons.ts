@@ -10,6 +10,12 @@ import type { Clock } from '../../runtime/ports.ts';
 import { compareRetryMs } from '../limits.ts';
 import { sharedPartitions } from './compare.ts';
 
+/**
+ * The pause after a round is at least this many times its length. Each comparison walks all chunk names on both hosts,
+ * so with millions of chunks and many other owners a fixed period would never let a host rest.
+ */
+const restTimes = 10;
+
 export interface Comparisons {
   cameBack(host: HostId): void;
   /** Everybody is due at the next turn. */
@@ -42,17 +48,20 @@ export const comparisons = (
       const only = isHurried || clock.monotonicMs() >= allDueAtMs ? undefined : due;
       due = new Set();
       isHurried = false;
+      let busyMs = 0;
       for (const [host, partitions] of sharedPartitions(ring)) {
         if (only?.has(host) === false || !members.isReachable(host)) continue;
         try {
+          const startMs = clock.monotonicMs();
           await world.compare(host, partitions, signal);
+          busyMs += clock.monotonicMs() - startMs;
         } catch (thrown) {
           world.failed(host, thrown);
           due.add(host);
         }
       }
       const endMs = clock.monotonicMs();
-      if (!only) allDueAtMs = endMs + everyMs;
+      if (!only) allDueAtMs = endMs + Math.max(everyMs, restTimes * busyMs);
       const leftMs = Math.max(0, allDueAtMs - endMs);
       return due.size > 0 && !signal.aborted ? Math.min(compareRetryMs, leftMs) : leftMs;
     },
