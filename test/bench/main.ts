@@ -8,6 +8,7 @@ import { benchBoot } from './boot.ts';
 import { benchChunk } from './chunk.ts';
 import { benchCrowd } from './crowd.ts';
 import { benchFailover } from './failover.ts';
+import { benchFullHost } from './full-host.ts';
 import { benchHosts } from './hosts.ts';
 import { benchIdentity } from './identity.ts';
 import { benchIdle } from './idle.ts';
@@ -61,6 +62,10 @@ const benches: Readonly<Record<string, Bench>> = {
     about:
       'real agents in network namespaces: idle cost, a rolling restart and the loss of a zone; needs root',
     run: benchHosts,
+  },
+  'full-host': {
+    about: 'start-up, memory, scrub and repair at 100,000 and 1,000,000 chunks',
+    run: benchFullHost,
   },
   identity: { about: 'tokens checked and issued, alone and through one host of three', run: benchIdentity },
   idle: { about: 'CPU and memory of an agent that nobody asks, one of three', run: benchIdle },

@@ -1,0 +1,46 @@
+/** Fills the data directory of a stopped host with small chunks and their reference rows, much faster than uploads would. */
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
+import { partitionOf } from '../../agent/ring/partition.ts';
+import { defaultSettings } from '../../agent/ring/settings.ts';
+import { rowPartitionsOf } from '../../agent/ring/wide.ts';
+import { openKeyValue } from '../../agent/store/lmdb-key-value.ts';
+import { sub } from '../../agent/store/namespace.ts';
+import { encodeSortKey, placeFinder } from '../../agent/table/storage/keys.ts';
+import { writeRow } from '../../agent/table/storage/row-store.ts';
+import { codec } from '../../proto/codec.ts';
+import type { HostId } from '../../proto/ids.ts';
+
+const chunkBytes = 64;
+const table = 'chunk-ref';
+
+export const chunkFolderOf = (dataDir: string): string => join(dataDir, 'chunks', 'v1', 'chunk');
+const contentOf = (index: number): Buffer => Buffer.from(String(index).padStart(chunkBytes));
+
+export const fillHost = async (dataDir: string, host: HostId, chunks: number): Promise<void> => {
+  const ids = Array.from({ length: chunks }, (_, index) => chunkIdOf(contentOf(index)));
+  for (const [prefix, indexes] of Map.groupBy(ids.keys(), (index) => ids[index].slice(0, 2))) {
+    const folder = join(chunkFolderOf(dataDir), prefix);
+    mkdirSync(folder, { recursive: true });
+    for (const index of indexes) writeFileSync(join(folder, ids[index]), contentOf(index));
+  }
+
+  const { partitionBits } = defaultSettings;
+  const findPlace = placeFinder({
+    splits: 0,
+    partitionCount: 2 ** partitionBits,
+    rowPartitionCount: rowPartitionsOf({ partitionBits }),
+    partitionOf: (key) => partitionOf(key, partitionBits),
+  });
+  const store = openKeyValue({ directory: join(dataDir, 'rows') });
+  const stamp = { wallMs: Date.now(), count: 0, host };
+  const value = codec(table).encode({ length: chunkBytes });
+  const state = { kind: 'lww', stamp, weight: chunkBytes, value } as const;
+  // One partition for each transaction, so that no page is written twice.
+  for (const some of Map.groupBy(ids, (id) => partitionOf(`${table}\0${id}`, partitionBits)).values())
+    await sub(store, 'tables').transact((writer) => {
+      for (const id of some) writeRow(writer, findPlace(table, id), encodeSortKey('bench'), undefined, state);
+    });
+  await store.close();
+};
