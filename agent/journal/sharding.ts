@@ -98,7 +98,8 @@ export const openSharding = (
   };
 
   const changed = (): void => {
-    isOn = isLargeEnough();
+    // It stays on if the cluster shrinks: reads must find the logs that have not arrived here yet.
+    isOn ||= isLargeEnough();
     holders.refresh();
     unfinishedRounds = 0;
     offerSoon();

@@ -157,6 +157,17 @@ test('sharding: a log survives a lying holder, a lost host and a removed one', a
   await untilRead(running(), written);
 });
 
+test('sharding: when four hosts become three, the first read on each has all events', async (t) => {
+  const { hosts, holdersOf, untilHeldBy } = await startJournals(t, 4, 4);
+  const written = await writeAll(hosts, 1);
+  await untilHeldBy(3);
+  const reader = hosts.find((host) => !holdersOf(hosts[0]).includes(host));
+  const removed = hosts.findLast((host) => host !== reader);
+  await untilRead([reader], written);
+  await reader.peer.roster.remove(removed.id);
+  t.deepEqual(targetsOf(await reader.journal.read({ limit: 9 })).sort(), written);
+});
+
 const zonesOf = (count, zoneOf) =>
   new Map(Array.from({ length: count }, (_, at) => [hostId(at), zoneOf(at)]));
 const loadOf = (zones) =>
