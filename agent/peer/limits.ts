@@ -145,6 +145,10 @@ export const bulkTimeoutMs = 30 * secondMs;
 /** The server keeps an idle connection longer than the client does, so no request meets a closing one. */
 export const bulkServerIdleMs = 75 * secondMs;
 export const bulkClientIdleMs = 30 * secondMs;
+/** A body on a bulk link that is read without a buffer of the caller's: a chunk. */
+export const linkBodyBytesMax = 4 * MiB;
+/** A host that took no bulk link gets HTTP requests for so long. It may have been upgraded by then. */
+export const linkRetryMs = 20 * secondMs;
 /** An error travels as a small body. */
 export const bulkErrorBytesMax = 64 * KiB;
 export const bulkHeaderBytesMax = 16 * KiB;

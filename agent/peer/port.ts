@@ -65,6 +65,11 @@ export interface BulkOptions {
   readonly signal?: AbortSignal;
   /** Bound on waiting for the answer's head and for each next piece of its body. */
   readonly timeoutMs?: number;
+  /**
+   * Where the other host can, worker threads move and encrypt the bytes, on connections that other requests do not wait for. The
+   * answer's body must then have a known length of at most `linkBodyBytesMax`, and be read whole. Shared memory is not copied.
+   */
+  readonly onThread?: boolean;
 }
 
 export interface Bulk {
@@ -76,7 +81,7 @@ export interface Bulk {
     options?: BulkOptions,
   ): Promise<{
     readonly headers: Readonly<Record<string, string>>;
-    readonly body: AsyncIterable<Uint8Array>;
+    readonly body: BulkBody;
   }>;
   /** All paths that start with `prefix/`. */
   serve(prefix: string, handler: (request: BulkRequest) => Promise<BulkAnswer>): void;

@@ -10,7 +10,7 @@ const isConnected = ({ peer }) => {
   return readFileSync('/proc/net/tcp', 'utf8').includes(`:${port} 01 `);
 };
 
-test('bulk: at its limit a host closes the connection that it used longest ago, never one in use', async (t) => {
+const closesTheOldest = async (t, onThread) => {
   const { hosts } = await startCluster(t, 5, { limits: { ...connectionLimits, bulkSockets: 3 } });
   const [client, busy, old, recent, next] = hosts;
   const [started, slow] = [Promise.withResolvers(), Promise.withResolvers()];
@@ -20,7 +20,10 @@ test('bulk: at its limit a host closes the connection that it used longest ago, 
       return { body: Buffer.from(path === 'slow' ? await slow.promise : path) };
     });
   const get = async ({ peer }, path) => {
-    const { body } = await client.peer.bulk.request(peer.self, 'GET', `test/${path}`, { timeoutMs: 300_000 });
+    const { body } = await client.peer.bulk.request(peer.self, 'GET', `test/${path}`, {
+      timeoutMs: 300_000,
+      onThread,
+    });
     return String(Buffer.concat(await Array.fromAsync(body)));
   };
 
@@ -31,4 +34,11 @@ test('bulk: at its limit a host closes the connection that it used longest ago, 
   t.deepEqual([busy, recent, next].map(isConnected), [true, true, true]);
   slow.resolve('done');
   t.deepEqual([await waiting, await get(old, 'again')], ['done', 'again']);
-});
+};
+
+test(
+  'bulk: at its limit a host closes the connection that it used longest ago, never one in use',
+  closesTheOldest,
+  false,
+);
+test('bulk: the same holds for links', closesTheOldest, true);

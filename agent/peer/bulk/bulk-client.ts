@@ -5,7 +5,7 @@
 import type { Duplex } from 'node:stream';
 import request from 'undici/lib/api/api-request.js';
 import Pool from 'undici/lib/dispatcher/pool.js';
-import { type ErrorCode, errorTable, ShoalError } from '../../../proto/error.ts';
+import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { noteGarbage } from '../../base/young-garbage.ts';
 import type { AddressBook } from '../discovery/address-book.ts';
@@ -18,14 +18,25 @@ import {
 } from '../limits.ts';
 import type { Bulk, BulkOptions } from '../port.ts';
 import type { Roster } from '../roster/roster.ts';
+import { errorFrom } from './bulk-error.ts';
 import { bulkErrorHeader, bulkErrors } from './bulk-server.ts';
+import { type LinkPool, openLinkPool } from './link/link-client.ts';
 import { pinnedSocket } from './pinned-socket.ts';
 import { askUpgrade } from './upgrade.ts';
 
 interface HostPool {
   readonly address: string;
   readonly pool: Pool;
+  readonly links: LinkPool;
 }
+
+const socketsOf = ({ pool, links }: HostPool): number => pool.stats.connected + links.size;
+
+/** Requests under way end as they can. */
+const retire = ({ pool, links }: HostPool): void => {
+  pool.close().catch(() => {});
+  links.close('idle');
+};
 
 export interface BulkClient {
   readonly request: Bulk['request'];
@@ -58,10 +69,7 @@ const errorOf = async (body: AsyncIterable<Uint8Array>): Promise<ShoalError> => 
       throw new ShoalError('INTERNAL', 'The other host sent an oversized error');
     pieces.push(piece);
   }
-  const { code, message, details } = bulkErrors.decode(Buffer.concat(pieces));
-  return new ShoalError(Object.hasOwn(errorTable, code) ? (code as ErrorCode) : 'INTERNAL', String(message), {
-    details: typeof details === 'object' && details !== null ? { ...details } : {},
-  });
+  return errorFrom(bulkErrors.decode(Buffer.concat(pieces)));
 };
 
 /**
@@ -85,13 +93,13 @@ export const startBulkClient = (
   const pools = new Map<HostId, HostPool>();
 
   const makeRoomForSocket = (except: HostId): void => {
-    let sockets = pools.values().reduce((sum, { pool }) => sum + pool.stats.connected, 0);
-    for (const [hostId, { pool }] of pools) {
+    let sockets = pools.values().reduce((sum, host) => sum + socketsOf(host), 0);
+    for (const [hostId, host] of pools) {
       if (sockets < settings.socketsMax) return;
-      if (hostId === except || pool.stats.size > 0) continue;
-      sockets -= pool.stats.connected;
+      if (hostId === except || host.pool.stats.size > 0 || host.links.isBusy) continue;
+      sockets -= socketsOf(host);
       pools.delete(hostId);
-      pool.close().catch(() => {});
+      retire(host);
     }
   };
 
@@ -118,21 +126,23 @@ export const startBulkClient = (
     throw new ShoalError('UNREACHABLE', `Cannot reach host ${to}: its bulk address is not known`);
   };
 
-  const poolOf = (to: HostId): Pool => {
+  const poolOf = (to: HostId): HostPool => {
     const address = addressOf(to);
     const known = pools.get(to);
-    const pool = known?.address === address ? known.pool : openPool(to, address);
-    // Requests under way on the old address end as they can.
-    if (pool !== known?.pool) known?.pool.close().catch(() => {});
+    const isSame = known?.address === address;
+    if (known && !isSame) retire(known);
+    const openLinks = (): LinkPool => openLinkPool(settings, to, address, () => makeRoomForSocket(to));
+    const current = isSame ? known : { address, pool: openPool(to, address), links: openLinks() };
     pools.delete(to);
-    pools.set(to, { address, pool });
-    return pool;
+    pools.set(to, current);
+    return current;
   };
 
   const stopRoster = roster.onChange(() => {
-    for (const [hostId, { pool }] of pools)
+    for (const [hostId, { pool, links }] of pools)
       if (!roster.has(hostId)) {
         pools.delete(hostId);
+        links.close('now');
         pool.destroy(new ShoalError('NOT_ON_ROSTER', `Host ${hostId} is off the roster`)).catch(() => {});
       }
   });
@@ -152,9 +162,14 @@ export const startBulkClient = (
     async request(to, method, path, options: BulkOptions = {}) {
       const { body, signal, timeoutMs = bulkTimeoutMs } = options;
       signal?.throwIfAborted();
+      if (options.onThread && (body === undefined || body instanceof Uint8Array)) {
+        const whole = { ...options, body: body ?? new Uint8Array() };
+        const answer = await poolOf(to).links.request(method, path, whole);
+        if (answer) return answer;
+      }
       const isLong = body instanceof Uint8Array && body.length > bulkSliceBytes;
       try {
-        const answer = await request.call(poolOf(to), {
+        const answer = await request.call(poolOf(to).pool, {
           method,
           path: `/${path.split('/').map(encodeURIComponent).join('/')}`,
           headers: { ...options.headers, ...(isLong && { 'content-length': String(body.length) }) },
@@ -180,6 +195,7 @@ export const startBulkClient = (
     upgrade: async (to, protocol) => askUpgrade(await pinnedSocket(settings, to, addressOf(to)), protocol),
     async stop() {
       stopRoster();
+      for (const { links } of pools.values()) links.close('now');
       await Promise.all([...pools.values()].map(({ pool }) => pool.destroy().catch(() => {})));
     },
   };

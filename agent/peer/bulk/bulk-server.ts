@@ -11,10 +11,19 @@ import { copyBytes } from '../../base/bytes.ts';
 import { written } from '../../base/written.ts';
 import { noteGarbage } from '../../base/young-garbage.ts';
 import type { Log } from '../../runtime/ports.ts';
-import { bulkHeaderBytesMax, bulkServerIdleMs, bulkSocketsMax, bulkTimeoutMs } from '../limits.ts';
+import {
+  bulkHeaderBytesMax,
+  bulkServerIdleMs,
+  bulkSliceBytes,
+  bulkSocketsMax,
+  bulkTimeoutMs,
+} from '../limits.ts';
 import type { BulkAnswer, BulkBody, BulkRequest } from '../port.ts';
 import type { Roster } from '../roster/roster.ts';
+import { senderGone as gone, type ToldError } from './bulk-error.ts';
 import { hostIdOfSocket } from './certificate.ts';
+import { type Dispatch, startLinkServer } from './link/link-server.ts';
+import { sortConnections } from './link/sort-connections.ts';
 import { acceptUpgrade } from './upgrade.ts';
 
 /** The socket is the handler's from now on. It is closed when its host comes off the roster. */
@@ -22,7 +31,7 @@ export type UpgradeHandler = (from: HostId, socket: TLSSocket) => void;
 export type BulkHandler = (request: BulkRequest) => Promise<BulkAnswer>;
 
 /** The body of an answer that is an error. */
-export const bulkErrors = codec<{ code: string; message: string; details: unknown }>('bulk error');
+export const bulkErrors = codec<ToldError>('bulk error');
 export const bulkErrorHeader = 'x-shoal-error';
 
 /**
@@ -56,8 +65,6 @@ const plainHeaders = (request: IncomingMessage): Record<string, string> =>
 
 const tooLarge = (bytesMax: number): ShoalError =>
   new ShoalError('TOO_LARGE', `Cannot receive a body of more than ${bytesMax} bytes here`);
-const gone = (cause?: unknown): ShoalError =>
-  new ShoalError('ABORTED', 'The sending host disconnected before the end of its body', { cause });
 
 async function* piecesOf(request: IncomingMessage): AsyncGenerator<Uint8Array, void> {
   try {
@@ -110,7 +117,9 @@ const sendBody = async (response: ServerResponse, body: BulkAnswer['body']): Pro
     return;
   }
   for await (const piece of body) {
-    if (!response.destroyed) await written(response, piece);
+    // In one piece TLS would hold an encrypted copy of all of it.
+    for (let at = 0; at < piece.length && !response.destroyed; at += bulkSliceBytes)
+      await written(response, piece.subarray(at, at + bulkSliceBytes));
     if (response.destroyed) return;
   }
   response.end();
@@ -139,27 +148,29 @@ export const startBulkServer = async (
   const { find, log, roster } = world;
   const hosts = new Map<TLSSocket, HostId | undefined>();
 
-  const handle = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
-    const from = hosts.get(request.socket as TLSSocket);
+  const dispatch: Dispatch = async ({ from, address, method, path: whole, ...rest }) => {
     if (!from || !roster.has(from)) {
-      log.warn('bulk request refused: the host is not on the roster', {
-        host: from ?? 'none',
-        address: request.socket.remoteAddress,
-      });
-      response.setHeader('connection', 'close');
+      log.warn('bulk request refused: the host is not on the roster', { host: from ?? 'none', address });
       throw new ShoalError('NOT_ON_ROSTER', `Host ${from ?? 'without a host key'} is not on the roster`);
     }
-    const [, prefix, path] = /^\/([^/?]+)\/([^?]*)/.exec(request.url ?? '') ?? [];
+    const [, prefix, path] = /^([^/]+)\/(.*)$/s.exec(whole) ?? [];
     const handler = prefix === undefined ? undefined : find(prefix);
-    if (!handler || path === undefined || !isMethod(request.method))
-      throw notServed(request.method, request.url);
+    if (!handler || path === undefined || !isMethod(method)) throw notServed(method, whole);
+    return handler({ from, method, path, ...rest });
+  };
+
+  const handle = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
+    const from = hosts.get(request.socket as TLSSocket);
+    if (!from || !roster.has(from)) response.setHeader('connection', 'close');
+    const [, path = ''] = /^\/([^?]*)/.exec(request.url ?? '') ?? [];
     const stop = new AbortController();
     response.once('close', () => {
       if (!response.writableFinished)
         stop.abort(new ShoalError('ABORTED', 'The requesting host disconnected'));
     });
-    const answer = await handler({
+    const answer = await dispatch({
       from,
+      address: request.socket.remoteAddress,
       method: request.method,
       path: decodePath(path),
       headers: plainHeaders(request),
@@ -227,6 +238,12 @@ export const startBulkServer = async (
     for (const [socket, hostId] of hosts) if (!hostId || !roster.has(hostId)) socket.destroy();
   });
 
+  const links = startLinkServer(
+    { log, roster, dispatch },
+    { key: settings.key, certificate: settings.certificate },
+  );
+  const closeUnsorted = sortConnections(server, links.accept);
+
   server.listen(settings.port, settings.host);
   await once(server, 'listening');
   return {
@@ -236,6 +253,8 @@ export const startBulkServer = async (
       const closed = once(server, 'close');
       server.close();
       server.closeAllConnections();
+      closeUnsorted();
+      links.stop();
       for (const socket of hosts.keys()) socket.destroy();
       await closed;
     },

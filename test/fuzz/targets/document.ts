@@ -25,6 +25,7 @@ import { parseTagging, parseTaggingHeader } from '../../../agent/object/s3/tags.
 import { parseVersionId } from '../../../agent/object/s3/version.ts';
 import { parseWebsite } from '../../../agent/object/s3/website-words.ts';
 import { parseXml, type XmlNode } from '../../../agent/object/s3/xml-reader.ts';
+import { parseLinkHead } from '../../../agent/peer/bulk/link/link-message.ts';
 import { openAddresses, sealAddresses } from '../../../agent/peer/discovery/address-record.ts';
 import { parseSeed } from '../../../agent/peer/discovery/seeds.ts';
 import { newSegment, readSegment } from '../../../agent/store/segment.ts';
@@ -127,6 +128,10 @@ export const documentTargets = (): readonly Target[] => [
   ]),
   valueTarget({ name: 'compliance', refusals: ['BAD_REQUEST'], run: parseCompliance }, [
     { password_regex: '^.{8,}$' },
+  ]),
+  plain('bulk link head', parseLinkHead, [
+    '{"method":"PUT","path":"chunk/x","headers":{"x-shoal-layout":"1"}}',
+    '{"headers":{},"error":{"code":"DISK_FULL","message":"full","details":{}}}',
   ]),
   plain('fragment name', parseFragmentName, [`${stripe}.0`, `${stripe}.1`]),
   bytesTarget(
