@@ -14,7 +14,6 @@ import { sub } from '../store/namespace.ts';
 import type { LedKeys, Tables } from '../table/port.ts';
 import { contentStore } from './content/content.ts';
 import { rekeep } from './content/rekeep.ts';
-import { digestPool as openDigestPool } from './digest/digest-pool.ts';
 import { type ChunkFiles, openChunkFiles } from './disk/chunk-files.ts';
 import { directoryMemory } from './disk/directory-memory.ts';
 import { chunkShelf, type Shelf } from './disk/shelf.ts';
@@ -142,7 +141,6 @@ export const openChunks = async (
   const striped = stripeKind({ ...parts, bulk, rows, fragments });
   const stripes = openKeepers({ ...keepers, held: () => space.stripes }, striped, settings);
   const kinds = [copies, stripes];
-  const digestPool = openDigestPool();
   const stopping = new AbortController();
 
   return {
@@ -150,12 +148,11 @@ export const openChunks = async (
       runtime,
       log,
       buffers,
-      digestPool,
       copies,
       stripes,
       ...{ judges, uploads },
       codes: () => wideEnough(ring),
-      rekeep: rekeep({ copies, stripes, throttle: rekeeping }),
+      rekeep: rekeep({ copies, stripes, buffers, throttle: rekeeping }),
     }),
     single: singleChunks({ rpc, ring, copies, stripes }),
     status() {
@@ -201,7 +198,6 @@ export const openChunks = async (
     async stop() {
       stopping.abort();
       await Promise.all(kinds.map((kind) => kind.stop()));
-      await digestPool.stop();
     },
   };
 };

@@ -20,8 +20,6 @@ export const packSamples = 4;
 export const packSampleBytes = 4 * KiB;
 /** ... by at least this share; less is not worth the time of each read. */
 export const packGainMin = 0.1;
-/** From here on a worker thread packs and unpacks: shorter ones take below 2 ms. */
-export const packInlineBytes = 512 * KiB;
 /** Chunks of one upload on their way: one is cut while two travel. With the one being cut 16 MiB an upload. */
 export const uploadChunksInFlightMax = 3;
 /** The same over all uploads of this host: more on their way only queue at the disks, of which four files are written at once. */
@@ -96,24 +94,28 @@ export const receiveInFlightMax = 12;
 export const sendInFlightMax = 8;
 /** ... to one of them: a host that was stopped while it took them holds no more until its connections are given up. */
 export const sendPerHostMax = 4;
-/** ... each in slices of this length, or TLS would hold a second copy of all of it. */
-export const sendSliceBytes = 256 * KiB;
 /** Copies here that a put or a question meets, read at once to see whether they are good: 8 MiB. */
 export const recheckInFlightMax = 2;
 /**
  * Buffers kept between bursts: what uploads (12), receiving (12) and readers (12) hold. What is let go
- * instead stays in memory for long: V8 does not count shared memory, and the digest workers have seen it too.
+ * instead stays in memory for long: V8 does not count shared memory, and the worker threads have seen it too.
  */
 export const bufferPoolBytesMax = 144 * MiB;
 /** ... and the shortest that is kept: a small object gets one of its own length. */
 export const bufferBytesMin = 64 * KiB;
-/** Files being written and synced at once in one directory; more only queue in libuv's pool (4 threads by default). */
+/** Calls of all chunk directories in libuv's pool at once. An agent's pool has 32 threads (`agentEnv`) ... */
+export const fileCallsInFlightMax = 12;
+/** ... so with these reads of parts, 8 threads always remain for volume logs and the local store. */
+export const partReadsInFlightMax = 12;
+/** Files being written and synced at once in one directory; more only queue at its disk. */
 export const fileWritesInFlightMax = 4;
 /**
  * Chunks from here on go to the disk past the page cache, in whole blocks: a third of the CPU time at 4 MiB, and the cache keeps
  * what is read. Shorter ones gain little, and are often read soon.
  */
 export const directBytesMin = 256 * KiB;
+/** Long chunks are read past the page cache too, unless they are among so many that were read last: up to 16 GiB. */
+export const recentReadsMax = 4_096;
 /** No file system in use has larger ones. */
 export const blockBytes = 4 * KiB;
 /** Folders made and synced at once when a data directory is opened: the kernel groups their fsyncs. */
@@ -199,9 +201,7 @@ export const debtsWaitingMax = 10_000;
  */
 export const claimAgeMs = 10 * minuteMs;
 
-/** Digest workers: the second core of the smallest machine we support; more where there are more. */
-export const digestWorkersMax = 4;
-/** Pieces lent to digest workers per upload: one is hashed while the next is filled. */
-export const digestPiecesMax = 2;
-/** Below this the way to a worker and back costs more than hashing here (measured: design note 0008). */
-export const digestInlineBytes = 512 * KiB;
+/** Short pieces of a stream are collected to this length before a worker thread hashes them ... */
+export const hashBatchBytes = 256 * KiB;
+/** ... in at most so many buffers for all streams: 8 MiB. A stream that finds none sends each piece by itself. */
+export const hashBatchesMax = 32;

@@ -1,6 +1,6 @@
 /** The length and hashes of an image's bytes. */
-import { createHash } from 'node:crypto';
 import { ShoalError } from '../../proto/error.ts';
+import { type DigestTexts, openDigests } from '../chunk/digest/digest.ts';
 import { imageBytesMax } from './limits.ts';
 
 export interface Digests {
@@ -18,22 +18,23 @@ export const checkImageSize = (bytes: number): void => {
     );
 };
 
-/** Passes a stream on. `digests` may be called once, after its end. */
+/** Passes a stream on. `digests` may be called after its end; before that the hashes are empty. */
 export const measure = (
   source: AsyncIterable<Uint8Array>,
 ): { readonly stream: AsyncIterable<Uint8Array>; digests(): Digests } => {
-  const [md5, sha512] = [createHash('md5'), createHash('sha512')];
+  let texts: DigestTexts = {};
   let bytes = 0;
   async function* pass(): AsyncGenerator<Uint8Array> {
+    using hashes = openDigests(['md5', 'sha512']);
     for await (const piece of source) {
       bytes += piece.length;
       checkImageSize(bytes);
-      md5.update(piece);
-      sha512.update(piece);
+      await hashes.update(piece);
       yield piece;
     }
+    texts = await hashes.finish();
   }
-  return { stream: pass(), digests: () => ({ bytes, md5: md5.digest('hex'), sha512: sha512.digest('hex') }) };
+  return { stream: pass(), digests: () => ({ bytes, md5: texts.md5 ?? '', sha512: texts.sha512 ?? '' }) };
 };
 
 export const digestsOf = async (source: AsyncIterable<Uint8Array>): Promise<Digests> => {

@@ -124,7 +124,8 @@ export const openObjectRows = (parts: ObjectParts) => {
     async put(place: Place, upload: Upload): Promise<ObjectRow> {
       const id = newUuid();
       const { opener } = upload;
-      const sealing = opener && !opener.vault ? sealBytes(opener.key, '', upload.source) : undefined;
+      const sealing =
+        opener && !opener.vault ? sealBytes(opener.key, '', upload.source, upload.bytes) : undefined;
       const written = await content.write(sealing?.source ?? upload.source, {
         user: chunkUser(id),
         claim: claimUpload(place),

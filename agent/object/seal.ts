@@ -12,9 +12,10 @@
  * vault keeps equal chunks of its project once. That the bytes are still those that were written is checked by the names
  * of their chunks, as for all content.
  */
-import { createCipheriv, createHash, createHmac, hkdfSync, timingSafeEqual } from 'node:crypto';
+import { createCipheriv, createHmac, hkdfSync, timingSafeEqual } from 'node:crypto';
 import { ShoalError } from '../../proto/error.ts';
 import { openVault, type Vault } from '../chunk/content/vault.ts';
+import { openDigests } from '../chunk/digest/digest.ts';
 import type { Chance } from '../runtime/ports.ts';
 
 /** What a row keeps of it. */
@@ -143,15 +144,22 @@ export const isOneVault = (a: Seal | undefined, b: Seal | undefined): boolean =>
     : a === undefined && b === undefined;
 
 /** `upload`: of a part, '' for a whole object. */
-export const sealBytes = (key: Uint8Array, upload: string, source: AsyncIterable<Uint8Array>): Sealing => {
-  const hash = createHash('md5');
+export const sealBytes = (
+  key: Uint8Array,
+  upload: string,
+  source: AsyncIterable<Uint8Array>,
+  expectedBytes: number | undefined,
+): Sealing => {
+  let md5 = '';
   async function* hashed() {
+    using digests = openDigests(['md5'], expectedBytes);
     for await (const piece of source) {
-      hash.update(piece);
+      await digests.update(piece);
       yield piece;
     }
+    md5 = (await digests.finish()).md5 ?? '';
   }
-  return { source: through(partKey(key, upload), 0, hashed()), md5: () => hash.digest('hex') };
+  return { source: through(partKey(key, upload), 0, hashed()), md5: () => md5 };
 };
 
 export interface Range {

@@ -27,11 +27,11 @@ export const agentFlags = [
 ];
 /**
  * glibc gives each thread that allocates an arena of its own and fills none: 10 MB, for threads that mostly wait. And
- * `erased.js` says why not the compile cache. Four chunk writes fill libuv's default pool, and a guest's flush would
- * wait behind them.
+ * `erased.js` says why not the compile cache. Chunk files may take 24 threads of libuv's pool
+ * (`agent/chunk/disk/pool-share.ts`), and a guest's flush must find a free one.
  */
 export const agentEnv = (): NodeJS.ProcessEnv => ({
-  ...{ MALLOC_ARENA_MAX: '1', UV_THREADPOOL_SIZE: '12', ...process.env },
+  ...{ MALLOC_ARENA_MAX: '1', UV_THREADPOOL_SIZE: '32', ...process.env },
   NODE_DISABLE_COMPILE_CACHE: '1',
 });
 

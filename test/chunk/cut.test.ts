@@ -1,15 +1,14 @@
-import { createHash, randomBytes, randomFillSync } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
 import { cut as cutInto } from '../../agent/chunk/content/cut.ts';
 import { uploadBuffers } from '../../agent/chunk/content/upload-buffers.ts';
-import { digestPool } from '../../agent/chunk/digest/digest-pool.ts';
 import { chunkBytesMax, uploadBuffersMax } from '../../agent/chunk/limits.ts';
 import { bufferPool } from '../../agent/chunk/pacing/buffer-pool.ts';
 import { gate } from '../../agent/chunk/pacing/gate.ts';
 import { hasCode } from '../../proto/error.ts';
-import { KiB, MiB } from '../../proto/units.ts';
+import { KiB } from '../../proto/units.ts';
 
 const roomy = () => uploadBuffers(bufferPool(), gate(uploadBuffersMax));
 const still = { clock: { monotonicMs: () => 0 }, timers: { after: () => () => {} } };
@@ -94,38 +93,4 @@ test('cut: what was cut is let go while the upload goes on', async (t) => {
     t.true(held <= 4, `${held} of ${seen.length} pieces are held`);
   }
   t.is(chunks, 32);
-});
-
-test('digests: worker threads and the main thread agree, for many uploads at once', async (t) => {
-  const pool = digestPool();
-  const buffers = bufferPool();
-  t.teardown(() => pool.stop());
-  await Promise.all(
-    [0, 1, 100, MiB, 4 * MiB].flatMap((size) =>
-      [1, 3].map(async (count) => {
-        const digests = pool.start(['md5', 'sha512']);
-        const md5 = createHash('md5');
-        const sha512 = createHash('sha512');
-        for (let index = 0; index < count; index++) {
-          const piece = buffers.take(size).subarray(0, size);
-          randomFillSync(piece);
-          md5.update(piece);
-          sha512.update(piece);
-          await digests.update(piece, () => {
-            piece.fill(0);
-            buffers.give(piece);
-          });
-        }
-        t.deepEqual(await digests.finish(), { md5: md5.digest('hex'), sha512: sha512.digest('hex') });
-      }),
-    ),
-  );
-});
-
-test('digests: when the workers end, an upload under way fails instead of hanging', async (t) => {
-  const pool = digestPool();
-  const digests = pool.start(['md5']);
-  await digests.update(randomBytes(MiB));
-  await pool.stop();
-  await t.throwsAsync(digests.finish(), { message: /worker thread ended/ });
 });

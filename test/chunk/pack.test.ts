@@ -9,30 +9,30 @@ import { startCluster } from './cluster.ts';
 const id = 'a'.repeat(64) as ChunkId;
 const text = (bytes: number): Buffer => Buffer.alloc(bytes, 'the same line again and again\n');
 
-test('pack: what shrinks by a tenth or more is packed, short or long, the same each time', async (t) => {
+test('pack: what shrinks by a tenth or more is packed, short or long, the same each time', (t) => {
   for (const length of [32 * KiB, 500 * KiB, 4 * MiB]) {
     const bytes = text(length);
-    const packed = await pack(bytes);
+    const packed = pack(bytes);
     t.true(packed !== undefined && packed.length < length / 10);
-    t.deepEqual(await pack(bytes), packed);
-    if (packed) t.deepEqual(await unpack({ id, length, zstdBytes: packed.length }, packed), bytes);
+    t.deepEqual(pack(bytes), packed);
+    if (packed) t.deepEqual(unpack({ id, length, zstdBytes: packed.length }, packed), bytes);
   }
 });
 
-test('pack: what does not shrink, and what is short, is kept as it is', async (t) => {
-  t.is(await pack(randomBytes(MiB)), undefined);
-  t.is(await pack(text(32 * KiB - 1)), undefined);
-  t.is(await pack(new Uint8Array()), undefined);
+test('pack: what does not shrink, and what is short, is kept as it is', (t) => {
+  t.is(pack(randomBytes(MiB)), undefined);
+  t.is(pack(text(32 * KiB - 1)), undefined);
+  t.is(pack(new Uint8Array()), undefined);
   // The sample promises what the whole does not keep.
   const bytes = randomBytes(MiB);
   const step = Math.floor((MiB - 4 * KiB) / 3);
   for (let at = 0; at < 4; at++) bytes.fill(0, at * step, at * step + 4 * KiB);
-  t.is(await pack(bytes), undefined);
+  t.is(pack(bytes), undefined);
 });
 
-test('unpack: other than the promised bytes is damage, and a bomb is not let out', async (t) => {
+test('unpack: other than the promised bytes is damage, and a bomb is not let out', (t) => {
   for (const length of [100 * KiB, 2 * MiB]) {
-    const packed = (await pack(text(length))) ?? new Uint8Array();
+    const packed = pack(text(length)) ?? new Uint8Array();
     const zstdBytes = packed.length;
     for (const [piece, kept] of [
       [{ id, length: length - 1, zstdBytes }, packed],
@@ -42,7 +42,7 @@ test('unpack: other than the promised bytes is damage, and a bomb is not let out
       [{ id, length, zstdBytes: 9 }, text(9)],
       [{ id, length, zstdBytes }, randomBytes(zstdBytes)],
     ] as const)
-      await t.throwsAsync(unpack(piece, kept), { code: 'DAMAGED' });
+      t.throws(() => unpack(piece, kept), { code: 'DAMAGED' });
   }
 });
 

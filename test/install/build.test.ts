@@ -64,7 +64,7 @@ test.serial(
         ([, path]) => join(dirname(file), path),
       ),
     );
-    t.true(targets.some((path) => path.endsWith('digest-worker.js')));
+    t.true(targets.some((path) => path.endsWith('thread/worker.js')));
     t.deepEqual(
       targets.filter((path) => path.endsWith('.ts') || !existsSync(path)),
       [],

@@ -19,6 +19,7 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/chunk/gc/debt.ts': 'own store only',
   'agent/chunk/limits.ts': 'a name that begins so',
   'agent/chunk/repair/scrub.ts': 'own store only',
+  'agent/chunk/stripe/coding.ts': 'target "fragments"',
   'agent/cluster/events.ts': 'a cursor: JSON of whole numbers, refused in one place',
   'agent/cluster/settings/config-file.ts': 'target "config.json"',
   'agent/cluster/settings/json-file.ts': 'target "config.json"',

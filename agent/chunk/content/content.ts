@@ -2,7 +2,6 @@
 import { hasCode } from '../../../proto/error.ts';
 import { WholeBytes } from '../../base/whole-bytes.ts';
 import type { Log, Runtime } from '../../runtime/ports.ts';
-import type { DigestPool } from '../digest/digest-pool.ts';
 import type { Kept } from '../keepers.ts';
 import { readChunksMax, readChunksProven, readCutsInFlightMax } from '../limits.ts';
 import type { BufferPool } from '../pacing/buffer-pool.ts';
@@ -14,13 +13,13 @@ import { sharedChunks } from '../read/shared-chunks.ts';
 import { abortReason } from './cut.ts';
 import { unpack } from './pack.ts';
 import { writeShort } from './short-content.ts';
+import { fromStoredForm } from './stored-form.ts';
 import { contentWriter } from './write-content.ts';
 
 export const contentStore = ({
   runtime: { clock, timers },
   log,
   buffers,
-  digestPool,
   copies,
   stripes,
   codes,
@@ -31,7 +30,6 @@ export const contentStore = ({
   readonly runtime: Pick<Runtime, 'clock' | 'timers'>;
   readonly log: Log;
   readonly buffers: BufferPool;
-  readonly digestPool: DigestPool;
   readonly copies: Kept;
   readonly stripes: Kept;
   readonly codes: ContentStore['codes'];
@@ -54,10 +52,19 @@ export const contentStore = ({
     for (const { debts } of kinds) debts.letGo(user);
   };
   const shared = sharedChunks(buffers);
+  /** Chunks that were decompressed or decrypted for one reader. */
+  const decoded = new WeakSet<Uint8Array>();
+  const decode = async ({ vault, ...piece }: Part, stored: Uint8Array): Promise<Uint8Array> => {
+    const bytes = buffers.take(piece.length).subarray(0, piece.length);
+    await fromStoredForm(bytes, { piece, stored, vaultKey: vault?.key });
+    decoded.add(bytes);
+    return bytes;
+  };
+  const give = (bytes: Uint8Array): void => (decoded.delete(bytes) ? buffers : shared).give(bytes);
   const readChunks = chunkReader<Part>(
     {
       ...{ places: gate(readChunksMax), provenPlaces: readChunksProven, cuts: gate(readCutsInFlightMax) },
-      ...{ buffers: shared, clock, timers },
+      ...{ buffers: { give }, clock, timers },
     },
     {
       async whole(part, signal) {
@@ -67,7 +74,8 @@ export const contentStore = ({
         );
         let bytes: Uint8Array | undefined;
         try {
-          bytes = await unpack(part, unsealed(part, kept, part.vault));
+          const isEncoded = part.zstdBytes !== undefined || part.iv !== undefined;
+          bytes = isEncoded ? await decode(part, kept) : unpack(part, kept);
           return bytes;
         } finally {
           if (bytes !== kept) shared.give(kept);
@@ -94,7 +102,7 @@ export const contentStore = ({
       .catch((thrown: unknown) => log.info('chunk references will be released later', { user, thrown }));
   };
 
-  const write = contentWriter({ clock, timers, buffers, digestPool, copies, stripes, giveBack });
+  const write = contentWriter({ clock, timers, buffers, copies, stripes, giveBack });
 
   return {
     codes,

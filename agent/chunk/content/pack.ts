@@ -5,16 +5,13 @@
  * Most of what large uploads carry (video, archives, encrypted backups) does not shrink, and finding that out on the
  * whole chunk would cost more than all other work on it: a sample decides, 16 KiB spread over the chunk.
  */
-import { promisify } from 'node:util';
-import { constants, zstdCompress, zstdCompressSync, zstdDecompress, zstdDecompressSync } from 'node:zlib';
+import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import { ShoalError } from '../../../proto/error.ts';
-import { packBytesMin, packGainMin, packInlineBytes, packSampleBytes, packSamples } from '../limits.ts';
+import { packBytesMin, packGainMin, packSampleBytes, packSamples } from '../limits.ts';
 import type { Piece } from '../port.ts';
 
 /** Level 1: 3 times as fast as level 3, for a tenth more bytes. */
 const options = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
-const compress = promisify(zstdCompress);
-const decompress = promisify(zstdDecompress);
 
 const pays = (packed: Uint8Array, bytes: Uint8Array): boolean =>
   packed.length <= bytes.length * (1 - packGainMin);
@@ -28,32 +25,29 @@ const sampleOf = (bytes: Uint8Array): Uint8Array => {
   );
 };
 
-/** The bytes to keep, or undefined where they are best kept as they are. `bytes` must not change meanwhile. */
-export const pack = async (bytes: Uint8Array): Promise<Uint8Array | undefined> => {
+/** The bytes to keep, or undefined where they are best kept as they are. */
+export const pack = (bytes: Uint8Array): Uint8Array | undefined => {
   if (bytes.length < packBytesMin) return undefined;
   const sample = sampleOf(bytes);
   if (!pays(zstdCompressSync(sample, options), sample)) return undefined;
-  // A worker thread costs more than it gives for less.
-  const packed =
-    bytes.length < packInlineBytes ? zstdCompressSync(bytes, options) : await compress(bytes, options);
+  const packed = zstdCompressSync(bytes, options);
   return pays(packed, bytes) ? packed : undefined;
 };
 
 /** Throws DAMAGED where that many bytes do not come out: then the row that describes them is wrong. */
-export const unpack = async ({ id, length, zstdBytes }: Piece, kept: Uint8Array): Promise<Uint8Array> => {
+export const unpack = ({ id, length, zstdBytes }: Piece, kept: Uint8Array): Uint8Array => {
   const wrong = (cause?: unknown): ShoalError =>
     new ShoalError('DAMAGED', `Cannot read chunk ${id}: it does not hold the ${length} bytes it should`, {
       cause,
     });
   if (kept.length !== (zstdBytes ?? length)) throw wrong();
   if (zstdBytes === undefined) return kept;
-  const bound = { maxOutputLength: length };
-  const bytes = await (length < packInlineBytes
-    ? Promise.try(() => zstdDecompressSync(kept, bound))
-    : decompress(kept, bound)
-  ).catch((thrown: unknown) => {
+  let bytes: Uint8Array;
+  try {
+    bytes = zstdDecompressSync(kept, { maxOutputLength: length });
+  } catch (thrown) {
     throw wrong(thrown);
-  });
+  }
   if (bytes.length !== length) throw wrong();
   return bytes;
 };

@@ -7,21 +7,24 @@
 import type { ChunkId } from '../../../proto/ids.ts';
 import type { Code } from '../../../proto/policy.ts';
 import { mapLimit } from '../../base/map-limit.ts';
-import { chunkIdOf } from '../chunk-name.ts';
+import { chunkIdOnThread } from '../chunk-name.ts';
 import type { Kept } from '../keepers.ts';
 import { rekeepInFlightMax } from '../limits.ts';
+import type { BufferPool } from '../pacing/buffer-pool.ts';
 import type { Throttle } from '../pacing/throttle.ts';
 import type { Claim, Content, ContentStore, Piece } from '../port.ts';
-import { stripeIdOf } from '../stripe/name.ts';
+import { stripeIdOfHash } from '../stripe/name.ts';
 import { isPieceKeptAs } from './kept-as.ts';
 
 export const rekeep = ({
   copies,
   stripes,
+  buffers,
   throttle,
 }: {
   readonly copies: Kept;
   readonly stripes: Kept;
+  readonly buffers: BufferPool;
   /** Of bytes. */
   readonly throttle: Throttle;
 }): ContentStore['rekeep'] => {
@@ -52,11 +55,12 @@ export const rekeep = ({
       return piece;
     }
     await throttle.take(length, signal);
-    const bytes = await keptAs(piece).get.anywhere(piece.id, signal);
+    const bytes = await keptAs(piece).get.anywhere(piece.id, signal, buffers);
     const to = code ? stripes : copies;
-    const id = code ? stripeIdOf(bytes, code) : chunkIdOf(bytes);
+    const hash = await chunkIdOnThread(bytes);
+    const id = code ? stripeIdOfHash(hash, code) : hash;
     const referring = refer(to, id, bytes.length, user, claim);
-    await Promise.all([to.put(id, bytes, signal, referring, () => {}), referring]);
+    await Promise.all([to.put(id, bytes, signal, referring, () => buffers.give(bytes)), referring]);
     const { isStripe: _was, ...rest } = piece;
     return { ...rest, id, ...(code && { isStripe: true as const }) };
   };

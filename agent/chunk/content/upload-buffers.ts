@@ -9,7 +9,8 @@
  * So a thousand clients that hardly send hold a thousand short buffers, and none of the others waits for one of them.
  */
 
-import { bufferBytesMin } from '../limits.ts';
+import { copyBytes } from '../../base/bytes.ts';
+import { bufferBytesMin, chunkBytesMax } from '../limits.ts';
 import type { BufferPool } from '../pacing/buffer-pool.ts';
 import type { Gate } from '../pacing/gate.ts';
 
@@ -27,6 +28,9 @@ export interface UploadBuffers {
   drop(part: Uint8Array): void;
 }
 
+/** Each four times the last, so that what grows through all of them copies a third of its length. */
+const longSizes = [chunkBytesMax / 16, chunkBytesMax / 4, chunkBytesMax];
+
 export const uploadBuffers = (pool: BufferPool, places: Gate): UploadBuffers => {
   const ways = new Map<ArrayBufferLike, () => void>();
   const leave = ({ buffer }: Uint8Array): void => {
@@ -41,8 +45,8 @@ export const uploadBuffers = (pool: BufferPool, places: Gate): UploadBuffers => 
         ways.get(old.buffer) ??
         (isShort ? undefined : (places.tryEnter() ?? (waits ? await places.enter(signal) : undefined)));
       if (!way && !isShort) return undefined;
-      const longer = pool.take(bytes);
-      longer.set(old);
+      const longer = pool.take(isShort ? bytes : (longSizes.find((size) => size >= bytes) ?? bytes));
+      copyBytes(old, longer, 0);
       ways.delete(old.buffer);
       pool.give(old);
       if (way) ways.set(longer.buffer, way);

@@ -17,6 +17,8 @@ export interface Sealed {
 }
 
 export interface Vault {
+  /** What it was opened with. */
+  readonly key: Uint8Array;
   seal(bytes: Uint8Array): Sealed;
   open(sealed: Sealed): Uint8Array;
 }
@@ -34,6 +36,7 @@ export const openVault = (key: Uint8Array): Vault => {
   const apply = (iv: Uint8Array, bytes: Uint8Array): Uint8Array =>
     createCipheriv('aes-256-ctr', bytesKey, iv).update(bytes);
   return {
+    key,
     seal(bytes) {
       const iv = new Uint8Array(hmac(ivKey, chunkHash(bytes)).subarray(0, ivBytes));
       return { iv, bytes: apply(iv, bytes) };

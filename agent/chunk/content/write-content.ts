@@ -1,7 +1,7 @@
 /**
  * Uploads: one pass over the bytes, in bounded memory.
  *
- *     source --> cut (4 MiB) --> digests (worker) --> packed? --> sealed? --> 3 (24 over all) on their way: owners, debt + reference
+ *     source --> cut (4 MiB) --> on a thread: digests, compress?, encrypt?, name --> 3 on their way: owners, debt + reference
  *
  * The debt is on disk before the reference, so an upload that dies anywhere is given back, with a claim up to its row
  * (`debt.ts`). Reference and bytes are written side by side; an owner counts when it has the bytes after the reference stands
@@ -11,10 +11,11 @@ import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import type { ChunkId } from '../../../proto/ids.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { Runtime } from '../../runtime/ports.ts';
-import { chunkIdOf } from '../chunk-name.ts';
-import type { DigestPool } from '../digest/digest-pool.ts';
+import { type DigestTexts, openDigests } from '../digest/digest.ts';
+import type { HashStream } from '../digest/hash-stream.ts';
 import type { Kept } from '../keepers.ts';
 import {
+  bufferBytesMin,
   chunkBytesMax,
   chunksInFlightMax,
   stripeBytesMin,
@@ -24,26 +25,16 @@ import {
 import type { BufferPool } from '../pacing/buffer-pool.ts';
 import { gate } from '../pacing/gate.ts';
 import { type Content, contentLength, type Piece, type WriteOptions, type Written } from '../port.ts';
-import { stripeIdOf } from '../stripe/name.ts';
+import { stripeIdOfHash } from '../stripe/name.ts';
 import { abortReason, cut } from './cut.ts';
-import { pack } from './pack.ts';
+import { toStoredForm } from './stored-form.ts';
 import { uploadBuffers } from './upload-buffers.ts';
 
 interface Cut {
   readonly bytes: Uint8Array;
-  /** Its sender needs the bytes no more. */
-  readonly letGo: () => void;
+  readonly hashed: Promise<void>;
   readonly leave: () => void;
 }
-
-/** Runs `last` at the last of so many calls. */
-const after = (calls: number, last: () => void): (() => void) => {
-  let left = calls;
-  return () => {
-    left -= 1;
-    if (left === 0) last();
-  };
-};
 
 /** Counts before it hands on: what is too long is refused before it is cut, hashed or sent. */
 async function* bounded(
@@ -66,7 +57,6 @@ export const contentWriter = ({
   clock,
   timers,
   buffers,
-  digestPool,
   copies,
   stripes,
   giveBack,
@@ -74,7 +64,6 @@ export const contentWriter = ({
   readonly clock: Runtime['clock'];
   readonly timers: Runtime['timers'];
   readonly buffers: BufferPool;
-  readonly digestPool: DigestPool;
   readonly copies: Kept;
   readonly stripes: Kept;
   giveBack(kept: Kept, user: string): Promise<void>;
@@ -92,7 +81,7 @@ export const contentWriter = ({
     stop: AbortController,
   ): Promise<Written> => {
     const { user, bytesMax, vault, code, claim } = options;
-    const digests = digestPool.start(options.digests);
+    let digests: HashStream<DigestTexts> | undefined;
     // Equal chunks of one upload (a disk image is full of zeros) travel once.
     const stored = new Map(kinds.map((kept) => [kept, new Map<ChunkId, Promise<void>>()]));
     const used = (): Kept[] => kinds.filter((kept) => stored.get(kept)?.size);
@@ -109,7 +98,10 @@ export const contentWriter = ({
       };
       const referring = refer();
       pending.add(referring);
-      const put = kept.put(id, bytes, stop.signal, referring, letGo);
+      const putNow = (): Promise<void> => kept.put(id, bytes, stop.signal, referring, letGo);
+      // Bytes that follow their reference save a request to each owner. On a busy host that is worth more than the wait.
+      const isBusy = chunksInFlightMax - places.free > uploadChunksInFlightMax;
+      const put = isBusy ? referring.then(putNow) : putNow();
       const done = Promise.all([put, referring]).then(() => {
         pending.delete(referring);
       });
@@ -123,52 +115,46 @@ export const contentWriter = ({
       const cuts = cut(bounded(source, bytesMax), chunkBytesMax, stop.signal, world, options.wholeChunks);
       for await (const bytes of cuts) {
         held.add(bytes);
-        // The digest's and the sender's.
-        const letGo = after(2, () => {
-          held.delete(bytes);
-          long.give(bytes);
-        });
-        await digests.update(bytes, letGo);
+        // A first piece that does not fill its buffer is also the last, as a rule.
+        const mayGoOn = bytes.length === chunkBytesMax || bytes.length === bufferBytesMin;
+        digests ??= openDigests(options.digests, mayGoOn ? undefined : bytes.length);
+        const hashed = digests.lend(bytes);
+        hashed.catch(() => {});
         // One cut piece waits here; what is on its way is bounded over all uploads.
         const leave = await places.enter(stop.signal).catch(() => Promise.reject(abortReason(stop.signal)));
         inside.add(leave);
-        yield { bytes, letGo, leave };
+        yield { bytes, hashed, leave };
       }
     }
-    const send = async ({ bytes, letGo, leave }: Cut): Promise<Piece> => {
-      const { length } = bytes;
-      const packed = await pack(bytes);
-      const plain = packed ?? bytes;
-      const sealed = vault?.seal(plain);
-      const kept = sealed?.bytes ?? plain;
-      const isOther = kept !== bytes;
-      if (isOther) letGo();
-      const isStripe = code !== undefined && kept.length >= stripeBytesMin;
-      const id = isStripe ? stripeIdOf(kept, code) : chunkIdOf(kept);
-      await store(isStripe ? stripes : copies, id, kept, isOther ? () => {} : letGo).catch(
-        (thrown: unknown) => {
-          // The source may hang; it must not hold up the news.
-          stop.abort(asShoalError(thrown));
-          throw thrown;
-        },
-      );
-      leave();
-      inside.delete(leave);
-      return {
-        ...{ id, length },
-        ...(packed && { zstdBytes: packed.length }),
-        ...(isStripe && { isStripe }),
-        ...(sealed && { iv: sealed.iv }),
-      };
+    const encodeAndStore = async ({ bytes, hashed }: Cut): Promise<Piece> => {
+      // The stored form overwrites the bytes.
+      await hashed;
+      const { hash, storedBytes, ...form } = await toStoredForm(bytes, { vaultKey: vault?.key });
+      const isStripe = code !== undefined && storedBytes >= stripeBytesMin;
+      const id = isStripe ? stripeIdOfHash(hash, code) : hash;
+      await store(isStripe ? stripes : copies, id, bytes.subarray(0, storedBytes), () => {
+        held.delete(bytes);
+        long.give(bytes);
+      });
+      return { id, length: bytes.length, ...form, ...(isStripe && { isStripe }) };
+    };
+    const send = async (piece: Cut): Promise<Piece> => {
+      const sent = await encodeAndStore(piece).catch((thrown: unknown) => {
+        // The source may hang; it must not hold up the news.
+        stop.abort(asShoalError(thrown));
+        throw thrown;
+      });
+      piece.leave();
+      inside.delete(piece.leave);
+      return sent;
     };
     try {
       const chunks = await mapLimit(pieces(), uploadChunksInFlightMax, send);
       const content: Content = { kind: 'chunks', chunks };
-      const texts = await digests.finish();
+      const texts = await (digests ?? openDigests(options.digests, 0)).finish();
       if (!claim) for (const { debts } of used()) await debts.forgive(user);
       return { content, length: contentLength(content), digests: texts };
     } catch (thrown) {
-      digests.abort();
       stop.abort(asShoalError(thrown));
       // A reference that is still being written would outlive its own deletion.
       await Promise.allSettled(pending);
@@ -176,6 +162,7 @@ export const contentWriter = ({
       for (const bytes of held) long.drop(bytes);
       throw thrown;
     } finally {
+      digests?.[Symbol.dispose]();
       for (const leave of inside) leave();
     }
   };

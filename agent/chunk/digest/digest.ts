@@ -1,51 +1,26 @@
-/**
- * MD5, SHA-256, SHA-512 of an upload. They are sequential and slow (MD5 880 MB/s), so long uploads are hashed by
- * worker threads while the event loop serves others; small ones are hashed where they are.
- *
- * Workers read pieces in memory that they share with the main thread (`buffer-pool.ts`); one that is not shared is copied
- * on its way. An upload that has `digestPiecesMax` pieces away waits.
- */
+/** MD5, SHA-256 and SHA-512 of a stream. They are sequential and slow (MD5: 880 MB/s), so long streams go to a worker thread. */
 import { createHash } from 'node:crypto';
+import { offloadObject } from '../../base/thread/offload.ts';
 import type { DigestName } from '../port.ts';
+import { type Hasher, type HashStream, hashStream } from './hash-stream.ts';
 
+/** Lower-case hex. */
 export type DigestTexts = Partial<Record<DigestName, string>>;
 
-export interface Digests {
-  /** Resolves when the next piece may come; the bytes must not change before `hashed`, which an abort may prevent. */
-  update(bytes: Uint8Array, hashed?: () => void): Promise<void>;
-  /** Lower-case hex. Ends the stream. */
-  finish(): Promise<DigestTexts>;
-  /** Ends the stream without an answer. */
-  abort(): void;
-}
-
-export interface DigestHashes {
-  update(bytes: Uint8Array): void;
-  finish(): DigestTexts;
-}
-
-export const digestHashes = (names: readonly DigestName[]): DigestHashes => {
+const digestHasher = (names: readonly DigestName[]): Hasher<DigestTexts> => {
   const hashes = names.map((name) => ({ name, hash: createHash(name) }));
   return {
     update(bytes) {
       for (const { hash } of hashes) hash.update(bytes);
     },
-    finish() {
-      const texts: DigestTexts = {};
-      for (const { name, hash } of hashes) texts[name] = hash.digest('hex');
-      return texts;
-    },
+    finish: () => Object.fromEntries(hashes.map(({ name, hash }) => [name, hash.digest('hex')])),
   };
 };
+const hasherOnThread = offloadObject(import.meta.url, digestHasher);
 
-export const inlineDigests = (names: readonly DigestName[]): Digests => {
-  const hashes = digestHashes(names);
-  return {
-    async update(bytes, hashed) {
-      hashes.update(bytes);
-      hashed?.();
-    },
-    finish: async () => hashes.finish(),
-    abort: () => {},
-  };
-};
+/** `expectedBytes`: of the whole stream, if that is known. */
+export const openDigests = (names: readonly DigestName[], expectedBytes?: number): HashStream<DigestTexts> =>
+  hashStream(
+    { here: () => digestHasher(names), onThread: () => hasherOnThread(names) },
+    names.length === 0 ? 0 : expectedBytes,
+  );

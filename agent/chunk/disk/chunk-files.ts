@@ -147,7 +147,7 @@ export const openChunkFiles = async (
       try {
         const bytes = await directory.read(id, into);
         if (!bytes) continue;
-        if (shelf.isWhole(id, bytes)) return bytes;
+        if (await shelf.isWhole(id, bytes)) return bytes;
         size = bytes.length;
         into?.give(bytes);
         damage = new ShoalError(
@@ -244,7 +244,7 @@ export const openChunkFiles = async (
       const order = readable(id);
       for (const directory of order) {
         const bytes = await directory.read(id, into).catch(() => undefined);
-        if (bytes && shelf.isWhole(id, bytes)) return bytes;
+        if (bytes && (await shelf.isWhole(id, bytes))) return bytes;
         if (bytes) into?.give(bytes);
       }
       return locks.run(id, () => readLocked(id, order, into));

@@ -16,14 +16,14 @@ import { mkdir, rename as move, readdir, readFile, stat, statfs, unlink } from '
 import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
 import type { ChunkId } from '../../../proto/ids.ts';
-import { syncFolder } from '../../base/atomic-file.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import { fileWritesInFlightMax, freeSpaceAgeMs, openInFlightMax, quarantineFilesMax } from '../limits.ts';
 import type { BufferPool } from '../pacing/buffer-pool.ts';
 import { gate } from '../pacing/gate.ts';
 import { deviceOf, isMountPoint } from './mount.ts';
 import { forgetFile, partOfFile } from './open-files.ts';
-import { fileCode, renameFile, wholeFile, wholeFileWriter } from './whole-file.ts';
+import { fileCalls, partReads } from './pool-share.ts';
+import { fileCode, fileSize, renameFile, syncNames, wholeFileReader, wholeFileWriter } from './whole-file.ts';
 
 /** What an operator left among the chunks is passed over. */
 const namePattern = /^[0-9a-f]{64}(\.[0-9]{1,2})?$/;
@@ -51,6 +51,8 @@ export interface DataDirectory {
   /** What chunks may still take: free space without the reserve. */
   freeBytes(): Promise<number>;
 }
+
+const syncFolder = (folder: string): Promise<void> => fileCalls.run(() => syncNames(folder));
 
 /** Fsyncs of one folder that come while one is running share the next. */
 const sharedSync = () => {
@@ -155,6 +157,7 @@ export const openDataDirectory = async (
   };
   const writers = gate(fileWritesInFlightMax);
   const writeWhole = wholeFileWriter();
+  const readWhole = wholeFileReader();
   let tempCount = 0;
   let retired: string | undefined;
   let space = { atMs: -Infinity, freeBytes: 0 };
@@ -174,7 +177,7 @@ export const openDataDirectory = async (
       { ...(cause === undefined ? {} : { cause }) },
     );
 
-  const reading = async <T>(id: ChunkId, read: () => Promise<T>): Promise<T | undefined> => {
+  const reading = async <T>(id: ChunkId, read: () => Promise<T | undefined>): Promise<T | undefined> => {
     try {
       return await read();
     } catch (cause) {
@@ -198,11 +201,12 @@ export const openDataDirectory = async (
         if (bytes.length > (await freeBytes())) throw full(id, bytes);
         space.freeBytes -= bytes.length;
         if (!prefixes.has(prefix)) await makeFolder(prefix);
-        await writers.run(async () => {
+        const writeAndName = async (): Promise<void> => {
           await writeWhole(temporary, bytes);
           await renameFile(temporary, pathOf(id));
           isNamed = true;
-        }, signal);
+        };
+        await writers.run(() => fileCalls.run(writeAndName, signal), signal);
         await sync(folderOf(prefix));
       } catch (cause) {
         // A name that was not synced must not be found "already there" by the next put.
@@ -217,15 +221,17 @@ export const openDataDirectory = async (
       }
     },
     read: (id, buffers) =>
-      reading(id, () => (buffers ? wholeFile(pathOf(id), buffers) : readFile(pathOf(id)))),
-    readPart: (id, at, into) => reading(id, () => partOfFile(pathOf(id), at, into)),
-    async sizeOf(id) {
-      return (await stat(pathOf(id)).catch(() => undefined))?.size;
-    },
+      reading(id, () =>
+        fileCalls.run(() => (buffers ? readWhole(pathOf(id), buffers) : readFile(pathOf(id)))),
+      ),
+    readPart: (id, at, into) => reading(id, () => partReads.run(() => partOfFile(pathOf(id), at, into))),
+    sizeOf: (id) => fileCalls.run(() => fileSize(pathOf(id))).catch(() => undefined),
     async remove(id) {
-      await unlink(pathOf(id)).catch((cause) => {
-        if (fileCode(cause) !== 'ENOENT') throw cause;
-      });
+      await fileCalls
+        .run(() => unlink(pathOf(id)))
+        .catch((cause) => {
+          if (fileCode(cause) !== 'ENOENT') throw cause;
+        });
       forgetFile(pathOf(id));
     },
     async quarantine(id) {
@@ -246,13 +252,15 @@ export const openDataDirectory = async (
     },
     async list(prefix) {
       if (!prefixes.has(prefix)) return [];
-      const names = await readdir(folderOf(prefix)).catch((cause: unknown) => {
-        const code = fileCode(cause) ?? '';
-        if (retiringCodes.has(code)) retired ??= `${code} while listing`;
-        throw new ShoalError('INTERNAL', `Cannot list ${JSON.stringify(folderOf(prefix))}: ${code}`, {
-          cause,
+      const names = await fileCalls
+        .run(() => readdir(folderOf(prefix)))
+        .catch((cause: unknown) => {
+          const code = fileCode(cause) ?? '';
+          if (retiringCodes.has(code)) retired ??= `${code} while listing`;
+          throw new ShoalError('INTERNAL', `Cannot list ${JSON.stringify(folderOf(prefix))}: ${code}`, {
+            cause,
+          });
         });
-      });
       return names.filter((name) => namePattern.test(name)).sort();
     },
     freeBytes,

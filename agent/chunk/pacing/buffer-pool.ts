@@ -2,14 +2,19 @@
  * Buffers that are used again. Fresh ones for every chunk keep the garbage collector at a quarter of a busy host's time:
  * it counts memory outside its heap and marks all of the heap each time.
  *
- * They are shared memory: digest workers read them where they are. And they begin with a page, so that disks read them where
+ * They are shared memory: worker threads read them where they are. And they begin with a page, so that disks read them where
  * they are (`data-directory.ts`): V8 gives whole pages to what might grow.
  */
 import { MiB } from '../../../proto/units.ts';
-import { bufferBytesMin, bufferPoolBytesMax, chunkBytesMax } from '../limits.ts';
+import { copyBytes } from '../../base/bytes.ts';
+import { blockBytes, bufferBytesMin, bufferPoolBytesMax, chunkBytesMax } from '../limits.ts';
 
-/** Each four times the last, so that what grows through all of them copies a third of its length. */
-const sizes = [bufferBytesMin, bufferBytesMin * 4, MiB, chunkBytesMax] as const;
+/** The extra block is for the trailer of a fragment, whose bytes are an eighth, a quarter or half of a chunk. */
+const sizes = [
+  ...[bufferBytesMin, bufferBytesMin * 4],
+  ...[MiB / 2, MiB, 2 * MiB].map((bytes) => bytes + blockBytes),
+  chunkBytesMax,
+];
 
 /** Who takes a buffer gives it back, or hands it on with what it returns; then its caller does. */
 export interface BufferPool {
@@ -22,14 +27,19 @@ export interface BufferPool {
 const makeBuffer = (bytes: number) => new SharedArrayBuffer(bytes, { maxByteLength: bytes });
 
 /** The bytes and what their buffer has behind them up to a multiple of `blockBytes`; undefined where a disk wants a copy. */
-export const wholeBlocks = (
-  { buffer, byteOffset, length }: Uint8Array,
-  blockBytes: number,
-): Uint8Array | undefined => {
+export const wholeBlocks = ({ buffer, byteOffset, length }: Uint8Array): Uint8Array | undefined => {
   const whole = Math.ceil(length / blockBytes) * blockBytes;
   const isPages = buffer instanceof SharedArrayBuffer && buffer.growable;
   if (!isPages || byteOffset % blockBytes !== 0 || byteOffset + whole > buffer.byteLength) return undefined;
   return new Uint8Array(buffer, byteOffset, whole);
+};
+
+/** A copy for a caller that gives nothing back. The buffer returns to the pool. */
+export const unpooled = (pool: BufferPool, bytes: Uint8Array): Uint8Array => {
+  const copy = Buffer.allocUnsafeSlow(bytes.length);
+  copyBytes(bytes, copy, 0);
+  pool.give(bytes);
+  return copy;
 };
 
 export const bufferPool = (): BufferPool => {

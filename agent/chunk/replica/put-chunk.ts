@@ -90,8 +90,8 @@ export const putChunk = ({
     const { id, bytes, reference } = wanted;
     for (let attempt = 0; ; attempt++)
       try {
-        const isAfter = reference.stands;
         const isThere = attempt === 0 && (await isTaken(host, wanted, signal));
+        const isAfter = reference.stands;
         if (host === ring.self) await files.put(id, bytes, signal);
         else if (!isThere) await transfer.send(host, id, bytes, signal);
         if (isAfter && !isThere) return;

@@ -3,6 +3,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
 import { layoutHeader, partHeader } from '../../../proto/message/chunk.ts';
 import { copyBytes } from '../../base/bytes.ts';
+import { isWorthAThread, offloadBytesMin } from '../../base/thread/pool.ts';
 import type { Bulk, BulkAnswer, BulkBody, BulkRequest } from '../../peer/port.ts';
 import type { Ring } from '../../ring/port.ts';
 import type { ChunkFiles } from '../disk/chunk-files.ts';
@@ -14,9 +15,8 @@ import {
   receiveInFlightMax,
   sendInFlightMax,
   sendPerHostMax,
-  sendSliceBytes,
 } from '../limits.ts';
-import type { BufferPool } from '../pacing/buffer-pool.ts';
+import { type BufferPool, bufferPool, unpooled } from '../pacing/buffer-pool.ts';
 import { type Gate, gate } from '../pacing/gate.ts';
 
 /** Fills `buffer`; what came is a part of it. */
@@ -43,7 +43,7 @@ const receive = async (
   buffer: Uint8Array,
 ): Promise<Uint8Array> => {
   const bytes = await fill(shelf, id, body, buffer);
-  if (shelf.isWhole(id, bytes)) return bytes;
+  if (await shelf.isWhole(id, bytes)) return bytes;
   throw new ShoalError(
     'DAMAGED',
     `Cannot receive ${shelf.name} ${id}: the ${bytes.length} bytes received do not match its hash`,
@@ -73,10 +73,12 @@ const lengthOf = (headers: Readonly<Record<string, string>>): number => {
 export const transfer = ({
   bulk,
   ring,
+  buffers: ownBuffers = bufferPool(),
   shelf = chunkShelf,
 }: {
   readonly bulk: Bulk;
   readonly ring: Pick<Ring, 'newest'>;
+  readonly buffers?: BufferPool;
   readonly shelf?: Shelf;
 }): Transfer => ({
   async send(to, id, bytes, signal) {
@@ -85,23 +87,27 @@ export const transfer = ({
       body: bytes,
       signal,
       timeoutMs: putTimeoutMs,
+      onThread: isWorthAThread(bytes.length),
     });
     for await (const _ of body) {
       // The answer has no body; its end returns the connection.
     }
   },
-  async get(from, id, signal, buffers) {
+  async get(from, id, signal, callersBuffers) {
     const answer = await bulk.request(from, 'GET', `${shelf.name}/${id}`, {
       headers: { [layoutHeader]: String(ring.newest) },
       signal,
       timeoutMs: getTimeoutMs,
+      // The length is not known yet.
+      onThread: isWorthAThread(offloadBytesMin),
     });
-    const length = lengthOf(answer.headers);
-    const buffer = buffers?.take(length) ?? Buffer.allocUnsafeSlow(length);
+    const buffers = callersBuffers ?? ownBuffers;
+    const buffer = buffers.take(lengthOf(answer.headers));
     try {
-      return await receive(shelf, id, answer.body, buffer);
+      const bytes = await receive(shelf, id, answer.body, buffer);
+      return callersBuffers ? bytes : unpooled(buffers, bytes);
     } catch (thrown) {
-      buffers?.give(buffer);
+      buffers.give(buffer);
       throw thrown;
     }
   },
@@ -138,10 +144,10 @@ const parsePart = (text: string): { readonly start: number; readonly end: number
   );
 };
 
-/** Each when the one before is with the system; then the buffer is given back. */
+/** The buffer is given back once the system has the bytes. */
 async function* lent(bytes: Uint8Array, letGo: () => void): AsyncGenerator<Uint8Array, void> {
   try {
-    for (let at = 0; at < bytes.length; at += sendSliceBytes) yield bytes.subarray(at, at + sendSliceBytes);
+    yield bytes;
   } finally {
     letGo();
   }

@@ -3,6 +3,7 @@
  * identity: each square part of it has an inverse, so no k of the rows are alike (Blömer and others 1995).
  */
 import { type Code, codeName } from '../../../proto/policy.ts';
+import { copyBytes } from '../../base/bytes.ts';
 import { invert, invertMatrix, type Matrix } from './galois.ts';
 import { multiplyRows } from './galois-kernel.ts';
 
@@ -49,29 +50,35 @@ export const encodeFragments = (bytes: Uint8Array, code: Code, wanted: readonly 
   return wanted.map((index) => made.get(index) as Uint8Array);
 };
 
-/** The data, from any k fragments by their index, which have one length. */
+/** The data, from any k fragments by their index, which have one length. `into`: of the data's length. */
 export const decodeFragments = (
   fragments: ReadonlyMap<number, Uint8Array>,
   code: Code,
   length: number,
+  into: Uint8Array = Buffer.allocUnsafeSlow(length),
 ): Uint8Array => {
   const size = fragmentBytes(length, code);
-  const bytes = Buffer.allocUnsafeSlow(size * code.data);
-  const place = (index: number): Uint8Array => bytes.subarray(index * size, (index + 1) * size);
+  /** The last ones are short, by the padding. */
+  const place = (index: number): Uint8Array => into.subarray(index * size, (index + 1) * size);
   // Data first: what is there need only be copied.
   const chosen = [...fragments].sort(([a], [b]) => a - b).slice(0, code.data);
   const absent = Array.from({ length: code.data }, (_, index) => index).filter(
     (index) => !fragments.has(index),
   );
-  for (const [index, fragment] of chosen) if (index < code.data) place(index).set(fragment);
+  for (const [index, fragment] of chosen)
+    if (index < code.data) copyBytes(fragment.subarray(0, place(index).length), place(index), 0);
   if (absent.length > 0) {
     const generator = generatorOf(code);
     const inverse = invertMatrix(chosen.map(([index]) => generator[index] as readonly number[]));
+    const rows = absent.map((index) => (place(index).length === size ? place(index) : new Uint8Array(size)));
     multiplyRows(
       absent.map((index) => inverse[index] as readonly number[]),
       chosen.map(([, fragment]) => fragment),
-      absent.map(place),
+      rows,
     );
+    for (const [at, index] of absent.entries())
+      if (place(index).length < size)
+        place(index).set((rows[at] as Uint8Array).subarray(0, place(index).length));
   }
-  return bytes.subarray(0, length);
+  return into;
 };

@@ -6,9 +6,9 @@ import type { ChunkId } from '../../../proto/ids.ts';
 import { type Code, fragmentCount } from '../../../proto/policy.ts';
 import type { ChunkFiles } from '../disk/chunk-files.ts';
 import type { Shelf } from '../disk/shelf.ts';
-import { encodeFragments } from './code.ts';
-import { openFragment, sealFragment } from './fragment.ts';
-import { codeOf, fragmentName, knownCode, parseFragmentName } from './name.ts';
+import type { BufferPool } from '../pacing/buffer-pool.ts';
+import { eachFragmentFile, isWholeFragment } from './coding.ts';
+import { codeOf, fragmentName, parseFragmentName } from './name.ts';
 import type { StripeRing } from './place.ts';
 
 export const fragmentShelf: Shelf = {
@@ -17,20 +17,7 @@ export const fragmentShelf: Shelf = {
     const { stripe, index } = parseFragmentName(text);
     return fragmentName(stripe, index);
   },
-  isWhole: (name, file) => openFragment(name, file) !== undefined,
-};
-
-/** The files of these fragments of a whole chunk. Throws BAD_REQUEST for a stripe of no known code. */
-export const fragmentFiles = (
-  stripe: ChunkId,
-  bytes: Uint8Array,
-  indexes: readonly number[],
-): { readonly name: ChunkId; readonly file: Uint8Array }[] => {
-  const fragments = encodeFragments(bytes, knownCode(stripe), indexes);
-  return indexes.map((index, at) => ({
-    name: fragmentName(stripe, index),
-    file: sealFragment(stripe, { index, bytes: fragments[at] as Uint8Array, length: bytes.length }),
-  }));
+  isWhole: isWholeFragment,
 };
 
 const splitName = (name: ChunkId) => ({
@@ -57,7 +44,7 @@ export interface StripeFiles extends ChunkFiles {
   surplus(): AsyncIterable<{ readonly stripe: ChunkId; readonly index: number }>;
 }
 
-export const stripeFiles = (ring: StripeRing, fragments: ChunkFiles): StripeFiles => {
+export const stripeFiles = (ring: StripeRing, fragments: ChunkFiles, buffers: BufferPool): StripeFiles => {
   let codesSeen: readonly Code[] = [];
   const due = (stripe: ChunkId): number[] => ring.dueOf(stripe, ring.self);
   /** Those that may be here: of a stray all. */
@@ -91,10 +78,10 @@ export const stripeFiles = (ring: StripeRing, fragments: ChunkFiles): StripeFile
   return {
     ...fragments,
     /** `bytes` are the whole chunk: this host's share is computed and stored. */
-    async put(stripe, bytes, signal) {
-      for (const { name, file } of fragmentFiles(stripe, bytes, due(stripe)))
-        await fragments.put(name, file, signal);
-    },
+    put: (stripe, bytes, signal) =>
+      eachFragmentFile(buffers, { stripe, bytes }, due(stripe), (name, file) =>
+        fragments.put(name, file, signal),
+      ),
     /** What is here of it, verified, where the share is whole and not in retired directories alone. */
     async read(stripe) {
       const names = wanted(stripe);

@@ -7,7 +7,7 @@
  */
 import { blake3 } from '@napi-rs/blake-hash';
 import type { ChunkId } from '../../../proto/ids.ts';
-import { fromHex } from '../../base/bytes.ts';
+import { copyBytes, fromHex } from '../../base/bytes.ts';
 import { chunkBytesMax } from '../limits.ts';
 import { fragmentBytes } from './code.ts';
 import { codeOf, fragmentName } from './name.ts';
@@ -27,9 +27,16 @@ export interface Fragment {
 const hashOf = (bytes: Uint8Array): Buffer =>
   blake3(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength));
 
-export const sealFragment = (stripe: ChunkId, { index, bytes, length }: Fragment): Uint8Array => {
-  const file = Buffer.allocUnsafeSlow(bytes.length + tailBytes);
-  file.set(bytes);
+export const fragmentFileBytes = (fragmentBytes: number): number => fragmentBytes + tailBytes;
+
+/** `into`: of the file's length. */
+export const sealFragment = (
+  stripe: ChunkId,
+  { index, bytes, length }: Fragment,
+  into: Uint8Array = new Uint8Array(fragmentFileBytes(bytes.length)),
+): Uint8Array => {
+  const file = Buffer.from(into.buffer, into.byteOffset, into.byteLength);
+  copyBytes(bytes, file, 0);
   let at = file.writeUInt8(version, bytes.length);
   file.set(fromHex(stripe), at);
   at = file.writeUInt8(index, at + idBytes);
@@ -40,11 +47,16 @@ export const sealFragment = (stripe: ChunkId, { index, bytes, length }: Fragment
 
 /** Undefined where the file is not whole, or not that fragment. */
 export const openFragment = (name: ChunkId, file: Uint8Array): Fragment | undefined => {
+  const hashAt = file.length - hashBytes;
+  const isIntact = hashAt >= 0 && hashOf(file.subarray(0, hashAt)).equals(file.subarray(hashAt));
+  return isIntact ? fragmentIn(name, file) : undefined;
+};
+
+/** As `openFragment`, for a file whose hash has been checked. */
+export const fragmentIn = (name: ChunkId, file: Uint8Array): Fragment | undefined => {
   const size = file.length - tailBytes;
   if (size < 0) return undefined;
   const buffer = Buffer.from(file.buffer, file.byteOffset, file.byteLength);
-  const hashAt = file.length - hashBytes;
-  if (!hashOf(buffer.subarray(0, hashAt)).equals(buffer.subarray(hashAt))) return undefined;
   if (buffer[size] !== version) return undefined;
   const stripe = buffer.toString('hex', size + 1, size + 1 + idBytes) as ChunkId;
   const index = buffer.readUInt8(size + 1 + idBytes);

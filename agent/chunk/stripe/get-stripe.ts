@@ -20,13 +20,13 @@ import {
   staleLayoutWaitMs,
   strangersAskedMax,
 } from '../limits.ts';
+import { type BufferPool, unpooled } from '../pacing/buffer-pool.ts';
 import { type GetChunk, nowhere } from '../replica/get-chunk.ts';
 import { latency } from '../replica/latency.ts';
 import type { Transfer } from '../replica/transfer.ts';
-import { decodeFragments } from './code.ts';
-import { fragmentFiles } from './files.ts';
-import { type Fragment, openFragment } from './fragment.ts';
-import { fragmentName, knownCode, stripeIdOf } from './name.ts';
+import { decodeStripe, eachFragmentFile } from './coding.ts';
+import { type Fragment, fragmentIn } from './fragment.ts';
+import { fragmentName, knownCode } from './name.ts';
 import type { StripeRing } from './place.ts';
 
 interface Source {
@@ -34,12 +34,16 @@ interface Source {
   readonly host: HostId;
 }
 
+/** Takes over a pooled buffer, and gives it back once the chunk is decoded. */
+type Hold = (file: Uint8Array) => Uint8Array;
+
 export const getStripe = ({
   runtime,
   ring,
   members,
   fragments,
   transfer,
+  buffers,
   missing,
   bad,
 }: {
@@ -48,6 +52,7 @@ export const getStripe = ({
   readonly members: Members;
   readonly fragments: ChunkFiles;
   readonly transfer: Transfer;
+  readonly buffers: BufferPool;
   /** This host's share is not whole, and here are the bytes. */
   missing(stripe: ChunkId, bytes: Uint8Array): void;
   /** That host's fragment did not arrive whole. */
@@ -84,11 +89,16 @@ export const getStripe = ({
       .slice(0, strangersAskedMax)
       .flatMap(({ hostId }) => indexesOf(stripe).map((index) => ({ index, host: hostId })));
 
-  const from = async (stripe: ChunkId, { index, host }: Source, signal: AbortSignal): Promise<Fragment> => {
+  const from = async (
+    stripe: ChunkId,
+    { index, host }: Source,
+    signal: AbortSignal,
+    hold: Hold,
+  ): Promise<Fragment> => {
     const startMs = runtime.clock.monotonicMs();
     const name = fragmentName(stripe, index);
     try {
-      const fragment = openFragment(name, await transfer.get(host, name, signal));
+      const fragment = fragmentIn(name, hold(await transfer.get(host, name, signal, buffers)));
       if (!fragment) throw new ShoalError('DAMAGED', `Cannot read fragment ${name}: it came damaged`);
       speeds.note(host, runtime.clock.monotonicMs() - startMs);
       return fragment;
@@ -102,13 +112,14 @@ export const getStripe = ({
   /** What is here; a damaged one was set aside and queued by the files' own listener. */
   const here = async (
     stripe: ChunkId,
+    hold: Hold,
     indexes: readonly number[] = ring.dueOf(stripe, ring.self),
   ): Promise<Map<number, Fragment>> => {
     const found = new Map<number, Fragment>();
     for (const index of indexes) {
       const name = fragmentName(stripe, index);
-      const file = await fragments.read(name).catch(() => undefined);
-      const fragment = file && openFragment(name, file);
+      const file = await fragments.read(name, buffers).catch(() => undefined);
+      const fragment = file && fragmentIn(name, hold(file));
       if (fragment) found.set(index, fragment);
     }
     return found;
@@ -119,9 +130,10 @@ export const getStripe = ({
     stripe: ChunkId,
     signal: AbortSignal,
     what: 'read' | 'repair',
+    hold: Hold,
   ): Promise<Map<number, Fragment>> => {
     const { data } = knownCode(stripe);
-    const found = await here(stripe);
+    const found = await here(stripe, hold);
     const asked = new Set<string>();
     const failures: unknown[] = [];
     const stop = new AbortController();
@@ -145,7 +157,7 @@ export const getStripe = ({
         running -= 1;
         if (!over) look();
       };
-      from(stripe, source, stop.signal).then(
+      from(stripe, source, stop.signal, hold).then(
         (fragment) => {
           found.set(source.index, fragment);
           settle();
@@ -179,7 +191,7 @@ export const getStripe = ({
     };
     const widen = async (): Promise<void> => {
       isWide = true;
-      for (const [index, fragment] of await here(stripe, indexesOf(stripe))) found.set(index, fragment);
+      for (const [index, fragment] of await here(stripe, hold, indexesOf(stripe))) found.set(index, fragment);
       if (!over) look();
     };
     signal.addEventListener('abort', abort, { once: true });
@@ -196,24 +208,30 @@ export const getStripe = ({
     }
   };
 
-  const whole = async (...which: Parameters<typeof gather>): Promise<Uint8Array> => {
-    const [stripe] = which;
-    const code = knownCode(stripe);
-    const found = await gather(...which);
+  /** In a buffer that the caller gives back. */
+  const whole = async (
+    stripe: ChunkId,
+    signal: AbortSignal,
+    what: 'read' | 'repair',
+  ): Promise<Uint8Array> => {
+    using held = new DisposableStack();
+    const found = await gather(stripe, signal, what, (file) => {
+      // A fragment may come after the others have been decoded.
+      if (held.disposed) buffers.give(file);
+      else held.adopt(file, buffers.give);
+      return file;
+    });
     const [{ length } = { length: 0 }] = found.values();
-    const bytes = decodeFragments(
-      new Map([...found].map(([index, part]) => [index, part.bytes])),
-      code,
-      length,
-    );
-    if (stripeIdOf(bytes, code) === stripe) return bytes;
+    const parts = new Map([...found].map(([index, part]) => [index, part.bytes]));
+    const bytes = await decodeStripe(buffers, stripe, parts, length);
+    if (bytes) return bytes;
     throw new ShoalError(
       'DAMAGED',
       `Cannot read stripe ${stripe}: its fragments are intact but do not match its hash`,
     );
   };
 
-  const elsewhere = async (...which: Parameters<typeof gather>): Promise<Uint8Array> => {
+  const elsewhere = async (...which: Parameters<typeof whole>): Promise<Uint8Array> => {
     const [, signal] = which;
     for (let attempt = 0; ; attempt++)
       try {
@@ -250,7 +268,9 @@ export const getStripe = ({
       }
       if (computed.length === 0) return fetched;
       const bytes = await elsewhere(stripe, signal, 'repair');
-      for (const { name, file } of fragmentFiles(stripe, bytes, computed)) await fragments.put(name, file);
+      await eachFragmentFile(buffers, { stripe, bytes }, computed, fragments.put).finally(() =>
+        buffers.give(bytes),
+      );
       return fetched + bytes.length;
     },
     hint(stripe, host) {
@@ -259,10 +279,10 @@ export const getStripe = ({
       const [oldest] = hints.keys();
       if (hints.size > hintsMax && oldest) hints.delete(oldest);
     },
-    async anywhere(stripe, signal) {
+    async anywhere(stripe, signal, callersBuffers) {
       const bytes = await elsewhere(stripe, signal, 'read');
-      if ((await lacking(stripe)).length > 0) missing(stripe, bytes);
-      return bytes;
+      if ((await lacking(stripe)).length > 0) missing(stripe, Buffer.from(bytes));
+      return callersBuffers ? bytes : unpooled(buffers, bytes);
     },
   };
 };

@@ -11,8 +11,9 @@ import { type ReferenceRows, references } from '../gc/reference.ts';
 import type { Kind } from '../keepers.ts';
 import type { BufferPool } from '../pacing/buffer-pool.ts';
 import { transfer as openTransfer, serveTransfer } from '../replica/transfer.ts';
+import { eachFragmentFile } from './coding.ts';
 import { dropSurplus } from './drop-surplus.ts';
-import { fragmentFiles, fragmentShelf, type StripeFiles, stripeFiles } from './files.ts';
+import { fragmentShelf, type StripeFiles, stripeFiles } from './files.ts';
 import { getStripe } from './get-stripe.ts';
 import { codeOf, parseFragmentName } from './name.ts';
 import { stripeRing } from './place.ts';
@@ -27,9 +28,9 @@ export const stripeKind = (world: {
   readonly buffers: BufferPool;
   readonly fragments: ChunkFiles;
 }): Kind & Pick<StripeFiles, 'codes'> => {
-  const { runtime, fragments } = world;
+  const { runtime, fragments, buffers } = world;
   const ring = stripeRing(world.ring);
-  const files = stripeFiles(ring, fragments);
+  const files = stripeFiles(ring, fragments, buffers);
   const shelf = fragmentShelf;
   const transfer = openTransfer({ ...world, shelf });
   return {
@@ -45,10 +46,10 @@ export const stripeKind = (world: {
       prefix: 'stripe/',
     }),
     transfer: {
-      async send(to, stripe, bytes, signal) {
-        for (const { name, file } of fragmentFiles(stripe, bytes, ring.dueOf(stripe, to)))
-          await transfer.send(to, name, file, signal);
-      },
+      send: (to, stripe, bytes, signal) =>
+        eachFragmentFile(buffers, { stripe, bytes }, ring.dueOf(stripe, to), (name, file) =>
+          transfer.send(to, name, file, signal),
+        ),
     },
     openGet: (heard) => getStripe({ ...world, ring, transfer, ...heard }),
     serve: (missing) =>

@@ -15,8 +15,10 @@ const suffixDigits = 4;
 const suffixOf = ({ data, parity }: Code): string => toHex(Uint8Array.of(data, parity));
 const bySuffix = new Map(codes.map((code, number) => [suffixOf(code), { code, number }]));
 
-export const stripeIdOf = (bytes: Uint8Array, code: Code): ChunkId =>
-  (chunkIdOf(bytes).slice(0, -suffixDigits) + suffixOf(code)) as ChunkId;
+export const stripeIdOfHash = (hash: ChunkId, code: Code): ChunkId =>
+  (hash.slice(0, -suffixDigits) + suffixOf(code)) as ChunkId;
+
+export const stripeIdOf = (bytes: Uint8Array, code: Code): ChunkId => stripeIdOfHash(chunkIdOf(bytes), code);
 
 /** Undefined for an id that names no code of this release. `number`: its place in `codes`. */
 export const codeOf = (id: ChunkId): { readonly code: Code; readonly number: number } | undefined =>

@@ -135,7 +135,7 @@ export const openMultiparts = ({
       const id = newUuid();
       const opener = part.open(seal);
       const { source, checksum: came } = (asked && part.sum(asked.name)) ?? part;
-      const sealing = opener && !opener.vault ? sealBytes(opener.key, id, source) : undefined;
+      const sealing = opener && !opener.vault ? sealBytes(opener.key, id, source, part.bytes) : undefined;
       const written = await content.write(sealing?.source ?? source, {
         user: chunkUser(id),
         claim: claimPart(place, upload, { number: part.number, upload: id }),

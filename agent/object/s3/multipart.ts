@@ -119,13 +119,17 @@ const openWith =
   };
 
 /** The same bytes with a checksum that is known once they have ended. */
-const summed = (source: AsyncIterable<Uint8Array>, asked: string): Pick<NewPart, 'source' | 'checksum'> => {
+const summed = (
+  { body, bytes }: Pick<S3Ask, 'body' | 'bytes'>,
+  asked: string,
+): Pick<NewPart, 'source' | 'checksum'> => {
   const name = parseChecksumName(asked);
   let value = '';
+  const keep = (found: string): void => {
+    value = found;
+  };
   return {
-    source: checksummed(source, name, (found) => {
-      value = found;
-    }),
+    source: checksummed(body, name, keep, bytes),
     checksum: () => ({ name, value }),
   };
 };
@@ -168,7 +172,7 @@ const copyPart = async (context: S3Context, ask: S3Ask, number: number): Promise
     : context.multiparts.put(place, uploadId, {
         ...{ number, bytes, bytesMax: objectBytesMax, signal: ask.signal },
         source: thing.read(range ?? {}),
-        sum: (name) => summed(thing.read(range ?? {}), name),
+        sum: (name) => summed({ body: thing.read(range ?? {}), bytes }, name),
         open: openWith(context, ask),
       })
   ).catch(orNoUpload(uploadId));
@@ -192,7 +196,7 @@ export const putPart = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer
       bytesMax: await roomFor(context, target, bytes),
       checksum: () => ask.checksum,
       sum(name) {
-        if (!ask.checksum) return summed(ask.body, name);
+        if (!ask.checksum) return summed(ask, name);
         if (ask.checksum.name === name) return undefined;
         throw s3Error(
           'InvalidRequest',

@@ -4,6 +4,8 @@
  */
 import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
+import { offloadObject } from '../../../base/thread/offload.ts';
+import { type HashStream, hashStream } from '../../../chunk/digest/hash-stream.ts';
 import { type Crc64, crc32c, crc64nvme } from './crc.ts';
 
 export const checksumNames = ['CRC32', 'CRC32C', 'CRC64NVME', 'SHA1', 'SHA256'] as const;
@@ -67,3 +69,8 @@ const makers: Readonly<Record<ChecksumName, () => Checksum>> = {
 };
 
 export const openChecksum = (name: ChecksumName): Checksum => makers[name]();
+const checksumOnThread = offloadObject(import.meta.url, openChecksum);
+
+/** For a body of so many bytes, if that is known. A long one is summed on a worker thread. */
+export const checksumStream = (name: ChecksumName, expectedBytes?: number): HashStream<string> =>
+  hashStream({ here: () => openChecksum(name), onThread: () => checksumOnThread(name) }, expectedBytes);

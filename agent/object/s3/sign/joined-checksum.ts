@@ -11,6 +11,7 @@ import {
   type ChecksumName,
   checksumBytes,
   checksumNames,
+  checksumStream,
   isChecksumValue,
   openChecksum,
 } from './checksum.ts';
@@ -92,11 +93,12 @@ export async function* checksummed(
   source: AsyncIterable<Uint8Array>,
   name: ChecksumName,
   done: (value: string) => void,
+  expectedBytes?: number,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  const checksum = openChecksum(name);
+  using checksum = checksumStream(name, expectedBytes);
   for await (const piece of source) {
-    checksum.update(piece);
+    await checksum.update(piece);
     yield piece;
   }
-  done(checksum.finish());
+  done(await checksum.finish());
 }

@@ -3,9 +3,10 @@
  * what was said throws where it would have ended, so whoever stores it discards it.
  */
 import { createHash } from 'node:crypto';
+import { openDigests } from '../../../chunk/digest/digest.ts';
 import { s3Error } from '../s3-error.ts';
 import { type ChunkSeal, decodeChunked } from './aws-chunked.ts';
-import { checksumHeader, isChecksumValue, openChecksum } from './checksum.ts';
+import { checksumHeader, checksumStream, isChecksumValue } from './checksum.ts';
 import { announcedTrailers, type GivenChecksum, givenChecksum } from './given-checksum.ts';
 import type { Headers } from './headers.ts';
 
@@ -70,20 +71,21 @@ const otherHash = (claimed: string | undefined, found: string | undefined): neve
 async function* checked(
   source: AsyncIterable<Uint8Array>,
   { bytes, sha256, checksum }: Expected,
+  expectedBytes = bytes,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  const hash = sha256 === undefined ? undefined : createHash('sha256');
-  const running = checksum && openChecksum(checksum.name);
+  using hash = sha256 === undefined ? undefined : openDigests(['sha256'], expectedBytes);
+  using running = checksum && checksumStream(checksum.name, expectedBytes);
   let length = 0;
   for await (const piece of source) {
     length += piece.length;
-    hash?.update(piece);
-    running?.update(piece);
+    if (hash) await hash.update(piece);
+    if (running) await running.update(piece);
     yield piece;
   }
   if (bytes !== undefined && length !== bytes) throw s3Error('IncompleteBody');
-  const found = hash?.digest('hex');
+  const found = hash && (await hash.finish()).sha256;
   if (found !== sha256?.toLowerCase()) otherHash(sha256, found);
-  if (checksum && running?.finish() !== checksum.value)
+  if (checksum && (await running?.finish()) !== checksum.value)
     throw s3Error('BadDigest', `The ${checksum.name} you specified did not match the calculated checksum.`);
 }
 
@@ -138,7 +140,7 @@ export const openPayload = (
     if (names.length > 0) throw s3Error('MalformedTrailerError');
     // Nothing said is not the same as empty: whoever stores a body wants to hear its length.
     return {
-      body: checked(stream, { bytes: length, sha256, checksum: given }),
+      body: checked(stream, { bytes: length, sha256, checksum: given }, hasBody ? length : 0),
       bytes: length,
       checksum: given,
     };
