@@ -13,6 +13,8 @@ import { residentBytesOf } from './cluster.ts';
 import { signS3 } from './s3-sign.ts';
 
 export interface Cloud extends AsyncDisposable {
+  /** The dev cluster's data directory. */
+  readonly data: string;
   /** Of the account; with the token as `X-Auth-Token`. */
   readonly url: string;
   readonly token: string;
@@ -22,6 +24,8 @@ export interface Cloud extends AsyncDisposable {
   residentBytes(): Promise<number>;
   /** CPU time that all hosts' agents have taken since they began, ms. */
   cpuMs(): Promise<number>;
+  /** The same of the first host's agent, and of its main thread. */
+  firstCpuMs(): Promise<{ readonly all: number; readonly main: number }>;
   /** Below the account: `/CONTAINER/OBJECT`. Throws when the status is not 2xx. Resolves with the bytes that came. */
   request: Request;
   /** The same at S3's door. */
@@ -107,8 +111,8 @@ const memoryMiBOf = async (pid: number): Promise<number> => {
   return Number(kilobytes) / 1_024;
 };
 
-/** Of all its threads. A tick is 10 ms on every Linux that node runs on. */
-const cpuMsOf = async (pid: number): Promise<number> => {
+/** Of all threads of a process, or of one: `PID/task/TID`. A tick is 10 ms on every Linux that node runs on. */
+const cpuMsOf = async (pid: number | string): Promise<number> => {
   const stat = await readFile(`/proc/${pid}/stat`, 'latin1');
   const [userTicks, systemTicks] = stat
     .slice(stat.lastIndexOf(')') + 2)
@@ -164,6 +168,7 @@ export const startCloud = async (hosts = 3): Promise<Cloud> => {
       ),
     );
     return {
+      data,
       url: account,
       token,
       memoryMiB: () => memoryMiBOf(pids[0] ?? 0),
@@ -171,6 +176,10 @@ export const startCloud = async (hosts = 3): Promise<Cloud> => {
       async cpuMs() {
         return (await Promise.all(pids.map(cpuMsOf))).reduce((sum, one) => sum + one, 0);
       },
+      firstCpuMs: async () => ({
+        all: await cpuMsOf(pids[0] ?? 0),
+        main: await cpuMsOf(`${pids[0]}/task/${pids[0]}`),
+      }),
       request: requester(pool, (_method, path) => ({
         path: `${pathname}${path}`,
         headers: { 'x-auth-token': token },

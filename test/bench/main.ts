@@ -8,10 +8,12 @@ import { benchBoot } from './boot.ts';
 import { benchChunk } from './chunk.ts';
 import { benchCrowd } from './crowd.ts';
 import { benchFailover } from './failover.ts';
+import { benchFloor } from './floor.ts';
 import { benchFullHost } from './full-host.ts';
 import { benchHosts } from './hosts.ts';
 import { benchIdentity } from './identity.ts';
 import { benchIdle } from './idle.ts';
+import { benchIsolation } from './isolation.ts';
 import { benchJoin } from './join.ts';
 import { benchJournal } from './journal.ts';
 import { benchLimits } from './limits.ts';
@@ -58,6 +60,7 @@ const benches: Readonly<Record<string, Bench>> = {
     about: 'a real guest: bytes of a first boot, live migration, and a power cut',
     run: benchFailover,
   },
+  floor: { about: 'CPU time of the hashes, TLS and writes of an upload, each alone', run: benchFloor },
   hosts: {
     about:
       'real agents in network namespaces: idle cost, a rolling restart and the loss of a zone; needs root',
@@ -69,6 +72,10 @@ const benches: Readonly<Record<string, Bench>> = {
   },
   identity: { about: 'tokens checked and issued, alone and through one host of three', run: benchIdentity },
   idle: { about: 'CPU and memory of an agent that nobody asks, one of three', run: benchIdle },
+  isolation: {
+    about: 'volume flushes, lease writes and probes on a host under object load',
+    run: benchIsolation,
+  },
   join: { about: 'time until 3 and 16 empty hosts are healthy', run: benchJoin },
   journal: { about: 'events signed, on disk, and readable on another host', run: benchJournal },
   limits: { about: 'what TLS, hashes and the disk of this machine can do', run: benchLimits },

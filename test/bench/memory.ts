@@ -10,6 +10,7 @@ import { type ClientRequest, get, request } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MiB } from '../../proto/units.ts';
 import { type Cloud, startCloud } from './cloud.ts';
+import { distinctBytes } from './distinct-bytes.ts';
 import type { BenchOptions } from './main.ts';
 import { sized } from './size.ts';
 import { printTable, round } from './table.ts';
@@ -47,12 +48,7 @@ const upload = async (cloud: Cloud, name: string, bytes = objectBytes): Promise<
     headers: { 'x-auth-token': cloud.token, 'content-length': bytes },
   });
   const answered = once(put, 'response');
-  const noise = randomBytes(MiB);
-  for (let sent = 0; sent < bytes; sent += MiB) {
-    // Every chunk differs, or it would be stored once.
-    noise.writeUInt32LE(sent / MiB, 0);
-    if (!put.write(Buffer.from(noise))) await once(put, 'drain');
-  }
+  for (const piece of distinctBytes(bytes).pieces) if (!put.write(piece)) await once(put, 'drain');
   put.end();
   const [answer] = await answered;
   answer.resume();

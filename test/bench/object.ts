@@ -9,9 +9,9 @@
  * What is deleted was put before, 64 of each size (16 of the largest), so that case ends when they are gone.
  */
 
-import { randomBytes } from 'node:crypto';
 import { KiB, MiB } from '../../proto/units.ts';
-import { type Pieces, type Request, startCloud } from './cloud.ts';
+import { type Request, startCloud } from './cloud.ts';
+import { distinctBytes } from './distinct-bytes.ts';
 import { type Limits, measureLimits, printLimits } from './limits.ts';
 import type { BenchOptions } from './main.ts';
 import { sized } from './size.ts';
@@ -108,29 +108,6 @@ const plain = (
   limit ? `${round((100 * perSecond) / limit.perSecond)} %` : '',
 ];
 
-/** Every object differs, or equal chunks would be stored once; windows over the same noise take no memory of their own. */
-const freshSource = (size: number): (() => Pieces) => {
-  const chunk = Math.min(size, 4 * MiB);
-  const noise = randomBytes(chunk);
-  let puts = 0;
-  return () => {
-    puts += 1;
-    const of = puts;
-    return {
-      length: size,
-      pieces: (function* () {
-        for (let at = 0; at < size; at += chunk) {
-          const first = Buffer.alloc(8);
-          first.writeUInt32LE(of);
-          first.writeUInt32LE(at, 4);
-          yield first;
-          yield noise.subarray(8, Math.min(chunk, size - at));
-        }
-      })(),
-    };
-  };
-};
-
 const benchSize = async (
   door: Door,
   limits: Limits,
@@ -142,8 +119,8 @@ const benchSize = async (
   const rows: Row[] = [];
   const container = `/bench-${size}`;
   await request('PUT', container);
-  const fresh = freshSource(size);
-  const put = (index: number): Promise<number> => request('PUT', `${container}/${index}`, fresh());
+  const put = (index: number): Promise<number> =>
+    request('PUT', `${container}/${index}`, distinctBytes(size));
   const get =
     (stored: number) =>
     async (index: number): Promise<void> => {
@@ -173,7 +150,7 @@ const benchList = async (door: Door, seconds: number): Promise<Row[]> => {
   const container = '/bench-list';
   await request('PUT', container);
   const name = (index: number): string => `${container}/name-${String(index).padStart(6, '0')}`;
-  await run(door, 0, 16, (index) => request('PUT', name(index), new Uint8Array(1)), namesListed);
+  await run(door, 0, 16, (index) => request('PUT', name(index), distinctBytes(8)), namesListed);
   const rows: Row[] = [];
   for (const inFlight of inFlights)
     rows.push(

@@ -1,0 +1,79 @@
+/** The CPU time that an upload of 1 MiB to three replicas cannot do without: each step alone, in one warm process. */
+import { createHash, randomBytes, randomFillSync } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { connect, createServer, type Server, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { connect as connectTls, createServer as createTlsServer } from 'node:tls';
+import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
+import { renameFile, syncNames, wholeFileWriter } from '../../agent/chunk/disk/whole-file.ts';
+import { bufferPool } from '../../agent/chunk/pacing/buffer-pool.ts';
+import { certificateOf } from '../../agent/peer/bulk/certificate.ts';
+import { openHostKey } from '../../agent/peer/host-key.ts';
+import { bulkSliceBytes } from '../../agent/peer/limits.ts';
+import { MiB } from '../../proto/units.ts';
+import type { BenchOptions } from './main.ts';
+import { printTable, round } from './table.ts';
+
+/** Of all threads, with the kernel's share. */
+const cpuMsEach = async (seconds: number, work: (index: number) => unknown): Promise<number> => {
+  const [startMs, before] = [performance.now(), process.cpuUsage()];
+  let count = 0;
+  while (performance.now() - startMs < seconds * 1000) await work(count++);
+  const { user, system } = process.cpuUsage(before);
+  return (user + system) / 1000 / count;
+};
+
+/** Of both ends of a loopback connection. */
+const sendingMs = async (
+  seconds: number,
+  server: Server,
+  dial: (port: number) => Socket,
+): Promise<number> => {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const socket = dial((server.address() as { port: number }).port);
+  const slice = randomBytes(bulkSliceBytes);
+  const sliceMs = await cpuMsEach(seconds, () => new Promise((resolve) => socket.write(slice, resolve)));
+  await once(socket.end().resume(), 'close');
+  server.close();
+  return (sliceMs * MiB) / bulkSliceBytes;
+};
+
+export const benchFloor = async ({ seconds }: BenchOptions): Promise<void> => {
+  const directory = await mkdtemp(join(tmpdir(), 'shoal-bench-floor-'));
+  try {
+    const hostKey = await openHostKey(directory);
+    const identity = {
+      key: hostKey.privateKey.export({ format: 'pem', type: 'pkcs8' }),
+      cert: certificateOf(hostKey),
+    };
+    const bytes = randomFillSync(bufferPool().take(MiB).subarray(0, MiB));
+    const writeWhole = wholeFileWriter();
+    const write = async (index: number): Promise<void> => {
+      await writeWhole(join(directory, 'temp'), bytes);
+      await renameFile(join(directory, 'temp'), join(directory, String(index)));
+      await syncNames(directory);
+    };
+    const drain = (socket: Socket): void => void socket.resume();
+    const host = '127.0.0.1';
+    const plain = (port: number): Socket => connect({ host, port });
+    const secure = (port: number): Socket => connectTls({ host, port, rejectUnauthorized: false });
+    const steps: [name: string, times: number, ms: number][] = [
+      ['TCP from the client, both ends', 1, await sendingMs(seconds, createServer(drain), plain)],
+      ['MD5', 1, await cpuMsEach(seconds, () => createHash('md5').update(bytes).digest())],
+      ['BLAKE3', 3, await cpuMsEach(seconds, () => chunkIdOf(bytes))],
+      ['TLS to a replica, both ends', 2, await sendingMs(seconds, createTlsServer(identity, drain), secure)],
+      ['file: write, sync, rename, sync the folder', 3, await cpuMsEach(Math.min(seconds, 2), write)],
+    ];
+    printTable(
+      ['1 MiB', 'CPU ms', 'times', 'CPU ms of an upload'],
+      [
+        ...steps.map(([name, times, ms]) => [name, round(ms), times, round(times * ms)]),
+        ['together', '', '', round(steps.reduce((sum, [, times, ms]) => sum + times * ms, 0))],
+      ],
+    );
+  } finally {
+    await rm(directory, { recursive: true, force: true });
+  }
+};
