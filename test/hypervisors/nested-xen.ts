@@ -86,6 +86,7 @@ export const inNestedXen = async (work: string, command: readonly string[]): Pro
   ];
   return [
     // PVH guests need nested paging. With the CPU model `max`, dom0 crashes at its start.
+    // QEMU reports a guest's RDTSCP to Xen as RDTSC, which stops that guest.
     ...[
       'qemu-system-x86_64',
       '-M',
@@ -93,7 +94,7 @@ export const inNestedXen = async (work: string, command: readonly string[]): Pro
       '-accel',
       'tcg',
       '-cpu',
-      'Opteron_G3,-misalignsse,+npt,+ssse3,+sse4.1,+sse4.2',
+      'Opteron_G3,-misalignsse,-rdtscp,+npt,+ssse3,+sse4.1,+sse4.2',
       '-m',
       '2560',
       '-nodefaults',

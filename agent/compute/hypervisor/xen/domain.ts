@@ -7,7 +7,11 @@ import type { MachineDefinition } from '../port.ts';
 /** It runs inside the guest, and reads the guest's own /boot/grub/grub.cfg. So dom0 parses no disk and no kernel. */
 export const bootLoader = '/usr/lib/grub-xen/grub-i386-xen_pvh.bin';
 
-export const xenFiles = { config: 'domain.cfg', vifScript: 'vif-script' } as const;
+export const xenFiles = {
+  config: 'domain.cfg',
+  vifScript: 'vif-script',
+  blockScript: 'block-script',
+} as const;
 
 export const domainName = (id: string): string => `shoal-${id}`;
 
@@ -23,6 +27,20 @@ export const vifScript = `#!/bin/sh -e
 nsenter --target=1 --net ip link set dev "$vif" netns $$
 ip link set dev "$vif" master "br\${XENBUS_PATH##*/}" up
 xenstore-write "$XENBUS_PATH/hotplug-status" connected
+`;
+
+/**
+ * Backs a disk with a loop device. Xen's own script takes a host-wide lock and compares the file with every other disk,
+ * and on a busy host misses xl's time limit. No other machine has this file.
+ */
+export const blockScript = `#!/bin/sh -e
+action=$1
+set -- $(xenstore-read "$XENBUS_PATH/params" "$XENBUS_PATH/mode")
+if [ "$action" = remove ]; then exec losetup --detach "$(xenstore-read "$XENBUS_PATH/node")"; fi
+[ "$2" = w ] || flag=--read-only
+device=$(losetup --find --show $flag "$1")
+exec xenstore-write "$XENBUS_PATH/node" "$device" "$XENBUS_PATH/physical-device" "$(stat -c %t:%T "$device")" \\
+  "$XENBUS_PATH/hotplug-status" connected
 `;
 
 /**
@@ -66,7 +84,7 @@ export const domainConfig = (machine: MachineDefinition, { nics }: Wiring): stri
     on_crash: 'destroy',
     disk: drives.map(
       ([access, file], index) =>
-        `format=raw,backendtype=phy,vdev=xvd${String.fromCharCode(97 + index)},access=${access},target=${folder}/${file}`,
+        `format=raw,backendtype=phy,vdev=xvd${String.fromCharCode(97 + index)},access=${access},script=${folder}/${xenFiles.blockScript},target=${folder}/${file}`,
     ),
     vif: nics.map(
       ({ macAddress, mtu }) => `mac=${macAddress},mtu=${mtu},script=${folder}/${xenFiles.vifScript}`,

@@ -10,6 +10,7 @@ import { machineFiles } from '../machine-folder.ts';
 import type { Driver } from '../port.ts';
 import { findProgram, missingPrograms, runProgram } from '../program.ts';
 import {
+  blockScript,
   bootLoader,
   domainConfig,
   domainName,
@@ -46,6 +47,7 @@ const backend: Backend = {
     await mkdir(dirname(shortFolder(id)), { recursive: true, mode: 0o700 });
     await symlink(folder, shortFolder(id));
     await writeFile(join(folder, xenFiles.vifScript), vifScript, { mode: 0o700 });
+    await writeFile(join(folder, xenFiles.blockScript), blockScript, { mode: 0o700 });
     await writeFile(join(folder, xenFiles.config), domainConfig(definition, wiring));
     const links = wiring.nics.map(({ linkName }) => linkName);
     return {
