@@ -19,6 +19,12 @@ export const vitalsChangeMin = 0.05;
 /** Load averages tremble: half a task is news. */
 export const loadChangeMin = 0.5;
 
+/**
+ * Above this many hosts, accusations and refutations are not sent on gossipsub. There each costs every host a signature
+ * check, and they are most frequent when hosts are overloaded: that made the overload last.
+ */
+export const accusationGossipHostsMax = 8;
+
 /** A card usually comes by gossip within some 20 ms of its fact; only later it is asked for. */
 export const cardWaitMs = 200;
 /** Between requests for cards that nobody has (a host that died before we joined), at most. */

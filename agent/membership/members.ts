@@ -23,7 +23,7 @@ import type { KeyValue } from '../store/key-value.ts';
 import { cardIndex } from './card-index.ts';
 import { openCoreRuntime } from './core-runtime.ts';
 import { isBelievable, isReachableState } from './fact.ts';
-import { farewellMs } from './limits.ts';
+import { accusationGossipHostsMax, farewellMs } from './limits.ts';
 import { memberStore } from './member-store.ts';
 import type { Member, MemberCard, Members, Vitals } from './port.ts';
 import { lanSettings, type SwimSettings } from './settings.ts';
@@ -185,7 +185,9 @@ export const openMembers = async (world: MembersWorld, settings: MembersSettings
     else cards.expect(host, fact.card);
     const came = isReachableState(state) && !(before && isReachableState(before.state));
     if (came && host !== self) publisher.meet(host);
-    if (own) gossip.publish('members', { facts: [fact], ...(host === self && { card: ownRecord() }) });
+    const isOwnChange = host === self && (fact.card === fact.incarnation || state !== before?.state);
+    if (own && (isOwnChange || names.size <= accusationGossipHostsMax))
+      gossip.publish('members', { facts: [fact], ...(host === self && { card: ownRecord() }) });
     if (state === before?.state && host !== self) return;
     log.info('member', { host, name: get(host)?.name, state, incarnation: fact.incarnation, own });
     tell(get(host));

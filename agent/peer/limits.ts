@@ -34,6 +34,11 @@ export const directLinksMax = 64;
 
 /** TCP and noise on a loaded continent-wide link take below 1 s. */
 export const dialTimeoutMs = 3 * secondMs;
+/**
+ * Once TCP has connected, the handshake may take this long, though requests wait only `dialTimeoutMs` for it. Overloaded
+ * hosts would otherwise abort their handshakes and begin them again, for ever.
+ */
+export const handshakeTimeoutMs = 20 * secondMs;
 /** A failed dial answers for all requests of this long, so a dead host costs one dial, not one per request. */
 export const dialMemoryMs = 200;
 export const reconnectBaseMs = 200;

@@ -5,7 +5,8 @@
  * `SHOAL_BENCH_KEEP=DIRECTORY` keeps the hosts' logs and data there.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { minuteMs, secondMs } from '../../proto/units.ts';
+import { mapLimit } from '../../agent/base/map-limit.ts';
+import { secondMs } from '../../proto/units.ts';
 import { namespacesMissing } from '../chaos/network.ts';
 import { type HostCost, measureCost } from './host-cost.ts';
 import { openLoad } from './hosts-load.ts';
@@ -15,11 +16,14 @@ import { sized } from './size.ts';
 import { printTable, round } from './table.ts';
 
 /** Bulk connections close and the heap shrinks in this time. */
-const settleMs = sized(40 * secondMs, 0);
+const settleMs = sized(30 * secondMs, 0);
 /** /proc counts CPU in hundredths of a second. */
-const idleSecondsMin = sized(minuteMs / secondMs, 1);
+const idleSecondsMin = sized(30, 1);
 /** Long enough for the others to declare the zone dead. */
 const outageMs = sized(30 * secondMs, secondMs);
+
+/** They are in one zone, so each partition keeps its quorum. */
+const restartsAtOnce = 2;
 
 const printCosts = (costs: ReadonlyMap<number, HostCost>): void =>
   printTable(
@@ -37,36 +41,39 @@ const printCosts = (costs: ReadonlyMap<number, HostCost>): void =>
   );
 
 const surviveFaults = async (cluster: LanCluster): Promise<void> => {
+  const [lost = []] = cluster.zones;
   const load = await openLoad(cluster);
   const restart = await load.during(async () => {
-    for (const host of sized(cluster.hosts, cluster.otherZone)) {
-      load.serving.delete(host);
-      await host.stop();
-      host.start();
-      await cluster.untilReady(host);
-      load.serving.add(host);
-      if (host.index % 8 === 0) report(`restarted up to ${host.name}`);
+    for (const [number, zone] of sized(cluster.zones, [lost]).entries()) {
+      await mapLimit(zone, restartsAtOnce, async (host) => {
+        load.serving.delete(host);
+        await host.stop();
+        host.start();
+        await cluster.untilReady(host);
+        load.serving.add(host);
+      });
+      report(`zone ${number} is restarted`);
     }
   });
   report(`rolling restart: ${restart.acknowledged.length} uploads acknowledged, ${restart.failed} failed`);
 
   const outage = await load.during(async () => {
     await sleep(outageMs / 10);
-    for (const host of cluster.otherZone) load.serving.delete(host);
-    await Promise.all(cluster.otherZone.map(cluster.cutPower));
+    for (const host of lost) load.serving.delete(host);
+    await Promise.all(lost.map(cluster.cutPower));
     await sleep(outageMs);
   });
   const outcome = `${outage.acknowledged.length} uploads acknowledged, ${outage.failed} failed`;
-  report(`power cut in a zone of ${cluster.otherZone.length}: ${outcome}`);
+  report(`power cut in a zone of ${lost.length}: ${outcome}`);
   report(`without the zone, all ${await load.checkObjects()} objects are intact`);
   // A host that loses power may take its last events with it, so only the restart's are certain.
   await load.checkEvents(restart.acknowledged);
   report('without the zone, the journal has every upload of the rolling restart');
   if (sized(false, true)) return;
 
-  cluster.otherZone.forEach(cluster.powerOn);
+  lost.forEach(cluster.powerOn);
   await cluster.untilGreen();
-  for (const host of cluster.otherZone) load.serving.add(host);
+  for (const host of lost) load.serving.add(host);
   report(`the zone is back and health is green; all ${await load.checkObjects()} objects are intact`);
 };
 

@@ -1,24 +1,25 @@
 /** Real agents with production timeouts, each in a network namespace, in three zones on one bridge. Needs root. */
 import { execFileSync } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { mapLimit } from '../../agent/base/map-limit.ts';
 import { GiB, minuteMs, secondMs } from '../../proto/units.ts';
-import { type CloudUser, openUser } from '../chaos/client.ts';
+import { type Answered, type CloudUser, openUser } from '../chaos/client.ts';
 import { type ChaosHost, makeHost } from '../chaos/host.ts';
 import { openNamespaces, type Place } from '../chaos/network.ts';
 
 const waitMsMax = 10 * minuteMs;
 const reportEveryMs = 20 * secondMs;
-const zones = 3;
+const zoneCount = 3;
 
 export interface LanCluster extends AsyncDisposable {
   readonly hosts: readonly ChaosHost[];
   readonly first: ChaosHost;
   readonly user: CloudUser;
-  /** The hosts of a zone that the first host is not in. */
-  readonly otherZone: readonly ChaosHost[];
+  /** The hosts by zone. The first host is in the second zone. */
+  readonly zones: readonly (readonly ChaosHost[])[];
   /** Agents that ended by themselves. */
   readonly crashes: readonly string[];
   /** Pulls the cable first, so that the others get no reset. */
@@ -54,7 +55,7 @@ const macOf = ({ address }: Place): string =>
 const staticArp = (places: readonly Place[]): string[] =>
   places.map((other) => `neigh replace ${other.address} lladdr ${macOf(other)} dev eth0 nud permanent`);
 
-/** All hosts but the first join at the same time with one token, and then start at the same time. */
+/** All hosts but the first join at the same time with one token, and then start, one for each core at a time. */
 export const startLanCluster = async (size: number): Promise<LanCluster> => {
   await using parts = new AsyncDisposableStack();
   const kept = process.env.SHOAL_BENCH_KEEP;
@@ -72,7 +73,7 @@ export const startLanCluster = async (size: number): Promise<LanCluster> => {
   for (let index = 1; index <= size; index++) {
     const place = await network.addHost(index);
     const settings = { index, directory, place, capacityBytes: 10 * GiB, commandMs: waitMsMax };
-    const host = await makeHost({ ...settings, profile: 'lan', zone: `zone-${index % zones}` }, crashed);
+    const host = await makeHost({ ...settings, profile: 'lan', zone: `zone-${index % zoneCount}` }, crashed);
     parts.defer(host.close);
     places.set(host, place);
   }
@@ -86,10 +87,13 @@ export const startLanCluster = async (size: number): Promise<LanCluster> => {
   first.start();
   const user = openUser(join(first.dataDir, 'clouds.yaml'));
 
+  const askReady = (host: ChaosHost): Promise<Answered> => {
+    if (!host.isUp) throw new Error(`${host.name} does not run`);
+    return user.call(host, 'GET', '/cluster/v1/ready', { token: '' });
+  };
   const untilReady = (host: ChaosHost): Promise<void> =>
     untilNo(async () => {
-      if (!host.isUp) throw new Error(`${host.name} does not run`);
-      const { status, body, error } = await user.call(host, 'GET', '/cluster/v1/ready', { token: '' });
+      const { status, body, error } = await askReady(host);
       return status === 200 ? undefined : `${host.name} is not ready: ${error || body}`;
     }, 200);
   const untilGreen = (): Promise<void> =>
@@ -112,14 +116,23 @@ export const startLanCluster = async (size: number): Promise<LanCluster> => {
   report(`${others.length} hosts join with one token`);
   await Promise.all(others.map((host) => host.join(JSON.parse(String(invited.body)).invite.token, '--wait')));
   report('all have joined, and start');
-  for (const host of others) host.start();
+  await mapLimit(others, availableParallelism(), async (host) => {
+    host.start();
+    await untilNo(
+      async () => ((await askReady(host)).status === 0 ? `${host.name} does not listen` : undefined),
+      200,
+    );
+  });
+  report('all have started');
   for (const host of others) await untilReady(host);
   report('all are ready');
 
   const running = parts.move();
   return {
     ...{ hosts, first, user, crashes, untilReady, untilGreen },
-    otherZone: hosts.filter(({ index }) => index % zones === 0),
+    zones: Array.from({ length: zoneCount }, (_, zone) =>
+      hosts.filter(({ index }) => index % zoneCount === zone),
+    ),
     async cutPower(host) {
       ipIn(places.get(host) as Place, ['link set eth0 down']);
       await host.kill();

@@ -43,6 +43,7 @@ export const fakeNetwork = () => {
   const lines: Line[] = [];
   let isCut = (_a: HostId, _b: HostId): boolean => false;
   let gossipWorks = true;
+  const published: unknown[] = [];
   const dropped = new Set<string>();
   const copy = (body: unknown): unknown => unpack(pack(body));
 
@@ -59,6 +60,7 @@ export const fakeNetwork = () => {
 
   return {
     lines,
+    published,
     runtime: (): Runtime => ({
       clock: steadyClock,
       timers: steadyTimers,
@@ -86,6 +88,7 @@ export const fakeNetwork = () => {
         gossip: {
           publish(topic, body) {
             if (!isCurrent() || !gossipWorks) return;
+            published.push(body);
             for (const [to, handlers] of subscribers)
               if (to !== self && !isCut(self, to))
                 setImmediate(() => {

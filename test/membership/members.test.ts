@@ -277,3 +277,17 @@ for (const [format, way] of [
     a.setVitals(vitalsOf({ machines: 7 }));
     t.is((await until('the load arrives', () => b.get(a.self)?.vitals)).machines, 7);
   });
+
+test('members: among more than eight hosts a death spreads without gossipsub', async (t) => {
+  const { hosts, network, start, kill } = village(9);
+  const all = await Promise.all(hosts.map((host) => start(host)));
+  t.teardown(() => all.map((members) => members.stop()));
+  const [victim, ...others] = all;
+  await until('all know it', () => others.every((members) => members.get(victim.self)?.state === 'alive'));
+  kill(victim);
+  await until('all know that it is dead', () =>
+    others.every((members) => members.get(victim.self).state === 'dead'),
+  );
+  const states = network.published.flatMap(({ facts }) => facts.map(({ state }) => state));
+  t.deepEqual(new Set(states), new Set(['alive']));
+});

@@ -9,12 +9,14 @@ import { multiaddr } from '@multiformats/multiaddr';
 import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { backoffMs } from '../../base/backoff.ts';
+import { orAbort } from '../../base/or-abort.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { AddressBook } from '../discovery/address-book.ts';
 import {
   type ConnectionLimits,
   dialTimeoutMs,
   forcedSilenceMs,
+  handshakeTimeoutMs,
   reconnectBaseMs,
   reconnectCapMs,
   reconnectQuietMs,
@@ -92,21 +94,43 @@ export const watchConnections = (world: {
   const openConnection = (to: HostId): Connection | undefined =>
     libp2p.getConnections(peerIdFromString(to)).find((connection) => connection.status === 'open');
 
-  const connect = async (to: HostId, signal: AbortSignal): Promise<Connection> => {
-    const open = openConnection(to);
-    if (open) return open;
-    const addresses = book.get(to)?.peer ?? [];
-    if (addresses.length === 0) {
-      world.seek(to);
-      throw new ShoalError('UNREACHABLE', `Cannot reach host ${to}: none of its addresses is known`);
-    }
+  const dial = async (to: HostId): Promise<Connection> => {
+    const stop = new AbortController();
+    const abortAfter = (delayMs: number): (() => void) =>
+      timers.after(delayMs, () => stop.abort(new Error(`timed out after ${delayMs} ms`)));
+    let cancel = abortAfter(dialTimeoutMs);
     try {
+      const addresses = book.get(to)?.peer ?? [];
+      if (addresses.length === 0) throw new Error('none of its addresses is known');
       return await libp2p.dial(
         addresses.map((address) => multiaddr(`${address}/p2p/${to}`)),
-        { signal },
+        {
+          signal: stop.signal,
+          onProgress({ type }) {
+            if (type !== 'upgrader:encrypt-outbound-connection') return;
+            cancel();
+            cancel = abortAfter(handshakeTimeoutMs);
+          },
+        },
       );
     } catch (cause) {
       world.seek(to);
+      throw cause;
+    } finally {
+      cancel();
+    }
+  };
+
+  /** A dial goes on when its callers give up. */
+  const dials = new Map<HostId, Promise<Connection>>();
+  const connect = async (to: HostId, signal: AbortSignal): Promise<Connection> => {
+    const open = openConnection(to);
+    if (open) return open;
+    const dialling = dials.get(to) ?? dial(to).finally(() => dials.delete(to));
+    dials.set(to, dialling);
+    try {
+      return await orAbort(dialling, signal);
+    } catch (cause) {
       throw new ShoalError('UNREACHABLE', `Cannot reach host ${to}: ${reasonOf(cause)}`, { cause });
     }
   };

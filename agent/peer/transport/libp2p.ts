@@ -12,6 +12,7 @@ import {
   gossipBytesMax,
   gossipHeartbeatMs,
   gossipScoreMs,
+  handshakeTimeoutMs,
   strangersMax,
   tcpKeepAliveMs,
 } from '../limits.ts';
@@ -54,7 +55,8 @@ export const startLibp2p = (
     connectionManager: {
       maxConnections: connectionsMax,
       dialTimeout: dialTimeoutMs,
-      addressDialTimeout: dialTimeoutMs,
+      addressDialTimeout: handshakeTimeoutMs,
+      inboundUpgradeTimeout: handshakeTimeoutMs,
       // libp2p's 5 a second per address guard against strangers; many hosts may share one address (a rehearsal,
       // a NAT), and strangers are bounded by the gater.
       inboundConnectionThreshold: 256,
