@@ -4,14 +4,10 @@
  * young objects alone finds that too, in 1-3 ms. So whoever reads bodies says how long their pieces are, and for so many bytes
  * one is made; without `--expose-gc` none is.
  */
-import { isMainThread } from 'node:worker_threads';
 import { MiB } from '../../proto/units.ts';
 
-/**
- * Far below what V8 takes for a reason to mark: malloc keeps the most that has ever waited. On the main thread a collection costs
- * more, and the state of a request that survives two of them can only be freed by a full one.
- */
-const bytesBetween = (isMainThread ? 16 : 6) * MiB;
+/** Far below what V8 takes for a reason to mark: malloc keeps the most that has ever waited. */
+const bytesBetween = 6 * MiB;
 let bytes = 0;
 
 export const noteGarbage = (piece: Uint8Array): void => {

@@ -76,10 +76,10 @@ export const paritySlowdown = 2;
 /** Small questions between owners. */
 export const askTimeoutMs = 10 * secondMs;
 
-/** Chunks in memory for those who read content here, those got ahead included: 48 MiB. */
-export const readChunksMax = 12;
-/** Of these, places for readers that have taken a piece quickly: a crowd that asks and does not read holds the others, 24 MiB. */
-export const readChunksProven = 6;
+/** Chunks in memory for those who read content here, those got ahead included: 32 MiB. */
+export const readChunksMax = 8;
+/** Of these, places for readers that have taken a piece quickly: a crowd that asks and does not read holds the others, 16 MiB. */
+export const readChunksProven = 4;
 /** A reader without such a place gets this much at a time: 31 MiB for a thousand clients that hardly read. */
 export const readSliceBytes = 32 * KiB;
 /** Chunks in memory, for a moment, to cut slices from. */
@@ -97,10 +97,10 @@ export const sendPerHostMax = 4;
 /** Copies here that a put or a question meets, read at once to see whether they are good: 8 MiB. */
 export const recheckInFlightMax = 2;
 /**
- * Buffers kept between bursts: what uploads (12), receiving (12) and readers (12) hold. What is let go
+ * Buffers kept between bursts: what uploads (12), receiving (12) and readers (8) hold. What is let go
  * instead stays in memory for long: V8 does not count shared memory, and the worker threads have seen it too.
  */
-export const bufferPoolBytesMax = 144 * MiB;
+export const bufferPoolBytesMax = 128 * MiB;
 /** ... and the shortest that is kept: a small object gets one of its own length. */
 export const bufferBytesMin = 64 * KiB;
 /** Calls of all chunk directories in libuv's pool at once. An agent's pool has 32 threads (`agentEnv`) ... */

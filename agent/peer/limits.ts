@@ -150,6 +150,8 @@ export const bulkTimeoutMs = 30 * secondMs;
 /** The server keeps an idle connection longer than the client does, so no request meets a closing one. */
 export const bulkServerIdleMs = 75 * secondMs;
 export const bulkClientIdleMs = 30 * secondMs;
+/** What TLS gets of a body at a time on a bulk link. An open link keeps buffers of twice that. */
+export const linkSliceBytes = 128 * KiB;
 /** A body on a bulk link that is read without a buffer of the caller's: a chunk. */
 export const linkBodyBytesMax = 4 * MiB;
 /** A host that took no bulk link gets HTTP requests for so long. It may have been upgraded by then. */

@@ -11,7 +11,7 @@ import { renameFile, syncNames, wholeFileWriter } from '../../agent/chunk/disk/w
 import { bufferPool } from '../../agent/chunk/pacing/buffer-pool.ts';
 import { certificateOf } from '../../agent/peer/bulk/certificate.ts';
 import { openHostKey } from '../../agent/peer/host-key.ts';
-import { bulkSliceBytes } from '../../agent/peer/limits.ts';
+import { linkSliceBytes } from '../../agent/peer/limits.ts';
 import { MiB } from '../../proto/units.ts';
 import type { BenchOptions } from './main.ts';
 import { printTable, round } from './table.ts';
@@ -33,11 +33,11 @@ const sendingMs = async (
 ): Promise<number> => {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const socket = dial((server.address() as { port: number }).port);
-  const slice = randomBytes(bulkSliceBytes);
+  const slice = randomBytes(linkSliceBytes);
   const sliceMs = await cpuMsEach(seconds, () => new Promise((resolve) => socket.write(slice, resolve)));
   await once(socket.end().resume(), 'close');
   server.close();
-  return (sliceMs * MiB) / bulkSliceBytes;
+  return (sliceMs * MiB) / linkSliceBytes;
 };
 
 export const benchFloor = async ({ seconds }: BenchOptions): Promise<void> => {

@@ -255,3 +255,17 @@ test('reading: a quick reader waits for a place, once a chunk, while others leav
   stop.abort(new Error('gone'));
   await t.throwsAsync(lost, { message: 'gone' });
 });
+
+test('reading: while places turn over, a new reader waits for the next one, but not for long', async (t) => {
+  const { read, gets, wait } = open(1);
+  await all(read([part(1)], signal));
+  const holder = read([part(2)], signal);
+  await next(holder);
+  const [first, second] = [next(read([part(3)], signal)), next(read([part(4)], signal))];
+  await turn();
+  t.deepEqual(gets, [1, 2]);
+  await holder.return();
+  t.is((await first).length, whole);
+  wait(quickMs);
+  t.is((await second).length, readSliceBytes);
+});

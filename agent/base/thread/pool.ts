@@ -7,8 +7,8 @@ import { type Transferable, Worker } from 'node:worker_threads';
 import { type ErrorCode, ShoalError } from '../../../proto/error.ts';
 import { KiB, MiB, secondMs } from '../../../proto/units.ts';
 
-/** One core is left to the main thread. Each thread takes about 10 MB, and moves about 300 MB/s of uploads. */
-const threadsMax = Math.max(1, Math.min(4, availableParallelism() - 1));
+/** One core is left to the main thread. Each thread moves about 300 MB/s of uploads. More would not fit in the agent's 400 MB. */
+const threadsMax = Math.max(1, Math.min(3, availableParallelism() - 1));
 const idleMs = 20 * secondMs;
 /** BLAKE3 of this much takes 70 µs, about as long as the messages to a thread and back. */
 export const offloadBytesMin = 256 * KiB;

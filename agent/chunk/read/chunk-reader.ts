@@ -8,7 +8,8 @@
  *        └────────────────────────────────────────────────────────────────────────────┘
  *
  * Some places are for readers that have taken a piece quickly, so those who ask and never read cannot hold them all. And one that
- * has waits for a place, once a chunk, while others leave theirs: its slices would cost several times as much.
+ * has waits for a place, once a chunk, while others leave theirs: its slices would cost several times as much. A new reader waits
+ * only for the next place that is left, and only if one was left just now.
  *
  * A piece is the reader's until it asks for the next one: its buffer is used again then.
  */
@@ -40,6 +41,8 @@ export const chunkReader = <Part extends Wanted>(
   const { buffers, clock, places } = world;
   const openSlices = sliceReader(world, source);
   let leftMs = Number.NEGATIVE_INFINITY;
+  /** New readers that wait, the first one first. */
+  const newcomers = new Set<() => void>();
   const holdIn = (part: Part, wayOut: () => void, signal: AbortSignal): Held => {
     const bytes = source.whole(part, signal);
     let isLeft = false;
@@ -49,6 +52,7 @@ export const chunkReader = <Part extends Wanted>(
         if (held) buffers.give(held);
         leftMs = clock.monotonicMs();
         wayOut();
+        newcomers.values().next().value?.();
       };
       if (isLeft) end();
     };
@@ -87,6 +91,16 @@ export const chunkReader = <Part extends Wanted>(
       cancel();
     }
   };
+  const holdNext = (part: Part, signal: AbortSignal): Promise<Held | undefined> =>
+    new Promise((resolve) => {
+      const look = (): void => {
+        cancel();
+        newcomers.delete(look);
+        resolve(hold(part, false, signal));
+      };
+      const cancel = world.timers.after(quickMs, look);
+      newcomers.add(look);
+    });
 
   return async function* read(
     parts: Iterator<Part, void>,
@@ -106,9 +120,9 @@ export const chunkReader = <Part extends Wanted>(
         for (let at = part.from; at < part.to; ) {
           here = ahead ?? (isQuick ? hold(part, isProven, signal) : undefined);
           ahead = undefined;
-          if (!here && isQuick && isProven && mayWait) {
+          if (!here && isQuick && mayWait && (isProven || clock.monotonicMs() - leftMs < quickMs)) {
             mayWait = false;
-            here = await holdSoon(part, signal);
+            here = await (isProven ? holdSoon : holdNext)(part, signal);
           }
           let piece: Uint8Array;
           if (here) {

@@ -9,7 +9,7 @@ import type { Duplex } from 'node:stream';
 import { ShoalError } from '../../../../proto/error.ts';
 import { copyBytes } from '../../../base/bytes.ts';
 import { noteGarbage } from '../../../base/young-garbage.ts';
-import { bulkErrorBytesMax, bulkSliceBytes } from '../../limits.ts';
+import { bulkErrorBytesMax, linkSliceBytes } from '../../limits.ts';
 
 const lengthsBytes = 8;
 
@@ -122,8 +122,8 @@ export const openFrames = (socket: Duplex): Frames => {
     },
     async writeBody(bytes) {
       // In one piece TLS would hold an encrypted copy of all of it.
-      for (let at = 0; at < bytes.length; at += bulkSliceBytes)
-        await write(bytes.subarray(at, at + bulkSliceBytes));
+      for (let at = 0; at < bytes.length; at += linkSliceBytes)
+        await write(bytes.subarray(at, at + linkSliceBytes));
     },
   };
 };
