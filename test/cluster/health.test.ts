@@ -74,6 +74,13 @@ test('health: a paused layout says who paused it', async (t) => {
   t.true(layout.paused);
 });
 
+test('health: it is not green between two steps of partition growth', async (t) => {
+  const { findings } = await health(all(), { partitionsPlaced: 320, partitionsWanted: 512 });
+  t.deepEqual(findings, [
+    'Growing to 512 partitions: 320 are placed. The next step waits while a host is down, leaving or over 85% full',
+  ]);
+});
+
 test('health: what still moves is told over all hosts', async (t) => {
   const moving = (rowsLeft: number, bytesLeft: number) => ({ rowsLeft, bytesLeft, secondsLeft: null });
   const states = {

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { fixedFormats } from '../../agent/membership/formats.ts';
 import { type OwnMembers, openMembers } from '../../agent/membership/members.ts';
 import { loopbackSettings } from '../../agent/membership/settings.ts';
 import type { Gossip, Rpc } from '../../agent/peer/port.ts';
@@ -39,7 +40,7 @@ interface Node {
   readonly gossip: Gossip;
 }
 
-const town = () => {
+const town = (formats = fixedFormats(3)) => {
   const founder = hostId(0);
   const network = fakeNetwork();
   const roster = fakeRoster([founder]);
@@ -84,7 +85,7 @@ const town = () => {
       await options.ringAfter?.();
       const life = { isFirst: !known.has(self), ended: async () => void known.add(self) };
       const ring = openRing(
-        { ...world, members },
+        { ...world, members, formats },
         { ...quick, ...options.settings, isFounder: index === 0, life, draining: members.setDraining },
       );
       if (options.syncer) ring.addSyncer(options.syncer);
@@ -768,4 +769,29 @@ test('ring: the history tells when, by which host and why; the plan what the nex
   const won = next?.members.find(({ partitionsNow }) => partitionsNow === 0)?.partitions ?? 0;
   t.true(won >= 46 && won <= 50, `a quarter of 192: ${won}`);
   t.is(next?.partitionsToMove, won);
+});
+
+test('ring: more partitions are refused until every host is upgraded', async (t) => {
+  using house = town();
+  const [a] = await startThree(house);
+  await t.throwsAsync(a.ring.setPartitions(128, 'ada'), { code: 'CONFLICT', message: /format 4/ });
+});
+
+test('ring: partitions that were asked for are placed in steps, and a restart and a forced removal keep them', async (t) => {
+  using house = town(fixedFormats(4));
+  const [a, b, c] = await startThree(house);
+  const before = a.ring.newest;
+  await a.ring.setPartitions(128, 'ada');
+  await until('all are placed', () => a.ring.describe().partitionsPlaced === 128);
+  await settled('the last step', [a, b, c]);
+  t.is(a.ring.newest, before + 8);
+  await t.throwsAsync(a.ring.setPartitions(64, 'ada'), { code: 'BAD_REQUEST' });
+  house.kill(b);
+  const again = await house.start(1);
+  t.like(again.ring, { partitionCount: 128, splits: 1, rowPartitionCount: 160 });
+  house.kill(c);
+  house.roster.remove(c.self);
+  await a.ring.force(c.self);
+  await settled('two hosts', [a, again]);
+  t.like(again.ring.describe(), { partitionBits: 7, partitionsPlaced: 128 });
 });

@@ -39,8 +39,7 @@ export const rowRing = (ring: Ring): RowRing => {
       : rootPartitionOf(partition) + roots * branchOf(partition);
   };
 
-  return {
-    self: ring.self,
+  const renumbered: Pick<RowRing, 'partitions' | 'isCurrent' | 'isWide' | 'ownerSets' | 'owners'> = {
     isCurrent,
     isWide,
     get partitions() {
@@ -50,18 +49,7 @@ export const rowRing = (ring: Ring): RowRing => {
     },
     ownerSets: (partition) => ring.ownerSets(inRing(partition)),
     owners: (partition) => ring.owners(inRing(partition)),
-    wideOwners: (partition, width) => ring.wideOwners(partition, width),
-    get newest() {
-      return ring.newest;
-    },
-    get oldest() {
-      return ring.oldest;
-    },
-    get life() {
-      return ring.life;
-    },
-    checkVersion: (from, version) => ring.checkVersion(from, version),
-    addSyncer: (syncer) => ring.addSyncer(syncer),
-    onChange: (listener) => ring.onChange(listener),
   };
+  // The rest is the ring's own. A spread would freeze its getters.
+  return Object.setPrototypeOf(renumbered, ring);
 };
