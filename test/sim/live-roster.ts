@@ -52,6 +52,8 @@ export const rosters = (world: World, network: Network, founder: HostId, random:
       for (const [other, view] of views) {
         if (other === host) continue;
         later(() => {
+          // The real roster is a chain of changes, so nobody hears of a removal without the admission before it.
+          if (!view.hasHad(host)) view.add(host);
           view.remove(host);
           network.cut(host, other);
           network.cut(other, host);
