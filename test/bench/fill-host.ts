@@ -1,4 +1,5 @@
 /** Fills the data directory of a stopped host with small chunks and their reference rows, much faster than uploads would. */
+import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
@@ -43,4 +44,6 @@ export const fillHost = async (dataDir: string, host: HostId, chunks: number): P
       for (const id of some) writeRow(writer, findPlace(table, id), encodeSortKey('bench'), undefined, state);
     });
   await store.close();
+  // Or the agent's first fsyncs would wait for all these files.
+  execFileSync('sync', ['--file-system', dataDir]);
 };
