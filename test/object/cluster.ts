@@ -10,6 +10,7 @@ const remembering = (open) => {
 
 export const cluster: typeof tableCluster = (t, options) =>
   tableCluster(t, {
+    widePartitions: 8,
     ...options,
     beforeStart(host) {
       const { rows, registers } = host.tables;
