@@ -2,10 +2,10 @@
 import { createHash, randomBytes, randomFillSync } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
-import { connect, createServer, type Server, type Socket } from 'node:net';
+import { connect, createServer, type Server, type Socket, type TcpNetConnectOpts } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { connect as connectTls, createServer as createTlsServer } from 'node:tls';
+import { connect as connectTls, Server as TlsServer } from 'node:tls';
 import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
 import { renameFile, syncNames, wholeFileWriter } from '../../agent/chunk/disk/whole-file.ts';
 import { bufferPool } from '../../agent/chunk/pacing/buffer-pool.ts';
@@ -25,14 +25,16 @@ const cpuMsEach = async (seconds: number, work: (index: number) => unknown): Pro
   return (user + system) / 1000 / count;
 };
 
-/** Of both ends of a loopback connection. */
+/** Of both ends of a loopback connection. The client receives, because only it can read into one buffer and make no garbage. */
 const sendingMs = async (
   seconds: number,
   server: Server,
-  dial: (port: number) => Socket,
+  dial: (options: TcpNetConnectOpts) => Socket,
 ): Promise<number> => {
   await once(server.listen(0, '127.0.0.1'), 'listening');
-  const socket = dial((server.address() as { port: number }).port);
+  const { port } = server.address() as { port: number };
+  dial({ host: '127.0.0.1', port, onread: { buffer: Buffer.alloc(linkSliceBytes), callback: () => true } });
+  const [socket] = await once(server, server instanceof TlsServer ? 'secureConnection' : 'connection');
   const slice = randomBytes(linkSliceBytes);
   const sliceMs = await cpuMsEach(seconds, () => new Promise((resolve) => socket.write(slice, resolve)));
   await once(socket.end().resume(), 'close');
@@ -55,15 +57,13 @@ export const benchFloor = async ({ seconds }: BenchOptions): Promise<void> => {
       await renameFile(join(directory, 'temp'), join(directory, String(index)));
       await syncNames(directory);
     };
-    const drain = (socket: Socket): void => void socket.resume();
-    const host = '127.0.0.1';
-    const plain = (port: number): Socket => connect({ host, port });
-    const secure = (port: number): Socket => connectTls({ host, port, rejectUnauthorized: false });
+    const secure = (options: TcpNetConnectOpts): Socket =>
+      connectTls({ ...options, rejectUnauthorized: false });
     const steps: [name: string, times: number, ms: number][] = [
-      ['TCP from the client, both ends', 1, await sendingMs(seconds, createServer(drain), plain)],
+      ['TCP from the client, both ends', 1, await sendingMs(seconds, createServer(), connect)],
       ['MD5', 1, await cpuMsEach(seconds, () => createHash('md5').update(bytes).digest())],
       ['BLAKE3', 3, await cpuMsEach(seconds, () => chunkIdOf(bytes))],
-      ['TLS to a replica, both ends', 2, await sendingMs(seconds, createTlsServer(identity, drain), secure)],
+      ['TLS to a replica, both ends', 2, await sendingMs(seconds, new TlsServer(identity), secure)],
       ['file: write, sync, rename, sync the folder', 3, await cpuMsEach(Math.min(seconds, 2), write)],
     ];
     printTable(
