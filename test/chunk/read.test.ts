@@ -120,9 +120,15 @@ test('read: while an owner with the last copy is starting it is unreachable, not
   await using cluster = await startCluster(3, unkept);
   const { bytes, content, ids } = await stored(cluster, MiB);
   const [a, b, c] = cluster.hosts as [TestHost, TestHost, TestHost];
-  for (const host of [a, b]) await rm(host.path(first(ids)));
   cluster.starting.add(c.id);
-  const error = await t.throwsAsync(collect(a.chunks.content.read(content)));
+  // The upload may still be confirming its last copy, and writes it again if it is gone.
+  const error = await until('the read fails', async () => {
+    for (const host of [a, b]) await rm(host.path(first(ids)), { force: true });
+    return collect(a.chunks.content.read(content)).then(
+      () => undefined,
+      (thrown) => thrown,
+    );
+  });
   t.true(hasCode(error, 'UNREACHABLE'), String(error));
   cluster.starting.clear();
   t.true(bytes.equals(await collect(a.chunks.content.read(content))));
