@@ -23,7 +23,7 @@ const resumeSource = (parts) => {
 };
 
 export const failoverBugs = {
-  'a stale epoch accepted by a host that returns': { plant: thawOldTerms, seed: 5 },
-  'a guard that freezes 15 s late': { plant: freezeLate, seed: 5 },
+  'a stale epoch accepted by a host that returns': { plant: thawOldTerms, seed: 81 },
+  'a guard that freezes 15 s late': { plant: freezeLate, seed: 13 },
   'both sides resumed after a live migration': { plant: resumeSource, seed: 1 },
 };
