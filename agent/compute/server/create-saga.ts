@@ -15,7 +15,7 @@
 
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { SagaKind } from '../../flow/port.ts';
-import type { Members } from '../../membership/port.ts';
+import type { Member, Members } from '../../membership/port.ts';
 import type { NicPlan } from '../../network/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { Caller, Volumes } from '../../volume/port.ts';
@@ -25,6 +25,7 @@ import { roomOf } from '../host/server-room.ts';
 import { candidatesMax, vitalsPollMs, vitalsWaitMs } from '../limits.ts';
 import type { Groups } from '../place/groups.ts';
 import type { HostHints } from '../place/hints.ts';
+import { offerOf } from '../place/offers.ts';
 import { type Placement, type Ranking, rankHosts } from '../place/place.ts';
 import type { Placer } from '../place/placer.ts';
 import type { Promises } from '../place/promises.ts';
@@ -60,6 +61,9 @@ const callerOf = ({ server: { projectId, userId }, isAdmin = false }: CreateStat
   userId,
   isAdmin,
 });
+
+const hasCapacityKnown = (member: Member, { driver }: Placement): boolean =>
+  member.vitals !== undefined && (offerOf(member, driver)?.remote?.isReady ?? true);
 
 /** A server is placed by one saga only. */
 const attemptId = 'create';
@@ -98,12 +102,14 @@ export const createSaga = (parts: {
     );
   };
 
-  /** Just after a start, of this agent or another, a live host's capacity is not known yet. */
+  /** Just after a start, of this agent or another, the capacity of a live host or its remote hypervisor is not known yet. */
   const rankOnceKnown = async (placement: Placement, signal: AbortSignal): Promise<Ranking> => {
     for (let waitedMs = 0; ; waitedMs += vitalsPollMs) {
       const known = members.list();
       const ranking = rankHosts(known, placement, promises.current(), runtime.chance.random);
-      const isComplete = known.every(({ state, vitals }) => state !== 'alive' || vitals);
+      const isComplete = known.every(
+        (member) => member.state !== 'alive' || hasCapacityKnown(member, placement),
+      );
       if (ranking.candidates.length > 0 || isComplete || waitedMs >= vitalsWaitMs) return ranking;
       await runtime.timers.sleep(vitalsPollMs, signal);
     }
