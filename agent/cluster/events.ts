@@ -1,8 +1,7 @@
 /** The journal as the operator API pages through it: an opaque cursor, and a long poll for what comes next. */
-import { gunzipSync, gzipSync } from 'node:zlib';
 import { ShoalError } from '../../proto/error.ts';
-import { KiB, MiB } from '../../proto/units.ts';
 import type { ApiAnswer, ApiRequest } from '../http/port.ts';
+import { decodeCursor, encodeCursor } from '../journal/cursor.ts';
 import type { Journal, JournalCursor, JournalRecord } from '../journal/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { eventPollMs, eventsDefault, eventsMax, eventsScannedMax, eventWaitSecondsMax } from './limits.ts';
@@ -12,28 +11,9 @@ export interface EventsOf {
   readonly runtime: Runtime;
 }
 
-/** A cursor names several logs of each host. A long one is compressed, so that it fits into a request line. */
-const plainCursorBytesMax = 4 * KiB;
-
-const encodeCursor = (cursor: JournalCursor): string => {
-  const json = Buffer.from(JSON.stringify(cursor));
-  return (json.length > plainCursorBytesMax ? gzipSync(json) : json).toString('base64url');
-};
-
-const decodeCursor = (text: string): JournalCursor => {
-  try {
-    const bytes = Buffer.from(text, 'base64url');
-    const json = bytes.indexOf('{') === 0 ? bytes : gunzipSync(bytes, { maxOutputLength: MiB });
-    const cursor: unknown = JSON.parse(json.toString());
-    if (
-      typeof cursor === 'object' &&
-      cursor !== null &&
-      Object.values(cursor).every((at) => Number.isSafeInteger(at) && at >= 0)
-    )
-      return cursor as JournalCursor;
-  } catch {
-    // The refusal below says it.
-  }
+const parseCursor = (text: string): JournalCursor => {
+  const cursor = decodeCursor(text);
+  if (cursor) return cursor;
   throw new ShoalError(
     'BAD_REQUEST',
     'Cannot read events after that cursor: give the "next" of an earlier answer',
@@ -78,7 +58,7 @@ export const listEvents = async (
   const limit = wholeNumber(query, 'limit', eventsDefault, eventsMax);
   const waitMs = 1_000 * wholeNumber(query, 'waitSeconds', 0, eventWaitSecondsMax);
   const [after, before] = [query.get('after'), query.get('before')].map((text) =>
-    text === null ? undefined : decodeCursor(text),
+    text === null ? undefined : parseCursor(text),
   );
   if (after && before)
     throw new ShoalError('BAD_REQUEST', 'Cannot read events with both "after" and "before"');

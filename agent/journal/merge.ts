@@ -3,6 +3,7 @@
  * Pure; a log is what can be read by position.
  */
 import { mapLimit } from '../base/map-limit.ts';
+import { positionIn } from './cursor.ts';
 import { headsAtOnceMax } from './limits.ts';
 import type { JournalCursor, JournalRecord } from './port.ts';
 
@@ -56,7 +57,7 @@ export const readAfter = async (
   limit: number,
 ): Promise<MergedPage> => {
   const heads = logs.map((log): Head => {
-    const at = after[log.id];
+    const at = positionIn(after, log.id);
     return {
       log,
       at: Number.isSafeInteger(at) ? Math.max(0, Number(at)) : 0,
@@ -83,7 +84,7 @@ export const readNewest = async (
   before?: JournalCursor,
 ): Promise<MergedPage> => {
   const heads = logs.map((log): Head => {
-    const end = before ? Math.min(before[log.id] ?? 0, log.length()) : log.length();
+    const end = before ? Math.min(positionIn(before, log.id) ?? 0, log.length()) : log.length();
     return { log, at: end - 1, end, record: undefined };
   });
   await mapLimit(heads, headsAtOnceMax, (head) => load(head, -1));
