@@ -22,7 +22,9 @@ export const pidOf = (host: RehearsalHost): number | null => {
   const pid = Number(readFileSync(pidFile(host), 'utf8'));
   try {
     const words = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
-    if (!words.includes(host.dataDir) || !words.includes(agentMain)) return null;
+    // Any copy of shoal may have started it.
+    if (!words.includes(host.dataDir) || !words.some((word) => /\/agent\/main\.[jt]s$/.test(word)))
+      return null;
     const state = /^State:\s+(\S)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1];
     return state === 'Z' || state === 'X' ? null : pid;
   } catch {

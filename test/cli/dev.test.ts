@@ -1,11 +1,12 @@
-import { execFile } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
+import { pidOf } from '../../cli/dev/agent-process.ts';
 import { errorTable } from '../../proto/error.ts';
 import { takePorts } from '../ports.ts';
 
@@ -30,4 +31,19 @@ test('dev up: a place where an agent of another cluster serves is refused, and n
   t.is(code, errorTable.CONFLICT.exit);
   t.regex(stderr, /^shoal: Cannot start shoal-1: an agent of another cluster serves http:/m);
   t.false((await readdir(join(data, 'shoal-1'))).includes('rehearsal.pid'));
+});
+
+test('dev: an agent that another copy of shoal started is found, and another program with its pid is not', async (t) => {
+  const dataDir = await mkdtemp(join(tmpdir(), 'shoal-dev-'));
+  t.teardown(() => rm(dataDir, { recursive: true, force: true }));
+  const isFound = async (...words) => {
+    const child = spawn(process.execPath, ['-e', 'console.log(); process.stdin.resume()', ...words]);
+    t.teardown(() => child.kill());
+    await once(child.stdout, 'data');
+    await writeFile(join(dataDir, 'rehearsal.pid'), String(child.pid));
+    return pidOf({ dataDir }) === child.pid;
+  };
+  t.true(await isFound('/opt/shoal/agent/main.js', 'run', '--data', dataDir));
+  t.false(await isFound('/opt/shoal/agent/main.js', 'run', '--data', '/elsewhere'));
+  t.false(await isFound('editor', dataDir));
 });
