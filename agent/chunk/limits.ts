@@ -133,6 +133,8 @@ export const reserveBytesDefault = GiB;
 export const idsPerMessageMax = 1024;
 /** Partition digests in one message. */
 export const digestsPerMessageMax = 1024;
+/** A walk lets other work run after this many names. Its callers spend some microseconds on each, and a folder may have 40,000. */
+export const namesPerTurnMax = 256;
 /** A census (a walk over all names) may be this old for the later messages of one comparison. */
 export const censusAgeMs = minuteMs;
 

@@ -237,3 +237,22 @@ test('chunk files: checks at the same time share a reading, but none that began 
   t.deepEqual(await Promise.all([early, ...late]), [true, false, false, false]);
   t.is(readings, 2);
 });
+
+test('chunk files: a walk over a large folder lets other work run', async (t) => {
+  await using disk = await folder();
+  const names = Array.from({ length: 5_000 }, (_, at) => at.toString(16).padStart(64, '0'));
+  const openDirectory = async (...given) => ({
+    ...(await openDataDirectory(...given)),
+    folders: ['00'],
+    list: async () => names,
+  });
+  const files = await openChunkFiles(
+    { ...runtime, openDirectory },
+    { directories: [disk.path], reserveBytes: 0 },
+  );
+  const seen = [];
+  const seenAtNextTurn = new Promise((resolve) => setImmediate(() => resolve(seen.length)));
+  for await (const id of files.list()) seen.push(id);
+  t.deepEqual(seen, names);
+  t.true((await seenAtNextTurn) < 1_000);
+});

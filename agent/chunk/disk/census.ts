@@ -3,10 +3,10 @@
  * Two owners that hold the same chunks of a partition have the same digest, whatever order they came in.
  *
  * It is taken from the names on disk, not kept beside them: an index can differ from the disk, a walk cannot. The
- * walk costs a second for a million chunks; the messages of one comparison share one.
+ * walk costs some seconds for a million chunks; the messages of one comparison share one.
  */
 import type { ChunkId } from '../../../proto/ids.ts';
-import { fromHex, toHex } from '../../base/bytes.ts';
+import { toHex } from '../../base/bytes.ts';
 import type { Partition, Ring } from '../../ring/port.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import { censusAgeMs, idsPerMessageMax } from '../limits.ts';
@@ -43,12 +43,12 @@ export const census = ({
 
   const take = async (): Promise<Map<Partition, Uint8Array>> => {
     const sums = new Map<Partition, Uint8Array>();
+    const bytes = Buffer.alloc(idBytes);
     for await (const id of files.list()) {
       const partition = ring.partitionOf(id);
       const sum = sums.get(partition) ?? new Uint8Array(idBytes);
-      fromHex(id).forEach((byte, index) => {
-        sum[index] = (sum[index] ?? 0) ^ byte;
-      });
+      bytes.write(id, 'hex');
+      for (let at = 0; at < idBytes; at++) sum[at] = (sum[at] ?? 0) ^ (bytes[at] ?? 0);
       sums.set(partition, sum);
     }
     return sums;

@@ -8,13 +8,14 @@
  * One lock per chunk orders put, remove and quarantine. A put that finds the chunk present and good still counts
  * as a put: it tells `onPut` under the lock, which is how the collector learns that an old chunk is wanted again.
  */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { ChunkId } from '../../../proto/ids.ts';
 import { coalesce } from '../../base/coalesce.ts';
 import { keyedSerial } from '../../base/serial.ts';
 import type { Clock, Log } from '../../runtime/ports.ts';
 import { chunkIdOf } from '../chunk-name.ts';
-import { chunkLockWaitersMax, recheckInFlightMax } from '../limits.ts';
+import { chunkLockWaitersMax, namesPerTurnMax, recheckInFlightMax } from '../limits.ts';
 import { type BufferPool, bufferPool } from '../pacing/buffer-pool.ts';
 import { gate } from '../pacing/gate.ts';
 import {
@@ -224,7 +225,10 @@ export const openChunkFiles = async (
       const walked = directories.filter((directory) => inUse(directory) === (which === undefined));
       const names = await Promise.all(walked.map((directory) => namesIn(directory, prefix)));
       const merged = names.length === 1 ? (names[0] ?? []) : [...new Set(names.flat())].sort();
-      for (const name of merged) if (name > (after ?? '')) yield name as ChunkId;
+      for (const [at, name] of merged.filter((each) => each > (after ?? '')).entries()) {
+        if ((at + 1) % namesPerTurnMax === 0) await nextTurn();
+        yield name as ChunkId;
+      }
     }
   }
 

@@ -39,6 +39,13 @@ export const comparisons = (
   let due = new Set<HostId>();
   let isHurried = true;
   let allDueAtMs = 0;
+  /** Kept between layouts: it takes a walk over all partitions, and hosts come back all the time in a large cluster. */
+  let shared = { versions: '', byHost: new Map<HostId, Partition[]>() };
+  const sharedNow = (): ReadonlyMap<HostId, Partition[]> => {
+    const versions = `${ring.oldest} to ${ring.newest}`;
+    if (shared.versions !== versions) shared = { versions, byHost: sharedPartitions(ring) };
+    return shared.byHost;
+  };
   return {
     cameBack: (host) => void due.add(host),
     hurry() {
@@ -49,7 +56,7 @@ export const comparisons = (
       due = new Set();
       isHurried = false;
       let busyMs = 0;
-      for (const [host, partitions] of sharedPartitions(ring)) {
+      for (const [host, partitions] of sharedNow()) {
         if (only?.has(host) === false || !members.isReachable(host)) continue;
         try {
           const startMs = clock.monotonicMs();
