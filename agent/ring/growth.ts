@@ -24,6 +24,8 @@ export interface GrowthSettings {
   readonly partitionsPerHostMin: number;
   /** One version places one in this many of all partitions. */
   readonly growthSteps: number;
+  /** If every host is less full than this, there is little to move, and one version places all. */
+  readonly emptyFillMax: number;
 }
 
 export const splitsOf = ({ growth }: Partitioning): number => growth?.splits ?? 0;
@@ -42,6 +44,8 @@ export interface Demand {
   readonly hostsBefore: number;
   readonly hosts: number;
   readonly replicas: number;
+  /** The share of its space that the fullest host uses; 1 while that is not known. */
+  readonly fill: number;
   /** What an operator asked for. */
   readonly partitionBits: number | undefined;
 }
@@ -53,9 +57,10 @@ export const planGrowth = (
   settings: GrowthSettings,
 ): Partitioning | undefined => {
   const { hosts, hostsBefore, replicas } = demand;
+  const steps = demand.fill < settings.emptyFillMax ? 1 : settings.growthSteps;
   // Empty hosts that join take most of what moves, so the step can be larger by the same factor as the cluster.
   const step = (count: number, placed: number): number =>
-    Math.min(count, placed + Math.ceil((count * Math.max(1, hosts / hostsBefore)) / settings.growthSteps));
+    Math.min(count, placed + Math.ceil((count * Math.max(1, hosts / hostsBefore)) / steps));
   const count = 2 ** now.partitionBits;
   if (now.growth && now.growth.placed < count)
     return { ...partitioningOf(now), growth: { ...now.growth, placed: step(count, now.growth.placed) } };

@@ -156,9 +156,13 @@ export const planLayout = (world: PlanWorld, settings: PlanSettings): Plan => {
     hostsBefore: countStoring(before),
     hosts: countStoring(members),
     replicas: replicasFor(members, replicasWanted),
+    fill: Math.max(...kept.map(({ hostId }) => byId.get(hostId)?.fill ?? 1)),
     partitionBits: partitionBitsOf(wishes),
   };
-  const grown = world.mayGrow && isWhole && hasSpace ? planGrowth(newest, demand, settings) : undefined;
+  // A step of its own would keep the hosts that are about to join waiting, and its data would then move again.
+  const isJoinNear = joining.length === 0 && candidates.length > 0;
+  const grown =
+    world.mayGrow && isWhole && hasSpace && !isJoinNear ? planGrowth(newest, demand, settings) : undefined;
 
   const parts = [
     ['joined', list(joining.map(({ hostId }) => hostId))],

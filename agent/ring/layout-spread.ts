@@ -19,7 +19,7 @@ import type { Log, Runtime } from '../runtime/ports.ts';
 import { digestOf } from './layout.ts';
 import { type History, newestOf } from './layout-history.ts';
 import type { LayoutStore } from './layout-store.ts';
-import { bootstrapAskedMax, pushPeriodMsMin } from './limits.ts';
+import { bootstrapAskedMax, newsPeriodMs, newsSlowdown, pushPeriodMsMin } from './limits.ts';
 import { mostKnown } from './most-known.ts';
 import { digestOfWishes } from './wishes.ts';
 
@@ -46,6 +46,7 @@ const checkFetch = checker('layout request', LayoutFetch);
 export const layoutSpread = (world: SpreadWorld) => {
   const { rpc, gossip, store, log, runtime } = world;
   const pushedAtMs = new Map<HostId, number>();
+  const comparedAtMs = new Map<HostId, number>();
   const fetching = new Set<HostId>();
   const newestVersion = (): number => newestOf(world.history())?.version ?? 0;
 
@@ -132,9 +133,17 @@ export const layoutSpread = (world: SpreadWorld) => {
     /** All that a random host knows; one that is waited for, where there is any: nobody else can speak for it. */
     async compare(): Promise<void> {
       const lagging = world.lagging();
-      const others = lagging.length > 0 ? lagging : world.reachable();
+      const nowMs = runtime.clock.monotonicMs();
+      // Otherwise all hosts would ask the slowest one every second, for as long as it copies.
+      const restMs = newsPeriodMs * (newsSlowdown(newestOf(world.history())?.members.length ?? 0) - 1);
+      for (const [host, atMs] of comparedAtMs) if (nowMs - atMs >= restMs) comparedAtMs.delete(host);
+      const others = (lagging.length > 0 ? lagging : world.reachable()).filter(
+        (host) => !comparedAtMs.has(host),
+      );
       const other = others[Math.floor(runtime.chance.random() * others.length)];
-      if (other !== undefined) await fetch(other);
+      if (other === undefined) return;
+      comparedAtMs.set(other, nowMs);
+      await fetch(other);
     },
     /** For a host that knows no layout, or has lost the thread: the newest that most of several others know. */
     async bootstrap(): Promise<void> {

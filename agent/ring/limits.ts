@@ -23,6 +23,10 @@ export const pushPeriodMsMin = 100;
 export const newsPeriodMs = 1_000;
 /** ... and this often in quiet times, for hosts that missed the end. */
 export const newsQuietPeriodMs = 30_000;
+/** Every host receives every other's news, so a larger cluster than this repeats it less often. */
+const newsHostsMax = 8;
+/** The factor on both periods. A host receives at most 8 repetitions a second, and about 2 in a large cluster. */
+export const newsSlowdown = (hosts: number): number => 1 + Math.max(0, hosts - newsHostsMax) / 2;
 
 /** How often a ring looks where nothing is on its way: what no event tells it is due this much later at worst. */
 export const quietTickMs = secondMs;

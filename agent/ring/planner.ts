@@ -96,10 +96,23 @@ export const planner = (world: PlannerWorld, settings: RingSettings) => {
     );
   };
 
+  /** No version follows one that settles, unless a host is gone. Planning anyway would cost a walk over all hosts for each one's news. */
+  const isSettlingWell = (): boolean => {
+    const history = world.history();
+    return (
+      history.live.length > 1 &&
+      waitedFor(history, 'syncAck').every((host) => isRostered(host) && isReachable(host))
+    );
+  };
+
   return {
     planNext,
     /** Proposes what is due, when it is this host's turn. Is anything due, or will it be as time passes? */
     look(newest: Layout): boolean {
+      if (isSettlingWell()) {
+        propose.look(newest, undefined);
+        return true;
+      }
       const plan = isMember(newest, self) && isRostered(self) ? planNext(newest) : undefined;
       propose.look(newest, plan?.hold === undefined ? plan?.draft : undefined);
       return plan !== undefined && (plan.draft !== undefined || plan.coming.length > 0);

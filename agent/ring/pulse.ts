@@ -9,7 +9,7 @@ import type { Log, Runtime } from '../runtime/ports.ts';
 import { heldByAll, retireOld } from './layout-history.ts';
 import type { layoutKeeper } from './layout-keeper.ts';
 import type { layoutSpread } from './layout-spread.ts';
-import { newsPeriodMs, newsQuietPeriodMs, quietTickMs } from './limits.ts';
+import { newsPeriodMs, newsQuietPeriodMs, newsSlowdown, quietTickMs } from './limits.ts';
 import type { moving } from './moving.ts';
 import type { planner } from './planner.ts';
 import type { rebirth } from './rebirth.ts';
@@ -42,7 +42,8 @@ export const pulse = (world: PulseWorld, settings: { readonly tickMs: number }) 
   const { clock, timers } = world.runtime;
   let isStarted = false;
   let isPlanned = false;
-  let toldAtMs = Number.NEGATIVE_INFINITY;
+  let comparedAtMs = Number.NEGATIVE_INFINITY;
+  let publishedAtMs = Number.NEGATIVE_INFINITY;
   let cancel = (): void => {};
   let nextMs = Number.POSITIVE_INFINITY;
 
@@ -90,9 +91,12 @@ export const pulse = (world: PulseWorld, settings: { readonly tickMs: number }) 
       if (!newest()) await world.found();
       if (keeper.isLost) await spread.bootstrap();
       // With nobody to hear it this would only put off the moment when somebody is.
-      else if (now - toldAtMs >= periodMs && world.isHeard()) {
-        toldAtMs = now;
-        spread.publish();
+      else if (now - comparedAtMs >= periodMs && world.isHeard()) {
+        comparedAtMs = now;
+        if (now - publishedAtMs >= periodMs * newsSlowdown(newest()?.members.length ?? 0)) {
+          publishedAtMs = now;
+          spread.publish();
+        }
         await spread.compare();
       }
       look();

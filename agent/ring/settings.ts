@@ -22,6 +22,7 @@ export const defaultSettings: RingSettings = {
   // One partition is then 3% of a host's share, which lets balancing keep every host within 10%.
   partitionsPerHostMin: 32,
   growthSteps: 16,
+  emptyFillMax: 0.01,
   joinStableMs: 10 * secondMs,
   startWaitMs: minuteMs,
   deadRemoveMs: 10 * minuteMs,
@@ -31,6 +32,8 @@ export const defaultSettings: RingSettings = {
 
 export const rehearsalSettings: RingSettings = {
   ...defaultSettings,
+  // A dev cluster is nearly empty, and should still show growth in steps.
+  emptyFillMax: 0,
   joinStableMs: secondMs,
   proposerStepMs: secondMs,
   tickMs: 100,

@@ -104,6 +104,17 @@ test('growth: it waits until all hosts are upgraded and none is down or nearly f
   t.is(draft({ mayGrow: false }), undefined);
   t.is(draft({ hosts: hosts.with(0, { ...hosts[0], fill: 0.86 }) }), undefined);
   t.is(draft({ hosts: hosts.with(0, { ...hosts[0], aliveForMs: 0, deadForMs: 1 }) }), undefined);
+
+  const joining = { ...hosts[0], hostId: hostId(99), offer: { name: 'new', zone: 'z', capacityBytes: 1e12 } };
+  t.is(draft({ hosts: [...hosts, joining] }), undefined, 'a host that is about to join shares the next step');
+  t.regex(
+    draft({ hosts: [...hosts, { ...joining, aliveForMs: 60_000 }] }).reason,
+    /^joined: new; partitions/,
+  );
+
+  const empty = hosts.map((host) => ({ ...host, fill: 0.009 }));
+  t.is(draft({ hosts: empty }).reason, 'partitions: 512 of 512 placed');
+  t.is(draft({ hosts: empty.with(0, { ...hosts[0], fill: 0.01 }) }).reason, 'partitions: 288 of 512 placed');
 });
 
 test('growth: an operator may ask for a power of two from the current count up to what the hosts can own', (t) => {

@@ -1,0 +1,54 @@
+import test from 'ava';
+import { layoutSpread } from '../../agent/ring/layout-spread.ts';
+import { pulse } from '../../agent/ring/pulse.ts';
+import { fakeLog, hostId } from '../membership/fake-network.ts';
+import { firstLayout, layoutAfter, memberOf } from './make.ts';
+
+/** What one host sends in ten minutes in which the last host is still copying. */
+const sentWhileSettling = async (size) => {
+  const hosts = Array.from({ length: size }, (_, index) => hostId(index));
+  const first = firstLayout(memberOf(hosts[0]), 8);
+  const newest = layoutAfter(
+    first,
+    hosts.map((host) => memberOf(host)),
+    'joined',
+  );
+  const history = { live: [first, newest], progress: { ack: {}, sync: {}, syncAck: {} } };
+  const sent = { published: 0, fetched: 0 };
+  let [nowMs, next] = [0, undefined];
+  const after = (delayMs, work) => {
+    next = { atMs: nowMs + delayMs, work };
+    return () => {};
+  };
+  const runtime = { clock: { monotonicMs: () => nowMs }, timers: { after }, chance: { random: () => 0 } };
+  const spread = layoutSpread({
+    ...{ runtime, log: fakeLog(), history: () => history, wishes: () => ({}), hear() {} },
+    rpc: { self: hosts[0], handle() {}, request: async () => void sent.fetched++ },
+    gossip: { subscribe() {}, publish: () => sent.published++ },
+    lagging: () => hosts.slice(-1),
+  });
+  const idle = { look: () => false };
+  pulse(
+    {
+      ...{ runtime, spread, self: hosts[0], settle: idle, moving: idle, recall: idle, plan: idle },
+      ...{ keeper: { history }, newest: () => newest, isPaused: () => false, isHeard: () => true },
+    },
+    { tickMs: 500 },
+  ).start();
+  for (;;) {
+    await new Promise(setImmediate);
+    if (next.atMs >= 600_000) return sent;
+    nowMs = next.atMs;
+    next.work();
+  }
+};
+
+test('pulse: a small cluster repeats its progress, and asks the slowest host, every second', async (t) => {
+  t.deepEqual(await sentWhileSettling(3), { published: 600, fetched: 600 });
+});
+
+for (const size of [48, 1_000])
+  test(`pulse: during a long rebalance of ${size} hosts, none receives more than a few messages a second`, async (t) => {
+    const { published, fetched } = await sentWhileSettling(size);
+    for (const count of [published, fetched]) t.true(count > 1 && (count * size) / 600 < 4);
+  });
