@@ -4,6 +4,7 @@ import type { LogName } from '../../proto/message/journal.ts';
 import { backoffMs } from '../base/backoff.ts';
 import type { Formats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
+import { onReachabilityChange } from '../membership/reachability.ts';
 import type { Rpc } from '../peer/port.ts';
 import type { Roster } from '../peer/roster/roster.ts';
 import type { Runtime } from '../runtime/ports.ts';
@@ -104,7 +105,11 @@ export const openSharding = (
     unfinishedRounds = 0;
     offerSoon();
   };
-  const subscriptions = [members, formats, roster].map((source) => source.onChange(changed));
+  const subscriptions = [
+    onReachabilityChange(members, changed),
+    formats.onChange(changed),
+    roster.onChange(changed),
+  ];
   changed();
 
   return {

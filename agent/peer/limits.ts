@@ -24,6 +24,12 @@ export const streamBufferBytesMax = sendQueueBytesMax + 2 * frameBytesMax;
 export const linkPingMs = 2 * secondMs;
 /** ... and cut the connection after this long in silence: a host that lost power sends no reset. */
 export const linkSilenceMsMax = 8 * secondMs;
+/** A timer that is this late shows that the host is overloaded. */
+export const stallMsMin = 100;
+/** Such a host waits this many times the delay longer, for an answer or a dial ... */
+export const stallGraceFactor = 16;
+/** ... but at most this. Each request still has its own timeout. */
+export const stallGraceMsMax = 30 * secondMs;
 
 /** Requests for rows are counted over this time. A link that failed is dialled once in each. */
 export const directPeriodMs = 30 * secondMs;
@@ -163,23 +169,29 @@ export const bulkHeaderBytesMax = 16 * KiB;
 export const bulkSocketsMax = 4_000;
 
 /** Hosts that appear together cause one announcement, not one each. */
-export const discoveryDebounceMs = 250;
+const discoveryDebounceMs = 250;
 /**
  * A DHT node that was restarted has forgotten all, and hears it from those that it connects to; where it connects to none
  * of them, hosts that lost each other find each other this late.
  */
 export const announceMs = minuteMs;
 /**
- * An announcement asks up to 20 nodes several times, and the more nodes there are, the less likely all forget it. So its
- * period and its delay grow with every so many hosts ...
+ * An announcement asks up to 20 nodes several times, and the more nodes there are, the less likely all forget it. So its period
+ * grows by this factor, one step for every four hosts, up to half of the 20 minutes that nodes remember an announcement.
  */
-export const announceHostsPerStep = 4;
-/** ... up to this factor, which keeps the period at half of the 20 minutes that nodes remember an announcement. */
-export const announceStepsMax = 10;
+export const announceStepsOf = (hosts: number): number => Math.min(Math.max(Math.ceil(hosts / 4), 1), 10);
+/**
+ * From a new connection to the announcement that follows it: 250 ms with four hosts connected, 16 s with 16, and 250 s with 40.
+ * Otherwise each restart would make every host of a large cluster announce, at some 200 packets each.
+ */
+export const announceDelayMs = (connected: number): number =>
+  discoveryDebounceMs * announceStepsOf(connected) ** 3;
 /** hyperdht's own bound on a record: it must fit one UDP packet. */
 export const recordBytesMax = 1_000;
 /** Between two looks for the same lost host: each asks up to 20 nodes, a dead host may be dialled 5 times a second. */
 export const seekPauseMs = 2 * secondMs;
+/** The pause grows to this while the host stays lost. A host that comes back looks for the others itself. */
+export const seekPauseMsMax = 2 * minuteMs;
 /** A datagram may get lost once; a node that does not answer twice is gone, and holds the whole look-up up till then. */
 export const dhtRetries = 1;
 /** Look-ups at once. Beyond it a lost host waits for its next failed dial. */

@@ -122,6 +122,8 @@ export const placesOfKeyMax = 32;
 export const compareEveryMs = 2 * secondMs;
 /** And with one that held the same, while nothing is written here: for what goes wrong without a write. */
 export const compareQuietMs = 30 * secondMs;
+/** With more other owners than this that pause grows, so that an idle host's cost does not. */
+export const compareQuietHostsMax = 8;
 /** Roots in one message. */
 export const rootsMax = 4_096;
 /** Rows that heal in one message and transaction. */

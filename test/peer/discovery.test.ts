@@ -139,6 +139,26 @@ test('discovery: a host that is off the roster is not sought, one that is on it 
   await until('it is found, too', () => book.get(removed.hostId) !== undefined);
 });
 
+test('discovery: a host that stays lost is sought less and less often, and at once after it was connected', async (t) => {
+  const { hostId } = newHostKey();
+  let nowMs = 0;
+  const lookedAtS = [];
+  const { seek, reached } = openLookout(
+    {
+      runtime: { ...recordingRuntime().runtime, clock: { monotonicMs: () => nowMs } },
+      roster: { has: () => true },
+      dht: { mutableGet: async () => void lookedAtS.push(nowMs / 1_000) },
+    },
+    { topic: Buffer.alloc(32, 7) },
+  );
+  for (; nowMs < 400_000; nowMs += 1_000) {
+    if (nowMs === 390_000) reached(hostId);
+    seek(hostId);
+    await new Promise(setImmediate);
+  }
+  t.deepEqual(lookedAtS, [0, 2, 4, 8, 16, 32, 64, 128, 248, 368, 390, 392, 394, 398]);
+});
+
 test('discovery: a record written after the clock went back still replaces the older one', async (t) => {
   const { book, rostered, lookout } = await openAlone(t);
   const key = newHostKey();

@@ -47,3 +47,17 @@ test('libp2p: neither end closes a connection for being idle', async (t) => {
     t.is(connection.maConn.socket.timeout, 0);
   }
 });
+
+test('libp2p: the copy of a message is dropped unverified, but a forgery does not hide the real one', async (t) => {
+  const [author, reader] = [await startNode(t), await startNode(t)];
+  author.gossip.publish('test', 'news');
+  const { msgs } = author.libp2p.services.gossip.mcache;
+  const { message } = await until('it is signed', () => [...msgs.values()][0]);
+  const forged = { ...message, data: Buffer.from('forged') };
+  const outcomes = [];
+  for (const each of [forged, message, forged])
+    outcomes.push(
+      (await reader.libp2p.services.gossip.validateReceivedMessage(author.libp2p.peerId, each)).code,
+    );
+  t.deepEqual(outcomes, ['invalid', 'valid', 'duplicate']);
+});

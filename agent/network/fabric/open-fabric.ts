@@ -4,6 +4,7 @@ import type { HostId } from '../../../proto/ids.ts';
 import { coalesce } from '../../base/coalesce.ts';
 import { startReconciler } from '../../flow/reconciler.ts';
 import type { Members } from '../../membership/port.ts';
+import { onReachabilityChange } from '../../membership/reachability.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { TopologySource } from '../topology.ts';
 import { openFence } from './fence.ts';
@@ -146,7 +147,10 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
     { runtime, reconcile: follower.refreshAll },
     { name: 'network records', periodMs: refreshPeriodMs },
   );
-  const subscriptions = [source.onChange(follower.changed), members.onChange(() => applying.poke())];
+  const subscriptions = [
+    source.onChange(follower.changed),
+    onReachabilityChange(members, () => applying.poke()),
+  ];
 
   return {
     async namespace() {

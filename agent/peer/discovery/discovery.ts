@@ -15,10 +15,9 @@ import { compareBytes } from '../../base/bytes.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { type HostKey, hostIdOfPublicKey, publicKeyOf } from '../host-key.ts';
 import {
-  announceHostsPerStep,
+  announceDelayMs,
   announceMs,
-  announceStepsMax,
-  discoveryDebounceMs,
+  announceStepsOf,
   swarmConnectionsMax,
   swarmFarewellMs,
   swarmTickMs,
@@ -124,8 +123,7 @@ export const startDiscovery = async (
   let isDue = false;
   const announceIn = (delayMs: number): void => {
     stopAnnounce();
-    const steps = Math.ceil(roster.list().length / announceHostsPerStep);
-    stopAnnounce = timers.after(delayMs * Math.min(Math.max(steps, 1), announceStepsMax), announce);
+    stopAnnounce = timers.after(delayMs, announce);
   };
   /** To the nodes known by now, which may have forgotten: they keep all in memory. */
   function announce(): void {
@@ -133,17 +131,18 @@ export const startDiscovery = async (
     swarm.server.refresh();
     announcement.refresh().catch((error) => log.debug('topic not announced', { error }));
     void lookout.publish();
-    announceIn(announceMs);
+    announceIn(announceMs * announceStepsOf(roster.list().length));
   }
   const announceSoon = (): void => {
     if (isDue) return;
     isDue = true;
-    announceIn(discoveryDebounceMs);
+    announceIn(announceDelayMs(libp2p.getPeers().length));
   };
   announceIn(0);
 
   const cameOnline = ({ detail: peer }: CustomEvent<PeerId>): void => {
     turns.forget(hostIdOfPeer(peer));
+    lookout.reached(hostIdOfPeer(peer));
     dial();
     // Other hosts come and go all the time in a large cluster.
     if (world.isNeighbour(hostIdOfPeer(peer))) announceSoon();

@@ -12,7 +12,7 @@ import type { HostId } from '../../../proto/ids.ts';
 import type { HostAddresses } from '../../../proto/message/peer.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { type HostKey, hostIdOfPublicKey, publicKeyOf } from '../host-key.ts';
-import { dhtRetries, seekPauseMs, seeksAtOnceMax, topicHostsMax } from '../limits.ts';
+import { dhtRetries, seekPauseMs, seekPauseMsMax, seeksAtOnceMax, topicHostsMax } from '../limits.ts';
 import type { Roster } from '../roster/roster.ts';
 import type { AddressBook } from './address-book.ts';
 import { openAddresses, sealAddresses } from './address-record.ts';
@@ -22,6 +22,8 @@ export interface Lookout {
   publish(): Promise<void>;
   /** Looks once, in the background; what it finds goes to the address book. Asked again too soon it does nothing. */
   seek(hostId: HostId): void;
+  /** The host is connected, so the next look for it is not delayed by earlier ones. */
+  reached(hostId: HostId): void;
 }
 
 const patience = { retries: dhtRetries };
@@ -67,6 +69,8 @@ export const openLookout = (
   const { topic } = settings;
   /** When each host may be sought again; Infinity while it is being sought. */
   const nextMs = new Map<HostId, number>();
+  /** The first look since each host was last connected. */
+  const lostAtMs = new Map<HostId, number>();
   let underWay = 0;
 
   const put = (seq: number): Promise<unknown> => {
@@ -101,12 +105,19 @@ export const openLookout = (
       if (isPaused || underWay >= seeksAtOnceMax || !roster.has(hostId)) return;
       underWay++;
       nextMs.set(hostId, Number.POSITIVE_INFINITY);
+      if (!lostAtMs.has(hostId)) lostAtMs.set(hostId, clock.monotonicMs());
       look(hostId)
         .catch((thrown) => log.debug('host not found in the DHT', { host: hostId, error: thrown }))
         .finally(() => {
           underWay--;
-          nextMs.set(hostId, clock.monotonicMs() + seekPauseMs);
+          const nowMs = clock.monotonicMs();
+          const lostMs = nowMs - (lostAtMs.get(hostId) ?? nowMs);
+          nextMs.set(hostId, nowMs + Math.min(Math.max(seekPauseMs, lostMs), seekPauseMsMax));
         });
+    },
+    reached(hostId) {
+      lostAtMs.delete(hostId);
+      if (nextMs.get(hostId) !== Number.POSITIVE_INFINITY) nextMs.delete(hostId);
     },
   };
 };

@@ -13,6 +13,7 @@ import {
   requestsInFlightMax,
   sendQueueBytesMax,
 } from '../limits.ts';
+import { stallGrace } from '../stall-grace.ts';
 import type { Carrier } from './carrier.ts';
 
 interface Waiting {
@@ -60,6 +61,7 @@ export const rpcClient = (
   /** Why no answer will come any more. */
   let ended: ShoalError | undefined;
   let heardMs = clock.monotonicMs();
+  const grace = stallGrace(world.runtime);
   let stopWatch: (() => void) | undefined;
 
   const failAll = (error: ShoalError): void => {
@@ -116,14 +118,16 @@ export const rpcClient = (
 
   const watch = (): void => {
     stopWatch = undefined;
+    if (waiting.size === 0) grace.reset();
     if (ended || waiting.size === 0) return;
     const silentMs = clock.monotonicMs() - heardMs;
-    if (silentMs >= linkSilenceMsMax) {
+    if (silentMs < linkPingMs) grace.reset();
+    if (silentMs >= linkSilenceMsMax + grace.ms) {
       hooks.silent();
       return;
     }
     if (silentMs >= linkPingMs) frames.send(carrier.encode([frameKind.ping]));
-    stopWatch = timers.after(linkPingMs, watch);
+    stopWatch = grace.after(linkPingMs, watch);
   };
 
   const encode = (method: string, frame: PeerFrame): Uint8Array => {
@@ -189,7 +193,7 @@ export const rpcClient = (
           },
         });
         frames.send(bytes);
-        stopWatch ??= timers.after(linkPingMs, watch);
+        stopWatch ??= grace.after(linkPingMs, watch);
       }),
     notify(method, body) {
       frames.send(encode(method, [frameKind.notify, method, body]));

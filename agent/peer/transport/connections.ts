@@ -24,6 +24,7 @@ import {
   strangerMsMax,
 } from '../limits.ts';
 import type { Roster } from '../roster/roster.ts';
+import { stallGrace } from '../stall-grace.ts';
 import { hostIdOfPeer } from './guard.ts';
 import type { ShoalLibp2p } from './libp2p.ts';
 
@@ -96,9 +97,15 @@ export const watchConnections = (world: {
 
   const dial = async (to: HostId): Promise<Connection> => {
     const stop = new AbortController();
-    const abortAfter = (delayMs: number): (() => void) =>
-      timers.after(delayMs, () => stop.abort(new Error(`timed out after ${delayMs} ms`)));
-    let cancel = abortAfter(dialTimeoutMs);
+    const grace = stallGrace(world.runtime);
+    let cancel = (): void => {};
+    const abortAfter = (delayMs: number): void => {
+      cancel();
+      cancel = grace.after(delayMs, () => {
+        cancel = timers.after(grace.ms, () => stop.abort(new Error(`timed out after ${delayMs} ms`)));
+      });
+    };
+    abortAfter(dialTimeoutMs);
     try {
       const addresses = book.get(to)?.peer ?? [];
       if (addresses.length === 0) throw new Error('none of its addresses is known');
@@ -107,9 +114,7 @@ export const watchConnections = (world: {
         {
           signal: stop.signal,
           onProgress({ type }) {
-            if (type !== 'upgrader:encrypt-outbound-connection') return;
-            cancel();
-            cancel = abortAfter(handshakeTimeoutMs);
+            if (type === 'upgrader:encrypt-outbound-connection') abortAfter(handshakeTimeoutMs);
           },
         },
       );

@@ -5,6 +5,7 @@ import { yamux } from '@chainsafe/libp2p-yamux';
 import { type Identify, identify } from '@libp2p/identify';
 import { tcp } from '@libp2p/tcp';
 import { createLibp2p, type Libp2p } from 'libp2p';
+import { toHex } from '../../base/bytes.ts';
 import type { HostKey } from '../host-key.ts';
 import {
   connectionsMax,
@@ -70,12 +71,17 @@ export const startLibp2p = (
       gossip: (components) =>
         gossipsub({
           globalSignaturePolicy: 'StrictSign',
+          // A message arrives from several neighbours. Without this, the signature of every copy is verified.
+          fastMsgIdFn: ({ signature }) => toHex(signature ?? new Uint8Array()),
           emitSelf: false,
           fallbackToFloodsub: false,
           allowPublishToZeroTopicPeers: true,
           doPX: false,
           maxInboundDataLength: gossipBytesMax,
           heartbeatInterval: gossipHeartbeatMs,
+          // An author sends to all its connections itself. So a host forwards to four others, not the default six to twelve,
+          // and tells three, not a quarter of all, which messages it has.
+          ...{ D: 4, Dlo: 3, Dhi: 6, Dscore: 2, Dout: 1, Dlazy: 3, gossipFactor: 0 },
           // The roster decides who is heard. These penalties would silence hosts that share an address, or are overloaded.
           scoreParams: {
             decayInterval: gossipScoreMs,

@@ -13,7 +13,7 @@ import type { Partition } from '../../ring/port.ts';
 import type { Clock, Log, Timers } from '../../runtime/ports.ts';
 import type { CountedKeyValue } from '../../store/count-writes.ts';
 import type { RowRing } from '../growth/row-ring.ts';
-import { compareEveryMs, compareQuietMs } from '../limits.ts';
+import { compareEveryMs, compareQuietHostsMax, compareQuietMs } from '../limits.ts';
 import type { Healer } from './healer.ts';
 
 export interface HealStatus {
@@ -89,7 +89,8 @@ export const antiEntropy = (
 
   const mayDiffer = (host: HostId): boolean => {
     const last = even.get(host);
-    return last?.writes !== keyValue.writes || clock.monotonicMs() - last.atMs >= compareQuietMs;
+    const quietMs = compareQuietMs * Math.max(1, shared.size / compareQuietHostsMax);
+    return last?.writes !== keyValue.writes || clock.monotonicMs() - last.atMs >= quietMs;
   };
 
   const compareWith = async (host: HostId): Promise<void> => {
