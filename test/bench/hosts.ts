@@ -16,9 +16,9 @@ import { sized } from './size.ts';
 import { printTable, round } from './table.ts';
 
 /** Bulk connections close and the heap shrinks in this time. */
-const settleMs = sized(30 * secondMs, 0);
+const settleMs = sized(60 * secondMs, 0);
 /** /proc counts CPU in hundredths of a second. */
-const idleSecondsMin = sized(30, 1);
+const idleSecondsMin = sized(60, 1);
 /** Long enough for the others to declare the zone dead. */
 const outageMs = sized(30 * secondMs, secondMs);
 
@@ -48,7 +48,7 @@ const surviveFaults = async (cluster: LanCluster): Promise<void> => {
       await mapLimit(zone, restartsAtOnce, async (host) => {
         load.serving.delete(host);
         await host.stop();
-        host.start();
+        await cluster.start(host);
         await cluster.untilReady(host);
         load.serving.add(host);
       });
@@ -71,7 +71,7 @@ const surviveFaults = async (cluster: LanCluster): Promise<void> => {
   report('without the zone, the journal has every upload of the rolling restart');
   if (sized(false, true)) return;
 
-  lost.forEach(cluster.powerOn);
+  await mapLimit(lost, restartsAtOnce, cluster.powerOn);
   await cluster.untilGreen();
   for (const host of lost) load.serving.add(host);
   report(`the zone is back and health is green; all ${await load.checkObjects()} objects are intact`);

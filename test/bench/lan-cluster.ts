@@ -1,7 +1,8 @@
 /** Real agents with production timeouts, each in a network namespace, in three zones on one bridge. Needs root. */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { readdirSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
-import { availableParallelism, tmpdir } from 'node:os';
+import { availableParallelism, constants, setPriority, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { mapLimit } from '../../agent/base/map-limit.ts';
@@ -12,6 +13,8 @@ import { openNamespaces, type Place } from '../chaos/network.ts';
 
 const waitMsMax = 10 * minuteMs;
 const reportEveryMs = 20 * secondMs;
+/** Each health check asks every host. */
+const healthPausePerHostMs = 250;
 const zoneCount = 3;
 
 export interface LanCluster extends AsyncDisposable {
@@ -24,7 +27,9 @@ export interface LanCluster extends AsyncDisposable {
   readonly crashes: readonly string[];
   /** Pulls the cable first, so that the others get no reset. */
   cutPower(host: ChaosHost): Promise<void>;
-  powerOn(host: ChaosHost): void;
+  /** Both resolve when the agent listens. */
+  powerOn(host: ChaosHost): Promise<void>;
+  start(host: ChaosHost): Promise<void>;
   untilReady(host: ChaosHost): Promise<void>;
   untilGreen(): Promise<void>;
 }
@@ -96,6 +101,17 @@ export const startLanCluster = async (size: number): Promise<LanCluster> => {
       const { status, body, error } = await askReady(host);
       return status === 200 ? undefined : `${host.name} is not ready: ${error || body}`;
     }, 200);
+  /** On a real host a starting agent has the CPU to itself. Here it would get a 24th of a core, and take minutes. */
+  const start = async (host: ChaosHost): Promise<void> => {
+    host.start();
+    setPriority(Number(host.pid), constants.priority.PRIORITY_ABOVE_NORMAL);
+    await untilNo(
+      async () => ((await askReady(host)).status === 0 ? `${host.name} does not listen` : undefined),
+      200,
+    );
+    // Each thread has a priority of its own, and one may have ended by now.
+    spawnSync('renice', ['--priority', '0', '--pid', ...readdirSync(`/proc/${host.pid}/task`)]);
+  };
   const untilGreen = (): Promise<void> =>
     untilNo(async () => {
       const { status, body, error } = await user.call(first, 'GET', '/cluster/v1/health');
@@ -103,9 +119,10 @@ export const startLanCluster = async (size: number): Promise<LanCluster> => {
       const { health } = JSON.parse(String(body));
       if (health.status !== 'green' || health.hosts.alive < size)
         return `${health.status}, ${health.hosts.alive} alive: ${health.findings.join('; ')}`;
-      const { layout } = JSON.parse(String((await user.call(first, 'GET', '/cluster/v1/layout')).body));
+      const answer = await user.call(first, 'GET', '/cluster/v1/layout');
+      const layout = answer.status === 200 ? JSON.parse(String(answer.body)).layout : undefined;
       return layout?.settled && layout.members.length === size ? undefined : 'the layout has not settled';
-    }, 2 * secondMs);
+    }, size * healthPausePerHostMs);
 
   await untilReady(first);
   const invited = await user.call(first, 'POST', '/cluster/v1/invites', {
@@ -116,20 +133,14 @@ export const startLanCluster = async (size: number): Promise<LanCluster> => {
   report(`${others.length} hosts join with one token`);
   await Promise.all(others.map((host) => host.join(JSON.parse(String(invited.body)).invite.token, '--wait')));
   report('all have joined, and start');
-  await mapLimit(others, availableParallelism(), async (host) => {
-    host.start();
-    await untilNo(
-      async () => ((await askReady(host)).status === 0 ? `${host.name} does not listen` : undefined),
-      200,
-    );
-  });
+  await mapLimit(others, availableParallelism(), start);
   report('all have started');
   for (const host of others) await untilReady(host);
   report('all are ready');
 
   const running = parts.move();
   return {
-    ...{ hosts, first, user, crashes, untilReady, untilGreen },
+    ...{ hosts, first, user, crashes, start, untilReady, untilGreen },
     zones: Array.from({ length: zoneCount }, (_, zone) =>
       hosts.filter(({ index }) => index % zoneCount === zone),
     ),
@@ -139,7 +150,7 @@ export const startLanCluster = async (size: number): Promise<LanCluster> => {
     },
     powerOn(host) {
       plugIn(places.get(host) as Place);
-      host.start();
+      return start(host);
     },
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
