@@ -45,3 +45,21 @@ test('census: equal holdings have equal digests in whatever order they came, and
       .sort(),
   );
 });
+
+test('census: all who ask during a walk share the next one', async (t) => {
+  const ids = ['a'.repeat(64)];
+  let walks = 0;
+  const files = {
+    async *list() {
+      walks++;
+      yield* [...ids];
+    },
+  };
+  const { digests } = census({ clock: runtime.clock, files, ring: { splits: 0, partitionOf: () => 0 } });
+  const first = digests(true);
+  ids.push('b'.repeat(64));
+  const later = await Promise.all(Array.from({ length: 30 }, () => digests(true)));
+  t.is((await first)(0), 'a'.repeat(64));
+  t.deepEqual(new Set(later.map((digestOf) => digestOf(0))), new Set(['1'.repeat(64)]));
+  t.is(walks, 2);
+});

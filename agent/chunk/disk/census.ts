@@ -7,6 +7,7 @@
  */
 import type { ChunkId } from '../../../proto/ids.ts';
 import { toHex } from '../../base/bytes.ts';
+import { coalesce } from '../../base/coalesce.ts';
 import type { Partition, Ring } from '../../ring/port.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import { censusAgeMs, idsPerMessageMax } from '../limits.ts';
@@ -54,12 +55,15 @@ export const census = ({
     return sums;
   };
 
+  /** All other owners ask a host that comes back at about the same time. By the number of splits. */
+  const takeShared = coalesce<number, Map<Partition, Uint8Array>>(take);
+
   return {
     async digests(fresh) {
       const nowMs = clock.monotonicMs();
       const { splits } = ring;
       if (fresh || !taken || taken.splits !== splits || nowMs - taken.atMs > censusAgeMs)
-        taken = { atMs: nowMs, splits, sums: take() };
+        taken = { atMs: nowMs, splits, sums: takeShared(splits) };
       const sums = await taken.sums;
       return (partition) => {
         const sum = sums.get(partition);
