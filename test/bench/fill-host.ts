@@ -11,7 +11,8 @@ import { sub } from '../../agent/store/namespace.ts';
 import { encodeSortKey, placeFinder } from '../../agent/table/storage/keys.ts';
 import { writeRow } from '../../agent/table/storage/row-store.ts';
 import { codec } from '../../proto/codec.ts';
-import type { HostId } from '../../proto/ids.ts';
+import type { Stamp } from '../../proto/stamp.ts';
+import type { ChunkId } from '../../proto/ids.ts';
 
 const chunkBytes = 64;
 const table = 'chunk-ref';
@@ -19,14 +20,21 @@ const table = 'chunk-ref';
 export const chunkFolderOf = (dataDir: string): string => join(dataDir, 'chunks', 'v1', 'chunk');
 const contentOf = (index: number): Buffer => Buffer.from(String(index).padStart(chunkBytes));
 
-export const fillHost = async (dataDir: string, host: HostId, chunks: number): Promise<void> => {
-  const ids = Array.from({ length: chunks }, (_, index) => chunkIdOf(contentOf(index)));
+export const chunkIds = (chunks: number): ChunkId[] =>
+  Array.from({ length: chunks }, (_, index) => chunkIdOf(contentOf(index)));
+
+export const fillChunks = (dataDir: string, ids: readonly ChunkId[]): void => {
   for (const [prefix, indexes] of Map.groupBy(ids.keys(), (index) => ids[index].slice(0, 2))) {
     const folder = join(chunkFolderOf(dataDir), prefix);
     mkdirSync(folder, { recursive: true });
     for (const index of indexes) writeFileSync(join(folder, ids[index]), contentOf(index));
   }
+  // Or the agent's first fsyncs would wait for all these files.
+  execFileSync('sync', ['--file-system', dataDir]);
+};
 
+/** Hosts that are given the same `stamp` hold the same rows. */
+export const fillRows = async (dataDir: string, ids: readonly ChunkId[], stamp: Stamp): Promise<void> => {
   const { partitionBits } = defaultSettings;
   const findPlace = placeFinder({
     splits: 0,
@@ -35,7 +43,6 @@ export const fillHost = async (dataDir: string, host: HostId, chunks: number): P
     partitionOf: (key) => partitionOf(key, partitionBits),
   });
   const store = openKeyValue({ directory: join(dataDir, 'rows') });
-  const stamp = { wallMs: Date.now(), count: 0, host };
   const value = codec(table).encode({ length: chunkBytes });
   const state = { kind: 'lww', stamp, weight: chunkBytes, value } as const;
   // One partition for each transaction, so that no page is written twice.
@@ -44,6 +51,4 @@ export const fillHost = async (dataDir: string, host: HostId, chunks: number): P
       for (const id of some) writeRow(writer, findPlace(table, id), encodeSortKey('bench'), undefined, state);
     });
   await store.close();
-  // Or the agent's first fsyncs would wait for all these files.
-  execFileSync('sync', ['--file-system', dataDir]);
 };

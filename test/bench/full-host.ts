@@ -1,6 +1,6 @@
 /**
  * One real agent with 100,000 and with 1,000,000 chunks, each with its reference row: start-up time, memory, scrub, a
- * walk over all names, and how fast an empty second host copies from it. The chunks have 64 bytes, so the rates are the
+ * walk over all names, and how fast a second host that has only the rows copies the chunks. They have 64 bytes, so the rates are the
  * fixed cost of a chunk; with large chunks the throttles of scrub and repair decide. The page cache is warm.
  */
 import { globSync, readFileSync, statSync } from 'node:fs';
@@ -15,7 +15,7 @@ import { ensureRehearsal, openRehearsal } from '../../cli/dev/rehearsal.ts';
 import { KiB, MiB, secondMs } from '../../proto/units.ts';
 import { until } from '../until.ts';
 import { type Cluster, startCluster } from './cluster.ts';
-import { chunkFolderOf, fillHost } from './fill-host.ts';
+import { chunkFolderOf, chunkIds, fillChunks, fillRows } from './fill-host.ts';
 import type { BenchOptions } from './main.ts';
 import { sized } from './size.ts';
 import { printTable, round } from './table.ts';
@@ -48,12 +48,17 @@ const scrubbedPerSecond = async (cluster: Cluster): Promise<number> => {
   return state.bytes > 0 ? (state.bytesPerSecond * state.chunks) / state.bytes : 0;
 };
 
-const copiedPerSecond = async (cluster: Cluster, seconds: number): Promise<number> => {
+const copiedPerSecond = async (
+  cluster: Cluster,
+  seconds: number,
+  addRows: (dataDir: string) => Promise<void>,
+): Promise<number> => {
   const directory = dirname(cluster.directories[0]);
   const rehearsal = ensureRehearsal(directory, { hosts: 2, port: openRehearsal(directory).hosts[0].port });
   const added = rehearsal.hosts[1];
   const { token } = await json(cluster, 'invite');
   await runAgentCommand(['join', token, ...hostArguments(rehearsal, added)]);
+  await addRows(added.dataDir);
   await startAgent(added);
   const copied = (): number => globSync(`${chunkFolderOf(added.dataDir)}/*/*`).length;
   await until('the first chunk is copied', () => copied() > 0);
@@ -67,14 +72,17 @@ const measure = async (chunks: number, seconds: number): Promise<number[]> => {
   const [host] = openRehearsal(dirname(cluster.directories[0])).hosts;
   const [{ hostId }] = await json(cluster, 'dev', 'status');
   await stopAgent(host);
-  await fillHost(host.dataDir, hostId, chunks);
+  const [ids, stamp] = [chunkIds(chunks), { wallMs: Date.now(), count: 0, host: hostId }];
+  const addRows = (dataDir: string): Promise<void> => fillRows(dataDir, ids, stamp);
+  fillChunks(host.dataDir, ids);
+  await addRows(host.dataDir);
   const rowBytes = statSync(join(host.dataDir, 'rows', 'data.mdb')).blocks * 512;
   const walk = await walkSeconds(host.dataDir);
   const start = await secondsOf(() => startAgent(host));
   await sleep(seconds * secondMs);
   const scrubbed = await scrubbedPerSecond(cluster);
   const memory = anonymousMiB(pidOf(host));
-  const copied = await copiedPerSecond(cluster, seconds);
+  const copied = await copiedPerSecond(cluster, seconds, addRows);
   return [
     chunks,
     ...[start, memory, anonymousMiB(pidOf(host)), rowBytes / MiB, walk, scrubbed, copied].map(round),

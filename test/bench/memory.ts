@@ -21,7 +21,7 @@ const many = 16;
 const slowClients = sized(1_000, 10);
 const sampleMs = 100;
 const idleMiBMax = 150;
-const loadMiBMax = 400;
+const loadMiBMax = Math.floor(400e6 / MiB);
 
 /** The most that was held while the work went on. */
 const peakDuring = async (cloud: Cloud, work: () => Promise<unknown>): Promise<number> => {
