@@ -20,7 +20,8 @@ import * as limits from './limits.ts';
 import { type Loop, startLoop } from './pacing/loop.ts';
 import type { Throttle } from './pacing/throttle.ts';
 import type { Judges } from './port.ts';
-import { compareTimeoutMs, compareWith } from './repair/compare.ts';
+import { compareWith } from './repair/compare.ts';
+import { compareAsk } from './repair/compare-ask.ts';
 import { comparisons } from './repair/comparisons.ts';
 import { repair as openRepair, type Repair } from './repair/repair.ts';
 import { type RepairCause, type RepairQueue, repairQueue } from './repair/repair-queue.ts';
@@ -125,7 +126,7 @@ export const openKeepers = (
   const listed = census(parts);
   const own = kind.shares ? census({ ...parts, files: { list: kind.shares } }) : listed;
   const compare = compareWith({
-    ask: askOver(rpc, name, (host) => compareTimeoutMs(members.get(host))),
+    ask: compareAsk(rpc, members, name),
     census: own,
     files,
     ring,

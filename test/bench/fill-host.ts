@@ -11,8 +11,8 @@ import { sub } from '../../agent/store/namespace.ts';
 import { encodeSortKey, placeFinder } from '../../agent/table/storage/keys.ts';
 import { writeRow } from '../../agent/table/storage/row-store.ts';
 import { codec } from '../../proto/codec.ts';
-import type { Stamp } from '../../proto/stamp.ts';
 import type { ChunkId } from '../../proto/ids.ts';
+import type { Stamp } from '../../proto/stamp.ts';
 
 const chunkBytes = 64;
 const table = 'chunk-ref';

@@ -48,11 +48,12 @@ const scrubbedPerSecond = async (cluster: Cluster): Promise<number> => {
   return state.bytes > 0 ? (state.bytesPerSecond * state.chunks) / state.bytes : 0;
 };
 
-const copiedPerSecond = async (
+/** The seconds until the first chunk arrives, and the chunks per second from then on. */
+const timeRepair = async (
   cluster: Cluster,
   seconds: number,
   addRows: (dataDir: string) => Promise<void>,
-): Promise<number> => {
+): Promise<number[]> => {
   const directory = dirname(cluster.directories[0]);
   const rehearsal = ensureRehearsal(directory, { hosts: 2, port: openRehearsal(directory).hosts[0].port });
   const added = rehearsal.hosts[1];
@@ -61,10 +62,10 @@ const copiedPerSecond = async (
   await addRows(added.dataDir);
   await startAgent(added);
   const copied = (): number => globSync(`${chunkFolderOf(added.dataDir)}/*/*`).length;
-  await until('the first chunk is copied', () => copied() > 0);
+  const firstAfter = await secondsOf(() => until('the first chunk is copied', () => copied() > 0));
   const before = copied();
   await sleep(seconds * secondMs);
-  return (copied() - before) / seconds;
+  return [firstAfter, (copied() - before) / seconds];
 };
 
 const measure = async (chunks: number, seconds: number): Promise<number[]> => {
@@ -82,10 +83,10 @@ const measure = async (chunks: number, seconds: number): Promise<number[]> => {
   await sleep(seconds * secondMs);
   const scrubbed = await scrubbedPerSecond(cluster);
   const memory = anonymousMiB(pidOf(host));
-  const copied = await copiedPerSecond(cluster, seconds, addRows);
+  const copied = await timeRepair(cluster, seconds, addRows);
   return [
     chunks,
-    ...[start, memory, anonymousMiB(pidOf(host)), rowBytes / MiB, walk, scrubbed, copied].map(round),
+    ...[start, memory, anonymousMiB(pidOf(host)), rowBytes / MiB, walk, scrubbed, ...copied].map(round),
   ];
 };
 
@@ -98,6 +99,7 @@ export const benchFullHost = async ({ seconds }: BenchOptions): Promise<void> =>
     'rows, MiB',
     'walk, s',
     'scrubbed/s',
+    'first repair, s',
     'repaired/s',
   ];
   for (const chunks of sizes) printTable(head, [await measure(chunks, 4 * seconds)]);

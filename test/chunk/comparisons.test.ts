@@ -1,8 +1,9 @@
 import test from 'ava';
 import { compareRetryMs } from '../../agent/chunk/limits.ts';
-import { compareTimeoutMs } from '../../agent/chunk/repair/compare.ts';
+import { compareAsk } from '../../agent/chunk/repair/compare-ask.ts';
 import { comparisons } from '../../agent/chunk/repair/comparisons.ts';
 import type { Ring } from '../../agent/ring/port.ts';
+import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 
 const [a, b, c] = ['a', 'b', 'c'] as unknown as [HostId, HostId, HostId];
@@ -49,7 +50,22 @@ test('comparisons: with everybody once a period, in between with who came back o
   t.deepEqual(await turn(), ['b,c', 2_000_000], 'a long round is followed by ten times as much rest');
 });
 
-test('comparisons: a host that holds more gets more time to answer', (t) => {
-  t.is(compareTimeoutMs(undefined), 10_000);
-  t.is(compareTimeoutMs({ vitals: { storageUsedBytes: 100 * 2 ** 30 } }), 110_000);
+/** The timeouts, in seconds, of five questions that a host does not answer. */
+const timeoutsFor = async (member) => {
+  const seconds = [];
+  const rpc = {
+    async request(_host, _method, _body, { timeoutMs }) {
+      seconds.push(timeoutMs / 1_000);
+      throw new ShoalError('TIMEOUT', 'no answer');
+    },
+  };
+  const ask = compareAsk(rpc, { get: () => member }, 'chunk');
+  for (let tries = 0; tries < 5; tries++) await ask(b, 'differ', { digests: [] }).catch(() => {});
+  return seconds;
+};
+
+test('comparisons: a host gets more time if it holds more, or if it is alive and needed more', async (t) => {
+  t.deepEqual(await timeoutsFor({ state: 'alive' }), [10, 40, 160, 600, 600]);
+  const full = { state: 'suspect', vitals: { storageUsedBytes: 100 * 2 ** 30 } };
+  t.deepEqual(await timeoutsFor(full), [110, 110, 110, 110, 110]);
 });

@@ -3,20 +3,11 @@
  * differ. The cost is proportional to the partitions that differ, not to what is held.
  */
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
-import { GiB, secondMs } from '../../../proto/units.ts';
-import type { Member } from '../../membership/port.ts';
 import type { Partition, Ring } from '../../ring/port.ts';
 import type { Census } from '../disk/census.ts';
 import type { ChunkFiles } from '../disk/chunk-files.ts';
-import { askTimeoutMs, digestsPerMessageMax } from '../limits.ts';
+import { digestsPerMessageMax } from '../limits.ts';
 import type { Ask } from '../replica/ask.ts';
-
-/**
- * The other host answers after a walk over the names of all its chunks, so a full one needs longer. One second for each
- * GiB is enough for chunks of 32 KiB.
- */
-export const compareTimeoutMs = (other: Pick<Member, 'vitals'> | undefined): number =>
-  askTimeoutMs + Math.floor((other?.vitals?.storageUsedBytes ?? 0) / GiB) * secondMs;
 
 export type Compare = (
   peer: HostId,
