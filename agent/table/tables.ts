@@ -41,6 +41,7 @@ import { leaders } from './registers/leaders.ts';
 import { openRegisters } from './registers/registers.ts';
 import { acceptorOf, type Ground } from './registers/row-acceptor.ts';
 import { rowRegisters } from './registers/row-registers.ts';
+import { openKeyIndex } from './rows/key-index.ts';
 import { keysLed } from './rows/keys-led.ts';
 import { openRows, stampSource } from './rows/rows.ts';
 import type { RangeMap } from './split/range-map.ts';
@@ -103,7 +104,8 @@ export const openTables = (
   const { clock, timers, chance } = runtime;
   const log = runtime.log.with({ part: 'table' });
   const { self } = rpc;
-  const findPlace = placeFinder(world.ring);
+  const index = openKeyIndex({ keyValue, clock, timers, findPlace: placeFinder(world.ring) });
+  const { findPlace } = index;
   const reindexer = openReindexer({ ring, keyValue, findPlace, timers, log }, settings);
   const checkReady = reindexer.check;
   const stopping = new AbortController();
@@ -283,7 +285,7 @@ export const openTables = (
     rows: (schema) => (schema.wide ? wide : plain).rows(schema),
     registers: (schema) => (schema.wide ? wide : plain).registers(schema),
     isMoving: wide.isMoving,
-    keysLed: (table) => keysLed({ self, leaders: first, keyValue, findPlace, timers }, table),
+    keysLed: (table) => keysLed({ self, leaders: first, index }, table),
     start() {
       reindexer.start();
       whole.restore(stopping.signal).catch((thrown: unknown) => {

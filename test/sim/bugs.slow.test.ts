@@ -151,7 +151,7 @@ const split = {
   'a range that is collected while it is split': 6,
 } satisfies Partial<Record<keyof typeof clusterBugs, number>>;
 const watch = {
-  'a put that those who watch may miss': 10,
+  'a put that those who watch may miss': 1,
 } satisfies Partial<Record<keyof typeof clusterBugs, number>>;
 const cluster: Readonly<
   Record<

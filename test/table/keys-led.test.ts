@@ -1,4 +1,7 @@
+import { mock } from 'node:test';
 import test from 'ava';
+import { mapLimit } from '../../agent/base/map-limit.ts';
+import { indexedKeysMax } from '../../agent/table/limits.ts';
 import { cluster, until } from './cluster.ts';
 
 test('keys led: each partition key of a table that has rows is listed by one host, and by the next when that is away', async (t) => {
@@ -29,4 +32,26 @@ test('keys led: each partition key of a table that has rows is listed by one hos
   if (!first) return t.fail();
   for (const { members } of opened) members.set(first.id, 'dead');
   await until(async () => (await listed(opened.filter((host) => host !== first))) === all);
+});
+
+test('keys led: on a large store a small table is scanned for once, and later changes are still seen', async (t) => {
+  const { hosts } = await cluster(t, { hosts: 1 });
+  const [{ tables, keyValue }] = hosts;
+  const [few, many] = ['few', 'many'].map((name) => tables.rows({ name }));
+  const manyKeys = Array.from({ length: indexedKeysMax + 1 }, (_, at) => `key ${at}`);
+  await mapLimit(manyKeys, 200, (key) => many.put(key, 'row', 'value'));
+  for (const key of ['a', 'b']) await few.put(key, 'row', 'value');
+  const keys = async (table) => (await Array.fromAsync(tables.keysLed(table))).sort();
+
+  const [first] = await Promise.all([keys('few'), keys('none'), few.put('during the scan', 'row', 'value')]);
+  t.deepEqual(first.slice(0, 2), ['a', 'b']);
+  await few.delete('a', 'row');
+  await few.put('c', 'row', 'value');
+  await few.get('only read', 'row');
+
+  const range = mock.method(keyValue, 'range');
+  t.deepEqual([await keys('few'), await keys('none')], [['b', 'c', 'during the scan'], []]);
+  t.is(range.mock.callCount(), 0);
+  t.deepEqual(await keys('many'), manyKeys.sort());
+  t.true(range.mock.callCount() > 0);
 });

@@ -65,7 +65,7 @@ export const startLeaseWatcher = <Stranded>(parts: WatcherParts<Stranded>): Reco
   const nowMs = (): number => runtime.clock.monotonicMs();
   const watches = new Map<string, Watch>();
   const checking = new Set<string>();
-  let removed = { hosts: [] as readonly string[], nextMs: 0 };
+  const removed = { hosts: [] as readonly string[], nextMs: 0 };
 
   /** A failed read starts the wait again, because the holder may have lacked a quorum too. */
   const observe = async (hostId: string): Promise<Watch> => {
@@ -100,6 +100,20 @@ export const startLeaseWatcher = <Stranded>(parts: WatcherParts<Stranded>): Reco
     if (lease.isRevoked) await parts.rescue(servers, lease.term);
   };
 
+  /** Not waited for: on a full host it can take many seconds, and leases must be read meanwhile. */
+  const listRemoved = (): void => {
+    removed.nextMs = Number.POSITIVE_INFINITY;
+    parts
+      .removedHosts()
+      .then((hosts) => {
+        removed.hosts = hosts;
+      })
+      .catch((error: unknown) => log.warn('cannot list the removed hosts', { error }))
+      .finally(() => {
+        removed.nextMs = nowMs() + removedHostsPeriodMs;
+      });
+  };
+
   const reconcile = async (): Promise<void> => {
     if (!parts.isEnabled()) return;
     const delays = neighboursOf(members);
@@ -112,8 +126,7 @@ export const startLeaseWatcher = <Stranded>(parts: WatcherParts<Stranded>): Reco
         .catch((error: unknown) => log.warn('cannot check a lease', { host: hostId, error }))
         .finally(() => checking.delete(hostId));
     }
-    if (nowMs() >= removed.nextMs)
-      removed = { hosts: await parts.removedHosts(), nextMs: nowMs() + removedHostsPeriodMs };
+    if (nowMs() >= removed.nextMs) listRemoved();
   };
 
   return startReconciler({ runtime, reconcile }, { name: 'lease watcher', periodMs: watchPeriodMs });
