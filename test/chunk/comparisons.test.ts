@@ -65,7 +65,8 @@ const timeoutsFor = async (member) => {
 };
 
 test('comparisons: a host gets more time if it holds more, or if it is alive and needed more', async (t) => {
-  t.deepEqual(await timeoutsFor({ state: 'alive' }), [10, 40, 160, 600, 600]);
+  for (const state of ['alive', 'draining'])
+    t.deepEqual(await timeoutsFor({ state }), [10, 40, 160, 600, 600]);
   const full = { state: 'suspect', vitals: { storageUsedBytes: 100 * 2 ** 30 } };
   t.deepEqual(await timeoutsFor(full), [110, 110, 110, 110, 110]);
 });

@@ -25,7 +25,8 @@ export const compareAsk = (rpc: Rpc, members: Pick<Members, 'get'>, of: AskedOf)
     try {
       return await ask(host, what, body, signal);
     } catch (thrown) {
-      if (hasCode(thrown, 'TIMEOUT') && members.get(host)?.state === 'alive')
+      const state = members.get(host)?.state;
+      if (hasCode(thrown, 'TIMEOUT') && (state === 'alive' || state === 'draining'))
         grownMs.set(host, timeoutGrowth * timeoutMs(host));
       throw thrown;
     }
