@@ -20,7 +20,6 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/chunk/limits.ts': 'a name that begins so',
   'agent/chunk/repair/scrub.ts': 'own store only',
   'agent/chunk/stripe/coding.ts': 'target "fragments"',
-  'agent/cluster/events.ts': 'a cursor: JSON of whole numbers, refused in one place',
   'agent/cluster/settings/config-file.ts': 'target "config.json"',
   'agent/cluster/settings/json-file.ts': 'target "config.json"',
   'agent/cluster/settings/open-settings.ts': 'JSON that is checked like config.json, and ignored if wrong',

@@ -2,6 +2,7 @@
 import { decodeBlock, encodeBlock } from '../../../agent/journal/block.ts';
 import { verifyBlock } from '../../../agent/journal/block-proof.ts';
 import { checkOfferAnswer } from '../../../agent/journal/copies.ts';
+import { decodeCursor, encodeCursor } from '../../../agent/journal/cursor.ts';
 import { signLogName } from '../../../agent/journal/log.ts';
 import { checkBlockProofs, checkBlocksRequest } from '../../../agent/journal/log-calls.ts';
 import { checkLogCopies, checkLogNames } from '../../../agent/journal/log-set.ts';
@@ -222,6 +223,12 @@ export const groundTargets = async (): Promise<readonly Target[]> => [
       ),
     ];
   }),
+  textTarget(
+    { name: 'journal cursor', refusals: [], run: (text) => encodeCursor(decodeCursor(text) ?? {}) },
+    [2, 500].map((logs) =>
+      encodeCursor(Object.fromEntries(Array.from({ length: logs }, (_, at) => [`host.${at}`, at]))),
+    ),
+  ),
   valueTarget({ name: 'journal.logs', refusals: ['BAD_REQUEST'], run: checkLogNames }, [
     [signLogName(own, clusterId, nowMs), signLogName(other, clusterId, 1)],
   ]),
