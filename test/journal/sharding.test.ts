@@ -42,7 +42,8 @@ const startJournals = async (t, size, level) => {
   }
   const change = (more) => {
     Object.assign(state, more);
-    for (const listener of listeners) listener();
+    // A new card each time, so that every change is news.
+    for (const listener of listeners) listener({ hostId: hosts[0].id, card: {} });
   };
   const running = () => hosts.filter(({ id }) => isReachable(id));
   const holdersOf = (author) =>
