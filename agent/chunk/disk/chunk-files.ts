@@ -8,14 +8,13 @@
  * One lock per chunk orders put, remove and quarantine. A put that finds the chunk present and good still counts
  * as a put: it tells `onPut` under the lock, which is how the collector learns that an old chunk is wanted again.
  */
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { ChunkId } from '../../../proto/ids.ts';
 import { coalesce } from '../../base/coalesce.ts';
 import { keyedSerial } from '../../base/serial.ts';
 import type { Clock, Log } from '../../runtime/ports.ts';
 import { chunkIdOf } from '../chunk-name.ts';
-import { chunkLockWaitersMax, namesPerTurnMax, recheckInFlightMax } from '../limits.ts';
+import { chunkLockWaitersMax, recheckInFlightMax } from '../limits.ts';
 import { type BufferPool, bufferPool } from '../pacing/buffer-pool.ts';
 import { gate } from '../pacing/gate.ts';
 import {
@@ -25,6 +24,7 @@ import {
   openDataDirectory,
 } from './data-directory.ts';
 import { chunkShelf, type Shelf } from './shelf.ts';
+import { chunkWalk, inUse } from './walk.ts';
 
 export interface ChunkFiles {
   /**
@@ -120,7 +120,6 @@ export const openChunkFiles = async (
   const damageListeners: ((id: ChunkId) => void)[] = [];
   let [chunks, usedBytes] = [0, 0];
 
-  const inUse = (directory: DataDirectory): boolean => directory.retired === undefined;
   const preferred = (id: ChunkId): readonly DataDirectory[] => {
     if (directories.length === 1) return directories;
     const ranked = directories.map((directory) => ({
@@ -206,31 +205,7 @@ export const openChunkFiles = async (
     return undefined;
   };
 
-  /** Of one that is in use all or an error: who compares with this host must not take a part for the whole. */
-  const namesIn = async (directory: DataDirectory, prefix: string): Promise<string[]> => {
-    try {
-      return await directory.list(prefix);
-    } catch (thrown) {
-      noticeRetired();
-      if (inUse(directory)) throw thrown;
-      return [];
-    }
-  };
-
-  async function* list(after?: ChunkId, which?: 'retired'): AsyncGenerator<ChunkId, void> {
-    const from = after?.slice(0, 2) ?? '';
-    const prefixes = new Set(directories.flatMap(({ folders }) => folders));
-    for (const prefix of [...prefixes].sort()) {
-      if (prefix < from) continue;
-      const walked = directories.filter((directory) => inUse(directory) === (which === undefined));
-      const names = await Promise.all(walked.map((directory) => namesIn(directory, prefix)));
-      const merged = names.length === 1 ? (names[0] ?? []) : [...new Set(names.flat())].sort();
-      for (const [at, name] of merged.filter((each) => each > (after ?? '')).entries()) {
-        if ((at + 1) % namesPerTurnMax === 0) await nextTurn();
-        yield name as ChunkId;
-      }
-    }
-  }
+  const list = chunkWalk(directories, noticeRetired);
 
   return {
     put: (id, bytes, signal) =>
