@@ -26,7 +26,7 @@ export const linkPingMs = 2 * secondMs;
 export const linkSilenceMsMax = 8 * secondMs;
 /** A timer that is this late shows that the host is overloaded. */
 export const stallMsMin = 100;
-/** Such a host waits this many times the delay longer, for an answer or a dial ... */
+/** Each ms of that lateness extends its wait for an answer or a dial by this many ms ... */
 export const stallGraceFactor = 16;
 /** ... but at most this. Each request still has its own timeout. */
 export const stallGraceMsMax = 30 * secondMs;

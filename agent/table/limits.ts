@@ -192,7 +192,7 @@ export const splitLookMs = 2 * secondMs;
 /** Partition keys of one table that are kept in memory for sweepers: about 1 MB. They are hosts or projects. */
 export const indexedKeysMax = 10_000;
 /** The keys are then scanned for again, which drops those that have no rows any more. */
-export const keyIndexAgeMsMax = 6 * 60 * 60 * secondMs;
+export const keyIndexAgeMsMax = 6 * hourMs;
 /** Looks that are left out while nothing is written and nothing was to be done. */
 export const splitLooksSpared = 15;
 /** A copying pass that found fewer new rows than this is followed by the fence; ... */
