@@ -21,6 +21,11 @@ const releases = [
     commit: '8614ff9',
     refusal: /its data has format \d+, and this release reads formats up to 3/,
   },
+  {
+    format: 4,
+    commit: 'e8f4945',
+    refusal: /its data has format \d+, and this release reads formats up to 4/,
+  },
 ];
 
 const uploadImage = async (host, token, bytes) => {
