@@ -5,6 +5,7 @@ import type { Registers } from '../table/port.ts';
 import { heldBlobs, without } from './blobs.ts';
 import { type Blob, type ImageRow, imagePartition } from './records.ts';
 import type { Stores } from './store/stores.ts';
+import type { UsedIds } from './used-ids.ts';
 
 export interface Garbage {
   /** Never throws: what fails stays in the row for the next sweep. `written` is deleted too, unless the row holds it. */
@@ -27,11 +28,12 @@ const forget = (row: ImageRow, deleted: readonly Blob[]): ImageRow | undefined =
 
 export const openGarbage = (parts: {
   readonly images: Registers<ImageRow>;
+  readonly usedIds: UsedIds;
   readonly stores: Stores;
   readonly log: Log;
   readonly stopping: AbortSignal;
 }): Garbage => {
-  const { images, stores, log, stopping } = parts;
+  const { images, usedIds, stores, log, stopping } = parts;
   return {
     async collect(row, written = []) {
       const deleted: Blob[] = [];
@@ -43,9 +45,17 @@ export const openGarbage = (parts: {
           log.warn('image data not deleted yet', { ...blob, error: String(thrown) });
         }
       if (!row || (!row.garbage && row.status !== 'deleted')) return;
-      await images
-        .change(imagePartition, row.id, (old) => (old?.birth === row.birth ? forget(old, deleted) : old))
-        .catch((thrown) => log.warn('deletion not finished', { id: row.id, error: String(thrown) }));
+      try {
+        if (row.status === 'deleted') await usedIds.retire(row.id);
+        // A row that was deleted meanwhile stays until its id is retired.
+        await images.change(imagePartition, row.id, (old) =>
+          old?.birth === row.birth && (old.status !== 'deleted' || row.status === 'deleted')
+            ? forget(old, deleted)
+            : old,
+        );
+      } catch (thrown) {
+        log.warn('deletion not finished', { id: row.id, error: String(thrown) });
+      }
     },
   };
 };

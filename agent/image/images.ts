@@ -9,12 +9,13 @@ import type { Garbage } from './garbage.ts';
 import { listPageRows, tagsMax } from './limits.ts';
 import { checkTag, parseNewImage } from './properties.ts';
 import { type ImageRow, imagePartition, type Records, statusOf, type UpdateRow } from './records.ts';
+import { idTaken } from './used-ids.ts';
 
 const idPattern = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 
 export const openImageRows = ({
   clock,
-  records: { images },
+  records: { images, usedIds },
   update,
   garbage,
 }: {
@@ -60,7 +61,7 @@ export const openImageRows = ({
     show,
     change,
 
-    /** Throws BAD_REQUEST, FORBIDDEN, CONFLICT (the id is taken), TOO_LARGE. */
+    /** Throws BAD_REQUEST, FORBIDDEN, CONFLICT (an image has or had the id), TOO_LARGE. */
     async create(principal: Principal, body: Readonly<Record<string, unknown>>): Promise<ImageRow> {
       const { wishes, properties, id: wanted } = parseNewImage(body);
       if (wanted !== undefined && (typeof wanted !== 'string' || !idPattern.test(wanted)))
@@ -92,10 +93,13 @@ export const openImageRows = ({
         updatedAtMs: atMs,
       };
       checkMaySay(principal, row, undefined);
+      if (wanted !== undefined) {
+        if (await images.get(imagePartition, id)) throw idTaken(id);
+        await usedIds.reserve(id, row.owner);
+      }
       const stored = await images.change(imagePartition, id, (old) => {
         // A change whose answer was lost runs again: its own row is not a namesake.
-        if (old && old.birth !== row.birth)
-          throw new ShoalError('CONFLICT', `Image ID ${id} already exists!`);
+        if (old && old.birth !== row.birth) throw idTaken(id);
         return row;
       });
       return stored ?? row;

@@ -73,7 +73,7 @@ export const openImages = (
   const update: UpdateRow = (id, next) =>
     records.images.change(imagePartition, id, (old) => old && withGarbage(old, next(old)));
   const stores = openStores({ clock, cluster: openClusterStore({ content, manifests, log }) }, settings);
-  const garbage = openGarbage({ images: records.images, stores, log, stopping });
+  const garbage = openGarbage({ ...records, stores, log, stopping });
   const rows = openImageRows({ clock, records, update, garbage });
   const base = { runtime, journal, formats, settings, rows, update, stores, garbage };
   const writing = {

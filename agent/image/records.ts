@@ -3,6 +3,7 @@
  *
  *   image            register  "image" / id               all but the bytes, so one compare-and-set decides each step
  *   image-manifest   rows      id / upload "/" page       the chunks of one blob in the cluster's store, 4,096 a row
+ *   image-id         register  id / "id"                  ids that were chosen by a caller or deleted, kept for ever
  *
  *           PUT file
  *   queued ----------> saving ------------------------------> active <----> deactivated
@@ -21,6 +22,7 @@ import type { Registers, Rows, Tables } from '../table/port.ts';
 import type { Digests } from './digests.ts';
 import type { Task } from './import/task.ts';
 import { uploadLeaseMs } from './limits.ts';
+import { openUsedIds, type UsedIds } from './used-ids.ts';
 
 export type Visibility = 'public' | 'private' | 'shared' | 'community';
 export type ImageStatus = 'queued' | 'saving' | 'uploading' | 'importing' | 'active' | 'deactivated';
@@ -122,6 +124,7 @@ export interface ManifestRow {
 export interface Records {
   readonly images: Registers<ImageRow>;
   readonly manifests: Rows<ManifestRow>;
+  readonly usedIds: UsedIds;
 }
 
 /** Applies a pure change to a row, if there is one, and enters the blobs that it drops as garbage. */
@@ -134,6 +137,7 @@ export const chunkUser = (id: Uuid, upload: Uuid): string => `image:${id}:${uplo
 export const openRecords = (tables: Tables): Records => ({
   images: tables.registers<ImageRow>({ name: imageTable }),
   manifests: tables.rows<ManifestRow>({ name: 'image-manifest' }),
+  usedIds: openUsedIds(tables),
 });
 
 export const isLive = (lease: Lease | null | undefined, nowMs: number): boolean =>
