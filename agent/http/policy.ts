@@ -16,7 +16,7 @@ const wish: Readonly<Record<PolicyName, string>> = {
   token: '',
   project: 'a token scoped to a project',
   member: 'a token scoped to a project on which you have the role member',
-  admin: 'a token with the role admin',
+  admin: 'a token with the role admin on a project or on the system',
 };
 
 /** `listUsers` of identity as OpenStack's policies name it: `identity:list_users`. */

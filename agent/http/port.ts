@@ -69,7 +69,23 @@ export const actorOf = ({ user, trust, scope }: Principal) => ({
   userName: (trust?.trustee ?? user).name,
   projectId: scope.kind === 'project' ? scope.id : null,
 });
-export const isAdmin = (principal: Principal): boolean => hasRole(principal, 'admin');
+
+/** Roles whose power reaches beyond the project that they are granted on. */
+export const cloudRoles = ['admin', 'service', 'ResellerAdmin'] as const;
+
+/** A cloud-wide role counts on the system and on a project. On a domain, even one named as a project, it does not. */
+export const hasCloudRole = (principal: Principal, role: (typeof cloudRoles)[number]): boolean => {
+  const { scope } = principal;
+  return (
+    (scope.kind === 'system' || (scope.kind === 'project' && !scope.isDomain)) && hasRole(principal, role)
+  );
+};
+
+/** The cloud's admin. Every service asks here: the role's name alone would also match a domain's admin. */
+export const isAdmin = (principal: Principal): boolean => hasCloudRole(principal, 'admin');
+
+export const isSystemReader = (principal: Principal): boolean =>
+  principal.scope.kind === 'system' && hasRole(principal, 'reader');
 
 export interface ApiRequest<R extends Route = Route> {
   readonly route: R;

@@ -15,9 +15,3 @@ export const builtInRules = (
     ['member', 'reader'],
   ] as const
 ).map(([prior, implied]) => [builtInId(`role ${prior}`), builtInId(`role ${implied}`)] as const);
-
-/**
- * Roles whose power reaches beyond a project, so nobody but a cloud admin gives them: `admin` on a project is the
- * cloud's admin to old clients, `service` looks at anyone's token, `ResellerAdmin` into anyone's objects.
- */
-export const mightyRoles: readonly string[] = ['admin', 'service', 'ResellerAdmin'];

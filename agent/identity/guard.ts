@@ -3,16 +3,20 @@ import type { Route } from '../../proto/rest/route.ts';
 import { actionOf } from '../http/policy.ts';
 import {
   type ApiRequest,
+  cloudRoles,
   type Handler,
   type Http,
+  hasCloudRole,
   hasRole,
+  isAdmin,
+  isSystemReader,
   type Principal,
   principalOf,
 } from '../http/port.ts';
-import { builtInId, mightyRoles } from './built-in.ts';
+import { builtInId } from './built-in.ts';
 import type { Directory } from './directory.ts';
 import { forbidden } from './error.ts';
-import { boundDomain, isCloudAdmin, isSystemReader, type Policy, policyOf } from './policy.ts';
+import { boundDomain, type Policy, policyOf } from './policy.ts';
 import type { RoleRow } from './records.ts';
 
 type Asked = Pick<ApiRequest, 'params' | 'query' | 'body'>;
@@ -22,12 +26,14 @@ const domainRoles = { reader: ['reader'], manager: ['manager', 'admin'] } as con
 
 /** Roles that a manager gives, and what an admin of a domain does not. */
 const managed = ['manager', 'member', 'reader'].map((name) => builtInId(`role ${name}`));
-const mighty = mightyRoles.map((name) => builtInId(`role ${name}`));
+const mighty = cloudRoles.map((name) => builtInId(`role ${name}`));
 
 const mayGive = (caller: Principal, role: RoleRow | undefined): boolean => {
   if (!role) return false;
   if (role.domainId !== undefined || managed.includes(role.id)) return true;
-  return hasRole(caller, 'admin') && !mighty.includes(role.id) && !mightyRoles.includes(role.name);
+  return (
+    hasRole(caller, 'admin') && !mighty.includes(role.id) && !cloudRoles.some((name) => name === role.name)
+  );
 };
 
 /** The domain that a body puts something into; nothing said means the caller's own. */
@@ -80,8 +86,8 @@ export const isAllowed = async (
   if (policy.barred?.some((what) => caller[what])) return false;
   if (policy.anyone || isAt(policy, asked) || isOwner(policy, caller, asked)) return true;
   if (policy.ownOnly) return false;
-  if (isCloudAdmin(caller) || (policy.system && isSystemReader(caller))) return true;
-  if (policy.service && hasRole(caller, 'service')) return true;
+  if (isAdmin(caller) || (policy.system && isSystemReader(caller))) return true;
+  if (policy.service && hasCloudRole(caller, 'service')) return true;
   const domainId = boundDomain(caller);
   if (!policy.domain || domainId === undefined || !hasRole(caller, ...domainRoles[policy.domain]))
     return false;

@@ -6,7 +6,7 @@
  * domain manages that domain and nothing else.
  */
 import type { Route } from '../../proto/rest/route.ts';
-import { hasRole, type Principal } from '../http/port.ts';
+import type { Principal } from '../http/port.ts';
 import { complianceGroup } from './compliance.ts';
 
 export interface Policy {
@@ -200,13 +200,6 @@ export const policies: Readonly<Record<string, Policy>> = {
 /** What is left out is left out for everyone. Undefined for public routes and those without a row. */
 export const policyOf = ({ name, status, policy }: Route): Policy | undefined =>
   policy === 'public' ? undefined : status === 501 ? anyone : policies[name];
-
-/** The cloud's admin. */
-export const isCloudAdmin = (caller: Principal): boolean =>
-  caller.scope.kind !== 'domain' && hasRole(caller, 'admin');
-
-export const isSystemReader = ({ scope, ...caller }: Principal): boolean =>
-  scope.kind === 'system' && hasRole({ scope, ...caller }, 'reader');
 
 /** The one domain that a caller is bound to. */
 export const boundDomain = ({ scope }: Principal): string | undefined =>

@@ -29,7 +29,10 @@ const authorize = async (parts: MetricsParts, { headers }: RawRequest): Promise<
   const principal = await parts.authenticate(token);
   checkAccessRules(principal, 'cluster', 'GET', '/metrics');
   if (!isAdmin(principal))
-    throw new ShoalError('FORBIDDEN', 'Cannot show the metrics: the token needs the role admin');
+    throw new ShoalError(
+      'FORBIDDEN',
+      'Cannot show the metrics: the token needs the role admin on a project or on the system',
+    );
 };
 
 /** Returns the function that stops counting requests. */

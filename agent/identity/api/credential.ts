@@ -3,13 +3,12 @@ import { newHexId } from '../../../proto/ids.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
 import { toHex } from '../../base/bytes.ts';
 import { mapLimit } from '../../base/map-limit.ts';
-import { type ApiRequest, type Principal, principalOf } from '../../http/port.ts';
+import { type ApiRequest, isAdmin, isSystemReader, type Principal, principalOf } from '../../http/port.ts';
 import { type IdentityContext, journaled } from '../context.ts';
 import { accessId, type KeyPair, keyPairOf } from '../credentials.ts';
 import { everywhere } from '../directory.ts';
 import { badRequest, forbidden, notFound } from '../error.ts';
 import { readsMax } from '../limits.ts';
-import { isCloudAdmin, isSystemReader } from '../policy.ts';
 import type { CredentialRow } from '../records.ts';
 import { mustBeUnrestricted } from './application-credential.ts';
 import { extraOf } from './extra.ts';
@@ -67,7 +66,7 @@ export const serveCredential = (context: IdentityContext): void => {
   const find = async (request: ApiRequest, mayChange: boolean): Promise<CredentialRow> => {
     const { credentialId = '' } = request.params;
     const caller = principalOf(request);
-    const isAbove = isCloudAdmin(caller) || (!mayChange && isSystemReader(caller));
+    const isAbove = isAdmin(caller) || (!mayChange && isSystemReader(caller));
     const row = await directory.credentials.get(credentialId);
     if (row && isWithin(caller, row) && (isAbove || row.userId === caller.user.id)) return row;
     if (isAbove) throw notFound('credential', credentialId);
@@ -93,7 +92,7 @@ export const serveCredential = (context: IdentityContext): void => {
     const { origin, query } = request;
     const caller = principalOf(request);
     const asked = query.get('user_id');
-    const isAbove = isCloudAdmin(caller) || isSystemReader(caller);
+    const isAbove = isAdmin(caller) || isSystemReader(caller);
     const userId = isAbove ? asked : caller.user.id;
     const rows = userId === null ? await ofAll() : await directory.credentials.ofUser(userId);
     const wanted = rows.filter(
@@ -112,7 +111,7 @@ export const serveCredential = (context: IdentityContext): void => {
     const caller = principalOf(request);
     mustBeUnrestricted(caller, 'identity:create_credential');
     const userId = asked.user_id ?? caller.user.id;
-    if (userId !== caller.user.id && !isCloudAdmin(caller)) throw forbidden('identity:create_credential');
+    if (userId !== caller.user.id && !isAdmin(caller)) throw forbidden('identity:create_credential');
     if (!(await directory.user(userId))) throw notFound('user', userId);
     const { type } = asked;
     const blob = blobOf(type, asked.blob, caller);

@@ -3,12 +3,11 @@
  * `identity` and `ldap` are kept and shown as Keystone does without domain-specific drivers: nothing reads them.
  */
 import { identityRoutes } from '../../../proto/rest/identity.ts';
-import { type ApiRequest, principalOf } from '../../http/port.ts';
+import { type ApiRequest, isAdmin, isSystemReader, principalOf } from '../../http/port.ts';
 import { complianceGroup, parseCompliance } from '../compliance.ts';
 import { type IdentityContext, journaled } from '../context.ts';
 import type { DomainConfig } from '../directory.ts';
 import { badRequest, forbidden, notFound } from '../error.ts';
-import { isCloudAdmin, isSystemReader } from '../policy.ts';
 
 type Options = Readonly<Record<string, unknown>>;
 
@@ -140,7 +139,7 @@ export const serveDomainConfig = (context: IdentityContext): void => {
       if (group !== undefined) mustBeKnown(group, option);
       const config = await stored(domainId);
       const caller = principalOf(request);
-      const seesAll = isCloudAdmin(caller) || isSystemReader(caller);
+      const seesAll = isAdmin(caller) || isSystemReader(caller);
       const whole = group === complianceGroup ? withOpenOptions(config) : config;
       return { body: { config: part(seesAll ? whole : openConfig(config), group, option) } };
     });

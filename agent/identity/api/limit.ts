@@ -1,11 +1,11 @@
 /** `/v3/limits`: what single projects and domains may have of a service that operators added. */
 import { identityRoutes } from '../../../proto/rest/identity.ts';
 import { mapLimit } from '../../base/map-limit.ts';
-import { type Principal, principalOf } from '../../http/port.ts';
+import { isAdmin, isSystemReader, type Principal, principalOf } from '../../http/port.ts';
 import { type IdentityContext, journaled } from '../context.ts';
 import { badRequest, forbidden, notFound } from '../error.ts';
 import { readsMax } from '../limits.ts';
-import { boundDomain, isCloudAdmin, isSystemReader } from '../policy.ts';
+import { boundDomain } from '../policy.ts';
 import { isSameResource, type LimitRow, limitIdOf, type Resource } from '../unified-limits.ts';
 import { listed, matches } from './filter.ts';
 import { duplicate, resourceFilters, resourceOf, showResource } from './registered-limit.ts';
@@ -33,7 +33,7 @@ export const serveLimit = (context: IdentityContext): void => {
     kind === 'project' ? (await directory.project(id))?.domainId : (await directory.domain(id))?.id;
   /** Of the own project or domain, and of all for those who look after the cloud. */
   const maySee = async (caller: Principal, { owner }: LimitRow): Promise<boolean> => {
-    if (isCloudAdmin(caller) || isSystemReader(caller)) return true;
+    if (isAdmin(caller) || isSystemReader(caller)) return true;
     const { scope } = caller;
     if (scope.kind === 'project') return owner.kind === 'project' && owner.id === scope.id;
     const domain = boundDomain(caller);

@@ -4,7 +4,7 @@ import { newHexId } from '../../../proto/ids.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
 import type { BodyOf } from '../../../proto/rest/route.ts';
 import { mapLimit } from '../../base/map-limit.ts';
-import { type ApiRequest, type Principal, principalOf } from '../../http/port.ts';
+import { type ApiRequest, isAdmin, isSystemReader, type Principal, principalOf } from '../../http/port.ts';
 import { type IdentityContext, journaled } from '../context.ts';
 import { lineOf } from '../delegation.ts';
 import { everywhere } from '../directory.ts';
@@ -12,7 +12,6 @@ import { grantedOn, isDefined } from '../effective.ts';
 import { forbidden, notFound } from '../error.ts';
 import { withImplied } from '../inference.ts';
 import { readsMax } from '../limits.ts';
-import { isCloudAdmin, isSystemReader } from '../policy.ts';
 import type { RoleRow, TrustRow } from '../records.ts';
 import { planTrust } from '../redelegation.ts';
 import { removeTrust } from '../removal.ts';
@@ -39,7 +38,7 @@ const show = (origin: string, row: TrustRow) => ({
   ...selfOf(origin, pathOf(row.id)),
 });
 
-const isAbove = (caller: Principal): boolean => isCloudAdmin(caller) || isSystemReader(caller);
+const isAbove = (caller: Principal): boolean => isAdmin(caller) || isSystemReader(caller);
 
 export const serveTrust = (context: IdentityContext): void => {
   const { http, directory, runtime } = context;
@@ -149,7 +148,7 @@ export const serveTrust = (context: IdentityContext): void => {
   http.serve(trust.remove, async (request) => {
     const row = await find(request);
     const caller = principalOf(request);
-    if (row.trustorId !== caller.user.id && !isCloudAdmin(caller)) throw forbidden('identity:delete_trust');
+    if (row.trustorId !== caller.user.id && !isAdmin(caller)) throw forbidden('identity:delete_trust');
     await journaled(context, request, 'trust.delete', row.id, () => removeTrust(context, row));
     return {};
   });

@@ -4,7 +4,7 @@
  * or a signed address.
  */
 import { ShoalError } from '../../../proto/error.ts';
-import { hasRole, type Principal } from '../../http/port.ts';
+import { hasCloudRole, hasRole, isAdmin, type Principal } from '../../http/port.ts';
 import type { BucketSettings } from '../container/bucket-settings.ts';
 import { type Caller, type Grant, listAllows } from './access-list.ts';
 import { type AccountList, accountLevel } from './account-list.ts';
@@ -36,13 +36,13 @@ export interface Target {
 }
 
 export const isReseller = (principal: Principal | undefined): boolean =>
-  principal !== undefined && hasRole(principal, 'admin', 'ResellerAdmin');
+  principal !== undefined && (isAdmin(principal) || hasCloudRole(principal, 'ResellerAdmin'));
 
 const standing = (principal: Principal | undefined, project: string): 'owner' | 'reader' | 'stranger' => {
   if (!principal) return 'stranger';
   if (isReseller(principal)) return 'owner';
   if (principal.scope.kind !== 'project' || principal.scope.id !== project) return 'stranger';
-  if (hasRole(principal, 'member', 'swiftoperator')) return 'owner';
+  if (hasRole(principal, 'member', 'admin', 'swiftoperator')) return 'owner';
   return hasRole(principal, 'reader') ? 'reader' : 'stranger';
 };
 
