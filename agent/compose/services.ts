@@ -114,6 +114,7 @@ export const openServices = async (core: Core): Promise<Services> => {
       members,
       images,
       domainOf: identity.domainOf,
+      reauthenticate: identity.reauthenticate,
       content,
       sagas,
       formats,

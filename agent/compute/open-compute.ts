@@ -4,7 +4,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ContentStore } from '../chunk/port.ts';
 import type { Reconciler, Sagas } from '../flow/port.ts';
-import type { Http } from '../http/port.ts';
+import type { Authenticate, Http } from '../http/port.ts';
 import type { Images } from '../image/port.ts';
 import type { Journal } from '../journal/port.ts';
 import type { Formats } from '../membership/formats.ts';
@@ -68,6 +68,8 @@ export interface ComputeParts {
   readonly volumes: Volumes;
   /** The domain of a project. Undefined: there is no such project. */
   domainOf(projectId: string): Promise<string | undefined>;
+  /** Authenticates a token again, whether or not it has expired since. */
+  readonly reauthenticate: Authenticate;
   readonly content: Pick<ContentStore, 'read' | 'retain' | 'release'>;
   readonly formats: Formats;
   readonly network: Network;
@@ -147,7 +149,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
   const uses = { servers: serverUses, flavors: flavorUses, keyPairs };
   const create = openCreateServer({ ...shared, recordings, ...uses });
   const interfaces = openInterfaces({ ...shared, ...uses });
-  const consoles = openConsoles(parts, hypervisor);
+  const consoles = openConsoles(shared, hypervisor);
   const usage = startServerUsage({ runtime, rpc, claims }, hypervisor);
   serveRoutes(parts.http, {
     ...shared,

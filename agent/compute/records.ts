@@ -105,6 +105,8 @@ export interface Server extends MachineDescription<Flavor> {
   readonly createdAtMs: number;
   readonly updatedAtMs: number;
   readonly launchedAtMs: number | null;
+  /** When the last rebuild was requested. Absent before format 5. */
+  readonly rebuiltAtMs?: number;
   /** Its id is empty if the server boots from a volume. */
   readonly image: { readonly id: string; readonly name: string | null };
   /** As it was: a flavor that is deleted later does not change its servers. */

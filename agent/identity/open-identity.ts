@@ -72,6 +72,8 @@ export interface IdentitySettings {
 
 export interface Identity {
   readonly authenticate: Authenticate;
+  /** The same for work that outlasts its request: the token may have expired since. */
+  readonly reauthenticate: Authenticate;
   readonly bootstrap: Bootstrap['run'];
   readonly adminAccess: AdminAccess;
   /** The domain of a project; undefined: there is no such project. Seconds old at most. */
@@ -183,6 +185,7 @@ export const openIdentity = async (
 
   return {
     authenticate: authenticator.authenticate,
+    reauthenticate: async (token) => (await authenticator.inspect(token, Infinity)).principal,
     bootstrap: bootstrap.run,
     adminAccess: openAdminAccess(context),
     signIn: openSignIn(issue),

@@ -25,7 +25,7 @@ import type { HostId } from '../../proto/ids.ts';
 import { bulkOver } from '../fake/bulk.ts';
 import { fakeContent } from '../fake/content.ts';
 import { fakeDisks } from '../fake/disks.ts';
-import { fakeRuntime, startApi } from '../fake/http.ts';
+import { fakeAuthenticate, fakeRuntime, startApi } from '../fake/http.ts';
 import { type FakeHypervisor, fakeHypervisor } from '../fake/hypervisor.ts';
 import { fakeTables } from '../fake/tables.ts';
 import { until } from '../until.ts';
@@ -60,15 +60,15 @@ const skippableTime = () => {
       work();
     };
     const stop = timers.after(delayMs, fire);
-    pending.add(fire);
+    pending.add(Object.assign(fire, { delayMs }));
     return cancel;
   };
   return {
     clock: { wallMs: () => clock.wallMs() + skippedMs, monotonicMs: () => clock.monotonicMs() + skippedMs },
     timers: { ...timers, after },
-    skip(ms) {
+    skip(ms, delayMsMax = Infinity) {
       skippedMs += ms;
-      for (const fire of [...pending]) fire();
+      for (const fire of [...pending]) if (fire.delayMs <= delayMsMax) fire();
     },
   };
 };
@@ -148,6 +148,8 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
   t.teardown(() => rmSync(root, { recursive: true, force: true }));
   const content = fakeContent();
   const disks = fakeDisks();
+  /** What a token stands for when it is checked again later. */
+  const changedTokens = new Map();
   const images = new Map<string, { record: BootImage; content: Content }>();
   const hosts = new Map<HostId, { handlers: Map<string, RpcHandler>; compute?: Compute; member: Member }>();
 
@@ -311,6 +313,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
           disks: storage.disks,
           volumes,
           domainOf: async () => 'default',
+          reauthenticate: (token) => (changedTokens.get(token) ?? fakeAuthenticate)(token),
           members: members(id),
           images: bootImages,
           content,
@@ -366,6 +369,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
     images: bootImages,
     content,
     disks,
+    changedTokens,
     addImage,
     addHost,
     async deleteImage(id) {

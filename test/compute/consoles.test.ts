@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import test, { type ExecutionContext } from 'ava';
 import { WebSocket } from 'ws';
 import {
+  accessCheckPeriodMs,
   messageBytesMax,
   sessionsPerServerMax,
   tokenLifetimeMs,
@@ -10,8 +11,9 @@ import {
 } from '../../agent/compute/console/limits.ts';
 import { servePage } from '../../agent/compute/console/page.ts';
 import { openTokens } from '../../agent/compute/console/tokens.ts';
+import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
-import { fakeRuntime } from '../fake/http.ts';
+import { fakeAuthenticate, fakeRuntime } from '../fake/http.ts';
 import { until } from '../until.ts';
 import { createServer, startCloud, untilStatus } from './cloud.ts';
 
@@ -30,7 +32,7 @@ const setUp = async (t: ExecutionContext) => {
     });
   const ask = (protocol: string, type: string, token?: string) =>
     post('remote-consoles', { remote_console: { protocol, type } }, token);
-  return { front, back, id, post, ask, url: (await ask('serial', 'serial')).body.remote_console.url };
+  return { cloud, front, back, id, post, ask, url: (await ask('serial', 'serial')).body.remote_console.url };
 };
 
 const connect = async (url: string) => {
@@ -82,6 +84,52 @@ test("console: sessions are limited, freed when a client leaves, and end with th
   const last = await until('a free session', () => connect(url).catch(() => undefined));
   await Promise.all([once(last, 'close'), back.kill()]);
   await t.throwsAsync(connect(url), { message: /503/ });
+});
+
+test('console: URLs and open sessions end with the access of whoever asked for them', async (t) => {
+  const { cloud, ask } = await setUp(t);
+  const urlOf = async (token) => (await ask('serial', 'serial', token)).body.remote_console.url;
+  const bystander = await connect(await urlOf('member:p1'));
+  for (const later of [
+    () => fakeAuthenticate('disabled'),
+    () => fakeAuthenticate('reader:p1'),
+    () => fakeAuthenticate('member:p2'),
+  ]) {
+    cloud.changedTokens.clear();
+    const url = await urlOf('admin');
+    const socket = await connect(url);
+    cloud.changedTokens.set('admin', later);
+    await t.throwsAsync(connect(url), { message: /401/ });
+    await until('the end of the session', () => {
+      cloud.skipTime(accessCheckPeriodMs, accessCheckPeriodMs);
+      return socket.readyState === WebSocket.CLOSED;
+    });
+  }
+  let checks = 0;
+  cloud.changedTokens.set('member:p1', async () => {
+    checks++;
+    throw new ShoalError('QUORUM_MISSED', 'No quorum');
+  });
+  await until('checks without a quorum', () => {
+    cloud.skipTime(accessCheckPeriodMs, accessCheckPeriodMs);
+    return checks > 2;
+  });
+  bystander.send('still here');
+  t.is(String((await once(bystander, 'message'))[0]), 'still here');
+});
+
+test('console: a URL does not outlast a rebuild, a move or the deletion of its server', async (t) => {
+  const { cloud, front, id, ask, post, url } = await setUp(t);
+  t.is((await post('action', { rebuild: { imageRef: cloud.image.id } })).status, 202);
+  await untilStatus(front, id, 'ACTIVE');
+  await t.throwsAsync(connect(url), { message: /401/ });
+  const second = (await ask('serial', 'serial')).body.remote_console.url;
+  (await connect(second)).terminate();
+  const before = await cloud.records.servers.get('p1', id);
+  for (const change of [{ epoch: before.epoch + 2 }, { wanted: 'deleted' }]) {
+    await cloud.records.servers.change('p1', id, () => ({ ...before, ...change }));
+    await t.throwsAsync(connect(second), { message: /401/ });
+  }
 });
 
 test("console: a token expires, and many tokens push out only the same server's", (t) => {

@@ -66,6 +66,7 @@ const rebuild: Act<Rebuild> = async (context, request, asked, version) => {
       isVolumeBacked ? { properties: image.properties } : image,
     ),
     guestPassword: '',
+    rebuiltAtMs: context.runtime.clock.wallMs(),
     ...(asked.user_data && { hasUserData: true }),
     ...(!isVolumeBacked && { image: { id: image.id, name: image.name } }),
   };

@@ -21,7 +21,7 @@ const createUrl = async (context: Context, request: ApiRequest, kind: ConsoleKin
   const server = await context.servers.show(principalOf(request), param(request, 'serverId'));
   requireFeatures(context.members, server, kind);
   requireHost(context.members, server, 'open a console of');
-  const url = await context.consoles.createUrl(server, kind, request.origin);
+  const url = await context.consoles.createUrl(server, kind, request);
   record(context, request, 'server.console', server.id, { kind });
   return url;
 };

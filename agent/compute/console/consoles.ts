@@ -7,19 +7,20 @@ import type { Duplex } from 'node:stream';
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { STATUS_CODES } from '../../base/node-http.ts';
-import type { Http } from '../../http/port.ts';
+import type { ApiRequest, Http } from '../../http/port.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Rpc } from '../../peer/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { ConsoleKind, Hypervisor, Refusal } from '../hypervisor/port.ts';
 import type { Server } from '../records.ts';
+import { type AccessParts, requesterOf } from './access.ts';
 import { callTimeoutMs } from './limits.ts';
 import { servePage } from './page.ts';
 import { openRemoteStream } from './remote-stream.ts';
 import { serveSessions } from './sessions.ts';
 import { invalidToken, issuerOf } from './tokens.ts';
 
-interface ConsoleParts {
+interface ConsoleParts extends AccessParts {
   readonly runtime: Runtime;
   readonly rpc: Rpc;
   readonly members: Members;
@@ -28,7 +29,11 @@ interface ConsoleParts {
 
 export interface Consoles {
   /** A URL with a short-lived token: a page for VNC, a WebSocket for serial. CONFLICT unless the server runs. */
-  createUrl(server: Server, kind: ConsoleKind, origin: string): Promise<string>;
+  createUrl(
+    server: Server,
+    kind: ConsoleKind,
+    request: Pick<ApiRequest, 'origin' | 'headers'>,
+  ): Promise<string>;
   close(): void;
 }
 
@@ -46,8 +51,8 @@ const refuse = (socket: Duplex, error: ShoalError): void => {
 };
 
 export const openConsoles = (parts: ConsoleParts, hypervisor: Hypervisor | Refusal): Consoles => {
-  const { runtime, rpc, members, http } = parts;
-  const closeSessions = 'refusal' in hypervisor ? undefined : serveSessions(runtime, rpc, hypervisor);
+  const { rpc, members, http } = parts;
+  const closeSessions = 'refusal' in hypervisor ? undefined : serveSessions(parts, hypervisor);
 
   http.serveRaw('/console', ({ path }) => servePage(path));
   http.serveUpgrade('/console/socket', async (request, socket, head) => {
@@ -62,12 +67,13 @@ export const openConsoles = (parts: ConsoleParts, hypervisor: Hypervisor | Refus
   });
 
   return {
-    async createUrl({ id, host }, kind, origin) {
+    async createUrl(server, kind, { origin, headers }) {
+      const { id, host } = server;
       if (host === null) throw new ShoalError('CONFLICT', `Instance ${id} is not ready`);
       const token = await rpc.request(
         host as HostId,
         'console.token',
-        { serverId: id, kind },
+        { serverId: id, kind, requester: requesterOf(server, String(headers['x-auth-token'])) },
         { timeoutMs: callTimeoutMs },
       );
       const query = new URLSearchParams({ token: String(token) });

@@ -11,6 +11,8 @@ export const pollMs = 10 * secondMs;
 export const callTimeoutMs = 2 * pollMs;
 /** A session that nobody reads is closed: the client has stalled, or the host that it connected to has died. */
 export const sessionIdleMs = minuteMs;
+/** An open session ends within this time after its requester has lost access. */
+export const accessCheckPeriodMs = 5 * secondMs;
 /** Input is keystrokes and pasted text. */
 export const messageBytesMax = 128 * KiB;
 /** Keeps proxies from closing a quiet WebSocket (nginx does after 60 s), and finds clients that have vanished. */

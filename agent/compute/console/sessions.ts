@@ -1,17 +1,19 @@
 /** Serves the consoles of this host's machines to the other hosts. `remote-stream.ts` is the client. */
 import { randomUUID } from 'node:crypto';
 import type { Duplex } from 'node:stream';
-import { ShoalError } from '../../../proto/error.ts';
+import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { Rpc } from '../../peer/port.ts';
 import type { Runtime, Timers } from '../../runtime/ports.ts';
 import type { Hypervisor } from '../hypervisor/port.ts';
-import { pollMs, sessionIdleMs, sessionsPerServerMax } from './limits.ts';
+import { type AccessParts, checkAccess } from './access.ts';
+import { accessCheckPeriodMs, pollMs, sessionIdleMs, sessionsPerServerMax } from './limits.ts';
 import { type ConsoleRef, openTokens } from './tokens.ts';
 
 interface Session {
   readonly serverId: string;
   readonly stream: Duplex;
   cancelExpiry?: () => void;
+  cancelCheck?: () => void;
 }
 
 /** Waits up to `pollMs` for output. Empty if there was none, null at the end of the stream. */
@@ -28,7 +30,11 @@ const poll = async (timers: Timers, stream: Duplex): Promise<Uint8Array | null> 
 };
 
 /** Returns a function that closes all sessions. */
-export const serveSessions = (runtime: Runtime, rpc: Rpc, hypervisor: Hypervisor): (() => void) => {
+export const serveSessions = (
+  parts: AccessParts & { readonly runtime: Runtime; readonly rpc: Rpc },
+  hypervisor: Hypervisor,
+): (() => void) => {
+  const { runtime, rpc } = parts;
   const tokens = openTokens(runtime, rpc.self);
   const sessions = new Map<unknown, Session>();
 
@@ -37,17 +43,30 @@ export const serveSessions = (runtime: Runtime, rpc: Rpc, hypervisor: Hypervisor
     session.cancelExpiry = runtime.timers.after(sessionIdleMs, () => session.stream.destroy());
   };
 
+  /** Without a quorum the session goes on, because that is when operators need their consoles. */
+  const watchAccess = (session: Session, console: ConsoleRef): void => {
+    if (session.stream.destroyed) return;
+    session.cancelCheck = runtime.timers.after(accessCheckPeriodMs, async () => {
+      await checkAccess(parts, console).catch((thrown: unknown) => {
+        if (hasCode(thrown, 'NOT_AUTHENTICATED')) session.stream.destroy();
+      });
+      watchAccess(session, console);
+    });
+  };
+
   rpc.handle('console.token', async (_from, body) => {
-    const { serverId, kind } = (body ?? {}) as ConsoleRef;
+    const { serverId, kind, requester } = (body ?? {}) as ConsoleRef;
     if (!hypervisor.capabilities.consoles.includes(kind))
       throw new ShoalError('BAD_REQUEST', `The hypervisor ${hypervisor.name} has no console of this type`);
     const power = await hypervisor.power(serverId);
-    if (power === 'running' || power === 'paused') return tokens.issue({ serverId, kind });
+    if (power === 'running' || power === 'paused') return tokens.issue({ serverId, kind, requester });
     throw new ShoalError('CONFLICT', `Cannot open the console of server ${serverId}: it is not running`);
   });
 
   rpc.handle('console.open', async (_from, token) => {
-    const { serverId, kind } = tokens.verify(String(token));
+    const console = tokens.verify(String(token));
+    await checkAccess(parts, console);
+    const { serverId, kind } = console;
     const session: Session = { serverId, stream: await hypervisor.openConsole(serverId, kind) };
     const others = [...sessions.values()].filter(
       (other) => other.serverId === serverId && !other.stream.destroyed,
@@ -62,7 +81,9 @@ export const serveSessions = (runtime: Runtime, rpc: Rpc, hypervisor: Hypervisor
     const id = randomUUID();
     sessions.set(id, session);
     keepAlive(session);
+    watchAccess(session, console);
     session.stream.once('close', () => {
+      session.cancelCheck?.();
       session.cancelExpiry?.();
       sessions.delete(id);
     });

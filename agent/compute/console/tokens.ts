@@ -8,9 +8,20 @@ import type { Runtime } from '../../runtime/ports.ts';
 import type { ConsoleKind } from '../hypervisor/port.ts';
 import { tokenLifetimeMs, tokensPerServerMax } from './limits.ts';
 
+/** Who asked for a URL, and for what. */
+export interface Requester {
+  /** The Identity token of the request. */
+  readonly authToken: string;
+  /** The server's. */
+  readonly projectId: string;
+  readonly guest: string;
+}
+
 export interface ConsoleRef {
   readonly serverId: string;
   readonly kind: ConsoleKind;
+  /** Absent if a host before format 5 took the request. */
+  readonly requester?: Requester | undefined;
 }
 
 interface Tokens {
@@ -30,11 +41,11 @@ export const issuerOf = (token: string): HostId => token.split('.')[0] as HostId
 export const openTokens = ({ clock, chance }: Runtime, self: HostId): Tokens => {
   const grants = new Map<string, ConsoleRef & { readonly expiresMs: number }>();
   return {
-    issue({ serverId, kind }) {
+    issue({ serverId, kind, requester }) {
       const nowMs = clock.monotonicMs();
       for (const [token, grant] of grants) if (grant.expiresMs <= nowMs) grants.delete(token);
       const token = `${self}.${Buffer.from(chance.bytes(24)).toString('base64url')}`;
-      grants.set(token, { serverId, kind, expiresMs: nowMs + tokenLifetimeMs });
+      grants.set(token, { serverId, kind, requester, expiresMs: nowMs + tokenLifetimeMs });
       const ofServer = [...grants].filter(([, grant]) => grant.serverId === serverId);
       for (const [oldest] of ofServer.slice(0, -tokensPerServerMax)) grants.delete(oldest);
       return token;

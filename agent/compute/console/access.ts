@@ -1,0 +1,40 @@
+/** A console URL gives no more than its requester still has. The server's host asks on connecting, and while a session lasts. */
+import { hasCode } from '../../../proto/error.ts';
+import { computeRoutes } from '../../../proto/rest/compute.ts';
+import { checkPolicy } from '../../http/policy.ts';
+import { type Authenticate, isAdmin } from '../../http/port.ts';
+import type { Records, Server } from '../records.ts';
+import { type ConsoleRef, invalidToken, type Requester } from './tokens.ts';
+
+export interface AccessParts {
+  readonly records: Pick<Records, 'servers'>;
+  /** Authenticates a token again, whether or not it has expired since. */
+  readonly reauthenticate: Authenticate;
+}
+
+/** Changes when the server moves to another host or is rebuilt. */
+const guestOf = ({ epoch, rebuiltAtMs = 0 }: Server): string => `${epoch}/${rebuiltAtMs}`;
+
+export const requesterOf = (server: Server, authToken: string): Requester => ({
+  authToken,
+  projectId: server.projectId,
+  guest: guestOf(server),
+});
+
+const requireAccess = async (parts: AccessParts, serverId: string, requester: Requester): Promise<void> => {
+  const { authToken, projectId, guest } = requester;
+  const principal = await parts.reauthenticate(authToken);
+  checkPolicy(computeRoutes.createRemoteConsole, principal);
+  const { scope } = principal;
+  if (!isAdmin(principal) && (scope.kind !== 'project' || scope.id !== projectId)) throw invalidToken();
+  const server = await parts.records.servers.get(projectId, serverId);
+  if (!server || server.wanted === 'deleted' || guestOf(server) !== guest) throw invalidToken();
+};
+
+/** Throws NOT_AUTHENTICATED if the access is gone, and another error if that cannot be known now. */
+export const checkAccess = async (parts: AccessParts, { serverId, requester }: ConsoleRef): Promise<void> => {
+  if (!requester) return;
+  await requireAccess(parts, serverId, requester).catch((thrown: unknown) => {
+    throw hasCode(thrown, 'NOT_AUTHENTICATED', 'FORBIDDEN') ? invalidToken() : thrown;
+  });
+};
