@@ -7,6 +7,7 @@ import type { Http } from '../http/port.ts';
 import { openHttp } from '../http/server.ts';
 import { type Identity, openIdentity } from '../identity/open-identity.ts';
 import { openImages } from '../image/open-images.ts';
+import type { Zones } from '../membership/availability-zones.ts';
 import { serveNetworkApi } from '../network/api/serve.ts';
 import { type NetworkService, openNetwork } from '../network/open-network.ts';
 import { openUserFirewall } from '../network/user-firewall.ts';
@@ -97,7 +98,10 @@ export const openServices = async (core: Core): Promise<Services> => {
     liveConfig,
   );
   closing('images', () => images.stop());
-  const volumes = openVolumes({ runtime, tables, members, formats, disks, images, objects, journal, http });
+  const volumes = openVolumes({
+    ...{ runtime, tables, members, formats, disks, images, objects, journal, http },
+    zones: (): Promise<Zones> => compute.zones(),
+  });
   closing('volumes', volumes.stop);
   const network = openNetwork({ runtime, tables, gossip, members, formats });
   closing('network', () => network.stop());

@@ -7,6 +7,7 @@ import type { Reconciler, Sagas } from '../flow/port.ts';
 import type { Authenticate, Http } from '../http/port.ts';
 import type { Images } from '../image/port.ts';
 import type { Journal } from '../journal/port.ts';
+import type { Zones } from '../membership/availability-zones.ts';
 import type { Formats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
 import type { Fabric } from '../network/fabric/port.ts';
@@ -98,6 +99,8 @@ export interface Compute extends Pick<DiskSpace, 'promisedBytes'>, Pick<Host, 'h
   /** The keeper begins: when tables and images can be read. */
   start(): void;
   vitals(): ComputeVitals;
+  /** The availability zones, with those that aggregates form. Throws QUORUM_MISSED. */
+  zones(): Promise<Zones>;
   /** For `shoal health`. */
   findings(): string[];
   /** The servers of any host, dead ones included. Throws QUORUM_MISSED. */
@@ -174,6 +177,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
     findings: () => [...problems, ...driverFindings(hypervisor, claims), ...host.findings()],
     haltGuests: host.haltGuests,
     vitals: () => vitalsOf(claims, ownRoom(), hypervisor, capacity),
+    zones: () => shared.fleet.zones(),
     promisedBytes: disk.promisedBytes,
     async serversOn(hostId) {
       const servers = await serverUses.listHost(hostId);

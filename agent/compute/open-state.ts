@@ -1,5 +1,6 @@
 /** Opens the tables of Compute, and the rules that rest on them alone. Both the API and the hosts use these. */
 import type { Formats } from '../membership/formats.ts';
+import type { Members } from '../membership/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { LedKeys, Tables } from '../table/port.ts';
 import { openFleet } from './place/fleet.ts';
@@ -14,6 +15,7 @@ export const openState = (parts: {
   readonly runtime: Runtime;
   readonly tables: Tables & LedKeys;
   readonly formats: Formats;
+  readonly members: Members;
 }) => {
   const history = openHistory(parts);
   const stored = openRecords(parts.tables);

@@ -6,12 +6,12 @@ import { statusOf } from './model/status.ts';
 import type { ProxiedVolume, VolumeProxy } from './port.ts';
 import type { VolumeRecord } from './records.ts';
 import { actorOf } from './resources/actor.ts';
-import { createVolume, zonesOf } from './resources/create-volume.ts';
+import { createVolume } from './resources/create-volume.ts';
 import { createSnapshot, deleteSnapshot } from './resources/snapshots.ts';
 import { allTypes } from './resources/types.ts';
 import { deleteVolume } from './resources/volumes.ts';
 
-export const openComputeProxy = ({ store, members }: Context): VolumeProxy => {
+export const openComputeProxy = ({ store, zones }: Context): VolumeProxy => {
   const proxied = async (found: readonly VolumeRecord[]): Promise<ProxiedVolume[]> => {
     const types = await allTypes(store.reader());
     return found.toSorted(oldestFirst).map((volume) => ({
@@ -34,7 +34,7 @@ export const openComputeProxy = ({ store, members }: Context): VolumeProxy => {
         const request = { ...fields, source, id: newUuid() };
         return one(
           await store.transact(caller.projectId, (tx) =>
-            createVolume(tx, actorOf(caller), request, { zones: zonesOf(members) }),
+            createVolume(tx, actorOf(caller), request, { zones }),
           ),
         );
       },

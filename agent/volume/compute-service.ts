@@ -13,7 +13,7 @@ import type { Caller, Volume, VolumeRequest, Volumes } from './port.ts';
 import type { Resource, VolumeRecord } from './records.ts';
 import { actorOf } from './resources/actor.ts';
 import { newAttachment } from './resources/attachments.ts';
-import { bootFactsOf, createVolume, findImage, type NewVolume, zonesOf } from './resources/create-volume.ts';
+import { bootFactsOf, createVolume, findImage, type NewVolume } from './resources/create-volume.ts';
 import { createSnapshot, deleteSnapshot } from './resources/snapshots.ts';
 import { requireType, unmetSpec } from './resources/types.ts';
 import { removeVolume } from './resources/volumes.ts';
@@ -51,7 +51,7 @@ export const asVolume = (volume: VolumeRecord): Volume => {
 };
 
 export const openComputeService = (context: Context): Omit<Volumes, 'onGrown'> => {
-  const { runtime, store, runner, images, members } = context;
+  const { runtime, store, runner, images, zones } = context;
 
   const newVolume = async (caller: Caller, request: VolumeRequest): Promise<NewVolume> => {
     const { source } = request;
@@ -105,7 +105,7 @@ export const openComputeService = (context: Context): Omit<Volumes, 'onGrown'> =
       );
       await dryRun(store, caller.projectId, async (tx) => {
         for (const request of wanted) {
-          const { typeId } = await createVolume(tx, actorOf(caller), request, { zones: zonesOf(members) });
+          const { typeId } = await createVolume(tx, actorOf(caller), request, { zones });
           const unmet = unmetSpec(await requireType(tx, { ...caller, isAdmin: true }, typeId));
           if (unmet)
             throw invalidInput(`The volume type requires ${unmet}, which the storage does not offer.`);
@@ -122,7 +122,7 @@ export const openComputeService = (context: Context): Omit<Volumes, 'onGrown'> =
           const { serverId, deleteOnTermination } = reservation;
           const attachment = newAttachment(tx, { owner: 'compute', serverId, deleteOnTermination });
           if (!(await volumes.get(tx, id)))
-            await createVolume(tx, actor, { ...wanted, attachment }, { zones: zonesOf(members) });
+            await createVolume(tx, actor, { ...wanted, attachment }, { zones });
         });
       }
       const find = (): Promise<VolumeRecord> => volumes.require(store.reader(), caller, id);

@@ -1,5 +1,6 @@
 /** What the API, the port for Compute and the exports share. */
 import type { Images } from '../image/port.ts';
+import type { Zones } from '../membership/availability-zones.ts';
 import type { Members } from '../membership/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { Store } from '../table/transaction/port.ts';
@@ -13,4 +14,6 @@ export interface Context {
   readonly runner: Runner;
   readonly disks: Disks;
   readonly images: Images;
+  /** A volume can be attached in any zone, so its own is only a label. */
+  zones(): Promise<Zones>;
 }

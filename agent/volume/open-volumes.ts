@@ -1,6 +1,7 @@
 /** The Block Storage service: one store of records, used by the API, by Compute and by this host's jobs. */
 import type { ApiServer } from '../http/port.ts';
 import type { Journal } from '../journal/port.ts';
+import { zonesOf } from '../membership/availability-zones.ts';
 import type { Formats } from '../membership/formats.ts';
 import type { Context as ObjectContext } from '../object/context.ts';
 import type { Tables } from '../table/port.ts';
@@ -15,7 +16,9 @@ import { openLocalExports } from './local-exports.ts';
 import { openStore } from './model/store.ts';
 import type { Volumes } from './port.ts';
 
-interface VolumeParts extends Omit<Context, 'store' | 'runner'> {
+interface VolumeParts extends Omit<Context, 'store' | 'runner' | 'zones'> {
+  /** Compute's, which has the aggregates. Without Compute there are none. */
+  readonly zones?: Context['zones'];
   readonly tables: Tables;
   readonly formats: Formats;
   readonly objects: ObjectContext;
@@ -32,7 +35,7 @@ export interface VolumeService extends Volumes {
 }
 
 export const openVolumes = (parts: VolumeParts): VolumeService => {
-  const { runtime, members, disks, images, journal, http } = parts;
+  const { runtime, members, disks, images, journal, http, zones = async () => zonesOf(parts) } = parts;
   let resize: Parameters<Volumes['onGrown']>[0] | undefined;
   const store = openStore(parts, (jobIds) => {
     for (const id of jobIds) runner.launch(id);
@@ -50,7 +53,7 @@ export const openVolumes = (parts: VolumeParts): VolumeService => {
     },
   });
   const runner = openRunner({ runtime, members, store }, perform);
-  const context: Context = { runtime, members, store, runner, disks, images };
+  const context: Context = { runtime, members, store, runner, disks, images, zones };
   const localExports = openLocalExports(context);
   serveVolumeApi(http, { ...context, journal });
 

@@ -300,7 +300,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
         disks: disks.onHost(id),
         images: bootImages,
       };
-      volumes = openVolumes({ ...storage, objects: {}, members: members(id) });
+      volumes = openVolumes({ ...storage, objects: {}, members: members(id), zones: () => compute.zones() });
       compute = await openCompute(
         {
           runtime: { ...runtime, ...time },

@@ -114,7 +114,7 @@ const offload: Run<'offload'> = async (parts, server, _job, signal) => {
   await saveUefiVariables(parts, server);
   await releaseExports(parts, server.id);
   if (server.macAddress === null)
-    await parts.ports.rebind(bindingOf(parts.members, { ...server, host: null }));
+    await parts.ports.rebind(await bindingOf(parts.fleet, { ...server, host: null }));
   return { host: null, epoch: nextEpoch(server), leaseTerm: undefined };
 };
 

@@ -82,7 +82,7 @@ export const viewerOf = async (
   isAdmin: isAdmin(principalOf(request)),
   version,
   members: context.members,
-  fleet: await context.fleet.get(),
+  ...(await context.fleet.get().then(async (fleet) => ({ fleet, zones: await context.fleet.zones(fleet) }))),
 });
 
 /** Undefined for those who are not shown it. */

@@ -111,7 +111,7 @@ const unshelve: Act<Unshelve> = async (context, request, value) => {
     throw new ShoalError('FORBIDDEN', 'Only admins can unshelve to a named host.');
   const hostId = hosts.find((host) => host.name === name)?.hostId;
   if (name && !hostId) throw bad(`Compute host ${name} could not be found.`);
-  if (zone && !hosts.some((host) => host.zone === zone))
+  if (zone && (await context.fleet.zones()).hostsIn(zone).length === 0)
     throw bad('The requested availability zone is not available');
   const server = await serverIn(context, request);
   await context.unshelve(server, { hostId, zone });

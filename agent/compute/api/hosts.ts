@@ -1,8 +1,9 @@
 /** A host as Nova's hypervisors, services and zones see it. */
 import { createHash } from 'node:crypto';
 import { ShoalError } from '../../../proto/error.ts';
+import type { Zones } from '../../membership/availability-zones.ts';
 import type { Member } from '../../membership/port.ts';
-import { type Fleet, zoneOfHost } from '../place/fleet.ts';
+import type { Fleet } from '../place/fleet.ts';
 import type { Context } from './context.ts';
 import type { Microversion } from './microversion.ts';
 import { longTimeText } from './server-view.ts';
@@ -16,12 +17,12 @@ export interface Host extends Member {
   readonly heardAt: string | null;
 }
 
-const hostOf = (member: Member, fleet: Fleet): Host => {
+const hostOf = (member: Member, fleet: Fleet, zones: Zones): Host => {
   const { hostId, state, vitals } = member;
   const { isDisabled, disabledReason, isForcedDown = false } = fleet.services[hostId] ?? {};
   return {
     ...member,
-    zone: zoneOfHost(fleet, member) ?? '',
+    zone: zones.ofHost(hostId) ?? '',
     isUp: (state === 'alive' || state === 'draining') && !isForcedDown,
     isForcedDown,
     status: isDisabled || vitals?.computeRefusal || state === 'draining' ? 'disabled' : 'enabled',
@@ -33,10 +34,11 @@ const hostOf = (member: Member, fleet: Fleet): Host => {
 /** By name. */
 export const hostsOf = async ({ members, fleet }: Context): Promise<Host[]> => {
   const current = await fleet.get();
+  const zones = await fleet.zones(current);
   return members
     .list()
     .filter(({ card }) => card !== undefined)
-    .map((member) => hostOf(member, current))
+    .map((member) => hostOf(member, current, zones))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 };
 

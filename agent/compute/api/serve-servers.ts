@@ -64,7 +64,7 @@ const updateServer: Serve<Routes['updateServer']> = async (context, request, ver
     }),
   );
   if (hostname !== undefined && server.macAddress === null)
-    await context.network.ports.rebind(bindingOf(context.members, server));
+    await context.network.ports.rebind(await bindingOf(context.fleet, server));
   record(context, request, 'server.update', server.id, request.body.server);
   return { body: { server: await viewOfServer(context, request, version, viewUpdatedServer) } };
 };

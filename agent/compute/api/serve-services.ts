@@ -93,18 +93,15 @@ const deleteService: Serve = async (context, request, version) => {
 
 const zones =
   (hostsField: (hosts: readonly Host[]) => unknown): Serve =>
-  async (context) => ({
-    body: {
-      availabilityZoneInfo: Array.from(
-        Map.groupBy(await hostsOf(context), ({ zone }) => zone),
-        ([zoneName, hosts]) => ({
-          zoneName,
-          zoneState: { available: hosts.some(({ isUp, status }) => isUp && status === 'enabled') },
-          hosts: hostsField(hosts),
-        }),
-      ),
-    },
-  });
+  async (context) => {
+    const [all, known] = await Promise.all([hostsOf(context), context.fleet.zones()]);
+    const availabilityZoneInfo = known.names().map((zoneName) => {
+      const hosts = all.filter(({ zone }) => zone === zoneName);
+      const available = hosts.some(({ isUp, status }) => isUp && status === 'enabled');
+      return { zoneName, zoneState: { available }, hosts: hostsField(hosts) };
+    });
+    return { body: { availabilityZoneInfo } };
+  };
 
 const servicesByHost = (hosts: readonly Host[]): View =>
   Object.fromEntries(

@@ -1,9 +1,11 @@
 /** A server as Nova's JSON, in the newest microversion and converted for older ones. */
 import { createHash } from 'node:crypto';
 import type { HostId } from '../../../proto/ids.ts';
+import type { Zones } from '../../membership/availability-zones.ts';
 import type { Member, Members } from '../../membership/port.ts';
 import { volumesOf } from '../disk/volume-disks.ts';
-import { type Fleet, zoneOfHost } from '../place/fleet.ts';
+import type { Fleet } from '../place/fleet.ts';
+import { zoneOfServer } from '../place/server-zone.ts';
 import type { Server } from '../records.ts';
 import { groupNamesOf } from '../server/server-ports.ts';
 import { powerStateOf, statusOf } from '../server/server-state.ts';
@@ -17,6 +19,7 @@ export interface Viewer {
   readonly version: Microversion;
   readonly members: Pick<Members, 'get'>;
   readonly fleet: Fleet;
+  readonly zones: Zones;
 }
 
 /** What costs a read of its own, so that not every answer has it. */
@@ -41,8 +44,7 @@ export const memberOf = (members: Viewer['members'], hostId: string | null): Mem
 export const hostNameOf = (members: Viewer['members'], hostId: string | null): string | null =>
   memberOf(members, hostId)?.name ?? hostId;
 
-export const zoneNameOf = (server: Server, { fleet, members }: Viewer): string =>
-  zoneOfHost(fleet, memberOf(members, server.host)) ?? server.availabilityZone ?? '';
+export const zoneNameOf = (server: Server, { zones }: Viewer): string => zoneOfServer(zones, server) ?? '';
 
 export const reservationOf = ({ reservationId, id }: Server): string =>
   reservationId ?? `r-${id.slice(0, 8)}`;

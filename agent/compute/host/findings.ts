@@ -39,12 +39,7 @@ const countUnplaceable = ({ members, servers }: FindingParts, rules: Rules): num
   let count = 0;
   for (const server of largestFirst) {
     const room = roomOf(server);
-    const [best] = rankHosts(
-      others,
-      { ...room, zone: null, ...rules.get(server.id) },
-      placed,
-      () => 0,
-    ).candidates;
+    const [best] = rankHosts(others, { ...room, ...rules.get(server.id) }, placed, () => 0).candidates;
     if (!best) count += 1;
     else {
       const { vcpus = 0, memoryMiB = 0 } = placed.get(best.hostId) ?? {};

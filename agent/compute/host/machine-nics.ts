@@ -2,19 +2,19 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
-import type { Members } from '../../membership/port.ts';
 import type { PortDetails } from '../../network/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { driverOf } from '../hypervisor/host-drivers.ts';
 import { isRemote } from '../hypervisor/kinds.ts';
 import type { Hypervisor, Nic, NicLink, UserLink } from '../hypervisor/port.ts';
+import type { FleetStore } from '../place/fleet.ts';
 import type { Records, Server } from '../records.ts';
 import { bindingOf, type Ports, portsOf, subnetAddressesOf } from '../server/server-ports.ts';
 
 interface NicParts {
   readonly runtime: Runtime;
   readonly records: Records;
-  readonly members: Pick<Members, 'get'>;
+  readonly fleet: FleetStore;
   readonly ports: Ports;
   readonly hypervisor: Hypervisor;
 }
@@ -80,10 +80,10 @@ const finishDetaching = async (
 };
 
 /** Binds the server's ports to its host. */
-export const bindPorts = async ({ ports, members }: NicParts, server: Server): Promise<void> => {
+export const bindPorts = async ({ ports, fleet }: NicParts, server: Server): Promise<void> => {
   if (server.macAddress !== null) return;
   const own = await ports.ofDevice(server.id);
-  if (own.some(({ hostId }) => hostId !== server.host)) await ports.rebind(bindingOf(members, server));
+  if (own.some(({ hostId }) => hostId !== server.host)) await ports.rebind(await bindingOf(fleet, server));
 };
 
 const recordSlots = async ({ hypervisor, records }: NicParts, server: Server): Promise<void> => {

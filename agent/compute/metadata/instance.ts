@@ -1,7 +1,8 @@
 /** Everything that a guest is told about itself, by the config drive and by the metadata service alike. */
-import type { Members } from '../../membership/port.ts';
+
 import type { PortDetails } from '../../network/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import type { FleetStore } from '../place/fleet.ts';
 import { bootKey, type Records, type Server, type ServerBoot } from '../records.ts';
 import { type Ports, portsOf, zoneOf } from '../server/server-ports.ts';
 
@@ -19,7 +20,7 @@ export interface Instance {
 export interface InstanceParts {
   readonly runtime: Runtime;
   readonly records: Records;
-  readonly members: Pick<Members, 'get'>;
+  readonly fleet: FleetStore;
   readonly ports: Ports;
 }
 
@@ -32,6 +33,6 @@ export const loadInstance = async (parts: InstanceParts, server: Server): Promis
   server,
   boot: (await parts.records.boots.get(server.id, bootKey)) ?? { userData: null, adminPassword: '' },
   ports: await portsOf(parts.ports, server),
-  zone: zoneOf(parts.members, server),
+  zone: await zoneOf(parts.fleet, server),
   seed: parts.runtime.chance.bytes(seedBytes),
 });

@@ -3,8 +3,9 @@
  * rule over several aggregates, such as "a host is in one zone", is checked in one compare-and-set.
  */
 import { ShoalError } from '../../../proto/error.ts';
+import { type Zones, zonesOf } from '../../membership/availability-zones.ts';
 import type { Formats } from '../../membership/formats.ts';
-import type { Member } from '../../membership/port.ts';
+import type { Members } from '../../membership/port.ts';
 import type { Tables } from '../../table/port.ts';
 
 export interface Aggregate {
@@ -36,6 +37,8 @@ export interface FleetStore {
   get(): Promise<Fleet>;
   /** `next` must be pure. Throws BAD_REQUEST if a host would be in two zones. */
   change(next: (fleet: Fleet) => Fleet): Promise<Fleet>;
+  /** Pass the fleet if it has been read already. */
+  zones(fleet?: Fleet): Promise<Zones>;
 }
 
 const empty: Fleet = { aggregates: [], lastAggregateId: 0, services: {} };
@@ -46,10 +49,6 @@ export const aggregatesOf = (fleet: Fleet, hostId: string): Aggregate[] =>
 const assignedZones = (fleet: Fleet, hostId: string): string[] => [
   ...new Set(aggregatesOf(fleet, hostId).flatMap(({ metadata }) => metadata.availability_zone ?? [])),
 ];
-
-/** The zone of its aggregate, or else the zone that it joined the cluster with. */
-export const zoneOfHost = (fleet: Fleet, member: Member | undefined): string | undefined =>
-  member && (assignedZones(fleet, member.hostId)[0] ?? member.card?.zone);
 
 const checkZones = (fleet: Fleet): Fleet => {
   for (const hostId of new Set(fleet.aggregates.flatMap(({ hostIds }) => hostIds))) {
@@ -66,13 +65,21 @@ const checkZones = (fleet: Fleet): Fleet => {
 export const openFleet = ({
   tables,
   formats,
+  members,
 }: {
   readonly tables: Tables;
   readonly formats: Formats;
+  readonly members: Members;
 }): FleetStore => {
   const register = tables.registers<Fleet>({ name: 'compute-fleet', wide: true });
+  const get = async (): Promise<Fleet> =>
+    (formats.level() < 2 ? undefined : await register.get('fleet', 'fleet')) ?? empty;
   return {
-    get: async () => (formats.level() < 2 ? undefined : await register.get('fleet', 'fleet')) ?? empty,
+    get,
+    async zones(known) {
+      const fleet = known ?? (await get());
+      return zonesOf({ members, formats }, (hostId) => assignedZones(fleet, hostId)[0]);
+    },
     async change(next) {
       formats.require(2, 'change aggregates or compute services');
       return (await register.change('fleet', 'fleet', (fleet) => checkZones(next(fleet ?? empty)))) ?? empty;

@@ -1,6 +1,6 @@
 /** Which hosts a server may use, by what admins have set on hosts, aggregates and flavors. Pure. */
 import type { Server } from '../records.ts';
-import { aggregatesOf, type Fleet, zoneOfHost } from './fleet.ts';
+import { aggregatesOf, type Fleet } from './fleet.ts';
 import type { HostRule } from './place.ts';
 
 const aggregateScope = 'aggregate_instance_extra_specs:';
@@ -36,11 +36,7 @@ const specRule = (fleet: Fleet, key: string, value: string): HostRule[] => {
   ];
 };
 
-export const hostRulesOf = (fleet: Fleet, { availabilityZone, projectId, flavor }: Server): HostRule[] => [
-  {
-    why: 'lie in another zone',
-    allows: (member) => availabilityZone === null || zoneOfHost(fleet, member) === availabilityZone,
-  },
+export const hostRulesOf = (fleet: Fleet, { projectId, flavor }: Server): HostRule[] => [
   {
     why: 'are disabled',
     allows: ({ hostId }) => !fleet.services[hostId]?.isDisabled && !fleet.services[hostId]?.isForcedDown,

@@ -15,8 +15,6 @@ export interface HostRule {
 }
 
 export interface Placement extends Room {
-  /** Only hosts of this zone. Null: any. */
-  readonly zone: string | null;
   readonly rules?: readonly HostRule[];
   readonly hints?: HostHints | undefined;
   /** Whether a host can carry the server's networks. By default all can. */
@@ -62,7 +60,6 @@ const freeOf = (member: Member, { driver }: Placement, promised: Promised): Room
 
 const filters: readonly Filter[] = [
   { why: 'are not alive', passes: ({ state }) => state === 'alive' },
-  { why: 'lie in another zone', passes: ({ card }, { zone }) => zone === null || card?.zone === zone },
   { why: 'do not fit the scheduler hints', passes: ({ hostId }, { hints }) => fitsHints(hostId, hints) },
   { why: 'have no hypervisor', passes: ({ vitals }) => (vitals?.hypervisors.length ?? 0) > 0 },
   {

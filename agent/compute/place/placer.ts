@@ -10,13 +10,14 @@ import type { Attempt, Groups } from './groups.ts';
 import { hostRulesOf } from './host-rules.ts';
 import { machineNeedsOf, networkNeedOf, offerOf } from './offers.ts';
 import type { HostRule, Placement } from './place.ts';
+import { zoneRuleOf } from './server-zone.ts';
 
 export interface Placer extends Pick<Groups, 'reserve' | 'release'> {
   /** For `rankHosts`. It is advice: `reserve` and the host's claim decide. */
   rulesFor(
     server: Server,
     options?: Pick<Attempt, 'leaving'>,
-  ): Promise<Pick<Placement, 'zone' | 'rules' | 'reachesNetworks'>>;
+  ): Promise<Pick<Placement, 'rules' | 'reachesNetworks'>>;
 }
 
 const driverRules = (driver: DriverName, needs: readonly string[]): HostRule[] =>
@@ -67,8 +68,8 @@ export const openPlacer = (parts: {
         groupRules(server, leaving),
         portRules(server),
       ]);
-      // The rules cover the zone, because aggregates can change a host's.
-      return { zone: null, rules: [...hostRulesOf(hosts, server), ...ofGroup, ...rules], ...ofPorts };
+      const ofZone = zoneRuleOf(await fleet.zones(hosts), server);
+      return { rules: [ofZone, ...hostRulesOf(hosts, server), ...ofGroup, ...rules], ...ofPorts };
     },
   };
 };

@@ -23,6 +23,7 @@ import type { BootVolumes, VolumePlan } from '../disk/boot-volumes.ts';
 import type { HostCalls } from '../host/host-calls.ts';
 import { roomOf } from '../host/server-room.ts';
 import { candidatesMax, vitalsPollMs, vitalsWaitMs } from '../limits.ts';
+import type { FleetStore } from '../place/fleet.ts';
 import type { Groups } from '../place/groups.ts';
 import type { HostHints } from '../place/hints.ts';
 import { offerOf } from '../place/offers.ts';
@@ -72,6 +73,7 @@ export const createSaga = (parts: {
   readonly runtime: Runtime;
   readonly records: Records;
   readonly members: Members;
+  readonly fleet: FleetStore;
   readonly hosts: HostCalls;
   readonly promises: Promises;
   readonly ports: Ports;
@@ -155,7 +157,11 @@ export const createSaga = (parts: {
         async act(state) {
           const { server, nics = [], isAdmin = false } = state;
           for (const nic of nics)
-            await ports.attach({ projectId: server.projectId, isAdmin }, nic, bindingOf(members, server));
+            await ports.attach(
+              { projectId: server.projectId, isAdmin },
+              nic,
+              await bindingOf(parts.fleet, server),
+            );
           return { ...state, isRecorded: true };
         },
         async undo({ server }) {

@@ -6,6 +6,7 @@ import { isAdmin, type Principal } from '../../http/port.ts';
 import type { Members } from '../../membership/port.ts';
 import type { NicRequest, PortDetails } from '../../network/port.ts';
 import type { HostCalls } from '../host/host-calls.ts';
+import type { FleetStore } from '../place/fleet.ts';
 import { requireFeatures } from '../place/offers.ts';
 import type { Server } from '../records.ts';
 import { requireHost } from './host-status.ts';
@@ -33,6 +34,7 @@ const conflict = (server: Server, reason: string): ShoalError =>
 
 export const openInterfaces = (parts: {
   readonly members: Members;
+  readonly fleet: FleetStore;
   readonly servers: Servers;
   readonly ports: Ports;
   readonly hosts: HostCalls;
@@ -77,7 +79,7 @@ export const openInterfaces = (parts: {
           nicTags: { ...current.nicTags, [plan.portId]: tag },
         }));
 
-      await ports.attach(caller, plan, bindingOf(members, server));
+      await ports.attach(caller, plan, await bindingOf(parts.fleet, server));
       await hosts.reconcile(host, serverId).catch((thrown: unknown) => {
         // The port stays DOWN until the host gets to it.
         if (!hasCode(thrown, 'TIMEOUT', 'UNREACHABLE')) throw thrown;

@@ -17,7 +17,7 @@ import { resolveHardware } from '../hardware.ts';
 import type { OwnDisk } from '../host/description.ts';
 import type { KeyPairs } from '../key-pair/key-pairs.ts';
 import { chooseDriver, type DriverChoice } from '../place/choose-driver.ts';
-import { type FleetStore, zoneOfHost } from '../place/fleet.ts';
+import type { FleetStore } from '../place/fleet.ts';
 import type { Groups } from '../place/groups.ts';
 import { type HostHints, resolveHints } from '../place/hints.ts';
 import { machineNeedsOf } from '../place/offers.ts';
@@ -110,9 +110,7 @@ export const openResolveRequest = (parts: ResolveParts) => {
     const host = members.list().find(({ name }) => named.length > 0 && named.every((one) => one === name));
     if (named.length > 0 && !host) throw bad(`Compute host ${named.join(' ')} could not be found.`);
     if (!zone || forced.some(Boolean)) return { zone: null, hostId: host?.hostId };
-    const fleet = await parts.fleet.get();
-    if (members.list().some((member) => zoneOfHost(fleet, member) === zone))
-      return { zone, hostId: host?.hostId };
+    if ((await parts.fleet.zones()).hostsIn(zone).length > 0) return { zone, hostId: host?.hostId };
     throw bad('The requested availability zone is not available');
   };
 

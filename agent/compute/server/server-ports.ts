@@ -2,19 +2,21 @@
 
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
-import type { Members } from '../../membership/port.ts';
+import { defaultZone } from '../../membership/availability-zones.ts';
 import type { Binding, Network, PortDetails } from '../../network/port.ts';
 import { isRemote } from '../hypervisor/kinds.ts';
+import type { FleetStore } from '../place/fleet.ts';
+import { zoneOfServer } from '../place/server-zone.ts';
 import type { Server } from '../records.ts';
 
 export type Ports = Network['ports'];
 
-export const zoneOf = (members: Pick<Members, 'get'>, server: Server): string =>
-  server.availabilityZone ?? members.get(server.host as HostId)?.card?.zone ?? 'nova';
+export const zoneOf = async (fleet: FleetStore, server: Server): Promise<string> =>
+  zoneOfServer(await fleet.zones(), server) ?? defaultZone;
 
-export const bindingOf = (members: Pick<Members, 'get'>, server: Server): Binding => ({
+export const bindingOf = async (fleet: FleetStore, server: Server): Promise<Binding> => ({
   deviceId: server.id,
-  zone: zoneOf(members, server),
+  zone: await zoneOf(fleet, server),
   hostId: server.host as HostId | null,
   dnsName: server.hostName,
   ...(isRemote(server.driver) && { isOutside: true }),

@@ -5,7 +5,7 @@ import { exportRecord, importRecord, parseRecord } from '../backup/portable-reco
 import { invalidBackup } from '../errors.ts';
 import { backups, volumes } from '../model/collections.ts';
 import { createBackup, deleteBackup } from '../resources/backups.ts';
-import { createVolume, zonesOf } from '../resources/create-volume.ts';
+import { createVolume, zoneFor } from '../resources/create-volume.ts';
 import { requireNoJob, restoreVolume } from '../resources/volumes.ts';
 import { action, type Call, dispatch, flagOf, labelsOf, type Serve } from './call.ts';
 import { listFields } from './list-fields.ts';
@@ -49,7 +49,7 @@ export const serveBackups = (serve: Serve): void => {
       volumeId: body.volume_id,
       snapshotId: body.snapshot_id || undefined,
       container: body.container || undefined,
-      zone: body.availability_zone || undefined,
+      zone: body.availability_zone ? await zoneFor(call.zones, body.availability_zone) : undefined,
       isIncremental: flagOf(body.incremental),
       force: flagOf(body.force),
     };
@@ -75,12 +75,12 @@ export const serveBackups = (serve: Serve): void => {
     return { body: { backup: briefView(backupDetails(call, backup, false)) } };
   });
 
-  serve(routes.restoreBackup, async ({ change, actor, members, id, body: { restore } }) => {
+  serve(routes.restoreBackup, async ({ change, actor, zones, id, body: { restore } }) => {
     const volumeId = restore?.volume_id || newUuid();
     const { name } = await change('volume.restore', volumeId, async (tx) => {
       if (!restore?.volume_id) {
         const request = { id: volumeId, name: restore?.name, source: { kind: 'backup', id } } as const;
-        return createVolume(tx, actor, request, { zones: zonesOf(members), isRestore: true });
+        return createVolume(tx, actor, request, { zones, isRestore: true });
       }
       const volume = await volumes.require(tx, actor, volumeId);
       await restoreVolume(tx, actor, volume, id);
@@ -95,8 +95,8 @@ export const serveBackups = (serve: Serve): void => {
 
   serve(routes.importBackupRecord, async (call) => {
     const portable = parseRecord(call.body['backup-record']);
-    const backup = await call.change('volume_backup.import', portable.id, (tx) =>
-      importRecord(tx, call.actor, portable, zonesOf(call.members)[0] ?? ''),
+    const backup = await call.change('volume_backup.import', portable.id, async (tx) =>
+      importRecord(tx, call.actor, portable, await zoneFor(call.zones)),
     );
     return { body: { backup: briefView(backupDetails(call, backup, false)) } };
   });

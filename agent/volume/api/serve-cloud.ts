@@ -5,7 +5,7 @@ import { notFound, unsupported } from '../errors.ts';
 import { gibBytes } from '../limits.ts';
 import { isPossibleId, mayUse, messages } from '../model/collections.ts';
 import type { MessageRecord } from '../records.ts';
-import { zonesOf } from '../resources/create-volume.ts';
+import { zoneFor } from '../resources/create-volume.ts';
 import { capabilities } from '../resources/types.ts';
 import { type Call, flagOf, type Serve } from './call.ts';
 import { listFields } from './list-fields.ts';
@@ -77,16 +77,18 @@ const serveMessages = (serve: Serve): void => {
 };
 
 /** Every host runs all of the service, so it is up whenever it answers. */
-const servicesOf = ({ members, runtime }: Call) =>
-  ['cinder-volume', 'cinder-backup'].map((binary) => ({
+const servicesOf = async ({ zones, runtime }: Call) => {
+  const zone = await zoneFor(zones);
+  return ['cinder-volume', 'cinder-backup'].map((binary) => ({
     binary,
     host: backendName,
-    zone: zonesOf(members)[0],
+    zone,
     status: 'enabled',
     state: 'up',
     disabled_reason: null,
     updated_at: timeOf(runtime.clock.wallMs()),
   }));
+};
 
 /** Usable space: the hosts' space divided by the number of copies. */
 const poolCapabilities = ({ members }: Call): Json => {
@@ -106,9 +108,9 @@ const poolCapabilities = ({ members }: Call): Json => {
 export const serveCloud = (serve: Serve): void => {
   serveMessages(serve);
   serve(routes.listExtensions, async () => ({ body: { extensions } }));
-  serve(routes.listZones, async ({ members }) => ({
+  serve(routes.listZones, async ({ zones }) => ({
     body: {
-      availabilityZoneInfo: zonesOf(members).map((zoneName) => ({
+      availabilityZoneInfo: (await zones()).names().map((zoneName) => ({
         zoneName,
         zoneState: { available: true },
       })),
@@ -126,14 +128,14 @@ export const serveCloud = (serve: Serve): void => {
   });
   serve(routes.listServices, async (call) => {
     const [binary, host] = [call.query.get('binary'), call.query.get('host')];
-    const services = servicesOf(call).filter(
+    const services = (await servicesOf(call)).filter(
       (each) => (!binary || each.binary === binary) && (!host || `${each.host}@`.startsWith(`${host}@`)),
     );
     return { body: { services } };
   });
   serve(routes.listHosts, async (call) => ({
     body: {
-      hosts: servicesOf(call).map(({ host, binary, zone, status, updated_at }) => ({
+      hosts: (await servicesOf(call)).map(({ host, binary, zone, status, updated_at }) => ({
         host_name: host,
         service: binary,
         zone,

@@ -5,7 +5,7 @@ import { volumeRoutes as routes } from '../../../proto/rest/volume.ts';
 import { principalOf } from '../../http/port.ts';
 import { invalidInput, unsupported } from '../errors.ts';
 import { volumes } from '../model/collections.ts';
-import { createVolume, findImage, type Source, zonesOf } from '../resources/create-volume.ts';
+import { createVolume, findImage, type Source } from '../resources/create-volume.ts';
 import { allTypes } from '../resources/types.ts';
 import { deleteVolume } from '../resources/volumes.ts';
 import { type Call, dispatch, flagOf, labelsOf, requireAdmin, requireVersion, type Serve } from './call.ts';
@@ -92,7 +92,7 @@ export const serveVolumes = (serve: Serve): void => {
       zone: body.availability_zone || undefined,
     };
     const volume = await call.change('volume.create', request.id, (tx) =>
-      createVolume(tx, call.actor, request, { zones: zonesOf(call.members) }),
+      createVolume(tx, call.actor, request, { zones: call.zones }),
     );
     return { body: { volume: volumeView(call, volume, await allTypes(call.reader)) } };
   });

@@ -1,7 +1,7 @@
 /** The records of backups. `../backup/` has their objects. */
 import { checkPath } from '../../object/name.ts';
 import type { Transaction } from '../../table/transaction/port.ts';
-import { invalidBackup, invalidInput, invalidVolume } from '../errors.ts';
+import { invalidBackup, invalidVolume } from '../errors.ts';
 import { backups, oldestFirst, snapshots, volumes } from '../model/collections.ts';
 import { cancelJob } from '../model/job-outcomes.ts';
 import { enqueue, isBeingRead } from '../model/jobs.ts';
@@ -44,8 +44,6 @@ export const createBackup = async (
   const snapshot = snapshotId ? await snapshots.require(tx, actor, snapshotId) : undefined;
   if (snapshot && snapshot.volumeId !== volumeId)
     throw invalidVolume(`Snapshot ${snapshotId} is not of volume ${volumeId}.`);
-  if (request.zone && request.zone !== volume.zone)
-    throw invalidInput(`A backup has the zone of its volume, ${volume.zone}.`);
   const source: DiskSource = snapshot
     ? { kind: 'snapshot', ref: requireSnapshotRef(snapshot) }
     : { kind: 'disk', diskId: requireDisk(volume, request.force, 'be backed up without the force flag') };
@@ -60,7 +58,7 @@ export const createBackup = async (
     snapshotId: snapshotId ?? null,
     parentId: request.isIncremental ? await parentFor(tx, actor.projectId, volumeId) : null,
     container,
-    zone: volume.zone,
+    zone: request.zone ?? volume.zone,
     dataAtMs: snapshot?.createdAtMs ?? tx.nowMs,
     failReason: null,
     volume: { name, description, metadata, isBootable, imageMetadata },

@@ -2,8 +2,9 @@
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { Principal } from '../../http/port.ts';
 import type { Image, Images } from '../../image/port.ts';
-import type { Members } from '../../membership/port.ts';
+import { defaultZone } from '../../membership/availability-zones.ts';
 import type { Transaction } from '../../table/transaction/port.ts';
+import type { Context } from '../context.ts';
 import { invalidInput } from '../errors.ts';
 import { gibBytes, volumeGibMax } from '../limits.ts';
 import { snapshots, volumes } from '../model/collections.ts';
@@ -39,9 +40,13 @@ interface Origin extends BootFacts {
   readonly labels?: Labels;
 }
 
-/** The hosts' zones. A volume can be attached in any of them, so its own zone is only a label. */
-export const zonesOf = (members: Pick<Members, 'list'>): string[] =>
-  [...new Set(members.list().flatMap(({ card }) => card?.zone ?? []))].sort();
+/** The zone as it was asked for, or else the first one. Throws BAD_REQUEST. */
+export const zoneFor = async (readZones: Context['zones'], asked?: string): Promise<string> => {
+  const zones = await readZones();
+  if (!asked) return zones.names()[0] ?? defaultZone;
+  if (zones.isKnown(asked)) return asked;
+  throw invalidInput(`Availability zone '${asked}' is invalid. The zones are: ${zones.names().join(', ')}.`);
+};
 
 /** Throws BAD_REQUEST, as Cinder does, also for an image that is missing. */
 export const findImage = async (
@@ -132,11 +137,10 @@ export const createVolume = async (
   tx: Transaction,
   actor: Actor,
   request: NewVolume,
-  { zones, isRestore = false }: { readonly zones: readonly string[]; readonly isRestore?: boolean },
+  { zones, isRestore = false }: Pick<Context, 'zones'> & { readonly isRestore?: boolean },
 ): Promise<VolumeRecord> => {
   const { id, source } = request;
-  if (request.zone && !zones.includes(request.zone))
-    throw invalidInput(`Availability zone '${request.zone}' is invalid. The zones are: ${zones.join(', ')}.`);
+  const zone = await zoneFor(zones, request.zone);
   const origin = await openSource(tx, actor, source);
   const sizeGib = sizeFor(request, origin);
   await checkSize(tx, actor.projectId, sizeGib);
@@ -154,7 +158,7 @@ export const createVolume = async (
     state: isRestore ? 'restoring-backup' : 'creating',
     diskId: null,
     typeId: type.id,
-    zone: request.zone ?? origin.zone ?? zones[0] ?? '',
+    zone: request.zone ? zone : (origin.zone ?? zone),
     isBootable: origin.isBootable,
     imageMetadata: origin.imageMetadata,
     isReadOnly: null,

@@ -14,7 +14,7 @@ const member = (hostId: string, changes: Partial<Member> = {}): Member => ({
   vitals: aVitals(),
   ...changes,
 });
-const one = { vcpus: 1, memoryMiB: 128, diskGiB: 1, zone: null };
+const one = { vcpus: 1, memoryMiB: 128, diskGiB: 1 };
 const rank = (
   members: readonly Member[],
   placement: Parameters<typeof rankHosts>[1] = one,
@@ -48,15 +48,6 @@ test('placement: a host that cannot is left out, and the reasons are counted', (
   t.is(
     reasons,
     '3 of 8 hosts are not alive; 2 of 8 hosts have no hypervisor; 1 of 8 hosts lack memory; 1 of 8 hosts lack vCPUs; 1 of 8 hosts lack disk; qemu is missing',
-  );
-});
-
-test('placement: a zone that is asked for is kept', (t) => {
-  const card = (zone: string) => ({ card: { zone } as NonNullable<Member['card']> });
-  const { candidates } = rank([member('a', card('z1')), member('b', card('z2'))], { ...one, zone: 'z2' });
-  t.deepEqual(
-    candidates.map(({ hostId }) => hostId),
-    ['b'],
   );
 });
 

@@ -109,7 +109,7 @@ export const simulatePlacement = async (options: PlacementOptions): Promise<Plac
     return hosts.get(to).handlers.get(method)(to, body);
   };
   const placer = openPlacer({
-    fleet: { get: async () => ({ aggregates: [], services: {} }) },
+    fleet: { get: async () => ({ aggregates: [], services: {} }), zones: async () => undefined },
     groups: { reserve: async (_server, [first]) => first },
     ports: { ofDevice: async () => [], hostFilter: async () => undefined },
   });

@@ -1,0 +1,33 @@
+/** A server's availability zone: what it shows, and which hosts it leaves the server. Pure. */
+import { defaultZone, type Zones } from '../../membership/availability-zones.ts';
+import type { Server } from '../records.ts';
+import type { HostRule } from './place.ts';
+
+type Placed = Pick<Server, 'availabilityZone' | 'host'>;
+
+/**
+ * The hosts that the zone of the request allows. A server that runs already may move within its host's zone if that
+ * name no longer has hosts, or is the name of one host, which is a host's failure zone by default.
+ */
+const allowedHosts = (zones: Zones, asked: string, host: string | null): Set<string> => {
+  const named = zones.hostsIn(asked);
+  const isHostName = named.every(({ name, hostId }) => name === asked && zones.ofHost(hostId) !== asked);
+  const current = host !== null && isHostName ? zones.ofHost(host) : undefined;
+  return new Set((current === undefined ? named : zones.hostsIn(current)).map(({ hostId }) => hostId));
+};
+
+export const zoneRuleOf = (zones: Zones, { availabilityZone, host }: Placed): HostRule => {
+  const allowed = availabilityZone === null ? undefined : allowedHosts(zones, availabilityZone, host);
+  return { why: 'lie in another zone', allows: ({ hostId }) => allowed?.has(hostId) ?? true };
+};
+
+/**
+ * The name that was asked for, because Terraform replaces a server that shows another. Only an aggregate that has taken
+ * over the host since then overrides it. Undefined for a server with neither a host nor a zone.
+ */
+export const zoneOfServer = (zones: Zones, { availabilityZone, host }: Placed): string | undefined => {
+  const ofHost = host === null ? undefined : zones.ofHost(host);
+  if (availabilityZone === null) return ofHost;
+  if (ofHost === undefined || ofHost === defaultZone || ofHost === availabilityZone) return availabilityZone;
+  return zones.hostsIn(availabilityZone).some(({ hostId }) => hostId === host) ? availabilityZone : ofHost;
+};
