@@ -11,7 +11,7 @@ type Limits = Readonly<Record<ResourceKind | 'rbac_policy', number>>;
 export const defaultLimits: Limits = {
   network: 100,
   subnet: 100,
-  subnetpool: -1,
+  subnetpool: 100,
   port: 500,
   router: 10,
   floatingip: 50,
