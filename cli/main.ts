@@ -1,15 +1,19 @@
 /** The `shoal` command: noun verb. Errors are one line on standard error; the exit status tells their kind. */
+
 import { CommanderError } from 'commander';
 import { asShoalError, type ErrorCode, errorTable, ShoalError } from '../proto/error.ts';
+import { checkErrorStatus } from './command/health.ts';
 import { say } from './output.ts';
 import { program } from './program.ts';
+
+const exitStatusOf = (code: ErrorCode): number => checkErrorStatus(process.argv) ?? errorTable[code].exit;
 
 // A reader that has seen enough, such as `head`, is no error.
 for (const stream of [process.stdout, process.stderr])
   stream.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code === 'EPIPE') process.exit();
     if (stream === process.stdout) process.stderr.write(`shoal: Cannot write the output: ${error.message}\n`);
-    process.exit(errorTable.INTERNAL.exit);
+    process.exit(exitStatusOf('INTERNAL'));
   });
 
 const fileFaults: Readonly<Record<string, readonly [ErrorCode, string]>> = {
@@ -41,13 +45,13 @@ try {
 } catch (thrown) {
   // Commander has printed its own refusals and help already.
   if (thrown instanceof CommanderError)
-    process.exitCode = thrown.exitCode === 0 ? 0 : errorTable.BAD_REQUEST.exit;
+    process.exitCode = thrown.exitCode === 0 ? 0 : exitStatusOf('BAD_REQUEST');
   else {
     const error = explain(thrown);
     const cause = error.code === 'INTERNAL' && error.cause instanceof Error ? `: ${error.cause.message}` : '';
     say(`shoal: ${error.message}${cause}`);
     if (process.env.SHOAL_DEBUG)
       process.stderr.write(`${error.stack}\n${error.cause instanceof Error ? error.cause.stack : ''}\n`);
-    process.exitCode = errorTable[error.code].exit;
+    process.exitCode = exitStatusOf(error.code);
   }
 }

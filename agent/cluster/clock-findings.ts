@@ -2,13 +2,14 @@
  * Whose clock is wrong? Nobody knows the time, but most hosts have it: the middle of all clocks as they were told
  * within the last second or two. Rows stand a wrong clock (`table/rows/rows.ts`), tokens and people do not.
  */
+import { type Finding, finding, hostSubject } from '../../proto/finding.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { HostStates } from './host-state.ts';
 import { clockDifferenceMsMax } from './limits.ts';
 
 const secondsApart = (a: number, b: number): number => Math.round(Math.abs(a - b) / 1_000);
 
-export const clockFindings = (states: HostStates, nameOf: (host: HostId) => string): string[] => {
+export const clockFindings = (states: HostStates, nameOf: (host: HostId) => string): Finding[] => {
   const clocks = [...states]
     .flatMap(([host, state]) => (state ? [{ host, wallMs: state.wallMs }] : []))
     .toSorted((a, b) => a.wallMs - b.wallMs);
@@ -17,9 +18,12 @@ export const clockFindings = (states: HostStates, nameOf: (host: HostId) => stri
   return clocks.flatMap(({ host, wallMs }) => {
     const seconds = secondsApart(wallMs, middle.wallMs);
     if (seconds * 1_000 <= clockDifferenceMsMax) return [];
+    const wrong = (text: string): Finding => finding('CLOCK_WRONG', text, hostSubject(host, nameOf(host)));
     if (clocks.length === 2)
-      return [`The clocks of ${nameOf(middle.host)} and ${nameOf(host)} are ${seconds} s apart. Check NTP`];
+      return [
+        wrong(`The clocks of ${nameOf(middle.host)} and ${nameOf(host)} are ${seconds} s apart. Check NTP`),
+      ];
     const side = wallMs > middle.wallMs ? 'ahead of' : 'behind';
-    return [`The clock of ${nameOf(host)} is ${seconds} s ${side} most others. Check NTP`];
+    return [wrong(`The clock of ${nameOf(host)} is ${seconds} s ${side} most others. Check NTP`)];
   });
 };

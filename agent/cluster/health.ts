@@ -2,6 +2,7 @@
  * The health of the cluster. Each host knows what it still has to copy or repair; the host that is asked adds up
  * the reports of all reachable hosts. A host that does not report is a finding. No quorum is needed.
  */
+import { type Finding, type FindingCode, finding, hostSubject, type Subject } from '../../proto/finding.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { Health } from '../../proto/rest/cluster/upkeep.ts';
 import { MiB } from '../../proto/units.ts';
@@ -12,7 +13,7 @@ import type { LayoutDescription } from '../ring/layout-report.ts';
 import { acceptorsMax } from '../ring/limits.ts';
 import { quorumOf } from '../ring/owner-index.ts';
 import { clockFindings } from './clock-findings.ts';
-import { hostFindings } from './host-findings.ts';
+import { clusterWideFindings, hostFindings } from './host-findings.ts';
 import { askStates, type HostStates, known, movingOf, type StateOf } from './host-state.ts';
 import { waitMsMin } from './limits.ts';
 import { lateIn, waitingFindings } from './waiting-findings.ts';
@@ -33,11 +34,15 @@ interface View extends Facts {
   nameOf(hostId: HostId): string;
 }
 
+const theLayout: Subject = { type: 'layout' };
 const wayOut = 'Start the hosts that are down, or remove lost hosts with "shoal host remove --force NAME"';
 
 /** Any `replicas` members may own a partition together, so the number of unavailable members decides. */
-const quorumFindings = ({ members, layout, states, nameOf }: View): string[] => {
-  if (layout.newest === 0) return ['This host has not received a layout from the other hosts yet'];
+const quorumFindings = ({ members, layout, states, nameOf }: View): Finding[] => {
+  if (layout.newest === 0)
+    return [
+      finding('LAYOUT_MISSING', 'This host has not received a layout from the other hosts yet', theLayout),
+    ];
   // A lone survivor has nobody to confirm a suspicion, and takes long to declare a host dead.
   const isDown = (hostId: HostId): boolean =>
     !members.isReachable(hostId) || (members.get(hostId)?.state === 'suspect' && !states.get(hostId));
@@ -45,42 +50,56 @@ const quorumFindings = ({ members, layout, states, nameOf }: View): string[] => 
     .filter(({ hostId }) => isDown(hostId) || states.get(hostId)?.isWhole === false)
     .map(({ hostId }) => nameOf(hostId));
   if (unavailable.length <= layout.replicas - quorumOf(layout.replicas)) return [];
-  return [`Some data may have no quorum without ${nameList(unavailable)}. ${wayOut}`];
+  return [finding('QUORUM_LOST', `Some data may have no quorum without ${nameList(unavailable)}. ${wayOut}`)];
 };
 
 /** A host that lost its disk recovers its layout votes from the other voters (agent/ring/rebirth.ts). */
-const voterFindings = ({ members, layout, states }: View): string[] => {
+const voterFindings = ({ members, layout, states }: View): Finding[] => {
   const voters = Math.min(layout.members.length, acceptorsMax);
   const recovering = layout.members.filter(({ hostId }) => states.get(hostId)?.isVoter === false).length;
   const down = layout.members.filter(({ hostId }) => !members.isReachable(hostId)).length;
   if (recovering === 0 || recovering + down <= Math.floor(voters / 2)) return [];
   return [
-    `The layout cannot change: too few of its ${voters} voters are left (${recovering} with a lost disk, ${down} down). ${wayOut}`,
+    finding(
+      'LAYOUT_VOTERS_LOST',
+      `The layout cannot change: too few of its ${voters} voters are left (${recovering} with a lost disk, ${down} down). ${wayOut}`,
+      theLayout,
+    ),
   ];
 };
 
-const memberFindings = ({ layout, states }: View, { hostId, name, state }: Member): string[] => {
+const memberFindings = ({ layout, states }: View, { hostId, name, state }: Member): Finding[] => {
   const isInLayout = layout.members.some((member) => member.hostId === hostId);
-  if (state === 'left') return [`Host ${name} is stopped`];
-  if (state === 'draining' && !isInLayout && layout.settled)
-    return [`Host ${name} is drained. Remove it, or take it back with "shoal host undrain ${name}"`];
-  if (state !== 'alive') return [`Host ${name} is ${state}`];
-  if (!states.get(hostId)) return [`Host ${name} did not answer the health check`];
-  return isInLayout ? [] : [`Host ${name} is not in the layout yet and holds no data`];
+  const found = (code: FindingCode, text: string): Finding[] => [
+    finding(code, `Host ${name} ${text}`, hostSubject(hostId, name)),
+  ];
+  if (state === 'left') return found('HOST_STOPPED', 'is stopped');
+  if (state === 'dead') return found('HOST_DEAD', 'is dead');
+  if (state === 'suspect') return found('HOST_SUSPECT', 'is suspect');
+  if (state === 'draining')
+    return !isInLayout && layout.settled
+      ? found('HOST_DRAINED', `is drained. Remove it, or take it back with "shoal host undrain ${name}"`)
+      : found('HOST_DRAINING', 'is draining');
+  if (!states.get(hostId)) return found('HOST_SILENT', 'did not answer the health check');
+  return isInLayout ? [] : found('HOST_JOINING', 'is not in the layout yet and holds no data');
 };
 
-const replicaFindings = ({ members, layout }: View): string[] => {
+const replicaFindings = ({ members, layout }: View): Finding[] => {
   const storing = members
     .list()
     .filter(({ state, card }) => state !== 'draining' && card?.capacityBytes !== 0);
   const allowed = Math.min(layout.replicasWanted, storing.length);
   if (layout.replicas >= allowed) return [];
   return [
-    `Data has ${plural(layout.replicas, 'replica')}, but the hosts allow ${allowed}. See "shoal layout plan"`,
+    finding(
+      'REPLICAS_LOW',
+      `Data has ${plural(layout.replicas, 'replica')}, but the hosts allow ${allowed}. See "shoal layout plan"`,
+      theLayout,
+    ),
   ];
 };
 
-const rebalancingText = ({ layout, states, settlesForMs, nameOf }: View): string => {
+const rebalancingFinding = ({ layout, states, settlesForMs, nameOf }: View): Finding => {
   const moving = movingOf(states);
   const left = moving
     ? `: about ${plural(moving.rowsLeft, 'row')} and ${Math.ceil(moving.bytesLeft / MiB)} MiB left`
@@ -88,27 +107,46 @@ const rebalancingText = ({ layout, states, settlesForMs, nameOf }: View): string
   const late = settlesForMs > waitMsMin ? lateIn(layout, nameOf) : undefined;
   const stalled =
     late === undefined ? '' : `. After ${spanText(settlesForMs)} it still waits for ${late}. ${wayOut}`;
-  return `Rebalancing to layout ${layout.newest}${left}${stalled}`;
+  return finding(
+    stalled ? 'REBALANCING_STALLED' : 'REBALANCING',
+    `Rebalancing to layout ${layout.newest}${left}${stalled}`,
+    theLayout,
+  );
 };
 
 const growthText = ({ partitionsWanted, partitionsPlaced, settled }: LayoutDescription): string =>
   `Growing to ${partitionsWanted} partitions: ${partitionsPlaced} are placed` +
   (settled ? `. The next step waits while a host is down, leaving or over ${100 * growthFillMax}% full` : '');
 
-const layoutFindings = (view: View): string[] => {
+const layoutFindings = (view: View): Finding[] => {
   const { layout, states, overstaying, nameOf } = view;
-  const findings: string[] = [];
-  if (layout.paused) findings.push(`The layout is paused by ${layout.paused.by}: no host joins or leaves it`);
-  if (!layout.settled) findings.push(rebalancingText(view));
-  if (layout.partitionsPlaced < layout.partitionsWanted) findings.push(growthText(layout));
+  const findings: Finding[] = [];
+  if (layout.paused)
+    findings.push(
+      finding(
+        'LAYOUT_PAUSED',
+        `The layout is paused by ${layout.paused.by}: no host joins or leaves it`,
+        theLayout,
+      ),
+    );
+  if (!layout.settled) findings.push(rebalancingFinding(view));
+  if (layout.partitionsPlaced < layout.partitionsWanted)
+    findings.push(finding('PARTITIONS_GROWING', growthText(layout), theLayout));
   for (const { hostId, why } of overstaying)
     findings.push(
-      `The membership of ${nameOf(hostId)} has expired, but the host is still needed: ${why}. ` +
-        'Add a host, or use "shoal host remove --force"',
+      finding(
+        'HOST_EXPIRED',
+        `The membership of ${nameOf(hostId)} has expired, but the host is still needed: ${why}. ` +
+          'Add a host, or use "shoal host remove --force"',
+        hostSubject(hostId, nameOf(hostId)),
+      ),
     );
   for (const code of new Set(known(states).flatMap(({ codesCrowded = [] }) => codesCrowded)))
     findings.push(
-      `There are too few hosts for erasure code ${code}, so it tolerates fewer host failures than it should`,
+      finding(
+        'ERASURE_CODE_CROWDED',
+        `There are too few hosts for erasure code ${code}, so it tolerates fewer host failures than it should`,
+      ),
     );
   return findings;
 };
@@ -123,25 +161,30 @@ export const healthOf = async (
   const nameOf = (hostId: HostId): string => members.get(hostId)?.name ?? hostId;
   const view: View = { ...facts, members, layout, states, nameOf };
   const all = members.list();
-  const lostQuorum = quorumFindings(view);
   // The worst come first.
   const findings = [
     ...voterFindings(view),
-    ...lostQuorum,
+    ...quorumFindings(view),
     ...all.flatMap((member) => memberFindings(view, member)),
     ...replicaFindings(view),
     ...layoutFindings(view),
     ...formatFindings(all),
     ...clockFindings(states, nameOf),
     ...waitingFindings(states, nameOf),
+    ...clusterWideFindings(states),
     ...[...states].flatMap(([hostId, state]) =>
-      state ? hostFindings(nameOf(hostId), state, layout.newest) : [],
+      state ? hostFindings(hostSubject(hostId, nameOf(hostId)), state, layout.newest) : [],
     ),
   ];
   const count = (state: string): number => all.filter((member) => member.state === state).length;
   return {
-    status: lostQuorum.length > 0 ? 'red' : findings.length > 0 ? 'yellow' : 'green',
-    findings,
+    status: findings.some(({ severity }) => severity === 'critical')
+      ? 'red'
+      : findings.length > 0
+        ? 'yellow'
+        : 'green',
+    findings: findings.map(({ text }) => text),
+    details: findings,
     hosts: { alive: count('alive'), suspect: count('suspect'), dead: count('dead'), total: all.length },
     layout: { newest: layout.newest, settled: layout.settled, paused: layout.paused !== null },
     repair: {

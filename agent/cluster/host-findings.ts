@@ -1,24 +1,59 @@
 /** Health findings about one host, from the state that it reports. */
-import type { HostState } from './host-state.ts';
+import { type Finding, type FindingCode, finding, hostFinding, type Subject } from '../../proto/finding.ts';
+import { type HostState, type HostStates, known } from './host-state.ts';
 import { plural } from './wording.ts';
 
-export const hostFindings = (name: string, state: HostState, layoutNewest: number): string[] => {
+const checkFindings = (host: Subject, { checks, findings = [] }: HostState): Finding[] =>
+  (checks ?? findings.map((text) => hostFinding('HOST_PROBLEM', text)))
+    .filter(({ isClusterWide }) => !isClusterWide)
+    .map(({ code, severity, subject, text, nextStep }) => ({
+      code,
+      severity,
+      subject: subject.type === 'host' && subject.id === undefined ? host : subject,
+      text: `Host ${host.name}: ${text}`,
+      nextStep,
+    }));
+
+/** What the hosts' checks say about the whole cluster: one finding for each code and subject. */
+export const clusterWideFindings = (states: HostStates): Finding[] => {
+  const byKey = new Map<string, Finding>();
+  for (const { isClusterWide, ...found } of known(states).flatMap(({ checks = [] }) => checks))
+    if (isClusterWide) byKey.set(`${found.code} ${found.subject.id}`, found);
+  return [...byKey.values()];
+};
+
+export const hostFindings = (host: Subject, state: HostState, layoutNewest: number): Finding[] => {
+  const { name } = host;
   const { chunksDamaged, chunksQueued, rowsDamaged = 0, rowsToHeal, hostsToCompare, stampsRefused } = state;
+  const found = (code: FindingCode, text: string): Finding => finding(code, text, host);
   return [
-    ...(state.findings ?? []).map((text) => `Host ${name}: ${text}`),
-    ...state.directoriesRetired.map((text) => `A chunk directory of ${name} has failed: ${text}`),
-    ...(state.disksFull ?? []).map((text) => `A disk of ${name} is full: ${text}`),
-    chunksDamaged > 0 && `${plural(chunksDamaged, 'damaged chunk')} on ${name}`,
-    chunksQueued > 0 && `${plural(chunksQueued, 'chunk')} to copy on ${name}`,
-    rowsDamaged > 0 && `${plural(rowsDamaged, 'damaged row')} on ${name}`,
-    rowsToHeal > 0 && `${plural(rowsToHeal, 'row')} to repair on ${name}`,
+    ...checkFindings(host, state),
+    ...state.directoriesRetired.map((text) =>
+      found('DISK_FAILED', `A chunk directory of ${name} has failed: ${text}`),
+    ),
+    ...(state.disksFull ?? []).map((text) => found('DISK_FULL', `A disk of ${name} is full: ${text}`)),
+    chunksDamaged > 0 && found('CHUNKS_DAMAGED', `${plural(chunksDamaged, 'damaged chunk')} on ${name}`),
+    chunksQueued > 0 && found('CHUNKS_TO_COPY', `${plural(chunksQueued, 'chunk')} to copy on ${name}`),
+    rowsDamaged > 0 && found('ROWS_DAMAGED', `${plural(rowsDamaged, 'damaged row')} on ${name}`),
+    rowsToHeal > 0 && found('ROWS_TO_REPAIR', `${plural(rowsToHeal, 'row')} to repair on ${name}`),
     hostsToCompare > 0 &&
-      `${name} has not yet synchronized its metadata with ${plural(hostsToCompare, 'host')}`,
-    !state.isWhole && `${name} lost its metadata and is copying it from the other hosts`,
-    !state.isVoter && `${name} lost its layout votes and is recovering them from the other hosts`,
+      found(
+        'METADATA_UNSYNCED',
+        `${name} has not yet synchronized its metadata with ${plural(hostsToCompare, 'host')}`,
+      ),
+    !state.isWhole &&
+      found('METADATA_RECOVERING', `${name} lost its metadata and is copying it from the other hosts`),
+    !state.isVoter &&
+      found('VOTES_RECOVERING', `${name} lost its layout votes and is recovering them from the other hosts`),
     stampsRefused > 0 &&
-      `${name} refused ${plural(stampsRefused, 'write')} with a timestamp in the future. Check NTP on all hosts`,
+      found(
+        'TIMESTAMPS_REFUSED',
+        `${name} refused ${plural(stampsRefused, 'write')} with a timestamp in the future. Check NTP on all hosts`,
+      ),
     state.layoutNewest !== layoutNewest &&
-      `${name} is at layout ${state.layoutNewest}, but the host that answers is at layout ${layoutNewest}`,
-  ].filter((finding) => finding !== false);
+      found(
+        'LAYOUT_BEHIND',
+        `${name} is at layout ${state.layoutNewest}, but the host that answers is at layout ${layoutNewest}`,
+      ),
+  ].filter((one) => one !== false);
 };

@@ -1,4 +1,5 @@
 /** What each host still has to do: it alone knows. Whoever is asked for the whole asks all that can be reached. */
+import type { CheckResult } from '../../proto/finding.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { Members } from '../membership/port.ts';
 import type { Rpc } from '../peer/port.ts';
@@ -37,6 +38,8 @@ export interface HostState {
   /** What stands still here. Absent: an agent that does not say. */
   readonly waits?: Waits;
   /** What the health checks of its other modules report. Older agents send none. */
+  readonly checks?: readonly CheckResult[];
+  /** The texts of `checks`, which is all that older agents send and read. */
   readonly findings?: readonly string[];
 }
 
@@ -89,6 +92,11 @@ const isWaits = (value: unknown): boolean =>
   (value.overdue === null ||
     (hasNumbers(value.overdue, ['forMs']) && isRecord(value.overdue) && isTexts(value.overdue.absent)));
 
+const isCheck = (value: unknown): boolean =>
+  isRecord(value) &&
+  isRecord(value.subject) &&
+  isTexts([value.code, value.severity, value.text, value.nextStep, value.subject.type]);
+
 const isState = (value: unknown): value is HostState =>
   isRecord(value) &&
   hasNumbers(value, counts) &&
@@ -98,6 +106,7 @@ const isState = (value: unknown): value is HostState =>
   (value.disksFull === undefined || isTexts(value.disksFull)) &&
   (value.codesCrowded === undefined || isTexts(value.codesCrowded)) &&
   (value.findings === undefined || isTexts(value.findings)) &&
+  (value.checks === undefined || (Array.isArray(value.checks) && value.checks.every(isCheck))) &&
   (value.waits === undefined || isWaits(value.waits)) &&
   (value.moving === null || hasNumbers(value.moving, ['rowsLeft', 'bytesLeft']));
 

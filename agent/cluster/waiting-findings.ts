@@ -1,4 +1,5 @@
 /** Health findings about stalled background work. Each says for how long, what it waits for and what to do. */
+import { type Finding, finding, hostSubject, type Subject } from '../../proto/finding.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { LayoutDescription } from '../ring/layout-report.ts';
 import { type HostStates, known, type Waits } from './host-state.ts';
@@ -20,7 +21,7 @@ export const lateIn = (
 };
 
 /** All hosts say much the same of one absent owner: it is told once. */
-const overdueFindings = (states: HostStates, nameOf: (host: HostId) => string): string[] => {
+const overdueFindings = (states: HostStates, nameOf: (host: HostId) => string): Finding[] => {
   const overdue = known(states).flatMap(({ waits }) => waits?.overdue ?? []);
   if (overdue.length === 0) return [];
   const forText = spanText(Math.max(...overdue.map(({ forMs }) => forMs)));
@@ -30,27 +31,37 @@ const overdueFindings = (states: HostStates, nameOf: (host: HostId) => string): 
     : overdue.some(({ isUnsettled }) => isUnsettled)
       ? 'it waits until rebalancing is done'
       : 'it waits for a clock that is behind, or a replica that does not answer. See the agent logs';
-  return [`Cleanup of deleted rows is ${forText} overdue: ${why}`];
+  return [finding('CLEANUP_OVERDUE', `Cleanup of deleted rows is ${forText} overdue: ${why}`)];
 };
 
-const hostFindings = (name: string, { owed, repair }: Waits): string[] => [
+const hostFindings = (host: Subject, { owed, repair }: Waits): Finding[] => [
   ...(owed.users > 0 && owed.forMs > waitMsMin
     ? [
-        `${name} has been unable to free the space of ${plural(owed.users, 'upload')} for ${spanText(owed.forMs)}: ` +
-          'their metadata has no quorum, or a multipart upload is neither completed nor aborted',
+        finding(
+          'UPLOADS_NOT_FREED',
+          `${host.name} has been unable to free the space of ${plural(owed.users, 'upload')} for ${spanText(owed.forMs)}: ` +
+            'their metadata has no quorum, or a multipart upload is neither completed nor aborted',
+          host,
+        ),
       ]
     : []),
   ...(repair.stuckMs > waitMsMin
     ? [
-        `Chunk repair on ${name} has made no progress for ${spanText(repair.stuckMs)}: ` +
-          (repair.alone > 0
-            ? `no reachable host has a good copy of ${plural(repair.alone, 'chunk')}. Start the hosts that are down`
-            : 'the hosts that have the chunks do not answer, or its disks are full'),
+        finding(
+          'REPAIR_STALLED',
+          `Chunk repair on ${host.name} has made no progress for ${spanText(repair.stuckMs)}: ` +
+            (repair.alone > 0
+              ? `no reachable host has a good copy of ${plural(repair.alone, 'chunk')}. Start the hosts that are down`
+              : 'the hosts that have the chunks do not answer, or its disks are full'),
+          host,
+        ),
       ]
     : []),
 ];
 
-export const waitingFindings = (states: HostStates, nameOf: (host: HostId) => string): string[] => [
+export const waitingFindings = (states: HostStates, nameOf: (host: HostId) => string): Finding[] => [
   ...overdueFindings(states, nameOf),
-  ...[...states].flatMap(([host, state]) => (state?.waits ? hostFindings(nameOf(host), state.waits) : [])),
+  ...[...states].flatMap(([host, state]) =>
+    state?.waits ? hostFindings(hostSubject(host, nameOf(host)), state.waits) : [],
+  ),
 ];

@@ -1,5 +1,6 @@
 /** What every step of the start-up gets: the data directory, its settings, and hooks for shutdown and health. */
 
+import type { CheckResult } from '../../proto/finding.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { type HostConfig, readConfig } from './host-config.ts';
 
@@ -13,19 +14,19 @@ export interface AgentContext {
   /** Registers how to close a part. The part that was opened last closes first. */
   closing(part: string, close: () => unknown): void;
   /**
-   * Adds a health check of this host. It returns one sentence per problem, without I/O. `shoal health` on any host
-   * shows each as "Host NAME: sentence" and is not green.
+   * Adds a health check of this host. It returns one `hostFinding` or `clusterFinding` per problem, without I/O.
+   * `shoal health` on any host shows them and is not green.
    */
-  addHealthCheck(check: () => readonly string[]): void;
+  addHealthCheck(check: () => readonly CheckResult[]): void;
   /** What the health checks report now. */
-  findings(): string[];
+  findings(): CheckResult[];
 }
 
 export const openContext = (
   { runtime, directory, stopping }: Pick<AgentContext, 'runtime' | 'directory' | 'stopping'>,
   parts: AsyncDisposableStack,
 ): AgentContext => {
-  const checks: (() => readonly string[])[] = [];
+  const checks: (() => readonly CheckResult[])[] = [];
   return {
     runtime,
     directory,

@@ -1,6 +1,8 @@
 /** The storage core that all services stand on: membership, ring, tables, chunks, journal and sagas. */
+
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { hostFinding } from '../../proto/finding.ts';
 import type { ClusterId } from '../../proto/ids.ts';
 import { type Chunks, openChunks } from '../chunk/chunks.ts';
 import { openSagas, type RunningSagas } from '../flow/sagas.ts';
@@ -83,7 +85,12 @@ export const openCore = async (node: Node): Promise<Core> => {
   closing('tables', () => tables.stop());
   node.addHealthCheck(() =>
     tables.isMoving()
-      ? ['changes to users, buckets and flavors wait while the upgrade moves their records']
+      ? [
+          hostFinding(
+            'RECORDS_MIGRATING',
+            'changes to users, buckets and flavors wait while the upgrade moves their records',
+          ),
+        ]
       : [],
   );
   const ownChunks = join(directory, 'chunks');

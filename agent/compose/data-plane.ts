@@ -2,6 +2,7 @@
 
 import { getServers } from 'node:dns';
 import { isIP } from 'node:net';
+import { checkOf } from '../../proto/finding.ts';
 import { outsideNetworksOf } from '../compute/hypervisor/settings.ts';
 import { openFabric } from '../network/fabric/open-fabric.ts';
 import type { Tunnel } from '../network/fabric/plan/host-view.ts';
@@ -47,7 +48,8 @@ export const openDataPlane = async (core: Core, source: TopologySource): Promise
   if ('refusal' in kernel) {
     const problem = `Servers get user-mode networking only: ${kernel.refusal}`;
     runtime.log.warn(problem);
-    if (config.profile === 'lan' && providers.length > 0) core.addHealthCheck(() => [problem]);
+    if (config.profile === 'lan' && providers.length > 0)
+      core.addHealthCheck(checkOf('NETWORK_PROBLEM', () => [problem]));
     publish(core, source, { hostId: peer.self, tunnel: null, physicalNetworks: [], supportsVlan: false });
     return undefined;
   }
@@ -58,7 +60,7 @@ export const openDataPlane = async (core: Core, source: TopologySource): Promise
     { directory, tunnel, providers: interfaces, guestPorts, resolvers: dnsForwarders },
   );
   core.closing('data plane', fabric.stop);
-  core.addHealthCheck(fabric.problems);
+  core.addHealthCheck(checkOf('NETWORK_PROBLEM', fabric.problems));
   publish(core, source, { hostId: peer.self, tunnel, physicalNetworks: Object.keys(interfaces), ...kernel });
   return fabric;
 };

@@ -1,5 +1,7 @@
 /** Opens replicated disks on this host. Exports that guests are waiting for listen again when it resolves. */
+
 import { join } from 'node:path';
+import { checkOf } from '../../proto/finding.ts';
 import { fromBase64Url } from '../base/bytes.ts';
 import { sub } from '../store/namespace.ts';
 import { openCipher } from '../volume/disk/cipher.ts';
@@ -35,7 +37,7 @@ export const openVolumeDisks = async (core: Core): Promise<Disks> => {
     listen: listenOnSocket(runtime.log),
   });
   core.closing('disks', disks.stop);
-  core.addHealthCheck(disks.problems);
+  core.addHealthCheck(checkOf('VOLUME_PROBLEM', disks.problems));
   // A drained host counts as free only once the logs have left it too.
   ring.addSyncer({
     name: 'disk',

@@ -1,5 +1,7 @@
 /** How clients reach this host: certificates, proxies, and the other hosts that they can move to. */
+
 import { ShoalError } from '../../proto/error.ts';
+import { checkOf } from '../../proto/finding.ts';
 import { endpointRoutes } from '../../proto/rest/cluster/endpoint.ts';
 import { startReconciler } from '../flow/reconciler.ts';
 import type { Frontend } from '../http/frontend.ts';
@@ -71,7 +73,7 @@ export const openFrontends = async (core: Core): Promise<Frontends> => {
   );
   settings.onChange(reconciler.poke);
   core.closing('certificates', reconciler.stop);
-  core.addHealthCheck(certificates.findings);
+  core.addHealthCheck(checkOf('CERTIFICATE_PROBLEM', certificates.findings));
   const forS3 = settings.track(({ trustedProxies, allowHttp }) => ({ trustedProxies, allowHttp }));
 
   return {

@@ -1,4 +1,5 @@
 /** How this host is, gathered from its parts for whoever asks for the health of the cluster. */
+import type { CheckResult } from '../../proto/finding.ts';
 import type { Chunks } from '../chunk/chunks.ts';
 import type { OwnRing } from '../ring/open-ring.ts';
 import type { Clock } from '../runtime/ports.ts';
@@ -20,11 +21,12 @@ export const stateOf =
     readonly clock: Pick<Clock, 'wallMs'>;
     /** All that the host keeps its data in. */
     readonly directories: readonly string[];
-    readonly findings: () => readonly string[];
+    readonly findings: () => readonly CheckResult[];
   }) =>
   () => {
     const chunk = chunks.status();
     const table = tables.status();
+    const checks = findings();
     return {
       rowsToHeal: table.rowsToHeal,
       hostsToCompare: table.hostsToCompare,
@@ -41,7 +43,8 @@ export const stateOf =
       directoriesRetired: chunk.retired,
       disksFull: fullDisks(directories),
       codesCrowded: chunk.crowded,
-      findings: findings(),
+      checks,
+      findings: checks.map(({ text }) => text),
       waits: {
         overdue: table.overdue,
         owed: chunk.owed,

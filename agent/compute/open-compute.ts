@@ -2,6 +2,7 @@
 
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { type CheckResult, hostFinding } from '../../proto/finding.ts';
 import type { ContentStore } from '../chunk/port.ts';
 import type { Reconciler, Sagas } from '../flow/port.ts';
 import type { Authenticate, Http } from '../http/port.ts';
@@ -102,7 +103,7 @@ export interface Compute extends Pick<DiskSpace, 'promisedBytes'>, Pick<Host, 'h
   /** The availability zones, with those that aggregates form. Throws QUORUM_MISSED. */
   zones(): Promise<Zones>;
   /** For `shoal health`. */
-  findings(): string[];
+  findings(): CheckResult[];
   /** The servers of any host, dead ones included. Throws QUORUM_MISSED. */
   serversOn(hostId: string): Promise<{ id: string; name: string; status: string; isMovable: boolean }[]>;
   /** Machines run on. */
@@ -174,7 +175,12 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
       sweeper ??= startSweeper(shared);
       host.start();
     },
-    findings: () => [...problems, ...driverFindings(hypervisor, claims), ...host.findings()],
+    findings: () => [
+      ...[...problems, ...driverFindings(hypervisor, claims)].map((text) =>
+        hostFinding('HYPERVISOR_PROBLEM', text),
+      ),
+      ...host.findings(),
+    ],
     haltGuests: host.haltGuests,
     vitals: () => vitalsOf(claims, ownRoom(), hypervisor, capacity),
     zones: () => shared.fleet.zones(),

@@ -1,7 +1,9 @@
 /** shoal health. */
+
 import type { Command } from 'commander';
+import { hasCode } from '../../proto/error.ts';
+import { findingsIn } from '../../proto/finding.ts';
 import type { Health } from '../../proto/rest/cluster/upkeep.ts';
-import { notUpgradedYet } from '../../proto/rest/cluster/upkeep.ts';
 import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import { type Format, printOne } from '../output.ts';
 import { online, settingsOf } from './options.ts';
@@ -18,22 +20,43 @@ const printHealth = (format: Format, health: Health): void => {
   else process.stdout.write(`${healthText(health)}\n`);
 };
 
+/** The exit statuses of `--check`, which are those of a Nagios plugin. */
+const checkStatuses = { green: 0, yellow: 1, red: 2, unknown: 3 } as const;
+
+/** With `--check` every error has one status, so that none looks like a state of the cluster. */
+export const checkErrorStatus = (args: readonly string[]): number | undefined =>
+  args.includes('health') && args.some((arg) => /^--check(=|$)/.test(arg))
+    ? checkStatuses.unknown
+    : undefined;
+
+interface HealthOptions {
+  readonly wait?: Wait;
+  readonly upgrading?: true;
+  readonly check?: true;
+}
+
 export const healthCommands = (program: Command): void => {
   online(
     program.command('health').description('show whether all hosts are up and all data is fully replicated'),
   )
     .addOption(waitOption('health is green'))
     .option('--upgrading', 'with --wait: do not wait for hosts that are not upgraded yet')
-    .action(async ({ wait, upgrading }: { wait?: Wait; upgrading?: true }, command: Command) => {
+    .option('--check', 'exit with 0 for green, 1 for yellow, 2 for red, and 3 if the health is unknown')
+    .action(async ({ wait, upgrading, check }: HealthOptions, command: Command) => {
       const { operator, format } = settingsOf(command);
       const ask = async (): Promise<Health> => (await operator.call(clusterRoutes.showHealth)).health;
-      if (wait === undefined) return printHealth(format, await ask());
+      const report = (health: Health): undefined => {
+        if (check) process.exitCode = checkStatuses[health.status];
+        printHealth(format, health);
+      };
+      if (wait === undefined) return report(await ask());
       await waitUntil(wait, async () => {
         const health = await ask();
-        const pending = health.findings.find((finding) => !(upgrading && finding.includes(notUpgradedYet)));
-        if (pending !== undefined) return pending;
-        printHealth(format, health);
-        return undefined;
+        const pending = findingsIn(health).find(({ code }) => !(upgrading && code === 'HOST_NOT_UPGRADED'));
+        return pending?.text ?? report(health);
+      }).catch(async (error: unknown) => {
+        if (!check || !hasCode(error, 'TIMEOUT')) throw error;
+        report(await ask());
       });
     });
 };

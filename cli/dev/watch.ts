@@ -1,10 +1,12 @@
 /** How a rehearsal is doing, asked of whichever of its hosts answers. */
+
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ShoalError } from '../../proto/error.ts';
+import { findingsIn } from '../../proto/finding.ts';
 import type { Host } from '../../proto/rest/cluster/host.ts';
-import { type Health, noRoomToFailOver } from '../../proto/rest/cluster/upkeep.ts';
+import type { Health } from '../../proto/rest/cluster/upkeep.ts';
 import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import { type Client, connect } from '../client.ts';
 import { pidOf } from './agent-process.ts';
@@ -96,7 +98,7 @@ export const waitUntilHealthy = async (rehearsal: Rehearsal, say: (line: string)
       ...(await client.call(clusterRoutes.showHealth)),
       ...(await client.call(clusterRoutes.showLayout)),
     }));
-    const pending = found?.health.findings.find((finding) => !finding.includes(noRoomToFailOver));
+    const pending = found && findingsIn(found.health).find(({ code }) => code !== 'FAILOVER_NO_ROOM')?.text;
     if (found && !pending && found.health.hosts.alive >= wanted && found.layout.members.length >= wanted)
       return;
     const missing = found ? (pending ?? 'a host is missing from the layout') : 'no host answers';

@@ -4,6 +4,7 @@ import type { HostState, Waits } from '../../agent/cluster/host-state.ts';
 import type { Member, Members } from '../../agent/membership/port.ts';
 import type { LayoutDescription } from '../../agent/ring/layout-report.ts';
 import { ShoalError } from '../../proto/error.ts';
+import { clusterFinding, findingsIn, hostFinding } from '../../proto/finding.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { hourMs, minuteMs } from '../../proto/units.ts';
 import { hostId } from '../membership/fake-network.ts';
@@ -231,4 +232,40 @@ test('health: two suspect hosts of three are red only if they do not answer', as
   const suspects = { [b]: 'suspect', [c]: 'suspect' } as const;
   t.is((await health({ [a]: well }, {}, suspects)).status, 'red');
   t.is((await health(all(), {}, suspects)).status, 'yellow');
+});
+
+test('health: each sentence has a record with its code, severity and subject', async (t) => {
+  const checks = [hostFinding('NETWORK_PROBLEM', 'no dnsmasq')];
+  const { findings, details } = await health(
+    { [a]: { ...well, checks, findings: ['no dnsmasq'] }, [b]: { ...well, findings: ['old'] } },
+    {},
+    { [c]: 'dead' },
+  );
+  t.deepEqual(
+    details.map(({ text }) => text),
+    findings,
+  );
+  t.deepEqual(
+    details.map(({ code, severity, subject }) => [code, severity, subject.id]),
+    [
+      ['HOST_DEAD', 'warning', c],
+      ['NETWORK_PROBLEM', 'warning', a],
+      ['HOST_PROBLEM', 'warning', b],
+    ],
+  );
+});
+
+test('health: a cluster-wide finding is shown once for each subject, without a host', async (t) => {
+  const about = (id) => clusterFinding('DISK_FULL', `project ${id}`, { type: 'project', id });
+  const state = (...ids) => ({ ...well, checks: ids.map(about) });
+  const { findings } = await health({ [a]: state('p'), [b]: state('p', 'q'), [c]: state('p') });
+  t.deepEqual(findings, ['project p', 'project q']);
+});
+
+test('health: the sentences of an older agent still tell an upgrade from a problem', (t) => {
+  const findings = ['Host b is not upgraded yet: features of format 5 stay off', 'Host c is dead'];
+  t.deepEqual(
+    findingsIn({ findings }).map(({ code }) => code),
+    ['HOST_NOT_UPGRADED', 'HOST_PROBLEM'],
+  );
 });

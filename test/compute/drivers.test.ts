@@ -112,7 +112,10 @@ test('drivers: a server waits while its driver is missing, and is found again', 
   const same = { formats, keyValue: first.keyValue, directory: first.directory };
   await first.kill();
   const second = await cloud.addHost('a', same);
-  t.deepEqual(second.compute.findings(), ['It has no LXC driver, which 1 of its servers need']);
+  t.deepEqual(
+    second.compute.findings().map(({ text }) => text),
+    ['It has no LXC driver, which 1 of its servers need'],
+  );
   await boot(second, cloud);
   await second.kill();
   const third = await cloud.addHost('a', { ...same, drivers: drivers() });
@@ -139,7 +142,10 @@ test('drivers: local drivers share the capacity of their host, and a remote one 
   t.regex(await faultOf({}), /lack vCPUs/);
   status.problem = 'it does not answer';
   t.regex(await faultOf(onEsx), /cannot reach their remote hypervisor/);
-  t.deepEqual(host.compute.findings(), ['It cannot use its VMware ESXi host: it does not answer']);
+  t.deepEqual(
+    host.compute.findings().map(({ text }) => text),
+    ['It cannot use its VMware ESXi host: it does not answer'],
+  );
   status.problem = undefined;
   await boot(host, cloud, onEsx);
   t.regex(await faultOf(onEsx), /lack memory/);

@@ -4,11 +4,13 @@ import { writeFileSync } from 'node:fs';
 import { referenceText } from '../cluster/settings/reference.ts';
 import { featureMatrix } from '../hypervisors/matrix.ts';
 import { cliReference } from './cli.ts';
+import { findingsReference } from './findings.ts';
 import { operatorApiReference } from './operator-api.ts';
 
 export const generatedPages = {
   'docs/reference/cli.md': cliReference,
   'docs/reference/configuration.md': referenceText,
+  'docs/reference/findings.md': findingsReference,
   'docs/reference/hypervisors.md': featureMatrix,
   'docs/reference/operator-api.md': operatorApiReference,
 };

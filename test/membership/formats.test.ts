@@ -67,7 +67,7 @@ test('formats: an old host in a raised cluster is neither called nor answered un
   for (const rpc of [a, b]) rpc.handle('echo', (_from, body) => body);
   await t.throwsAsync(a.request('b', 'echo', 1), { message: /b cannot read format 2/ });
   await t.throwsAsync(b.request('a', 'echo', 1), { message: /b cannot read format 2/ });
-  t.regex(formatFindings(members.list()).join(), /^Host b is shut out/);
+  t.regex(formatFindings(members.list())[0].text, /^Host b is shut out/);
   members.set('b', 'alive', upgraded);
   t.deepEqual([await a.request('b', 'echo', 1), await b.request('a', 'echo', 2)], [1, 2]);
   t.deepEqual(formatFindings(members.list()), []);

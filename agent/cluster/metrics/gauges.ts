@@ -58,7 +58,7 @@ export const gauges: Readonly<Record<string, Definition>> = {
   shoal_ready: gauge('1 if the host passes the readiness check.', ({ isReady }) => isReady),
   shoal_host_findings: gauge(
     "Problems with this host's settings and services. `shoal health` lists them.",
-    ({ state }) => state.findings?.length ?? 0,
+    ({ state }) => state.checks?.filter(({ isClusterWide }) => !isClusterWide).length ?? 0,
   ),
   shoal_hosts: gaugeBy('state', 'Hosts of the cluster, as this host sees them.', hostsByState),
   shoal_partitions_without_quorum: gauge(

@@ -1,5 +1,5 @@
 /** What this host reports to `shoal health` about its servers. */
-import { noRoomToFailOver } from '../../../proto/rest/cluster/upkeep.ts';
+import { type CheckResult, hostFinding } from '../../../proto/finding.ts';
 import { minuteMs } from '../../../proto/units.ts';
 import type { Reconciler } from '../../flow/port.ts';
 import { startReconciler } from '../../flow/reconciler.ts';
@@ -53,22 +53,31 @@ const countUnplaceable = ({ members, servers }: FindingParts, rules: Rules): num
   return count;
 };
 
-const findingsOf = (parts: FindingParts, rules: Rules): string[] => {
+const findingsOf = (parts: FindingParts, rules: Rules): CheckResult[] => {
   const [unplaceable, frozen] = [countUnplaceable(parts, rules), parts.frozenCount()];
-  const paused = machineExports(parts)
-    .filter(({ state }) => state === 'full')
-    .map(
-      ({ writer, reason }) =>
-        `Server ${writer.id} is paused until there is room: ${reason ?? 'the cluster is full'}`,
-    );
+  const paused = new Map(
+    machineExports(parts)
+      .filter(({ state }) => state === 'full')
+      .map(({ writer, reason }) => [writer.id, reason ?? 'the cluster is full']),
+  );
   return [
-    ...new Set(paused),
-    ...(frozen > 0 ? [`It cannot renew its lease, so ${frozen} of its servers are frozen`] : []),
-    ...(unplaceable > 0 ? [`${noRoomToFailOver} for ${unplaceable} of its servers`] : []),
-  ];
+    ...[...paused].map(([id, reason]) =>
+      hostFinding('SERVER_OUT_OF_SPACE', `Server ${id} is paused until there is room: ${reason}`, {
+        type: 'server',
+        id,
+      }),
+    ),
+    frozen > 0 &&
+      hostFinding('SERVERS_FROZEN', `It cannot renew its lease, so ${frozen} of its servers are frozen`),
+    unplaceable > 0 &&
+      hostFinding(
+        'FAILOVER_NO_ROOM',
+        `If it fails, the other hosts have no room for ${unplaceable} of its servers`,
+      ),
+  ].filter((found) => found !== false);
 };
 
-export const startFindings = (parts: FindingParts): Reconciler & { findings(): string[] } => {
+export const startFindings = (parts: FindingParts): Reconciler & { findings(): CheckResult[] } => {
   const { runtime, members, placer } = parts;
   let rules: Rules = new Map();
   const reconcile = async (signal: AbortSignal): Promise<void> => {

@@ -1,5 +1,7 @@
 /** The machine side of Compute on one host: its reconciler, its lease, and its part in failover and migration. */
+
 import { ShoalError } from '../../../proto/error.ts';
+import type { CheckResult } from '../../../proto/finding.ts';
 import type { Reconciler } from '../../flow/port.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { Fabric } from '../../network/fabric/port.ts';
@@ -37,7 +39,7 @@ export interface Host {
   readonly moves: Moves;
   /** When tables and images can be read. Idempotent. */
   start(): void;
-  findings(): string[];
+  findings(): CheckResult[];
   /** In place of `start`: shuts the guests down, and ends the lease so that other hosts take them at once. */
   haltGuests(graceMs: number): Promise<void>;
   /** Machines run on, under a parked lease. */

@@ -1,5 +1,7 @@
 /** A host that is draining moves its own servers away, one at a time: live if they run. Those with local disks stay. */
+
 import { asShoalError } from '../../../proto/error.ts';
+import { type CheckResult, hostFinding } from '../../../proto/finding.ts';
 import { secondMs } from '../../../proto/units.ts';
 import type { Reconciler } from '../../flow/port.ts';
 import { startReconciler } from '../../flow/reconciler.ts';
@@ -26,7 +28,7 @@ export const startDrain = ({
   members,
   moves,
   servers,
-}: DrainParts): Reconciler & { findings(): string[] } => {
+}: DrainParts): Reconciler & { findings(): CheckResult[] } => {
   const attempts = new Map<string, { readonly atMs: number; readonly problem?: string }>();
 
   const reconcile = async (): Promise<void> => {
@@ -53,7 +55,12 @@ export const startDrain = ({
     findings: () =>
       servers().flatMap(({ id }) => {
         const problem = attempts.get(id)?.problem;
-        return problem ? `Cannot move server ${id} away: ${problem}` : [];
+        return problem
+          ? hostFinding('SERVER_CANNOT_MOVE', `Cannot move server ${id} away: ${problem}`, {
+              type: 'server',
+              id,
+            })
+          : [];
       }),
   };
 };

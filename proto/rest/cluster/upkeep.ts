@@ -2,11 +2,25 @@
 import { type Static, type TSchema, Type } from 'typebox';
 import { route } from '../route.ts';
 
+const FindingRecord = Type.Object({
+  code: Type.String(),
+  severity: Type.Union([Type.Literal('critical'), Type.Literal('warning'), Type.Literal('info')]),
+  subject: Type.Object({
+    type: Type.String(),
+    id: Type.Optional(Type.String()),
+    name: Type.Optional(Type.String()),
+  }),
+  text: Type.String(),
+  nextStep: Type.String(),
+});
+
 export const Health = Type.Object({
   /** green: everything is fully replicated; yellow: it works, something heals or is missing; red: some rows have no quorum. */
   status: Type.Union([Type.Literal('green'), Type.Literal('yellow'), Type.Literal('red')]),
   /** One sentence a finding, the worst first; empty when green. */
   findings: Type.Array(Type.String()),
+  /** The same findings in the same order, as records. Older agents send none. */
+  details: Type.Optional(Type.Array(FindingRecord)),
   hosts: Type.Object({
     alive: Type.Number(),
     suspect: Type.Number(),
@@ -17,10 +31,6 @@ export const Health = Type.Object({
   /** As the answering host and those it could ask see it. */
   repair: Type.Object({ queued: Type.Number(), damaged: Type.Number() }),
 });
-/** Part of the one finding that is normal during a rolling upgrade. */
-export const notUpgradedYet = 'is not upgraded yet';
-/** Part of a finding that is only a warning, and lasts until servers or hosts change. */
-export const noRoomToFailOver = 'If it fails, the other hosts have no room';
 export type Health = Static<typeof Health>;
 
 /** What a host lacks and mends. */

@@ -149,7 +149,10 @@ test('cold migration: a local disk is copied, a revert goes back to the old one,
 
 test('failover: without room the server says so, starts when there is some, and the old host discards its copy', async (t) => {
   const { cloud, a, api, id, reaches, history, guestOn } = await setUp(t, { spare: { capacity: small } });
-  t.deepEqual(a.compute.findings(), ['If it fails, the other hosts have no room for 1 of its servers']);
+  t.deepEqual(
+    a.compute.findings().map(({ text }) => text),
+    ['If it fails, the other hosts have no room for 1 of its servers'],
+  );
   await a.kill();
   await cloud.fastForwardUntil('no room', async () => (await showServer(api, id)).status === 'ERROR');
   t.regex((await showServer(api, id)).fault.message, /No valid host.*lack memory.*as soon as/);
@@ -203,7 +206,7 @@ test('a full cluster keeps the guest paused and says why, and a lost disk reboot
   let passes = 0;
   await cloud.fastForwardUntil('several looks', async () => ++passes > 5);
   t.is(guestOn(a).power, 'paused');
-  t.regex(a.compute.findings()[0], /is paused until there is room/);
+  t.regex(a.compute.findings()[0].text, /is paused until there is room/);
   disks.setState(diskId, 'serving');
   await until('the guest resumes', () => guestOn(a).power === 'running');
   t.deepEqual([a.compute.findings(), guestOn(a).starts], [[], 2]);

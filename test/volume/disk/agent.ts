@@ -20,7 +20,7 @@ const calls = {
   ...disks,
   invite: () => peer.invites.issue().token,
   drain: (host) => ring.drain(host, true, 'test'),
-  findings: core.findings,
+  findings: () => core.findings().map(({ text }) => text),
   usedBytes: () => chunks.status().usedBytes,
   usage: () => ({
     cpuMs: (process.cpuUsage().user + process.cpuUsage().system) / 1000,

@@ -1,0 +1,178 @@
+/** Health findings. Programs match on the code, which never changes its meaning; the text is for people. */
+
+/** critical: health is red. warning: yellow until an operator acts. info: yellow, and ends by itself or was asked for. */
+export type Severity = 'critical' | 'warning' | 'info';
+
+interface FindingKind {
+  readonly severity: Severity;
+  readonly meaning: string;
+  readonly nextStep: string;
+}
+
+const kind =
+  (severity: Severity) =>
+  (meaning: string, nextStep: string): FindingKind => ({ severity, meaning, nextStep });
+const [critical, warning, info] = [kind('critical'), kind('warning'), kind('info')];
+
+const endsByItself = 'This ends by itself. Change no other host until then.';
+const startHosts = 'Start the hosts that are down. If they are lost for good, remove them by force.';
+const startHost = 'Start the host. If it is lost, remove it, and the others restore its replicas.';
+const checkLoad = 'Wait a moment. If this lasts, check the load and the network of the host.';
+const readLog = 'Run "shoal doctor" on the host, and read its log with "journalctl -u shoal".';
+const upgradeHost = 'Upgrade the host to the release that the others run.';
+
+export const findingTable = {
+  QUORUM_LOST: critical('Some data has too few replicas that answer', startHosts),
+  LAYOUT_MISSING: critical(
+    'The host that answers has no layout yet',
+    'If this lasts, check that it can reach the other hosts.',
+  ),
+  LAYOUT_VOTERS_LOST: warning('Too few hosts are left to agree on a new layout', startHosts),
+  LAYOUT_PAUSED: warning(
+    'An operator has paused the layout',
+    'Resume the layout when you have finished changing hosts.',
+  ),
+  LAYOUT_BEHIND: info('Two hosts are at different layout versions', endsByItself),
+  REBALANCING: info('Data is moving to a new layout', endsByItself),
+  REBALANCING_STALLED: warning(
+    'Rebalancing has waited for a host for 15 minutes',
+    'Start the host that the others are waiting for. "shoal layout show" has the progress of each.',
+  ),
+  PARTITIONS_GROWING: info('The number of partitions is growing', endsByItself),
+  REPLICAS_LOW: warning(
+    'Data has fewer replicas than the hosts allow',
+    'See what the next layout is waiting for with "shoal layout plan".',
+  ),
+  ERASURE_CODE_CROWDED: warning('An erasure code needs more hosts than there are', 'Invite another host.'),
+
+  HOST_DEAD: warning('A host has stopped answering', startHost),
+  HOST_STOPPED: warning('The agent of a host was shut down', startHost),
+  HOST_SUSPECT: warning('A host has missed probes', checkLoad),
+  HOST_SILENT: warning('A host did not answer the health check', checkLoad),
+  HOST_JOINING: info('A host is not in the layout yet', endsByItself),
+  HOST_DRAINING: info('A host is moving its servers and data away', 'Wait until they have moved.'),
+  HOST_DRAINED: warning('A host is ready to be removed', 'Remove the host, or undrain it.'),
+  HOST_EXPIRED: warning(
+    'The membership of a host has expired, but the cluster needs it',
+    'Invite another host, or remove this one by force.',
+  ),
+  HOST_NOT_UPGRADED: warning('A host runs an older release', upgradeHost),
+  HOST_SHUT_OUT: warning('A host cannot read the format that the cluster uses', upgradeHost),
+  HOST_PROBLEM: warning('A finding of an older agent, which sends no codes', readLog),
+  CLOCK_WRONG: warning('The clock of a host is over 10 seconds off', 'Repair NTP on the host.'),
+  TIMESTAMPS_REFUSED: warning('A host refused writes from the future', 'Check NTP on all hosts.'),
+  SETTINGS_PROBLEM: warning(
+    'A setting is unknown, unusable or waits for a restart',
+    'Run "shoal config check" on the host, correct the setting, and restart or upgrade the agent.',
+  ),
+  CERTIFICATE_PROBLEM: warning(
+    'A TLS certificate expires soon, or cannot be loaded or renewed',
+    'Replace the certificate or its key on the host.',
+  ),
+
+  DISK_FAILED: warning(
+    'A chunk directory has failed',
+    'Replace the disk and restart the agent. Its data is copied back from the other replicas.',
+  ),
+  DISK_FULL: warning('A disk of a host is full', 'Free space on the host, add a disk to it, or drain it.'),
+  CHUNKS_DAMAGED: info('Chunks failed their checksum and are being replaced', endsByItself),
+  CHUNKS_TO_COPY: info('A host is copying chunks that it missed', endsByItself),
+  ROWS_DAMAGED: info('Rows failed their checksum and are being replaced', endsByItself),
+  ROWS_TO_REPAIR: info('A host is copying rows that it missed', endsByItself),
+  METADATA_UNSYNCED: info('A host has yet to compare its metadata with others', endsByItself),
+  METADATA_RECOVERING: info('A host lost its metadata and is copying it back', endsByItself),
+  VOTES_RECOVERING: info('A host lost its layout votes and is recovering them', endsByItself),
+  RECORDS_MIGRATING: info('An upgrade is moving records to a new format', endsByItself),
+  REPAIR_STALLED: warning(
+    'Chunk repair has made no progress for 15 minutes',
+    'Start the hosts that are down, and check that this host has free space.',
+  ),
+  CLEANUP_OVERDUE: warning(
+    'Deleted rows cannot be collected. Listings stay correct',
+    'Start or remove the hosts that are down, and check the clocks.',
+  ),
+  UPLOADS_NOT_FREED: warning(
+    'The space of unfinished uploads cannot be freed',
+    'Start the hosts that are down. Complete or abort old multipart uploads.',
+  ),
+
+  VOLUME_PROBLEM: warning(
+    'A replicated disk is stalled or paused, or cannot be cleaned up',
+    'Start the hosts that are down, and check that the cluster has free space.',
+  ),
+  NETWORK_PROBLEM: warning('A host cannot set up its part of the networks', readLog),
+  HYPERVISOR_PROBLEM: warning('A host cannot use a hypervisor that it needs', readLog),
+  SERVERS_FROZEN: warning(
+    'A host cannot renew its lease and has frozen its servers',
+    'Restore the network of the host, or start the hosts that are down.',
+  ),
+  SERVER_OUT_OF_SPACE: warning(
+    'A server is paused because its disk cannot be written',
+    'Add storage or delete data. The server resumes by itself.',
+  ),
+  SERVER_CANNOT_MOVE: warning(
+    'A server cannot leave a host that is draining or in maintenance',
+    'Remove the cause that the finding names, or migrate or delete the server yourself.',
+  ),
+  FAILOVER_NO_ROOM: warning(
+    'The other hosts have no room for the servers of a host',
+    'Invite another host, or delete or shrink servers. Stopped servers count too.',
+  ),
+} as const satisfies Record<string, FindingKind>;
+
+export type FindingCode = keyof typeof findingTable;
+
+/** What a finding is about. `type` is cluster, layout, host, server or project; the first two have no id. */
+export interface Subject {
+  readonly type: string;
+  readonly id?: string;
+  readonly name?: string;
+}
+
+export interface Finding {
+  /** A key of `findingTable`, or of the table of a newer release. */
+  readonly code: string;
+  readonly severity: Severity;
+  readonly subject: Subject;
+  readonly text: string;
+  readonly nextStep: string;
+}
+
+export const finding = (code: FindingCode, text: string, subject: Subject = { type: 'cluster' }): Finding => {
+  const { severity, nextStep } = findingTable[code];
+  return { code, severity, subject, text, nextStep };
+};
+
+export const hostSubject = (id: string, name: string): Subject => ({ type: 'host', id, name });
+
+/** What a health check of one host returns. */
+export interface CheckResult extends Finding {
+  readonly isClusterWide: boolean;
+}
+
+/** Health shows it as "Host NAME: text". Its subject is the reporting host, unless another is given. */
+export const hostFinding = (
+  code: FindingCode,
+  text: string,
+  subject: Subject = { type: 'host' },
+): CheckResult => ({ ...finding(code, text, subject), isClusterWide: false });
+
+/** Health shows it once for each code and subject, however many hosts report it, and without a host's name. */
+export const clusterFinding = (code: FindingCode, text: string, subject?: Subject): CheckResult => ({
+  ...finding(code, text, subject),
+  isClusterWide: true,
+});
+
+/** A health check for a module whose problems are all of one kind. */
+export const checkOf = (code: FindingCode, problems: () => readonly string[]) => (): CheckResult[] =>
+  problems().map((text) => hostFinding(code, text));
+
+/** The findings of a health report. An older agent sends only sentences, of which a rolling upgrade must know one. */
+export const findingsIn = (health: {
+  readonly findings: readonly string[];
+  readonly details?: readonly Finding[];
+}): readonly Finding[] =>
+  health.details ??
+  health.findings.map((text) =>
+    finding(text.includes('is not upgraded yet') ? 'HOST_NOT_UPGRADED' : 'HOST_PROBLEM', text),
+  );
