@@ -67,7 +67,8 @@ case $bin$data in *[!A-Za-z0-9/._+-]*) if has_systemd; then fail 'BIN and --data
 [ -z "$token" ] || [ -z "$token_file" ] || fail 'give --token or --token-file, not both' 2
 if [ -z "$token$token_file" ] && [ -f /etc/shoal/token ]; then token_file=/etc/shoal/token; fi
 if [ -n "$token_file" ]; then
-  token=$(head -c 8192 -- "$token_file") && [ -n "$token" ] || fail "cannot read a token from $token_file" 2
+  # A token is ASCII, so this also reads UTF-16 and drops a byte order mark.
+  token=$(head -c 16384 -- "$token_file" | LC_ALL=C tr -cd '[:graph:]') && [ -n "$token" ] || fail "cannot read a token from $token_file" 2
 fi
 [ -n "$token" ] || [ $# = 0 ] || fail "$1 needs --token or --token-file" 2
 

@@ -131,8 +131,13 @@ const mayExist = (file: string): boolean => {
   }
 };
 
+/** Sourcing an openrc file with Windows line ends leaves a carriage return at the end of each value. */
+const withoutCarriageReturns = (env: NodeJS.ProcessEnv): NodeJS.ProcessEnv =>
+  Object.fromEntries(Object.entries(env).map(([name, value]) => [name, value?.replace(/\r+$/, '')]));
+
 /** Throws BAD_REQUEST, NOT_FOUND, FORBIDDEN. */
-export const readCloud = ({ cloud, data }: CloudChoice, env: NodeJS.ProcessEnv = process.env): Cloud => {
+export const readCloud = ({ cloud, data }: CloudChoice, given: NodeJS.ProcessEnv = process.env): Cloud => {
+  const env = withoutCarriageReturns(given);
   if (data !== undefined) return fromFile(join(data, 'clouds.yaml'), undefined, cloud, {});
   const name = cloud ?? (env.OS_CLOUD || undefined);
   const isEnvironment = name === undefined || name === (env.OS_CLOUD_NAME ?? 'envvars');

@@ -1,8 +1,10 @@
 /** `shoal join`: joins the cluster, then writes this host's configuration. */
+
 import { createReadStream } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { ClusterId } from '../../proto/ids.ts';
+import { decodeText } from '../../proto/text-file.ts';
 import { openAddressBook, parseHostPort } from '../peer/discovery/address-book.ts';
 import { openHostKey } from '../peer/host-key.ts';
 import { joinCluster } from '../peer/join/join.ts';
@@ -33,8 +35,9 @@ export interface JoinOptions extends HostOptions {
 /** `-` is standard input. Reads no more than a token can be long. Throws BAD_REQUEST. */
 export const readTokenFile = async (path: string): Promise<string> => {
   try {
-    return String(
-      await buffer(createReadStream(path, { end: inviteCharsMax, ...(path === '-' && { fd: 0 }) })),
+    return decodeText(
+      await buffer(createReadStream(path, { end: 2 * inviteCharsMax + 1, ...(path === '-' && { fd: 0 }) })),
+      { isLenient: true },
     );
   } catch (cause) {
     throw new ShoalError('BAD_REQUEST', `Cannot read the token file ${path}: ${(cause as Error).message}`, {

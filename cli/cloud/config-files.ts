@@ -1,9 +1,11 @@
 /** Finds and reads `clouds.yaml`, `secure.yaml` and `clouds-public.yaml` where openstacksdk does. */
+
 import { existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { parse } from 'yaml';
 import { ShoalError } from '../../proto/error.ts';
+import { decodeText } from '../../proto/text-file.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
 
@@ -57,18 +59,12 @@ export const readUserFile = (file: string): Buffer => {
   }
 };
 
-/** UTF-8, or the UTF-16 that Windows PowerShell writes. */
-const decode = (bytes: Buffer): string => {
-  const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[bytes.toString('hex', 0, 2)] ?? 'utf-8';
-  return new TextDecoder(encoding, { fatal: true }).decode(bytes);
-};
-
 /** The entries below the top-level key `section`. Values stay as they were typed: `0123` is a password, not 83. */
 export const readSection = (file: string | undefined, section: string): Fields => {
   if (file === undefined) return {};
   const bytes = readUserFile(file);
   try {
-    const document: unknown = parse(decode(bytes).replace(/\r\n?/g, '\n'), {
+    const document: unknown = parse(decodeText(bytes), {
       schema: 'failsafe',
       customTags: ['null'],
       merge: true,

@@ -1,5 +1,7 @@
 /** `fetch` with a cloud's TLS options, and what a failed `fetch` tells about the request. */
+
 import { ShoalError } from '../../proto/error.ts';
+import { decodeText } from '../../proto/text-file.ts';
 import type { Cloud } from '../clouds.ts';
 import { readUserFile } from './config-files.ts';
 
@@ -12,11 +14,13 @@ export interface TlsOptions {
 
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 
+const readPem = (file: string): Buffer => Buffer.from(decodeText(readUserFile(file), { isLenient: true }));
+
 /** Throws if a file cannot be read. */
 export const tlsOptionsOf = ({ verify, caFile, certFile, keyFile }: Cloud['tls']): TlsOptions => ({
   rejectUnauthorized: verify,
-  ...(verify && caFile && { ca: readUserFile(caFile) }),
-  ...(certFile && keyFile && { cert: readUserFile(certFile), key: readUserFile(keyFile) }),
+  ...(verify && caFile && { ca: readPem(caFile) }),
+  ...(certFile && keyFile && { cert: readPem(certFile), key: readPem(keyFile) }),
 });
 
 /** Node's own `fetch` takes no TLS options. undici loads only for HTTPS, since it slows every start. */

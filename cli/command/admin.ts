@@ -2,7 +2,6 @@
 import { copyFileSync } from 'node:fs';
 import { constants, copyFile, type FileHandle, open, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { text } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import { parseDocument } from 'yaml';
 import { ShoalError } from '../../proto/error.ts';
@@ -11,6 +10,7 @@ import { installedData } from '../clouds.ts';
 import { writeCloudsFile } from '../dev/clouds-file.ts';
 import { connectLocal, devClusterIn } from '../operator.ts';
 import { printOne } from '../output.ts';
+import { readPassword } from '../user-file.ts';
 import { settingsOf } from './options.ts';
 
 /** A dev cluster derives its clouds.yaml from that of its first host. */
@@ -21,20 +21,13 @@ const updateDevCluster = (directory: string, file: string): void => {
   writeCloudsFile(cluster);
 };
 
-const readPassword = async (): Promise<string> => {
-  const password = (await text(process.stdin)).replace(/\r?\n$/, '');
-  if (password === '')
-    throw new ShoalError('BAD_REQUEST', 'Cannot set the password: standard input is empty');
-  return password;
-};
-
 const resetPassword = async (
   options: { data: string; passwordStdin?: true },
   command: Command,
 ): Promise<void> => {
   const { format } = settingsOf(command);
   const operator = await connectLocal(options.data);
-  const json = options.passwordStdin ? { password: await readPassword() } : {};
+  const json = options.passwordStdin ? { password: await readPassword('-') } : {};
   const { password, file } = await operator.call(adminRoutes.resetAdminPassword, { json });
   updateDevCluster(options.data, file);
   if (format === 'json') return printOne(format, { password, file });

@@ -1,10 +1,12 @@
 /** shoal config list|get|set|unset|check. */
+
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
+import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import type { Setting } from '../../proto/rest/cluster/setting.ts';
 import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import type { AnswerOf } from '../../proto/rest/route.ts';
+import { decodeText } from '../../proto/text-file.ts';
 import { installedData } from '../clouds.ts';
 import { devClusterIn } from '../operator.ts';
 import { type Format, printList, printOne } from '../output.ts';
@@ -56,7 +58,7 @@ export const configCommands = (program: Command): void => {
     'change a cluster-wide setting on all hosts; the value - reads standard input',
   ).action(async (name: string, given: string, _, command: Command) => {
     const { operator, format } = settingsOf(command);
-    const value = given === '-' ? (await text(process.stdin)).trim() : given;
+    const value = given === '-' ? decodeText(await buffer(process.stdin)).trim() : given;
     printChange(format, await operator.call(clusterRoutes.setSetting, { params: { name }, json: { value } }));
   });
 

@@ -1,10 +1,11 @@
 /** shoal user|project|role list|create|show|delete, shoal role add|remove. */
-import { readFileSync } from 'node:fs';
+
 import type { Command } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
 import type { Method } from '../../proto/rest/route.ts';
 import type { Client } from '../client.ts';
 import { type Column, printList, printOne } from '../output.ts';
+import { readPassword } from '../user-file.ts';
 import { findByNameOrId } from './find.ts';
 import { online, settingsOf } from './options.ts';
 
@@ -38,14 +39,6 @@ interface CreateOptions {
   readonly passwordFile?: string;
 }
 
-const passwordIn = (file: string): string => {
-  try {
-    return readFileSync(file === '-' ? process.stdin.fd : file, 'utf8').replace(/\r?\n$/, '');
-  } catch (cause) {
-    throw new ShoalError('NOT_FOUND', `Cannot read the password from "${file}"`, { cause });
-  }
-};
-
 /** What a new one is sent as; names of others become their ids. */
 const bodyOf = async (api: Client, wanted: string, options: CreateOptions): Promise<object> => ({
   name: wanted,
@@ -55,7 +48,7 @@ const bodyOf = async (api: Client, wanted: string, options: CreateOptions): Prom
   ...(options.project !== undefined && {
     default_project_id: (await find(api, 'project', options.project)).id,
   }),
-  ...(options.passwordFile !== undefined && { password: passwordIn(options.passwordFile) }),
+  ...(options.passwordFile !== undefined && { password: await readPassword(options.passwordFile) }),
 });
 
 /** A user with a project also gets the role member there: else the two have nothing in common. */

@@ -1,5 +1,5 @@
 /** Creates a server, and what it needs for SSH. */
-import { readFileSync } from 'node:fs';
+
 import { asShoalError, hasCode, ShoalError } from '../../proto/error.ts';
 import type { Client } from '../client.ts';
 import type { Pairs } from '../command/values.ts';
@@ -8,6 +8,7 @@ import { networks } from '../network/networks.ts';
 import { rules, securityGroups } from '../network/security-groups.ts';
 import { find, findId } from '../resource/kind.ts';
 import type { Report } from '../resource/report.ts';
+import { readUserData } from '../user-file.ts';
 import { volumes } from '../volume/volumes.ts';
 import { baseFlavors } from './flavors.ts';
 import { addFloatingIp } from './floating-ip.ts';
@@ -75,7 +76,7 @@ const requestOf = async (api: Client, report: Report, options: CreateOptions): P
     networks:
       network &&
       (await Promise.all(network.map(async (each) => ({ uuid: await findId(api, networks, each) })))),
-    user_data: options.userData && readFileSync(options.userData).toString('base64'),
+    user_data: options.userData && readUserData(options.userData),
     config_drive: options.configDrive,
     availability_zone: options.zone,
     metadata: options.metadata,

@@ -1,11 +1,14 @@
 /** The key that `server create --ssh` installs and `server ssh` offers. Its private half never leaves this machine. */
+
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { hasCode, ShoalError } from '../../proto/error.ts';
+import { cleanPublicKey } from '../../proto/public-key.ts';
 import { computeRoutes } from '../../proto/rest/compute.ts';
+import { decodeText } from '../../proto/text-file.ts';
 import type { Client } from '../client.ts';
 import type { Report } from '../resource/report.ts';
 
@@ -56,7 +59,7 @@ const createKey = (): void => {
 };
 
 export const readPublicKey = (file: string): string => {
-  const text = readFileSync(file, 'utf8');
+  const text = cleanPublicKey(decodeText(readFileSync(file), { isLenient: true }));
   if (!text.includes('PRIVATE KEY')) return text;
   throw new ShoalError('BAD_REQUEST', `Cannot upload ${file}: it is a private key. Give the .pub file`);
 };

@@ -1,6 +1,8 @@
 /** JSON that a person edited: any editor's encoding is read, and every key keeps its line for messages. */
+
 import { parse, type ValueNode } from '@humanwhocodes/momoa';
 import { ShoalError } from '../../../proto/error.ts';
+import { decodeText } from '../../../proto/text-file.ts';
 import type { Path } from './schema-tree.ts';
 
 export interface JsonFile {
@@ -9,16 +11,6 @@ export interface JsonFile {
   readonly duplicates: readonly Path[];
   lineOf(path: Path): number;
 }
-
-/** UTF-8, or UTF-16 with a byte order mark as Windows writes it. The decoder drops the mark. */
-const textOf = (bytes: Uint8Array): string => {
-  const encoding = bytes[0] === 0xff ? 'utf-16le' : bytes[0] === 0xfe ? 'utf-16be' : 'utf-8';
-  try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
-  } catch (cause) {
-    throw new Error('its encoding is unknown. Save it as UTF-8', { cause });
-  }
-};
 
 const childrenOf = (node: ValueNode): [key: string, node: ValueNode][] => {
   if (node.type === 'Array') return node.elements.map(({ value }, index) => [String(index), value]);
@@ -43,7 +35,7 @@ const parseText = (text: string): JsonFile => {
 /** Throws DAMAGED, with the line and column of a syntax error. */
 export const parseJsonFile = (file: string, bytes: Uint8Array): JsonFile => {
   try {
-    return parseText(textOf(bytes));
+    return parseText(decodeText(bytes));
   } catch (cause) {
     const { line, column, message } = cause as Error & { line?: number; column?: number };
     const reason =

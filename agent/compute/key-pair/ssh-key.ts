@@ -1,14 +1,16 @@
 /** Reads and generates the keys of key pairs: OpenSSH keys and X.509 certificates. */
+
 import { createHash, generateKeyPair, X509Certificate } from 'node:crypto';
 import { promisify } from 'node:util';
 import sshpk from 'sshpk';
 import { ShoalError } from '../../../proto/error.ts';
+import { cleanPublicKey } from '../../../proto/public-key.ts';
 import { dayMs, secondMs } from '../../../proto/units.ts';
 
 export type KeyAlgorithm = 'ed25519' | 'ecdsa' | 'rsa';
 
 export interface PublicKey {
-  /** Exactly as it was given. */
+  /** As it was given, unless sshd could not read it in that form. */
   readonly text: string;
   /** As Nova shows it, `aa:bb:…`: MD5 of an SSH key, SHA-1 of a certificate. */
   readonly fingerprint: string;
@@ -47,7 +49,14 @@ const checkKey = (type: string, blob: Buffer): void => {
 };
 
 /** As in Nova, the first key is checked and fingerprinted, and further lines are kept. Throws BAD_REQUEST. */
-export const parsePublicKey = (text: string): PublicKey => {
+export const parsePublicKey = (given: string): PublicKey => {
+  if (given.includes('\0')) throw invalid('it seems to be in UTF-16. Save it as UTF-8');
+  const text = cleanPublicKey(given);
+  if (text.includes('PRIVATE KEY-----')) throw invalid('it is a private key. Give the .pub file');
+  if (text.trim().startsWith('-----BEGIN'))
+    throw invalid('it is in PEM format. Convert it with "ssh-keygen -i -m PKCS8 -f FILE"');
+  if (/^\s*\S+\s+AAAA\S*[ \t]*\r?\n[A-Za-z0-9+/]+=*(\s|$)/.test(text))
+    throw invalid('it is broken over several lines. Join them into one');
   const [type = '', base64 = ''] = text.trim().split(/\s+/, 2);
   const blob = Buffer.from(base64, 'base64');
   if (blob.toString('base64').replace(/=+$/, '') !== base64.replace(/=+$/, ''))
@@ -67,7 +76,8 @@ export const parsePublicKey = (text: string): PublicKey => {
 };
 
 /** Throws BAD_REQUEST. */
-export const parseCertificate = (text: string): PublicKey => {
+export const parseCertificate = (given: string): PublicKey => {
+  const text = given.replace(/^\ufeff/, '');
   try {
     return { text, fingerprint: new X509Certificate(text).fingerprint.toLowerCase() };
   } catch {

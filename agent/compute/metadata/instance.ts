@@ -1,5 +1,6 @@
 /** Everything that a guest is told about itself, by the config drive and by the metadata service alike. */
 
+import { cleanPublicKey } from '../../../proto/public-key.ts';
 import type { PortDetails } from '../../network/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { FleetStore } from '../place/fleet.ts';
@@ -30,7 +31,11 @@ export type Documents = Readonly<Record<string, string | Uint8Array>>;
 const seedBytes = 512;
 
 export const loadInstance = async (parts: InstanceParts, server: Server): Promise<Instance> => ({
-  server,
+  // Earlier releases stored keys in forms that sshd cannot read.
+  server: {
+    ...server,
+    key: server.key && { ...server.key, publicKey: cleanPublicKey(server.key.publicKey) },
+  },
   boot: (await parts.records.boots.get(server.id, bootKey)) ?? { userData: null, adminPassword: '' },
   ports: await portsOf(parts.ports, server),
   zone: await zoneOf(parts.fleet, server),

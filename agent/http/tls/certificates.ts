@@ -2,10 +2,12 @@
  * The certificates that this host presents: one from the cluster's CA, and the operator's own for the names that it
  * covers. Clients that trust only the cluster's CA thus keep working beside those that use a public name.
  */
+
 import { X509Certificate } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { createSecureContext, type SecureContext } from 'node:tls';
+import { decodeText } from '../../../proto/text-file.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import type { Certificates } from '../frontend.ts';
 import { certificateFileBytesMax, certificateWarnMs } from '../limits.ts';
@@ -48,7 +50,7 @@ const load = (cert: string, key: string): Loaded => ({
 const readPem = async (file: string): Promise<string> => {
   const found = await stat(file);
   if (!found.isFile() || found.size > certificateFileBytesMax) throw new Error(`${file} is not a PEM file`);
-  const text = await readFile(file, 'utf8');
+  const text = decodeText(await readFile(file), { isLenient: true });
   if (!text.includes('-----BEGIN ')) throw new Error(`${file} is not a PEM file`);
   return text;
 };

@@ -2,6 +2,7 @@
  * HTTPS to one hypervisor. Each request has a connection of its own, whose certificate is verified before a byte is
  * sent. Redirects are not followed, so credentials go to the configured host alone.
  */
+
 import { once } from 'node:events';
 import { readFile, stat } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
@@ -9,6 +10,7 @@ import { isIP } from 'node:net';
 import { pipeline } from 'node:stream/promises';
 import { connect, type TLSSocket } from 'node:tls';
 import { ShoalError } from '../../../../proto/error.ts';
+import { decodeText } from '../../../../proto/text-file.ts';
 import { request } from '../../../base/node-http.ts';
 import type { Timers } from '../../../runtime/ports.ts';
 import { fileBlocks } from './disk-files.ts';
@@ -53,7 +55,7 @@ const plainHex = (fingerprint: string): string => fingerprint.replaceAll(':', ''
 
 const connectVerified = async (settings: HttpsSettings, signal: AbortSignal): Promise<TLSSocket> => {
   const { address, port = 443, caFile, fingerprint } = settings;
-  const ca = caFile && (await readFile(caFile));
+  const ca = caFile && decodeText(await readFile(caFile), { isLenient: true });
   signal.throwIfAborted();
   const socket = connect({
     host: address,

@@ -1,6 +1,8 @@
 /** One login that all calls to a host share, and that is renewed when the host has forgotten it. */
+
 import { readFile } from 'node:fs/promises';
 import { ShoalError } from '../../../../proto/error.ts';
+import { decodePassword } from '../../../../proto/text-file.ts';
 import { deadline } from '../../../base/deadline.ts';
 import { orAbort } from '../../../base/or-abort.ts';
 import type { Runtime } from '../../../runtime/ports.ts';
@@ -38,10 +40,11 @@ export const openLogin = <Session>(
     new ShoalError('UNREACHABLE', `Cannot log in to ${address} as ${username}: ${reason}`);
 
   const logIn = async (): Promise<Session> => {
-    const text = await readFile(passwordFile, 'utf8').catch((error: Error) => {
-      throw cannotLogIn(error.message);
-    });
-    const password = text.replace(/\r?\n$/, '');
+    const password = await readFile(passwordFile)
+      .then(decodePassword)
+      .catch((error: Error) => {
+        throw cannotLogIn(`cannot read ${passwordFile}: ${error.message}`);
+      });
     if (refused?.password !== password || clock.monotonicMs() >= refused.untilMs) {
       const session = await protocol.logIn(password, closer.signal);
       if (session !== undefined) return session;

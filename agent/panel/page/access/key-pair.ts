@@ -1,4 +1,5 @@
 /** SSH key pairs. They belong to the user, whatever the project. */
+import { cleanPublicKey } from '../../../../proto/public-key.ts';
 import { compute } from '../api.ts';
 import { session } from '../session.ts';
 import { saveFile } from '../ui/copy.ts';
@@ -18,7 +19,7 @@ export const listKeyPairs = async (): Promise<KeyPair[]> =>
 /** Without a public key, the cluster generates the pair and the browser saves the private key. */
 export const createKeyPair = async (name: string, publicKey: string): Promise<void> => {
   const { keypair } = await compute.post<{ keypair: { private_key?: string } }>('/os-keypairs', {
-    keypair: { name, public_key: publicKey.trim() || undefined },
+    keypair: { name, public_key: cleanPublicKey(publicKey).trim() || undefined },
   });
   if (keypair.private_key === undefined) return localStorage.removeItem(downloadedKey(name));
   saveFile(`${name}.pem`, keypair.private_key);
