@@ -168,7 +168,7 @@ export const isTrusted = async (
   if (!principal || isOwner(principal, project)) return principal !== undefined;
   const row = await context.records.accounts.get(project, accountKey);
   if (!row?.accessList) return false;
-  return accountLevel(row.accessList, principal, await takesIdsOnly(context, project)) === 'admin';
+  return accountLevel(row.accessList, principal, project, await takesIdsOnly(context, project)) === 'admin';
 };
 
 /** The account's own list is read only for a caller that has a token but no standing there. */

@@ -125,10 +125,11 @@ test('access: names are those of the default domain, and mean nobody in an accou
     ['sea:*', true, false, true],
     ['diver', true, true, true],
   ] as const) {
-    t.is(principalAllowed([entry], principal), byName, entry);
-    t.is(principalAllowed([entry], principal, true), byId, entry);
-    t.is(principalAllowed([entry], other), elsewhere, entry);
+    t.is(principalAllowed([entry], principal, 'p1'), byName, entry);
+    t.is(principalAllowed([entry], principal, 'p1', true), byId, entry);
+    t.is(principalAllowed([entry], other, 'p1'), elsewhere, entry);
   }
+  t.false(principalAllowed(['diver'], principal, 'p2'), "a role counts only on the account's project");
 });
 
 test('access: lists are cleaned, and those that mean nothing refused', (t) => {

@@ -61,10 +61,14 @@ const referrerAllowed = (entries: readonly string[], referrer: string | undefine
 /** Names in access lists mean its projects and users. */
 export const defaultDomain = 'default';
 
-/** `project:user` and role names, as containers and accounts take them. `idsOnly`: names mean nobody. */
+/**
+ * `project:user` and role names, as containers and accounts take them. A role counts only on `project`, the account's.
+ * `idsOnly`: names mean nobody.
+ */
 export const principalAllowed = (
   entries: readonly string[],
   principal: Principal,
+  project: string,
   idsOnly = false,
 ): boolean => {
   if (principal.scope.kind !== 'project') return false;
@@ -77,7 +81,7 @@ export const principalAllowed = (
   const roles = principal.roles.map((role) => role.name.toLowerCase());
   return entries.some((entry) => {
     const colon = entry.indexOf(':');
-    if (colon === -1) return roles.includes(entry.toLowerCase());
+    if (colon === -1) return scope.id === project && roles.includes(entry.toLowerCase());
     return projects.includes(entry.slice(0, colon)) && users.includes(entry.slice(colon + 1));
   });
 };
@@ -115,10 +119,13 @@ export const listAllows = (
   list: string,
   use: 'object' | 'listing',
   caller: Caller,
+  project: string,
   isOpen = true,
 ): boolean => {
   const entries = list.split(',').filter((entry) => entry !== '');
   const byReferrer = isOpen && referrerAllowed(entries, caller.referrer);
   if (byReferrer && (use === 'object' || entries.includes('.rlistings'))) return true;
-  return caller.principal !== undefined && principalAllowed(entries, caller.principal, caller.idsOnly);
+  return (
+    caller.principal !== undefined && principalAllowed(entries, caller.principal, project, caller.idsOnly)
+  );
 };

@@ -55,13 +55,20 @@ export const isStranger = (principal: Principal | undefined, project: string): b
   standing(principal, project) === 'stranger';
 
 /** By the lists of Swift, and those of S3, whatever door the caller came by. */
-const granted = (use: Use, { readList, writeList, bucket }: AccessLists, caller: Caller): boolean => {
+const granted = (
+  use: Use,
+  { readList, writeList, bucket }: AccessLists,
+  caller: Caller,
+  project: string,
+): boolean => {
   const isOpen = bucket?.publicAccess?.ignoreAcls !== true;
   const given = (permission: Permission): boolean =>
     grantsAllow(bucket?.grants, permission, caller.principal, bucket);
-  if (use === 'readObject') return listAllows(readList, 'object', caller, isOpen);
-  if (use === 'readContainer') return listAllows(readList, 'listing', caller, isOpen) || given('READ');
-  if (use === 'writeObject') return listAllows(writeList, 'object', caller, isOpen) || given('WRITE');
+  if (use === 'readObject') return listAllows(readList, 'object', caller, project, isOpen);
+  if (use === 'readContainer')
+    return listAllows(readList, 'listing', caller, project, isOpen) || given('READ');
+  if (use === 'writeObject')
+    return listAllows(writeList, 'object', caller, project, isOpen) || given('WRITE');
   return false;
 };
 
@@ -70,8 +77,8 @@ const signed = (use: Use, target: Target, { project, container, write }: Grant):
   (container === undefined || container === target.container) &&
   (use === 'readObject' || (write && use === 'writeObject'));
 
-const levelAllows = (use: Use, list: AccountList, caller: Caller): boolean => {
-  const level = accountLevel(list, caller.principal, caller.idsOnly);
+const levelAllows = (use: Use, list: AccountList, caller: Caller, project: string): boolean => {
+  const level = accountLevel(list, caller.principal, project, caller.idsOnly);
   if (level === 'admin') return true;
   return (
     level !== undefined && (use.startsWith('read') || (level === 'read-write' && use !== 'writeAccount'))
@@ -92,11 +99,11 @@ export const checkAccess = (
   const who = standing(caller.principal, target.project);
   if (who === 'owner' || (who === 'reader' && use.startsWith('read'))) return;
   if (caller.grant && signed(use, target, caller.grant)) return;
-  if (lists && granted(use, lists, caller)) {
+  if (lists && granted(use, lists, caller, target.project)) {
     caller.usedList?.();
     return;
   }
-  if (accountList && levelAllows(use, accountList, caller)) return;
+  if (accountList && levelAllows(use, accountList, caller, target.project)) return;
   if (!caller.principal)
     throw new ShoalError(
       'NOT_AUTHENTICATED',

@@ -42,6 +42,8 @@ export const parseAccountList = (text: string): AccountList | undefined => {
 export const accountLevel = (
   list: AccountList,
   principal: Principal | undefined,
+  project: string,
   idsOnly = false,
 ): AccountLevel | undefined =>
-  principal && accountLevels.find((level) => principalAllowed(list[level] ?? [], principal, idsOnly));
+  principal &&
+  accountLevels.find((level) => principalAllowed(list[level] ?? [], principal, project, idsOnly));

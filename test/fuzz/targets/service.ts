@@ -353,7 +353,7 @@ export const serviceTargets = (): readonly Target[] => [
       refusals: ['BAD_REQUEST'],
       run(text) {
         const list = parseAccessList('X-Container-Read', text);
-        listAllows(list, 'listing', { principal: fakePrincipal('member:p'), referrer: text });
+        listAllows(list, 'listing', { principal: fakePrincipal('member:p'), referrer: text }, 'p');
       },
     },
     ['.r:*,.rlistings,p:u, *:ann', '.r:-evil.example,.r:.example'],
