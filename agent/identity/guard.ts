@@ -3,7 +3,6 @@ import type { Route } from '../../proto/rest/route.ts';
 import { actionOf } from '../http/policy.ts';
 import {
   type ApiRequest,
-  cloudRoles,
   type Handler,
   type Http,
   hasCloudRole,
@@ -13,28 +12,15 @@ import {
   type Principal,
   principalOf,
 } from '../http/port.ts';
-import { builtInId } from './built-in.ts';
 import type { Directory } from './directory.ts';
+import { adminProjectId, type BoundsRows, mayGive, mayManage, reachesAdminProject } from './domain-bounds.ts';
 import { forbidden } from './error.ts';
 import { boundDomain, type Policy, policyOf } from './policy.ts';
-import type { RoleRow } from './records.ts';
 
 type Asked = Pick<ApiRequest, 'params' | 'query' | 'body'>;
-type Rows = Pick<Directory, 'user' | 'group' | 'project' | 'role'>;
+type Rows = Pick<Directory, 'user' | 'group'> & BoundsRows;
 
 const domainRoles = { reader: ['reader'], manager: ['manager', 'admin'] } as const;
-
-/** Roles that a manager gives, and what an admin of a domain does not. */
-const managed = ['manager', 'member', 'reader'].map((name) => builtInId(`role ${name}`));
-const mighty = cloudRoles.map((name) => builtInId(`role ${name}`));
-
-const mayGive = (caller: Principal, role: RoleRow | undefined): boolean => {
-  if (!role) return false;
-  if (role.domainId !== undefined || managed.includes(role.id)) return true;
-  return (
-    hasRole(caller, 'admin') && !mighty.includes(role.id) && !cloudRoles.some((name) => name === role.name)
-  );
-};
 
 /** The domain that a body puts something into; nothing said means the caller's own. */
 const bodyDomains = async (directory: Rows, body: unknown): Promise<readonly (string | undefined)[]> => {
@@ -76,6 +62,25 @@ const isOwner = ({ own, ownRole }: Policy, caller: Principal, { params }: Asked)
 const isAt = ({ anyoneAt }: Policy, { params }: Asked): boolean =>
   anyoneAt !== undefined && Object.entries(anyoneAt).every(([name, value]) => params[name] === value);
 
+/** Does a change inside the caller's domain also keep its effects there? */
+const staysInDomain = async (
+  directory: Rows,
+  { gives, changes }: Policy,
+  caller: Principal,
+  { params: { userId = '', groupId = '', projectId = '', domainId, roleId = '' }, body }: Asked,
+): Promise<boolean> => {
+  if (gives)
+    return (
+      !reachesAdminProject(domainId ?? projectId, gives === 'inherited') && mayGive(directory, caller, roleId)
+    );
+  if (changes === 'project') return projectId !== adminProjectId && projectId !== boundDomain(caller);
+  if (changes === 'user') {
+    const { user } = (body ?? {}) as { readonly user?: { readonly password?: unknown } };
+    return mayManage(directory, caller, { kind: 'user', id: userId }, user?.password != null);
+  }
+  return !changes || mayManage(directory, caller, { kind: 'group', id: groupId }, changes === 'newMember');
+};
+
 /** May this caller do it? Rows are read only for those whose answer depends on them. */
 export const isAllowed = async (
   directory: Rows,
@@ -91,8 +96,8 @@ export const isAllowed = async (
   const domainId = boundDomain(caller);
   if (!policy.domain || domainId === undefined || !hasRole(caller, ...domainRoles[policy.domain]))
     return false;
-  if (policy.gives && !mayGive(caller, await directory.role(asked.params.roleId ?? ''))) return false;
-  return (await domainsOf(directory, asked)).every((one) => one === domainId);
+  if (!(await domainsOf(directory, asked)).every((one) => one === domainId)) return false;
+  return staysInDomain(directory, policy, caller, asked);
 };
 
 /** `http` as the routes of identity see it. A route without a row is a bug that stops the start. */

@@ -29,7 +29,9 @@ export interface Policy {
   /** Not with a token of these, as it would reach beyond what was lent: an application credential, a trust. */
   readonly barred?: readonly ('applicationCredential' | 'trust')[];
   /** It gives or takes the role in the path, so a domain's managers are held to those that stay in their domain. */
-  readonly gives?: true;
+  readonly gives?: 'direct' | 'inherited';
+  /** What it changes. A domain's managers may not where that reaches beyond their domain: see domain-bounds.ts. */
+  readonly changes?: 'user' | 'group' | 'newMember' | 'project';
 }
 
 const admin: Policy = {};
@@ -39,7 +41,11 @@ const reader: Policy = { system: 'reader', domain: 'reader' };
 const manager: Policy = { domain: 'manager' };
 const readerOrUser: Policy = { ...reader, own: 'user' };
 const readerOrProject: Policy = { ...reader, own: 'project' };
-const giver: Policy = { ...manager, gives: true };
+const giver: Policy = { ...manager, gives: 'direct' };
+const inheritedGiver: Policy = { ...manager, gives: 'inherited' };
+const projectManager: Policy = { ...manager, changes: 'project' };
+const userManager: Policy = { ...manager, changes: 'user' };
+const groupManager: Policy = { ...manager, changes: 'group' };
 const ownOrReader: Policy = { system: 'reader', own: 'user' };
 const owner: Policy = { own: 'user' };
 /** What is made so outlives the trust. */
@@ -76,14 +82,15 @@ export const policies: Readonly<Record<string, Policy>> = {
 
   ...rows('Domain', 'Domains', reader, admin),
   showDomain: { ...reader, own: 'domain' },
-  ...rows('Project', 'Projects', reader, manager),
+  ...rows('Project', 'Projects', reader, projectManager),
+  createProject: manager,
   showProject: readerOrProject,
   listProjectTags: readerOrProject,
   checkProjectTag: readerOrProject,
-  replaceProjectTags: manager,
-  deleteProjectTags: manager,
-  addProjectTag: manager,
-  deleteProjectTag: manager,
+  replaceProjectTags: projectManager,
+  deleteProjectTags: projectManager,
+  addProjectTag: projectManager,
+  deleteProjectTag: projectManager,
   createDomainConfig: admin,
   showDomainConfig: systemReader,
   updateDomainConfig: admin,
@@ -99,15 +106,17 @@ export const policies: Readonly<Record<string, Policy>> = {
   showDefaultConfigGroup: systemReader,
   showDefaultConfigOption: systemReader,
 
-  ...rows('User', 'Users', reader, manager),
+  ...rows('User', 'Users', reader, userManager),
+  createUser: manager,
   showUser: readerOrUser,
   listUserProjects: readerOrUser,
   listUserGroups: readerOrUser,
-  ...rows('Group', 'Groups', reader, manager),
+  ...rows('Group', 'Groups', reader, groupManager),
+  createGroup: manager,
   listGroupUsers: reader,
   checkGroupUser: reader,
-  addGroupUser: manager,
-  removeGroupUser: manager,
+  addGroupUser: { ...manager, changes: 'newMember' },
+  removeGroupUser: groupManager,
 
   ...rows('Role', 'Roles', systemReader, admin),
   listRoles: { system: 'reader', domain: 'manager' },
@@ -123,10 +132,10 @@ export const policies: Readonly<Record<string, Policy>> = {
   ...grants('ProjectGroup', reader, giver),
   ...grants('DomainUser', reader, giver),
   ...grants('DomainGroup', reader, giver),
-  ...grants('InheritedProjectUser', reader, giver),
-  ...grants('InheritedProjectGroup', reader, giver),
-  ...grants('InheritedDomainUser', reader, giver),
-  ...grants('InheritedDomainGroup', reader, giver),
+  ...grants('InheritedProjectUser', reader, inheritedGiver),
+  ...grants('InheritedProjectGroup', reader, inheritedGiver),
+  ...grants('InheritedDomainUser', reader, inheritedGiver),
+  ...grants('InheritedDomainGroup', reader, inheritedGiver),
   ...grants('SystemUser', systemReader, admin),
   ...grants('SystemGroup', systemReader, admin),
   listRoleAssignments: reader,

@@ -218,6 +218,19 @@ test('application credential: its access rules bound every call on every host', 
   t.is((await host.call('DELETE', `/v3/users/${userId}/access_rules/${rule?.id}`, { token })).status, 204);
 });
 
+test('application credential: an unrestricted one makes none with wider rules, and adds no second factor', async (t) => {
+  const { create, enter, host, path } = await openAnn(t);
+  const own = { service: 'identity', method: 'POST', path: '/v3/**' };
+  const made = await create({ unrestricted: true, access_rules: [own] });
+  const token = (await enter(made)).headers.get('x-subject-token') ?? '';
+  const post = async (to: string, body: object) => (await host.call('POST', to, { token, body })).status;
+  const child = (name: string, rule: object) =>
+    post(path, { application_credential: { name, access_rules: [rule] } });
+  t.is(await child('same', own), 201);
+  t.is(await child('wider', { ...own, service: 'compute' }), 403);
+  t.is(await post('/v3/credentials', { credential: { type: 'totp', blob: 'GEZDGNBVGY3TQOJQ' } }), 403);
+});
+
 test('application credential: its token is not for another scope', async (t) => {
   const { create, enter, host, projectId } = await openAnn(t);
   const text = (await enter(await create({}))).headers.get('x-subject-token') ?? '';

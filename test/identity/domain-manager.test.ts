@@ -1,6 +1,7 @@
 /** A whole tenant in its own domain: what its manager does, and where the fence is. */
 import test from 'ava';
-import { itemsOf, type Json, openHost } from './world.ts';
+import { builtInId } from '../../agent/identity/built-in.ts';
+import { itemsOf, type Json, openHost, passwordAuth } from './world.ts';
 
 const names = (list: Json | undefined): string[] =>
   itemsOf(list)
@@ -121,4 +122,105 @@ test('system reader: sees all and changes nothing; a token of the system adminis
   await asAdmin('PUT', `/v3/system/users/${id}/roles/${roleId('admin')}`);
   const admin = await login();
   t.is((await admin('POST', '/v3/domains', { domain: { name: 'x' } })).status, 201);
+});
+
+for (const role of ['manager', 'admin'])
+  test(`domain ${role}: cannot climb through a user, group, trust or role that reaches further`, async (t) => {
+    const { boss, asAdmin, as, host, made, roleId, domainId, bossId } = await openTenant(t, role);
+    const create = (kind: string, name: string) => made(`${kind}s`, kind, { name, domain_id: domainId });
+    const [own, foreign] = [
+      await create('project', 'own'),
+      await made('projects', 'project', { name: 'far' }),
+    ];
+    const status = async (method: string, path: string, body?: unknown) =>
+      (await boss(method, `/v3/${path}`, body)).status;
+    const setPassword = (id: string) => status('PATCH', `users/${id}`, { user: { password: 'mine' } });
+    const disable = (id: string) => status('PATCH', `users/${id}`, { user: { enabled: false } });
+    const wrapper = await create('role', 'wrapper');
+    await asAdmin('PUT', `/v3/roles/${wrapper}/implies/${roleId('ResellerAdmin')}`);
+
+    const holdings = [
+      ['within', `projects/${own}`, roleId('member')],
+      [role === 'admin' ? 'within' : 'beyond', `domains/${domainId}`, roleId('admin')],
+      ['beyond', `projects/${foreign}`, roleId('member')],
+      ['beyond', 'domains/default', roleId('reader')],
+      ['cloud', `projects/${own}`, roleId('admin')],
+      ['cloud', `projects/${own}`, roleId('service')],
+      ['cloud', `projects/${own}`, wrapper],
+      ['cloud', 'system', roleId('reader')],
+      ['cloud', `OS-INHERIT/domains/${domainId}`, `${roleId('admin')}/inherited_to_projects`],
+    ];
+    for (const [index, [reach, place, held]] of holdings.entries()) {
+      const [user, groupUser] = [await create('user', `u${index}`), await create('user', `m${index}`)];
+      const group = await create('group', `g${index}`);
+      for (const actor of [`users/${user}`, `groups/${group}`])
+        t.is((await asAdmin('PUT', `/v3/${place}/${actor}/roles/${held}`)).status, 204);
+      await asAdmin('PUT', `/v3/groups/${group}/users/${groupUser}`);
+      const takeovers = [
+        await setPassword(user),
+        await setPassword(groupUser),
+        await status('PUT', `groups/${group}/users/${user}`),
+      ];
+      t.deepEqual(takeovers, reach === 'within' ? [200, 200, 204] : [403, 403, 403], `holding ${index}`);
+      const removals = [
+        await disable(user),
+        await status('DELETE', `groups/${group}/users/${groupUser}`),
+        await status('DELETE', `groups/${group}`),
+        await status('DELETE', `users/${user}`),
+      ];
+      t.deepEqual(
+        removals,
+        reach === 'cloud' ? [403, 403, 403, 403] : [200, 204, 204, 204],
+        `holding ${index}`,
+      );
+    }
+
+    const trustee = await create('user', 'trustee');
+    const trust = { trustee_user_id: trustee, impersonation: false, roles: [{ name: 'admin' }] };
+    const lent = await asAdmin('POST', '/v3/OS-TRUST/trusts', {
+      trust: { ...trust, trustor_user_id: builtInId('user admin'), project_id: builtInId('project admin') },
+    });
+    t.is(lent.status, 201);
+    t.is(await setPassword(trustee), 403);
+
+    for (const given of [roleId('admin'), roleId('ResellerAdmin'), wrapper]) {
+      t.is(await status('PUT', `projects/${own}/users/${bossId}/roles/${given}`), 403);
+      const inherited = `OS-INHERIT/domains/${domainId}/users/${bossId}/roles/${given}/inherited_to_projects`;
+      t.is(await status('PUT', inherited), 403);
+    }
+    const namesake = await create('role', 'admin');
+    for (const given of [namesake, roleId('member')])
+      t.is(await status('PUT', `projects/${own}/users/${bossId}/roles/${given}`), 204);
+    const identity = { methods: ['password'], password: { user: { id: bossId, password: 'secret' } } };
+    const tokenOn = async (id: string) => {
+      const body = { auth: { identity, scope: { project: { id } } } };
+      return (await host.call('POST', '/v3/auth/tokens', { body })).headers.get('x-subject-token') ?? '';
+    };
+    t.is((await as(await tokenOn(own))('GET', '/v3/services')).status, 403, "a domain's role named admin");
+    await asAdmin('PUT', `/v3/projects/${domainId}/users/${bossId}/roles/${roleId('admin')}`);
+    t.is((await as(await tokenOn(domainId))('GET', '/v3/services')).status, 403, 'the domain as a project');
+
+    t.is(await status('PATCH', `projects/${domainId}`, { project: { name: 'mine' } }), 403);
+  });
+
+test('a manager of the default domain neither enters nor changes the admin project and its admin', async (t) => {
+  const { asAdmin, as, host, made, roleId } = await openTenant(t, 'reader');
+  const id = await made('users', 'user', { name: 'clerk', password: 'secret' });
+  await asAdmin('PUT', `/v3/domains/default/users/${id}/roles/${roleId('manager')}`);
+  const body = passwordAuth('clerk', 'secret', { domain: { id: 'default' } });
+  const clerk = as(
+    (await host.call('POST', '/v3/auth/tokens', { body })).headers.get('x-subject-token') ?? '',
+  );
+  const [project, grant] = [
+    `/v3/projects/${builtInId('project admin')}`,
+    `users/${id}/roles/${roleId('member')}`,
+  ];
+  t.is((await clerk('PUT', `/v3/domains/default/${grant}`)).status, 204);
+  t.is((await clerk('PUT', `${project}/${grant}`)).status, 403);
+  t.is((await clerk('PUT', `/v3/OS-INHERIT/domains/default/${grant}/inherited_to_projects`)).status, 403);
+  t.is((await clerk('PATCH', project, { project: { enabled: false } })).status, 403);
+  t.is(
+    (await clerk('PATCH', `/v3/users/${builtInId('user admin')}`, { user: { password: 'x' } })).status,
+    403,
+  );
 });

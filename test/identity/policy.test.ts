@@ -221,6 +221,9 @@ const rows: Parameters<typeof isAllowed>[0] = {
   group: async () => ({ domainId: 'd' }) as never,
   project: async (id) => (id === 'p' ? ({ domainId: 'd' } as never) : undefined),
   role: async (id) => ({ id, name: 'member' }) as never,
+  holdings: async () => undefined,
+  inferences: async () => new Map(),
+  trusts: { on: async () => [], isOpen: () => true },
 };
 const params = {
   userId: 'u',
@@ -298,7 +301,7 @@ test('policy: managers give member, reader and manager; admins of a domain all b
       { ...rows, role: async () => role as RoleRow },
       policies.createProjectUserGrant ?? {},
       callers[who],
-      { params, query: new URLSearchParams(), body: undefined as never },
+      { params: { ...params, roleId: role.id }, query: new URLSearchParams(), body: undefined as never },
     );
   const builtIn = (name: string) => ({ id: builtInId(`role ${name}`), name });
   for (const name of ['manager', 'member', 'reader']) t.true(await give('dManager', builtIn(name)), name);

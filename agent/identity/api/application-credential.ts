@@ -154,6 +154,12 @@ export const serveApplicationCredential = (
           user.id,
           caller.accessRules ? ([...caller.accessRules] as Asked['access_rules']) : undefined,
         );
+    const isWider = (rule: AccessRuleRow): boolean =>
+      caller.accessRules?.every((own) => ruleOf(user.id, own).id !== rule.id) ?? false;
+    if (accessRules?.some(isWider))
+      throw forbidden(
+        "identity:create_application_credential, the caller's own access rules do not include these",
+      );
     const secret = asked.secret ?? newSecret(runtime.chance);
     const row: ApplicationCredentialRow = {
       id: newHexId(),
@@ -219,6 +225,7 @@ export const serveApplicationCredential = (
     body: { access_rule: showRule(request.origin, request.params.userId ?? '', await findRule(request)) },
   }));
   http.serve(accessRule.remove, async (request) => {
+    mustBeUnrestricted(principalOf(request), 'identity:delete_access_rule');
     const { userId = '' } = request.params;
     const { id } = await findRule(request);
     const users = await directory.applications.list(userId);

@@ -18,14 +18,23 @@ import { selfOf } from './render.ts';
 const own = ['blob', 'type', 'user_id', 'project_id'];
 const keyBytes = 16;
 
-const show = (origin: string, row: CredentialRow) => ({
+/** A secret lets its reader act as its owner, so a system reader gets only the public half of others' keys. */
+const seesSecret = (caller: Principal, row: CredentialRow): boolean =>
+  row.userId === caller.user.id || isAdmin(caller);
+
+const publicBlob = (row: CredentialRow): string => {
+  const pair = keyPairOf(row);
+  return pair ? JSON.stringify({ ...pair, secret: '' }) : '';
+};
+
+const show = (request: ApiRequest, row: CredentialRow) => ({
   ...row.extra,
   id: row.id,
   type: row.type,
-  blob: row.blob,
+  blob: seesSecret(principalOf(request), row) ? row.blob : publicBlob(row),
   user_id: row.userId,
   project_id: row.projectId,
-  ...selfOf(origin, `credentials/${row.id}`),
+  ...selfOf(request.origin, `credentials/${row.id}`),
 });
 
 const asText = (blob: unknown): string => (typeof blob === 'string' ? blob : JSON.stringify(blob));
@@ -41,6 +50,8 @@ const blobOf = (type: string, blob: unknown, caller: Principal): string => {
     throw forbidden(
       'identity:create_credential, a trust-scoped token cannot create a credential without a project',
     );
+  if (type === 'totp' && caller.applicationCredential && !isAdmin(caller))
+    throw forbidden('identity:create_credential, an application credential cannot add a second factor');
   if (type !== 'ec2') return text;
   if (!keyPairOf({ type, blob: text }))
     throw badRequest('Invalid blob in credential: a JSON object with access and secret is needed.');
@@ -89,7 +100,7 @@ export const serveCredential = (context: IdentityContext): void => {
     );
 
   http.serve(list, async (request) => {
-    const { origin, query } = request;
+    const { query } = request;
     const caller = principalOf(request);
     const asked = query.get('user_id');
     const isAbove = isAdmin(caller) || isSystemReader(caller);
@@ -102,7 +113,7 @@ export const serveCredential = (context: IdentityContext): void => {
         [null, row.type].includes(query.get('type')),
     );
     return {
-      body: listed(request, { key: 'credentials', path: 'credentials' }, wanted, (row) => show(origin, row)),
+      body: listed(request, { key: 'credentials', path: 'credentials' }, wanted, (row) => show(request, row)),
     };
   });
 
@@ -128,11 +139,11 @@ export const serveCredential = (context: IdentityContext): void => {
       extra: extraOf(asked, own),
     };
     await store(request, row);
-    return { body: { credential: show(request.origin, row) } };
+    return { body: { credential: show(request, row) } };
   });
 
   http.serve(showOne, async (request) => ({
-    body: { credential: show(request.origin, await find(request, false)) },
+    body: { credential: show(request, await find(request, false)) },
   }));
 
   http.serve(update, async (request) => {
@@ -157,7 +168,7 @@ export const serveCredential = (context: IdentityContext): void => {
     const row = await journaled(context, request, 'credential.update', id, () =>
       directory.changing('credential', id, () => directory.credentials.change(id, next)),
     );
-    return { body: { credential: show(request.origin, row) } };
+    return { body: { credential: show(request, row) } };
   });
 
   http.serve(remove, async (request) => {
@@ -166,15 +177,15 @@ export const serveCredential = (context: IdentityContext): void => {
     return {};
   });
 
-  const showKey = (origin: string, row: CredentialRow) => {
+  const showKey = (request: ApiRequest, row: CredentialRow) => {
     const { access = '', secret = '', trust_id: trustId = null } = keyPairOf(row) ?? {};
     return {
       access,
-      secret,
+      secret: seesSecret(principalOf(request), row) ? secret : '',
       user_id: row.userId,
       tenant_id: row.projectId,
       trust_id: trustId,
-      ...selfOf(origin, `users/${row.userId}/credentials/OS-EC2/${access}`),
+      ...selfOf(request.origin, `users/${row.userId}/credentials/OS-EC2/${access}`),
     };
   };
   const findKey = async (request: ApiRequest): Promise<CredentialRow> => {
@@ -186,7 +197,6 @@ export const serveCredential = (context: IdentityContext): void => {
   };
 
   http.serve(ec2.list, async (request) => {
-    const { origin } = request;
     const { userId = '' } = request.params;
     if (!(await directory.user(userId))) throw notFound('user', userId);
     const rows = (await directory.credentials.ofUser(userId)).filter(
@@ -194,7 +204,7 @@ export const serveCredential = (context: IdentityContext): void => {
     );
     return {
       body: listed(request, { key: 'credentials', path: `users/${userId}/credentials/OS-EC2` }, rows, (row) =>
-        showKey(origin, row),
+        showKey(request, row),
       ),
     };
   });
@@ -223,11 +233,11 @@ export const serveCredential = (context: IdentityContext): void => {
       extra: {},
     };
     await store(request, row);
-    return { body: { credential: showKey(request.origin, row) } };
+    return { body: { credential: showKey(request, row) } };
   });
 
   http.serve(ec2.show, async (request) => ({
-    body: { credential: showKey(request.origin, await findKey(request)) },
+    body: { credential: showKey(request, await findKey(request)) },
   }));
   http.serve(ec2.remove, async (request) => {
     mustBeUnrestricted(principalOf(request), 'identity:ec2_delete_credential');
