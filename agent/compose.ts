@@ -11,6 +11,7 @@ import { openNode } from './compose/node.ts';
 import { openOperatorListeners } from './compose/operator-listeners.ts';
 import { retryUntilDone } from './compose/retry.ts';
 import { openServices } from './compose/services.ts';
+import type { Served } from './http/port.ts';
 import type { Runtime } from './runtime/ports.ts';
 
 /** How often the agent looks at its own load; what others hear of it is decided in membership. */
@@ -18,6 +19,8 @@ const vitalsEveryMs = 2_000;
 
 export interface Agent {
   readonly apiUrl: string;
+  /** What the API port answers. */
+  served(): readonly Served[];
   /** Resolves when its data turns out to be older than what the host did: stop it, and start it again. */
   readonly outdated: Promise<void>;
   /** For a halting agent: shuts the guests down, and lets other hosts take them at once. */
@@ -94,6 +97,7 @@ export const startAgent = async (
   const running = parts.move();
   return {
     apiUrl,
+    served: http.served,
     outdated: node.outdated,
     haltGuests: compute.haltGuests,
     stop: () => running.disposeAsync(),

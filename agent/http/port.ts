@@ -162,12 +162,17 @@ export type RawHandler = (request: RawRequest) => Promise<ApiAnswer>;
 
 export type UpgradeHandler = (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
 
+/** Something that a listener answers: a route of an API, a raw prefix or a WebSocket path. */
+export type Served = Route | { readonly api: 'raw' | 'upgrade'; readonly path: string };
+
 /** The listener as compose holds it. */
 export interface Http extends ApiServer {
   /** GET and HEAD of `prefix` and all below it that no API has, e.g. `/` for the panel, `/metrics`. */
   serveRaw(prefix: string, handler: RawHandler): void;
   /** WebSocket requests for exactly this path. The handler authenticates them itself. */
   serveUpgrade(path: string, handler: UpgradeHandler): void;
+  /** All that was registered. A test requires an access expectation for each. */
+  served(): readonly Served[];
   /** Until it is set every route that is not public answers 401. */
   setAuthenticate(authenticate: Authenticate): void;
   /** After the last `serve`. Resolves with its base URL once it listens; throws what `listen` throws. */

@@ -19,7 +19,7 @@ import { type Frontend, plainFrontend } from './frontend.ts';
 import { httpServer } from './http-server.ts';
 import { headerBytesMax, requestsMax } from './limits.ts';
 import { parseListen } from './listen-address.ts';
-import type { Authenticate, ErrorShape, Handler, Http, RawHandler } from './port.ts';
+import type { Authenticate, ErrorShape, Handler, Http, RawHandler, Served } from './port.ts';
 import { clusterShape, defaultShapes, refuseInJson } from './shape.ts';
 import { sitePrefixOf } from './site-host.ts';
 import { rawWork, routeWork } from './work.ts';
@@ -89,6 +89,7 @@ export const openHttp = (
   const { frontend = plainFrontend } = settings;
   const shapes = new Map<ApiName, ErrorShape>();
   const places = new Map<string, Place>();
+  const served: Served[] = [];
   const desk: Desk = {
     runtime: { ...runtime, log: runtime.log.with({ part: 'http' }) },
     frontend,
@@ -170,6 +171,7 @@ export const openHttp = (
 
   return {
     serve<R extends Route>(route: R, handler: Handler<R>) {
+      served.push(route);
       const work = routeWork(desk, route, handler);
       for (const prefix of prefixesOf(route.api)) {
         const place = placeAt(route.api, `${prefix}${route.path}`);
@@ -181,10 +183,15 @@ export const openHttp = (
     },
     shapeErrors: (api, shape) => void shapes.set(api, shape),
     serveRaw(prefix: string, handler: RawHandler) {
+      served.push({ api: 'raw', path: prefix });
       const bare = prefix.replace(/\/+$/, '');
       for (const path of [bare, `${bare}/*`]) placeAt(null, path).works.set('GET', rawWork(handler));
     },
-    serveUpgrade: server.serveUpgrade,
+    serveUpgrade(path, handler) {
+      served.push({ api: 'upgrade', path });
+      server.serveUpgrade(path, handler);
+    },
+    served: () => served,
     setAuthenticate(next) {
       authenticate = next;
     },

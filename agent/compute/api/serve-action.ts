@@ -105,6 +105,8 @@ const featureOf: Readonly<Record<string, string>> = {
 /** Nova's other actions. */
 const unserved: ReadonlySet<string> = new Set(['changePassword', 'resetNetwork']);
 
+export const serverActionNames = (): readonly string[] => [...Object.keys(actions), ...unserved];
+
 export const actOnServer: Serve<(typeof computeRoutes)['actOnServer']> = async (context, call, version) => {
   const [entry] = Object.entries(call.body);
   const [name = '', value] = entry ?? [];

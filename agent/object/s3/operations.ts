@@ -111,6 +111,9 @@ const ofObject: Methods = {
   POST: { uploads: createUpload, uploadId: completeUpload },
 };
 
+/** Every call, by what its path names. */
+export const operations = { account: ofAccount, bucket: ofBucket, object: ofObject } as const;
+
 /** Names in a query that make another call of it: S3's, all of them. */
 export const subresources: readonly string[] = [
   ...[
