@@ -88,7 +88,7 @@ export const panelSuite = ({ hosts, missing = undefined, hasFakeHypervisor = fal
   anyTest.before(async (t) => {
     t.timeout(600_000);
     if (hasFakeHypervisor)
-      process.env.NODE_OPTIONS = `--import=${import.meta.resolve('../bench/fake-compute.ts')}`;
+      process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} --import=${import.meta.resolve('../bench/fake-compute.ts')}`;
     if (!skipped) Object.assign(panels, await openPanels(hosts));
   });
   anyTest.after.always(async (t) => {

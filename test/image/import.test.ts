@@ -358,6 +358,23 @@ test('locations: a URL makes an image active, and is verified when the image is 
   await t.throwsAsync(images.openDisk(wrong.id), { code: 'BAD_REQUEST', message: /checksum/ });
 });
 
+test('locations: a hash that the owner states never names the file on a host', async (t) => {
+  const web = await serveWeb(t, { '/disk': data });
+  const { create, patch, run, images } = await importing(t, { settings: { imageUrls: [web.url] } });
+  const add = (id, url, more = {}) =>
+    patch(id, [{ op: 'add', path: '/locations/-', value: { url, metadata: {}, ...more } }]);
+  const { id } = await create();
+  await add(id, `${web.url}/disk`);
+  await run(id, { method: { name: 'copy-image' }, stores: ['cluster'] }, 'admin');
+  web.paths['/again'] = data;
+  const validation_data = {
+    os_hash_algo: 'sha512',
+    os_hash_value: hash('sha512', "another project's image"),
+  };
+  t.is((await add(id, `${web.url}/again`, { validation_data })).status, 200);
+  t.like(await images.openDisk(id), { sha512 });
+});
+
 test('at format 1, nothing is stored that an older agent would misread', async (t) => {
   const { create, stage, start, upload, call, images } = await importing(t, { format: 1 });
   const { id } = await create();

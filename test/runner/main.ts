@@ -6,6 +6,7 @@ import './set-up.ts';
 import { spawnSync } from 'node:child_process';
 import { globSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { markMemoryOption } from './marked-memory.ts';
 
 const args = process.argv.splice(2);
 const isQuick = !args.some((arg) => arg === '--full' || arg.includes('test/'));
@@ -14,6 +15,7 @@ process.argv.push(...(isQuick ? quickFiles : []), ...args.filter((arg) => arg !=
 
 process.env.SHOAL_TEST_NODE = process.execPath;
 process.env.NODE_COMPILE_CACHE = resolve('node_modules/.cache/node');
+process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} ${markMemoryOption}`;
 
 // ava forks `process.execPath` once per test file and has no option to fork another program.
 const isolatedNode = join(import.meta.dirname, 'isolated-node');

@@ -7,6 +7,7 @@
  */
 import { MiB } from '../../../proto/units.ts';
 import { copyBytes } from '../../base/bytes.ts';
+import { markStale } from '../../base/mark-stale.ts';
 import { blockBytes, bufferBytesMin, bufferPoolBytesMax, chunkBytesMax } from '../limits.ts';
 
 /** The extra block is for the trailer of a fragment, whose bytes are an eighth, a quarter or half of a chunk. */
@@ -24,7 +25,11 @@ export interface BufferPool {
   give(part: Uint8Array): void;
 }
 
-const makeBuffer = (bytes: number) => new SharedArrayBuffer(bytes, { maxByteLength: bytes });
+const makeBuffer = (bytes: number) => {
+  const buffer = new SharedArrayBuffer(bytes, { maxByteLength: bytes });
+  markStale(buffer);
+  return buffer;
+};
 
 /** The bytes and what their buffer has behind them up to a multiple of `blockBytes`; undefined where a disk wants a copy. */
 export const wholeBlocks = ({ buffer, byteOffset, length }: Uint8Array): Uint8Array | undefined => {
@@ -56,6 +61,7 @@ export const bufferPool = (): BufferPool => {
     give({ buffer }) {
       const size = buffer.byteLength;
       if (!(buffer instanceof SharedArrayBuffer) || freeBytes + size > bufferPoolBytesMax) return;
+      markStale(buffer);
       free.get(size)?.push(buffer);
       freeBytes += size;
     },

@@ -10,6 +10,7 @@ import { gate } from '../../chunk/pacing/gate.ts';
 import type { ContentStore } from '../../chunk/port.ts';
 import { clusterKeyOf, inCluster } from '../blobs.ts';
 import type { Context } from '../context.ts';
+import { digestsOf } from '../digests.ts';
 import type { Ingest } from '../ingest.ts';
 import { type Declared, inspectStream } from '../inspect.ts';
 import type { Held, WithLease } from '../leases.ts';
@@ -92,7 +93,9 @@ export const openPreparer = (parts: Parts, directory: string): Preparer => {
 
   /** Undefined if the bytes must be converted first. */
   const asItIs = async (row: Stored, key: string): Promise<PreparedDisk | undefined> => {
-    const { bytes, sha512 } = row.data;
+    // Hosts share an image's file by its hash. That of an image from a URL is only its owner's word, unless `fetch` took it.
+    const isStated = row.data.upload === row.birth && key !== row.cached;
+    const { bytes, sha512 } = isStated ? await digestsOf(await stores.cluster.get(key, stopping)) : row.data;
     const plain = { key, format: 'raw', bytes, sha512, virtualBytes: bytes } as const;
     if (['kernel', 'ramdisk'].includes(kindOf(row))) return plain;
     const chunks = await stores.cluster.content(key);

@@ -3,6 +3,7 @@
  * of a sequential write. The chunk store's pool does not fit: its shared memory is slow to copy into block by block.
  */
 import { KiB, MiB } from '../../../proto/units.ts';
+import { markStale } from '../../base/mark-stale.ts';
 
 const [pooledBytesMin, pooledBytesMax] = [32 * KiB, 4 * MiB];
 const spareBytesMax = 64 * MiB;
@@ -26,6 +27,7 @@ export const takeBuffer = (length: number): Buffer => {
 export const giveBuffer = ({ buffer }: Uint8Array): void => {
   const size = buffer.byteLength;
   if (!lent.delete(buffer) || spareBytes + size > spareBytesMax) return;
+  markStale(buffer);
   spareBytes += size;
   const list = spare.get(size) ?? [];
   list.push(buffer as ArrayBuffer);

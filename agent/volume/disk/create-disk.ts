@@ -6,7 +6,7 @@ import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { diskIdPattern } from '../../../proto/message/disk.ts';
 import { toHex } from '../../base/bytes.ts';
 import { mapLimit } from '../../base/map-limit.ts';
-import { chunksOfImage, manifestCodec } from './image/base-images.ts';
+import { chunksOfImage, manifestCodec, withOneFormPerId } from './image/base-images.ts';
 import { diskBytesMax, pinsMax, referencesInFlightMax } from './limits.ts';
 import { writePacks } from './pack/pack-writer.ts';
 import type { Parts } from './parts.ts';
@@ -70,13 +70,14 @@ const shareImage = async (
   sizeBytes: number,
 ): Promise<Root> => {
   const { inventory } = parts.store;
+  const content = withOneFormPerId(image.content);
   const manifest = await writePacks(
     { inventory, cipher: parts.cipher },
     disk,
     parts.stopping,
-    async (writer) => writer.addBlob(() => manifestCodec.encode(image.content)),
+    async (writer) => writer.addBlob(() => manifestCodec.encode(content)),
   );
-  const chunks = new Map(chunksOfImage(image.content).map((chunk) => [chunk.id, chunk]));
+  const chunks = new Map(chunksOfImage(content).map((chunk) => [chunk.id, chunk]));
   await mapLimit(chunks.values(), referencesInFlightMax, (chunk) =>
     inventory.share(disk, { ...chunk, version: disk.version }),
   );

@@ -29,6 +29,19 @@ export const chunksOfImage = (content: Content): UsedChunk[] =>
     ...(isStripe && { isStripe }),
   }));
 
+/**
+ * A disk holds one reference for each id, but an image that is joined from objects can have the same stored bytes as a copy
+ * and as a stripe, with one id. All pieces with that id then use the same of the two.
+ */
+export const withOneFormPerId = (content: Content): Content => {
+  if (content.kind === 'inline') return content;
+  const stripes = new Map(content.chunks.map(({ id, isStripe }) => [id, isStripe]));
+  const chunks = content.chunks.map(({ isStripe: _, ...piece }) =>
+    stripes.get(piece.id) ? { ...piece, isStripe: true as const } : piece,
+  );
+  return { kind: 'chunks', chunks };
+};
+
 const openRaw = (content: Content, readChunk: ReadImageChunk): ImageBytes => {
   const sizeBytes = contentLength(content);
   const pieces = content.kind === 'chunks' ? content.chunks : [];

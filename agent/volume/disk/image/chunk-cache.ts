@@ -6,6 +6,7 @@
 import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
+import { ShoalError } from '../../../../proto/error.ts';
 import { KiB } from '../../../../proto/units.ts';
 import { partOfFile } from '../../../chunk/disk/open-files.ts';
 import { gate } from '../../../chunk/pacing/gate.ts';
@@ -20,6 +21,9 @@ interface Cached {
   readonly path: string;
   readonly checksums: Uint32Array;
 }
+
+/** An id names the stored bytes. A compressed chunk shares it with a plain chunk of those bytes, but decodes to others. */
+const keyOf = ({ id, length, zstdBytes, iv }: Piece): string => `${id}/${length}/${zstdBytes}/${iv}`;
 
 const sliceBytes = 16 * KiB;
 const checksumsOf = (bytes: Uint8Array): Uint32Array =>
@@ -43,7 +47,7 @@ export const openChunkCache = async (
   );
 
   const fetch = (piece: Piece): Buffer | Promise<Buffer> =>
-    recent.get(piece.id, () =>
+    recent.get(keyOf(piece), () =>
       fetches.run(async () => {
         const bytes = Buffer.allocUnsafe(piece.length);
         let at = 0;
@@ -51,7 +55,11 @@ export const openChunkCache = async (
           bytes.set(part, at);
           at += part.length;
         }
-        return bytes;
+        if (at === piece.length) return bytes;
+        throw new ShoalError(
+          'DAMAGED',
+          `Cannot read chunk ${piece.id}: it has ${at} of ${piece.length} bytes`,
+        );
       }),
     );
   /** A file that could not be written is noticed when it is read. */
@@ -63,14 +71,14 @@ export const openChunkCache = async (
   };
 
   return async (piece, at, into) => {
-    const { path, checksums } = await files.get(piece.id, () => store(piece));
+    const { path, checksums } = await files.get(keyOf(piece), () => store(piece));
     const first = Math.floor(at / sliceBytes);
     const end = Math.min(piece.length, Math.ceil((at + into.length) / sliceBytes) * sliceBytes);
     const slices = Buffer.allocUnsafe(end - first * sliceBytes);
     const isRead = await partOfFile(path, first * sliceBytes, slices).catch(() => false);
     if (isRead && checksumsOf(slices).every((sum, index) => sum === checksums[first + index]))
       return void slices.copy(into, 0, at % sliceBytes);
-    files.drop(piece.id);
+    files.drop(keyOf(piece));
     (await fetch(piece)).copy(into, 0, at);
   };
 };
