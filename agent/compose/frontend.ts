@@ -74,7 +74,11 @@ export const openFrontends = async (core: Core): Promise<Frontends> => {
   settings.onChange(reconciler.poke);
   core.closing('certificates', reconciler.stop);
   core.addHealthCheck(checkOf('CERTIFICATE_PROBLEM', certificates.findings));
-  const forS3 = settings.track(({ trustedProxies, allowHttp }) => ({ trustedProxies, allowHttp }));
+  const forS3 = settings.track(({ trustedProxies, allowHttp, requestsPerProject }) => ({
+    trustedProxies,
+    allowHttp,
+    requestsPerProject,
+  }));
 
   return {
     api: {

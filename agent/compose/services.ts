@@ -78,6 +78,7 @@ export const openServices = async (core: Core): Promise<Services> => {
     {
       ...{ runtime, tables, content, journal, http, sealSecret },
       domainOf: identity.domainOf,
+      standingOf: identity.standingOf,
       signIn: identity.signIn,
     },
     liveConfig,

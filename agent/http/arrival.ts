@@ -21,6 +21,18 @@ export const isAddressRange = (text: string): boolean => {
   return isIP(address) !== 0 && Number(bits) <= (isIP(address) === 4 ? 32 : 128);
 };
 
+/** What counts as one client: an IPv4 address, or the /64 of an IPv6 address, because one machine has all of that. */
+export const networkOf = (address: string): string => {
+  const bare = address.replace(/%.*/, '').replace(/^::ffff:(?=[\d.]+$)/i, '');
+  if (isIP(bare) !== 6) return bare;
+  const [head = [], tail = []] = new URL(`http://[${bare}]`).hostname
+    .slice(1, -1)
+    .split('::')
+    .map((half) => (half ? half.split(':') : []));
+  const groups = [...head, ...Array<string>(8 - head.length - tail.length).fill('0'), ...tail];
+  return `${groups.slice(0, 4).join(':')}::/64`;
+};
+
 const compiled = new WeakMap<readonly string[], BlockList>();
 
 const isWithin = (ranges: readonly string[], address: string): boolean => {

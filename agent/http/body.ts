@@ -11,6 +11,7 @@ import { ShoalError } from '../../proto/error.ts';
 import { noteGarbage } from '../base/young-garbage.ts';
 import type { Clock, Timers } from '../runtime/ports.ts';
 import { bodyIdleMs, drainMs, jsonBodyTimeoutMs, jsonDepthMax } from './limits.ts';
+import type { RequestShare } from './port.ts';
 
 export interface Body {
   /** Once. At most `totalMs` for the whole of it; without, only the pauses are bounded. */
@@ -47,6 +48,7 @@ export class RequestBody implements Body {
   private readonly runtime: { readonly clock: Clock; readonly timers: Timers };
   private readonly raw: IncomingMessage;
   private readonly reply: ServerResponse;
+  private readonly share: RequestShare;
   expecting: boolean;
 
   constructor(
@@ -54,7 +56,9 @@ export class RequestBody implements Body {
     raw: IncomingMessage,
     reply: ServerResponse,
     expectsContinue: boolean,
+    share: RequestShare,
   ) {
+    this.share = share;
     this.runtime = runtime;
     this.raw = raw;
     this.reply = reply;
@@ -71,6 +75,8 @@ export class RequestBody implements Body {
       runtime: { clock, timers },
     } = this;
     const endMs = clock.monotonicMs() + totalMs;
+    // From here on the client sets the pace, so even one that is still unknown must count.
+    if (hasBody(raw)) this.share.countAddress();
     if (this.expecting) this.reply.writeContinue();
     this.expecting = false;
     for (;;) {

@@ -17,8 +17,9 @@ import { type Body, closeAfterBody, drainBody, RequestBody } from './body.ts';
 import { allowPanel, isPreflight, panelPreflight, sandbox } from './browser-headers.ts';
 import type { Frontend } from './frontend.ts';
 import { Head } from './head.ts';
-import { retryAfterSeconds } from './limits.ts';
-import type { ApiAnswer, Authenticate, ErrorShape } from './port.ts';
+import { arrivalsPerRequest, requestsPerProjectDefault, retryAfterSeconds } from './limits.ts';
+import type { ApiAnswer, Authenticate, ErrorShape, RequestShare } from './port.ts';
+import { listenerFull, RequestShares, Slot } from './request-shares.ts';
 import { sitePrefixOf } from './site-host.ts';
 
 export interface Exchange {
@@ -35,6 +36,7 @@ export interface Exchange {
   readonly sitePrefix: string;
   readonly body: Body;
   readonly signal: AbortSignal;
+  readonly share: RequestShare;
 }
 
 export type Work = (exchange: Exchange) => Promise<{ readonly answer: ApiAnswer; readonly status: number }>;
@@ -83,12 +85,14 @@ class OpenExchange implements Exchange {
   readonly body: Body;
   readonly arrival: Arrival;
   readonly sitePrefix: string;
+  readonly share: Slot;
   private readonly publicUrl: string | undefined;
   private asked: URLSearchParams | undefined;
   private controller: AbortController | undefined;
 
   constructor(
     { runtime, frontend }: Desk,
+    shares: RequestShares,
     api: ApiName | null,
     raw: IncomingMessage,
     reply: ServerResponse,
@@ -106,7 +110,8 @@ class OpenExchange implements Exchange {
     const mark = url.indexOf('?');
     this.path = mark < 0 ? url : url.slice(0, mark);
     const expects = headerOf(raw, 'expect')?.toLowerCase() === '100-continue';
-    this.body = new RequestBody(runtime, raw, reply, expects);
+    this.share = new Slot(shares, this.arrival.address);
+    this.body = new RequestBody(runtime, raw, reply, expects, this.share);
   }
 
   get query(): URLSearchParams {
@@ -161,7 +166,8 @@ const answerOf = (error: ShoalError, shape: ErrorShape, exchange: Exchange): Api
   const headers: Record<string, string | readonly string[]> = {};
   if (error.status === 401)
     headers['WWW-Authenticate'] = `Keystone uri="${exchange.origin}${apiPrefix.identity}"`;
-  if (error.status === 503) headers['Retry-After'] = String(retryAfterSeconds);
+  if (error.status === 503 || error.status === 429)
+    headers['Retry-After'] = String(error.details.retryAfterSeconds ?? retryAfterSeconds);
   const { allow } = error.details;
   if (error.code === 'METHOD_NOT_ALLOWED' && Array.isArray(allow)) headers.Allow = allow.join(', ');
   return { ...answer, headers: { ...headers, ...answer.headers, ...challenges(headers, answer) } };
@@ -184,6 +190,10 @@ const fail = (desk: Desk, api: ApiName | null, exchange: Exchange, thrown: unkno
 /** Makes the function that a listener calls for one route (or for all that none has). */
 export const exchanger = (desk: Desk) => {
   const { requestsMax, frontend, standardHeaders = openstackHeaders } = desk;
+  const shares = new RequestShares(
+    requestsMax,
+    () => frontend.settings().requestsPerProject ?? requestsPerProjectDefault,
+  );
   let inFlight = 0;
 
   const admit = ({ raw, arrival, path }: Exchange): void => {
@@ -192,10 +202,7 @@ export const exchanger = (desk: Desk) => {
         'FORBIDDEN',
         `Plain HTTP is turned off. Use ${originOf(raw, { ...arrival, isSecure: true })}`,
       );
-    if (inFlight > requestsMax)
-      throw new ShoalError('BUSY', `Cannot take the request: ${requestsMax} are in work, try again`, {
-        details: { requestsMax },
-      });
+    if (inFlight > requestsMax * arrivalsPerRequest) throw listenerFull(requestsMax);
   };
 
   const finish = async (api: ApiName | null, exchange: Exchange, work: Work): Promise<void> => {
@@ -241,7 +248,7 @@ export const exchanger = (desk: Desk) => {
   return (api: ApiName | null, work: Work) =>
     async (raw: IncomingMessage, reply: ServerResponse, params: Exchange['params']): Promise<void> => {
       inFlight += 1;
-      const exchange = new OpenExchange(desk, api, raw, reply, params);
+      const exchange = new OpenExchange(desk, shares, api, raw, reply, params);
       try {
         await finish(api, exchange, work);
       } catch (thrown) {
@@ -258,6 +265,9 @@ export const exchanger = (desk: Desk) => {
         reply.destroy();
       } finally {
         inFlight -= 1;
+        // An answer that a slow client has not taken yet still holds its memory.
+        if (reply.writableFinished || reply.socket?.destroyed !== false) exchange.share.release();
+        else reply.once('close', () => exchange.share.release());
       }
     };
 };

@@ -6,6 +6,8 @@ export interface FrontendSettings {
   readonly publicUrl?: string | undefined;
   /** Addresses and CIDR ranges whose `X-Forwarded-*` headers count. */
   readonly trustedProxies?: readonly string[] | undefined;
+  /** Requests in progress that one caller may have: see `request-shares.ts`. */
+  readonly requestsPerProject?: number | undefined;
   /** Default true. */
   readonly allowHttp?: boolean | undefined;
   /** Containers are served as web sites below this domain: see `site-host.ts`. */

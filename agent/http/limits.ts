@@ -31,6 +31,15 @@ export const keepAliveMs = 75 * secondMs;
 /** Requests being handled at once; the next one is answered 503. Some 100 KiB each beside the chunk buffers. */
 export const requestsMax = 1024;
 
+/** Default of the setting: one caller's part of `requestsMax`. rclone has 12 in progress, a busy CI job some dozens. */
+export const requestsPerProjectDefault = 512;
+
+/** Visitors fill only this much of a project's share, so its own users can still work, and close the container. */
+export const visitorsFraction = 0.75;
+
+/** Also counts requests whose token is still being checked. One caller's burst must not fill it. */
+export const arrivalsPerRequest = 4;
+
 /** Open connections: ten times `requestsMax`, as most idle between requests. */
 export const connectionsMax = 10 * requestsMax;
 

@@ -87,6 +87,14 @@ export const isAdmin = (principal: Principal): boolean => hasCloudRole(principal
 export const isSystemReader = (principal: Principal): boolean =>
   principal.scope.kind === 'system' && hasRole(principal, 'reader');
 
+/** Says whom a request in progress counts against: see `request-shares.ts`. Each throws RATE_LIMITED, BUSY. */
+export interface RequestShare {
+  countCaller(principal: Principal): void;
+  /** For a request to a project's container by someone who has no token or key. */
+  countVisitor(projectId: string): void;
+  countAddress(): void;
+}
+
 export interface ApiRequest<R extends Route = Route> {
   readonly route: R;
   readonly requestId: RequestId;
@@ -111,6 +119,7 @@ export interface ApiRequest<R extends Route = Route> {
   readonly stream: AsyncIterable<Uint8Array>;
   /** Aborts when the client goes away. */
   readonly signal: AbortSignal;
+  readonly share: RequestShare;
   /** Present unless the route is public and no valid token came. */
   readonly principal?: Principal;
 }

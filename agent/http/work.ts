@@ -44,6 +44,7 @@ class RouteRequest<R extends Route> implements ApiRequest<R> {
   readonly headers: ApiRequest['headers'];
   readonly body: ApiRequest<R>['body'];
   readonly stream: ApiRequest['stream'];
+  readonly share: ApiRequest['share'];
   readonly principal?: Principal;
   private readonly exchange: Exchange;
 
@@ -69,6 +70,7 @@ class RouteRequest<R extends Route> implements ApiRequest<R> {
     this.headers = raw.headers;
     this.body = body;
     this.stream = stream;
+    this.share = exchange.share;
     if (principal) this.principal = principal;
     this.exchange = exchange;
   }
@@ -89,6 +91,9 @@ export const routeWork = <R extends Route>(desk: Desk, route: R, handler: Handle
     const principal = await principalFrom(desk, route, raw);
     if (principal) checkAccessRules(principal, route.api, raw.method ?? route.method, exchange.path);
     checkPolicy(route, principal);
+    if (principal) exchange.share.countCaller(principal);
+    // Swift counts its visitors itself, against the owner of the container.
+    else if (route.api !== 'object') exchange.share.countAddress();
     checkQuery?.(Object.fromEntries(query));
     const json = checkBody && (await readJson(raw, body, bytesMax));
     checkBody?.(json ?? null);

@@ -47,7 +47,7 @@ export const openAdminAccess = ({ runtime, directory, passwords, lockout }: Iden
 
   return {
     async resetPassword(password) {
-      const [hash, passwordAtMs] = [await passwords.hash(password), runtime.clock.wallMs()];
+      const [hash, passwordAtMs] = [await passwords.hash(password, 'the operator'), runtime.clock.wallMs()];
       const withPassword = (row: UserRow): UserRow => ({
         ...enable(row),
         password: hash,
@@ -117,7 +117,7 @@ export const openAdminAccess = ({ runtime, directory, passwords, lockout }: Iden
         userId: user.id,
         projectId: project.id,
         roleIds: held.map((role) => role.id),
-        secret: await hashSecret(passwords, secret, false),
+        secret: await hashSecret(passwords, secret),
         expiresAtMs: null,
         unrestricted: true,
       };

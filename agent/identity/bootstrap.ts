@@ -87,7 +87,7 @@ export const openBootstrap = ({
         }),
       );
       const user = builtInId('user admin');
-      const password = await passwords.hash(adminPassword);
+      const password = await passwords.hash(adminPassword, 'the operator');
       await unlessThere(() =>
         users.create(defaultDomainId, {
           id: user,

@@ -15,9 +15,10 @@ import type { Authenticator } from './authenticate.ts';
 import type { Directory } from './directory.ts';
 import { expecting, notFound, unauthorized } from './error.ts';
 import { openFinder } from './finder.ts';
-import type { Known } from './known.ts';
+import type { Guess } from './guesses.ts';
+import type { Known, LoginRequest } from './known.ts';
+import { totpStepsAround } from './limits.ts';
 import type { Oauth } from './oauth.ts';
-import type { OauthRequest } from './oauth-signature.ts';
 import type { Passwords } from './password.ts';
 import type { PasswordCheck } from './password-check.ts';
 import type { ApplicationCredentialRow, UserRow } from './records.ts';
@@ -58,6 +59,7 @@ export const openIdentify = ({
   passwordCheck,
   authenticator,
   oauth,
+  guess,
 }: {
   readonly clock: Clock;
   readonly directory: Directory;
@@ -65,6 +67,7 @@ export const openIdentify = ({
   readonly passwordCheck: PasswordCheck;
   readonly authenticator: Authenticator;
   readonly oauth: Pick<Oauth, 'identify'>;
+  readonly guess: Guess;
 }) => {
   const recent = recentSource(directory);
   const { findUser } = openFinder(recent);
@@ -105,10 +108,16 @@ export const openIdentify = ({
     return user && directory.applications.find(user.id, asked.name);
   };
 
-  const byApplication = async (asked: NonNullable<Proofs['application_credential']>): Promise<Known> => {
+  const byApplication = async (
+    asked: NonNullable<Proofs['application_credential']>,
+    address: string,
+  ): Promise<Known> => {
     const found = await findApplication(asked);
     const row = found?.consumerId === undefined ? found : undefined;
-    const matches = await verifySecret(passwords, row?.secret, asked.secret ?? '');
+    const matches = await guess(
+      { address, subject: `secret ${row?.id ?? (asked.id || asked.name)}` },
+      (owner) => verifySecret(passwords, row?.secret, asked.secret ?? '', owner),
+    );
     if (!row || !matches) throw unauthorized();
     if (row.expiresAtMs !== null && clock.wallMs() >= row.expiresAtMs) throw unauthorized();
     const user = await recent.user(row.userId);
@@ -116,18 +125,32 @@ export const openIdentify = ({
     return { user, methods: ['application_credential'], application: row };
   };
 
-  const byTotp = async ({ user: asked }: NonNullable<Proofs['totp']>): Promise<Known> => {
+  const byTotp = async (
+    { user: asked }: NonNullable<Proofs['totp']>,
+    address: string,
+    proven: Known | undefined,
+  ): Promise<Known> => {
     const user = await findUser(asked);
-    if (!user) throw unauthorized();
+    // With one's own password one must neither try another user's codes nor use up that user's guesses.
+    if (!user || user.id !== proven?.user.id) throw unauthorized();
     const seeds = (await directory.credentials.ofUser(user.id))
       .filter(({ type }) => type === 'totp')
       .map(({ blob }) => parseBase32(blob));
-    if (!seeds.some((seed) => seed && verifyTotp(seed, asked.passcode ?? '', clock.wallMs())))
-      throw unauthorized();
+    // Each guess is compared with the codes of several time steps.
+    const attempt = { address, subject: `code ${user.id}`, weight: 2 * totpStepsAround + 1 };
+    const isRight = await guess(attempt, async () =>
+      seeds.some((seed) => seed && verifyTotp(seed, asked.passcode ?? '', clock.wallMs())),
+    );
+    if (!isRight) throw unauthorized();
     return { user, methods: ['totp'] };
   };
 
-  const by = async (method: string, proofs: Proofs, signed: OauthRequest): Promise<Known> => {
+  const by = async (
+    method: string,
+    proofs: Proofs,
+    signed: LoginRequest,
+    proven: Known | undefined,
+  ): Promise<Known> => {
     const { password, token, application_credential: application, totp } = proofs;
     if (method === 'token') {
       if (!token) throw expecting('token', 'identity');
@@ -135,28 +158,32 @@ export const openIdentify = ({
     }
     if (method === 'password') {
       if (!password) throw expecting('password', 'identity');
-      const user = await passwordCheck.checkLogin(password.user, password.user.password ?? '');
+      const user = await passwordCheck.checkLogin(
+        password.user,
+        password.user.password ?? '',
+        signed.remoteAddress,
+      );
       return { user, methods: [method] };
     }
     if (method === 'application_credential') {
       if (!application) throw expecting('application_credential', 'identity');
-      return byApplication(application);
+      return byApplication(application, signed.remoteAddress);
     }
     if (method === 'totp') {
       if (!totp) throw expecting('totp', 'identity');
-      return byTotp(totp);
+      return byTotp(totp, signed.remoteAddress, proven);
     }
     if (method === 'oauth1') return oauth.identify(signed);
     throw unauthorized('Attempted to authenticate with an unsupported method.');
   };
 
   /** All reads are of copies or better; who uses the result decides on rows not older than the token. */
-  return async (proofs: Proofs, signed: OauthRequest): Promise<Known> => {
+  return async (proofs: Proofs, signed: LoginRequest): Promise<Known> => {
     // The code comes last: nobody may try codes without another proof.
     const asked = [...new Set(proofs.methods)].sort((a, b) => Number(a === 'totp') - Number(b === 'totp'));
     if (asked.length === 0 || asked[0] === 'totp') throw unauthorized();
     const known: Known[] = [];
-    for (const method of asked) known.push(await by(method, proofs, signed));
+    for (const method of asked) known.push(await by(method, proofs, signed, known[0]));
     const first = known[0];
     if (!first || known.some(({ user }) => user.id !== first.user.id)) throw unauthorized();
     const methods = [...new Set(known.flatMap((one) => one.methods))];

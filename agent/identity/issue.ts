@@ -6,15 +6,15 @@ import { minuteMs } from '../../proto/units.ts';
 import { actorOf } from '../http/port.ts';
 import type { Journal } from '../journal/port.ts';
 import type { Clock } from '../runtime/ports.ts';
+import type { LoginRequest } from './known.ts';
 import { refusalsPerMinuteMax } from './limits.ts';
 import type { Issued, Login } from './login.ts';
-import type { OauthRequest } from './oauth-signature.ts';
 
 /** Throws what the login throws. */
 export type Issue = (
   requestId: RequestId,
   auth: AuthRequest['auth'],
-  signed: OauthRequest,
+  signed: LoginRequest,
 ) => Promise<Issued>;
 
 /** True as often as `max` in each minute. */

@@ -75,8 +75,17 @@ export const passwordCost = { memoryCost: 19 * KiB, timeCost: 2, parallelism: 1 
 
 /** Hashes at once: node's four threads also serve the disk, so half of them. 2 x 19 MiB. */
 export const hashesMax = 2;
-/** Logins that wait for one, some 3 s; more are answered 503. */
+/** Hashes that one project or address may have waiting, some 3 s; more are answered 429. */
 export const hashQueueMax = 128;
+/** Logins from one address that wait for their check, some 10 s. */
+export const loginsWaitingMax = 512;
+
+/** Default of the setting. A person mistypes a few times, a script with an old password once for each run. */
+export const guessesPerMinuteDefault = 30;
+/** How many times that bound holds for one address over all users, and for one user over all addresses. */
+export const guessSpread = 10;
+/** Counters of failures, and pairs of user and address that have logged in: 200 bytes each. Hashing allows some 12,000 new counters a minute. */
+export const guessKeysMax = 50_000;
 
 /** Rounds of compare-and-set on one name or record before the caller is told to try again. */
 export const changeTriesMax = 8;
@@ -95,3 +104,6 @@ export const readsMax = 16;
 
 /** A header of OAuth 1.0a has some 400. It is searched from each of its letters on, so its square is what counts. */
 export const oauthCharsMax = 4_096;
+
+/** How long a visitor waits to learn whether a project still exists. After that, the last known answer counts. */
+export const standingWaitMs = secondMs;

@@ -17,8 +17,7 @@ import type { Directory } from './directory.ts';
 import { enter, enterApplication, enterTrust, mustBeOneScope } from './enter.ts';
 import { expecting, forbidden, unauthorized } from './error.ts';
 import { holderOf } from './identify.ts';
-import type { Known } from './known.ts';
-import type { OauthRequest } from './oauth-signature.ts';
+import type { Known, LoginRequest } from './known.ts';
 import { freshSource, recentSource, type Source } from './source.ts';
 import { issueToken, type Signer, type TokenPayload, type TokenScope } from './token.ts';
 
@@ -32,7 +31,7 @@ export interface Issued {
 
 export interface Login {
   /** `signed`: the request itself, which may be the proof. */
-  issue(auth: Auth, signed: OauthRequest): Promise<Issued>;
+  issue(auth: Auth, signed: LoginRequest): Promise<Issued>;
   /** For someone who is known already, e.g. by a signed request. Throws NOT_AUTHENTICATED. */
   issueFor(known: Known, scope: TokenScope): Promise<Issued>;
 }
@@ -61,7 +60,7 @@ export const openLogin = (
   }: {
     readonly runtime: Runtime;
     readonly directory: Directory;
-    readonly identify: (proofs: Auth['identity'], signed: OauthRequest) => Promise<Known>;
+    readonly identify: (proofs: Auth['identity'], signed: LoginRequest) => Promise<Known>;
     readonly authenticator: Authenticator;
     readonly signer: Signer;
   },

@@ -42,13 +42,16 @@ import { openDirectory } from './directory.ts';
 import { type Ec2, openEc2 } from './ec2.ts';
 import { expecting } from './error.ts';
 import { guarded } from './guard.ts';
+import { openGuesses } from './guesses.ts';
 import { openIdentify } from './identify.ts';
 import { openIssue } from './issue.ts';
+import { guessesPerMinuteDefault } from './limits.ts';
 import { openLockout } from './lockout.ts';
 import { openLogin } from './login.ts';
 import { openOauth } from './oauth.ts';
 import { openPasswords } from './password.ts';
 import { openPasswordCheck } from './password-check.ts';
+import { openProjectStanding, type StandingOf } from './project-standing.ts';
 import { openSignIn, type SignIn } from './sign-in.ts';
 import type { Signer } from './token.ts';
 
@@ -66,6 +69,8 @@ export interface IdentitySettings {
   readonly lockoutFailures?: number;
   /** For how long. 0: until an admin sets a new password. Default 1800, as Keystone's. */
   readonly lockoutSeconds?: number;
+  /** Wrong passwords a minute for one user from one address: see `guesses.ts`. */
+  readonly guessesPerMinute?: number;
   /** A new password must differ from this many former ones, the present included. Default 0: no such rule. */
   readonly passwordHistory?: number;
 }
@@ -78,6 +83,7 @@ export interface Identity {
   readonly adminAccess: AdminAccess;
   /** The domain of a project; undefined: there is no such project. Seconds old at most. */
   domainOf(project: string): Promise<string | undefined>;
+  readonly standingOf: StandingOf;
   /** For Swift's door. */
   readonly signIn: SignIn;
   /** For the S3 door: the secret of an access key and who calls with it. */
@@ -119,16 +125,20 @@ export const openIdentity = async (
   const directory = openDirectory({ runtime, tables, gossip });
   const passwords = await openPasswords();
   const lockout = openLockout({ tables, clock: runtime.clock });
-  const passwordCheck = openPasswordCheck({ clock: runtime.clock, directory, passwords, lockout }, () => ({
-    lockout_failure_attempts: settings.lockoutFailures ?? 0,
-    lockout_duration: settings.lockoutSeconds ?? 1800,
-    unique_last_password_count: settings.passwordHistory ?? 0,
-  }));
+  const guess = openGuesses(runtime.clock, () => settings.guessesPerMinute ?? guessesPerMinuteDefault);
+  const passwordCheck = openPasswordCheck(
+    { clock: runtime.clock, directory, passwords, lockout, guess },
+    () => ({
+      lockout_failure_attempts: settings.lockoutFailures ?? 0,
+      lockout_duration: settings.lockoutSeconds ?? 1800,
+      unique_last_password_count: settings.passwordHistory ?? 0,
+    }),
+  );
   const authenticator = openAuthenticator({ runtime, directory, signer });
   const oauth = openOauth({ runtime, directory, tables });
   const identify = openIdentify({
     ...{ clock: runtime.clock, directory, passwords, passwordCheck },
-    ...{ authenticator, oauth },
+    ...{ authenticator, oauth, guess },
   });
   const login = openLogin({ runtime, directory, identify, authenticator, signer }, () => ({
     tokenSeconds: settings.tokenSeconds ?? 3600,
@@ -188,6 +198,7 @@ export const openIdentity = async (
     reauthenticate: async (token) => (await authenticator.inspect(token, Infinity)).principal,
     bootstrap: bootstrap.run,
     adminAccess: openAdminAccess(context),
+    standingOf: openProjectStanding(runtime, directory),
     signIn: openSignIn(issue),
     ec2Secret: ec2.secretOf,
     domainOf: async (project) => (await directory.recent.project.get(project))?.domainId,

@@ -7,16 +7,18 @@ import { type Compliance, complianceGroup, passwordEndMs } from './compliance.ts
 import type { Directory } from './directory.ts';
 import { unauthorized } from './error.ts';
 import { openFinder, type RefInDomain } from './finder.ts';
+import type { Guess } from './guesses.ts';
 import type { Lockout } from './lockout.ts';
+import { nameKey } from './named.ts';
 import type { Passwords } from './password.ts';
 import type { UserRow } from './records.ts';
 import { recentSource } from './source.ts';
 
 export interface PasswordCheck {
-  /** The user, when the password is right and the account open. Throws NOT_AUTHENTICATED, BAD_REQUEST. */
-  check(ref: RefInDomain, password: string): Promise<UserRow>;
+  /** The user, when the password is right and the account open. Throws NOT_AUTHENTICATED, BAD_REQUEST, RATE_LIMITED. */
+  check(ref: RefInDomain, password: string, address: string): Promise<UserRow>;
   /** The same for a login: not with a password that only serves to be changed. */
-  checkLogin(ref: RefInDomain, password: string): Promise<UserRow>;
+  checkLogin(ref: RefInDomain, password: string, address: string): Promise<UserRow>;
   /** The rules that hold for users of the domain. */
   rulesOf(domainId: string): Promise<Compliance>;
 }
@@ -27,11 +29,13 @@ export const openPasswordCheck = (
     directory,
     passwords,
     lockout,
+    guess,
   }: {
     readonly clock: Clock;
     readonly directory: Directory;
     readonly passwords: Passwords;
     readonly lockout: Lockout;
+    readonly guess: Guess;
   },
   defaults: () => Compliance,
 ): PasswordCheck => {
@@ -43,24 +47,27 @@ export const openPasswordCheck = (
     ...(await directory.recent.config.get(domainId))?.[complianceGroup],
   });
 
-  const verifies = async (user: UserRow, password: string): Promise<UserRow | undefined> => {
-    if (await passwords.verify(user.password, password)) return user;
+  const verifies = async (user: UserRow, password: string, owner: string): Promise<UserRow | undefined> => {
+    if (await passwords.verify(user.password, password, owner)) return user;
     const now = await directory.user(user.id);
     if (!now || now.password === user.password) return undefined;
-    return (await passwords.verify(now.password, password)) ? now : undefined;
+    return (await passwords.verify(now.password, password, owner)) ? now : undefined;
   };
 
-  const check: PasswordCheck['check'] = async (ref, password) => {
+  const check: PasswordCheck['check'] = async (ref, password, address) => {
     const found = await findUser(ref);
     if (!found) {
-      await passwords.verify(undefined, password);
+      const subject = `unknown ${ref.name ? nameKey(`${ref.domain?.name ?? ref.domain?.id}/${ref.name}`) : ref.id}`;
+      await guess({ address, subject }, (owner) => passwords.verify(undefined, password, owner));
       throw unauthorized();
     }
     const rules = await rulesOf(found.domainId);
     const locks = found.options?.ignore_lockout_failure_attempts !== true;
     if (locks && (await lockout.isLocked(rules, found.id)))
       throw unauthorized(`The account is locked for user: ${found.id}.`);
-    const user = await verifies(found, password);
+    const user = await guess({ address, subject: `password ${found.id}` }, (owner) =>
+      verifies(found, password, owner),
+    );
     if (!user) {
       if (locks) await lockout.failed(rules, found.id);
       throw unauthorized();
@@ -76,8 +83,8 @@ export const openPasswordCheck = (
   return {
     rulesOf,
     check,
-    async checkLogin(ref, password) {
-      const user = await check(ref, password);
+    async checkLogin(ref, password, address) {
+      const user = await check(ref, password, address);
       const endMs = passwordEndMs(await rulesOf(user.domainId), user);
       if (endMs !== null && clock.wallMs() >= endMs)
         throw unauthorized(`The password is expired and needs to be changed for user: ${user.id}.`);

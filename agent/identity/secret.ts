@@ -15,16 +15,17 @@ const digest = (secret: string): Buffer => createHash('sha256').update(secret).d
 
 export const newSecret = (chance: Chance): string => toBase64Url(chance.bytes(secretBytes));
 
-/** `chosen`: by people, so it may be weak. Throws as `passwords.hash` does. */
-export const hashSecret = async (passwords: Passwords, secret: string, chosen: boolean): Promise<string> =>
-  chosen ? passwords.hash(secret) : `${mark}${digest(secret).toString('base64url')}`;
+/** `chosenBy`: the caller who chose it, so that it may be weak. Throws as `passwords.hash` does. */
+export const hashSecret = async (passwords: Passwords, secret: string, chosenBy?: string): Promise<string> =>
+  chosenBy ? passwords.hash(secret, chosenBy) : `${mark}${digest(secret).toString('base64url')}`;
 
-/** Without anything stored it costs what a chosen secret costs. Throws BUSY. */
+/** Without anything stored it costs what a chosen secret costs. Throws RATE_LIMITED. */
 export const verifySecret = async (
   passwords: Passwords,
   stored: string | undefined,
   secret: string,
+  owner: string,
 ): Promise<boolean> =>
   stored?.startsWith(mark)
     ? timingSafeEqual(Buffer.from(stored.slice(mark.length), 'base64url'), digest(secret))
-    : passwords.verify(stored, secret);
+    : passwords.verify(stored, secret, owner);

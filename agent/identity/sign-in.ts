@@ -10,11 +10,12 @@ export interface SignedIn {
   readonly project: string;
 }
 
-/** Throws NOT_AUTHENTICATED, whatever is wrong. */
+/** Throws NOT_AUTHENTICATED, whatever is wrong, or RATE_LIMITED. */
 export type SignIn = (
   requestId: RequestId,
   /** `project` undefined: the user's default one. */
   names: { readonly project: string | undefined; readonly user: string; readonly password: string },
+  remoteAddress: string,
 ) => Promise<SignedIn>;
 
 const domain = { id: 'default' };
@@ -23,10 +24,14 @@ const unsigned = { method: 'GET', url: '', query: new URLSearchParams(), authori
 
 export const openSignIn =
   (issue: Issue): SignIn =>
-  async (requestId, { project, user, password }) => {
+  async (requestId, { project, user, password }, remoteAddress) => {
     const identity = { methods: ['password'], password: { user: { name: user, domain, password } } };
     const scope = project === undefined ? {} : { scope: { project: { name: project, domain } } };
-    const { token, principal } = await issue(requestId, { identity, ...scope }, unsigned);
+    const { token, principal } = await issue(
+      requestId,
+      { identity, ...scope },
+      { ...unsigned, remoteAddress },
+    );
     if (principal.scope.kind !== 'project') throw unauthorized();
     return { token, principal, project: principal.scope.id };
   };

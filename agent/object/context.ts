@@ -1,10 +1,11 @@
 /** What the use cases of the object service share, and how they open what a caller may use. */
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { Code } from '../../proto/policy.ts';
+import { isSuspended, type StandingOf } from '../identity/project-standing.ts';
 import type { SignIn } from '../identity/sign-in.ts';
 import type { Journal } from '../journal/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
-import { checkAccess, isOwner, isStranger, type Target, type Use } from './access/access.ts';
+import { checkAccess, isOwner, isStranger, refusalOf, type Target, type Use } from './access/access.ts';
 import { type Caller, defaultDomain } from './access/access-list.ts';
 import { accountLevel } from './access/account-list.ts';
 import type { Rates } from './access/rates.ts';
@@ -37,6 +38,7 @@ export interface Context {
   codes(): readonly Code[];
   /** The domain of a project. */
   domainOf(project: string): Promise<string | undefined>;
+  readonly standingOf: StandingOf;
   readonly signIn: SignIn;
 }
 
@@ -173,12 +175,15 @@ export const isTrusted = async (
 
 /** The account's own list is read only for a caller that has a token but no standing there. */
 const allow = async (
-  context: Pick<Context, 'records' | 'runtime' | 'objects' | 'domainOf'>,
+  context: Pick<Context, 'records' | 'runtime' | 'objects' | 'domainOf' | 'standingOf'>,
   use: Use,
   target: Target,
   caller: Caller,
   row?: ContainerRow,
 ): Promise<void> => {
+  // Also for a copy, a link or an import that leads here from another account.
+  if (isStranger(caller.principal, target.project) && isSuspended(await context.standingOf(target.project)))
+    throw refusalOf(caller.principal);
   await checkLimits(context, use, target, caller, row);
   if (await policyAllows(context, use, target, caller, row)) return;
   const { principal } = caller;
@@ -194,7 +199,7 @@ const allow = async (
 
 /** Returns once the caller may, and at its turn where the operator bounds how often. Throws FORBIDDEN, NOT_AUTHENTICATED, RATE_LIMITED. */
 export const authorize = async (
-  context: Pick<Context, 'records' | 'runtime' | 'objects' | 'rates' | 'domainOf'>,
+  context: Pick<Context, 'records' | 'runtime' | 'objects' | 'rates' | 'domainOf' | 'standingOf'>,
   use: Use,
   target: Target,
   caller: Caller,

@@ -4,6 +4,7 @@ import type { Route } from '../../proto/rest/route.ts';
 import type { ContentStore } from '../chunk/port.ts';
 import { startReconciler } from '../flow/reconciler.ts';
 import type { ApiServer } from '../http/port.ts';
+import type { StandingOf } from '../identity/project-standing.ts';
 import type { SignIn } from '../identity/sign-in.ts';
 import type { Journal } from '../journal/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
@@ -37,6 +38,7 @@ export interface ObjectParts {
   readonly http: ApiServer;
   /** The domain of a project. */
   readonly domainOf: (project: string) => Promise<string | undefined>;
+  readonly standingOf: StandingOf;
   readonly signIn: SignIn;
   /** The cluster's, 32 bytes: what encrypts objects stands on it. */
   readonly sealSecret: Uint8Array;
@@ -61,7 +63,7 @@ export interface Objects extends Context {
 }
 
 export const openObjects = (
-  { runtime, tables, content, journal, http, sealSecret, domainOf, signIn }: ObjectParts,
+  { runtime, tables, content, journal, http, sealSecret, domainOf, standingOf, signIn }: ObjectParts,
   settings: ObjectSettings = {},
 ): Objects => {
   const { listBytesMax, region = 'us-east-1' } = settings;
@@ -78,7 +80,7 @@ export const openObjects = (
   });
   const seals = openSeals(sealSecret, runtime.chance, () => settings.encryptAtRest ?? false);
   const delivery = openDelivery(
-    { runtime, records, journal },
+    { runtime, records, journal, standingOf },
     { webhooks: () => settings.webhooks ?? [], region },
   );
   const tell = openTell({ runtime, records, journal }, delivery.wake);
@@ -97,6 +99,7 @@ export const openObjects = (
     delivery,
     codes: content.codes,
     domainOf,
+    standingOf,
     signIn,
   };
   http.shapeErrors('object', swiftErrors);

@@ -16,6 +16,8 @@ const headStartMs = 4_000;
 const probeTimeoutMs = 30_000;
 /** Hosts that one request may be sent to. */
 const attemptsMax = 3;
+/** A request that gets 429 is sent again for this long, if the host asks for no longer a wait. */
+const rateLimitWaitMs = 10_000;
 
 export interface Hosts {
   /** Of the host in use. */
@@ -86,25 +88,43 @@ export const openHosts = async (cloud: Cloud): Promise<Hosts> => {
   };
   await choose('log in');
 
+  const sendOnce: Hosts['send'] = async (
+    action,
+    path,
+    init,
+    isRepeatable = init.method === 'GET' || init.method === 'HEAD',
+  ) => {
+    for (let attempt = 1; ; attempt += 1) {
+      const origin = current;
+      try {
+        return await fetch(origin + path, init);
+      } catch (cause) {
+        if (init.signal?.aborted || cause instanceof ShoalError) throw cause;
+        const isHarmless = isRepeatable || wasNotSent(cause);
+        if (!isHarmless)
+          throw new ShoalError(
+            'UNREACHABLE',
+            `Cannot ${action}: the connection to ${origin} was lost. The request may have taken effect, so check before you repeat it`,
+            { cause },
+          );
+        if (attempt === attemptsMax || isStream(init.body)) throw unreachable(action, origin, cause);
+        if (origin === current) await choose(action, origin);
+      }
+    }
+  };
+
   return {
     origin: () => current,
-    async send(action, path, init, isRepeatable = init.method === 'GET' || init.method === 'HEAD') {
-      for (let attempt = 1; ; attempt += 1) {
-        const origin = current;
-        try {
-          return await fetch(origin + path, init);
-        } catch (cause) {
-          if (init.signal?.aborted || cause instanceof ShoalError) throw cause;
-          const isHarmless = isRepeatable || wasNotSent(cause);
-          if (!isHarmless)
-            throw new ShoalError(
-              'UNREACHABLE',
-              `Cannot ${action}: the connection to ${origin} was lost. The request may have taken effect, so check before you repeat it`,
-              { cause },
-            );
-          if (attempt === attemptsMax || isStream(init.body)) throw unreachable(action, origin, cause);
-          if (origin === current) await choose(action, origin);
-        }
+    async send(action, path, init, isRepeatable) {
+      for (let waitedMs = 0; ; ) {
+        const response = await sendOnce(action, path, init, isRepeatable);
+        const waitMs = Number(response.headers.get('retry-after')) * 1000;
+        const mayWait = waitMs > 0 && waitedMs + waitMs <= rateLimitWaitMs && !isStream(init.body);
+        if (response.status !== 429 || !mayWait) return response;
+        await response.body?.cancel();
+        if (waitedMs === 0) process.stderr.write('shoal: too many requests, waiting to try again\n');
+        await sleep(waitMs, undefined, { signal: init.signal ?? undefined });
+        waitedMs += waitMs;
       }
     },
   };

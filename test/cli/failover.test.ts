@@ -26,6 +26,8 @@ const startHost = async (t, others: string[] = []) => {
         JSON.stringify({ endpoints: others.map((other) => ({ url: other })), allowHttp: true }),
       );
     host.seen.push(`${method} ${url}`);
+    if (url.startsWith('/busy/') && host.seen.length < 3)
+      return reply.writeHead(429, { 'Retry-After': url.slice('/busy/'.length) }).end();
     return url === '/fatal' && others.length > 0 ? host.kill() : reply.end();
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -67,4 +69,11 @@ test('failover: with every host down, the error names the usual one', async (t) 
   first.kill();
   second.kill();
   await t.throwsAsync(openHosts(cloud), { message: `Cannot log in: no agent answers at ${first.url}` });
+});
+
+test('429: a short wait is taken and the request repeated, a long one is left to the user', async (t) => {
+  const { first, hosts } = await open(t);
+  t.is((await hosts.send('log in', '/busy/60', { method: 'POST', body: '{}' })).status, 429);
+  t.is((await hosts.send('write', '/busy/1', { method: 'POST', body: '{}' })).status, 200);
+  t.deepEqual(first.seen, ['POST /busy/60', 'POST /busy/1', 'POST /busy/1']);
 });

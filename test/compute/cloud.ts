@@ -150,6 +150,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
   const disks = fakeDisks();
   /** What a token stands for when it is checked again later. */
   const changedTokens = new Map();
+  const deletedProjects = new Set();
   const images = new Map<string, { record: BootImage; content: Content }>();
   const hosts = new Map<HostId, { handlers: Map<string, RpcHandler>; compute?: Compute; member: Member }>();
 
@@ -312,7 +313,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
           bulk: bulkOver(rpc(id, handlers)),
           disks: storage.disks,
           volumes,
-          domainOf: async () => 'default',
+          domainOf: async (project) => (deletedProjects.has(project) ? undefined : 'default'),
           reauthenticate: (token) => (changedTokens.get(token) ?? fakeAuthenticate)(token),
           members: members(id),
           images: bootImages,
@@ -370,6 +371,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
     content,
     disks,
     changedTokens,
+    deletedProjects,
     addImage,
     addHost,
     async deleteImage(id) {

@@ -5,6 +5,7 @@ import { WebSocket } from 'ws';
 import {
   accessCheckPeriodMs,
   messageBytesMax,
+  sessionsPerProjectMax,
   sessionsPerServerMax,
   tokenLifetimeMs,
   tokensPerServerMax,
@@ -116,6 +117,38 @@ test('console: URLs and open sessions end with the access of whoever asked for t
   });
   bystander.send('still here');
   t.is(String((await once(bystander, 'message'))[0]), 'still here');
+});
+
+test("console: an admin's URL and session end with the server's project, and a new URL works", async (t) => {
+  const { cloud, ask } = await setUp(t);
+  const urlOf = async () => (await ask('serial', 'serial', 'admin')).body.remote_console.url;
+  const url = await urlOf();
+  const socket = await connect(url);
+  cloud.deletedProjects.add('p1');
+  await t.throwsAsync(connect(url), { message: /401/ });
+  await until('the end of the session', () => {
+    cloud.skipTime(accessCheckPeriodMs, accessCheckPeriodMs);
+    return socket.readyState === WebSocket.CLOSED;
+  });
+  (await connect(await urlOf())).terminate();
+});
+
+test("console: a project's sessions on one host are bounded, and another project's still open", async (t) => {
+  const cloud = await startCloud(t);
+  const host = await cloud.addHost('a', { capacity: { vcpus: 16, memoryMiB: 4096, diskGiB: 100 } });
+  const urlOfNew = async (token) => {
+    const id = await createServer(host, cloud, {}, token);
+    await untilStatus(host, id, 'ACTIVE', token);
+    const body = { 'os-getSerialConsole': { type: 'serial' } };
+    return (await host.call('POST', `/v2.1/servers/${id}/action`, { token, body })).body.console.url;
+  };
+  for (let open = 0; open < sessionsPerProjectMax; open += sessionsPerServerMax) {
+    const url = await urlOfNew('member:p1');
+    await Promise.all(Array.from({ length: sessionsPerServerMax }, () => connect(url)));
+  }
+  const [, answer] = await once(new WebSocket(await urlOfNew('member:p1')), 'unexpected-response');
+  t.deepEqual([answer.statusCode, answer.headers['retry-after']], [429, '1']);
+  await connect(await urlOfNew('member:p2'));
 });
 
 test('console: a URL does not outlast a rebuild, a move or the deletion of its server', async (t) => {

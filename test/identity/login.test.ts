@@ -35,7 +35,7 @@ test('login: the names of a project and a user sign in as Swift’s clients do, 
   const { projectId, userId } = await addMember(opened, 'ann');
   const { host, asAdmin } = opened;
   const signIn = (project: string | undefined, password = 'secret') =>
-    host.identity.signIn(newRequestId(), { project, user: 'ann', password });
+    host.identity.signIn(newRequestId(), { project, user: 'ann', password }, '192.0.2.1');
   const signed = await signIn('ann-project');
   t.is(signed.project, projectId);
   t.is(signed.principal.user.id, userId);

@@ -15,6 +15,9 @@ import { steadyClock } from '../fake/steady-time.ts';
 import { fakeTables } from '../fake/tables.ts';
 import { sharedTables } from './hooked-tables.ts';
 
+/** So that a test can be several clients. */
+const behindProxy = { trustedProxies: ['127.0.0.1'] };
+
 export const adminPassword = 'first light';
 
 /** One roster for all signers of a test; a host can be taken off it. */
@@ -124,7 +127,10 @@ export const openWorld = (t: ExecutionContext, inner: Tables = fakeTables()): Wo
         wallMs: () => (runtime.stopsAtMs ?? Date.now()) + runtime.aheadMs,
         monotonicMs: () => steadyClock.monotonicMs() + runtime.aheadMs,
       };
-      const http = openHttp({ runtime }, { listen: '127.0.0.1:0' });
+      const http = openHttp(
+        { runtime },
+        { listen: '127.0.0.1:0', frontend: { settings: () => behindProxy } },
+      );
       const signer = roster.signer();
       const identity = await openIdentity(
         {

@@ -76,7 +76,12 @@ export const serveImages = async (
   let opened: Images | undefined;
   const api = await startApi((http) => {
     const shared = { tables, content, journal, http };
-    const identity = { domainOf: async () => 'default', signIn: fakeSignIn, sealSecret: Buffer.alloc(32, 7) };
+    const identity = {
+      domainOf: async () => 'default',
+      standingOf: async () => 'active',
+      signIn: fakeSignIn,
+      sealSecret: Buffer.alloc(32, 7),
+    };
     const objects = openObjects(
       { ...shared, ...identity, tables: fakeTables(), runtime: base },
       parts.settings,

@@ -51,6 +51,7 @@ export const serveObjects = async (
         http,
         sealSecret: Buffer.alloc(32, 7),
         domainOf: parts.domainOf ?? (async () => 'default'),
+        standingOf: async () => 'active',
         signIn: fakeSignIn,
       },
       parts,

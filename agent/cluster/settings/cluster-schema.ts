@@ -7,6 +7,7 @@
  * only read when the agent starts.
  */
 import { Type } from 'typebox';
+import { guessesPerMinuteDefault } from '../../identity/limits.ts';
 import { ImageSettings } from '../../image/settings.ts';
 import { frontendSettings } from './frontend-schema.ts';
 
@@ -51,6 +52,14 @@ export const ClusterSettings = Type.Object({
       minimum: 0,
       default: 1800,
       description: 'How long an account stays locked. With 0, until an admin sets a new password.',
+    }),
+  ),
+  guessesPerMinute: Type.Optional(
+    Type.Integer({
+      minimum: 3,
+      default: guessesPerMinuteDefault,
+      description:
+        'Wrong passwords a minute that each host takes for one user from one address. Further logins of that pair get 429.',
     }),
   ),
   passwordHistory: Type.Optional(

@@ -2,6 +2,7 @@
 import { isIP } from 'node:net';
 import { Type } from 'typebox';
 import { isAddressRange } from '../../http/arrival.ts';
+import { requestsMax, requestsPerProjectDefault } from '../../http/limits.ts';
 
 /** Each name is sent in every TLS handshake. */
 const namesMax = 64;
@@ -37,6 +38,15 @@ export const frontendSettings = {
     Type.Array(Checked(isAddressRange, 'an IP address or a range such as 192.0.2.0/24'), {
       maxItems: proxiesMax,
       description: 'Addresses or CIDR ranges of proxies whose `X-Forwarded-*` headers are believed.',
+    }),
+  ),
+  requestsPerProject: Type.Optional(
+    Type.Integer({
+      minimum: 8,
+      maximum: requestsMax,
+      default: requestsPerProjectDefault,
+      description:
+        "Requests that one project may have in progress on each host's API port, and as many on its S3 port. More get 429.",
     }),
   ),
   siteDomain: Type.Optional(

@@ -10,23 +10,31 @@ export interface AccessParts {
   readonly records: Pick<Records, 'servers'>;
   /** Authenticates a token again, whether or not it has expired since. */
   readonly reauthenticate: Authenticate;
+  domainOf(projectId: string): Promise<string | undefined>;
 }
 
 /** Changes when the server moves to another host or is rebuilt. */
 const guestOf = ({ epoch, rebuiltAtMs = 0 }: Server): string => `${epoch}/${rebuiltAtMs}`;
 
-export const requesterOf = (server: Server, authToken: string): Requester => ({
+export const requesterOf = async (
+  parts: AccessParts,
+  server: Server,
+  authToken: string,
+): Promise<Requester> => ({
+  hadProject: (await parts.domainOf(server.projectId).catch(() => undefined)) !== undefined,
   authToken,
   projectId: server.projectId,
   guest: guestOf(server),
 });
 
 const requireAccess = async (parts: AccessParts, serverId: string, requester: Requester): Promise<void> => {
-  const { authToken, projectId, guest } = requester;
+  const { authToken, projectId, guest, hadProject } = requester;
   const principal = await parts.reauthenticate(authToken);
   checkPolicy(computeRoutes.createRemoteConsole, principal);
   const { scope } = principal;
   if (!isAdmin(principal) && (scope.kind !== 'project' || scope.id !== projectId)) throw invalidToken();
+  // An admin's URL ends with the project too. For a server that a deleted project left, an admin can get a new one.
+  if (hadProject && (await parts.domainOf(projectId)) === undefined) throw invalidToken();
   const server = await parts.records.servers.get(projectId, serverId);
   if (!server || server.wanted === 'deleted' || guestOf(server) !== guest) throw invalidToken();
 };

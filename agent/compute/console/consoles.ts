@@ -7,6 +7,7 @@ import type { Duplex } from 'node:stream';
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { STATUS_CODES } from '../../base/node-http.ts';
+import { retryAfterSeconds } from '../../http/limits.ts';
 import type { ApiRequest, Http } from '../../http/port.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Rpc } from '../../peer/port.ts';
@@ -44,6 +45,7 @@ const refuse = (socket: Duplex, error: ShoalError): void => {
   const head = [
     `HTTP/1.1 ${status} ${STATUS_CODES[status]}`,
     'Connection: close',
+    ...(status === 429 ? [`Retry-After: ${retryAfterSeconds}`] : []),
     'Content-Type: text/plain; charset=utf-8',
     `Content-Length: ${Buffer.byteLength(message)}`,
   ];
@@ -73,7 +75,7 @@ export const openConsoles = (parts: ConsoleParts, hypervisor: Hypervisor | Refus
       const token = await rpc.request(
         host as HostId,
         'console.token',
-        { serverId: id, kind, requester: requesterOf(server, String(headers['x-auth-token'])) },
+        { serverId: id, kind, requester: await requesterOf(parts, server, String(headers['x-auth-token'])) },
         { timeoutMs: callTimeoutMs },
       );
       const query = new URLSearchParams({ token: String(token) });

@@ -6,6 +6,8 @@ export const tokenLifetimeMs = 10 * minuteMs;
 export const tokensPerServerMax = 64;
 /** Each open session keeps one request between two hosts in flight. */
 export const sessionsPerServerMax = 8;
+/** On one host's servers. Each costs a poll between two hosts and a check of access every few seconds. */
+export const sessionsPerProjectMax = 64;
 /** A read returns empty after this long without output, which also shows that both hosts are alive. */
 export const pollMs = 10 * secondMs;
 export const callTimeoutMs = 2 * pollMs;

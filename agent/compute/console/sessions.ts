@@ -6,11 +6,19 @@ import type { Rpc } from '../../peer/port.ts';
 import type { Runtime, Timers } from '../../runtime/ports.ts';
 import type { Hypervisor } from '../hypervisor/port.ts';
 import { type AccessParts, checkAccess } from './access.ts';
-import { accessCheckPeriodMs, pollMs, sessionIdleMs, sessionsPerServerMax } from './limits.ts';
+import {
+  accessCheckPeriodMs,
+  pollMs,
+  sessionIdleMs,
+  sessionsPerProjectMax,
+  sessionsPerServerMax,
+} from './limits.ts';
 import { type ConsoleRef, openTokens } from './tokens.ts';
 
 interface Session {
   readonly serverId: string;
+  /** Unknown if an older host asked for the token. */
+  readonly projectId: string | undefined;
   readonly stream: Duplex;
   cancelExpiry?: () => void;
   cancelCheck?: () => void;
@@ -27,6 +35,14 @@ const poll = async (timers: Timers, stream: Duplex): Promise<Uint8Array | null> 
   cancel();
   stream.off('readable', resolve).off('close', resolve);
   return stream.read() ?? new Uint8Array();
+};
+
+const boundReached = ({ serverId, projectId }: Session, open: readonly Session[]): string | undefined => {
+  if (open.filter((other) => other.serverId === serverId).length >= sessionsPerServerMax)
+    return `Server ${serverId} already has ${sessionsPerServerMax} open consoles`;
+  if (projectId && open.filter((other) => other.projectId === projectId).length >= sessionsPerProjectMax)
+    return `Project ${projectId} already has ${sessionsPerProjectMax} open consoles on this server's host`;
+  return undefined;
 };
 
 /** Returns a function that closes all sessions. */
@@ -67,16 +83,18 @@ export const serveSessions = (
     const console = tokens.verify(String(token));
     await checkAccess(parts, console);
     const { serverId, kind } = console;
-    const session: Session = { serverId, stream: await hypervisor.openConsole(serverId, kind) };
-    const others = [...sessions.values()].filter(
-      (other) => other.serverId === serverId && !other.stream.destroyed,
+    const session: Session = {
+      serverId,
+      projectId: console.requester?.projectId,
+      stream: await hypervisor.openConsole(serverId, kind),
+    };
+    const refusal = boundReached(
+      session,
+      [...sessions.values()].filter(({ stream }) => !stream.destroyed),
     );
-    if (others.length >= sessionsPerServerMax) {
+    if (refusal) {
       session.stream.destroy();
-      throw new ShoalError(
-        'RATE_LIMITED',
-        `Server ${serverId} already has ${sessionsPerServerMax} open consoles`,
-      );
+      throw new ShoalError('RATE_LIMITED', refusal);
     }
     const id = randomUUID();
     sessions.set(id, session);

@@ -15,6 +15,8 @@ export interface Requester {
   /** The server's. */
   readonly projectId: string;
   readonly guest: string;
+  /** The server's project existed when the URL was requested. */
+  readonly hadProject?: boolean;
 }
 
 export interface ConsoleRef {

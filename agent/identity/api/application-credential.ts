@@ -6,6 +6,7 @@ import { identityRoutes } from '../../../proto/rest/identity.ts';
 import type { BodyOf } from '../../../proto/rest/route.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import { type ApiRequest, type Principal, principalOf } from '../../http/port.ts';
+import { callerName } from '../../http/request-shares.ts';
 import type { Registers, Tables } from '../../table/port.ts';
 import { type IdentityContext, journaled } from '../context.ts';
 import { isDefined } from '../effective.ts';
@@ -168,7 +169,11 @@ export const serveApplicationCredential = (
       userId: user.id,
       projectId: scope.id,
       roleIds: await rolesFor(caller, asked.roles),
-      secret: await hashSecret(passwords, secret, asked.secret != null),
+      secret: await hashSecret(
+        passwords,
+        secret,
+        asked.secret == null ? undefined : callerName(principalOf(request)),
+      ),
       expiresAtMs: parseEnd('application credential', asked.expires_at, runtime.clock.wallMs()),
       unrestricted: asked.unrestricted ?? false,
       ...(accessRules && { accessRules }),

@@ -1,7 +1,7 @@
 /** A request as a client of OAuth has signed it: on the address that it used. */
 import { apiPrefix } from '../../../proto/rest/route.ts';
 import type { ApiRequest } from '../../http/port.ts';
-import type { OauthRequest } from '../oauth-signature.ts';
+import type { LoginRequest } from '../known.ts';
 
 /** For routes without a parameter in their path. */
 export const signedRequestOf = ({
@@ -10,7 +10,12 @@ export const signedRequestOf = ({
   method,
   query,
   headers,
-}: Pick<ApiRequest, 'origin' | 'route' | 'method' | 'query' | 'headers'>): OauthRequest => ({
+  remoteAddress,
+}: Pick<
+  ApiRequest,
+  'origin' | 'route' | 'method' | 'query' | 'headers' | 'remoteAddress'
+>): LoginRequest => ({
+  remoteAddress,
   method,
   url: `${origin}${apiPrefix.identity}${route.path}`,
   query,

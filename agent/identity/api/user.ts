@@ -2,6 +2,7 @@
 import { newHexId } from '../../../proto/ids.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
 import { principalOf } from '../../http/port.ts';
+import { callerName } from '../../http/request-shares.ts';
 import { checkAge, checkPattern, passwordEndMs } from '../compliance.ts';
 import { type IdentityContext, journaled } from '../context.ts';
 import { badRequest, forbidden, notFound } from '../error.ts';
@@ -78,7 +79,10 @@ export const serveUser = (context: IdentityContext): void => {
       domainId,
       enabled: asked.enabled ?? true,
       defaultProjectId: asked.default_project_id ?? null,
-      password: asked.password == null ? null : await passwords.hash(asked.password),
+      password:
+        asked.password == null
+          ? null
+          : await passwords.hash(asked.password, callerName(principalOf(request))),
       passwordAtMs: nowMs(),
       mustChangePassword: options.ignore_change_password_upon_first_use !== true,
       formerPasswords: [],
@@ -100,7 +104,8 @@ export const serveUser = (context: IdentityContext): void => {
     const present = await mustExist(userId);
     const rules = await passwordCheck.rulesOf(present.domainId);
     if (asked.password != null) checkPattern(rules, asked.password);
-    const hash = asked.password == null ? null : await passwords.hash(asked.password);
+    const hash =
+      asked.password == null ? null : await passwords.hash(asked.password, callerName(principalOf(request)));
     const history = rules.unique_last_password_count ?? 0;
     const setAtMs = nowMs();
     const next = (row: UserRow): UserRow => {
@@ -138,7 +143,7 @@ export const serveUser = (context: IdentityContext): void => {
   const mustBeNew = async (row: UserRow, wanted: string, history: number): Promise<void> => {
     const former = [row.password, ...row.formerPasswords].slice(0, history);
     for (const one of former)
-      if (await passwords.verify(one, wanted))
+      if (await passwords.verify(one, wanted, `user ${row.id}`))
         throw badRequest(
           `Password validation error: The new password cannot be identical to a previous password. The total number which includes the new password must be unique is ${history}.`,
         );
@@ -148,14 +153,14 @@ export const serveUser = (context: IdentityContext): void => {
   http.serve(password, async (request) => {
     const { userId = '' } = request.params;
     const { original_password: original, password: wanted } = request.body.user;
-    const checked = await passwordCheck.check({ id: userId }, original);
+    const checked = await passwordCheck.check({ id: userId }, original, request.remoteAddress);
     if (checked.options?.lock_password === true) throw forbidden('identity:change_password, it is locked');
     const rules = await passwordCheck.rulesOf(checked.domainId);
     const history = rules.unique_last_password_count ?? 0;
     checkAge(rules, checked, nowMs());
     checkPattern(rules, wanted);
     await mustBeNew(checked, wanted, history);
-    const hash = await passwords.hash(wanted);
+    const hash = await passwords.hash(wanted, `user ${userId}`);
     const setAtMs = nowMs();
     const next = (row: UserRow): UserRow => ({
       ...withPassword(row, hash, history, setAtMs),

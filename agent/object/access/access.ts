@@ -85,6 +85,14 @@ const levelAllows = (use: Use, list: AccountList, caller: Caller, project: strin
   );
 };
 
+export const refusalOf = (principal: Principal | undefined): ShoalError =>
+  principal
+    ? new ShoalError('FORBIDDEN', 'Access was denied to this resource.')
+    : new ShoalError(
+        'NOT_AUTHENTICATED',
+        'This server could not verify that you are authorized to access it.',
+      );
+
 /**
  * Throws NOT_AUTHENTICATED without a token, else FORBIDDEN. `lists` is absent where no container is meant or
  * none exists: a stranger learns nothing about which.
@@ -104,10 +112,5 @@ export const checkAccess = (
     return;
   }
   if (accountList && levelAllows(use, accountList, caller, target.project)) return;
-  if (!caller.principal)
-    throw new ShoalError(
-      'NOT_AUTHENTICATED',
-      'This server could not verify that you are authorized to access it.',
-    );
-  throw new ShoalError('FORBIDDEN', 'Access was denied to this resource.');
+  throw refusalOf(caller.principal);
 };

@@ -16,6 +16,7 @@ import { hasCode } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import { nextStamp } from '../../../proto/stamp.ts';
 import { mapLimit } from '../../base/map-limit.ts';
+import type { StandingOf } from '../../identity/project-standing.ts';
 import type { Journal } from '../../journal/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { stampLastsMs } from '../../table/limits.ts';
@@ -41,6 +42,7 @@ interface DeliveryParts {
   readonly runtime: Runtime;
   readonly records: Pick<Records, 'events' | 'eventQueues'>;
   readonly journal: Pick<Journal, 'append'>;
+  readonly standingOf: StandingOf;
 }
 
 /** One queue, as this host knows it. */
@@ -57,7 +59,7 @@ interface Job {
 class NotTaken extends Error {}
 
 export const openDelivery = (
-  { runtime, records: { events, eventQueues }, journal }: DeliveryParts,
+  { runtime, records: { events, eventQueues }, journal, standingOf }: DeliveryParts,
   { webhooks, region }: { readonly webhooks: () => readonly Webhook[]; readonly region: string },
 ) => {
   const { clock, timers, chance } = runtime;
@@ -102,7 +104,7 @@ export const openDelivery = (
   /** Throws NotTaken. */
   const deliver = async (queue: string, hook: Webhook, { sortKey, row }: Entry<EventRow>): Promise<void> => {
     if (clock.wallMs() - row.atMs > eventLifeMs) giveUp(queue, row, 'it is too old');
-    else {
+    else if ((await standingOf(row.project)) !== 'deleted') {
       const answer = await sendEvent(hook, eventText(row, region), signal);
       if (answer.kind === 'failed') throw new NotTaken(answer.why);
       if (answer.kind === 'refused') giveUp(queue, row, answer.why);

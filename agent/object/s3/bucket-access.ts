@@ -4,7 +4,8 @@
  */
 
 import { hasCode, ShoalError } from '../../../proto/error.ts';
-import type { Use } from '../access/access.ts';
+import { isSuspended } from '../../identity/project-standing.ts';
+import { isReseller, type Use } from '../access/access.ts';
 import type { Permission } from '../access/acl-grant.ts';
 import { grantsAllow } from '../access/grants-allow.ts';
 import type { BucketSettings } from '../container/bucket-settings.ts';
@@ -99,7 +100,7 @@ export const isDenied = (refusal: unknown): boolean =>
   refusal.cause instanceof ShoalError &&
   refusal.cause.details.isDenied === true;
 
-/** Whoever may do what to it. Throws NoSuchBucket. */
+/** Whoever may do what to it. Throws NoSuchBucket, and AccessDenied if its project is disabled or deleted. */
 export const findBucket = async (
   context: S3Context,
   who: Pick<S3Ask, 'principal'> & Partial<Pick<S3Ask, 'trail'>>,
@@ -108,6 +109,9 @@ export const findBucket = async (
   const bucket = await find(context, name, ownProject(who));
   if (!bucket) throw noBucket(name);
   who.trail?.buckets.set(name, bucket);
+  if (!isReseller(who.principal) && isSuspended(await context.standingOf(bucket.project)))
+    throw s3Error('AccessDenied');
+  who.trail?.share.countVisitor(bucket.project);
   return bucket;
 };
 

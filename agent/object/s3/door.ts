@@ -127,6 +127,8 @@ export const openS3 = (
         });
         told(signed);
         trail.principal = signed.principal;
+        // Whoever holds a presigned URL is a visitor.
+        if (signed.principal && raw.headers.authorization) trail.share.countCaller(signed.principal);
         const ask = { isVirtualHost: hostBucket !== '', ...signed, ...address, ...asked };
         return serve(context, Object.assign(ask, { caller: callerOf(ask) }));
       },
@@ -135,7 +137,8 @@ export const openS3 = (
   /** Whoever was refused before anybody looked, and those that only ask what they may, stand in the log too. */
   const lookUp = async (trail: Trail, { bucket }: Address): Promise<void> => {
     if (trail.buckets.size > 0 || bucket === '') return;
-    await findBucket(context, { principal: undefined, trail }, bucket).catch(() => {});
+    const found = await findBucket(context, { principal: undefined }, bucket).catch(() => undefined);
+    if (found) trail.buckets.set(bucket, found);
   };
   const work: Work = async (exchange) => {
     const { raw, requestId, path, query, origin, signal } = exchange;
@@ -146,7 +149,7 @@ export const openS3 = (
     const hostBucket = hostBucketOf(host, allDomains);
     const site = hostBucketOf(host, siteDomains);
     const address = addressOf(path, site || hostBucket);
-    const trail = newTrail();
+    const trail = newTrail(exchange.share);
     const { address: remoteAddress, isSecure } = exchange.arrival;
     const asked = { requestId, method, path, query, origin, isSecure, signal, remoteAddress, trail };
     const log = openRequestLog(accessLog, parts.runtime.clock, {

@@ -251,7 +251,8 @@ export const unreadableAnswer = (kind: Unreadable, requestId: string) => {
 /** The element `Error` of a refusal, as it also stands in answers that list several. */
 export const s3Errors: ErrorShape = (error, { requestId, path }): ApiAnswer => {
   const code = s3CodeOf(error);
-  const { http } = s3Codes[code];
+  // A caller over its own bound is not a fault of the server, so no balancer should take it for one.
+  const http = error.details.retryAfterSeconds === undefined ? s3Codes[code].http : error.status;
   const { fields, headers } = error.details as { fields?: S3Fields; headers?: S3Fields };
   const body = errorXml(code, error.message, {
     ...fields,

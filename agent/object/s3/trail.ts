@@ -1,5 +1,5 @@
 /** What a request comes by on its way and a log of it wants to know. Written by whoever finds it, read once it is answered. */
-import type { Principal } from '../../http/port.ts';
+import type { Principal, RequestShare } from '../../http/port.ts';
 import type { Address } from './address.ts';
 import type { Bucket } from './found-bucket.ts';
 
@@ -12,6 +12,8 @@ export interface DeletedKey {
 }
 
 export interface Trail {
+  /** The owner of the first bucket that is found pays for a request without a key. */
+  readonly share: RequestShare;
   /** By name. */
   readonly buckets: Map<string, Bucket>;
   readonly deleted: DeletedKey[];
@@ -23,7 +25,8 @@ export interface Trail {
   errorCode: string | undefined;
 }
 
-export const newTrail = (): Trail => ({
+export const newTrail = (share: RequestShare): Trail => ({
+  share,
   buckets: new Map(),
   deleted: [],
   principal: undefined,

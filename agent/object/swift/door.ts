@@ -3,6 +3,8 @@ import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import { objectRoutes } from '../../../proto/rest/object.ts';
 import { apiPrefix } from '../../../proto/rest/route.ts';
 import type { ApiAnswer, ApiRequest } from '../../http/port.ts';
+import { isSuspended } from '../../identity/project-standing.ts';
+import { isReseller, refusalOf } from '../access/access.ts';
 import type { Context } from '../context.ts';
 import { type ObjectPath, parsePath, projectOf } from '../name.ts';
 import * as account from './account.ts';
@@ -165,10 +167,23 @@ const serveOrigin = async (context: Context, name: RouteName, request: Ask): Pro
   }
 };
 
+/** Counts a request without a token against the account's project. Throws if that project is disabled or deleted. */
+const admit = async ({ standingOf }: Context, { params, principal, share }: ApiRequest): Promise<void> => {
+  const project = /^AUTH_([^/]+)/.exec(params.account ?? '')?.[1];
+  const isOwn = principal?.scope.kind === 'project' && principal.scope.id === project;
+  if (isOwn || isReseller(principal)) return;
+  const standing = project === undefined ? 'none' : await standingOf(project);
+  if (isSuspended(standing)) throw refusalOf(principal);
+  // Anybody can make up names of accounts, and would get a share for each.
+  if (project === undefined || standing === 'none') share.countAddress();
+  else share.countVisitor(project);
+};
+
 export const door = async (context: Context, name: RouteName, request: ApiRequest): Promise<ApiAnswer> => {
   const about = aboutHost[name];
   if (about) return about(context);
   if (name === 'signIn') return signIn(context, request);
+  await admit(context, request);
   if (request.method === 'OPTIONS') return preflight(context, request);
   return request.headers.origin === undefined
     ? serve(context, name, request)

@@ -45,7 +45,7 @@ export const swiftErrors: ErrorShape = (error, request) => {
       ...request,
       path: '/',
     });
-  if (error.code === 'RATE_LIMITED') return rateLimited;
+  if (error.code === 'RATE_LIMITED' && error.details.retryAfterSeconds === undefined) return rateLimited;
   const { headers, isReason } = error.details;
   const answer =
     error.status === 401

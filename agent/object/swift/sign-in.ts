@@ -11,17 +11,22 @@ import { accountOf } from '../name.ts';
 
 export const signIn = async (
   context: Pick<Context, 'signIn' | 'runtime'>,
-  { headers, origin, requestId }: ApiRequest,
+  { headers, origin, requestId, remoteAddress, share }: ApiRequest,
 ): Promise<ApiAnswer> => {
+  share.countAddress();
   const who = headerText(headers, 'x-auth-user') ?? headerText(headers, 'x-storage-user');
   const password = headerText(headers, 'x-auth-key') ?? headerText(headers, 'x-storage-pass');
   if (!who || !password) throw unauthorized();
   const colon = who.indexOf(':');
-  const { token, principal, project } = await context.signIn(requestId, {
-    project: colon < 0 ? undefined : who.slice(0, colon),
-    user: who.slice(colon + 1),
-    password,
-  });
+  const { token, principal, project } = await context.signIn(
+    requestId,
+    {
+      project: colon < 0 ? undefined : who.slice(0, colon),
+      user: who.slice(colon + 1),
+      password,
+    },
+    remoteAddress,
+  );
   const leftMs = principal.expiresAtMs - context.runtime.clock.wallMs();
   return {
     headers: {

@@ -4,6 +4,9 @@ import { apiOrigin, chooseHost, markReached } from './reach.ts';
 
 /** A frozen host accepts connections and never answers. */
 const timeoutMsDefault = 30_000;
+/** How often a request that got 429 is sent again, and the longest wait that is taken for it. */
+const rateLimitRetriesMax = 3;
+const retryAfterSecondsMax = 2;
 
 /** A failed request. The status is 0 if no answer came. */
 export class ApiError extends Error {
@@ -56,7 +59,7 @@ export const urlOf = (path: string, query: Query = {}): string => {
   return `${apiOrigin()}${path}${pairs.length > 0 ? `?${pairs.join('&')}` : ''}`;
 };
 
-const send = (method: Method, path: string, options: CallOptions): Promise<Response> => {
+const sendOnce = (method: Method, path: string, options: CallOptions): Promise<Response> => {
   const { json, signal, timeoutMs = timeoutMsDefault } = options;
   return fetch(urlOf(path, options.query), {
     method,
@@ -65,6 +68,17 @@ const send = (method: Method, path: string, options: CallOptions): Promise<Respo
     body: json === undefined ? (options.body ?? null) : JSON.stringify(json),
     signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal ? [signal] : [])]),
   });
+};
+
+/** A request that got 429 has changed nothing, so any method may be repeated. */
+const send = async (method: Method, path: string, options: CallOptions): Promise<Response> => {
+  for (let retries = 0; ; retries += 1) {
+    const response = await sendOnce(method, path, options);
+    const seconds = Number(response.headers.get('retry-after'));
+    const mayWait = seconds > 0 && seconds <= retryAfterSecondsMax && retries < rateLimitRetriesMax;
+    if (response.status !== 429 || !mayWait) return response;
+    await new Promise((resolve) => setTimeout(resolve, seconds * 1000));
+  }
 };
 
 /** Throws an ApiError, or the reason with which `signal` was aborted. */

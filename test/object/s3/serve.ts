@@ -1,6 +1,8 @@
 /** The S3 door on fakes behind real HTTP. Callers name their token in place of a signature, `member:p1`, or sign. */
 import { createHash } from 'node:crypto';
 import type { ExecutionContext } from 'ava';
+import type { Frontend } from '../../../agent/http/frontend.ts';
+import type { StandingOf } from '../../../agent/identity/project-standing.ts';
 import { openAccessLog } from '../../../agent/object/access-log/open-access-log.ts';
 import { type ObjectSettings, openObjects } from '../../../agent/object/open-objects.ts';
 import { openS3 } from '../../../agent/object/s3/door.ts';
@@ -69,6 +71,8 @@ export const serveS3 = async (
     readonly content?: ReturnType<typeof fakeContent>;
     readonly wallMs?: () => number;
     readonly domainOf?: (project: string) => Promise<string | undefined>;
+    readonly standingOf?: StandingOf;
+    readonly frontend?: Frontend;
     /** Of this host alone. */
     readonly keyValue?: KeyValue;
     readonly logPeriodMs?: number;
@@ -85,11 +89,12 @@ export const serveS3 = async (
       {
         ...{ runtime, tables, content, journal, http, sealSecret: Buffer.alloc(32, 7) },
         domainOf: parts.domainOf ?? (async () => 'default'),
+        standingOf: parts.standingOf ?? (async () => 'active'),
         signIn: fakeSignIn,
       },
       parts,
     );
-  });
+  }, parts.frontend && { frontend: parts.frontend });
   if (!objects) throw new Error('the API opens its objects before it starts');
   const opened = objects;
   const { clock } = runtime;
@@ -113,7 +118,11 @@ export const serveS3 = async (
   const s3 = openS3(
     opened,
     { signIn, signForm, accessLog, sts: openSts({ clock, journal, sessions }) },
-    { listen: '127.0.0.1:0', domains: ['s3.example.org'] },
+    {
+      listen: '127.0.0.1:0',
+      domains: ['s3.example.org'],
+      ...(parts.frontend && { frontend: parts.frontend }),
+    },
   );
   const { url, port } = await s3.start();
   const stop = async (): Promise<void> => {
@@ -152,6 +161,7 @@ export const serveS3 = async (
     };
   };
   return {
+    api,
     call,
     content,
     tables,
