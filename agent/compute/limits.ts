@@ -18,6 +18,8 @@ export const imageReserveBytes = GiB;
 // --- keeper ---
 /** Longest time between two looks at all machines of a host; pokes make it faster. */
 export const keeperPeriodMs = 15 * secondMs;
+/** A guest that has not unplugged a volume this long after a forced detach is restarted without it. */
+export const forcedDetachGraceMs = 8 * secondMs;
 /** Machines looked at or worked on at once: building one is mostly waiting for disk and network. */
 export const keeperParallelMax = 8;
 /** Steps for one machine in a row: a build takes three. One that never gets where it should waits for the next look. */

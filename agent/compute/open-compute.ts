@@ -24,7 +24,7 @@ import { openProbes } from './action/probes.ts';
 import { unshelve } from './action/unshelve.ts';
 import { serveRoutes } from './api/serve-routes.ts';
 import { openConsoles } from './console/consoles.ts';
-import { growVolume, openAttachments, reportAttachments } from './disk/attachments.ts';
+import { forgetVolume, growVolume, openAttachments, reportAttachments } from './disk/attachments.ts';
 import { openBootVolumes } from './disk/boot-volumes.ts';
 import { openFlavors } from './flavors.ts';
 import { openClaims, type Room } from './host/claims.ts';
@@ -128,6 +128,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
     placer: openPlacer(base),
   };
   shared.volumes.onGrown((volume, serverId) => growVolume(shared, volume, serverId));
+  shared.volumes.onTaken((attachmentId, serverId) => forgetVolume(shared, attachmentId, serverId));
   const claims = openClaims(parts.keyValue);
   const disk = openDiskSpace({ clock: runtime.clock, claims }, settings);
   const ownRoom = (): Room => settings.capacity ?? measureRoom(disk, settings);

@@ -50,7 +50,7 @@ export const asVolume = (volume: VolumeRecord): Volume => {
   };
 };
 
-export const openComputeService = (context: Context): Omit<Volumes, 'onGrown'> => {
+export const openComputeService = (context: Context): Omit<Volumes, 'onGrown' | 'onTaken'> => {
   const { runtime, store, runner, images, zones } = context;
 
   const newVolume = async (caller: Caller, request: VolumeRequest): Promise<NewVolume> => {

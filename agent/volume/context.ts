@@ -6,6 +6,7 @@ import type { Runtime } from '../runtime/ports.ts';
 import type { Store } from '../table/transaction/port.ts';
 import type { Disks } from './disk/port.ts';
 import type { Runner } from './jobs/runner.ts';
+import type { Attachment } from './records.ts';
 
 export interface Context {
   readonly runtime: Runtime;
@@ -16,4 +17,6 @@ export interface Context {
   readonly images: Images;
   /** A volume can be attached in any zone, so its own is only a label. */
   zones(): Promise<Zones>;
+  /** Tells Compute of a forced detach. Never throws. */
+  tellTaken(attachment: Attachment): Promise<void>;
 }

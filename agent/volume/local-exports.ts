@@ -15,7 +15,7 @@ import { isPossibleId, volumes } from './model/collections.ts';
 import { enqueue } from './model/jobs.ts';
 import { requireDisk } from './model/status.ts';
 import type { Job, VolumeRecord } from './records.ts';
-import { addAttachment, dropAttachment, exportWriterPrefix } from './resources/attachments.ts';
+import { addAttachment, dropAttachment, exportWriterPrefix, writerIdOf } from './resources/attachments.ts';
 
 const socketPathBytesMax = 107;
 
@@ -105,7 +105,7 @@ export const openLocalExports = ({
 
   /** Resolves with the reason when the export is to end. */
   const serve = async (
-    { socketPath, ready, signal, ending }: Session,
+    { volumeId, socketPath, ready, signal, ending }: Session,
     diskId: string,
     writerId: string,
     jobSignal: AbortSignal,
@@ -121,6 +121,9 @@ export const openLocalExports = ({
     });
     try {
       await disks.export({ diskId, writer: { id: writerId, epoch: 1 }, socketPath });
+      const attachment = (await volumes.get(store.reader(), volumeId))?.attachment;
+      if (!attachment || writerIdOf(attachment) !== writerId)
+        throw invalidVolume(`Volume ${volumeId} was detached by force.`);
       ready.resolve();
       return await promise;
     } finally {

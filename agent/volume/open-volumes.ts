@@ -16,7 +16,7 @@ import { openLocalExports } from './local-exports.ts';
 import { openStore } from './model/store.ts';
 import type { Volumes } from './port.ts';
 
-interface VolumeParts extends Omit<Context, 'store' | 'runner' | 'zones'> {
+interface VolumeParts extends Omit<Context, 'store' | 'runner' | 'tellTaken' | 'zones'> {
   /** Compute's, which has the aggregates. Without Compute there are none. */
   readonly zones?: Context['zones'];
   readonly tables: Tables;
@@ -37,6 +37,7 @@ export interface VolumeService extends Volumes {
 export const openVolumes = (parts: VolumeParts): VolumeService => {
   const { runtime, members, disks, images, journal, http, zones = async () => zonesOf(parts) } = parts;
   let resize: Parameters<Volumes['onGrown']>[0] | undefined;
+  let forget: Parameters<Volumes['onTaken']>[0] | undefined;
   const store = openStore(parts, (jobIds) => {
     for (const id of jobIds) runner.launch(id);
   });
@@ -53,7 +54,13 @@ export const openVolumes = (parts: VolumeParts): VolumeService => {
     },
   });
   const runner = openRunner({ runtime, members, store }, perform);
-  const context: Context = { runtime, members, store, runner, disks, images, zones };
+  const tellTaken: Context['tellTaken'] = async ({ id, owner, serverId }) => {
+    if (owner !== 'compute' || !serverId) return;
+    await forget?.(id, serverId).catch((error: unknown) =>
+      runtime.log.warn("a server's host will learn of a forced detach later", { server: serverId, error }),
+    );
+  };
+  const context: Context = { runtime, members, store, runner, disks, images, zones, tellTaken };
   const localExports = openLocalExports(context);
   serveVolumeApi(http, { ...context, journal });
 
@@ -61,6 +68,9 @@ export const openVolumes = (parts: VolumeParts): VolumeService => {
     ...openComputeService(context),
     onGrown(listener) {
       resize = listener;
+    },
+    onTaken(listener) {
+      forget = listener;
     },
     serveAdminSocket: (socket) => serveExport(socket, localExports, journal),
     start() {

@@ -86,10 +86,15 @@ interface Attachments {
   /** Frees the volume from any state. Close its disk first. Does nothing unless the server has the volume. */
   detach(volumeId: string, serverId: string): Promise<void>;
   /**
-   * Detaches all volumes of a deleted server, and deletes those marked `deleteOnTermination`. As in Nova, one that
-   * has snapshots stays.
+   * Detaches all volumes of a deleted server, and deletes those that `isDeleted` chooses: by default those marked
+   * `deleteOnTermination`. As in Nova, one that has snapshots stays.
    */
-  terminate(serverId: string): Promise<void>;
+  terminate(
+    serverId: string,
+    isDeleted?: (volume: Pick<Volume, 'id' | 'projectId'>, isMarked: boolean) => boolean,
+  ): Promise<void>;
+  /** Whether the server has the volume, in any state. Linearizable. */
+  isHeld(volumeId: string, serverId: string): Promise<boolean>;
   /** Oldest first. */
   ofServer(serverId: string): Promise<ServerAttachment[]>;
   /** This host's share of all servers' attachments, to find those of lost servers. The live hosts cover all. */
@@ -171,4 +176,6 @@ export interface Volumes {
    * It is called again until it resolves; the volume is `extending` until then.
    */
   onGrown(resize: (volume: Volume, serverId: string) => Promise<void>): void;
+  /** `forget` runs once after a volume was taken from a server by force, unless this host dies first. */
+  onTaken(forget: (attachmentId: string, serverId: string) => Promise<void>): void;
 }

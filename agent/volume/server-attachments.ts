@@ -3,11 +3,12 @@ import { ShoalError } from '../../proto/error.ts';
 import { ownShards } from '../table/transaction/own-shards.ts';
 import type { Transaction } from '../table/transaction/port.ts';
 import type { Context } from './context.ts';
-import { oldestFirst, snapshots, volumes } from './model/collections.ts';
+import { oldestFirst, volumes } from './model/collections.ts';
 import type { ServerAttachment, Volumes } from './port.ts';
 import type { Attachment, VolumeRecord } from './records.ts';
 import { actorOf } from './resources/actor.ts';
 import { addAttachment, changeAttachment, dropAttachment } from './resources/attachments.ts';
+import { ownSnapshotsOf } from './resources/snapshots.ts';
 import { removeVolume } from './resources/volumes.ts';
 
 const asServerAttachment = (volumeId: string, attachment: Attachment): ServerAttachment => {
@@ -51,12 +52,6 @@ export const openAttachments = ({ store, disks, members }: Context): Volumes['at
     await change(volume.id, serverId, work);
   };
 
-  const terminate: Change = async (tx, volume, { deleteOnTermination }) => {
-    if (!deleteOnTermination || (await snapshots.find(tx, 'volume', volume.id)).length > 0)
-      return dropAttachment(tx, volume);
-    return removeVolume(tx, actorOf({ ...volume, isAdmin: false }), volume);
-  };
-
   return {
     reserve: (caller, volumeId, { serverId, deleteOnTermination }) =>
       store.transact(volumeId, async (tx) => {
@@ -82,9 +77,18 @@ export const openAttachments = ({ store, disks, members }: Context): Volumes['at
       release(await volumes.get(store.reader(), volumeId), serverId, (tx, volume) =>
         dropAttachment(tx, volume),
       ),
-    async terminate(serverId) {
+    async terminate(serverId, isDeleted = (_volume, isMarked) => isMarked) {
+      const terminate: Change = async (tx, volume, { deleteOnTermination }) => {
+        if (!isDeleted(volume, deleteOnTermination) || (await ownSnapshotsOf(tx, volume)).length > 0)
+          return dropAttachment(tx, volume);
+        return removeVolume(tx, actorOf({ ...volume, isAdmin: false }), volume);
+      };
       for (const volume of await volumes.find(store.reader(), 'server', serverId))
         await release(volume, serverId, terminate);
+    },
+    async isHeld(volumeId, serverId) {
+      const volume = await volumes.get(store.reader(), volumeId);
+      return volume !== undefined && heldBy(volume, serverId) !== undefined;
     },
     ofServer: async (serverId) => serverAttachments(await volumes.find(store.reader(), 'server', serverId)),
     async *walk() {

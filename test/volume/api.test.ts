@@ -177,6 +177,13 @@ test('transfers: snapshots that stay behind are closed to the receiver', async (
   );
   t.is((await act(id, { revert: { snapshot_id: snapshot.id } }, other)).status, 400);
   await ok('GET', `/snapshots/${snapshot.id}`);
+
+  const third = { token: 'member:p3' };
+  const { transfer: onward } = await ok('POST', '/volume-transfers', { transfer: { volume_id: id } }, other);
+  await ok('POST', `/volume-transfers/${onward.id}/accept`, { accept: { auth_key: onward.auth_key } }, third);
+  await ok('GET', `/snapshots/${snapshot.id}`);
+  await ok('DELETE', `/volumes/${id}?cascade=true`, undefined, third);
+  t.like(await create('volume', { snapshot_id: snapshot.id }), { status: 'available' });
 });
 
 test('backups: an incremental one stores only changes, and each restores its own moment', async (t) => {

@@ -1,12 +1,14 @@
 /** Does a server's job on its host, as a step of the reconciler. */
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import type { Images } from '../../image/port.ts';
+import type { Extent } from '../../volume/disk/port.ts';
 import { qcow2Stream } from '../../volume/image/qcow2-stream.ts';
 import type { Volumes } from '../../volume/port.ts';
 import { trustedCaller } from '../disk/volume-disks.ts';
 import { hasLocalDisks } from '../host/description.ts';
 import { type DiskParts, exportDisks, releaseExports } from '../host/machine-disks.ts';
 import type { MachineParts } from '../host/machines.ts';
+import { requireHeld } from '../host/taken-volumes.ts';
 import { nextEpoch } from '../move/transitions.ts';
 import type { Server } from '../records.ts';
 import { bindingOf } from '../server/server-ports.ts';
@@ -81,7 +83,13 @@ const reimage: Run<'reimage'> = async (parts, server, { imageId, scratchId }, si
   else await hypervisor.destroy(server.id);
   await releaseExports(parts, server.id);
   await disks.detach(root.id, server.id);
-  await disks.write(root.id, disks.read(ref, signal), signal);
+  // The write takes effect after its last extent, and the volume may be another project's by then.
+  async function* whileHeld(): AsyncGenerator<Extent> {
+    yield* disks.read(ref, signal);
+    await requireHeld(parts, server, root);
+  }
+  await requireHeld(parts, server, root);
+  await disks.write(root.id, whileHeld(), signal);
   if (root.storage === 'volume')
     await parts.volumes.recordImage(trustedCaller(server), root.volumeId, imageId);
   return { taskState: 'rebuild_spawning' };

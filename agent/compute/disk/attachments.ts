@@ -14,6 +14,7 @@ import type { Runtime } from '../../runtime/ports.ts';
 import type { Volume, Volumes } from '../../volume/port.ts';
 import { disksOf, type VolumeAttachments, type VolumeDisk } from '../host/description.ts';
 import type { HostCalls } from '../host/host-calls.ts';
+import { withoutTaken } from '../host/taken-volumes.ts';
 import { requireFeatures } from '../place/offers.ts';
 import { findServer, type Records, type Server } from '../records.ts';
 import type { History } from '../server/history.ts';
@@ -68,7 +69,24 @@ export const reportAttachments = ({
   complete: ({ id, host }, { volumeId, device }) =>
     volumes.attachments.attach(volumeId, id, { device, hostName: members.get(host as HostId)?.name ?? null }),
   release: ({ id }, { volumeId }) => volumes.attachments.detach(volumeId, id),
+  isHeld: ({ id }, { volumeId }) => volumes.attachments.isHeld(volumeId, id),
 });
+
+/** After a forced detach. The server's host would find out by itself, but later, and an offloaded server has none. */
+export const forgetVolume = async (
+  { records, hosts }: Parts,
+  attachmentId: string,
+  serverId: string,
+): Promise<void> => {
+  const found = await findServer(records, serverId);
+  if (!found) return;
+  const server = await records.servers.change(
+    found.projectId,
+    serverId,
+    (current) => current && withoutTaken(current, attachmentId),
+  );
+  if (server?.host) hosts.poke(server.host, serverId);
+};
 
 /** Tells the guest that its volume has grown. A host that is down sees the size in the record later. */
 export const growVolume = async (

@@ -1,12 +1,16 @@
 /**
  * Decides, before any other step, whether the process of one of this host's servers may go on. It may not if the server
- * has been elsewhere since, or if a disk has lost writes that the guest saw succeed.
+ * has been elsewhere since, if a disk has lost writes that the guest saw succeed, or if it keeps a volume that was taken away.
  */
 import type { ShoalError } from '../../../proto/error.ts';
+import { deadline } from '../../base/deadline.ts';
+import { orAbort } from '../../base/or-abort.ts';
 import type { LeaseHolder } from '../lease/holder.ts';
+import { forcedDetachGraceMs } from '../limits.ts';
 import type { Server } from '../records.ts';
-import { hasLocalDisks, needsLease } from './description.ts';
+import { hasLocalDisks, needsLease, type VolumeDisk } from './description.ts';
 import { type DiskParts, machineExports, releaseExports } from './machine-disks.ts';
+import { takenVolumesOf, withoutTaken } from './taken-volumes.ts';
 
 interface CheckParts extends DiskParts {
   readonly lease: LeaseHolder;
@@ -19,19 +23,58 @@ const isOutdated = async (parts: CheckParts, { id, epoch }: Server): Promise<boo
   return machineEpoch !== epoch && (await parts.hypervisor.power(id)) !== 'stopped';
 };
 
+/** Whether the guest gave the disk up in time. */
+const unplug = async (parts: CheckParts, server: Server, disk: VolumeDisk): Promise<boolean> => {
+  if (disk.role === 'root' || server.move) return false;
+  using limit = deadline('unplug a volume', forcedDetachGraceMs, undefined, parts.runtime.timers.after);
+  return await orAbort(parts.hypervisor.detach(server.id, disk.id, limit.signal), limit.signal).then(
+    () => true,
+    () => false,
+  );
+};
+
+const kill = async (parts: CheckParts, id: string, why: string): Promise<'killed'> => {
+  parts.runtime.log.warn(why, { server: id });
+  if (await parts.hypervisor.definition(id))
+    await parts.hypervisor.setPower(id, 'stopped', { isForced: true });
+  await releaseExports(parts, id);
+  return 'killed';
+};
+
+/** Undefined if there was nothing to do. */
+const giveUpTakenVolumes = async (
+  parts: CheckParts,
+  server: Server,
+): Promise<'killed' | 'changed' | undefined> => {
+  const { id, projectId } = server;
+  for (const disk of await takenVolumesOf(parts, server)) {
+    if (disk.role !== 'root' && disk.state !== 'detaching') {
+      await parts.records.servers.change(
+        projectId,
+        id,
+        (current) => current && withoutTaken(current, disk.attachmentId),
+      );
+      return 'changed';
+    }
+    if (!machineExports(parts, id).some(({ diskId }) => diskId === disk.id)) continue;
+    await parts.disks.detach(disk.id, id);
+    if (!(await unplug(parts, server, disk)))
+      return kill(parts, id, 'killing a server whose volume was detached by force');
+    await parts.disks.release(disk.id);
+    return 'changed';
+  }
+  return undefined;
+};
+
 /** Unless the outcome is `current`, the caller looks again. */
 export const checkCopy = async (
   parts: CheckParts,
   server: Server,
 ): Promise<'current' | 'killed' | 'changed'> => {
   const { id, projectId, epoch, host } = server;
-  if (await isOutdated(parts, server)) {
-    parts.runtime.log.warn('killing an outdated copy of a server', { server: id });
-    if (await parts.hypervisor.definition(id))
-      await parts.hypervisor.setPower(id, 'stopped', { isForced: true });
-    await releaseExports(parts, id);
-    return 'killed';
-  }
+  const outcome = await giveUpTakenVolumes(parts, server);
+  if (outcome) return outcome;
+  if (await isOutdated(parts, server)) return kill(parts, id, 'killing an outdated copy of a server');
   if (!needsLease(server)) return 'current';
   const leaseTerm = await parts.lease.hold();
   if (server.leaseTerm === leaseTerm) {

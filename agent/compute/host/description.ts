@@ -58,12 +58,14 @@ export interface VolumeDisk extends DiskFields {
 
 export type ServerDisk = OwnDisk | VolumeDisk;
 
-/** How the host reports to Block Storage. Both calls are repeated after a crash, and the record changes after them. */
+/** How the host reports to Block Storage. The reports are repeated after a crash, and the record changes after them. */
 export interface VolumeAttachments {
   /** The machine has the volume, on the host that the server's record names. */
   complete(server: { readonly id: string; readonly host: string | null }, disk: VolumeDisk): Promise<void>;
   /** The machine has given the volume up, or could not take it. */
   release(server: { readonly id: string }, disk: VolumeDisk): Promise<void>;
+  /** False after a forced detach. */
+  isHeld(server: { readonly id: string }, disk: VolumeDisk): Promise<boolean>;
 }
 
 /** A move to another host that is under way. Only the code in `move/` changes it. */

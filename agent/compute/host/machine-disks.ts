@@ -6,6 +6,7 @@ import type { Hypervisor, MachineDefinition } from '../hypervisor/port.ts';
 import type { Records, Server } from '../records.ts';
 import { disksOf, pluggedDisksOf, type ServerDisk, type VolumeAttachments } from './description.ts';
 import { formatOf, isOriginal, originalOf, provideReplicated, type SpecParts, specOf } from './disk-specs.ts';
+import { requireHeld } from './taken-volumes.ts';
 
 export interface DiskParts extends SpecParts {
   readonly runtime: Runtime;
@@ -28,14 +29,18 @@ export const releaseExports = async (parts: DiskParts, serverId: string): Promis
 };
 
 const exportDisk = async (
-  { disks, hypervisor }: DiskParts,
+  parts: DiskParts,
   { id, epoch }: Pick<Server, 'id' | 'epoch'>,
   disk: ServerDisk,
   follow = false,
 ): Promise<void> => {
   if (disk.storage === 'local') return;
+  const { disks, hypervisor } = parts;
   const socket = await hypervisor.diskSocket(id, disk.id);
+  await requireHeld(parts, { id }, disk);
   await disks.export({ diskId: disk.id, writer: { id, epoch }, ...socket, follow });
+  // A forced detach in between found no writer to evict. No guest has the disk yet, or the next look kills it.
+  await requireHeld(parts, { id }, disk);
 };
 
 /** With `follow`, for the target of a live migration. Without, this fences the server's earlier hosts. */

@@ -12,8 +12,8 @@ import {
   addAttachment,
   changeAttachment,
   dropAttachment,
+  evictFormerWriter,
   requireClientOwned,
-  writerIdOf,
 } from '../resources/attachments.ts';
 import { findImage } from '../resources/create-volume.ts';
 import {
@@ -56,7 +56,10 @@ const checkAttachmentId = ({ id, attachment }: VolumeRecord, wanted: string | nu
     throw invalidVolume(`Volume ${id} has no attachment ${wanted}.`);
 };
 
-/** Takes the disk from whoever writes to it, and then frees the volume. */
+/**
+ * Frees the volume, and then takes the disk from whoever writes to it. Writers check the volume's record after they have
+ * opened the disk, so in this order none of them keeps it. They also check regularly, in case this host dies in between.
+ */
 const forceDetach = async (
   call: Call,
   attachmentId: string | null | undefined,
@@ -64,13 +67,15 @@ const forceDetach = async (
 ): Promise<undefined> => {
   const seen = await volumes.require(call.reader, call.actor, call.id);
   checkAttachmentId(seen, attachmentId);
-  if (seen.attachment && seen.diskId) await call.disks.detach(seen.diskId, writerIdOf(seen.attachment));
-  return changeVolume(call, 'force_detach', async (tx, volume) => {
+  await changeVolume(call, 'force_detach', async (tx, volume) => {
     if (volume.attachment && volume.attachment.id !== seen.attachment?.id)
       throw new ShoalError('CONFLICT', `Volume ${volume.id} was attached again meanwhile.`);
     const freed = await dropAttachment(tx, volume, true);
     await then?.(tx, freed);
   });
+  const { attachment, diskId } = seen;
+  if (attachment) await call.tellTaken(attachment);
+  if (diskId) await evictFormerWriter(call, seen.id, diskId);
 };
 
 const changeImageMetadata = async (

@@ -2,6 +2,7 @@
 import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import type { Transaction } from '../../table/transaction/port.ts';
+import type { Context } from '../context.ts';
 import { volumes } from '../model/collections.ts';
 import { jobs } from '../model/jobs.ts';
 import { requireDisk } from '../model/status.ts';
@@ -74,3 +75,16 @@ export const exportWriterPrefix = 'serve-';
 /** The id under which the attachment writes to the disk. */
 export const writerIdOf = ({ owner, id, serverId }: Attachment): string =>
   owner === 'export' ? exportWriterPrefix + id : (serverId ?? id);
+
+/** Ends the claim of a writer that does not have the volume any more, also on a dead host. */
+export const evictFormerWriter = async (
+  { store, disks }: Pick<Context, 'store' | 'disks'>,
+  volumeId: string,
+  diskId: string,
+): Promise<void> => {
+  const writer = (await disks.get(diskId))?.writer;
+  if (!writer) return;
+  const attachment = (await volumes.get(store.reader(), volumeId))?.attachment;
+  if (!attachment || attachment.owner === 'client' || writerIdOf(attachment) !== writer.id)
+    await disks.detach(diskId, writer.id);
+};

@@ -1,11 +1,11 @@
-import type { Transaction } from '../../table/transaction/port.ts';
+import type { Reader, Transaction } from '../../table/transaction/port.ts';
 import { invalidSnapshot, invalidVolume } from '../errors.ts';
 import { snapshotsPerVolumeMax } from '../limits.ts';
 import { snapshots, volumes } from '../model/collections.ts';
 import { cancelJob } from '../model/job-outcomes.ts';
 import { discard, enqueue } from '../model/jobs.ts';
 import { requireDisk } from '../model/status.ts';
-import type { SnapshotRecord } from '../records.ts';
+import type { SnapshotRecord, VolumeRecord } from '../records.ts';
 import { type Actor, type Labels, newResource, originOf } from './actor.ts';
 
 interface NewSnapshot extends Labels {
@@ -14,6 +14,13 @@ interface NewSnapshot extends Labels {
   /** Also of an attached volume. */
   readonly force: boolean;
 }
+
+/** After a transfer without snapshots, those stay with the former owner, and nothing that happens to the volume affects them. */
+export const ownSnapshotsOf = async (
+  reader: Reader,
+  { id, projectId }: VolumeRecord,
+): Promise<SnapshotRecord[]> =>
+  (await snapshots.find(reader, 'volume', id)).filter((snapshot) => snapshot.projectId === projectId);
 
 /** It belongs to the volume's project. */
 export const createSnapshot = async (

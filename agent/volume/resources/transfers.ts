@@ -3,12 +3,14 @@ import { hash, timingSafeEqual } from 'node:crypto';
 import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import type { Reader, Transaction } from '../../table/transaction/port.ts';
-import { invalidSnapshot, notFound } from '../errors.ts';
+import { invalidSnapshot, invalidVolume, notFound } from '../errors.ts';
 import { isPossibleId, mayUse, snapshots, volumes } from '../model/collections.ts';
+import { isBeingRead } from '../model/jobs.ts';
 import { checkVolumeSize } from '../model/quotas.ts';
 import { requireDisk, requireStatus } from '../model/status.ts';
 import type { Caller } from '../port.ts';
 import type { SnapshotRecord, Transfer, VolumeRecord } from '../records.ts';
+import { ownSnapshotsOf } from './snapshots.ts';
 
 export type Offered = VolumeRecord & { readonly transfer: Transfer };
 
@@ -21,8 +23,8 @@ export const findTransfer = async (reader: Reader, id: string, caller?: Caller):
   return volume;
 };
 
-const snapshotsToMove = async (tx: Transaction, { id, transfer }: Offered): Promise<SnapshotRecord[]> => {
-  const found = transfer.withoutSnapshots ? [] : await snapshots.find(tx, 'volume', id);
+const snapshotsToMove = async (tx: Transaction, volume: Offered): Promise<SnapshotRecord[]> => {
+  const found = volume.transfer.withoutSnapshots ? [] : await ownSnapshotsOf(tx, volume);
   const busy = found.find(({ status }) => status !== 'available');
   if (busy) throw invalidSnapshot(`Snapshot ${busy.id} status must be available to transfer its volume.`);
   return found;
@@ -57,6 +59,11 @@ export const acceptTransfer = async (
   if (!timingSafeEqual(hash('sha256', key, 'buffer'), Buffer.from(volume.transfer.keyHash, 'hex')))
     throw new ShoalError('BAD_REQUEST', `Invalid auth key: Attempt to transfer ${id} with invalid auth key.`);
   requireStatus(volume, ['awaiting-transfer'], 'be accepted');
+  // The copy would get what the new owner writes before it is made.
+  if (volume.diskId && (await isBeingRead(tx, { kind: 'disk', diskId: volume.diskId })))
+    throw invalidVolume(
+      `Volume ${volume.id} cannot be accepted while a snapshot or clone of it is being created.`,
+    );
   await checkVolumeSize(tx, caller.projectId, volume.sizeGib);
   const owner = { projectId: caller.projectId, userId: caller.userId };
   for (const snapshot of await snapshotsToMove(tx, volume))

@@ -10,7 +10,7 @@ import type { Task, VolumeRecord } from '../records.ts';
 import { type Actor, originOf } from './actor.ts';
 import { beginReading } from './backups.ts';
 import { bootFactsOf, checkImageFits, checkSize } from './create-volume.ts';
-import { deleteSnapshot } from './snapshots.ts';
+import { deleteSnapshot, ownSnapshotsOf } from './snapshots.ts';
 import { requireType, unmetSpec } from './types.ts';
 
 const begin = async (tx: Transaction, actor: Actor, volume: VolumeRecord, task: Task): Promise<void> => {
@@ -43,7 +43,7 @@ export const deleteVolume = async (
   const { attachment } = volume;
   if (attachment && !(force && attachment.owner === 'client' && attachment.attachedAtMs === null))
     throw invalidVolume(`Volume ${volume.id} must not be attached to be deleted.`);
-  const dependents = await snapshots.find(tx, 'volume', volume.id);
+  const dependents = await ownSnapshotsOf(tx, volume);
   if (dependents.length > 0 && !cascade)
     throw invalidVolume(
       `Volume ${volume.id} must not have snapshots to be deleted, and has ${dependents.length}.`,

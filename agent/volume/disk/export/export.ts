@@ -146,7 +146,7 @@ export const openExport = (
   const readEarly = (block: number, into: Uint8Array): Promise<void> =>
     retry(runtime, { signal, shouldRetry: () => !writer }, async () => {
       if (taking) await opened.promise;
-      await (writer?.read(block, into) ?? readThroughWriter(parts, diskId, block, into));
+      await (writer?.read(block, into) ?? readThroughWriter(parts, saved.request, block, into));
     });
   const device = openDevice({
     sizeBytes,

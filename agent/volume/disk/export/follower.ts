@@ -4,19 +4,21 @@ import { blocksOf } from '../blocks.ts';
 import { recordBlocksMax } from '../limits.ts';
 import { recoverLog } from '../log/recover.ts';
 import type { Parts } from '../parts.ts';
-import { blockBytes } from '../port.ts';
+import { blockBytes, type ExportRequest } from '../port.ts';
 import { requireReady } from '../record.ts';
+import { fenced } from '../takeover.ts';
 
 const drainEveryMs = 1_000;
 
 /** Asks the writer, who alone knows the writes that are still in its log. */
 export const readThroughWriter = async (
   parts: Parts,
-  diskId: string,
+  { diskId, writer }: ExportRequest,
   first: number,
   into: Uint8Array,
 ): Promise<void> => {
   const record = requireReady(diskId, await parts.records.get(diskId));
+  if (record.lastWriter && record.lastWriter.id !== writer.id) throw fenced(diskId, record);
   if (!record.holder) return parts.store.read((await recoverLog(parts, record)).root, first, into);
   for (let done = 0; done * blockBytes < into.length; done += recordBlocksMax) {
     const part = blocksOf(into, done, recordBlocksMax);

@@ -1,0 +1,42 @@
+/**
+ * Volumes that a forced detach has taken from a server. Block Storage alone says who has a volume, and the server's record
+ * may lag behind. So the host asks around each opening of a volume, and at each look at the server.
+ */
+import { ShoalError } from '../../../proto/error.ts';
+import { volumesOf } from '../disk/volume-disks.ts';
+import type { Server } from '../records.ts';
+import type { ServerDisk, VolumeAttachments, VolumeDisk } from './description.ts';
+
+interface Parts {
+  readonly attachments: Pick<VolumeAttachments, 'isHeld'>;
+}
+
+/** Throws CONFLICT for a root volume. A server starts without a data volume at the next look, so that error is retryable. */
+export const requireHeld = async (
+  { attachments }: Parts,
+  server: Pick<Server, 'id'>,
+  disk: ServerDisk,
+): Promise<void> => {
+  if (disk.storage !== 'volume' || (await attachments.isHeld(server, disk))) return;
+  throw new ShoalError(
+    disk.role === 'root' ? 'CONFLICT' : 'BUSY',
+    `Volume ${disk.volumeId} was detached from server ${server.id} by force.`,
+  );
+};
+
+/** A volume whose record cannot be read counts as held: nothing is ended on a guess. */
+export const takenVolumesOf = async ({ attachments }: Parts, server: Server): Promise<VolumeDisk[]> => {
+  const disks = volumesOf(server);
+  const held = await Promise.all(disks.map((disk) => attachments.isHeld(server, disk).catch(() => true)));
+  return disks.filter((_, index) => !held[index]);
+};
+
+/** Its host then removes the volume like any that is detached. A root volume stays listed, and the server cannot start. */
+export const withoutTaken = (server: Server, attachmentId: string): Server => {
+  const isTaken = (disk: ServerDisk): boolean =>
+    disk.storage === 'volume' && disk.role !== 'root' && disk.attachmentId === attachmentId;
+  if (!server.disks?.some(isTaken)) return server;
+  const left = (disk: ServerDisk): ServerDisk[] =>
+    server.host === null ? [] : [{ ...disk, state: 'detaching' }];
+  return { ...server, disks: server.disks.flatMap((disk) => (isTaken(disk) ? left(disk) : [disk])) };
+};
