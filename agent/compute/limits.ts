@@ -32,6 +32,9 @@ export const buildAttemptsMax = 12;
 export const restartsMax = 3;
 export const restartWindowMs = 10 * minuteMs;
 
+/** A guest that has not released a disk or NIC after this keeps it. It may have had to boot first. */
+export const detachGiveUpMs = 100 * secondMs;
+
 // --- requests between hosts ---
 /** The target decides from its own disk; a slower answer means trouble, and there are other hosts. */
 export const claimTimeoutMs = 5 * secondMs;
@@ -95,3 +98,6 @@ export const reservationGraceMs = 10 * minuteMs;
 export const deletedKeptMs = 90 * dayMs;
 /** Actions and ends of tasks. Older ones are dropped. */
 export const eventsPerServerMax = 2000;
+/** A server's record holds its latest failures until the history has them. A deletion can end that many at once. */
+export const failuresKeptMax = 8;
+export const failureCharsMax = 500;

@@ -161,7 +161,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
     consoles,
     usage,
     probes: openProbes(rpc, hypervisor),
-    unshelve: (server, destination) => unshelve({ ...shared, promises }, server, destination),
+    unshelve: (...request) => unshelve({ ...shared, promises }, ...request),
     attachments: openAttachments({ ...shared, ...uses }),
     hasProject: async (id) => (await parts.domainOf(id)) !== undefined,
     interfaces,

@@ -91,7 +91,18 @@ export interface Fault {
   readonly createdAtMs: number;
 }
 
-export interface Server extends MachineDescription<Flavor> {
+export interface OpenRequest {
+  readonly requestId: string;
+  readonly atMs: number;
+}
+
+export interface Failure {
+  /** A task's number or a request's id. */
+  readonly of: number | string;
+  readonly message: string;
+}
+
+export interface Server extends MachineDescription<Flavor, TaskState> {
   readonly id: string;
   readonly projectId: string;
   readonly userId: string;
@@ -130,8 +141,6 @@ export interface Server extends MachineDescription<Flavor> {
   readonly bootPortIds?: readonly string[];
   /** By port id. The guest finds them in its metadata. */
   readonly nicTags?: Readonly<Record<string, string>>;
-  /** Ports that its host is to unplug and then release. */
-  readonly detachingPortIds?: readonly string[];
   /** False saves a listing the read of its `server-boot` row. */
   readonly hasUserData?: boolean;
   /** Absent in format 1, where every server has one. */
@@ -161,6 +170,9 @@ export interface Server extends MachineDescription<Flavor> {
   readonly shelvedImageId?: string | undefined;
   /** How many of its tasks have ended. It links an instance action to its outcome. */
   readonly tasksEnded?: number;
+  /** By subject: the requests for work beside its task. See `outcomes.ts`, also for the next. */
+  readonly openRequests?: Readonly<Record<string, OpenRequest>>;
+  readonly failures?: readonly Failure[];
   readonly fault: Fault | null;
 }
 

@@ -100,7 +100,7 @@ test('history: a deleted server keeps its actions and its usage, and shows in ch
   await until('it is not listed', async () => (await names('changes-since=2020-01-01')).length === 0);
 });
 
-test('history: a failed create shows its error, and the reason only to admins', async (t) => {
+test('history: a failed create shows its error, with the reason', async (t) => {
   const { cloud, host, user, admin } = await oneHost(t);
   const { id } = await boot(host, cloud, { flavorRef: '5' }, { status: 'ERROR' });
   const path = `/servers/${id}/os-instance-actions`;
@@ -108,7 +108,7 @@ test('history: a failed create shows its error, and the reason only to admins', 
     (await user.get(path)).instanceActions.find(({ message }) => message === 'Error'),
   );
   t.like((await user.get(`${path}/${request_id}`)).instanceAction.events, [
-    { result: 'Error', details: undefined },
+    { result: 'Error', details: 'No valid host was found. 1 of 1 hosts lack memory.', host: undefined },
   ]);
   t.regex((await admin.get(`${path}/${request_id}`)).instanceAction.events[0].details, /No valid host/);
 });

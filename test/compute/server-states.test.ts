@@ -3,7 +3,7 @@ import { planServer } from '../../agent/compute/host/server-plan.ts';
 import type { Power } from '../../agent/compute/hypervisor/port.ts';
 import type { Server } from '../../agent/compute/records.ts';
 import { hostNameOf } from '../../agent/compute/server/server-request.ts';
-import { applyDelete, applyRequest, statusOf } from '../../agent/compute/server/server-state.ts';
+import { statusOf } from '../../agent/compute/server/server-state.ts';
 import { aServer } from './samples.ts';
 
 const active: Partial<Server> = { host: 'me', vmState: 'active', taskState: null };
@@ -85,19 +85,7 @@ test('keeper: followed step by step, every wish is reached from every power and 
     }
 });
 
-test('states: requests are refused while another task is set, a hard reboot interrupts', (t) => {
-  const server = aServer(active);
-  const stopping = applyRequest(server, 'stop', 5);
-  t.like(stopping, { wanted: 'stopped', taskState: 'powering-off', updatedAtMs: 5 });
-  t.throws(() => applyRequest(stopping, 'start', 6), { message: /Cannot 'start' .* vm_state active/ });
-  t.throws(() => applyRequest(stopping, 'pause', 6), { message: /task_state powering-off/ });
-  t.is(applyRequest(stopping, 'rebootHard', 6).taskState, 'rebooting_hard');
-  const gone = applyDelete(server, 7);
-  t.is(applyDelete(gone, 8), gone);
-  t.throws(() => applyRequest(gone, 'rebootHard', 9), { message: /task_state deleting/ });
-  t.throws(() => applyRequest(aServer({ vmState: 'error', taskState: null }), 'rebootHard', 1), {
-    message: /not ready/,
-  });
+test('states: a task shows in the status', (t) => {
   t.is(statusOf({ vmState: 'active', taskState: 'rebooting' }), 'REBOOT');
   t.is(statusOf({ vmState: 'active', taskState: 'deleting' }), 'ACTIVE');
 });

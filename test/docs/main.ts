@@ -6,12 +6,14 @@ import { featureMatrix } from '../hypervisors/matrix.ts';
 import { cliReference } from './cli.ts';
 import { findingsReference } from './findings.ts';
 import { operatorApiReference } from './operator-api.ts';
+import { serverStatesReference } from './server-states.ts';
 
 export const generatedPages = {
   'docs/reference/cli.md': cliReference,
   'docs/reference/configuration.md': referenceText,
   'docs/reference/findings.md': findingsReference,
   'docs/reference/hypervisors.md': featureMatrix,
+  'docs/reference/server-states.md': serverStatesReference,
   'docs/reference/operator-api.md': operatorApiReference,
 };
 

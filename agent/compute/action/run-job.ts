@@ -11,6 +11,8 @@ import type { MachineParts } from '../host/machines.ts';
 import { requireHeld } from '../host/taken-volumes.ts';
 import { nextEpoch } from '../move/transitions.ts';
 import type { Server } from '../records.ts';
+import { changeServer, isStillHere } from '../server/change-server.ts';
+import { failTask } from '../server/outcomes.ts';
 import { bindingOf } from '../server/server-ports.ts';
 import { failed } from '../server/server-state.ts';
 import { saveUefiVariables } from '../server/uefi-variables.ts';
@@ -62,8 +64,9 @@ const fillImage = async (
 
 const snapshot: Run<'snapshot'> = async (parts, server, { imageId, expiredImageIds }, signal) => {
   // Without the new backup, the old ones stay.
-  if (await fillImage(parts, server, imageId, signal))
-    for (const id of expiredImageIds) await parts.images.discard(id);
+  if (!(await fillImage(parts, server, imageId, signal)))
+    throw new ShoalError('CONFLICT', `Image ${imageId} was deleted before it was complete`);
+  for (const id of expiredImageIds) await parts.images.discard(id);
   return { taskState: null };
 };
 
@@ -137,23 +140,29 @@ const runners: { readonly [Kind in Job['kind']]: Run<Kind> } = {
 /** Throws what may pass, so that the next look tries again. */
 export const runJob = async (parts: JobParts, seen: Server, job: Job, signal: AbortSignal): Promise<void> => {
   const nowMs = (): number => parts.runtime.clock.wallMs();
-  const outcome = await (runners[job.kind] as Run<Job['kind']>)(parts, seen, job, signal).catch(
-    (thrown: unknown): Partial<Server> => {
+  const end = await (runners[job.kind] as Run<Job['kind']>)(parts, seen, job, signal).then(
+    (changes) => (server: Server) => ({ ...server, ...changes }),
+    (thrown: unknown) => {
       const error = asShoalError(thrown);
       if (error.retryable || signal.aborted) throw thrown;
       parts.runtime.log.warn('job failed', { server: seen.id, job: job.kind, error });
-      // The other jobs have not harmed the server. Its instance action shows the fault.
-      const { vmState, fault } = failed(seen, error.message, nowMs());
-      return { taskState: null, fault, ...(job.kind === 'reimage' && { vmState }) };
+      // The other jobs have not harmed the server.
+      return (server: Server) =>
+        job.kind === 'reimage'
+          ? failed(server, error.message, nowMs())
+          : { ...failTask(server, error.message), taskState: null };
     },
   );
   await cleanUpJob(parts, seen);
-  await parts.records.servers.change(seen.projectId, seen.id, (server) =>
-    server?.job?.kind === job.kind &&
-    server.epoch === seen.epoch &&
-    server.wanted !== 'deleted' &&
-    !server.move
-      ? { ...server, ...outcome, job: undefined, updatedAtMs: nowMs() }
-      : server,
+  await changeServer(
+    parts.records,
+    seen,
+    (server) =>
+      isStillHere(seen)(server) &&
+      server.job?.kind === job.kind &&
+      server.tasksEnded === seen.tasksEnded &&
+      server.wanted !== 'deleted' &&
+      !server.move,
+    (server) => ({ ...end(server), job: undefined, updatedAtMs: nowMs() }),
   );
 };

@@ -1,36 +1,58 @@
-/** How rebuild, rescue, suspend and shelve change a server's record. Pure. All throw CONFLICT in the wrong state. */
+/**
+ * How each accepted request changes a server's record. Pure. A request sets what is wanted and the task, and the
+ * server's host does the work and clears the task.
+ */
 
-import { ShoalError } from '../../../proto/error.ts';
 import { MiB } from '../../../proto/units.ts';
 import { originOf } from '../hardware.ts';
 import {
   type DiskOrigin,
   disksOf,
   hasLocalDisks,
-  hasPendingDisks,
   type OwnDisk,
   type ServerDisk,
 } from '../host/description.ts';
 import type { Hardware } from '../hypervisor/port.ts';
-import type { Server, VmState } from '../records.ts';
-import { requireState } from '../server/server-state.ts';
+import type { Server } from '../records.ts';
+import { endTask, failRequests, failTask } from '../server/outcomes.ts';
 import { rootOf } from './job-files.ts';
 
 /** Gives the same ids each time that a change is tried. */
 export type NewId = (old: Pick<ServerDisk, 'id'>) => string;
 
-export const requireSettled = (server: Server, action: string, from: readonly VmState[]): void => {
-  requireState(server, action, from);
-  if (server.launchedAtMs === null)
-    throw new ShoalError('CONFLICT', `Cannot '${action}' instance ${server.id}: it has never run`);
-  if (hasPendingDisks(server) && server.vmState !== 'error')
-    throw new ShoalError(
-      'CONFLICT',
-      `Cannot '${action}' instance ${server.id} while its disks are being changed`,
-    );
+const detaching = (disk: ServerDisk): ServerDisk => ({ ...disk, state: 'detaching' });
+
+/** The server as it is with its own disks and without saved memory, also after a rescue or shelving that failed. */
+export const withoutMode = (server: Server): Server => ({
+  ...server,
+  ...(server.disks && { disks: withoutRescue(server) }),
+  mode: undefined,
+});
+
+const powerRequests = {
+  start: { taskState: 'powering-on', wanted: 'running' },
+  stop: { taskState: 'powering-off', wanted: 'stopped' },
+  rebootSoft: { taskState: 'rebooting', wanted: 'running' },
+  rebootHard: { taskState: 'rebooting_hard', wanted: 'running' },
+  pause: { taskState: 'pausing', wanted: 'paused' },
+  unpause: { taskState: 'unpausing', wanted: 'running' },
+} as const satisfies Record<string, Partial<Server>>;
+
+export type PowerRequest = keyof typeof powerRequests;
+
+/** A hard reboot completes a task that also wanted the server to run, and makes any other fail. */
+export const beginPower = (server: Server, name: PowerRequest): Server => {
+  const request = powerRequests[name];
+  const free =
+    server.wanted === request.wanted ? server : endTask(failTask(server, 'A hard reboot interrupted it.'));
+  return { ...withoutMode(free), ...request };
 };
 
-const detaching = (disk: ServerDisk): ServerDisk => ({ ...disk, state: 'detaching' });
+export const beginDelete = (server: Server): Server => {
+  if (server.wanted === 'deleted') return server;
+  const why = 'The server was deleted before this was done.';
+  return { ...endTask(failTask(failRequests(server, why), why)), wanted: 'deleted', taskState: 'deleting' };
+};
 
 /** Each old disk stays until its replacement exists. A stopped server stays stopped. */
 export const beginRebuild = (
@@ -39,7 +61,6 @@ export const beginRebuild = (
   keepsEphemeral: boolean,
   newId: NewId,
 ): Server => {
-  requireSettled(server, 'rebuild', ['active', 'stopped', 'error']);
   const renew = (disk: ServerDisk): ServerDisk[] => {
     if (
       disk.storage === 'volume' ||
@@ -68,7 +89,6 @@ export const beginRescue = (
   rescueHardware: Hardware | undefined,
   newId: NewId,
 ): Server => {
-  requireSettled(server, 'rescue', ['active', 'stopped', 'error']);
   const rescue: OwnDisk = {
     id: newId(rootOf(server)),
     role: 'rescue',
@@ -90,49 +110,38 @@ export const beginRescue = (
 const withoutRescue = (server: Server): ServerDisk[] =>
   disksOf(server).map((disk) => (disk.role === 'rescue' ? detaching(disk) : disk));
 
-export const beginUnrescue = (server: Server): Server => {
-  requireState(server, 'unrescue', ['rescued']);
-  return {
-    ...server,
-    disks: withoutRescue(server),
-    wanted: 'running',
-    mode: undefined,
-    taskState: 'unrescuing',
-  };
-};
+export const beginUnrescue = (server: Server): Server => ({
+  ...withoutMode(server),
+  wanted: 'running',
+  taskState: 'unrescuing',
+});
 
-export const beginSuspend = (server: Server): Server => {
-  requireSettled(server, 'suspend', ['active']);
-  return { ...server, job: { kind: 'suspend' }, taskState: 'suspending' };
-};
+export const beginSuspend = (server: Server): Server => ({
+  ...server,
+  job: { kind: 'suspend' },
+  taskState: 'suspending',
+});
 
-export const beginResume = (server: Server): Server => {
-  requireState(server, 'resume', ['suspended']);
-  return { ...server, job: { kind: 'resume' }, taskState: 'resuming' };
-};
+export const beginResume = (server: Server): Server => ({
+  ...server,
+  job: { kind: 'resume' },
+  taskState: 'resuming',
+});
 
-/** Local disks become replicated ones, so that any host can run the server later. The caller checks the state. */
-export const beginShelve = (server: Server, newId: NewId): Server => {
-  const replicate = (disk: ServerDisk): ServerDisk[] =>
-    disk.storage === 'local'
-      ? [
-          {
-            ...disk,
-            id: newId(disk),
-            storage: 'replicated',
-            origin: { kind: 'disk', diskId: disk.id },
-            state: 'attaching',
-          },
-          detaching(disk),
-        ]
-      : [disk];
-  const disks = disksOf(server).flatMap(replicate);
-  return {
-    ...server,
-    disks,
-    wanted: 'stopped',
-    mode: 'shelved',
-    taskState: 'shelving',
-    job: { kind: 'offload' },
-  };
-};
+/** Puts a replicated copy in the place of each local disk. */
+export const replicatedDisks = (server: Server, newId: NewId): ServerDisk[] =>
+  disksOf(server).flatMap((disk) => {
+    if (disk.storage !== 'local' || disk.state !== 'attached') return [disk];
+    const origin = { kind: 'disk', diskId: disk.id } as const;
+    return [{ ...disk, id: newId(disk), storage: 'replicated', origin, state: 'attaching' }, detaching(disk)];
+  });
+
+/** Local disks become replicated ones, so that any host can run the server later. */
+export const beginShelve = (server: Server, newId: NewId): Server => ({
+  ...server,
+  disks: replicatedDisks(server, newId),
+  wanted: 'stopped',
+  mode: 'shelved',
+  taskState: 'shelving',
+  job: { kind: 'offload' },
+});

@@ -4,14 +4,12 @@ import type { HostCalls } from '../host/host-calls.ts';
 import { roomOf } from '../host/server-room.ts';
 import { findTarget, type TargetParts } from '../move/targets.ts';
 import { nextEpoch } from '../move/transitions.ts';
-import type { Records, Server } from '../records.ts';
-import { requireState } from '../server/server-state.ts';
+import type { Server } from '../records.ts';
+import { endTask } from '../server/outcomes.ts';
+import { type Asker, requireAllowed, type SubmitParts, submit } from '../server/submit.ts';
 import { cleanUpJob, type JobFileParts } from './job-files.ts';
 
-interface UnshelveParts extends TargetParts, JobFileParts {
-  readonly records: Records;
-  readonly hosts: HostCalls;
-}
+type UnshelveParts = TargetParts & JobFileParts & SubmitParts & { readonly hosts: HostCalls };
 
 export interface Destination {
   readonly hostId?: string | undefined;
@@ -22,30 +20,23 @@ export interface Destination {
 /** Throws CONFLICT in the wrong state or if no host fits, and the server then stays shelved. */
 export const unshelve = async (
   parts: UnshelveParts,
+  asker: Asker,
   seen: Server,
   { hostId, zone }: Destination,
 ): Promise<void> => {
   const { records, hosts } = parts;
   const { id, projectId } = seen;
-  const states =
-    hostId || zone !== undefined
-      ? (['shelved_offloaded'] as const)
-      : (['shelved', 'shelved_offloaded'] as const);
-  const begin = (server: Server): Server => {
-    requireState({ ...server, job: undefined }, 'unshelve', states);
-    const availabilityZone = zone === undefined ? server.availabilityZone : zone;
-    const updatedAtMs = parts.runtime.clock.wallMs();
-    return {
-      ...server,
-      availabilityZone,
-      updatedAtMs,
-      wanted: 'running',
-      mode: undefined,
-      job: undefined,
-      shelvedImageId: undefined,
-      taskState: 'unshelving',
-    };
-  };
+  const action = hostId || zone !== undefined ? 'unshelveTo' : 'unshelve';
+  requireAllowed(parts.members, asker, seen, action);
+  const begin = (server: Server): Server => ({
+    ...endTask(server),
+    availabilityZone: zone === undefined ? server.availabilityZone : zone,
+    wanted: 'running',
+    mode: undefined,
+    job: undefined,
+    shelvedImageId: undefined,
+    taskState: 'unshelving',
+  });
   const claim = async (host: string): Promise<void> => {
     await hosts.claim(host, { serverId: id, projectId, ...roomOf(seen) });
     await records.byHost.put(host, id, { projectId });
@@ -57,8 +48,8 @@ export const unshelve = async (
       throw hasCode(thrown, 'NO_CAPACITY') ? new ShoalError('CONFLICT', thrown.message) : thrown;
     }));
   try {
-    await records.servers.change(projectId, id, (server) => {
-      if (server?.epoch !== seen.epoch)
+    await submit(parts, seen, { asker, action }, (server) => {
+      if (server.epoch !== seen.epoch || server.shelvedImageId !== seen.shelvedImageId)
         throw new ShoalError('CONFLICT', `Instance ${id} was moved or deleted meanwhile`);
       return { ...begin(server), host, epoch: server.host === null ? nextEpoch(server) : server.epoch };
     });

@@ -62,7 +62,7 @@ export interface Context {
   readonly serverQuota: ServerQuota;
   readonly probes: Probes;
   readonly usage: ServerUsage;
-  unshelve(server: Server, destination: Destination): Promise<void>;
+  unshelve(request: ApiRequest, server: Server, destination: Destination): Promise<void>;
   hasProject(projectId: string): Promise<boolean>;
   create(principal: Principal, body: CreateServer, signal: AbortSignal): Promise<Created>;
 }
@@ -112,12 +112,6 @@ export interface Action extends VersionRange {
   /** Of the value under the action's name. Absent: any value. */
   readonly body?: TSchema;
   readonly isAdminOnly?: boolean;
-  /** Members may do it to a locked server. Admins may do everything. */
-  readonly ignoresLock?: boolean;
-  /** Its name in `os-instance-actions`. Absent: it is not listed there. */
-  readonly listedAs?: string;
-  /** It is done when it is answered. Otherwise it ends with the task that it starts. */
-  readonly isImmediate?: boolean;
 }
 
 export const textArgument = (value: unknown, name: string): string => {
@@ -164,29 +158,6 @@ export const viewOfServer = async (
     groupId && version.minor >= 71 ? context.groups.get({ projectId, id: groupId }) : undefined,
   ]);
   return view(server, viewer, { userData, groupIds: group ? [group.id] : [] });
-};
-
-/**
- * Adds the request to a server's instance actions. `before` is the server as it was before the request gave it a task.
- * Without it, the action is done, and the path names the server.
- */
-export const listAction = (
-  context: Context,
-  request: ApiRequest,
-  name: string,
-  before?: Server,
-): Promise<void> => {
-  const principal = principalOf(request);
-  return context.history.add(before?.id ?? param(request, 'serverId'), {
-    kind: 'action',
-    name,
-    requestId: request.requestId,
-    userId: principal.user.id,
-    projectId: projectOf(principal),
-    atMs: context.runtime.clock.wallMs(),
-    task: before ? (before.tasksEnded ?? 0) : null,
-    host: before?.host ?? null,
-  });
 };
 
 /** Only admins may ask about another project than their own. */

@@ -1,10 +1,13 @@
 /** The actions `addFixedIp` and `removeFixedIp`, which change the addresses of one of a server's ports. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { badRequestOn } from '../server/server-ports.ts';
+import { requireAllowed } from '../server/submit.ts';
 import { type Act, type Action, callerOf, record, serverOf, textArgument } from './context.ts';
 
 const addFixedIp: Act = async (context, request, value) => {
   const [networkId, server] = [textArgument(value, 'networkId'), await serverOf(context, request)];
+  requireAllowed(context.members, request, server, 'changeAddresses');
   const port = server.ports.find((one) => one.networkId === networkId);
   const subnetId = port?.fixedIps[0]?.subnetId ?? port?.network.subnetIds[0];
   if (!port || !subnetId)
@@ -18,6 +21,7 @@ const addFixedIp: Act = async (context, request, value) => {
 
 const removeFixedIp: Act = async (context, request, value) => {
   const [address, server] = [textArgument(value, 'address'), await serverOf(context, request)];
+  requireAllowed(context.members, request, server, 'changeAddresses');
   const port = server.ports.find(({ fixedIps }) => fixedIps.some((ip) => ip.address === address));
   if (!port)
     throw new ShoalError('BAD_REQUEST', `Instance ${server.id} does not have the fixed IP ${address}`);

@@ -1,7 +1,7 @@
 /** Rescue, suspend, shelve and resize, and what the actions that need the server's host share. */
 
-import { ShoalError } from '../../../proto/error.ts';
-import { newUuid } from '../../../proto/ids.ts';
+import { asShoalError, ShoalError } from '../../../proto/error.ts';
+import { type HostId, newUuid } from '../../../proto/ids.ts';
 import { Rescue, Resize, Unshelve } from '../../../proto/rest/compute/action.ts';
 import { textOf } from '../../base/text.ts';
 import { type ApiRequest, isAdmin, principalOf } from '../../http/port.ts';
@@ -13,17 +13,16 @@ import {
   beginSuspend,
   beginUnrescue,
   type NewId,
-  requireSettled,
 } from '../action/transitions.ts';
 import { trustedCaller } from '../disk/volume-disks.ts';
 import { resolveHardware } from '../hardware.ts';
 import { requireBootable } from '../place/offers.ts';
 import { bootKey, type Server } from '../records.ts';
 import { drawPassword } from '../server/create-server.ts';
-import { requireHost } from '../server/host-status.ts';
 import { badRequestOn } from '../server/server-ports.ts';
 import { checkImageFits, checkMemoryFits } from '../server/server-request.ts';
-import { requireState } from '../server/server-state.ts';
+import type { ActionName } from '../server/state-table.ts';
+import { listAction, requireAllowed } from '../server/submit.ts';
 import { type Act, type Action, type Context, param, record } from './context.ts';
 import { hostsOf } from './hosts.ts';
 
@@ -32,28 +31,32 @@ const bad = (message: string): ShoalError => new ShoalError('BAD_REQUEST', messa
 export const serverIn = ({ servers }: Context, request: ApiRequest): Promise<Server> =>
   servers.show(principalOf(request), param(request, 'serverId'));
 
-/** Changes the record of a server whose host is up, and tells that host. `prepare` runs once the change looks possible. */
+/** The journal's names for the actions, where they differ from the table's. */
+const eventNames: Partial<Record<ActionName, string>> = {
+  createImage: 'snapshot',
+  createBackup: 'snapshot',
+  shelveOffload: 'offload',
+};
+
+/** Gives the server a task. `prepare` runs once that looks possible. */
 export const beginTask = async (
   context: Context,
   request: ApiRequest,
-  name: string,
+  action: ActionName,
   next: (server: Server, newId: NewId) => Server,
   prepare?: () => Promise<void>,
 ): Promise<void> => {
+  const name = eventNames[action] ?? action;
   context.formats.require(2, `${name} a server`);
   const ids = new Map<string, string>();
   const newId: NewId = ({ id }) => ids.set(id, ids.get(id) ?? newUuid()).get(id) as string;
-  const change = (server: Server): Server => {
-    const changed = next(server, newId);
-    requireHost(context.members, server, name);
-    return changed;
-  };
   if (prepare) {
-    change(await serverIn(context, request));
+    requireAllowed(context.members, request, await serverIn(context, request), action);
     await prepare();
   }
-  const { id, host } = await context.servers.update(principalOf(request), param(request, 'serverId'), change);
-  if (host !== null) context.hosts.poke(host, id);
+  const { id } = await context.servers.submit(request, param(request, 'serverId'), action, (server) =>
+    next(server, newId),
+  );
   record(context, request, `server.${name}`, id);
 };
 
@@ -65,7 +68,7 @@ export const sourceImageOf = async ({ volumes }: Context, server: Server): Promi
 };
 
 const simple =
-  (name: string, next: (server: Server, newId: NewId) => Server): Act =>
+  (name: ActionName, next: (server: Server, newId: NewId) => Server): Act =>
   async (context, request) => {
     await beginTask(context, request, name, next);
     return {};
@@ -98,12 +101,10 @@ const rescue: Act<Rescue> = async (context, request, value, { minor }) => {
   return { status: 200, body: { adminPass } };
 };
 
-const shelveOffload = simple('offload', (server, newId) => {
-  // Shelving offloads by itself, and clients that see SHELVED meanwhile may still ask for it.
-  if (server.job?.kind === 'offload' && server.taskState === null) return server;
-  requireSettled(server, 'shelveOffload', ['shelved']);
-  return beginShelve(server, newId);
-});
+/** Shelving offloads by itself, and clients that see SHELVED meanwhile may still ask for it. */
+const shelveOffload = simple('shelveOffload', (server, newId) =>
+  server.job ? server : beginShelve(server, newId),
+);
 
 const unshelve: Act<Unshelve> = async (context, request, value) => {
   const [hosts, name, zone] = [await hostsOf(context), value?.host, value?.availability_zone];
@@ -114,19 +115,19 @@ const unshelve: Act<Unshelve> = async (context, request, value) => {
   if (zone && (await context.fleet.zones()).hostsIn(zone).length === 0)
     throw bad('The requested availability zone is not available');
   const server = await serverIn(context, request);
-  await context.unshelve(server, { hostId, zone });
+  await context.unshelve(request, server, { hostId, zone });
   record(context, request, 'server.unshelve', server.id);
   return {};
 };
 
 const resize: Act<Resize> = async (context, request, { flavorRef, 'OS-DCF:diskConfig': diskConfig }) => {
-  const { flavors, moves, serverQuota, servers } = context;
+  const { flavors, moves, serverQuota } = context;
   const [principal, server] = [principalOf(request), await serverIn(context, request)];
   const flavorId = textOf(flavorRef).replace(/^.*\//, '');
   const { projectIds: _, ...flavor } = await flavors
     .show(principal, flavorId)
     .catch(badRequestOn('NOT_FOUND'));
-  requireState(server, 'resize', ['active', 'stopped']);
+  requireAllowed(context.members, request, server, 'resize');
   if (flavor.id === server.flavor.id) throw bad('When resizing, instances must change flavor!');
   if (server.image.id !== '' && flavor.diskGiB < server.flavor.diskGiB)
     throw bad('Cannot resize to a flavor with a smaller root disk.');
@@ -136,31 +137,31 @@ const resize: Act<Resize> = async (context, request, { flavorRef, 'OS-DCF:diskCo
     checkMemoryFits((await context.images.find(server.image.id))?.minRamMiB ?? 0, flavor);
   context.formats.require(2, 'resize a server');
   await serverQuota.resize(server, flavor);
-  await moves.cold(server, { flavor, userId: principal.user.id });
+  await moves.cold(server, { flavor, asker: request, ...(diskConfig && { diskConfig }) });
   // Until the move began, the server was idle, and a repair of the ledger may have taken the larger size back.
   await serverQuota.resize(server, flavor).catch(async (thrown: unknown) => {
-    if (await moves.cancel(await serverIn(context, request))) throw thrown;
+    if (await moves.cancel(await serverIn(context, request), asShoalError(thrown).message)) throw thrown;
   });
-  if (diskConfig) await servers.update(principal, server.id, (current) => ({ ...current, diskConfig }));
   record(context, request, 'server.resize', server.id, { flavor: flavor.name });
   return {};
 };
 
 const triggerCrashDump: Act = async (context, request) => {
   const server = await serverIn(context, request);
-  requireState(server, 'trigger_crash_dump', ['active', 'paused', 'rescued', 'error']);
-  await context.probes.interrupt(requireHost(context.members, server, 'interrupt'), server.id);
+  requireAllowed(context.members, request, server, 'crashDump');
+  await context.probes.interrupt(server.host as HostId, server.id);
+  await listAction(context, request, server, 'trigger_crash_dump');
   record(context, request, 'server.crashDump', server.id);
   return {};
 };
 
 export const hostActions: Readonly<Record<string, Action>> = {
-  rescue: { run: rescue, body: Rescue, listedAs: 'rescue' },
-  unrescue: { run: simple('unrescue', beginUnrescue), listedAs: 'unrescue' },
-  suspend: { run: simple('suspend', beginSuspend), listedAs: 'suspend' },
-  resume: { run: simple('resume', beginResume), listedAs: 'resume' },
-  shelveOffload: { run: shelveOffload, isAdminOnly: true, listedAs: 'shelveOffload' },
-  unshelve: { run: unshelve, body: Unshelve, listedAs: 'unshelve' },
-  resize: { run: resize, body: Resize, listedAs: 'resize' },
-  trigger_crash_dump: { run: triggerCrashDump, since: 17, listedAs: 'trigger_crash_dump', isImmediate: true },
+  rescue: { run: rescue, body: Rescue },
+  unrescue: { run: simple('unrescue', beginUnrescue) },
+  suspend: { run: simple('suspend', beginSuspend) },
+  resume: { run: simple('resume', beginResume) },
+  shelveOffload: { run: shelveOffload, isAdminOnly: true },
+  unshelve: { run: unshelve, body: Unshelve },
+  resize: { run: resize, body: Resize },
+  trigger_crash_dump: { run: triggerCrashDump, since: 17 },
 };

@@ -3,7 +3,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import { CreateBackup, CreateImage } from '../../../proto/rest/compute/action.ts';
 import { type ApiAnswer, type ApiRequest, principalOf } from '../../http/port.ts';
-import { beginShelve, type NewId, requireSettled } from '../action/transitions.ts';
+import { beginShelve, type NewId } from '../action/transitions.ts';
 import { asNovaQuotaError, trustedCaller, volumesOf } from '../disk/volume-disks.ts';
 import { propertiesOf } from '../hardware.ts';
 import { kinds } from '../hypervisor/kinds.ts';
@@ -11,13 +11,13 @@ import { driversForImage } from '../place/offers.ts';
 import { checkLimit } from '../quota/quotas.ts';
 import type { Server } from '../records.ts';
 import { callerFrom } from '../server/servers.ts';
-import { type Act, type Action, type Context, listAction, record } from './context.ts';
+import type { ActionName } from '../server/state-table.ts';
+import { listAction, requireAllowed } from '../server/submit.ts';
+import { type Act, type Action, type Context, record } from './context.ts';
 import { beginTask, serverIn } from './host-actions.ts';
 import type { Microversion } from './microversion.ts';
 
 type Properties = Readonly<Record<string, string>>;
-
-const copiedStates = ['active', 'stopped', 'paused', 'suspended'] as const;
 
 /** They describe the bytes or the origin of the server's own image, and would be wrong on a copy. */
 const notInherited =
@@ -32,7 +32,6 @@ const queueImage = async (
   own: Properties,
   format: string,
 ) => {
-  requireSettled(server, 'createImage', copiedStates);
   const count = Object.keys(asked.metadata ?? {}).length;
   checkLimit((await context.quotas.limitsOf(server)).user, 'metadata_items', count, count);
   const base = server.image.id === '' ? undefined : await context.images.find(server.image.id);
@@ -58,9 +57,14 @@ const beginCopy = async (
   context: Context,
   request: ApiRequest,
   server: Server,
-  { action, asked, own }: { readonly action: string; readonly asked: CreateImage; readonly own: Properties },
+  {
+    action,
+    asked,
+    own,
+  }: { readonly action: ActionName; readonly asked: CreateImage; readonly own: Properties },
   next: (server: Server, imageId: string, newId: NewId) => Server,
 ): Promise<string> => {
+  requireAllowed(context.members, request, server, action);
   const origin = { instance_uuid: server.id, user_id: server.userId, base_image_ref: server.image.id };
   // A container's snapshot is a tar archive.
   const format = server.driver === 'lxc' ? 'raw' : 'qcow2';
@@ -82,11 +86,16 @@ const snapshotRoot = (
   own: Properties,
   expired = (_id: string): string[] => [],
 ): Promise<string> =>
-  beginCopy(context, request, server, { action: 'snapshot', asked, own }, (current, imageId) => {
-    requireSettled(current, 'createImage', copiedStates);
-    const taskState = own.backup_type === undefined ? 'image_uploading' : 'image_backup';
-    return { ...current, taskState, job: { kind: 'snapshot', imageId, expiredImageIds: expired(imageId) } };
-  });
+  beginCopy(
+    context,
+    request,
+    server,
+    { action: own.backup_type === undefined ? 'createImage' : 'createBackup', asked, own },
+    (current, imageId) => {
+      const taskState = own.backup_type === undefined ? 'image_uploading' : 'image_backup';
+      return { ...current, taskState, job: { kind: 'snapshot', imageId, expiredImageIds: expired(imageId) } };
+    },
+  );
 
 /** As in Nova, the image is empty, and lists a snapshot of each volume. */
 const snapshotVolumes = async (
@@ -95,6 +104,7 @@ const snapshotVolumes = async (
   server: Server,
   asked: CreateImage,
 ): Promise<string> => {
+  requireAllowed(context.members, request, server, 'snapshotVolumes');
   const { volumes, images } = context;
   const caller = callerFrom(principalOf(request));
   const disks = volumesOf(server).map((disk) => ({ ...disk, snapshotId: newUuid() }));
@@ -128,6 +138,7 @@ const snapshotVolumes = async (
     asNovaQuotaError(thrown);
   }
   record(context, request, 'server.snapshot', server.id);
+  await listAction(context, request, server, 'createImage');
   return id;
 };
 
@@ -142,7 +153,6 @@ const createImage: Act<CreateImage> = async (context, request, asked, version) =
   const id = await (isVolumeBacked
     ? snapshotVolumes(context, request, server, asked)
     : snapshotRoot(context, request, server, asked, { image_type: 'snapshot' }));
-  await listAction(context, request, 'createImage', isVolumeBacked ? undefined : server);
   return answerWith(id, request, version);
 };
 
@@ -167,18 +177,13 @@ const createBackup: Act<CreateBackup> = async (context, request, asked, version)
 /** Hosts before format 3 would never fill the image. */
 const shelve: Act = async (context, request) => {
   const server = await serverIn(context, request);
-  const begin = (current: Server, newId: NewId): Server => {
-    requireSettled(current, 'shelve', copiedStates);
-    return beginShelve(current, newId);
-  };
   if (server.image.id === '' || context.formats.level() < 3)
-    await beginTask(context, request, 'shelve', begin);
+    await beginTask(context, request, 'shelve', beginShelve);
   else {
-    requireSettled(server, 'shelve', copiedStates);
     const asked = { name: `${[...server.name].slice(0, 247).join('')}-shelved` };
-    const copy = { action: 'shelve', asked, own: { image_type: 'snapshot' } };
+    const copy = { action: 'shelve', asked, own: { image_type: 'snapshot' } } as const;
     await beginCopy(context, request, server, copy, (current, shelvedImageId, newId) => ({
-      ...begin(current, newId),
+      ...beginShelve(current, newId),
       shelvedImageId,
     }));
   }
@@ -186,7 +191,7 @@ const shelve: Act = async (context, request) => {
 };
 
 export const imageActions: Readonly<Record<string, Action>> = {
-  createImage: { run: createImage, body: CreateImage, ignoresLock: true },
-  createBackup: { run: createBackup, body: CreateBackup, ignoresLock: true, listedAs: 'createBackup' },
-  shelve: { run: shelve, listedAs: 'shelve' },
+  createImage: { run: createImage, body: CreateImage },
+  createBackup: { run: createBackup, body: CreateBackup },
+  shelve: { run: shelve },
 };

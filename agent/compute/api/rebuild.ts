@@ -100,5 +100,5 @@ const rebuild: Act<Rebuild> = async (context, request, asked, version) => {
 };
 
 export const rebuildActions: Readonly<Record<string, Action>> = {
-  rebuild: { run: rebuild, body: Rebuild, listedAs: 'rebuild' },
+  rebuild: { run: rebuild, body: Rebuild },
 };

@@ -1,21 +1,26 @@
 /** The server actions that change only its record, and need no host. */
+
 import { Type } from 'typebox';
 import { ShoalError } from '../../../proto/error.ts';
 import { Strict } from '../../../proto/rest/compute/schema.ts';
 import { Versioned } from '../../../proto/rest/compute/versions.ts';
 import { type ApiAnswer, type ApiRequest, principalOf } from '../../http/port.ts';
 import type { Server } from '../records.ts';
+import { failTask } from '../server/outcomes.ts';
 import { failed } from '../server/server-state.ts';
 import { callerFrom } from '../server/servers.ts';
+import type { ActionName } from '../server/state-table.ts';
 import { type Act, type Action, type Context, param, record } from './context.ts';
+import { serverIn } from './host-actions.ts';
 
 const change = async (
   context: Context,
   request: ApiRequest,
-  name: string,
+  action: ActionName,
   next: (server: Server) => Server,
+  name: string = action,
 ): Promise<ApiAnswer> => {
-  const { id, host } = await context.servers.update(principalOf(request), param(request, 'serverId'), next);
+  const { id, host } = await context.servers.submit(request, param(request, 'serverId'), action, next);
   record(context, request, `server.${name}`, id);
   if (host !== null) context.hosts.poke(host, id);
   return {};
@@ -42,19 +47,24 @@ const unlock: Act = (context, request) =>
 
 const resetState: Act<{ readonly state: 'active' | 'error' }> = (context, request, { state }) =>
   change(context, request, 'resetState', (server) => {
-    if (server.move || server.wanted === 'deleted' || (state === 'active' && server.launchedAtMs === null))
+    if (server.move || (state === 'active' && server.launchedAtMs === null))
       throw new ShoalError(
         'CONFLICT',
-        `Cannot reset instance ${server.id}: it is moving, being deleted, or was never built`,
+        `Cannot reset instance ${server.id}: it is being evacuated, or was never built`,
       );
     return state === 'active'
-      ? { ...server, vmState: 'active', taskState: null, fault: null }
+      ? {
+          ...failTask(server, 'An admin has reset the state.'),
+          vmState: 'active',
+          taskState: null,
+          fault: null,
+        }
       : failed(server, 'An admin has set the state to error.', context.runtime.clock.wallMs());
   });
 
 /** Deletion is never deferred, so there is nothing to force and nothing to restore. */
 const forceDelete: Act = async (context, request) => {
-  const { id, name } = await context.servers.delete(principalOf(request), param(request, 'serverId'));
+  const { id, name } = await context.servers.delete(request, await serverIn(context, request));
   record(context, request, 'server.delete', id, { name });
   return {};
 };
@@ -73,17 +83,18 @@ const Lock = Type.Union([
 ]);
 
 export const recordActions: Readonly<Record<string, Action>> = {
-  lock: { run: lock, body: Lock, ignoresLock: true, listedAs: 'lock', isImmediate: true },
-  unlock: { run: unlock, ignoresLock: true, listedAs: 'unlock', isImmediate: true },
+  lock: { run: lock, body: Lock },
+  unlock: { run: unlock },
   'os-resetState': {
     run: resetState,
     body: Type.Object({ state: Type.Enum(['active', 'error']) }, Strict),
     isAdminOnly: true,
   },
   injectNetworkInfo: {
-    run: (context, request) => change(context, request, 'injectNetworkInfo', (server) => server),
+    run: (context, request) =>
+      change(context, request, 'changeAddresses', (server) => server, 'injectNetworkInfo'),
     isAdminOnly: true,
   },
-  forceDelete: { run: forceDelete, listedAs: 'delete' },
+  forceDelete: { run: forceDelete },
   restore: { run: restore },
 };

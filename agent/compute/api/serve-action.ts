@@ -5,10 +5,11 @@ import { isServedAt } from '../../../proto/rest/compute/versions.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { textOf } from '../../base/text.ts';
 import { isAdmin, principalOf } from '../../http/port.ts';
+import { beginPower, type PowerRequest } from '../action/transitions.ts';
+import { hasChangingDevices } from '../host/description.ts';
 import { requireFeatures } from '../place/offers.ts';
-import type { RequestName } from '../server/server-state.ts';
-import { requireUnlocked } from '../server/server-state.ts';
-import { type Act, type Action, listAction, param, record, type Serve } from './context.ts';
+import { awaitDevices } from '../server/await-devices.ts';
+import { type Act, type Action, param, record, type Serve } from './context.ts';
 import { fixedIpActions } from './fixed-ip-actions.ts';
 import { hostActions } from './host-actions.ts';
 import { imageActions } from './image-actions.ts';
@@ -21,10 +22,10 @@ import { moveActions } from './serve-moves.ts';
 import { addSecurityGroup, removeSecurityGroup } from './serve-security-groups.ts';
 
 const request =
-  (name: RequestName): Act =>
+  (name: PowerRequest): Act =>
   async (context, call) => {
     const id = param(call, 'serverId');
-    await context.servers.request(principalOf(call), id, name);
+    await context.servers.submit(call, id, name, (server) => beginPower(server, name));
     record(context, call, `server.${name}`, id);
     return { status: 202 };
   };
@@ -71,18 +72,18 @@ const actions: Readonly<Record<string, Action>> = {
   ...rebuildActions,
   'os-getRDPConsole': { run: unavailableConsole, until: 5 },
   'os-getSPICEConsole': { run: unavailableConsole, until: 5 },
-  'os-start': { run: request('start'), listedAs: 'start' },
-  'os-stop': { run: request('stop'), listedAs: 'stop' },
-  reboot: { run: reboot, listedAs: 'reboot' },
-  pause: { run: request('pause'), listedAs: 'pause' },
-  unpause: { run: request('unpause'), listedAs: 'unpause' },
-  addFloatingIp: { run: addFloatingIp, until: 43, ignoresLock: true },
-  removeFloatingIp: { run: removeFloatingIp, until: 43, ignoresLock: true },
-  addSecurityGroup: { run: addSecurityGroup, ignoresLock: true },
-  removeSecurityGroup: { run: removeSecurityGroup, ignoresLock: true },
-  'os-getConsoleOutput': { run: getConsole, ignoresLock: true },
-  'os-getVNCConsole': { run: getRemoteConsole('vnc'), until: 5, ignoresLock: true },
-  'os-getSerialConsole': { run: getRemoteConsole('serial'), until: 5, ignoresLock: true },
+  'os-start': { run: request('start') },
+  'os-stop': { run: request('stop') },
+  reboot: { run: reboot },
+  pause: { run: request('pause') },
+  unpause: { run: request('unpause') },
+  addFloatingIp: { run: addFloatingIp, until: 43 },
+  removeFloatingIp: { run: removeFloatingIp, until: 43 },
+  addSecurityGroup: { run: addSecurityGroup },
+  removeSecurityGroup: { run: removeSecurityGroup },
+  'os-getConsoleOutput': { run: getConsole },
+  'os-getVNCConsole': { run: getRemoteConsole('vnc'), until: 5 },
+  'os-getSerialConsole': { run: getRemoteConsole('serial'), until: 5 },
 };
 
 /** What an action needs of the server's hypervisor. */
@@ -120,10 +121,9 @@ export const actOnServer: Serve<(typeof computeRoutes)['actOnServer']> = async (
   if (!action) throw new ShoalError('NOT_IMPLEMENTED', `The action ${name} is not supported`);
   if (action.isAdminOnly && !isAdmin(principal))
     throw new ShoalError('FORBIDDEN', `Policy doesn't allow the action ${name} to be performed.`);
-  if (!action.ignoresLock) requireUnlocked(principal, server);
   if (featureOf[name]) requireFeatures(context.members, server, featureOf[name]);
-  const answer = await action.run(context, call, value as never, version);
-  if (action.listedAs)
-    await listAction(context, call, action.listedAs, action.isImmediate ? undefined : server);
-  return answer;
+  // A client that has just seen a volume become `in-use` or `available` may be ahead of the server's record.
+  if (featureOf[name] && server.taskState === null && hasChangingDevices(server))
+    await awaitDevices(context, server);
+  return action.run(context, call, value as never, version);
 };

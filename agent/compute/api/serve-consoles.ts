@@ -5,7 +5,7 @@ import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { type ApiRequest, principalOf } from '../../http/port.ts';
 import type { ConsoleKind } from '../hypervisor/port.ts';
 import { requireFeatures } from '../place/offers.ts';
-import { requireHost } from '../server/host-status.ts';
+import { requireAllowed } from '../server/submit.ts';
 import { type Act, type Context, param, record, type Serve, textArgument } from './context.ts';
 
 const kindOf = (protocol: string, type: string): ConsoleKind => {
@@ -20,7 +20,7 @@ const kindOf = (protocol: string, type: string): ConsoleKind => {
 const createUrl = async (context: Context, request: ApiRequest, kind: ConsoleKind): Promise<string> => {
   const server = await context.servers.show(principalOf(request), param(request, 'serverId'));
   requireFeatures(context.members, server, kind);
-  requireHost(context.members, server, 'open a console of');
+  requireAllowed(context.members, request, server, 'console');
   const url = await context.consoles.createUrl(server, kind, request);
   record(context, request, 'server.console', server.id, { kind });
   return url;

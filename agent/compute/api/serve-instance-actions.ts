@@ -1,8 +1,12 @@
 /** `os-instance-actions`: what was done to a server, and how it ended. */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { type ApiRequest, isAdmin, principalOf } from '../../http/port.ts';
+import { isStranded } from '../move/transitions.ts';
 import type { Server } from '../records.ts';
 import type { ActionEvent, TaskEnd } from '../server/history.ts';
+import { type HostStatus, hostStatusOf } from '../server/host-status.ts';
+import { failureOf, openWorkOf } from '../server/outcomes.ts';
 import { projectOf } from '../server/servers.ts';
 import { type Context, param, type Serve } from './context.ts';
 import { type Change, downgrade, type Microversion, type View } from './microversion.ts';
@@ -25,21 +29,33 @@ const serverOf = async (context: Context, request: ApiRequest, { minor }: Microv
   }
 };
 
-const endOf = (action: ActionEvent, ends: readonly TaskEnd[], server: Server): Action['end'] => {
-  if (action.task === null) return { atMs: action.atMs, host: action.host, fault: null };
-  const logged = ends.find(({ task }) => task === action.task);
+const endOf = (
+  action: ActionEvent,
+  ends: readonly TaskEnd[],
+  server: Server,
+  host: HostStatus,
+): Action['end'] => {
+  const work = action.awaits ?? action.task;
+  if (work === null) return { atMs: action.atMs, host: action.host, fault: null };
+  const logged = ends.find(({ task }) => task === work);
   if (logged) return { ...logged, atMs: Math.max(logged.atMs, action.atMs) };
-  // A deletion ends with the record, and a host may die before it logs an end.
-  const isOver = server.vmState === 'deleted' || (server.tasksEnded ?? 0) > action.task;
-  return isOver ? { atMs: server.updatedAtMs, host: server.host, fault: null } : undefined;
+  // A deletion ends with the record, and the end of other work is logged only after the record has it.
+  const end = { atMs: Math.max(server.updatedAtMs, action.atMs), host: server.host };
+  if (server.vmState === 'deleted' || !openWorkOf(server).includes(work))
+    return { ...end, fault: failureOf(server, work) ?? null };
+  const isStuck = host === 'removed' && !isStranded(server) && server.wanted !== 'deleted';
+  return isStuck ? { ...end, fault: 'The host of this server was removed from the cluster.' } : undefined;
 };
 
-const actionsOf = async ({ history }: Context, server: Server): Promise<Action[]> => {
-  const events = await history.eventsOf(server.id);
+const actionsOf = async ({ history, members, records }: Context, seen: Server): Promise<Action[]> => {
+  const events = await history.eventsOf(seen.id);
+  // Read after the events, so that it knows the work of each.
+  const server =
+    (await records.servers.get(seen.projectId, seen.id)) ?? (await history.findDeleted(seen.id)) ?? seen;
   const ends = events.filter((event) => event.kind === 'end');
   return events
     .filter((event) => event.kind === 'action')
-    .map((action) => ({ ...action, end: endOf(action, ends, server) }));
+    .map((action) => ({ ...action, end: endOf(action, ends, server, hostStatusOf(members, server)) }));
 };
 
 const hasFailed = ({ end }: Action): boolean => typeof end?.fault === 'string';
@@ -84,8 +100,8 @@ const viewEvent = (action: Action, server: Server, { members }: Context, isForAd
     ...(isForAdmin && {
       host: hostNameOf(members, host) ?? '',
       traceback: null,
-      details: end?.fault ?? null,
     }),
+    details: end?.fault ?? null,
   };
 };
 

@@ -4,7 +4,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { principalOf } from '../../http/port.ts';
 import type { PortDetails } from '../../network/port.ts';
-import { listAction, param, record, type Serve, serverOf } from './context.ts';
+import { param, record, type Serve, serverOf } from './context.ts';
 import type { Microversion } from './microversion.ts';
 
 const viewInterface = (port: PortDetails, tag: string | undefined, { minor }: Microversion): object => ({
@@ -39,17 +39,15 @@ export const attachInterface: Serve<typeof computeRoutes.attachInterface> = asyn
   if (fixed_ips && !networkId) throw new ShoalError('BAD_REQUEST', 'fixed_ips needs a net_id');
   const nic = networkId || portId ? { networkId, portId, fixedIp: fixed_ips?.[0]?.ip_address } : 'default';
   const serverId = param(request, 'serverId');
-  const port = await context.interfaces.attach(principalOf(request), serverId, nic, tag);
+  const port = await context.interfaces.attach(request, serverId, nic, tag);
   record(context, request, 'server.attachInterface', serverId, { port: port.id });
-  await listAction(context, request, 'attach_interface');
   return { body: { interfaceAttachment: viewInterface(port, tag, version) } };
 };
 
 export const detachInterface: Serve = async (context, request) => {
   const [serverId, portId] = [param(request, 'serverId'), param(request, 'portId')];
-  await context.interfaces.detach(principalOf(request), serverId, portId);
+  await context.interfaces.detach(request, serverId, portId);
   record(context, request, 'server.detachInterface', serverId, { port: portId });
-  await listAction(context, request, 'detach_interface');
   return {};
 };
 
@@ -64,7 +62,7 @@ export const showPassword: Serve = async ({ servers }, request) => {
 
 export const clearPassword: Serve = async (context, request) => {
   const serverId = param(request, 'serverId');
-  await context.servers.update(principalOf(request), serverId, (server) => ({
+  await context.servers.submit(request, serverId, 'update', (server) => ({
     ...server,
     guestPassword: '',
   }));

@@ -11,7 +11,7 @@ import { type Act, type Action, type Context, param, record } from './context.ts
 const requestOf = ({ members }: Context, call: ApiRequest, name?: string | null): MoveRequest => {
   const host = members.list().find((member) => member.name === name || member.hostId === name)?.hostId;
   if (name && !host) throw new ShoalError('BAD_REQUEST', `Compute host ${name} could not be found.`);
-  return { host, userId: principalOf(call).user.id };
+  return { host, asker: call };
 };
 
 /** `force` skips Nova's scheduler. shoal always checks the target. */
@@ -64,18 +64,16 @@ const evacuate = accepted<Evacuate>('server.evacuate', 200, (context, server, ca
 });
 
 export const moveActions: Readonly<Record<string, Action>> = {
-  'os-migrateLive': { run: liveMigrate, body: LiveMigrate, isAdminOnly: true, listedAs: 'live-migration' },
-  migrate: { run: migrate, body: Migrate, isAdminOnly: true, listedAs: 'migrate' },
-  evacuate: { run: evacuate, body: Evacuate, isAdminOnly: true, listedAs: 'evacuate' },
+  'os-migrateLive': { run: liveMigrate, body: LiveMigrate, isAdminOnly: true },
+  migrate: { run: migrate, body: Migrate, isAdminOnly: true },
+  evacuate: { run: evacuate, body: Evacuate, isAdminOnly: true },
   confirmResize: {
-    run: accepted('server.confirmResize', 204, ({ moves }, server) => moves.confirm(server)),
-    listedAs: 'confirmResize',
+    run: accepted('server.confirmResize', 204, ({ moves }, server, call) => moves.confirm(server, call)),
   },
   revertResize: {
-    run: accepted('server.revertResize', 202, ({ moves }, server) => moves.revert(server)),
-    listedAs: 'revertResize',
+    run: accepted('server.revertResize', 202, ({ moves }, server, call) => moves.revert(server, call)),
   },
   'shoal-convertDisks': {
-    run: accepted('server.convertDisks', 202, ({ moves }, server) => moves.convert(server)),
+    run: accepted('server.convertDisks', 202, ({ moves }, server, call) => moves.convert(server, call)),
   },
 };

@@ -5,8 +5,9 @@ import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { principalOf } from '../../http/port.ts';
 import { bindingOf } from '../server/server-ports.ts';
 import { isTrue, securityGroupsOf } from '../server/server-request.ts';
+import { listAction } from '../server/submit.ts';
 import { plainAddressesOf } from './addresses.ts';
-import { listAction, param, record, type Serve, serverOf, viewOfServer } from './context.ts';
+import { param, record, type Serve, serverOf, viewOfServer } from './context.ts';
 import { metadataHandlers } from './metadata-handlers.ts';
 import { linksOf, reservationOf, viewServerDetail, viewUpdatedServer } from './server-view.ts';
 
@@ -16,7 +17,7 @@ const createServer: Serve<Routes['createServer']> = async (context, request) => 
   const { servers, adminPassword } = await context.create(principalOf(request), request.body, request.signal);
   for (const { id, name, flavor, image } of servers)
     record(context, request, 'server.create', id, { name, flavor: flavor.name, image: image.id });
-  await Promise.all(servers.map((server) => listAction(context, request, 'create', server)));
+  await Promise.all(servers.map((server) => listAction(context, request, server, 'create', 0)));
   const [first] = servers;
   if (!first) throw new Error('a request for servers made none');
   if (isTrue(request.body.server.return_reservation_id))
@@ -50,19 +51,15 @@ const updateServer: Serve<Routes['updateServer']> = async (context, request, ver
     accessIPv6,
     'OS-DCF:diskConfig': diskConfig,
   } = request.body.server;
-  const server = await context.servers.update(
-    principalOf(request),
-    param(request, 'serverId'),
-    (current) => ({
-      ...current,
-      ...(name !== undefined && { name }),
-      ...(description !== undefined && { description }),
-      ...(hostname !== undefined && { hostName: hostname }),
-      ...(accessIPv4 !== undefined && { accessIPv4 }),
-      ...(accessIPv6 !== undefined && { accessIPv6 }),
-      ...(diskConfig !== undefined && { diskConfig }),
-    }),
-  );
+  const server = await context.servers.submit(request, param(request, 'serverId'), 'update', (current) => ({
+    ...current,
+    ...(name !== undefined && { name }),
+    ...(description !== undefined && { description }),
+    ...(hostname !== undefined && { hostName: hostname }),
+    ...(accessIPv4 !== undefined && { accessIPv4 }),
+    ...(accessIPv6 !== undefined && { accessIPv6 }),
+    ...(diskConfig !== undefined && { diskConfig }),
+  }));
   if (hostname !== undefined && server.macAddress === null)
     await context.network.ports.rebind(await bindingOf(context.fleet, server));
   record(context, request, 'server.update', server.id, request.body.server);
@@ -70,9 +67,9 @@ const updateServer: Serve<Routes['updateServer']> = async (context, request, ver
 };
 
 const deleteServer: Serve = async (context, request) => {
-  const server = await context.servers.delete(principalOf(request), param(request, 'serverId'));
+  const server = await context.servers.show(principalOf(request), param(request, 'serverId'));
+  await context.servers.delete(request, server);
   record(context, request, 'server.delete', server.id, { name: server.name });
-  await listAction(context, request, 'delete', server);
   return {};
 };
 
@@ -98,7 +95,7 @@ const metadata = metadataHandlers({
     (await servers.show(principalOf(request), param(request, 'serverId'))).metadata,
   async change(context, request, next) {
     const id = param(request, 'serverId');
-    const changed = await context.servers.setMetadata(principalOf(request), id, next);
+    const changed = await context.servers.setMetadata(request, id, next);
     record(context, request, 'server.metadata', id);
     return changed;
   },

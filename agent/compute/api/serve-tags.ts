@@ -17,15 +17,11 @@ const changeTags = async (
   request: ApiRequest,
   next: (tags: Tags) => Tags,
 ): Promise<Tags> => {
-  const { id, tags = [] } = await context.servers.update(
-    principalOf(request),
+  const { id, tags = [] } = await context.servers.submit(
+    request,
     param(request, 'serverId'),
+    'tags',
     (server) => {
-      if (server.vmState === 'building' || server.vmState === 'error')
-        throw new ShoalError(
-          'CONFLICT',
-          `Cannot 'update tags' instance ${server.id} while it is in vm_state ${server.vmState}`,
-        );
       const tags = [...new Set(next(server.tags ?? []))];
       if (tags.length > tagsPerServerMax)
         throw new ShoalError('BAD_REQUEST', `A server can have at most ${tagsPerServerMax} tags`);

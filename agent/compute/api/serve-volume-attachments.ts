@@ -7,7 +7,7 @@ import type { VolumeDisk } from '../host/description.ts';
 import { badRequestOn } from '../server/server-ports.ts';
 import { isTrue } from '../server/server-request.ts';
 import { callerFrom } from '../server/servers.ts';
-import { listAction, param, record, type Serve } from './context.ts';
+import { param, record, type Serve } from './context.ts';
 import { type Change, downgrade, type Microversion, type View } from './microversion.ts';
 import { checkParameters, sliceOf } from './query.ts';
 
@@ -51,9 +51,8 @@ const attachVolume: Serve<Routes['attachVolume']> = async (context, request, ver
   const { volumeId, tag, delete_on_termination } = request.body.volumeAttachment;
   const serverId = param(request, 'serverId');
   const options = { tag, deleteOnTermination: isTrue(delete_on_termination) };
-  const disk = await context.attachments.attach(principalOf(request), serverId, volumeId, options);
+  const disk = await context.attachments.attach(request, serverId, volumeId, options);
   record(context, request, 'server.attachVolume', serverId, { volume: volumeId });
-  await listAction(context, request, 'attach_volume');
   // 2.89 did not change this answer.
   const view = viewAttachment(disk, serverId, { ...version, minor: Math.min(version.minor, 88) });
   return { body: { volumeAttachment: view } };
@@ -71,17 +70,21 @@ const updateVolumeAttachment: Serve<Routes['updateVolumeAttachment']> = async (c
   for (const [name, value] of Object.entries(fixed))
     if (value !== current[name]) throw new ShoalError('BAD_REQUEST', `The ${name} property is not mutable`);
   if (delete_on_termination !== undefined)
-    await context.attachments.setDeleteOnTermination(...pathOf(request), isTrue(delete_on_termination));
+    await context.attachments.setDeleteOnTermination(
+      request,
+      serverId,
+      volumeId,
+      isTrue(delete_on_termination),
+    );
   record(context, request, 'server.updateVolume', serverId, { volume: volumeId, delete_on_termination });
   return {};
 };
 
 const detachVolume: Serve = async (context, request) => {
-  await context.attachments.detach(...pathOf(request));
+  await context.attachments.detach(request, param(request, 'serverId'), param(request, 'volumeId'));
   record(context, request, 'server.detachVolume', param(request, 'serverId'), {
     volume: param(request, 'volumeId'),
   });
-  await listAction(context, request, 'detach_volume');
   return {};
 };
 

@@ -7,36 +7,39 @@
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { type HostId, newRequestId } from '../../../proto/ids.ts';
 import { GiB } from '../../../proto/units.ts';
-import type { Principal } from '../../http/port.ts';
+import { type ApiRequest, type Principal, principalOf } from '../../http/port.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
-import type { Volume, Volumes } from '../../volume/port.ts';
-import { disksOf, type VolumeAttachments, type VolumeDisk } from '../host/description.ts';
+import type { ServerAttachment, Volume, Volumes } from '../../volume/port.ts';
+import { disksOf, type ServerDisk, type VolumeAttachments, type VolumeDisk } from '../host/description.ts';
 import type { HostCalls } from '../host/host-calls.ts';
 import { withoutTaken } from '../host/taken-volumes.ts';
 import { requireFeatures } from '../place/offers.ts';
 import { findServer, type Records, type Server } from '../records.ts';
+import { awaitDevices } from '../server/await-devices.ts';
+import { changeServer } from '../server/change-server.ts';
 import type { History } from '../server/history.ts';
-import { hostStatusOf, requireHost } from '../server/host-status.ts';
-import { requireState, requireUnlocked } from '../server/server-state.ts';
+import { hostStatusOf } from '../server/host-status.ts';
+import { failRequest, failureOf } from '../server/outcomes.ts';
 import { callerFrom, type Servers } from '../server/servers.ts';
+import { listAction, requireAllowed, submit } from '../server/submit.ts';
 import { findVolume, trustedCaller, type VolumeOptions, withVolume } from './volume-disks.ts';
 
 export interface Attachments {
   /** Throws NOT_FOUND unless the server has the volume. */
   show(principal: Principal, serverId: string, volumeId: string): Promise<VolumeDisk>;
-  /** The volume becomes `in-use` once the host has plugged it in, or at once if the server has no host. */
+  /** Waits for the host to plug the volume in. If it cannot, the volume is freed and CONFLICT is thrown. */
   attach(
-    principal: Principal,
+    request: ApiRequest,
     serverId: string,
     volumeId: string,
     options: Omit<VolumeOptions, 'role'>,
   ): Promise<VolumeDisk>;
   /** The volume becomes `available` once the guest has given it up. */
-  detach(principal: Principal, serverId: string, volumeId: string): Promise<void>;
+  detach(request: ApiRequest, serverId: string, volumeId: string): Promise<void>;
   setDeleteOnTermination(
-    principal: Principal,
+    request: ApiRequest,
     serverId: string,
     volumeId: string,
     value: boolean,
@@ -48,6 +51,8 @@ interface Parts {
   readonly members: Members;
   readonly volumes: Volumes;
   readonly hosts: HostCalls;
+  readonly history: History;
+  readonly runtime: Runtime;
 }
 
 const requireVolume = (server: Server, volumeId: string): VolumeDisk => {
@@ -80,117 +85,127 @@ export const forgetVolume = async (
 ): Promise<void> => {
   const found = await findServer(records, serverId);
   if (!found) return;
-  const server = await records.servers.change(
-    found.projectId,
-    serverId,
-    (current) => current && withoutTaken(current, attachmentId),
+  const server = await changeServer(
+    records,
+    found,
+    () => true,
+    (current) => withoutTaken(current, attachmentId),
   );
   if (server?.host) hosts.poke(server.host, serverId);
 };
 
 /** Tells the guest that its volume has grown. A host that is down sees the size in the record later. */
-export const growVolume = async (
-  {
-    records,
-    members,
-    hosts,
-    history,
-    runtime,
-  }: Parts & { readonly history: History; readonly runtime: Runtime },
-  volume: Volume,
-  serverId: string,
-): Promise<void> => {
-  const found = await findServer(records, serverId);
+export const growVolume = async (parts: Parts, volume: Volume, serverId: string): Promise<void> => {
+  const found = await findServer(parts.records, serverId);
   if (!found) return;
-  const server = await records.servers.change(found.projectId, serverId, (current) =>
-    current && findVolume(current, volume.id)
-      ? changeVolume(current, volume.id, { sizeBytes: volume.sizeGib * GiB })
-      : current,
+  const server = await changeServer(
+    parts.records,
+    found,
+    (current) => findVolume(current, volume.id) !== undefined,
+    (current) => changeVolume(current, volume.id, { sizeBytes: volume.sizeGib * GiB }),
   );
-  if (server && hostStatusOf(members, server) === 'up')
-    await hosts.reconcile(server.host as HostId, serverId);
-  const { userId, projectId, host } = found;
-  const action = { name: 'extend_volume', requestId: newRequestId(), userId, projectId, host, task: null };
-  await history.add(serverId, { kind: 'action', ...action, atMs: runtime.clock.wallMs() });
+  if (server && hostStatusOf(parts.members, server) === 'up')
+    await parts.hosts.reconcile(server.host as HostId, serverId);
+  await listAction(parts, { requestId: newRequestId() }, found, 'extend_volume');
 };
 
 export const openAttachments = (
   parts: Parts & { readonly servers: Servers; readonly formats: Formats },
 ): Attachments => {
-  const { members, volumes, servers, hosts } = parts;
-
-  const requireReady = (principal: Principal, server: Server, action: string): void => {
-    requireUnlocked(principal, server);
-    requireFeatures(members, server, 'nbd');
-    requireState(server, action, ['active', 'paused', 'stopped', 'shelved', 'shelved_offloaded']);
-    if (server.host !== null) requireHost(members, server, 'change the volumes of');
-  };
+  const { members, volumes, servers } = parts;
 
   /** No host has the volume open. If this is cut short, the user's next attempt or the next host finishes it. */
-  const detachOffloaded = async (principal: Principal, serverId: string, volumeId: string): Promise<void> => {
-    await volumes.attachments.detach(volumeId, serverId);
-    await servers.update(principal, serverId, (server) => ({
-      ...server,
-      disks: disksOf(server).filter(
-        (disk) => disk !== findVolume(server, volumeId) || disk.state !== 'detaching',
-      ),
-    }));
+  const detachOffloaded = async (seen: Server, { id, volumeId }: VolumeDisk): Promise<void> => {
+    await volumes.attachments.detach(volumeId, seen.id);
+    const isLeaving = (disk: ServerDisk): boolean => disk.id === id && disk.state === 'detaching';
+    await changeServer(
+      parts.records,
+      seen,
+      ({ host }) => host === null,
+      (server) => ({ ...server, disks: disksOf(server).filter((disk) => !isLeaving(disk)) }),
+    );
   };
 
   const alreadyAttached = (volumeId: string): ShoalError =>
     new ShoalError('BAD_REQUEST', `Invalid volume: volume ${volumeId} already attached`);
 
+  /** The volume is reserved. If the request is refused, it is freed. */
+  const submitVolume = async (
+    asker: ApiRequest,
+    seen: Server,
+    { id, volumeId }: ServerAttachment,
+    options: Omit<VolumeOptions, 'role'>,
+  ): Promise<Server> => {
+    try {
+      const volume = await volumes.get(trustedCaller(seen), volumeId);
+      const awaits = seen.host === null ? undefined : (`attach:${volume.diskId}` as const);
+      return await submit(parts, seen, { asker, action: 'attachVolume', awaits }, (server) => {
+        if (findVolume(server, volumeId)) throw alreadyAttached(volumeId);
+        if ((server.host === null) !== (seen.host === null))
+          throw new ShoalError('CONFLICT', `Instance ${seen.id} was shelved or unshelved meanwhile`);
+        return { ...server, disks: withVolume(disksOf(server), volume, id, { ...options, role: 'data' }) };
+      });
+    } catch (thrown) {
+      // After any other error the record may have changed, and the sweeper decides.
+      if (!hasCode(thrown, 'CONFLICT', 'FORBIDDEN', 'NOT_FOUND')) throw thrown;
+      // A request for the same volume shares the reservation, and may have been accepted.
+      const current = await parts.records.servers.get(seen.projectId, seen.id);
+      if (!current || !findVolume(current, volumeId)) await volumes.attachments.detach(volumeId, seen.id);
+      throw thrown;
+    }
+  };
+
   return {
     show: async (principal, serverId, volumeId) =>
       requireVolume(await servers.show(principal, serverId), volumeId),
-    async attach(principal, serverId, volumeId, options) {
+    async attach(request, serverId, volumeId, options) {
       parts.formats.require(2, 'attach a volume');
+      const principal = principalOf(request);
       const server = await servers.show(principal, serverId);
-      requireReady(principal, server, 'attach_volume');
+      requireAllowed(members, request, server, 'attachVolume');
+      requireFeatures(members, server, 'nbd');
       if (findVolume(server, volumeId)) throw alreadyAttached(volumeId);
       // `purgeServer` passes on `deleteOnTermination`, so an attach that fails can never delete the volume.
-      const { id } = await volumes.attachments.reserve(callerFrom(principal), volumeId, {
+      const reserved = await volumes.attachments.reserve(callerFrom(principal), volumeId, {
         serverId,
         deleteOnTermination: false,
       });
-      try {
-        const volume = await volumes.get(trustedCaller(server), volumeId);
-        const after = await servers.update(principal, serverId, (current) => {
-          if (findVolume(current, volumeId)?.attachmentId === id) return current;
-          requireReady(principal, current, 'attach_volume');
-          if (findVolume(current, volumeId)) throw alreadyAttached(volumeId);
-          return {
-            ...current,
-            disks: withVolume(disksOf(current), volume, id, { ...options, role: 'data' }),
-          };
-        });
-        const disk = requireVolume(after, volumeId);
-        if (after.host === null) await reportAttachments(parts).complete(after, disk);
-        else hosts.poke(after.host, serverId);
-        return disk;
-      } catch (thrown) {
-        // After any other error the record may have changed, and the sweeper decides.
-        if (hasCode(thrown, 'CONFLICT', 'FORBIDDEN', 'NOT_FOUND'))
-          await volumes.attachments.detach(volumeId, serverId);
-        throw thrown;
+      const after = await submitVolume(request, server, reserved, options);
+      const disk = requireVolume(after, volumeId);
+      if (after.host === null) await reportAttachments(parts).complete(after, disk);
+      const failure = failureOf(await awaitDevices(parts, after), request.requestId);
+      if (failure === undefined) return disk;
+      throw new ShoalError(
+        'CONFLICT',
+        `Cannot attach volume ${volumeId} to instance ${serverId}: ${failure}`,
+      );
+    },
+    async detach(asker, serverId, volumeId) {
+      const seen = await servers.show(principalOf(asker), serverId);
+      const disk = requireVolume(seen, volumeId);
+      if (disk.role === 'root') throw new ShoalError('BAD_REQUEST', 'Cannot detach a root device volume');
+      const { host } = await submit(
+        parts,
+        seen,
+        { asker, action: 'detachVolume', awaits: `detach:${disk.id}` },
+        (server) => {
+          const why = 'The volume was detached before the server had it.';
+          return changeVolume(failRequest(server, `attach:${disk.id}`, why), volumeId, {
+            state: 'detaching',
+          });
+        },
+      );
+      if (host === null) await detachOffloaded(seen, disk);
+      else {
+        // The host is told only now, because a detach that it gives up must leave the volume in use.
+        await volumes.attachments.beginDetach(volumeId, serverId);
+        parts.hosts.poke(host, serverId);
       }
     },
-    async detach(principal, serverId, volumeId) {
-      const { host } = await servers.update(principal, serverId, (server) => {
-        if (requireVolume(server, volumeId).role === 'root')
-          throw new ShoalError('BAD_REQUEST', 'Cannot detach a root device volume');
-        requireReady(principal, server, 'detach_volume');
-        return changeVolume(server, volumeId, { state: 'detaching' });
-      });
-      if (host === null) return detachOffloaded(principal, serverId, volumeId);
-      await volumes.attachments.beginDetach(volumeId, serverId);
-      hosts.poke(host, serverId);
-    },
-    async setDeleteOnTermination(principal, serverId, volumeId, deleteOnTermination) {
-      await servers.update(principal, serverId, (server) => {
-        requireUnlocked(principal, server);
-        return changeVolume(server, volumeId, { deleteOnTermination });
-      });
+    async setDeleteOnTermination(request, serverId, volumeId, deleteOnTermination) {
+      await servers.submit(request, serverId, 'updateVolume', (server) =>
+        changeVolume(server, volumeId, { deleteOnTermination }),
+      );
     },
   };
 };

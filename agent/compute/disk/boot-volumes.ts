@@ -1,8 +1,10 @@
 /** The volumes that a server is created with: checked with the request, then reserved and created by the saga. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import type { Caller, Metadata, VolumeRequest, Volumes } from '../../volume/port.ts';
 import type { Records, Server } from '../records.ts';
+import { changeServer } from '../server/change-server.ts';
 import { badRequestOn } from '../server/server-ports.ts';
 import { badMapping, type Mapping } from './block-devices.ts';
 import {
@@ -115,10 +117,14 @@ export const openBootVolumes = (parts: {
         );
         if (!attachment)
           throw new ShoalError('CONFLICT', `Volume ${volumeId} is no longer reserved for the server`);
-        const after = await records.servers.change(server.projectId, server.id, (current) =>
-          current && current.wanted !== 'deleted' && !findVolume(current, volumeId)
-            ? { ...current, disks: withVolume(current.disks ?? [], volume, attachment.id, plan) }
-            : current,
+        const after = await changeServer(
+          records,
+          server,
+          () => true,
+          (current) =>
+            current.wanted !== 'deleted' && !findVolume(current, volumeId)
+              ? { ...current, disks: withVolume(current.disks ?? [], volume, attachment.id, plan) }
+              : current,
         );
         if (!after) return volumes.attachments.terminate(server.id);
       }

@@ -2,12 +2,14 @@
  * Decides, before any other step, whether the process of one of this host's servers may go on. It may not if the server
  * has been elsewhere since, if a disk has lost writes that the guest saw succeed, or if it keeps a volume that was taken away.
  */
+
 import type { ShoalError } from '../../../proto/error.ts';
 import { deadline } from '../../base/deadline.ts';
 import { orAbort } from '../../base/or-abort.ts';
 import type { LeaseHolder } from '../lease/holder.ts';
 import { forcedDetachGraceMs } from '../limits.ts';
 import type { Server } from '../records.ts';
+import { changeServer, isStillHere } from '../server/change-server.ts';
 import { hasLocalDisks, needsLease, type VolumeDisk } from './description.ts';
 import { type DiskParts, machineExports, releaseExports } from './machine-disks.ts';
 import { takenVolumesOf, withoutTaken } from './taken-volumes.ts';
@@ -46,13 +48,11 @@ const giveUpTakenVolumes = async (
   parts: CheckParts,
   server: Server,
 ): Promise<'killed' | 'changed' | undefined> => {
-  const { id, projectId } = server;
+  const { id } = server;
   for (const disk of await takenVolumesOf(parts, server)) {
     if (disk.role !== 'root' && disk.state !== 'detaching') {
-      await parts.records.servers.change(
-        projectId,
-        id,
-        (current) => current && withoutTaken(current, disk.attachmentId),
+      await changeServer(parts.records, server, isStillHere(server), (current) =>
+        withoutTaken(current, disk.attachmentId),
       );
       return 'changed';
     }
@@ -71,7 +71,7 @@ export const checkCopy = async (
   parts: CheckParts,
   server: Server,
 ): Promise<'current' | 'killed' | 'changed'> => {
-  const { id, projectId, epoch, host } = server;
+  const { id } = server;
   const outcome = await giveUpTakenVolumes(parts, server);
   if (outcome) return outcome;
   if (await isOutdated(parts, server)) return kill(parts, id, 'killing an outdated copy of a server');
@@ -82,9 +82,7 @@ export const checkCopy = async (
     return 'current';
   }
   // Either this or a failover from an earlier term changes the record, never both.
-  await parts.records.servers.change(projectId, id, (current) =>
-    current?.epoch === epoch && current.host === host ? { ...current, leaseTerm } : current,
-  );
+  await changeServer(parts.records, server, isStillHere(server), (current) => ({ ...current, leaseTerm }));
   return 'changed';
 };
 

@@ -69,7 +69,7 @@ export interface VolumeAttachments {
 }
 
 /** A move to another host that is under way. Only the code in `move/` changes it. */
-export interface Move<Flavor = unknown> {
+export interface Move<Flavor = unknown, Task = unknown> {
   /** The id of its migration record. */
   readonly id: number;
   /** An evacuation leaves a host that is down, on request or by failover. */
@@ -94,16 +94,22 @@ export interface Move<Flavor = unknown> {
   readonly outcome?: 'confirmed' | 'reverted';
   /** Why an evacuation has found no host yet. */
   readonly problem?: string | undefined;
+  /** The task that the server had when an evacuation began. */
+  readonly interruptedTask?: Task | undefined;
 }
 
-export interface MachineDescription<Flavor = unknown> {
+export interface MachineDescription<Flavor = unknown, Task = unknown> {
   /** Chosen when the server is created. Absent: QEMU. The disks of the other drivers are always local. */
   readonly driver?: DriverName | undefined;
   /** The machine boots from the first that it has. Absent: one local root disk, made from the server's image. */
   readonly disks?: readonly ServerDisk[];
   /** The PCI slot of each port's NIC, so that the guest's interfaces keep their names on another host. */
   readonly nicSlots?: Readonly<Record<string, number>>;
-  readonly move?: Move<Flavor> | undefined;
+  /** Ports that its host is to plug in. */
+  readonly attachingPortIds?: readonly string[];
+  /** Ports that its host is to unplug and then release. */
+  readonly detachingPortIds?: readonly string[];
+  readonly move?: Move<Flavor, Task> | undefined;
   /** The highest epoch given to a move. An aborted move may leave a machine behind, so its epoch is not used again. */
   readonly reservedEpoch?: number;
   /** The term of its host's lease in which the machine may run. Absent: it has not run under a lease on this host. */
@@ -143,6 +149,12 @@ export const pluggedDisksOf = (server: Described): ServerDisk[] =>
 /** Whether the host has disks to create, plug in or remove. */
 export const hasPendingDisks = ({ disks = [] }: Described): boolean =>
   disks.some(({ state }) => state === 'attaching' || state === 'detaching');
+
+/** Whether the guest is yet to get or lose a device. It does not see an own disk that only waits to be deleted. */
+export const hasChangingDevices = ({ disks = [], attachingPortIds, detachingPortIds }: Described): boolean =>
+  disks.some(
+    ({ state, storage }) => state === 'attaching' || (state === 'detaching' && storage === 'volume'),
+  ) || Boolean(attachingPortIds?.length || detachingPortIds?.length);
 
 /** A machine comes under the lease before it loses its last local disk, and stays there. */
 export const needsLease = (server: Described): boolean =>

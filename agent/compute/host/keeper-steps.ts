@@ -4,6 +4,7 @@
  */
 
 import { asShoalError } from '../../../proto/error.ts';
+import { cleanUpJob } from '../action/job-files.ts';
 import { type JobParts, runJob } from '../action/run-job.ts';
 import {
   buildAttemptsMax,
@@ -14,8 +15,10 @@ import {
   shutdownGraceMs,
 } from '../limits.ts';
 import { type MoveParts, openMoveSteps } from '../move/move-steps.ts';
-import { endMove } from '../move/transitions.ts';
+import { failedInMove } from '../move/transitions.ts';
 import type { Server } from '../records.ts';
+import { changeServer, isStillHere } from '../server/change-server.ts';
+import { failTask } from '../server/outcomes.ts';
 import { type PurgeParts, purgeServer } from '../server/purge-server.ts';
 import { releasePorts } from '../server/server-ports.ts';
 import { failed } from '../server/server-state.ts';
@@ -46,22 +49,24 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
   const moveSteps = openMoveSteps(parts, machines, self);
   const restarts = new Map<string, readonly number[]>();
   const buildFailures = new Map<string, number>();
-  /** Server to the request's time: a reboot whose record could not be written is not done again for that. */
-  const rebooted = new Map<string, number>();
+  /** Server to its task and the request's time: a reboot whose record could not be written is not done again for that. */
+  const rebooted = new Map<string, string>();
   const resumed = new Map<string, number>();
   const nowMs = (): number => runtime.clock.wallMs();
 
-  const change = async (seen: Server, next: (server: Server) => Server): Promise<void> => {
-    await records.servers.change(seen.projectId, seen.id, (server) => {
-      if (!server || server.epoch !== seen.epoch || server.host !== seen.host) return server;
-      if (server.wanted !== seen.wanted || server.taskState !== seen.taskState) return server;
-      return next(server);
-    });
-  };
+  const isSameTask = (seen: Server) => (server: Server) =>
+    isStillHere(seen)(server) &&
+    server.wanted === seen.wanted &&
+    server.taskState === seen.taskState &&
+    server.tasksEnded === seen.tasksEnded;
 
-  const settle = (seen: Server, vmState: Server['vmState'], wanted = seen.wanted): Promise<void> =>
+  /** False if the record has moved on. */
+  const change = async (seen: Server, next: (server: Server) => Server): Promise<boolean> =>
+    (await changeServer(records, seen, isSameTask(seen), next)) !== undefined;
+
+  const settle = (seen: Server, vmState: Server['vmState'], wanted = seen.wanted): Promise<boolean> =>
     change(seen, (server) => ({
-      ...server,
+      ...(wanted === seen.wanted ? server : failTask(server, 'The guest has stopped.')),
       vmState: server.move?.phase === 'verifying' ? 'resized' : vmState,
       wanted,
       taskState: null,
@@ -81,14 +86,16 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
     });
 
   const fail = async (server: Server, why: string): Promise<void> => {
-    await change(server, (current) => failed(endMove(current), why, nowMs()));
+    await cleanUpJob(parts, server);
+    if (!(await change(server, (current) => ({ ...failedInMove(current, why, nowMs()), job: undefined }))))
+      return;
     if (server.move) await parts.migrations.end(server.move, 'error', why);
     tell(server, 'server.fail', 'failed', why);
   };
 
   /** The record first: it tells that nothing of the server is here, which the next look then makes true. */
   const giveUp = async (server: Server, why: string): Promise<void> => {
-    await change(server, (current) => ({ ...failed(current, why, nowMs()), host: null }));
+    if (!(await change(server, (current) => ({ ...failed(current, why, nowMs()), host: null })))) return;
     tell(server, 'server.create', 'failed', why);
     await cleanUp(server.id);
     await parts.baseImages.release(server.id);
@@ -123,10 +130,11 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
   };
 
   const reboot = async (server: Server, gently: boolean, signal: AbortSignal): Promise<void> => {
-    if (rebooted.get(server.id) !== server.updatedAtMs) {
+    const request = `${server.tasksEnded} ${server.taskState} ${server.updatedAtMs}`;
+    if (rebooted.get(server.id) !== request) {
       await stop(server.id, gently, signal);
       await machines.start(server, signal);
-      rebooted.set(server.id, server.updatedAtMs);
+      rebooted.set(server.id, request);
     }
     await settle(server, 'active');
   };

@@ -1,10 +1,14 @@
 /** Keeps the disks of a machine in step with its server's list, and exports those that are replicated. */
+
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { ExportStatus } from '../../volume/disk/port.ts';
 import type { Hypervisor, MachineDefinition } from '../hypervisor/port.ts';
 import type { Records, Server } from '../records.ts';
+import { changeServer, isStillHere } from '../server/change-server.ts';
+import { failRequest, failTask, openRequestFor } from '../server/outcomes.ts';
 import { disksOf, pluggedDisksOf, type ServerDisk, type VolumeAttachments } from './description.ts';
+import { shouldGiveUpDetach } from './detach-timeout.ts';
 import { formatOf, isOriginal, originalOf, provideReplicated, type SpecParts, specOf } from './disk-specs.ts';
 import { requireHeld } from './taken-volumes.ts';
 
@@ -53,13 +57,12 @@ const changeDisks = async (
   { records }: DiskParts,
   seen: Server,
   next: (disks: readonly ServerDisk[]) => readonly ServerDisk[],
+  withFailures = (server: Server): Server => server,
 ): Promise<Server> => {
-  const isHere = (server: Server | undefined): server is Server =>
-    server?.epoch === seen.epoch && server.host === seen.host;
-  const after = await records.servers.change(seen.projectId, seen.id, (server) =>
-    isHere(server) && server.disks ? { ...server, disks: next(server.disks) } : server,
+  const after = await changeServer(records, seen, isStillHere(seen), (server) =>
+    server.disks ? { ...withFailures(server), disks: next(server.disks) } : server,
   );
-  if (isHere(after)) return after;
+  if (after) return after;
   throw new ShoalError('ABORTED', `Server ${seen.id} has left this host`);
 };
 
@@ -133,12 +136,18 @@ export const finishDetaching = async (
 export const detachingDisksOf = (server: Server): ServerDisk[] =>
   disksOf(server).filter((disk) => disk.state === 'detaching' && !isOriginal(server, disk));
 
+/** A volume that was attached while the server had no host is in use already, and a failed start does not take it away. */
+const canBeUndone = (server: Server, disk: ServerDisk): boolean =>
+  disk.role === 'data'
+    ? server.taskState === null || openRequestFor(server, `attach:${disk.id}`) !== undefined
+    : originalOf(server, disk) !== undefined;
+
 /** Gives up data disks and copies that cannot be attached, and goes back to the originals. Undefined: there are none. */
 export const undoAttaching = async (
   parts: DiskParts,
   server: Server,
   error: unknown,
-  failed = attachingDisksOf(server).filter((disk) => disk.role === 'data' || originalOf(server, disk)),
+  failed = attachingDisksOf(server).filter((disk) => canBeUndone(server, disk)),
 ): Promise<Server | undefined> => {
   if (failed.length === 0) return undefined;
   parts.runtime.log.warn('cannot attach disks', {
@@ -150,7 +159,15 @@ export const undoAttaching = async (
     if (failed.some((disk) => disk.id === id)) return 'detaching';
     return failed.some((disk) => originalOf(server, disk)?.id === id) ? 'attached' : state;
   };
-  return changeDisks(parts, server, (disks) => disks.map((disk) => ({ ...disk, state: stateOf(disk) })));
+  const { message } = asShoalError(error);
+  const withFailure = (current: Server, { id, role }: ServerDisk): Server =>
+    role === 'data' ? failRequest(current, `attach:${id}`, message) : failTask(current, message);
+  return changeDisks(
+    parts,
+    server,
+    (disks) => disks.map((disk) => ({ ...disk, state: stateOf(disk) })),
+    (current) => failed.reduce(withFailure, current),
+  );
 };
 
 const hotAttach = async (
@@ -174,6 +191,29 @@ const hotAttach = async (
   }
 };
 
+const hotDetach = async (
+  parts: DiskParts,
+  server: Server,
+  disk: ServerDisk,
+  signal: AbortSignal,
+): Promise<void> => {
+  try {
+    await parts.hypervisor.detach(server.id, disk.id, signal);
+  } catch (error) {
+    if (signal.aborted || disk.storage !== 'volume') throw error;
+    if (!(await shouldGiveUpDetach(parts, server, disk.id, error))) throw error;
+    await parts.attachments.complete(server, disk);
+    await changeDisks(
+      parts,
+      server,
+      (disks) => disks.map((each) => (each.id === disk.id ? { ...each, state: 'attached' } : each)),
+      (current) => failRequest(current, `detach:${disk.id}`, asShoalError(error).message),
+    );
+    return;
+  }
+  await finishDetaching(parts, server, [disk]);
+};
+
 const growDisks = async (
   parts: DiskParts,
   server: Server,
@@ -193,14 +233,32 @@ const growDisks = async (
 export const syncLiveDisks = async (parts: DiskParts, seen: Server, signal: AbortSignal): Promise<void> => {
   const machine = await parts.hypervisor.definition(seen.id);
   if (!machine) return;
+  // After a task that failed, its changes to the server's own disks wait for the request that recovers it.
+  const isDue = ({ storage }: ServerDisk): boolean => storage === 'volume' || seen.vmState !== 'error';
   let server = seen;
   for (const disk of attachingDisksOf(seen))
-    if (disk !== pluggedDisksOf(seen)[0] && !originalOf(seen, disk))
+    if (isDue(disk) && disk !== pluggedDisksOf(seen)[0] && !originalOf(seen, disk))
       server = await hotAttach(parts, server, disk, signal);
   await growDisks(parts, server, machine, signal);
   const mustWait = [machine.disks[0], ...(machine.keptDisks ?? [])].map((disk) => disk?.id);
-  for (const disk of detachingDisksOf(server).filter(({ id }) => !mustWait.includes(id))) {
-    await parts.hypervisor.detach(server.id, disk.id, signal);
-    await finishDetaching(parts, server, [disk]);
-  }
+  for (const disk of detachingDisksOf(server))
+    if (isDue(disk) && !mustWait.includes(disk.id)) await hotDetach(parts, server, disk, signal);
+};
+
+/** For a server in ERROR without a guest. Its machine may be impossible to define, and is defined again before it starts. */
+export const syncIdleVolumes = async (parts: DiskParts, seen: Server, signal: AbortSignal): Promise<void> => {
+  let server = seen;
+  for (const disk of attachingDisksOf(seen).filter(({ role }) => role === 'data'))
+    try {
+      await provideReplicated(parts, server, disk, { signal });
+      server = await markAttached(parts, server, disk);
+    } catch (error) {
+      if (signal.aborted || asShoalError(error).retryable) throw error;
+      server = (await undoAttaching(parts, server, error, [disk])) ?? server;
+    }
+  await finishDetaching(
+    parts,
+    server,
+    detachingDisksOf(server).filter(({ role }) => role === 'data'),
+  );
 };

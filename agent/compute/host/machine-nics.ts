@@ -9,7 +9,10 @@ import { isRemote } from '../hypervisor/kinds.ts';
 import type { Hypervisor, Nic, NicLink, UserLink } from '../hypervisor/port.ts';
 import type { FleetStore } from '../place/fleet.ts';
 import type { Records, Server } from '../records.ts';
+import { changeServer, isStillHere } from '../server/change-server.ts';
+import { failRequest } from '../server/outcomes.ts';
 import { bindingOf, type Ports, portsOf, subnetAddressesOf } from '../server/server-ports.ts';
+import { shouldGiveUpDetach } from './detach-timeout.ts';
 
 interface NicParts {
   readonly runtime: Runtime;
@@ -50,7 +53,27 @@ export const nicOf = (hypervisor: Hypervisor, server: Server, port: PortDetails)
   link: linkOf(hypervisor, server, port),
 });
 
-/** A port that the machine can never take is released, which tells the caller that attaching failed. */
+/** Takes the port off the list of those to attach or detach. With a reason, that has failed. */
+const endChange = async (
+  { records }: NicParts,
+  seen: Server,
+  change: 'attach' | 'detach',
+  portId: string,
+  reason?: string,
+): Promise<void> => {
+  const list = `${change}ingPortIds` as const;
+  const isGone = (change === 'detach') === (reason === undefined);
+  await changeServer(records, seen, isStillHere(seen), (server) => {
+    const { [portId]: _, ...nicTags } = server.nicTags ?? {};
+    return {
+      ...(reason === undefined ? server : failRequest(server, `${change}:${portId}`, reason)),
+      ...(isGone && { nicTags }),
+      [list]: server[list]?.filter((id) => id !== portId) ?? [],
+    };
+  });
+};
+
+/** A port that the machine can never take is released. */
 const addNic = async (parts: NicParts, server: Server, port: PortDetails): Promise<void> => {
   const serverId = server.id;
   try {
@@ -59,24 +82,25 @@ const addNic = async (parts: NicParts, server: Server, port: PortDetails): Promi
     if (asShoalError(error).retryable) throw error;
     parts.runtime.log.warn('cannot attach a port', { server: serverId, port: port.id, error });
     await parts.ports.release(port.id, serverId);
+    await endChange(parts, server, 'attach', port.id, asShoalError(error).message);
   }
 };
 
-const finishDetaching = async (
-  { ports, records }: NicParts,
+/** False if the guest keeps it. */
+const removeNic = async (
+  parts: NicParts,
   server: Server,
   portId: string,
-): Promise<void> => {
-  await ports.release(portId, server.id);
-  await records.servers.change(
-    server.projectId,
-    server.id,
-    (current) =>
-      current && {
-        ...current,
-        detachingPortIds: current.detachingPortIds?.filter((id) => id !== portId) ?? [],
-      },
-  );
+  signal: AbortSignal,
+): Promise<boolean> => {
+  try {
+    await parts.hypervisor.detach(server.id, portId, signal);
+    return true;
+  } catch (error) {
+    if (signal.aborted || !(await shouldGiveUpDetach(parts, server, portId, error))) throw error;
+    await endChange(parts, server, 'detach', portId, asShoalError(error).message);
+    return false;
+  }
 };
 
 /** Binds the server's ports to its host. */
@@ -90,26 +114,38 @@ const recordSlots = async ({ hypervisor, records }: NicParts, server: Server): P
   const nics = (await hypervisor.definition(server.id))?.nics ?? [];
   const nicSlots = Object.fromEntries(nics.flatMap(({ id, slot }) => (slot ? [[id, slot]] : [])));
   if (isDeepStrictEqual(nicSlots, server.nicSlots ?? {})) return;
-  await records.servers.change(server.projectId, server.id, (current) =>
-    current?.epoch === server.epoch ? { ...current, nicSlots } : current,
-  );
+  await changeServer(records, server, isStillHere(server), (current) => ({ ...current, nicSlots }));
 };
 
 /** Adds before it removes, because a guest may refuse to give up a NIC. */
 export const syncNics = async (parts: NicParts, server: Server, signal: AbortSignal): Promise<void> => {
   const machine = await parts.hypervisor.definition(server.id);
-  if (!machine || server.macAddress !== null) return;
+  if (server.macAddress !== null) return;
   // Such a machine gets its NICs when it is defined for its next start.
   if (!driverOf(parts.hypervisor, server).attach) return;
-  const { detachingPortIds = [] } = server;
+  const { attachingPortIds = [], detachingPortIds = [] } = server;
   const ports = await portsOf(parts.ports, server);
   // Left by a live migration that was aborted.
   if (ports.some(({ targetHostId }) => targetHostId)) await parts.ports.prepareMove(server.id, null);
   const wanted = ports.filter(({ id, hostId }) => hostId === server.host && !detachingPortIds.includes(id));
   for (const port of wanted)
-    if (!machine.nics.some(({ id }) => id === port.id)) await addNic(parts, server, port);
-  for (const nic of machine.nics)
-    if (!wanted.some(({ id }) => id === nic.id)) await parts.hypervisor.detach(server.id, nic.id, signal);
-  for (const portId of detachingPortIds) await finishDetaching(parts, server, portId);
-  await recordSlots(parts, server);
+    if (machine && !machine.nics.some(({ id }) => id === port.id)) await addNic(parts, server, port);
+  for (const portId of attachingPortIds) {
+    const isThere = ports.some(({ id }) => id === portId);
+    await endChange(
+      parts,
+      server,
+      'attach',
+      portId,
+      isThere ? undefined : `Port ${portId} is not the server's any more.`,
+    );
+  }
+  const kept = new Set<string>();
+  for (const { id } of machine?.nics ?? [])
+    if (!wanted.some((port) => port.id === id) && !(await removeNic(parts, server, id, signal))) kept.add(id);
+  for (const portId of detachingPortIds.filter((id) => !kept.has(id))) {
+    await parts.ports.release(portId, server.id);
+    await endChange(parts, server, 'detach', portId);
+  }
+  if (machine) await recordSlots(parts, server);
 };

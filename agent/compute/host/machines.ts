@@ -9,11 +9,12 @@ import type { MachineDefinition, MachineSpec } from '../hypervisor/port.ts';
 import { buildConfigDrive, configFilesOf } from '../metadata/config-drive.ts';
 import { type InstanceParts, loadInstance } from '../metadata/instance.ts';
 import type { Server } from '../records.ts';
+import { changeServer, isStillHere } from '../server/change-server.ts';
 import { portsOf } from '../server/server-ports.ts';
 import { restoreUefiVariables, saveUefiVariables } from '../server/uefi-variables.ts';
 import { hardwareOf, provideBootFiles } from './boot-files.ts';
 import { disksOf, hasPendingDisks } from './description.ts';
-import { diskSpecsOf } from './disk-specs.ts';
+import { diskSpecsOf, originalOf } from './disk-specs.ts';
 import {
   type DiskParts,
   detachingDisksOf,
@@ -21,6 +22,7 @@ import {
   finishAttaching,
   finishDetaching,
   releaseExports,
+  syncIdleVolumes,
   syncLiveDisks,
   undoAttaching,
 } from './machine-disks.ts';
@@ -66,11 +68,10 @@ export const openMachines = (parts: MachineParts): Machines => {
     await baseImages.retain(server.id, server.image.id).catch((thrown: unknown) => {
       if (!hasCode(thrown, 'NOT_FOUND')) throw thrown;
     });
-    await parts.records.servers.change(
-      server.projectId,
-      server.id,
-      (current) => current && { ...current, isBaseRetained: true },
-    );
+    await changeServer(parts.records, server, isStillHere(server), (current) => ({
+      ...current,
+      isBaseRetained: true,
+    }));
   };
 
   const configDriveOf = async (server: Server): Promise<Pick<MachineSpec, 'configDrive' | 'configFiles'>> => {
@@ -126,7 +127,7 @@ export const openMachines = (parts: MachineParts): Machines => {
       const mayPass = signal.aborted || asShoalError(error).retryable || server.vmState === 'building';
       // A server that cannot get a new disk still starts. A move must not end as if it had succeeded.
       const undone = mayPass ? undefined : await undoAttaching(parts, server, error);
-      if (!undone || server.move) throw error;
+      if (!undone || (server.move && disksOf(server).some((disk) => originalOf(server, disk)))) throw error;
       return undone;
     }
   };
@@ -156,6 +157,7 @@ export const openMachines = (parts: MachineParts): Machines => {
       if (power === 'stopped') await releaseExports(parts, server.id);
       await syncNics(parts, server, signal);
       if (power === 'running' || power === 'paused') await syncLiveDisks(parts, server, signal);
+      else if (server.vmState === 'error') await syncIdleVolumes(parts, server, signal);
       await saveUefiVariables(parts, server);
       if (!server.isBaseRetained && !server.disks) await retainOldBase(server);
       await restoreBases(server, signal);

@@ -1,4 +1,5 @@
 /** The metadata service. The port that a request came through identifies the guest; no header is trusted. */
+
 import type { IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
@@ -7,6 +8,7 @@ import type { MetadataHandler } from '../../network/fabric/port.ts';
 import type { PortSpec } from '../../network/topology.ts';
 import { guestPasswordBytesMax, metadataWaitersMax } from '../limits.ts';
 import { findServer, type Records, type Server } from '../records.ts';
+import { changeServer } from '../server/change-server.ts';
 import { ec2Documents, ec2Versions } from './ec2.ts';
 import { type Documents, type Instance, type InstanceParts, loadInstance } from './instance.ts';
 import { openStackDocuments, openStackVersions } from './openstack.ts';
@@ -50,10 +52,9 @@ const receivePassword = (request: IncomingMessage): Promise<string> => {
 };
 
 const storePassword = async (records: Records, server: Server, guestPassword: string): Promise<Body> => {
-  await records.servers.change(server.projectId, server.id, (current) => {
-    if (current?.guestPassword) throw new ShoalError('CONFLICT', 'The password is already set.');
-    return current && { ...current, guestPassword };
-  });
+  const isUnset = (current: Server): boolean => !current.guestPassword;
+  if (!(await changeServer(records, server, isUnset, (current) => ({ ...current, guestPassword }))))
+    throw new ShoalError('CONFLICT', 'The password is already set.');
   return '';
 };
 

@@ -1,6 +1,7 @@
 /** Moves the servers of a host whose lease was revoked. The watcher picks a target, and the target takes the server. */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
-import type { HostId } from '../../../proto/ids.ts';
+import { type HostId, newRequestId } from '../../../proto/ids.ts';
 import { secondMs } from '../../../proto/units.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import { drawUuid } from '../../base/uuid.ts';
@@ -16,6 +17,10 @@ import type { Leases } from '../lease/lease.ts';
 import { startLeaseWatcher } from '../lease/watcher.ts';
 import { keeperParallelMax, walkPageRows } from '../limits.ts';
 import type { Server } from '../records.ts';
+import { changeServer } from '../server/change-server.ts';
+import type { History } from '../server/history.ts';
+import { openRequestFor, withRequest } from '../server/outcomes.ts';
+import { listAction } from '../server/submit.ts';
 import { changeMove, type RecordParts } from './move-record.ts';
 import { findTarget, type TargetParts } from './targets.ts';
 import { beginEvacuation, evacuated, isEvacuating, isFenced, isLeaving, isStranded } from './transitions.ts';
@@ -55,6 +60,7 @@ export const serveTakeOver = (parts: TakerParts): void =>
 
 interface FailoverParts extends TargetParts, RecordParts {
   readonly rpc: Rpc;
+  readonly history: Pick<History, 'add'>;
   readonly leases: Leases;
   readonly tables: LedKeys;
   readonly formats: Pick<Formats, 'level'>;
@@ -67,15 +73,22 @@ const markEvacuating = async (
 ): Promise<Server | undefined> => {
   if (isEvacuating(seen)) return isFenced(seen, revokedTerm) ? seen : undefined;
   const id = parts.migrations.newId();
-  const after = await parts.records.servers.change(seen.projectId, seen.id, (server) =>
-    server?.epoch === seen.epoch &&
-    isStranded(server) &&
-    isFenced(server, revokedTerm) &&
-    !isEvacuating(server)
-      ? { ...beginEvacuation(server, id, null), updatedAtMs: parts.runtime.clock.wallMs() }
-      : server,
+  const request = { requestId: newRequestId(), atMs: parts.runtime.clock.wallMs() };
+  const after = await changeServer(
+    parts.records,
+    seen,
+    (server) =>
+      server.epoch === seen.epoch &&
+      isStranded(server) &&
+      isFenced(server, revokedTerm) &&
+      !isEvacuating(server),
+    (server) => ({
+      ...withRequest(server, beginEvacuation(server, id, null), 'evacuation', request),
+      updatedAtMs: request.atMs,
+    }),
   );
-  if (after?.move?.id !== id) return undefined;
+  if (!after) return undefined;
+  await listAction(parts, request, after, 'evacuate', openRequestFor(after, 'evacuation')?.requestId);
   parts.runtime.log.warn('failing a server over', { server: seen.id, from: seen.host });
   await parts.migrations.begin(after);
   if (seen.move) await parts.migrations.end(seen.move, isLeaving(seen) ? 'error' : 'completed');

@@ -3,6 +3,7 @@
 import type { Journal } from '../../journal/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { Records, Server } from '../records.ts';
+import { changeServer } from '../server/change-server.ts';
 import type { MigrationLog } from './migration-log.ts';
 import { abortMove, isLeaving } from './transitions.ts';
 
@@ -23,19 +24,18 @@ export const pokeBoth = ({ hosts }: RecordParts, { id, move }: Server): void => 
 };
 
 /** Resolves with the changed record, or with undefined if the move has ended or `applies` says no. */
-export const changeMove = async (
+export const changeMove = (
   { records, runtime }: RecordParts,
   seen: Server,
   applies: (server: Server) => boolean,
   next: (server: Server) => Server,
-): Promise<Server | undefined> => {
-  let isChanged = false;
-  const after = await records.servers.change(seen.projectId, seen.id, (server) => {
-    isChanged = isSameMove(server, seen) && server.wanted !== 'deleted' && applies(server);
-    return server && isChanged ? { ...next(server), updatedAtMs: runtime.clock.wallMs() } : server;
-  });
-  return isChanged ? after : undefined;
-};
+): Promise<Server | undefined> =>
+  changeServer(
+    records,
+    seen,
+    (server) => isSameMove(server, seen) && server.wanted !== 'deleted' && applies(server),
+    (server) => ({ ...next(server), updatedAtMs: runtime.clock.wallMs() }),
+  );
 
 /** Moves on from the phase that the caller saw. */
 export const advance = (
@@ -67,7 +67,7 @@ export const abort = async (
   ending: 'cancelled' | 'error',
   reason: string,
 ): Promise<boolean> => {
-  const after = await changeMove(parts, seen, isLeaving, abortMove);
+  const after = await changeMove(parts, seen, isLeaving, (server) => abortMove(server, reason));
   if (!after || !seen.move) return false;
   parts.runtime.log.warn('move aborted', { server: seen.id, kind: seen.move.kind, reason });
   tellOfMove(parts, seen, reason);

@@ -3,10 +3,19 @@
  * an abort and a failover that race, exactly one happens.
  */
 import { GiB, MiB } from '../../../proto/units.ts';
-import { disksOf, failsOver, type Move, type ServerDisk } from '../host/description.ts';
+import {
+  type DiskOrigin,
+  disksOf,
+  failsOver,
+  type Move,
+  type OwnDisk,
+  type ServerDisk,
+} from '../host/description.ts';
 import type { Flavor, Server, TaskState, VmState } from '../records.ts';
+import { endTask, failRequest, failTask } from '../server/outcomes.ts';
+import { failed } from '../server/server-state.ts';
 
-export type ServerMove = Move<Flavor>;
+export type ServerMove = Move<Flavor, TaskState>;
 type NewMove = Omit<ServerMove, 'source' | 'epoch' | 'phase'>;
 
 /** Every change of host must use this. */
@@ -55,9 +64,15 @@ export const endMove = (server: Server): Server => {
   };
 };
 
-/** Ends a move before its hand-over. A revert that fails leaves the server waiting for another decision. */
-export const abortMove = (server: Server): Server => {
-  const { move } = server;
+/**
+ * Ends a move before its hand-over. A revert that fails leaves the server waiting for another decision, and an
+ * evacuation gives it back the task that it had.
+ */
+export const abortMove = (seen: Server, reason: string): Server => {
+  const { move } = seen;
+  if (move?.kind === 'evacuation')
+    return { ...endMove(failRequest(seen, 'evacuation', reason)), taskState: move.interruptedTask ?? null };
+  const server = failTask(seen, reason);
   if (move?.outcome !== 'reverted' || server.wanted === 'deleted') return endMove(server);
   const { outcome: _, ...rest } = reversed(server, move);
   return { ...server, move: { ...rest, epoch: server.epoch, phase: 'verifying' }, taskState: null };
@@ -92,17 +107,37 @@ export const resizedDisks = (server: Server, flavor: Flavor, newId: () => string
   return [...resized, { ...swap, sizeBytes: flavor.swapMiB * MiB }];
 };
 
-/** Makes the target the server's host. Disks that the other side of a resize lacks are deleted. */
+/**
+ * Gives the server the flavor and own disks of one side of a resize, and deletes the own disks that this side lacks.
+ * A resize does not change volumes, so those stay as they are now, in the order that this side knew.
+ */
+const onSide = (server: Server, side: NonNullable<ServerMove['resize']>['to']): Server => {
+  const current = disksOf(server);
+  const listed = side.disks.flatMap((disk) =>
+    disk.storage === 'volume' || disk.state === 'detaching'
+      ? current.filter(({ id }) => id === disk.id)
+      : disk,
+  );
+  const others = current
+    .filter(({ id }) => !listed.some((disk) => disk.id === id))
+    .map((disk): ServerDisk => (disk.storage === 'volume' ? disk : { ...disk, state: 'detaching' }));
+  return { ...server, flavor: side.flavor, disks: [...listed, ...others] };
+};
+
+/** Puts the server in ERROR. One that could not start with a new flavor gets the old one back, with which it can. */
+export const failedInMove = (server: Server, message: string, nowMs: number): Server => {
+  const { move } = server;
+  const error = failed(server, message, nowMs);
+  const isResizing = move?.resize && move.phase === 'arriving' && move.outcome !== 'reverted';
+  return endMove(isResizing ? onSide(error, move.resize.from) : error);
+};
+
+/** Makes the target the server's host. */
 export const handOver = (server: Server, leaseTerm: number | undefined): Server => {
   const { move } = server;
   if (!move) return server;
-  const after = move.resize?.to;
-  const dropped = disksOf(server)
-    .filter(({ id }) => !after?.disks.some((disk) => disk.id === id))
-    .map((disk) => ({ ...disk, state: 'detaching' }) as const);
   return {
-    ...inPhase(server, 'arriving'),
-    ...(after && { flavor: after.flavor, disks: [...after.disks, ...dropped] }),
+    ...inPhase(move.resize ? onSide(server, move.resize.to) : server, 'arriving'),
     host: move.target,
     epoch: move.epoch,
     leaseTerm,
@@ -114,12 +149,29 @@ export const handOver = (server: Server, leaseTerm: number | undefined): Server 
 export const arrived = (server: Server): Server => {
   if (server.move?.kind === 'cold' && !server.move.outcome)
     return { ...inPhase(server, 'verifying'), vmState: 'resized', taskState: null };
-  return { ...endMove(server), vmState: server.vmState === 'error' ? 'error' : vmStateFor(server) };
+  // The evacuation has done any task that it interrupted, except for a job. Offloading follows its task.
+  const hasJobLeft = server.job !== undefined && server.job.kind !== 'offload';
+  return {
+    ...endMove(server),
+    vmState: server.vmState === 'error' ? 'error' : vmStateFor(server),
+    taskState: (hasJobLeft && server.move?.interruptedTask) || null,
+  };
 };
 
-/** Ends any other move. */
-export const beginEvacuation = (server: Server, id: number, target: string | null): Server =>
-  beginMove(endMove(isLeaving(server) ? abortMove(server) : server), { id, kind: 'evacuation', target });
+/** Ends any other move. One that had not left the host has failed. */
+export const beginEvacuation = (server: Server, id: number, target: string | null): Server => {
+  const { move } = server;
+  const interruptedTask = move ? move.interruptedTask : (server.taskState ?? undefined);
+  const isAborted = isLeaving(server) && !isEvacuating(server);
+  const free = isAborted ? endTask(failTask(server, "The server's host went down.")) : server;
+  const ended = isAborted && move?.outcome === 'reverted' ? { ...free, move: reversed(free, move) } : free;
+  return beginMove(endMove(ended), {
+    id,
+    kind: 'evacuation',
+    target,
+    ...(interruptedTask && { interruptedTask }),
+  });
+};
 
 export const isEvacuating = ({ move }: Server): boolean =>
   move?.kind === 'evacuation' && move.phase === 'preparing';
@@ -133,15 +185,29 @@ export const isFenced = ({ leaseTerm = 0 }: Server, revokedTerm: number): boolea
 
 /** Local disks are lost with the host, so they are made again from their origin. */
 export const evacuated = (server: Server, target: string, newId: () => string): Server => {
+  const isLost = (origin: DiskOrigin): boolean =>
+    origin.kind === 'disk' &&
+    disksOf(server).some(({ id, storage }) => id === origin.diskId && storage === 'local');
+  const firstOrigin = ({ origin, role }: OwnDisk): DiskOrigin => {
+    if (origin.kind !== 'disk') return origin;
+    return role === 'root' ? { kind: 'image', imageId: server.image.id } : { kind: 'blank' };
+  };
   const disks = disksOf(server).flatMap((disk): ServerDisk[] => {
-    if (disk.storage !== 'local') return [disk];
-    if (disk.state === 'kept' || disk.state === 'detaching') return [];
-    const origin =
-      disk.origin.kind === 'disk' ? ({ kind: 'image', imageId: server.image.id } as const) : disk.origin;
-    return [{ ...disk, id: newId(), origin, state: 'attaching' }];
+    if (disk.storage === 'volume') return [disk];
+    const remade = (): OwnDisk => ({ ...disk, id: newId(), origin: firstOrigin(disk), state: 'attaching' });
+    if (disk.storage === 'local')
+      return disk.state === 'kept' || disk.state === 'detaching' ? [] : [remade()];
+    // A replicated copy of a local disk may be incomplete.
+    return disk.state === 'attaching' && isLost(disk.origin)
+      ? [remade(), { ...disk, state: 'detaching' }]
+      : [disk];
   });
   // A paused guest's memory is lost too.
   const wanted = server.wanted === 'paused' ? 'stopped' : server.wanted;
+  const outcome =
+    server.wanted === 'paused' && server.move?.interruptedTask
+      ? failTask(server, "The server's host went down.")
+      : server;
   const move = server.move && { ...server.move, target, problem: undefined };
-  return { ...handOver({ ...server, move }, undefined), disks, wanted };
+  return { ...handOver({ ...outcome, move }, undefined), disks, wanted };
 };

@@ -32,6 +32,7 @@ import type { Placer } from '../place/placer.ts';
 import type { Promises } from '../place/promises.ts';
 import type { ServerQuota } from '../quota/server-quota.ts';
 import { bootKey, indexPartition, type Records, type Server, type ServerBoot } from '../records.ts';
+import { changeServer } from './change-server.ts';
 import { bindingOf, type Ports, releasePorts } from './server-ports.ts';
 import { failed } from './server-state.ts';
 
@@ -66,6 +67,9 @@ const callerOf = ({ server: { projectId, userId }, isAdmin = false }: CreateStat
 const hasCapacityKnown = (member: Member, { driver }: Placement): boolean =>
   member.vitals !== undefined && (offerOf(member, driver)?.remote?.isReady ?? true);
 
+const isUnplaced = ({ vmState, host, wanted }: Server): boolean =>
+  vmState === 'building' && host === null && wanted !== 'deleted';
+
 /** A server is placed by one saga only. */
 const attemptId = 'create';
 
@@ -99,9 +103,7 @@ export const createSaga = (parts: {
 
   /** The record with a fault, unless it is gone, being deleted or already with a host. */
   const markFailed = async (server: Server, why: string): Promise<void> => {
-    await records.servers.change(server.projectId, server.id, (current) =>
-      current?.vmState === 'building' && current.host === null ? failed(current, why, nowMs()) : current,
-    );
+    await changeServer(records, server, isUnplaced, (current) => failed(current, why, nowMs()));
   };
 
   /** Just after a start, of this agent or another, the capacity of a live host or its remote hypervisor is not known yet. */
@@ -239,11 +241,14 @@ export const createSaga = (parts: {
             await markFailed(server, noHostMessage(state.reasons));
             return state;
           }
-          const now = await records.servers.change(server.projectId, server.id, (current) =>
-            current?.vmState === 'building' && current.host === null && current.wanted !== 'deleted'
-              ? { ...current, host, epoch: current.epoch + 1, taskState: 'spawning', updatedAtMs: nowMs() }
-              : current,
-          );
+          const assigned = await changeServer(records, server, isUnplaced, (current) => ({
+            ...current,
+            host,
+            epoch: current.epoch + 1,
+            taskState: 'spawning',
+            updatedAtMs: nowMs(),
+          }));
+          const now = assigned ?? (await records.servers.get(server.projectId, server.id));
           if (now?.host === host) hosts.poke(host, server.id);
           else {
             // The server was deleted or given up in the meantime.
@@ -253,13 +258,16 @@ export const createSaga = (parts: {
           return state;
         },
         async undo({ server, host }) {
-          const { projectId, id } = server;
-          await records.servers.change(projectId, id, (current) =>
-            current?.vmState === 'building' && (current.host === null || current.host === host)
-              ? { ...failed(current, 'The server could not be handed to a host.', nowMs()), host: null }
-              : current,
+          await changeServer(
+            records,
+            server,
+            (current) => current.vmState === 'building' && (current.host === null || current.host === host),
+            (current) => ({
+              ...failed(current, 'The server could not be handed to a host.', nowMs()),
+              host: null,
+            }),
           );
-          if (host !== null) hosts.poke(host, id);
+          if (host !== null) hosts.poke(host, server.id);
         },
       },
     ],

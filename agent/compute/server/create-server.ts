@@ -1,6 +1,6 @@
 /** From a checked request to the sagas that make its servers. All that is random is drawn here, before they start. */
 
-import { newUuid } from '../../../proto/ids.ts';
+import { newRequestId, newUuid } from '../../../proto/ids.ts';
 import type { CreateServer } from '../../../proto/rest/compute/server.ts';
 import { deadline } from '../../base/deadline.ts';
 import type { Sagas } from '../../flow/port.ts';
@@ -130,7 +130,8 @@ export const openCreateServer = (
     const results = await Promise.allSettled(launches);
     const servers = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
     if (servers.length >= min) return servers;
-    for (const { id } of servers) await parts.servers.delete(principal, id);
+    for (const server of servers)
+      await parts.servers.delete({ requestId: newRequestId(), principal }, server);
     throw results.find((result) => result.status === 'rejected')?.reason;
   };
 

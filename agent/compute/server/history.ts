@@ -9,22 +9,26 @@ import type { LedKeys, Registers, Rows, Tables } from '../../table/port.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
 import { deletedKeptMs, eventsPerServerMax, readsParallelMax, walkPageRows } from '../limits.ts';
 import type { Server, ServerRef } from '../records.ts';
+import { closeEnded, failureOf, openWorkOf, type Work } from './outcomes.ts';
 
 export interface ActionEvent {
   readonly kind: 'action';
   readonly name: string;
   readonly requestId: string;
-  readonly userId: string;
+  /** Null if the cluster acted by itself. */
+  readonly userId: string | null;
   readonly projectId: string;
   readonly atMs: number;
-  /** The server's `tasksEnded` before the action. Null if the action was done when it was answered. */
+  /** The number of the task that it ends with. */
   readonly task: number | null;
+  /** The request whose work it ends with. With neither, the action was done when it was answered. */
+  readonly awaits?: string;
   readonly host: string | null;
 }
 
 export interface TaskEnd {
   readonly kind: 'end';
-  readonly task: number;
+  readonly task: Work;
   readonly atMs: number;
   readonly host: string | null;
   readonly fault: string | null;
@@ -34,7 +38,7 @@ export interface History {
   add(serverId: string, action: ActionEvent): Promise<void>;
   /** Newest first. */
   eventsOf(serverId: string): Promise<(ActionEvent | TaskEnd)[]>;
-  /** The same registers, which now count each task that ends and log its outcome. */
+  /** The same registers, which now count each task that ends, and log the outcome of all work. */
   tracking(servers: Registers<Server>): Registers<Server>;
   keepDeleted(server: Server): Promise<void>;
   findDeleted(serverId: string): Promise<Server | undefined>;
@@ -68,7 +72,7 @@ export const openHistory = (parts: {
   };
 
   const append = async (serverId: string, event: ActionEvent | TaskEnd): Promise<void> => {
-    const name = event.kind === 'end' ? event.task : event.requestId;
+    const name = event.kind === 'end' ? `end ${event.task}` : event.requestId;
     try {
       await events.put(serverId, `${String(Math.trunc(event.atMs)).padStart(15, '0')}/${name}`, event);
       if (event.task === 0) return;
@@ -87,18 +91,16 @@ export const openHistory = (parts: {
       get: (projectId, id) => servers.get(projectId, id),
       range: (projectId, range) => servers.range(projectId, range),
       async change(projectId, id, next) {
-        let end: TaskEnd | undefined;
+        let open: Work[] = [];
         const after = await servers.change(projectId, id, (before) => {
           const server = next(before);
-          end = undefined;
-          if (!before?.taskState || server?.taskState !== null || !isKept()) return server;
-          const task = before.tasksEnded ?? 0;
-          const isNew = server.fault?.createdAtMs !== before.fault?.createdAtMs;
-          const fault = (isNew && server.fault?.message) || null;
-          end = { kind: 'end', task, atMs: runtime.clock.wallMs(), host: server.host, fault };
-          return { ...server, tasksEnded: task + 1 };
+          open = before && isKept() ? openWorkOf(before) : [];
+          return before && server && server !== before && isKept() ? closeEnded(before, server) : server;
         });
-        if (end) await append(id, end);
+        if (!after) return after;
+        const end = { kind: 'end', atMs: runtime.clock.wallMs(), host: after.host } as const;
+        for (const task of open.filter((work) => !openWorkOf(after).includes(work)))
+          await append(id, { ...end, task, fault: failureOf(after, task) ?? null });
         return after;
       },
     }),

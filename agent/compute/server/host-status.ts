@@ -7,10 +7,9 @@ import { failed, vmStateOf } from './server-state.ts';
 
 type Hosts = Pick<Members, 'get'>;
 
-export const hostStatusOf = (
-  members: Hosts,
-  { host }: Pick<Server, 'host'>,
-): 'none' | 'up' | 'down' | 'removed' => {
+export type HostStatus = 'none' | 'up' | 'down' | 'removed';
+
+export const hostStatusOf = (members: Hosts, { host }: Pick<Server, 'host'>): HostStatus => {
   if (host === null) return 'none';
   const member = members.get(host as HostId);
   if (!member) return 'removed';
@@ -30,7 +29,7 @@ export const asObserved = (members: Hosts, server: Server): Server => {
     : { ...server, vmState: vmStateOf(server) };
 };
 
-/** Returns the server's host, or throws CONFLICT if there is none that could act. `action` follows "Cannot". */
+/** For reading from the machine. Returns the server's host, or throws CONFLICT if there is none that could act. `action` follows "Cannot". */
 export const requireHost = (members: Hosts, server: Server, action: string): HostId => {
   const status = hostStatusOf(members, server);
   if (status === 'up') return server.host as HostId;

@@ -2,56 +2,72 @@
 
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
-import { isAdmin, type Principal } from '../../http/port.ts';
+import { type ApiRequest, isAdmin, type Principal, principalOf } from '../../http/port.ts';
+import type { Formats } from '../../membership/formats.ts';
 import type { Members } from '../../membership/port.ts';
 import type { NicRequest, PortDetails } from '../../network/port.ts';
 import type { HostCalls } from '../host/host-calls.ts';
 import type { FleetStore } from '../place/fleet.ts';
 import { requireFeatures } from '../place/offers.ts';
 import type { Server } from '../records.ts';
-import { requireHost } from './host-status.ts';
+import { awaitDevices } from './await-devices.ts';
+import { failRequest, failureOf } from './outcomes.ts';
 import { bindingOf, type Ports } from './server-ports.ts';
 import { checkNicCount } from './server-request.ts';
-import { requireUnlocked } from './server-state.ts';
 import type { Servers } from './servers.ts';
+import { requireAllowed, type SubmitParts, submit } from './submit.ts';
 
 export interface Interfaces {
   /** Throws NOT_FOUND unless the server has the port. */
   show(principal: Principal, serverId: string, portId: string): Promise<PortDetails>;
   /** Waits for the machine to get the NIC. If its host refuses, the port is released and CONFLICT is thrown. */
   attach(
-    principal: Principal,
+    request: ApiRequest,
     serverId: string,
     nic: NicRequest | 'default',
     tag?: string,
   ): Promise<PortDetails>;
   /** The port is released later, once the guest has given up the NIC. */
-  detach(principal: Principal, serverId: string, portId: string): Promise<void>;
+  detach(request: ApiRequest, serverId: string, portId: string): Promise<void>;
 }
 
 const conflict = (server: Server, reason: string): ShoalError =>
   new ShoalError('CONFLICT', `Cannot change the interfaces of instance ${server.id}: ${reason}`);
 
-export const openInterfaces = (parts: {
-  readonly members: Members;
-  readonly fleet: FleetStore;
-  readonly servers: Servers;
-  readonly ports: Ports;
-  readonly hosts: HostCalls;
-}): Interfaces => {
-  const { members, servers, ports, hosts } = parts;
+const adding = (ids: readonly string[] | undefined, id: string): string[] => [...new Set(ids).add(id)];
 
-  const requireIdle = (principal: Principal, server: Server): HostId => {
-    requireUnlocked(principal, server);
+export const openInterfaces = (
+  parts: SubmitParts & {
+    readonly members: Members;
+    readonly formats: Formats;
+    readonly fleet: FleetStore;
+    readonly servers: Servers;
+    readonly ports: Ports;
+    readonly hosts: HostCalls;
+  },
+): Interfaces => {
+  const { members, servers, ports } = parts;
+
+  const requirePorts = (server: Server): void => {
     requireFeatures(members, server, 'attach');
-    const host = requireHost(members, server, 'change the interfaces of');
-    if (server.taskState !== null) throw conflict(server, `it is in task_state ${server.taskState}`);
-    if (server.move) throw conflict(server, 'it is moving to another host');
-    if (server.mode) throw conflict(server, `it is in vm_state ${server.mode}`);
-    if (server.vmState === 'error') throw conflict(server, 'it is in vm_state error');
     if (server.macAddress !== null) throw conflict(server, 'it was created before the cloud had networks');
-    return host;
   };
+
+  /** The port is the server's already. If the server has become busy since, it is given back. */
+  const submitPort = (asker: ApiRequest, seen: Server, portId: string, tag?: string): Promise<Server> =>
+    submit(parts, seen, { asker, action: 'attachInterface', awaits: `attach:${portId}` }, (server) => {
+      if (server.detachingPortIds?.includes(portId)) throw conflict(server, 'the port is being detached');
+      if (server.host !== seen.host) throw conflict(server, 'it has moved to another host');
+      return {
+        ...server,
+        ...(tag !== undefined && { nicTags: { ...server.nicTags, [portId]: tag } }),
+        // A host of an earlier format would never take the port off this list.
+        ...(parts.formats.level() >= 5 && { attachingPortIds: adding(server.attachingPortIds, portId) }),
+      };
+    }).catch(async (thrown: unknown) => {
+      if (hasCode(thrown, 'CONFLICT', 'NOT_FOUND')) await ports.release(portId, seen.id);
+      throw thrown;
+    });
 
   const show: Interfaces['show'] = async (principal, serverId, portId) => {
     await servers.show(principal, serverId);
@@ -62,40 +78,44 @@ export const openInterfaces = (parts: {
 
   return {
     show,
-    async attach(principal, serverId, nic, tag) {
+    async attach(request, serverId, nic, tag) {
+      const principal = principalOf(request);
       const server = await servers.show(principal, serverId);
-      const host = requireIdle(principal, server);
+      requireAllowed(members, request, server, 'attachInterface');
+      requirePorts(server);
       checkNicCount((await ports.ofDevice(serverId)).length + 1);
       const caller = { projectId: server.projectId, isAdmin: isAdmin(principal) };
       const [plan] = await ports.plan(caller, nic === 'default' ? nic : [nic], []);
       if (!plan) throw new Error('one NIC was requested and none was planned');
       const canCarry = await ports.hostFilter([plan.networkId]);
-      if (!canCarry(host)) throw conflict(server, `its host is not connected to network ${plan.networkId}`);
+      if (!canCarry(server.host as HostId))
+        throw conflict(server, `its host is not connected to network ${plan.networkId}`);
       // Lets the host finish an earlier detachment of this port, which would otherwise release it again.
-      if (server.detachingPortIds?.includes(plan.portId)) await hosts.reconcile(host, serverId);
-      if (tag !== undefined)
-        await servers.update(principal, serverId, (current) => ({
-          ...current,
-          nicTags: { ...current.nicTags, [plan.portId]: tag },
-        }));
+      if (server.detachingPortIds?.includes(plan.portId)) await awaitDevices(parts, server);
 
       await ports.attach(caller, plan, await bindingOf(parts.fleet, server));
-      await hosts.reconcile(host, serverId).catch((thrown: unknown) => {
-        // The port stays DOWN until the host gets to it.
-        if (!hasCode(thrown, 'TIMEOUT', 'UNREACHABLE')) throw thrown;
-      });
+      const after = await awaitDevices(parts, await submitPort(request, server, plan.portId, tag));
       const port = await ports.get(plan.portId);
-      if (port?.deviceId !== serverId) throw conflict(server, 'its host could not add the interface');
-      return port;
+      if (port?.deviceId === serverId) return port;
+      throw conflict(server, failureOf(after, request.requestId) ?? 'its host could not add the interface');
     },
-    async detach(principal, serverId, portId) {
-      await show(principal, serverId, portId);
-      const { host } = await servers.update(principal, serverId, (server) => {
-        requireIdle(principal, server);
-        const { [portId]: _, ...nicTags } = server.nicTags ?? {};
-        return { ...server, nicTags, detachingPortIds: [...new Set(server.detachingPortIds).add(portId)] };
-      });
-      if (host !== null) hosts.poke(host, serverId);
+    async detach(asker, serverId, portId) {
+      await show(principalOf(asker), serverId, portId);
+      const seen = await servers.show(principalOf(asker), serverId);
+      const { host } = await submit(
+        parts,
+        seen,
+        { asker, action: 'detachInterface', awaits: `detach:${portId}` },
+        (server) => {
+          requirePorts(server);
+          return {
+            ...failRequest(server, `attach:${portId}`, 'The port was detached before the server had it.'),
+            attachingPortIds: server.attachingPortIds?.filter((id) => id !== portId) ?? [],
+            detachingPortIds: adding(server.detachingPortIds, portId),
+          };
+        },
+      );
+      if (host !== null) parts.hosts.poke(host, serverId);
     },
   };
 };

@@ -3,11 +3,12 @@
 import { ShoalError } from '../../../proto/error.ts';
 import type { SshForward } from '../../../proto/rest/compute/interface.ts';
 import { mapLimit } from '../../base/map-limit.ts';
-import { isAdmin, type Principal } from '../../http/port.ts';
+import { type ApiRequest, isAdmin, type Principal, principalOf } from '../../http/port.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
 import type { Caller } from '../../volume/port.ts';
+import { beginDelete } from '../action/transitions.ts';
 import type { HostCalls } from '../host/host-calls.ts';
 import { readsParallelMax, walkPageRows } from '../limits.ts';
 import { checkLimit, type Quotas } from '../quota/quotas.ts';
@@ -15,7 +16,8 @@ import { findServer, indexPartitions, projectServers, type Server } from '../rec
 import { hostStatusOf, requireHost } from './host-status.ts';
 import { type PurgeParts, purgeServer } from './purge-server.ts';
 import { isUuid } from './server-request.ts';
-import { applyDelete, applyRequest, type RequestName, requests, requireUnlocked } from './server-state.ts';
+import type { ActionName } from './state-table.ts';
+import { type Asker, missingServer, submit } from './submit.ts';
 
 export type Metadata = Readonly<Record<string, string>>;
 
@@ -26,12 +28,16 @@ export interface Servers {
   listProject(projectId: string): Promise<readonly Server[]>;
   listAll(): Promise<readonly Server[]>;
   listHost(hostId: string): Promise<readonly Server[]>;
-  /** Throws NOT_FOUND, CONFLICT. */
-  request(principal: Principal, id: string, name: RequestName): Promise<Server>;
-  update(principal: Principal, id: string, change: (server: Server) => Server): Promise<Server>;
+  /** See `submit.ts`. */
+  submit(
+    request: ApiRequest,
+    id: string,
+    action: ActionName,
+    next: (server: Server) => Server,
+  ): Promise<Server>;
   /** Throws FORBIDDEN when it would have too many items. */
-  setMetadata(principal: Principal, id: string, next: (metadata: Metadata) => Metadata): Promise<Metadata>;
-  delete(principal: Principal, id: string): Promise<Server>;
+  setMetadata(request: ApiRequest, id: string, next: (metadata: Metadata) => Metadata): Promise<Metadata>;
+  delete(asker: Asker, server: Server): Promise<Server>;
   /** Null unless it runs with user-mode networking. */
   sshForward(principal: Principal, id: string): Promise<SshForward | null>;
   /** The newest bytes of its console. */
@@ -49,8 +55,6 @@ export const callerFrom = (principal: Principal): Caller => ({
   isAdmin: isAdmin(principal),
 });
 
-const missing = (id: string): ShoalError => new ShoalError('NOT_FOUND', `Instance ${id} could not be found.`);
-
 export const openServers = (
   parts: PurgeParts & {
     readonly runtime: Runtime;
@@ -60,33 +64,24 @@ export const openServers = (
   },
 ): Servers => {
   const { records, members, hosts } = parts;
-  const nowMs = (): number => parts.runtime.clock.wallMs();
 
   const show = async (principal: Principal, id: string): Promise<Server> => {
-    if (!isUuid(id)) throw missing(id);
+    if (!isUuid(id)) throw missingServer(id);
     const own = await records.servers.get(projectOf(principal), id);
     if (own) return own;
     const other = isAdmin(principal) ? await findServer(records, id) : undefined;
-    if (!other) throw missing(id);
+    if (!other) throw missingServer(id);
     return other;
   };
 
-  const update: Servers['update'] = async (principal, id, next) => {
-    const { projectId } = await show(principal, id);
-    const after = await records.servers.change(projectId, id, (server) => {
-      if (!server) throw missing(id);
-      const changed = next(server);
-      return changed === server ? server : { ...changed, updatedAtMs: nowMs() };
-    });
-    if (!after) throw missing(id);
-    return after;
-  };
+  const submitById: Servers['submit'] = async (asker, id, action, next) =>
+    submit(parts, await show(principalOf(asker), id), { asker, action }, next);
 
   const readAll = (projectId: string): Promise<Server[]> => projectServers(records, projectId);
 
   return {
     show,
-    update,
+    submit: submitById,
     listProject: readAll,
     async listAll() {
       const projects = new Set<string>();
@@ -104,18 +99,9 @@ export const openServers = (
       }
       return found;
     },
-    async request(principal, id, name) {
-      const after = await update(principal, id, (server) => {
-        if (server.host !== null) requireHost(members, server, `'${requests[name].name}'`);
-        return applyRequest(server, name, nowMs());
-      });
-      if (after.host !== null) hosts.poke(after.host, id);
-      return after;
-    },
-    async setMetadata(principal, id, next) {
-      const { user } = await parts.quotas.limitsOf(await show(principal, id));
-      const server = await update(principal, id, (current) => {
-        requireUnlocked(principal, current);
+    async setMetadata(request, id, next) {
+      const { user } = await parts.quotas.limitsOf(await show(principalOf(request), id));
+      const server = await submitById(request, id, 'metadata', (current) => {
         const metadata = next(current.metadata);
         const count = Object.keys(metadata).length;
         checkLimit(user, 'metadata_items', count - Object.keys(current.metadata).length, count);
@@ -123,14 +109,10 @@ export const openServers = (
       });
       return server.metadata;
     },
-    async delete(principal, id) {
-      const server = await update(principal, id, (current) => {
-        requireUnlocked(principal, current);
-        return applyDelete(current, nowMs());
-      });
-      if (server.host !== null && hostStatusOf(members, server) === 'up') hosts.poke(server.host, id);
+    async delete(asker, seen) {
+      const server = await submit(parts, seen, { asker, action: 'delete' }, beginDelete);
       // A host that is down destroys the machine when it returns and finds no record.
-      else await purgeServer(parts, server);
+      if (hostStatusOf(members, server) !== 'up') await purgeServer(parts, server);
       return server;
     },
     async sshForward(principal, id) {

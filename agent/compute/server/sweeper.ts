@@ -17,12 +17,14 @@ import type { Runtime } from '../../runtime/ports.ts';
 import type { LedKeys } from '../../table/port.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
 import type { ServerAttachment } from '../../volume/port.ts';
+import { beginDelete } from '../action/transitions.ts';
 import { findVolume } from '../disk/volume-disks.ts';
 import { abandonedAfterMs, sweepPeriodMs, volumesAbandonedAfterMs, walkPageRows } from '../limits.ts';
 import { findServer, indexTable, type Server } from '../records.ts';
+import { changeServer } from './change-server.ts';
 import { hostStatusOf } from './host-status.ts';
 import { type PurgeParts, purgeServer } from './purge-server.ts';
-import { applyDelete, failed } from './server-state.ts';
+import { failed } from './server-state.ts';
 
 interface SweeperParts extends PurgeParts {
   readonly runtime: Runtime;
@@ -43,25 +45,23 @@ export const startSweeper = (parts: SweeperParts): Reconciler => {
     return runtime.clock.wallMs() - sinceMs >= waitMs;
   };
 
-  const dropUnadmitted = async ({ projectId, id }: Server): Promise<void> => {
-    const after = await records.servers.change(projectId, id, (server) =>
-      server?.vmState === 'building' && server.host === null
-        ? applyDelete(server, runtime.clock.wallMs())
-        : server,
-    );
-    if (after?.wanted === 'deleted') await purgeServer(parts, after);
+  const dropUnadmitted = async (seen: Server): Promise<void> => {
+    const isUnplaced = ({ vmState, host }: Server): boolean => vmState === 'building' && host === null;
+    const after = await changeServer(records, seen, isUnplaced, beginDelete);
+    if (after) await purgeServer(parts, after);
   };
 
   const failBuild = async (seen: Server): Promise<void> => {
     // Its request was never answered, and as a server in ERROR it would exceed the quota.
     if (!(await parts.serverQuota.isAdmitted(seen))) return dropUnadmitted(seen);
     const message = 'The host that was creating this server went down.';
-    const after = await records.servers.change(seen.projectId, seen.id, (server) =>
-      server?.vmState === 'building' && server.host === seen.host
-        ? { ...failed(server, message, runtime.clock.wallMs()), host: null }
-        : server,
+    const after = await changeServer(
+      records,
+      seen,
+      ({ vmState, host }) => vmState === 'building' && host === seen.host,
+      (server) => ({ ...failed(server, message, runtime.clock.wallMs()), host: null }),
     );
-    if (seen.host !== null && after?.host === null) await records.byHost.delete(seen.host, seen.id);
+    if (seen.host !== null && after) await records.byHost.delete(seen.host, seen.id);
   };
 
   const sweepServer = async (id: string, projectId: string, stalled: Map<string, number>): Promise<void> => {

@@ -84,6 +84,7 @@ export const openComputeService = async (host: Host, core, { guests, ports, capa
     imageFiles: { prune: async () => {} },
     baseImages: { release: async () => {} },
     journal: { append() {} },
+    history: { add: async () => {} },
   });
   const compute = openHost(parts, parts.hypervisor);
   // After the tables have started.

@@ -4,6 +4,7 @@
  * servers are deleted the whole quota is free again.
  */
 import { drawUuid } from '../../../agent/base/uuid.ts';
+import { beginDelete } from '../../../agent/compute/action/transitions.ts';
 import { findTarget } from '../../../agent/compute/move/targets.ts';
 import { beginMove, endMove, handOver } from '../../../agent/compute/move/transitions.ts';
 import { openState } from '../../../agent/compute/open-state.ts';
@@ -11,7 +12,6 @@ import { openPlacer } from '../../../agent/compute/place/placer.ts';
 import { projectServers } from '../../../agent/compute/records.ts';
 import { createSaga } from '../../../agent/compute/server/create-saga.ts';
 import { purgeServer } from '../../../agent/compute/server/purge-server.ts';
-import { applyDelete } from '../../../agent/compute/server/server-state.ts';
 import { fixedFormats } from '../../../agent/membership/formats.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import { secondMs } from '../../../proto/units.ts';
@@ -94,7 +94,7 @@ const openWorkload = (world) => {
 
   const remove = async (parts, server) => {
     known.delete(server.id);
-    await change(parts, server, (current) => applyDelete(current, 0));
+    await change(parts, server, beginDelete);
     await purgeServer(parts, server);
   };
 

@@ -4,8 +4,9 @@
  * port and its disk, and has left nothing behind. Then one host loses power for good, or its agent restarts as planned.
  */
 
+import { beginPower } from '../../../agent/compute/action/transitions.ts';
 import { indexPartition } from '../../../agent/compute/records.ts';
-import { applyRequest } from '../../../agent/compute/server/server-state.ts';
+import { refusalOf } from '../../../agent/compute/server/state-table.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import { GiB, minuteMs, secondMs } from '../../../proto/units.ts';
 import { aServer } from '../../compute/samples.ts';
@@ -92,9 +93,12 @@ const act = async ({ world: { random } }: Cloud, { records, compute: { moves }, 
   if (server.move?.phase === 'verifying') return random.pick([moves.confirm, moves.revert])(server);
   if (server.move) return random.chance(0.3) && moves.cancel(server);
   const reboot = async () => {
-    await records.servers.change('p1', server.id, (current) =>
-      applyRequest(current, 'rebootHard', random.int(2 ** 30)),
-    );
+    await records.servers.change('p1', server.id, (current) => {
+      const updatedAtMs = random.int(2 ** 30);
+      const refusal = refusalOf(current, 'rebootHard', { isAdmin: true, host: 'up' });
+      if (refusal) throw refusal;
+      return { ...beginPower(current, 'rebootHard'), updatedAtMs };
+    });
     hosts.poke(server.host, server.id);
   };
   return random.pick([moves.live, moves.live, moves.live, moves.cold, moves.evacuate, reboot])(server, {});
