@@ -6,6 +6,7 @@ import type { Image, Images } from '../image/port.ts';
 import type { DiskOrigin } from './host/description.ts';
 import type { Hardware } from './hypervisor/port.ts';
 import { badRequestOn } from './server/server-ports.ts';
+import { isReplacement, replacedImage } from './server/source-image.ts';
 
 type Properties = Readonly<Record<string, string>>;
 
@@ -63,13 +64,15 @@ const devicesOf = (properties: Properties): Hardware => {
 export const resolveHardware = async (
   images: Pick<Images, 'get'>,
   principal: Principal,
-  source: Pick<Image, 'properties'> & Partial<Pick<Image, 'id' | 'diskFormat'>>,
+  source: Pick<Image, 'properties'> & Partial<Pick<Image, 'id' | 'diskFormat' | 'owner' | 'updatedAtMs'>>,
 ): Promise<Hardware | undefined> => {
   const { properties } = source;
   const directBoot = directBootOf(source);
   for (const id of [directBoot?.kernelId, directBoot?.ramdiskId]) {
     const image = id && (await images.get(principal, id).catch(badRequestOn('NOT_FOUND')));
     if (image && image.status !== 'active') throw bad(`Image ${id} is not active.`);
+    if (image && isReplacement(image, source.owner ?? '', source.updatedAtMs ?? Infinity))
+      throw replacedImage(image.id);
   }
   const hardware: Hardware = {
     ...devicesOf(properties),

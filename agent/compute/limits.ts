@@ -20,6 +20,10 @@ export const imageReserveBytes = GiB;
 export const keeperPeriodMs = 15 * secondMs;
 /** A guest that has not unplugged a volume this long after a forced detach is restarted without it. */
 export const forcedDetachGraceMs = 8 * secondMs;
+/** The root disk of a flavor with disk 0 has its image's size, up to this. The usual Windows images need 40 to 60 GiB. */
+export const unsizedRootGiBMax = 64;
+/** Any server may have a rescue disk or a CD of this size, which holds the cloud image of every usual distribution. */
+export const rescueGiBAllowed = 10;
 /** Machines looked at or worked on at once: building one is mostly waiting for disk and network. */
 export const keeperParallelMax = 8;
 /** Steps for one machine in a row: a build takes three. One that never gets where it should waits for the next look. */

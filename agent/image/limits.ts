@@ -69,6 +69,8 @@ export const swiftSegmentMiB = 2048;
 /** S3 joins 10,000 parts, so this allows 312 GiB. */
 export const s3PartBytes = 32 * MiB;
 
+/** The longest file that is unpacked or fetched for a disk of that size. It leaves room for tables and packaging. */
+export const fileBytesMaxFor = (diskBytes: number): number => 2 * diskBytes;
 /** A compressed disk, in an OVA, in a zip file, and one to spare. */
 export const packagingLayersMax = 4;
 /** The listing of an archive. */

@@ -60,7 +60,8 @@ export interface Images {
   open(id: string): Promise<{ readonly record: Image; readonly content: Content }>;
   /**
    * The first call for an image may fetch and convert it, which can take minutes; the result is kept. Throws NOT_FOUND, CONFLICT
-   * (no bytes yet), and BAD_REQUEST if the bytes are not a usable disk, in which case a retry does not help.
+   * (no bytes yet), and BAD_REQUEST if the bytes are not a usable disk, in which case a retry does not help. `diskBytesMax`, the
+   * largest disk that the caller can use, bounds the scratch space of a conversion. The caller still checks the result's size.
    */
-  openDisk(id: string, signal?: AbortSignal): Promise<ImageDisk>;
+  openDisk(id: string, signal?: AbortSignal, diskBytesMax?: number): Promise<ImageDisk>;
 }

@@ -28,9 +28,11 @@ export const imageService = ({ runtime, rows, stores, uploads }: Context, prepar
 
   /** Callers on this host share the work, and it goes on if one of them gives up. */
   const preparing = new Map<string, ReturnType<Preparer['prepared']>>();
-  const prepared: Preparer['prepared'] = (id) => {
-    const work = preparing.get(id) ?? preparer.prepared(id).finally(() => preparing.delete(id));
-    preparing.set(id, work);
+  const prepared: Preparer['prepared'] = (id, diskBytesMax) => {
+    const key = `${id}/${diskBytesMax}`;
+    const work =
+      preparing.get(key) ?? preparer.prepared(id, diskBytesMax).finally(() => preparing.delete(key));
+    preparing.set(key, work);
     return work.catch((thrown) => cannotUse(id, thrown));
   };
 
@@ -64,8 +66,9 @@ export const imageService = ({ runtime, rows, stores, uploads }: Context, prepar
       const { row, key } = await preparer.fetched(id).catch((thrown) => cannotUse(id, thrown));
       return { record: seen(row), content: await stores.cluster.content(key) };
     },
-    async openDisk(id, signal) {
-      const { row, disk } = await (signal ? orAbort(prepared(id), signal) : prepared(id));
+    async openDisk(id, signal, diskBytesMax = Infinity) {
+      const work = prepared(id, diskBytesMax);
+      const { row, disk } = await (signal ? orAbort(work, signal) : work);
       const { key, ...facts } = disk;
       const content = await stores.cluster.content(key);
       return { ...facts, content, record: seen(row), kind: kindOf(row), directBoot: directBootOf(row) };

@@ -193,10 +193,12 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
       const found = images.get(id);
       if (!found) throw new ShoalError('NOT_FOUND', `No image ${id}`);
       return {
+        record: found.record,
         kind: 'disk',
         format: found.record.diskFormat === 'qcow2' ? 'qcow2' : 'raw',
         content: found.content,
         ...found.record.data,
+        ...found.record.unpacked,
       };
     },
   };

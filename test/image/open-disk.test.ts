@@ -116,3 +116,14 @@ withTools('a file that unpacks past the limit is refused, and nothing is left', 
   await t.throwsAsync(open(dense, 'vmdk'), { code: 'BAD_REQUEST', message: /more than the limit/ });
   t.deepEqual(await readdir(join(directory, 'image-conversion')), []);
 });
+
+withTools(
+  'openDisk: unpacking stops at twice the disk that the caller can use, and spoils nothing for others',
+  async (t) => {
+    const { register, images } = await opening(t);
+    const id = await register(gzipSync(disk), 'raw');
+    const [small, large] = [images.openDisk(id, undefined, MiB - 1), images.openDisk(id, undefined, 2 * MiB)];
+    await t.throwsAsync(small, { code: 'BAD_REQUEST', message: /unpacks to more than fits on a disk/ });
+    t.like(await large, { virtualBytes: disk.length });
+  },
+);

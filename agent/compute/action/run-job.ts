@@ -73,7 +73,7 @@ const snapshot: Run<'snapshot'> = async (parts, server, { imageId, expiredImageI
 const reimage: Run<'reimage'> = async (parts, server, { imageId, scratchId }, signal) => {
   const { disks, hypervisor, images } = parts;
   const [root, ref] = [rootOf(server), snapshotOf(scratchId)];
-  const { format, content } = await images.openDisk(imageId, signal);
+  const { format, content } = await images.openDisk(imageId, signal, root.sizeBytes);
   await disks.create({
     id: scratchId,
     projectId: server.projectId,

@@ -13,6 +13,7 @@ import type { Formats } from '../../membership/formats.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Caller, Network } from '../../network/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import type { Disks } from '../../volume/disk/port.ts';
 import type { Volumes } from '../../volume/port.ts';
 import type { Probes } from '../action/probes.ts';
 import type { Destination } from '../action/unshelve.ts';
@@ -52,6 +53,7 @@ export interface Context {
   readonly attachments: Attachments;
   readonly network: Network;
   readonly images: Images;
+  readonly disks: Pick<Disks, 'get'>;
   readonly flavors: Flavors;
   readonly keyPairs: KeyPairs;
   readonly quotas: Quotas;

@@ -5,7 +5,6 @@ import { type HostId, newUuid } from '../../../proto/ids.ts';
 import { Rescue, Resize, Unshelve } from '../../../proto/rest/compute/action.ts';
 import { textOf } from '../../base/text.ts';
 import { type ApiRequest, isAdmin, principalOf } from '../../http/port.ts';
-import { rootOf } from '../action/job-files.ts';
 import {
   beginRescue,
   beginResume,
@@ -14,13 +13,15 @@ import {
   beginUnrescue,
   type NewId,
 } from '../action/transitions.ts';
-import { trustedCaller } from '../disk/volume-disks.ts';
+import { mediumBound, rootBoundOf } from '../disk/image-bounds.ts';
+import { checkRootFits } from '../disk/root-size.ts';
 import { resolveHardware } from '../hardware.ts';
 import { requireBootable } from '../place/offers.ts';
 import { bootKey, type Server } from '../records.ts';
 import { drawPassword } from '../server/create-server.ts';
 import { badRequestOn } from '../server/server-ports.ts';
 import { checkImageFits, checkMemoryFits } from '../server/server-request.ts';
+import { findSourceImage, refuseReplacement, sourceImageOf } from '../server/source-image.ts';
 import type { ActionName } from '../server/state-table.ts';
 import { listAction, requireAllowed } from '../server/submit.ts';
 import { type Act, type Action, type Context, param, record } from './context.ts';
@@ -60,13 +61,6 @@ export const beginTask = async (
   record(context, request, `server.${name}`, id);
 };
 
-/** The image that the server was built from, also by way of its root volume. Empty if there is none. */
-export const sourceImageOf = async ({ volumes }: Context, server: Server): Promise<string> => {
-  const root = rootOf(server);
-  if (root.storage !== 'volume') return server.image.id;
-  return (await volumes.get(trustedCaller(server), root.volumeId)).imageMetadata.image_id ?? '';
-};
-
 const simple =
   (name: ActionName, next: (server: Server, newId: NewId) => Server): Act =>
   async (context, request) => {
@@ -78,9 +72,10 @@ const rescue: Act<Rescue> = async (context, request, value, { minor }) => {
   const server = await serverIn(context, request);
   if (server.image.id === '' && minor < 87)
     throw bad(`Instance ${server.id} cannot be rescued: it is volume-backed`);
-  const imageId = value?.rescue_image_ref ?? (await sourceImageOf(context, server));
+  const imageId = value?.rescue_image_ref ?? (await sourceImageOf(context, server)).id;
   const image = await context.images.get(principalOf(request), imageId).catch(badRequestOn('NOT_FOUND'));
-  checkImageFits(image, { ...server.flavor, diskGiB: Infinity });
+  if (!value?.rescue_image_ref) await refuseReplacement(context, server, image);
+  checkImageFits(image, { ...server.flavor, diskGiB: Infinity }, mediumBound(rootBoundOf(server)));
   requireBootable(server, image.properties);
   const hardware = await resolveHardware(context.images, principalOf(request), image);
   const adminPass = value?.adminPass ?? drawPassword(context.runtime.chance);
@@ -133,8 +128,8 @@ const resize: Act<Resize> = async (context, request, { flavorRef, 'OS-DCF:diskCo
     throw bad('Cannot resize to a flavor with a smaller root disk.');
   if (flavor.ephemeralGiB !== server.flavor.ephemeralGiB)
     throw bad('Cannot resize to a flavor with another ephemeral disk size.');
-  if (server.image.id !== '')
-    checkMemoryFits((await context.images.find(server.image.id))?.minRamMiB ?? 0, flavor);
+  checkMemoryFits((await findSourceImage(context, server))?.minRamMiB ?? 0, flavor);
+  await checkRootFits(context, server, flavor);
   context.formats.require(2, 'resize a server');
   await serverQuota.resize(server, flavor);
   await moves.cold(server, { flavor, asker: request, ...(diskConfig && { diskConfig }) });

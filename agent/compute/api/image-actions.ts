@@ -11,6 +11,7 @@ import { driversForImage } from '../place/offers.ts';
 import { checkLimit } from '../quota/quotas.ts';
 import type { Server } from '../records.ts';
 import { callerFrom } from '../server/servers.ts';
+import { findSourceImage } from '../server/source-image.ts';
 import type { ActionName } from '../server/state-table.ts';
 import { listAction, requireAllowed } from '../server/submit.ts';
 import { type Act, type Action, type Context, record } from './context.ts';
@@ -34,7 +35,7 @@ const queueImage = async (
 ) => {
   const count = Object.keys(asked.metadata ?? {}).length;
   checkLimit((await context.quotas.limitsOf(server)).user, 'metadata_items', count, count);
-  const base = server.image.id === '' ? undefined : await context.images.find(server.image.id);
+  const base = await findSourceImage(context, server);
   const inherited = Object.entries(base?.properties ?? {}).filter(([name]) => !notInherited.test(name));
   return context.images.create(principalOf(request), {
     ...Object.fromEntries(inherited),

@@ -14,8 +14,9 @@ import { bootKey, type Server } from '../records.ts';
 import { drawPassword } from '../server/create-server.ts';
 import { badRequestOn } from '../server/server-ports.ts';
 import { checkImageFits, checkRequest, isTrue } from '../server/server-request.ts';
+import { refuseReplacement, sourceImageOf } from '../server/source-image.ts';
 import { type Act, type Action, type Context, viewOfServer } from './context.ts';
-import { beginTask, serverIn, sourceImageOf } from './host-actions.ts';
+import { beginTask, serverIn } from './host-actions.ts';
 import { linksOf, viewUpdatedServer } from './server-view.ts';
 
 /** The fields of the record that the request replaces. */
@@ -47,13 +48,14 @@ const rebuild: Act<Rebuild> = async (context, request, asked, version) => {
   const server = await serverIn(context, request);
   const imageId = asked.imageRef.replace(/^.*\//, '');
   const image = await context.images.get(principalOf(request), imageId).catch(badRequestOn('NOT_FOUND'));
+  await refuseReplacement(context, server, image);
   const isVolumeBacked = server.image.id === '';
   checkImageFits(
     image,
     isVolumeBacked ? { ...server.flavor, diskGiB: rootOf(server).sizeBytes / GiB } : server.flavor,
   );
   const reimages = isVolumeBacked && version.minor >= 93;
-  if (isVolumeBacked && !reimages && imageId !== (await sourceImageOf(context, server)))
+  if (isVolumeBacked && !reimages && imageId !== (await sourceImageOf(context, server)).id)
     throw new ShoalError(
       'BAD_REQUEST',
       'Unable to rebuild with a different image for a volume-backed server.',

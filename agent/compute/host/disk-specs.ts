@@ -1,7 +1,9 @@
 /** Turns a server's list of disks into the hypervisor's, and provides what is behind each: a base file or a replicated disk. */
 import { ShoalError } from '../../../proto/error.ts';
 import { blockBytes, type Disks, type NewDisk } from '../../volume/disk/port.ts';
+import { type Bound, checkBound, mediumBound, rootBoundOf } from '../disk/image-bounds.ts';
 import { allDisksOf } from '../hypervisor/devices.ts';
+import { containerRootBytes } from '../hypervisor/lxc/root-disk.ts';
 import type { Disk, DiskFormat, MachineDefinition } from '../hypervisor/port.ts';
 import type { Server } from '../records.ts';
 import type { BaseImages } from '../server/base-images.ts';
@@ -31,6 +33,9 @@ export const originalOf = (server: Server, disk: ServerDisk): ServerDisk | undef
 export const isOriginal = (server: Server, disk: ServerDisk): boolean =>
   disksOf(server).some((copy) => originalOf(server, copy)?.id === disk.id);
 
+const boundOf = (server: Server, { role }: OwnDisk): Bound =>
+  role === 'rescue' ? mediumBound(rootBoundOf(server)) : rootBoundOf(server);
+
 const wholeBlocks = (bytes: number): number => Math.ceil(bytes / blockBytes) * blockBytes;
 
 /** Creates the disk if it is new and grows it if it is too small. Resolves with its size. */
@@ -52,7 +57,13 @@ export const provideReplicated = async (
       throw new ShoalError('NOT_FOUND', `Cannot find disk ${disk.id} of server ${server.id}`);
     if (snapshot) return create((await disks.snapshot(snapshot)).sizeBytes, { snapshot });
     if (disk.origin.kind !== 'image') return create(minimumBytes);
-    const { format, content, virtualBytes } = await images.openDisk(disk.origin.imageId, signal);
+    const bound = boundOf(server, disk);
+    const { format, content, bytes, virtualBytes } = await images.openDisk(
+      disk.origin.imageId,
+      signal,
+      bound.bytesMax,
+    );
+    checkBound(bound, { bytes, virtualBytes });
     return create(virtualBytes, { image: { format, content } });
   };
   const sizeBytes = (await disks.get(disk.id))?.sizeBytes ?? (await createFromOrigin());
@@ -79,7 +90,11 @@ const localSpec = async (
     );
   if (origin.kind === 'blank')
     return { id, source: { kind: 'blank', sizeBytes, format: isNew ? formatOf(disk) : undefined } };
-  const stored = await parts.baseImages.retain(server.id, origin.imageId, signal);
+  const bound = isNew ? boundOf(server, disk) : undefined;
+  const stored = await parts.baseImages.retain(server, origin.imageId, signal, bound);
+  const bytes = stored.record.data?.bytes ?? 0;
+  if (bound && server.driver === 'lxc')
+    checkBound(bound, { bytes, virtualBytes: containerRootBytes(sizeBytes, bytes) });
   const { path, format, virtualBytes } = await parts.imageFiles.fetch(stored, signal);
   return {
     id,

@@ -13,7 +13,7 @@ import { syncFolder } from '../../base/atomic-file.ts';
 import { serial } from '../../base/serial.ts';
 import type { Content, ContentStore } from '../../chunk/port.ts';
 import type { Principal } from '../../http/port.ts';
-import type { ImageDisk } from '../../image/port.ts';
+import type { Images } from '../../image/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { imageFetchesMax, imageIdleMs, imageReserveBytes } from '../limits.ts';
 
@@ -43,8 +43,8 @@ export interface StoredImage {
 export interface BootImages {
   /** Throws NOT_FOUND, also for one that the caller may not see. */
   get(principal: Principal, id: string): Promise<BootImage>;
-  /** For a host that builds: any image. Throws NOT_FOUND, CONFLICT, and BAD_REQUEST if it is no usable disk. */
-  openDisk(id: string, signal?: AbortSignal): Promise<Omit<ImageDisk, 'record'>>;
+  /** For a host that builds: any image. */
+  readonly openDisk: Images['openDisk'];
 }
 
 export interface ImageFile {

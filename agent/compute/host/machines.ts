@@ -59,13 +59,13 @@ export const openMachines = (parts: MachineParts): Machines => {
       const disk = disksOf(server).find((each) => each.id === id);
       if (disk?.storage !== 'local' || disk.origin.kind !== 'image') continue;
       parts.runtime.log.warn('fetching a missing base image again', { server: server.id });
-      await imageFiles.fetch(await baseImages.retain(server.id, disk.origin.imageId, signal), signal);
+      await imageFiles.fetch(await baseImages.retain(server, disk.origin.imageId, signal), signal);
     }
   };
 
   /** Format 1 built machines without retaining their image, which may be deleted by now. */
   const retainOldBase = async (server: Server): Promise<void> => {
-    await baseImages.retain(server.id, server.image.id).catch((thrown: unknown) => {
+    await baseImages.retain(server, server.image.id).catch((thrown: unknown) => {
       if (!hasCode(thrown, 'NOT_FOUND')) throw thrown;
     });
     await changeServer(parts.records, server, isStillHere(server), (current) => ({

@@ -7,6 +7,7 @@ import { textOf } from '../../base/text.ts';
 import { isContainerRoot } from '../../image/disk/kind.ts';
 import type { Image } from '../../image/port.ts';
 import type { NicPlan, NicRequest } from '../../network/port.ts';
+import { type Bound, checkBound, mediumBound, rootBound } from '../disk/image-bounds.ts';
 import { nicsPerServerMax, serversPerRequestMax } from '../limits.ts';
 import type { Flavor } from '../records.ts';
 
@@ -93,7 +94,7 @@ export const checkMemoryFits = (minRamMiB: number, flavor: Flavor): void => {
   if (flavor.memoryMiB < minRamMiB) throw bad("Flavor's memory is too small for requested image.");
 };
 
-export const checkImageFits = (image: Image, flavor: Flavor): void => {
+export const checkImageFits = (image: Image, flavor: Flavor, bound: Bound = rootBound(flavor)): void => {
   if (image.status !== 'active' || !image.data) throw bad(`Image ${image.id} is not active.`);
   if (image.diskFormat === 'aki' || image.diskFormat === 'ari')
     throw bad(`Image ${image.id} has the format ${image.diskFormat}, which is not a disk.`);
@@ -102,13 +103,10 @@ export const checkImageFits = (image: Image, flavor: Flavor): void => {
   checkMemoryFits(image.minRamMiB, flavor);
   if (image.diskFormat === 'iso' && flavor.diskGiB === 0)
     throw bad('An ISO image needs a flavor with a root disk.');
-  const virtualBytes = image.diskFormat === 'iso' ? 0 : (image.data.virtualBytes ?? image.data.bytes);
-  // A flavor without a disk takes the image's size, whatever it is.
-  if (flavor.diskGiB === 0) return;
-  if (flavor.diskGiB < image.minDiskGiB || flavor.diskGiB * GiB < virtualBytes)
-    throw bad(
-      `Flavor's disk is too small for requested image. Flavor disk is ${flavor.diskGiB * GiB} bytes, image is ${Math.max(virtualBytes, image.minDiskGiB * GiB)} bytes.`,
-    );
+  const { bytes } = image.data;
+  const isCd = image.diskFormat === 'iso';
+  checkBound(isCd ? mediumBound(bound) : bound, { bytes, virtualBytes: image.data.virtualBytes ?? bytes });
+  if (flavor.diskGiB > 0) checkBound(rootBound(flavor), { bytes: 0, virtualBytes: image.minDiskGiB * GiB });
 };
 
 /** As Nova makes it: the name in lower case without what a host name cannot have. */

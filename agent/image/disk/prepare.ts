@@ -28,7 +28,10 @@ type Stored = ImageRow & { readonly data: ImageData };
 export interface Preparer {
   /** The image, and the key of its own bytes in the cluster's store. */
   fetched(id: string): Promise<{ readonly row: Stored; readonly key: string }>;
-  prepared(id: string): Promise<{ readonly row: ImageRow; readonly disk: PreparedDisk }>;
+  prepared(
+    id: string,
+    diskBytesMax: number,
+  ): Promise<{ readonly row: ImageRow; readonly disk: PreparedDisk }>;
 }
 
 interface Parts extends Pick<Context, 'runtime' | 'formats' | 'settings' | 'rows' | 'update' | 'stores'> {
@@ -106,11 +109,11 @@ export const openPreparer = (parts: Parts, directory: string): Preparer => {
     return format === 'raw' || format === 'iso' ? plain : undefined;
   };
 
-  const converted = async ({ row, key, signal, commit }: Held): Promise<ImageRow> => {
+  const converted = async ({ row, key, signal, commit }: Held, diskBytesMax: number): Promise<ImageRow> => {
     // What an agent that was killed left behind.
     cleaned ??= rm(directory, { recursive: true, force: true });
     await cleaned;
-    await using workspace = await openWorkspace(directory, settings, signal);
+    await using workspace = await openWorkspace(directory, settings, signal, diskBytesMax);
     const { path, finding } = await convert(workspace, await openData(stores, row, signal), declaredBy(row));
     const { bytes, sha512 } = await ingest(
       inCluster(key),
@@ -122,7 +125,7 @@ export const openPreparer = (parts: Parts, directory: string): Preparer => {
     return commit((old) => withDisk(old, disk));
   };
 
-  const prepared: Preparer['prepared'] = async (id) => {
+  const prepared: Preparer['prepared'] = async (id, diskBytesMax) => {
     for (;;) {
       const known = await stored(id);
       if (known.disk) return { row: known, disk: known.disk };
@@ -133,7 +136,11 @@ export const openPreparer = (parts: Parts, directory: string): Preparer => {
         await update(row.id, (old) => (old.disk || clusterKeyOf(old) !== key ? old : withDisk(old, disk)));
       else {
         const leave = await conversions.enter(stopping);
-        await attempt(row, (now) => now.disk !== undefined, converted).finally(leave);
+        await attempt(
+          row,
+          (now) => now.disk !== undefined,
+          (held) => converted(held, diskBytesMax),
+        ).finally(leave);
       }
     }
   };

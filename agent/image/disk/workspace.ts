@@ -5,7 +5,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import { GiB, KiB, MiB, secondMs } from '../../../proto/units.ts';
 import { isDiskFull } from '../../base/disk-full.ts';
 import { runConfined } from '../../base/run-confined.ts';
-import { conversionReserveBytes, toolOutputBytesMax } from '../limits.ts';
+import { conversionReserveBytes, fileBytesMaxFor, toolOutputBytesMax } from '../limits.ts';
 import { conversionDefaults, type ImageSettings } from '../settings.ts';
 import { blocks } from '../store/blocks.ts';
 import { unusable } from './identify.ts';
@@ -54,8 +54,10 @@ export const openWorkspace = async (
   directory: string,
   settings: ImageSettings,
   signal: AbortSignal,
+  diskBytesMax = Infinity,
 ): Promise<Workspace> => {
   const { seconds, memoryMiB, outputGiB } = { ...conversionDefaults, ...settings.imageConversion };
+  const outputBytes = Math.min(outputGiB * GiB, fileBytesMaxFor(diskBytesMax));
   await mkdir(directory, { recursive: true, mode: 0o700 });
   const folder = await mkdtemp(join(directory, 'work-'));
   const pathOf = (name: string): string => join(folder, name);
@@ -65,7 +67,12 @@ export const openWorkspace = async (
     const { bavail, bsize } = await statfs(folder);
     return Math.max(0, bavail * bsize - conversionReserveBytes);
   };
-  const tooLarge = (): ShoalError => unusable(`it unpacks to more than the limit of ${outputGiB} GiB`);
+  const tooLarge = (): ShoalError =>
+    unusable(
+      outputBytes < outputGiB * GiB
+        ? `it unpacks to more than fits on a disk of ${diskBytesMax} bytes`
+        : `it unpacks to more than the limit of ${outputGiB} GiB`,
+    );
   const noRoom = (): ShoalError => new ShoalError('DISK_FULL', "it does not fit on this host's disk");
 
   const create = async (): Promise<string> => {
@@ -77,7 +84,7 @@ export const openWorkspace = async (
   const save = async (source: AsyncIterable<Uint8Array>): Promise<string> => {
     const [name, free] = [await create(), await freeBytes()];
     await writeSparse(pathOf(name), source, (length, used) => {
-      if (length > outputGiB * GiB) throw tooLarge();
+      if (length > outputBytes) throw tooLarge();
       if (used > free) throw noRoom();
     }).catch((thrown) => {
       throw isDiskFull(thrown) ? noRoom() : thrown;
@@ -91,7 +98,7 @@ export const openWorkspace = async (
     consume: (stdout: AsyncIterable<Uint8Array>) => Promise<string>,
     okStatuses: readonly unknown[] = [0],
   ): Promise<string> => {
-    const fileBytes = Math.min(outputGiB * GiB, await freeBytes());
+    const fileBytes = Math.min(outputBytes, await freeBytes());
     const limits = { timeoutMs: seconds * secondMs, memoryBytes: memoryMiB * MiB, fileBytes };
     const { status, output, stderr } = await runConfined(
       command,
@@ -103,7 +110,7 @@ export const openWorkspace = async (
     if (stderr.includes('No space left')) throw noRoom();
     // A thread that blocks SIGXFSZ gets EFBIG.
     if (status === 'size' || stderr.includes('File too large'))
-      throw fileBytes < outputGiB * GiB ? noRoom() : tooLarge();
+      throw fileBytes < outputBytes ? noRoom() : tooLarge();
     if (status === commandNotFound)
       throw new ShoalError('INTERNAL', `${command[0]} cannot run on this host: ${stderr}`);
     throw unusable(

@@ -69,12 +69,13 @@ export const performTasks = (parts: TaskParts): Perform => {
 
   const baseOf = async (
     source: FillSource,
+    sizeBytes: number,
     attemptId: string,
     signal: AbortSignal,
   ): Promise<NewDisk['source']> => {
     if (source.kind === 'blank' || source.kind === 'backup') return undefined;
     if (source.kind !== 'image') return { snapshot: await freeze(source, attemptId) };
-    const { format, content } = await images.openDisk(source.imageId, signal);
+    const { format, content } = await images.openDisk(source.imageId, signal, sizeBytes);
     return { image: { format, content } };
   };
 
@@ -94,7 +95,7 @@ export const performTasks = (parts: TaskParts): Perform => {
         );
       const { sizeGib, diskId: oldDiskId } = await volumeOf(id);
       const diskId = newDiskId(attemptId);
-      const source = await baseOf(task.source, attemptId, signal);
+      const source = await baseOf(task.source, sizeGib * gibBytes, attemptId, signal);
       await disks.create({ id: diskId, projectId, sizeBytes: sizeGib * gibBytes, source });
       if (task.source.kind === 'backup') {
         const extents = readArchive(folders, await chainOf(task.source.backupId), signal);

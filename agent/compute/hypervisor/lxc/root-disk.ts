@@ -53,7 +53,7 @@ const tar = `cd ${mountPoint}/root
 LC_ALL=C.UTF-8 PATH=/nonexistent exec "$(type -P unshare)" --net "$(type -P lxc-usernsexec)" -m "b:0:$1:${idsPerContainer}" -- "$(type -P bsdtar)" --numeric-owner`;
 
 /** A flavor without a disk asks for the size of the image, which is compressed. */
-const sizeFor = (wantedBytes: number, archiveBytes: number): number =>
+export const containerRootBytes = (wantedBytes: number, archiveBytes: number): number =>
   wantedBytes > archiveBytes ? wantedBytes : Math.max(GiB, 8 * archiveBytes);
 
 export const createRoot = async (machine: Machine, spec: MachineSpec, signal: AbortSignal): Promise<void> => {
@@ -70,7 +70,7 @@ export const createRoot = async (machine: Machine, spec: MachineSpec, signal: Ab
   await writeConfigFolder(machine, spec);
   await run('make the config drive', ['chown', '-R', `${rootId}:${rootId}`, localFiles.configFolder]);
   await using file = await open(join(machine.folder, diskFile), 'w', 0o600);
-  await file.truncate(sizeFor(source.sizeBytes, archiveBytes));
+  await file.truncate(containerRootBytes(source.sizeBytes, archiveBytes));
   const options = `lazy_itable_init,lazy_journal_init,root_owner=${rootId}:${rootId}`;
   await run('make the disk', ['mke2fs', '-qF', '-t', 'ext4', '-m', '0', '-E', options, diskFile]);
   const unpack = `exec < "$2"; rmdir ${mountPoint}/root/lost+found\n${tar} --chroot --exclude '^dev/*' -xpf -`;

@@ -1,0 +1,26 @@
+/** The real size of a root disk, which is its image's if the flavor has no disk. */
+import { ShoalError } from '../../../proto/error.ts';
+import type { DiskCatalog } from '../../volume/disk/port.ts';
+import { rootOf } from '../action/job-files.ts';
+import type { OwnDisk } from '../host/description.ts';
+import type { Flavor, Records, Server } from '../records.ts';
+import { rootBound } from './image-bounds.ts';
+
+interface Parts {
+  readonly records: Pick<Records, 'bases'>;
+  readonly disks: Pick<DiskCatalog, 'get'>;
+}
+
+const sizeOf = async ({ records, disks }: Parts, server: Server, root: OwnDisk): Promise<number> => {
+  if (root.storage === 'replicated') return (await disks.get(root.id))?.sizeBytes ?? 0;
+  const base =
+    root.origin.kind === 'image' ? await records.bases.get(server.id, root.origin.imageId) : undefined;
+  return base?.record.data?.virtualBytes ?? 0;
+};
+
+/** For a resize, which cannot shrink a disk. Throws BAD_REQUEST. */
+export const checkRootFits = async (parts: Parts, server: Server, flavor: Flavor): Promise<void> => {
+  const root = rootOf(server);
+  if (root.storage !== 'volume' && (await sizeOf(parts, server, root)) > rootBound(flavor).bytesMax)
+    throw new ShoalError('BAD_REQUEST', 'Cannot resize to a flavor with a smaller root disk.');
+};
