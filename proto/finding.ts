@@ -101,6 +101,10 @@ export const findingTable = {
     'Start the hosts that are down, and check that the cluster has free space.',
   ),
   NETWORK_PROBLEM: warning('A host cannot set up its part of the networks', readLog),
+  NETWORK_RESOURCE_FAILED: warning(
+    'A host cannot apply one port, network or router. Others are not affected',
+    'The host keeps trying. Undo the last change to the resource, or remove the cause that the finding names.',
+  ),
   HYPERVISOR_PROBLEM: warning('A host cannot use a hypervisor that it needs', readLog),
   SERVERS_FROZEN: warning(
     'A host cannot renew its lease and has frozen its servers',

@@ -3,6 +3,7 @@
 import { getServers } from 'node:dns';
 import { isIP } from 'node:net';
 import { checkOf } from '../../proto/finding.ts';
+import { defaultPortConnections } from '../cluster/settings/network-schema.ts';
 import { outsideNetworksOf } from '../compute/hypervisor/settings.ts';
 import { openFabric } from '../network/fabric/open-fabric.ts';
 import type { Tunnel } from '../network/fabric/plan/host-view.ts';
@@ -54,13 +55,14 @@ export const openDataPlane = async (core: Core, source: TopologySource): Promise
     return undefined;
   }
   const tunnel = tunnelOf(config);
+  const portConnections = config.network?.portConnections ?? defaultPortConnections;
   const interfaces = Object.fromEntries(providers.map((provider) => [provider.name, provider.interface]));
   const fabric = await openFabric(
     { runtime, source, members, isOnRoster: peer.roster.has },
-    { directory, tunnel, providers: interfaces, guestPorts, resolvers: dnsForwarders },
+    { directory, tunnel, providers: interfaces, guestPorts, portConnections, resolvers: dnsForwarders },
   );
   core.closing('data plane', fabric.stop);
-  core.addHealthCheck(checkOf('NETWORK_PROBLEM', fabric.problems));
+  core.addHealthCheck(fabric.problems);
   publish(core, source, { hostId: peer.self, tunnel, physicalNetworks: Object.keys(interfaces), ...kernel });
   return fabric;
 };

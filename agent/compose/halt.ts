@@ -60,6 +60,6 @@ export const haltHost = async (world: World, directory: string, options: PowerOp
       );
     await withHypervisor(world, directory, (hypervisor) => haltMachines(hypervisor, options));
   } finally {
-    await openKernel(directory).apply({ namespaces: [] });
+    await openKernel(directory).clear();
   }
 };

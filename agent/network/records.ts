@@ -56,7 +56,6 @@ export interface SubnetPoolRecord extends Resource {
 export interface PortRecord extends Resource, PortSpec {
   readonly name: string;
   readonly deviceOwner: string;
-  /** Its host has wired it up. */
   readonly isPlugged: boolean;
   /** As in its binding. */
   readonly isOutside?: boolean;

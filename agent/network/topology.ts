@@ -50,6 +50,8 @@ export interface PortSpec {
   readonly hostId: HostId | null;
   /** Set during a live migration to that host. Both hosts then wire the port up and receive its traffic. */
   readonly targetHostId?: HostId | null;
+  /** Its host has wired it up. */
+  readonly isPlugged?: boolean;
   readonly deviceId: string;
   /** The host name of its server; empty if it has none. */
   readonly dnsName: string;
@@ -71,6 +73,8 @@ export interface NetworkSpec {
   readonly subnets: readonly SubnetSpec[];
   /** Its ports that are bound to a host, on all hosts. */
   readonly ports: readonly PortSpec[];
+  /** Set if `ports` was left empty: the network is physical, and here only the gateway of routers. */
+  readonly isGatewayOnly?: boolean;
 }
 
 export interface FloatingIpSpec {
@@ -121,6 +125,12 @@ export interface Topology {
   /** The addresses and CIDRs (fixed IPs and address pairs) of each group that those rules name as remote. */
   readonly groupAddresses: Readonly<Record<string, readonly string[]>>;
 }
+
+/** Would a change that was announced with this id change the topology? */
+export const mentions = (topology: Topology, id: string): boolean =>
+  id in topology.rules ||
+  id in topology.groupAddresses ||
+  [...topology.networks, ...topology.routers].some((item) => item.id === id);
 
 export interface PortRef {
   readonly id: string;

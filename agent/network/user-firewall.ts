@@ -7,7 +7,7 @@ import type { HostId } from '../../proto/ids.ts';
 import { secondMs } from '../../proto/units.ts';
 import { coalesce } from '../base/coalesce.ts';
 import type { Runtime } from '../runtime/ports.ts';
-import type { PortRef, RuleSpec, Topology, TopologySource } from './topology.ts';
+import { mentions, type PortRef, type RuleSpec, type Topology, type TopologySource } from './topology.ts';
 
 /** Notices of a change can be lost. */
 const rereadMs = 30 * secondMs;
@@ -79,15 +79,24 @@ export const openUserFirewall =
   ({ runtime, source, findPort }: FirewallParts, self: HostId): UserFirewall =>
   (portId) => {
     let allows: PortFirewall['allows'] = () => false;
+    let topology: Topology | undefined;
+    /** The ids that were announced since the last read began. */
+    const announced = new Set<string>();
     let isClosed = false;
     let cancelTimer = (): void => {};
+
+    const isAffected = (ids: Iterable<string>): boolean =>
+      [...ids].some((id) => !topology || mentions(topology, id));
 
     /** While the records cannot be read, the last rules stay in force. */
     const refresh = coalesce(async (_: 'rules') => {
       let pauseMs = rereadMs;
       try {
+        announced.clear();
         const port = await findPort(portId);
-        allows = port ? portCheck(portId, await source.read(port.networkId, self)) : () => false;
+        topology = port && (await source.read(port.networkId, self));
+        allows = topology ? portCheck(portId, topology) : () => false;
+        if (isAffected(announced)) pauseMs = 0;
       } catch {
         pauseMs = retryMs;
       }
@@ -95,7 +104,10 @@ export const openUserFirewall =
       if (!isClosed) cancelTimer = runtime.timers.after(pauseMs, reread);
     });
     const reread = (): void => void refresh('rules');
-    const unsubscribe = source.onChange(reread);
+    const unsubscribe = source.onChange((ids) => {
+      for (const id of ids) announced.add(id);
+      if (isAffected(ids)) reread();
+    });
     reread();
 
     return {

@@ -1,6 +1,11 @@
 /** What one project can create, and what its records cost the others. */
 import test from 'ava';
+import { openFollower } from '../../agent/network/fabric/follower.ts';
+import { openUserFirewall } from '../../agent/network/user-firewall.ts';
 import { createBodies } from '../../proto/rest/network/bodies.ts';
+import { collectionPath } from '../../proto/rest/network.ts';
+import { fakeRuntime } from '../fake/http.ts';
+import { until } from '../until.ts';
 import { startNetworkApi } from './serve.ts';
 
 test('network quotas: every kind of resource has a limit by default', async (t) => {
@@ -19,4 +24,131 @@ test('network quotas: subnet pools are counted, refused over the limit, and give
   t.like((await call('GET', '/quotas/a/details')).body.quota.subnetpool, { limit: 2, used: 1 });
   await call('DELETE', `/subnetpools/${id}`);
   t.is((await call('POST', '/subnetpools', { subnetpools: [subnetpool, subnetpool] })).status, 201);
+});
+
+/** One resource of each kind, with a server on a routed network. */
+const addProject = async ({ call, create, service }, projectId, external) => {
+  const make = (kind, fields = {}) => create(kind, fields, `member:${projectId}`);
+  const network = await make('network');
+  const subnetpool = await make('subnetpool', { prefixes: ['10.0.0.0/16'], default_prefixlen: 24 });
+  const subnet = await make('subnet', { network_id: network.id, subnetpool_id: subnetpool.id });
+  const router = await make('router', { external_gateway_info: { network_id: external.id } });
+  await call('PUT', `/routers/${router.id}/add_router_interface`, { subnet_id: subnet.id }, 'admin');
+  const security_group = await make('security_group');
+  const security_group_rule = await make('security_group_rule', {
+    security_group_id: security_group.id,
+    direction: 'ingress',
+  });
+  const port = await make('port', { network_id: network.id });
+  const caller = { projectId, isAdmin: false };
+  const [nic] = await service.ports.plan(caller, [{ portId: port.id }], []);
+  await service.ports.attach(caller, nic, { deviceId: projectId, zone: 'z', hostId: 'host', dnsName: 'web' });
+  const floatingip = await make('floatingip', { floating_network_id: external.id, port_id: port.id });
+  return { network, subnetpool, subnet, router, security_group, security_group_rule, port, floatingip };
+};
+
+const startWithProject = async (t) => {
+  const api = await startNetworkApi(t);
+  await api.service.topology.publishHost({ hostId: 'host', tunnel: null, physicalNetworks: ['outside'] });
+  const segment = { 'provider:network_type': 'flat', 'provider:physical_network': 'outside' };
+  const external = await api.create('network', { 'router:external': true, ...segment }, 'admin');
+  await api.create('subnet', { network_id: external.id, cidr: '192.0.2.0/24' }, 'admin');
+  await api.service.topology.ensureSnatPort(external.id, 'host');
+  return { ...api, external, own: await addProject(api, 'a', external) };
+};
+
+test("network costs: other projects' records add no row to a request or to a host's reads", async (t) => {
+  const world = await startWithProject(t);
+  const { call, service, reads, external, own } = world;
+  const caller = { projectId: 'a', isAdmin: false };
+  const get = (path, token) => async () =>
+    t.is((await call('GET', path, undefined, token)).status, 200, path);
+  const adminPaths = [
+    ...Object.entries(own).flatMap(([kind, { id }]) =>
+      [`id=${id}`, 'project_id=a', 'tenant_id=a'].map((filter) => `${collectionPath(kind)}?${filter}`),
+    ),
+    `/ports?network_id=${own.network.id}`,
+    `/subnets?network_id=${own.network.id}`,
+    `/floatingips?port_id=${own.port.id}`,
+    `/security-group-rules?security_group_id=${own.security_group.id}`,
+  ];
+  const memberPaths = Object.entries(own).flatMap(([kind, { id }]) =>
+    ['', `/${id}`].map((rest) => collectionPath(kind) + rest),
+  );
+  const works = {
+    ...Object.fromEntries([...memberPaths, '/quotas/a/details'].map((path) => [path, get(path)])),
+    ...Object.fromEntries(adminPaths.map((path) => [path, get(path, 'admin')])),
+    topology: () => service.topology.read(own.network.id, 'host'),
+    snat: () => service.topology.ensureSnatPort(external.id, 'host'),
+    placement: () => service.ports.hostFilter([own.network.id]),
+    plan: () => service.ports.plan(caller, 'default', ['default']),
+    ofProject: () => service.ports.ofProject('a'),
+    ofDevice: () => service.ports.ofDevice('a'),
+    groups: () => service.securityGroups.list(caller),
+    floatingIp: async () => service.floatingIps.delete(caller, (await service.floatingIps.create(caller)).id),
+  };
+  const costs = async () => {
+    const counts = {};
+    for (const [name, work] of Object.entries(works)) {
+      reads.count = 0;
+      await work();
+      counts[name] = reads.count;
+    }
+    return counts;
+  };
+  // The first list creates the administrator's default group.
+  await costs();
+  const alone = await costs();
+  t.true(Object.values(alone).every((count) => count > 0));
+  for (const projectId of ['b', 'c']) await addProject(world, projectId, external);
+  t.deepEqual(await costs(), alone);
+});
+
+test("network costs: other projects' changes make a host read nothing again", async (t) => {
+  const world = await startWithProject(t);
+  const { service, external, own } = world;
+  let count = 0;
+  let held = Promise.withResolvers();
+  const source = {
+    ...service.topology,
+    async read(...args) {
+      count++;
+      const topology = await service.topology.read(...args);
+      await held.promise;
+      return topology;
+    },
+  };
+  const plug = { id: own.port.id, networkId: own.network.id };
+  const state = { plugs: { [plug.id]: plug }, topologies: {}, snatPorts: {}, hosts: [] };
+  const follower = openFollower({ source, state, updated() {} }, 'host');
+  service.topology.onChange(follower.changed);
+  held.resolve();
+  await follower.refresh(plug.networkId);
+  const firewall = openUserFirewall(
+    { runtime: fakeRuntime(), source, findPort: async () => plug },
+    'host',
+  )(plug.id);
+  t.teardown(firewall.close);
+  const flow = { direction: 'ingress', remoteAddress: '192.0.2.1', protocol: 6, port: 22 };
+  await until('the rules', () => firewall.allows({ ...flow, direction: 'egress' }));
+
+  held = Promise.withResolvers();
+  const reading = follower.refresh(plug.networkId);
+  await addProject(world, 'b', external);
+  held.resolve();
+  await reading;
+  t.is(count, 3);
+
+  // A group that only the read under way mentions is read again.
+  held = Promise.withResolvers();
+  const group = await world.create('security_group', {});
+  await world.call('PUT', `/ports/${plug.id}`, { port: { security_groups: [group.id] } });
+  await until('both reads', () => count === 5);
+  await world.create('security_group_rule', { security_group_id: group.id, direction: 'ingress' });
+  held.resolve();
+  await until(
+    'the new rule',
+    () => firewall.allows(flow) && follower.merged().rules[group.id]?.length === 3,
+    10_000,
+  );
 });

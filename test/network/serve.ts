@@ -18,6 +18,21 @@ export const startNetworkApi = async (t: ExecutionContext, formatLevel?: number)
     members: testMembers(hostId(0), [hostId(0)]),
     formats: fixedFormats(formatLevel),
   };
+  /** Rows and empty answers. */
+  const reads = { count: 0 };
+  const { registers } = parts.tables;
+  parts.tables.registers = (schema) => {
+    const inner = registers(schema);
+    return {
+      ...inner,
+      get: (...key) => inner.get(...key).finally(() => reads.count++),
+      async range(...range) {
+        const page = await inner.range(...range);
+        reads.count += page.entries.length || 1;
+        return page;
+      },
+    };
+  };
   const service = openNetwork(parts);
   const api = await startApi((http) => serveNetworkApi({ ...parts, store: service.store, http }));
   t.teardown(api.stop);
@@ -35,5 +50,5 @@ export const startNetworkApi = async (t: ExecutionContext, formatLevel?: number)
     t.is(status, 201, JSON.stringify(body));
     return body[kind];
   };
-  return { service, call, create };
+  return { service, call, create, reads };
 };

@@ -5,6 +5,9 @@ import { Type } from 'typebox';
 const listLengthMax = 64;
 const portRange = { minimum: 1, maximum: 65_535 };
 
+/** One port then takes at most a quarter of the 262,144 entries that Linux allows by default. */
+export const defaultPortConnections = 32_768;
+
 const Provider = Type.Object({
   name: Type.String({ pattern: '^[\\w.-]{1,64}$', description: 'The value of `provider:physical_network`.' }),
   interface: Type.String({
@@ -48,6 +51,14 @@ export const NetworkSettings = Type.Object(
             "Resolvers for guests' queries about outside names. Without it, the host's own; `[]` for none.",
         },
       ),
+    ),
+    portConnections: Type.Optional(
+      Type.Integer({
+        minimum: 256,
+        maximum: 2 ** 24,
+        default: defaultPortConnections,
+        description: 'Tracked connections that a port may have opened, and as many that were opened to it.',
+      }),
     ),
     guestPorts: Type.Optional(
       Type.Array(Type.Integer(portRange), {

@@ -2,6 +2,7 @@
 
 import { shardOf } from '../../table/transaction/keys.ts';
 import { conflict, invalidInput } from '../errors.ts';
+import { serviceMac } from '../fabric/plan/addresses.ts';
 import type { Key, Transaction } from '../store/port.ts';
 import { formatIp, parseCidr } from './ip.ts';
 
@@ -14,6 +15,7 @@ export const parseMac = (text: string): string => {
   const mac = text.toLowerCase().replaceAll('-', ':');
   if (!/^[0-9a-f][02468ace](:[0-9a-f]{2}){5}$/.test(mac) || mac === '00:00:00:00:00:00')
     throw invalidInput(`'${text}' is not a valid unicast MAC address`);
+  if (mac === serviceMac) throw invalidInput(`the MAC address ${mac} is reserved for DHCP and metadata`);
   return mac;
 };
 

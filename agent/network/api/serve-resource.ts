@@ -11,8 +11,8 @@ import {
 import { resourceRoutes } from '../../../proto/rest/network.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import { forbidden, invalidInput, notFound } from '../errors.ts';
-import { getOwned, owns } from '../model/access.ts';
-import type { Changes, Collection } from '../model/collection.ts';
+import { getOwned, owns, union } from '../model/access.ts';
+import { type Changes, type Collection, oldestFirst } from '../model/collection.ts';
 import type { Caller } from '../port.ts';
 import type { Resource } from '../records.ts';
 import type { Reader, Transaction } from '../store/port.ts';
@@ -25,6 +25,8 @@ import { type Json, render, type View } from './views.ts';
 const bulkItemsMax = 200;
 const parallelRenders = 32;
 
+type Lookup<R> = (reader: Reader, value: string) => Promise<R[]>;
+
 export interface ResourceApi<Kind extends ResourceKind, R extends Resource> {
   readonly kind: Kind;
   readonly collection: Collection<R>;
@@ -34,6 +36,8 @@ export interface ResourceApi<Kind extends ResourceKind, R extends Resource> {
   /** For kinds that other projects may see. */
   get?(reader: Reader, caller: Caller, id: string): Promise<R>;
   visible?(reader: Reader, projectId: string): Promise<R[]>;
+  /** By filter, the records that may match one of its values. An administrator's list then reads no others. */
+  readonly lookups?: Readonly<Record<string, Lookup<R>>>;
   beforeList?(call: Call): Promise<void>;
   create(tx: Transaction, caller: Caller, body: CreateBody<Kind>): Promise<R>;
   update?(tx: Transaction, caller: Caller, record: R, body: UpdateBody<Kind>): Promise<R>;
@@ -126,14 +130,26 @@ export const serveResource = <Kind extends ResourceKind, R extends Resource>(
     return { body: { [kind]: pickFields(json, call.request.query) } };
   };
 
-  const candidates = ({ store, caller, request: { query } }: Call): Promise<R[]> => {
+  const ofProject: Lookup<R> = (reader, id) => collection.find(reader, 'project', id);
+  const lookups = Object.entries<Lookup<R>>({
+    id: (reader, id) => collection.getMany(reader, [id]),
+    project_id: ofProject,
+    tenant_id: ofProject,
+    ...api.lookups,
+  });
+  const candidates = async ({ store, caller, request: { query } }: Call): Promise<R[]> => {
     const reader = store.reader();
     if (!caller.isAdmin)
-      return api.visible?.(reader, caller.projectId) ?? collection.find(reader, 'project', caller.projectId);
-    const [projectId, another] = [...query.getAll('project_id'), ...query.getAll('tenant_id')];
-    return projectId && another === undefined
-      ? collection.find(reader, 'project', projectId)
-      : collection.all(reader);
+      return api.visible?.(reader, caller.projectId) ?? ofProject(reader, caller.projectId);
+    // Empty values are in no index.
+    const found = lookups.find(([name]) => query.has(name) && query.getAll(name).every(Boolean));
+    if (!found) return collection.all(reader);
+    const [name, lookup] = found;
+    // The marker may name a record that the filters no longer match.
+    const marked = collection.getMany(reader, query.getAll('marker').slice(0, 1).filter(Boolean));
+    return (
+      await union(marked, ...[...new Set(query.getAll(name))].map((value) => lookup(reader, value)))
+    ).sort(oldestFirst);
   };
 
   serve(routes.list, async (call) => {

@@ -109,6 +109,10 @@ const servePorts = (serve: Serve, { members }: ApiParts): void => {
     kind: 'port',
     collection: ports,
     view: portView,
+    lookups: {
+      network_id: (reader, id) => ports.find(reader, 'network', id),
+      security_groups: (reader, id) => ports.find(reader, 'group', id),
+    },
     create: (tx, caller, body) => createPort(tx, caller, withHostId(caller, body)),
     update: (tx, caller, port, body) => updatePort(tx, caller, port, withHostId(caller, body)),
     delete: deletePort,
@@ -133,6 +137,11 @@ export const serveResources = (serve: Serve, parts: ApiParts): void => {
     filters: {
       shared: async ({ networkId }, { reader }) => (await networks.get(reader, networkId))?.isShared,
     },
+    lookups: {
+      network_id: async (reader, id) =>
+        subnets.getMany(reader, (await networks.get(reader, id))?.subnetIds ?? []),
+      subnetpool_id: (reader, id) => subnets.find(reader, 'pool', id),
+    },
     get: getSubnet,
     visible: visibleSubnets,
     create: createSubnet,
@@ -153,6 +162,10 @@ export const serveResources = (serve: Serve, parts: ApiParts): void => {
     kind: 'floatingip',
     collection: floatingIps,
     view: floatingIpView,
+    lookups: {
+      port_id: (reader, id) => floatingIps.find(reader, 'port', id),
+      router_id: (reader, id) => floatingIps.find(reader, 'router', id),
+    },
     create: createFloatingIp,
     update: updateFloatingIp,
     delete: deleteFloatingIp,
@@ -170,6 +183,7 @@ export const serveResources = (serve: Serve, parts: ApiParts): void => {
     kind: 'security_group_rule',
     collection: rules,
     view: ruleView,
+    lookups: { security_group_id: (reader, id) => rules.find(reader, 'group', id) },
     beforeList: withDefaultGroup,
     create: createRule,
     delete: deleteRule,

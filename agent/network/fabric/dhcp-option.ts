@@ -41,6 +41,25 @@ const addresses6 = listOf('IPv6 addresses separated by commas', (value) => {
 const domains = listOf('domain names separated by commas', (value) =>
   /^[\w-]{1,63}(\.[\w-]{1,63})*\.?$/.test(value) ? value : undefined,
 );
+/** The size of a search list (RFC 3397), in which a suffix that came before is a pointer of two bytes. */
+const searchListBytes = (list: string): number => {
+  const suffixes = new Set<string>();
+  const bytesOf = (name: string): number => {
+    if (name === '') return 1;
+    if (suffixes.has(name)) return 2;
+    suffixes.add(name);
+    const [label = ''] = name.split('.');
+    return 1 + label.length + bytesOf(name.slice(label.length + 1));
+  };
+  return list.split(',').reduce((sum, name) => sum + bytesOf(name.replace(/\.$/, '')), 0);
+};
+const searchList: ValueType = {
+  expected: `${domains.expected}, which take at most ${valueLengthMax} bytes in a packet`,
+  format(value) {
+    const list = domains.format(value);
+    return list && searchListBytes(list) <= valueLengthMax ? list : undefined;
+  },
+};
 const routes: ValueType = {
   expected: 'pairs of an IPv4 CIDR and a next hop, separated by commas',
   format(value) {
@@ -77,7 +96,7 @@ const options: Record<4 | 6, readonly (readonly [code: number, name: string, typ
     [69, 'smtp-server', addresses],
     [100, 'posix-timezone', text],
     [101, 'tzdb-timezone', text],
-    [119, 'domain-search', domains],
+    [119, 'domain-search', searchList],
     [121, 'classless-static-route', routes],
     [150, 'tftp-server-address', addresses],
     [210, 'path-prefix', text],

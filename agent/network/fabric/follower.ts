@@ -5,7 +5,14 @@
 import type { HostId } from '../../../proto/ids.ts';
 import { coalesce } from '../../base/coalesce.ts';
 import { mapLimit } from '../../base/map-limit.ts';
-import { hostsOfPort, type PortRef, type PortSpec, type Topology, type TopologySource } from '../topology.ts';
+import {
+  hostsOfPort,
+  mentions,
+  type PortRef,
+  type PortSpec,
+  type Topology,
+  type TopologySource,
+} from '../topology.ts';
 import type { FabricState } from './state.ts';
 
 const parallelReads = 4;
@@ -16,7 +23,7 @@ export interface Follower {
   refreshAll(): Promise<void>;
   /** Refreshes, in the background, whatever mentions one of the ids. */
   changed(ids: readonly string[]): void;
-  /** All copies as one. Where they overlap, the one read last counts. */
+  /** All copies as one. Where they overlap, the whole one that was read last counts. */
   merged(): Topology;
   /** Its record, if it is bound or moving to this host. */
   boundPort(port: PortRef): PortSpec | undefined;
@@ -25,11 +32,6 @@ export interface Follower {
 
 const uniqueById = <T extends { readonly id: string }>(items: readonly T[]): T[] =>
   [...new Map(items.map((item) => [item.id, item])).values()].sort((a, b) => (a.id < b.id ? -1 : 1));
-
-const mentions = (topology: Topology, id: string): boolean =>
-  id in topology.rules ||
-  id in topology.groupAddresses ||
-  [...topology.networks, ...topology.routers].some((item) => item.id === id);
 
 const externalNetworksOf = ({ routers }: Topology): Set<string> =>
   new Set(routers.flatMap(({ gateway }) => gateway?.port.networkId ?? []));
@@ -43,7 +45,8 @@ export const openFollower = (
   self: HostId,
 ): Follower => {
   const problems = new Map<string, Error>();
-  const reading = new Set<string>();
+  /** By network, the ids that were announced while it is being read. */
+  const reading = new Map<string, Set<string>>();
   const plugsOn = (networkId: string): PortRef[] =>
     Object.values(state.plugs).filter((plug) => plug.networkId === networkId);
   const networkIds = (): Set<string> =>
@@ -61,8 +64,12 @@ export const openFollower = (
 
   const merged = (): Topology => {
     const all = Object.values(state.topologies);
+    const networks = all.flatMap((topology) => topology.networks);
     return {
-      networks: uniqueById(all.flatMap(({ networks }) => networks)),
+      networks: uniqueById([
+        ...networks.filter(({ isGatewayOnly }) => isGatewayOnly),
+        ...networks.filter(({ isGatewayOnly }) => !isGatewayOnly),
+      ]),
       routers: uniqueById(all.flatMap(({ routers }) => routers)),
       rules: Object.assign({}, ...all.map(({ rules }) => rules)),
       groupAddresses: Object.assign({}, ...all.map(({ groupAddresses }) => groupAddresses)),
@@ -96,9 +103,10 @@ export const openFollower = (
       ),
     );
 
-  const refresh = coalesce(async (networkId: string) => {
+  const refresh = coalesce(async (networkId: string): Promise<void> => {
     const plugs = plugsOn(networkId);
-    reading.add(networkId);
+    const announced = new Set<string>();
+    reading.set(networkId, announced);
     const read = plugs.length > 0 ? source.read(networkId, self) : Promise.resolve(undefined);
     const topology = await read.finally(() => reading.delete(networkId));
     const before = state.topologies[networkId];
@@ -109,6 +117,7 @@ export const openFollower = (
       if (state.plugs[plug.id] === plug && !boundPort(plug)) delete state.plugs[plug.id];
     if (plugsOn(networkId).length === 0) delete state.topologies[networkId];
     updated();
+    if (topology && announced.values().some((id) => mentions(topology, id))) void refreshNoting(networkId);
     const isKnown = (port: PortSpec): boolean =>
       hostsOfPort(port).every((hostId) => state.hosts.some((host) => host.hostId === hostId));
     if (!before || topology?.networks.some(({ ports }) => !ports.every(isKnown))) await readHosts();
@@ -132,7 +141,8 @@ export const openFollower = (
       for (const networkId of networkIds()) {
         const topology = state.topologies[networkId];
         // A read that is under way may be about to mention them.
-        if (!topology || reading.has(networkId) || ids.some((id) => mentions(topology, id)))
+        for (const id of ids) reading.get(networkId)?.add(id);
+        if (topology ? ids.some((id) => mentions(topology, id)) : !reading.has(networkId))
           void refreshNoting(networkId);
       }
     },

@@ -1,25 +1,26 @@
 /** The data plane of a host that runs as root: follows the records, plans, and applies the difference. */
 import { ShoalError } from '../../../proto/error.ts';
+import { type CheckResult, hostFinding } from '../../../proto/finding.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { coalesce } from '../../base/coalesce.ts';
 import { startReconciler } from '../../flow/reconciler.ts';
 import type { Members } from '../../membership/port.ts';
 import { onReachabilityChange } from '../../membership/reachability.ts';
 import type { Runtime } from '../../runtime/ports.ts';
-import type { TopologySource } from '../topology.ts';
+import type { PortRef, TopologySource } from '../topology.ts';
 import { openFence } from './fence.ts';
 import { openFollower } from './follower.ts';
 import { openGuestServices } from './guest-services/guest-services.ts';
+import { Failures } from './plan/failures.ts';
 import { type HostView, type LocalPort, type Tunnel, tapName } from './plan/host-view.ts';
 import { withIndexes } from './plan/indexes.ts';
 import { switchNamespace } from './plan/namespace-plan.ts';
 import { type HostPlan, planHost } from './plan/plan-host.ts';
-import { servicesNamespace } from './plan/services.ts';
 import type { Fabric } from './port.ts';
 import { openState } from './state.ts';
-import { pathOf } from './system/command.ts';
-import { type Applied, openKernel } from './system/kernel.ts';
-import { readLinks } from './system/links.ts';
+import { type Namespace, pathOf } from './system/command.ts';
+import { connectionTableProblems } from './system/connection-table.ts';
+import { openKernel } from './system/kernel.ts';
 import { readHostInterfaces } from './system/probe.ts';
 
 /** Changes are announced at once. This bounds the delay after a lost announcement, or a helper process that died. */
@@ -43,13 +44,27 @@ export interface FabricSettings {
   readonly providers: Readonly<Record<string, string>>;
   readonly resolvers: readonly string[];
   readonly guestPorts: readonly number[];
+  readonly portConnections: number;
+}
+
+interface Applied {
+  readonly namespaces: ReadonlyMap<string, Namespace>;
+  readonly failures: Failures;
 }
 
 export interface RunningFabric extends Fabric {
-  problems(): string[];
+  problems(): CheckResult[];
   /** Packets, DHCP and local DNS go on. */
   stop(): Promise<void>;
 }
+
+const hostProblem = (text: string): CheckResult => hostFinding('NETWORK_PROBLEM', text);
+
+/** What failed for other ports and networks does not concern a port, and its owner must not learn of it. */
+const obstacleOf = ({ id, networkId }: PortRef, failures: Failures): string | undefined =>
+  failures.get(`port ${id}`) ??
+  failures.get(`network ${networkId}`) ??
+  (failures.has('the switch') ? "the host's switch cannot be configured" : undefined);
 
 export const openFabric = async (parts: FabricParts, settings: FabricSettings): Promise<RunningFabric> => {
   const { runtime, source, members } = parts;
@@ -65,7 +80,8 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
   const services = openGuestServices({ localPorts, resolvers: settings.resolvers });
   const fence = openFence(runtime, follower.merged);
   let interfaces = await readHostInterfaces(settings.providers);
-  let failures: string[] = [];
+  let problems: CheckResult[] = [];
+  const reporting = new Set<string>();
   let keepSwitchUntilMs = 0;
   let auditedMs = runtime.clock.monotonicMs();
 
@@ -82,16 +98,19 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
     localPorts: localPorts(),
     snatPorts: state.snatPorts,
     guestPorts: settings.guestPorts,
+    portConnections: settings.portConnections,
     forwardsDns: settings.resolvers.length > 0,
     isReachable: members.isReachable,
     indexOf,
   });
 
-  const makePlan = async (): Promise<HostPlan> => {
+  const makePlan = async (failures: Failures): Promise<HostPlan> => {
     const isIdle = Object.keys(state.plugs).length === 0 && runtime.clock.monotonicMs() >= keepSwitchUntilMs;
     if (!isIdle || interfaces.problems.length > 0) interfaces = await readHostInterfaces(settings.providers);
     if (isIdle) return { namespaces: [] };
-    const { result, indexes } = withIndexes(state.indexes, (indexOf) => planHost(viewWith(indexOf)));
+    const { result, indexes } = withIndexes(state.indexes, (indexOf) =>
+      planHost(viewWith(indexOf), failures),
+    );
     state.indexes = indexes;
     return result;
   };
@@ -105,6 +124,20 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
           : `Servers here need network ${id}, but network.providers lacks its physical network ${segment.physicalNetwork}`,
       );
 
+  /** A port that had to be closed is DOWN until it works again. If that is not recorded, the next plan repeats it. */
+  const reportStatuses = (planned: readonly LocalPort[], failures: Failures): void => {
+    for (const port of planned) {
+      const { id, hostId, isPlugged } = port;
+      const isWrong = isPlugged
+        ? failures.has(`port ${id}`)
+        : isPlugged === false && !obstacleOf(port, failures);
+      if (!isWrong || hostId !== self || !state.plugs[id] || reporting.has(id)) continue;
+      reporting.add(id);
+      const done = (): boolean => reporting.delete(id);
+      void source.setPlugged(port, self, !isPlugged).then(done, done);
+    }
+  };
+
   const store = coalesce<void, void>(save);
   const apply = coalesce<void, Applied>(async () => {
     if (runtime.clock.monotonicMs() - auditedMs > auditPeriodMs) {
@@ -112,33 +145,40 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
       kernel.forget();
     }
     try {
-      const plan = await makePlan();
+      const failures = new Failures();
+      const plan = await makePlan(failures);
+      const planned = localPorts();
       // A full disk must not keep a rule change from taking effect.
       const unsaved = await store().then(
         () => [],
         (error: Error) => [error.message],
       );
       if (!plan.namespaces.some(({ name }) => name === switchNamespace)) await fence.follow(undefined);
-      const applied = await kernel.apply(plan);
-      failures = [
-        ...unsaved,
-        ...[...applied.failures].map(([name, [first]]) => `Cannot configure ${name}: ${first}`),
-      ];
-      await fence.follow(applied.namespaces.get(switchNamespace));
-      await services.follow(plan, applied.namespaces);
-      return applied;
+      const namespaces = await kernel.apply(plan, failures);
+      await fence.follow(namespaces.get(switchNamespace));
+      await services.follow(plan, namespaces, failures);
+      const switched = namespaces.get(switchNamespace);
+      const crowded = switched ? await connectionTableProblems(switched) : [];
+      problems = [...[...unsaved, ...crowded].map(hostProblem), ...failures.findings()];
+      reportStatuses(planned, failures);
+      return { namespaces, failures };
     } catch (error) {
-      failures = [`Cannot configure the network: ${(error as Error).message}`];
+      problems = [hostProblem(`Cannot configure the network: ${(error as Error).message}`)];
       throw error;
     }
   });
 
+  let logged = '';
   const applying = startReconciler(
     {
       runtime,
       async reconcile() {
         await apply();
-        if (failures.length > 0) throw new Error(failures.join('; '));
+        // Not thrown: a failure of one port must not lengthen the period in which the others are repaired.
+        const texts = problems.map(({ text }) => text).join('; ');
+        if (texts && texts !== logged)
+          runtime.log.warn('Cannot apply all of the data plane', { problems: texts });
+        logged = texts;
       },
     },
     { name: 'data plane', periodMs: refreshPeriodMs },
@@ -156,8 +196,10 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
     async namespace() {
       for (;;) {
         keepSwitchUntilMs = runtime.clock.monotonicMs() + switchGraceMs;
-        const namespace = (await apply()).namespaces.get(switchNamespace);
+        const { namespaces, failures } = await apply();
+        const namespace = namespaces.get(switchNamespace);
         if (namespace) return pathOf(namespace);
+        if (failures.has('the switch')) throw new Error(failures.get('the switch'));
       }
     },
     async plug({ id, networkId }, device) {
@@ -166,16 +208,10 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
       if (!state.plugs[id])
         throw new ShoalError('NOT_FOUND', `Cannot plug port ${id}: it is not bound to this host`);
       await store();
-      const applied = await apply();
-      const linkName = tapName(id);
-      const namespace = applied.namespaces.get(switchNamespace);
-      // What failed for other networks does not concern this port.
-      const isWired =
-        namespace && (await readLinks(namespace)).some(({ ifname, master }) => ifname === linkName && master);
-      if (!isWired || applied.failures.has(servicesNamespace(networkId)))
-        throw new ShoalError('INTERNAL', `Cannot plug port ${id}: ${failures.join('; ')}`);
+      const obstacle = obstacleOf({ id, networkId }, (await apply()).failures);
+      if (obstacle) throw new ShoalError('INTERNAL', `Cannot plug port ${id}: ${obstacle}`);
       await source.setPlugged({ id, networkId }, self, true);
-      return { linkName };
+      return { linkName: tapName(id) };
     },
     async unplug(portId) {
       const plug = state.plugs[portId];
@@ -187,7 +223,10 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
     },
     fence: fence.renew,
     serveMetadata: services.serveMetadata,
-    problems: () => [...interfaces.problems, ...missingProviders(), ...follower.problems(), ...failures],
+    problems: () => [
+      ...[...interfaces.problems, ...missingProviders(), ...follower.problems()].map(hostProblem),
+      ...problems,
+    ],
     async stop() {
       for (const cancel of subscriptions) cancel();
       await Promise.all([following.stop(), applying.stop()]);

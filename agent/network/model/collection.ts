@@ -42,7 +42,7 @@ export interface Collection<R extends Resource, Index extends string = never> {
   delete(tx: Transaction, record: R): Promise<void>;
 }
 
-const oldestFirst = (a: Resource, b: Resource): number =>
+export const oldestFirst = (a: Resource, b: Resource): number =>
   a.createdAtMs - b.createdAtMs || (a.id < b.id ? -1 : 1);
 
 export const collection = <R extends Resource, Index extends string>(

@@ -50,7 +50,7 @@ export const ports = collection({
     snatOn: isSnatPort(port) && port.networkId,
   }),
   affects: (port) => [
-    (port.hostId !== null || isRouterPort(port)) && port.networkId,
+    (port.hostId !== null || isInterfacePort(port)) && port.networkId,
     isRouterPort(port) && port.deviceId,
     ...port.securityGroupIds,
   ],

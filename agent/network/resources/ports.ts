@@ -85,7 +85,10 @@ export const updatePort = async (
   current: PortRecord,
   body: PortBody,
 ): Promise<PortRecord> => {
-  let port = await changeMac(tx, caller, current, parseMac(body.mac_address ?? current.macAddress));
+  let port =
+    body.mac_address === undefined
+      ? current
+      : await changeMac(tx, caller, current, parseMac(body.mac_address));
   port = await applyPortBody(tx, caller, port, body);
   if (body.fixed_ips) port = await changeFixedIps(tx, port, body.fixed_ips);
   port = ports.update(tx, current, port);

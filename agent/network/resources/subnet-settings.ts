@@ -31,6 +31,8 @@ export const reservedPrefixes: readonly Prefix[] = [
 ].map(parseCidr);
 
 const ipv6MtuMin = 1280;
+/** QEMU's user-mode network takes no larger one. */
+const ipv4LengthMin = 4;
 
 export const checkMtuFits = ({ mtu }: NetworkRecord, { ipVersion }: SubnetRecord): void => {
   if (ipVersion === 6 && mtu < ipv6MtuMin)
@@ -43,6 +45,8 @@ export const checkMtuFits = ({ mtu }: NetworkRecord, { ipVersion }: SubnetRecord
 export const checkSubnetCidr = (cidr: Prefix): void => {
   const reserved = reservedPrefixes.find((prefix) => overlaps(prefix, cidr));
   if (reserved) throw invalidInput(`${cidr.text} overlaps the reserved range ${reserved.text}`);
+  if (cidr.version === 4 && cidr.length < ipv4LengthMin)
+    throw invalidInput(`${cidr.text} is too large; the largest IPv4 subnet is a /${ipv4LengthMin}`);
   const lengthMax = addressBits[cidr.version] - 2;
   if (cidr.length > lengthMax)
     throw invalidInput(`${cidr.text} is too small; the smallest subnet is a /${lengthMax}`);

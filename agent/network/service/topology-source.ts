@@ -23,11 +23,19 @@ const byId = async <Value>(
 ): Promise<Record<string, Value>> =>
   Object.fromEntries(await Promise.all(unique(ids).map(async (id) => [id, await load(id)])));
 
-const networkSpecOf = async (reader: Reader, network: NetworkRecord): Promise<NetworkSpec> => ({
-  ...network,
-  subnets: await subnetsOf(reader, network),
-  ports: (await ports.find(reader, 'network', network.id)).filter(({ hostId }) => hostId !== null),
-});
+/** An external network has a port for each floating IP and router of every project, so they are read only if needed. */
+const networkSpecOf = async (
+  reader: Reader,
+  network: NetworkRecord,
+  isInside: boolean,
+): Promise<NetworkSpec> => {
+  const spec = { ...network, subnets: await subnetsOf(reader, network) };
+  if (!isInside && network.segment.type !== 'vxlan') return { ...spec, ports: [], isGatewayOnly: true };
+  return {
+    ...spec,
+    ports: (await ports.find(reader, 'network', network.id)).filter(({ hostId }) => hostId !== null),
+  };
+};
 
 const routerSpecOf = async (reader: Reader, router: RouterRecord): Promise<RouterSpec> => {
   const [attached, floating] = await Promise.all([
@@ -73,14 +81,15 @@ const routersAround = async (reader: Reader, networkId: string): Promise<RouterS
 
 const topologyAround = async (reader: Reader, networkId: string, hostId: HostId): Promise<Topology> => {
   const routerSpecs = await routersAround(reader, networkId);
-  const routerPorts = routerSpecs.flatMap(({ interfaces, gateway }) =>
-    interfaces.concat(gateway?.port ?? []),
+  const inside = [
+    networkId,
+    ...routerSpecs.flatMap(({ interfaces }) => interfaces.map((port) => port.networkId)),
+  ];
+  const outside = routerSpecs.flatMap(({ gateway }) => gateway?.port.networkId ?? []);
+  const records = await networks.getMany(reader, unique([...inside, ...outside]));
+  const networkSpecs = await Promise.all(
+    records.map((network) => networkSpecOf(reader, network, inside.includes(network.id))),
   );
-  const records = await networks.getMany(
-    reader,
-    unique([networkId, ...routerPorts.map((port) => port.networkId)]),
-  );
-  const networkSpecs = await Promise.all(records.map((network) => networkSpecOf(reader, network)));
   const localPorts = networkSpecs
     .flatMap((network) => network.ports)
     .filter((port) => hostsOfPort(port).includes(hostId));

@@ -24,11 +24,7 @@ test('a fenced port and its floating IP fall silent without the agent, until the
   await sh('ip link add outside up type bridge');
   const lab = await openLab(['a', 'b', 'c'], { providers: { public: 'outside' } });
   world.lab = lab;
-  const internet = await lab.box();
-  await sh(`ip link add cable up master outside type veth peer name eth0 netns ${internet.pid}`);
-  await internet.sh('ip link set eth0 up; ip address add 203.0.113.1/24 dev eth0');
-  const segment = { type: 'flat', physicalNetwork: 'public' };
-  const external = lab.network([subnet('203.0.113.0/24')], { segment, mtu: 1500 });
+  const { internet, external } = await lab.outside();
   const network = lab.network([subnet('10.0.0.0/24')]);
   const router = lab.router([network], external, ['203.0.113.10']);
   const web = await lab.guest('a', network, ['10.0.0.5']);
@@ -63,6 +59,8 @@ test('a fenced port and its floating IP fall silent without the agent, until the
   t.true(await far.ping('10.0.0.5'));
   await lab.hosts.a.fence([web.port.id], 0);
   await lab.hosts.a.fence([], 0);
+  // The unanswered ARP request from above would end this ping with an error.
+  await internet.sh('ip neighbor flush all');
   t.true(await internet.ping(floatingIp));
 });
 

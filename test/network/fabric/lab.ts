@@ -77,7 +77,10 @@ export const openLab = async (hostIds, settings = {}) => {
       return lab.snatPorts[hostId];
     },
     releaseSnatPort: async (_, hostId) => void delete lab.snatPorts[hostId],
-    setPlugged: async () => {},
+    async setPlugged({ id }, _, isPlugged) {
+      const port = topology.networks.flatMap(({ ports }) => ports).find((each) => each.id === id);
+      if (port) port.isPlugged = isPlugged;
+    },
     hosts: async () => structuredClone(endpoints),
   };
   const plug = (port) => lab.hosts[port.hostId].plug(port, { kind: 'veth', peerName: 'eth0' });
@@ -94,7 +97,15 @@ export const openLab = async (hostIds, settings = {}) => {
           members,
           isOnRoster: (id) => lab.roster.has(id),
         },
-        { directory: directories[self], tunnel, providers: {}, resolvers: [], guestPorts: [], ...settings },
+        {
+          directory: directories[self],
+          tunnel,
+          providers: {},
+          resolvers: [],
+          guestPorts: [],
+          portConnections: 32_768,
+          ...settings,
+        },
       );
       lab.hosts[self].serveMetadata((port, _, response) => response.end(port.id));
     },
@@ -104,7 +115,7 @@ export const openLab = async (hostIds, settings = {}) => {
     },
     async powerOff(hostId) {
       await lab.stop(hostId);
-      await openKernel(directories[hostId]).apply({ namespaces: [] });
+      await openKernel(directories[hostId]).clear();
     },
     /** Resolves when every host has applied the topology as it is now. */
     async sync() {
@@ -145,6 +156,14 @@ export const openLab = async (hostIds, settings = {}) => {
     async box() {
       boxes.push(await openBox());
       return boxes.at(-1);
+    },
+    /** Connects the bridge `outside` to a box at 203.0.113.1, and adds the flat network on it. */
+    async outside() {
+      const internet = await lab.box();
+      await sh(`ip link add cable up master outside type veth peer name eth0 netns ${internet.pid}`);
+      await internet.sh('ip link set eth0 up; ip address add 203.0.113.1/24 dev eth0');
+      const segment = { type: 'flat', physicalNetwork: 'public' };
+      return { internet, external: lab.network([subnet('203.0.113.0/24')], { segment, mtu: 1500 }) };
     },
     /** Gives a port that was just plugged to the box, with its IPv4 address and default route. */
     async wire(hostId, port, box) {

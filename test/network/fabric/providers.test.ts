@@ -49,7 +49,7 @@ test('a flat network on a plain interface carries guests, and a missing physical
   const inside = lab.network([subnet('10.0.0.0/24')]);
   lab.router([inside], external, ['198.51.100.10']);
   await lab.guest('a', inside, ['10.0.0.5']);
-  t.regex(lab.hosts.a.problems().join(), /physical network elsewhere/);
+  t.regex(JSON.stringify(lab.hosts.a.problems()), /physical network elsewhere/);
 });
 
 for (const hostInterface of ['nic', 'bridge0'])

@@ -186,7 +186,7 @@ test('connections survive an agent restart without a quorum, and the loss of hel
   lab.hasQuorum = false;
   await lab.start('b');
   await holderOf('b');
-  t.regex(problems().join(), /no quorum/);
+  t.regex(JSON.stringify(problems()), /no quorum/);
   t.deepEqual(processesOf(tag), helpers);
   t.is(await db.sh('curl -s --noproxy "*" -m20 169.254.169.254'), db.port.id);
   lab.hasQuorum = true;

@@ -1,5 +1,6 @@
 /** Keeps the agent's listeners open in the services namespace of each network that has a local port. */
 import type { PortSpec } from '../../topology.ts';
+import type { Failures } from '../plan/failures.ts';
 import type { HostPlan } from '../plan/plan-host.ts';
 import type { Fabric, MetadataHandler } from '../port.ts';
 import type { Namespace } from '../system/command.ts';
@@ -7,7 +8,7 @@ import { openListeners } from './listeners.ts';
 
 export interface GuestServices extends Pick<Fabric, 'serveMetadata'> {
   /** One call at a time. */
-  follow(plan: HostPlan, namespaces: ReadonlyMap<string, Namespace>): Promise<void>;
+  follow(plan: HostPlan, namespaces: ReadonlyMap<string, Namespace>, failures: Failures): Promise<void>;
   close(): void;
 }
 
@@ -29,16 +30,17 @@ export const openGuestServices = (parts: {
   };
 
   return {
-    async follow(plan, namespaces) {
+    async follow(plan, namespaces, failures) {
       closeAllBut([...namespaces.values()].map(({ inode }) => inode));
-      for (const { name, servesNetworkId } of plan.namespaces) {
+      for (const { name, subject, servesNetworkId } of plan.namespaces) {
         const namespace = namespaces.get(name);
         if (!servesNetworkId || !namespace || closers.has(namespace.inode)) continue;
         const ports = (): PortSpec[] =>
           parts.localPorts().filter(({ networkId }) => networkId === servesNetworkId);
-        closers.set(
-          namespace.inode,
-          await openListeners({ ports, metadata, resolvers: parts.resolvers }, namespace),
+        const opening = openListeners({ ports, metadata, resolvers: parts.resolvers }, namespace);
+        await failures.attempt(
+          subject,
+          opening.then((close) => closers.set(namespace.inode, close)),
         );
       }
     },

@@ -16,10 +16,11 @@ import {
   transitCidr,
   versionOf,
 } from './addresses.ts';
-import { type HostView, networkOf, routersOn, tapName } from './host-view.ts';
-import { chain, familyOf, hookChain, type Lines, table, withSet } from './nftables.ts';
-import { senderMark, uplinkMark } from './security-groups.ts';
+import { type HostView, macsOf, networkOf, routersOn, tapName } from './host-view.ts';
+import { addElements, chain, familyOf, hookChain, type Lines, table, withSet } from './nftables.ts';
+import { senderMark, servicesMark, uplinkMark } from './security-groups.ts';
 
+const name = 'bridge shoal';
 const serviceAddresses6 = `{ ${serviceLinkLocal}, ${serviceAddress6} }`;
 const neighborAdvert = 'icmpv6 type nd-neighbor-advert';
 const taggedFrames = 'ether type { 0x8100, 0x88a8 }';
@@ -30,36 +31,43 @@ const ownAddresses = (port: PortSpec): string[] => [
   linkLocalOf(port.macAddress),
 ];
 
-/** Matches a neighbor advertisement whose target is outside the CIDR. nftables 1.0 has no name for that field. */
-const targetOutside = (cidr: string): string => {
+/** Matches a neighbor advertisement whose target is inside the CIDR. nftables 1.0 has no name for that field. */
+const targetInside = (cidr: string): string => {
   const hex = (value: ipaddr.IPv6): string => `0x${Buffer.from(value.toByteArray()).toString('hex')}`;
   const mask = ipaddr.IPv6.subnetMaskFromPrefixLength(prefixLengthOf(cidr));
-  return `@th,64,128 & ${hex(mask)} != ${hex(ipaddr.IPv6.networkAddressFromCIDR(cidr))}`;
+  return `@th,64,128 & ${hex(mask)} == ${hex(ipaddr.IPv6.networkAddressFromCIDR(cidr))}`;
 };
 
-const antiSpoofing = (port: PortSpec): Lines => {
-  const macs = [...new Set([port, ...port.addressPairs].map(({ macAddress }) => macAddress))];
-  const allowed = [
-    ...port.fixedIps.map(({ address }) => ({ address, macAddress: port.macAddress })),
-    ...macs.map((macAddress) => ({ address: linkLocalOf(macAddress), macAddress })),
-    ...port.addressPairs,
-  ];
-  const ofVersion = (version: 4 | 6): typeof allowed =>
-    allowed.filter(({ address }) => versionOf(address) === version);
-  const foreignTarget = ofVersion(6).map(({ address }) => targetOutside(asCidr(address)));
+const allowedSources = (port: PortSpec): PortSpec['addressPairs'] => [
+  ...port.fixedIps.map(({ address }) => ({ address, macAddress: port.macAddress })),
+  ...macsOf(port).map((macAddress) => ({ address: linkLocalOf(macAddress), macAddress })),
+  ...port.addressPairs,
+];
+
+/** One rule for each address, because the kernel takes at most 128 expressions in a rule. */
+const advertTargets = (port: PortSpec): Lines => [
+  ...allowedSources(port).map(
+    ({ address }) => versionOf(address) === 6 && `${targetInside(asCidr(address))} return`,
+  ),
+  'drop',
+];
+
+const antiSpoofing = (port: PortSpec, index: number): Lines => {
+  const allowed = allowedSources(port);
   return [
-    withSet('ether saddr !=', macs, 'drop'),
+    withSet('ether saddr !=', macsOf(port), 'drop'),
     // QEMU announces a machine that has migrated with RARP.
     'ether type 0x8035 accept',
     'ether type != { ip, ip6, arp } drop',
     'udp dport { 68, 546 } drop',
     'icmpv6 type { nd-router-advert, nd-redirect } drop',
-    `${neighborAdvert} ${foreignTarget.join(' ')} drop`,
+    `${neighborAdvert} jump adverts_${index}`,
     ...allowed.map(
       ({ address, macAddress }) => `ether saddr ${macAddress} ${familyOf(address)} saddr ${address} accept`,
     ),
-    ...ofVersion(4).map(
-      ({ address, macAddress }) => `arp saddr ether ${macAddress} arp saddr ip ${address} accept`,
+    ...allowed.map(
+      ({ address, macAddress }) =>
+        versionOf(address) === 4 && `arp saddr ether ${macAddress} arp saddr ip ${address} accept`,
     ),
     // What a guest sends before it has an address.
     `${dhcpDiscover} accept`,
@@ -100,41 +108,58 @@ const floodedOnlyTo = (view: HostView, { id, networkId, macAddress }: PortSpec):
     'drop',
   );
 
+/** What opens a port's tap. */
+export const portFilter = (view: HostView, port: PortSpec): string[] => {
+  const index = view.indexOf(port.id);
+  const tap = `"${tapName(port.id)}"`;
+  const lookup = (map: string, value: string | number): string =>
+    addElements(name, map, [`${tap} : ${value}`]);
+  const { portSecurity } = port;
+  return [
+    table(name, [
+      portSecurity && chain(`adverts_${index}`, advertTargets(port)),
+      chain(`from_${index}`, [
+        ...answersToRouters(view, port),
+        ...(portSecurity ? antiSpoofing(port, index) : ['accept']),
+      ]),
+      chain(`services_${index}`, [`meta mark set ${senderMark(index) + servicesMark}`, ...toServices(port)]),
+      portSecurity &&
+        chain(`to_${index}`, [
+          // Tagged frames would pass the security groups unseen.
+          'ether type != { ip, ip6, arp } drop',
+          `meta mark set meta mark | ${index}`,
+        ]),
+    ]),
+    addElements(name, 'open_taps', [tap]),
+    lookup('senders', `goto from_${index}`),
+    lookup('service_users', `goto services_${index}`),
+    ...(portSecurity
+      ? [lookup('sender_marks', senderMark(index)), lookup('receivers', `goto to_${index}`)]
+      : []),
+  ];
+};
+
+export const routerLinkFilter = (link: string, macAddress: string): string[] => [
+  addElements(name, 'routers', [`"${link}" . ${macAddress}`]),
+];
+
+/** By itself it closes every tap. */
 export const bridgeFilter = (view: HostView): string => {
-  const secured = view.localPorts.filter((port) => port.portSecurity);
-  const byTap = (ports: readonly PortSpec[], value: (index: number) => string | number): string[] =>
-    ports.map(({ id }) => `"${tapName(id)}" : ${value(view.indexOf(id))}`);
   const servedTaps = view.localPorts
     .filter((port) =>
       networkOf(view, port).subnets.some((subnet) => subnet.ipVersion === 4 && subnet.enableDhcp),
     )
     .map(({ id }) => `"${tapName(id)}"`);
-  const routerMacs = view.routers.flatMap(({ interfaces }) =>
-    interfaces.map(({ id, macAddress }) => `"rt${view.indexOf(id)}" . ${macAddress}`),
-  );
-  return table('bridge shoal', [
-    ...view.localPorts.flatMap((port) => [
-      chain(`from_${view.indexOf(port.id)}`, [
-        ...answersToRouters(view, port),
-        ...(port.portSecurity ? antiSpoofing(port) : ['accept']),
-      ]),
-      chain(`services_${view.indexOf(port.id)}`, toServices(port)),
-    ]),
-    ...secured.map(({ id }) =>
-      chain(`to_${view.indexOf(id)}`, [
-        // Tagged frames would pass the security groups unseen.
-        'ether type != { ip, ip6, arp } drop',
-        `meta mark set meta mark | ${view.indexOf(id)}`,
-      ]),
-    ),
+  return table(name, [
+    'set open_taps { type ifname; }',
+    'set routers { type ifname . ether_addr; }',
+    'map sender_marks { type ifname : mark; }',
+    ...['senders', 'service_users', 'receivers'].map((map) => `map ${map} { type ifname : verdict; }`),
     chain('from_guest', [
       // A guest may send these to its gateway.
       `ip daddr ${serviceAddress} ether daddr set ${serviceMac}`,
       `ip6 daddr ${serviceAddresses6} ether daddr set ${serviceMac}`,
-      withSet(
-        'iifname vmap',
-        byTap(view.localPorts, (index) => `goto from_${index}`),
-      ),
+      'iifname vmap @senders',
       'drop',
     ]),
     hookChain('filter', 'prerouting', -300, [
@@ -153,10 +178,8 @@ export const bridgeFilter = (view: HostView): string => {
       `meta mark set meta mark | ${uplinkMark}`,
     ]),
     hookChain('filter', 'forward', -200, [
-      withSet(
-        'oifname "sv*" iifname vmap',
-        byTap(view.localPorts, (index) => `goto services_${index}`),
-      ),
+      'oifname "tap*" oifname != @open_taps drop',
+      'oifname "sv*" iifname vmap @service_users',
       'iifname "sv*" oifname "tap*" accept',
       'iifname "sv*" drop',
       'oifname "sv*" drop',
@@ -165,12 +188,9 @@ export const bridgeFilter = (view: HostView): string => {
       'iifname "rt*" oifname "vx*" arp operation reply drop',
       'iifname "rt*" oifname "vx*" icmpv6 type { nd-neighbor-advert, nd-router-advert } drop',
       // Linux takes only a unicast reply as proof that a neighbor is reachable.
-      withSet('arp operation reply oifname . arp daddr ether', routerMacs, 'ether daddr set arp daddr ether'),
-      withSet('meta mark set iifname map', byTap(secured, senderMark)),
-      withSet(
-        'oifname vmap',
-        byTap(secured, (index) => `goto to_${index}`),
-      ),
+      'arp operation reply oifname . arp daddr ether @routers ether daddr set arp daddr ether',
+      'meta mark set iifname map @sender_marks',
+      'oifname vmap @receivers',
       'oifname "up*" goto to_uplink',
     ]),
   ]);

@@ -10,6 +10,10 @@ import type { DnsmasqPlan } from './namespace-plan.ts';
 const domain = 'openstacklocal';
 const leaseTime = '1d';
 const onLink = '0.0.0.0';
+/** A route takes up to 9 of an option's 255 bytes. A subnet's 20 host routes always fit. */
+const routesMax = 28;
+/** dnsmasq reads lines of up to 1,024 characters, and an IPv6 address takes up to 42. */
+const leasedAddressesMax = 20;
 
 const bracketed = (address: string): string => (versionOf(address) === 6 ? `[${address}]` : address);
 
@@ -26,11 +30,12 @@ export const nameserversOf = ({ dnsNameservers, ipVersion }: SubnetSpec): string
 
 const ipv4Options = (network: NetworkSpec, subnet: SubnetSpec, router: string | undefined): string[] => {
   const routes = new Map([[`${serviceAddress}/32`, onLink]]);
-  for (const other of network.subnets)
-    if (other.ipVersion === 4 && other !== subnet) routes.set(other.cidr, onLink);
   // A client that takes classless routes ignores the router option (RFC 3442).
   if (router) routes.set(defaultRoute[4], router);
   for (const { destination, nexthop } of subnet.hostRoutes) routes.set(destination, nexthop);
+  for (const { ipVersion, cidr } of network.subnets)
+    if (ipVersion === 4 && cidr !== subnet.cidr && !routes.has(cidr) && routes.size < routesMax)
+      routes.set(cidr, onLink);
   return [
     router ? `3,${router}` : '3',
     `6,${nameserversOf(subnet)}`,
@@ -45,6 +50,16 @@ const servedAddresses = (network: NetworkSpec, port: PortSpec): { subnet: Subnet
     return subnet ? { subnet, address } : [];
   });
 
+/** An older release accepted some values that dnsmasq cannot send. */
+const sendableOptions = ({ dhcpOptions }: PortSpec): string[] =>
+  dhcpOptions.flatMap((option) => {
+    try {
+      return formatDhcpOption(option);
+    } catch {
+      return [];
+    }
+  });
+
 const leaseOf = (network: NetworkSpec, port: PortSpec): { host: string; options: string[] } => {
   const served = servedAddresses(network, port);
   const ipv4 = served.find(({ subnet }) => subnet.ipVersion === 4);
@@ -54,15 +69,17 @@ const leaseOf = (network: NetworkSpec, port: PortSpec): { host: string; options:
   );
   const byCode = (options: string[]): [string | undefined, string][] =>
     options.map((line) => [line.split(',')[0], line]);
-  const extra = new Map(byCode(port.dhcpOptions.map(formatDhcpOption)));
+  const extra = new Map(byCode(sendableOptions(port)));
   const router = extra.has('3') ? extra.get('3')?.split(',')[1] : (ipv4?.subnet.gatewayIp ?? undefined);
   const standard = byCode([
     ...(ipv4 ? [...ipv4Options(network, ipv4.subnet, router), `12,"${hostNameOf(port, ipv4.address)}"`] : []),
     ...(ipv6[0] ? [`option6:23,${nameserversOf(ipv6[0].subnet)}`, `option6:24,${domain}`] : []),
   ]);
-  const addresses = [...(ipv4 ? [ipv4] : []), ...stateful].map(({ address }) => bracketed(address));
+  const addresses = [...(ipv4 ? [ipv4] : []), ...stateful]
+    .slice(0, leasedAddressesMax)
+    .map(({ address }) => bracketed(address));
   return {
-    host: `dhcp-host=${[port.macAddress, 'id:*', `set:${port.id}`, ...addresses]}`,
+    host: [port.macAddress, 'id:*', `set:${port.id}`, ...addresses].join(),
     options: [...new Map([...standard, ...extra]).values()].map((option) => `tag:${port.id},${option}`),
   };
 };
@@ -100,8 +117,8 @@ export const planDhcp = (
       ],
       ...(forwardsDns ? [`server=127.0.0.1#${dnsRelayPort}`] : []),
       ...new Set(localPorts.flatMap((port) => rangesOf(network, port, dev))),
-      ...leases.map(({ host }) => host),
     ],
+    leases: leases.map(({ host }) => host),
     dhcpOptions: leases.flatMap(({ options }) => options),
     hosts: network.ports.flatMap((port) =>
       port.fixedIps.map(

@@ -5,9 +5,10 @@
 import type { PortSpec } from '../../topology.ts';
 import { asCidr, defaultRoute, edgeTransit, linkLocalOf, transitCidr, versionOf } from './addresses.ts';
 import { type AttachedPlan, innerLink } from './attachment.ts';
+import { connectionLimits } from './connection-limits.ts';
 import type { Gateway } from './gateway.ts';
 import { addressEntries, type HostView, networkOf } from './host-view.ts';
-import { type Link, routeEntry, routingSysctls } from './namespace-plan.ts';
+import { type Link, type NamespacePlan, routeEntry, routingSysctls } from './namespace-plan.ts';
 import { acceptIcmp, hookChain, table } from './nftables.ts';
 
 /** Routing tables up to 255 are the kernel's. */
@@ -18,6 +19,12 @@ const servedIps = ({ localIps, movingIps, virtualIps, isHolder }: Gateway): stri
 
 const ruleset = (snatAddress: string | undefined): string =>
   table('inet shoal', [
+    // Only what is translated is tracked.
+    hookChain('filter', 'prerouting', -300, [
+      `ip saddr ${transitCidr} accept`,
+      snatAddress && `ip daddr ${snatAddress} accept`,
+      'notrack',
+    ]),
     hookChain('filter', 'input', 0, [acceptIcmp, 'drop']),
     hookChain('filter', 'forward', 0, [
       'iifname "ed*" oifname "ed*" drop',
@@ -28,6 +35,18 @@ const ruleset = (snatAddress: string | undefined): string =>
     hookChain('nat', 'postrouting', 100, [
       `ip saddr ${transitCidr} ${snatAddress ? `snat ip to ${snatAddress}` : 'drop'}`,
     ]),
+  ]);
+
+/** Ports cannot be told apart here, so each router may have as many connections as its local ports together. */
+const limits = (view: HostView, gateways: readonly Gateway[]): string =>
+  connectionLimits([
+    { when: 'iifname "ed*" meta mark set 0', key: 'meta mark', connectionsMax: view.portConnections },
+    ...gateways.map(({ transitLink, routerId, localPorts }) => ({
+      when: `iifname "${transitLink}" meta mark set ${view.indexOf(routerId)}`,
+      key: 'meta mark',
+      // The router lets through one more share, for senders that it does not know.
+      connectionsMax: view.portConnections * (localPorts.length + 1),
+    })),
   ]);
 
 export const planEdge = (view: HostView, port: PortSpec, gateways: readonly Gateway[]): AttachedPlan => {
@@ -72,20 +91,23 @@ export const planEdge = (view: HostView, port: PortSpec, gateways: readonly Gate
     ]),
   ];
   const transitLinks = gateways.map(
-    ({ transitLink: name, routerNamespace }): Link => ({
+    ({ transitLink: name, routerNamespace, routerId }): Link => ({
       name,
+      subject: `router ${routerId}`,
       definition: { kind: 'veth', peerName: name, peerNamespace: routerNamespace },
       mtu: network.mtu,
     }),
   );
   const proxy = gateways.flatMap(servedIps).map((ip) => `${ip} dev ${dev}`);
-  const plan = {
+  const plan: NamespacePlan = {
     name: `edge-${network.id}`,
+    subject: `external network ${network.id}`,
     sysctls: routingSysctls,
     links: [innerLink(attachment), ...transitLinks],
     entries: { address, route, proxy, rule4: rules, rule6: rules },
     exclusiveProxies: gateways.flatMap(({ localIps }) => localIps.map((ip) => `${ip.address} dev ${dev}`)),
     ruleset: ruleset(ownIp(4)?.address),
+    limits: limits(view, gateways),
   };
   return { plan, attachments: [attachment] };
 };

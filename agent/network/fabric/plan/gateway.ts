@@ -7,10 +7,11 @@ import {
   type RouterSpec,
   type StaticRoute,
 } from '../../topology.ts';
-import { contains, routerTransit } from './addresses.ts';
+import { asCidr, contains, routerTransit } from './addresses.ts';
 import { type HostView, hostsOf, networkOf } from './host-view.ts';
 
 export interface Gateway {
+  readonly routerId: string;
   readonly routerNamespace: string;
   readonly network: NetworkSpec;
   readonly port: PortSpec;
@@ -20,11 +21,13 @@ export interface Gateway {
   readonly transitAddress: string;
   /** True on the one host that answers for the router's own external address. */
   readonly isHolder: boolean;
+  /** This host's ports on the router's networks. */
+  readonly localPorts: readonly PortSpec[];
   /** The floating IPs of ports on this host. */
   readonly localIps: readonly FloatingIpSpec[];
   /** The floating IPs of ports that are moving to or from this host. Both hosts answer for them. */
   readonly movingIps: readonly FloatingIpSpec[];
-  /** The floating IPs of unbound ports: virtual IPs, which a guest on any host may hold as an address pair. */
+  /** The floating IPs of virtual IPs, which a guest on any host may hold: of unbound ports, or in an address pair. */
   readonly virtualIps: readonly FloatingIpSpec[];
   /** The router's routes whose next hop is on the external network. */
   readonly routes: readonly StaticRoute[];
@@ -32,14 +35,27 @@ export interface Gateway {
 
 export const routerNamespace = (router: RouterSpec): string => `router-${router.id}`;
 
+/** Their traffic may enter and leave through different hosts, so it is translated without state. */
+export const statelessIpsOf = ({ virtualIps, movingIps }: Gateway): FloatingIpSpec[] => [
+  ...virtualIps,
+  ...movingIps,
+];
+
 export const gatewayOf = (view: HostView, router: RouterSpec): Gateway | undefined => {
   const { gateway } = router;
-  if (!gateway?.port.adminStateUp || !view.snatPorts[gateway.port.networkId]) return undefined;
+  const snatPort = gateway && view.snatPorts[gateway.port.networkId];
+  if (!gateway?.port.adminStateUp || !snatPort) return undefined;
   const network = networkOf(view, gateway.port);
   const inside = router.interfaces.map((port) => networkOf(view, port));
   const bound = new Map(inside.flatMap(({ ports }) => ports.map((port) => [port.id, port])));
+  const pairs = [...bound.values()].flatMap(({ id, addressPairs }) =>
+    addressPairs.map(({ address }) => ({ id, cidr: asCidr(address) })),
+  );
+  const isVirtual = ({ portId, fixedAddress }: FloatingIpSpec): boolean =>
+    !bound.has(portId) || pairs.some(({ id, cidr }) => id !== portId && cidr === asCidr(fixedAddress));
+  const fixedIps = router.floatingIps.filter((ip) => !isVirtual(ip));
   const ownIps = (isMoving: boolean): FloatingIpSpec[] =>
-    router.floatingIps.filter(({ portId }) => {
+    fixedIps.filter(({ portId }) => {
       const port = bound.get(portId);
       return port && hostsOfPort(port).includes(view.self) && Boolean(port.targetHostId) === isMoving;
     });
@@ -47,16 +63,21 @@ export const gatewayOf = (view: HostView, router: RouterSpec): Gateway | undefin
   const index = view.indexOf(router.id);
   return {
     ...gateway,
+    routerId: router.id,
     routerNamespace: routerNamespace(router),
     network,
     transitLink: `tr${index}`,
     transitAddress: routerTransit(index),
     isHolder: hosts.find((host) => host === view.self || view.isReachable(host)) === view.self,
+    localPorts: view.localPorts.filter(({ id }) => bound.has(id)),
     localIps: ownIps(false),
     movingIps: ownIps(true),
-    virtualIps: router.floatingIps.filter(({ portId }) => !bound.has(portId)),
-    routes: router.routes.filter(({ nexthop }) =>
-      network.subnets.some(({ cidr }) => contains(cidr, nexthop)),
+    virtualIps: router.floatingIps.filter(isVirtual),
+    // The kernel refuses a route through the host's own address.
+    routes: router.routes.filter(
+      ({ nexthop }) =>
+        network.subnets.some(({ cidr }) => contains(cidr, nexthop)) &&
+        !snatPort.fixedIps.some(({ address }) => address === nexthop),
     ),
   };
 };

@@ -38,6 +38,8 @@ export interface HostView extends Topology {
   readonly ownAddresses: readonly string[];
   /** The TCP ports of hosts that guests may connect to. */
   readonly guestPorts: readonly number[];
+  /** The tracked connections that a port may have in each direction. */
+  readonly portConnections: number;
   readonly forwardsDns: boolean;
   isReachable(hostId: HostId): boolean;
   /** A small number that stays the same while the key is in use, for link names, marks and conntrack zones. */
@@ -52,6 +54,13 @@ export const networkOf = (view: HostView, { networkId }: PortSpec): NetworkSpec 
   if (!network) throw new Error(`The topology has a port but not its network ${networkId}`);
   return network;
 };
+
+/** Its own and those of its address pairs. */
+export const macsOf = (port: PortSpec): string[] => [
+  ...new Set([port, ...port.addressPairs].map(({ macAddress }) => macAddress)),
+];
+
+export const bridgeName = (view: HostView, networkId: string): string => `br${view.indexOf(networkId)}`;
 
 export const localPortsOn = (view: HostView, network: NetworkSpec): LocalPort[] =>
   view.localPorts.filter((port) => port.networkId === network.id);

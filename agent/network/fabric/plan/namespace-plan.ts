@@ -1,4 +1,6 @@
 /** The desired state of one network namespace. */
+import { trackingSysctls } from './connection-limits.ts';
+import type { Subject } from './failures.ts';
 
 /** Holds the bridges, tunnels and taps of a host. */
 export const switchNamespace = 'switch';
@@ -26,12 +28,15 @@ export interface Link {
   readonly macAddress?: string;
   readonly master?: string;
   readonly isDown?: boolean;
+  /** Whom its failures concern, if not the subject of its namespace. */
+  readonly subject?: Subject;
 }
 
 export type EntryKind = 'address' | 'route' | 'neighbor' | 'proxy' | 'rule4' | 'rule6' | 'fdb';
 
 export interface DnsmasqPlan {
   readonly config: readonly string[];
+  readonly leases?: readonly string[];
   readonly dhcpOptions: readonly string[];
   /** Lines of a hosts file. */
   readonly hosts: readonly string[];
@@ -39,6 +44,7 @@ export interface DnsmasqPlan {
 
 export interface NamespacePlan {
   readonly name: string;
+  readonly subject: Subject;
   /** Values by path below /proc/sys/net. They are set before any link is created. */
   readonly sysctls: Readonly<Record<string, number>>;
   readonly links: readonly Link[];
@@ -47,6 +53,10 @@ export interface NamespacePlan {
   /** The proxy entries that no other host has. One that was shared until now is announced again. */
   readonly exclusiveProxies?: readonly string[];
   readonly ruleset: string;
+  /** Additions to the ruleset, by link. A tap is closed without its own. An addition that links share is loaded once. */
+  readonly linkRules?: Readonly<Record<string, readonly string[]>>;
+  /** From `connectionLimits`. */
+  readonly limits?: string;
   readonly dnsmasq?: DnsmasqPlan;
   /** Set if the agent serves metadata and forwards DNS for this network in the namespace. */
   readonly servesNetworkId?: string;
@@ -86,5 +96,7 @@ export const routingSysctls = {
   'ipv4/conf/all/arp_notify': 1,
   'ipv6/conf/all/forwarding': 1,
   'ipv6/conf/default/ndisc_notify': 1,
-  'netfilter/nf_conntrack_tcp_be_liberal': 1,
+  ...trackingSysctls,
+  // A port scan leaves entries here before any security group refuses it. A repeated SYN makes a new entry.
+  'netfilter/nf_conntrack_tcp_timeout_syn_sent': 5,
 };

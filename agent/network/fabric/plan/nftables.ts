@@ -21,6 +21,10 @@ export const hookChain = (type: 'filter' | 'nat', hook: string, priority: number
 export const withSet = (before: string, elements: readonly (string | number)[], after = ''): string | false =>
   elements.length > 0 && `${before} { ${[...new Set(elements)].join(', ')} } ${after}`;
 
+/** Adds to a named set or map of a table. */
+export const addElements = (tableName: string, set: string, elements: readonly string[]): string =>
+  `add element ${tableName} ${set} { ${[...new Set(elements)].join(', ')} }`;
+
 export const familyOf = (address: string): 'ip' | 'ip6' => (versionOf(address) === 4 ? 'ip' : 'ip6');
 
 /** Two sets, `NAME_4` and `NAME_6`, of addresses and CIDRs that may overlap. */

@@ -7,8 +7,9 @@
  */
 import { versionOf } from './addresses.ts';
 import { planEdge } from './edge.ts';
-import { gatewayOf } from './gateway.ts';
-import { type HostView, localPortsOn } from './host-view.ts';
+import type { Failures } from './failures.ts';
+import { gatewayOf, statelessIpsOf } from './gateway.ts';
+import { type HostView, localPortsOn, networkOf } from './host-view.ts';
 import type { NamespacePlan } from './namespace-plan.ts';
 import { familyOf, hookChain, withSet } from './nftables.ts';
 import { planRouter } from './router.ts';
@@ -33,24 +34,44 @@ const tunnelFilter = ({ tunnel, peers }: HostView): string => {
   ]);
 };
 
-export const planHost = (view: HostView): HostPlan => {
+/** Records are not read as a snapshot, so for a moment a router may have a port on a network that is gone. */
+const withWholeRouters = (view: HostView, failures: Failures): HostView => ({
+  ...view,
+  routers: view.routers.flatMap((router) =>
+    failures.orNone(`router ${router.id}`, () => {
+      for (const port of router.interfaces.concat(router.gateway?.port ?? [])) networkOf(view, port);
+      return router;
+    }),
+  ),
+});
+
+/** What cannot be planned is left out, and added to `failures`. */
+export const planHost = (records: HostView, failures: Failures): HostPlan => {
+  const view = withWholeRouters(records, failures);
   const routers = view.routers
     .filter((router) => router.adminStateUp)
-    .map((router) => ({ router, gateway: gatewayOf(view, router) }));
+    .flatMap((router) =>
+      failures.orNone(`router ${router.id}`, () => {
+        const gateway = gatewayOf(view, router);
+        return { gateway, attached: planRouter(view, router, gateway) };
+      }),
+    );
+  const gateways = routers.flatMap(({ gateway }) => gateway ?? []);
   const attached = [
     ...Object.values(view.snatPorts).flatMap((port) => {
-      const gateways = routers.flatMap(({ gateway }) =>
-        gateway?.network.id === port.networkId ? gateway : [],
-      );
-      return gateways.length > 0 ? planEdge(view, port, gateways) : [];
+      const served = gateways.filter(({ network }) => network.id === port.networkId);
+      return served.length > 0
+        ? failures.orNone(`external network ${port.networkId}`, () => planEdge(view, port, served))
+        : [];
     }),
-    ...routers.map(({ router, gateway }) => planRouter(view, router, gateway)),
+    ...routers.map((router) => router.attached),
     ...view.networks
       .filter((network) => localPortsOn(view, network).length > 0)
-      .map((network) => planServices(view, network)),
+      .flatMap((network) => failures.orNone(`network ${network.id}`, () => planServices(view, network))),
   ];
+  const statelessIps = gateways.flatMap(statelessIpsOf).map(({ address }) => address);
   return {
-    namespaces: [planSwitch(view, attached), ...attached.map(({ plan }) => plan)],
+    namespaces: [planSwitch(view, attached, statelessIps, failures), ...attached.map(({ plan }) => plan)],
     tunnelFilter: tunnelFilter(view),
   };
 };

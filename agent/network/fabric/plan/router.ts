@@ -2,11 +2,19 @@
 import type { Ipv6Mode, PortSpec, RouterSpec, SubnetSpec } from '../../topology.ts';
 import { asCidr, contains, defaultRoute, edgeTransit, linkLocalOf, versionOf } from './addresses.ts';
 import { type AttachedPlan, type Attachment, innerLink } from './attachment.ts';
+import { connectionLimits } from './connection-limits.ts';
 import { nameserversOf, rangeAround } from './dhcp.ts';
-import { type Gateway, routerNamespace } from './gateway.ts';
+import { type Gateway, routerNamespace, statelessIpsOf } from './gateway.ts';
 import { addressEntries, type HostView, neighborEntries, networkOf } from './host-view.ts';
-import { type DnsmasqPlan, type NextHop, routeEntry, routingSysctls } from './namespace-plan.ts';
+import {
+  type DnsmasqPlan,
+  type NamespacePlan,
+  type NextHop,
+  routeEntry,
+  routingSysctls,
+} from './namespace-plan.ts';
 import { acceptIcmp, hookChain, type Lines, table, withSet } from './nftables.ts';
+import { senderMark } from './security-groups.ts';
 
 interface RouterLink extends Attachment {
   readonly port: PortSpec;
@@ -67,10 +75,39 @@ const routes = (router: RouterSpec, links: readonly RouterLink[], gateway: Gatew
   return [...hops].map(([destination, paths]) => routeEntry(destination, paths));
 };
 
-const translation = (view: HostView, gateway: Gateway): Lines => {
+/**
+ * Only what is translated is tracked. It is marked for the connection limits: with the local port and the direction,
+ * or with the router for what belongs to no port.
+ */
+const tracking = (view: HostView, gateway: Gateway, inside: readonly RouterLink[]): Lines => {
+  const { localIps, localPorts, routerId } = gateway;
+  const senders = inside.flatMap(({ name, network }) =>
+    localPorts
+      .filter(({ networkId }) => networkId === network.id)
+      .map(({ id, macAddress }) => `"${name}" . ${macAddress} : ${senderMark(view.indexOf(id))}`),
+  );
+  const cidrs = inside.flatMap(({ subnets }) =>
+    subnets.flatMap(({ ipVersion, cidr }) => (ipVersion === 4 ? cidr : [])),
+  );
+  const translated = localIps.map(({ fixedAddress }) => fixedAddress);
+  return [
+    'meta nfproto ipv6 notrack accept',
+    'iifname "gw*" notrack accept',
+    withSet('iifname "rt*" ip daddr', cidrs, 'notrack accept'),
+    !gateway.enableSnat && `iifname "rt*" ${withSet('ip saddr !=', translated) || ''} notrack accept`,
+    `iifname "rt*" meta mark set ${senderMark(view.indexOf(routerId))}`,
+    withSet('meta mark set iifname . ether saddr map', senders),
+    `iifname "tr*" meta mark set ${view.indexOf(routerId)}`,
+    withSet(
+      'iifname "tr*" meta mark set ip daddr map',
+      localIps.map(({ address, portId }) => `${address} : ${view.indexOf(portId)}`),
+    ),
+  ];
+};
+
+const translation = (view: HostView, gateway: Gateway, inside: readonly RouterLink[]): Lines => {
   const { localIps, enableSnat, transitAddress } = gateway;
-  // Their traffic may enter and leave through different hosts, so it is translated without state.
-  const statelessIps = [...gateway.virtualIps, ...gateway.movingIps];
+  const statelessIps = statelessIpsOf(gateway);
   const inward = (ips: typeof localIps): string[] => ips.map((ip) => `${ip.address} : ${ip.fixedAddress}`);
   const outward = (ips: typeof localIps): string[] => ips.map((ip) => `${ip.fixedAddress} : ${ip.address}`);
   // Each association has its own conntrack zone, so its translations end when it does.
@@ -78,6 +115,7 @@ const translation = (view: HostView, gateway: Gateway): Lines => {
     localIps.map((ip) => `${ip[key]} : ${view.indexOf(`${ip.address} ${ip.portId} ${ip.fixedAddress}`)}`);
   return [
     hookChain('filter', 'prerouting', -300, [
+      ...tracking(view, gateway, inside),
       withSet('iifname "tr*" ct zone set ip daddr map', zones('address')),
       withSet('iifname "rt*" ct zone set ip saddr map', zones('fixedAddress')),
       withSet('iifname "tr*" ip daddr set ip daddr map', inward(statelessIps), 'notrack'),
@@ -128,8 +166,9 @@ export const planRouter = (
     );
     return neighborEntries(ports, name, new Set(movable));
   });
-  const plan = {
+  const plan: NamespacePlan = {
     name: routerNamespace(router),
+    subject: `router ${router.id}`,
     sysctls: routingSysctls,
     links: [
       ...attachments.map(innerLink),
@@ -138,8 +177,11 @@ export const planRouter = (
     entries: { address, neighbor, route: routes(router, inside, gateway) },
     ruleset: table('inet shoal', [
       hookChain('filter', 'input', 0, [acceptIcmp, 'drop']),
-      ...(gateway ? translation(view, gateway) : []),
+      ...(gateway ? translation(view, gateway, inside) : []),
     ]),
+    ...(gateway && {
+      limits: connectionLimits([{ when: '', key: 'meta mark', connectionsMax: view.portConnections }]),
+    }),
     ...advertisements(inside),
   };
   return { plan, attachments };

@@ -6,12 +6,25 @@
  * their own, and removing a rule also cuts the connections that it allowed.
  */
 import type { PortSpec, RuleSpec } from '../../topology.ts';
-import { type HostView, networkOf } from './host-view.ts';
-import { acceptIcmp, addressSets, chain, hookChain, type Lines, table, withSet } from './nftables.ts';
+import { serviceMac } from './addresses.ts';
+import { type ConnectionOwner, connectionLimits } from './connection-limits.ts';
+import { bridgeName, type HostView, macsOf, networkOf } from './host-view.ts';
+import {
+  acceptIcmp,
+  addElements,
+  addressSets,
+  chain,
+  hookChain,
+  type Lines,
+  table,
+  withSet,
+} from './nftables.ts';
 
 export const senderMark = (index: number): number => index * 0x10000;
 export const uplinkMark = 0xffff;
+export const servicesMark = 0xfffe;
 
+const name = 'inet shoal';
 const icmpProtocols = [1, 58];
 const neighborDiscovery =
   'icmpv6 type { nd-router-solicit, nd-router-advert, nd-neighbor-solicit, nd-neighbor-advert, ' +
@@ -75,38 +88,83 @@ const portChains = (view: HostView, port: PortSpec): string[] => {
   ];
 };
 
-export const securityGroups = (view: HostView): string => {
-  const secured = view.localPorts.filter((port) => port.portSecurity);
-  const indexes = secured.map(({ id }) => view.indexOf(id));
-  const remoteGroups = new Set(
-    secured.flatMap((port) => rulesOf(view, port)).flatMap((rule) => rule.remoteGroupId ?? []),
-  );
-  const zones = view.networks.map(({ id }) => `"br${view.indexOf(id)}" : ${view.indexOf(id)}`);
-  return table('inet shoal', [
-    ...[...remoteGroups].flatMap((id) =>
-      addressSets(`group_${view.indexOf(id)}`, view.groupAddresses[id] ?? []),
+export const portGroups = (view: HostView, port: PortSpec): string[] => {
+  if (!port.portSecurity) return [];
+  const index = view.indexOf(port.id);
+  const remoteGroups = new Set(rulesOf(view, port).flatMap((rule) => rule.remoteGroupId ?? []));
+  const macs = macsOf(port).map((mac) => `"${bridgeName(view, port.networkId)}" . ${mac}`);
+  return [
+    ...[...remoteGroups].map((id) =>
+      table(name, addressSets(`group_${view.indexOf(id)}`, view.groupAddresses[id] ?? [])),
     ),
+    table(name, portChains(view, port)),
+    addElements(name, 'secured', macs),
+    addElements(name, 'senders', [`${senderMark(index)} : jump from_${index}`]),
+    addElements(name, 'receivers', [`${index} : goto to_${index}`]),
+  ];
+};
+
+const isGroupAddressed = 'ether daddr & 01:00:00:00:00:00 == 01:00:00:00:00:00';
+
+const networkIndexes = (view: HostView): string[] =>
+  view.networks.map(({ id }) => `"${bridgeName(view, id)}" : ${view.indexOf(id)}`);
+
+const physicalBridges = (view: HostView): string[] =>
+  view.networks.flatMap(({ id, segment }) => (segment.type === 'vxlan' ? [] : `"${bridgeName(view, id)}"`));
+
+/** Only what a filter may need is tracked. The filters of ports drop untracked packets. */
+const tracking = (view: HostView): Lines => [
+  ...['ip saddr @hosts_4', 'ip daddr @hosts_4', 'ip6 saddr @hosts_6', 'ip6 daddr @hosts_6'].map((match) =>
+    withSet('iifname', physicalBridges(view), `${match} goto track`),
+  ),
+  ...['saddr', 'daddr'].map((field) => `ether ${field} ${serviceMac} notrack accept`),
+  ...['saddr', 'daddr'].map((field) => `iifname . ether ${field} @secured goto track`),
+  `${isGroupAddressed} goto track`,
+  'notrack',
+];
+
+/** `statelessIps` are the floating IPs whose connections may have entered through another host. */
+export const securityGroups = (view: HostView, statelessIps: readonly string[]): string =>
+  table(name, [
+    'set secured { type ifname . ether_addr; }',
+    ...['senders', 'receivers'].map((map) => `map ${map} { type mark : verdict; }`),
     ...addressSets('hosts', [...view.ownAddresses, ...view.peers.values().map(({ address }) => address)]),
-    ...secured.flatMap((port) => portChains(view, port)),
     chain('to_host', [
       acceptIcmp,
       withSet('tcp dport', view.guestPorts, 'accept'),
+      // This host may see only their replies. No segment with ACK or RST opens a connection.
+      withSet('ip saddr', statelessIps, 'tcp flags & (ack | rst) != 0 accept'),
       'ct direction original drop',
     ]),
-    // Networks may use the same addresses, so each has its own connection table.
-    hookChain('filter', 'prerouting', -300, [withSet('ct zone set iifname map', zones)]),
+    // Networks may use the same addresses, so each has its own zone. `notrack` does nothing once a zone is set.
+    chain('track', [withSet('ct zone set iifname map', networkIndexes(view))]),
+    hookChain('filter', 'prerouting', -300, tracking(view)),
     hookChain('filter', 'forward', 0, [
+      `meta mark & 0xffff == ${servicesMark} accept`,
       `meta nfproto ipv6 ${neighborDiscovery} accept`,
-      withSet(
-        'meta mark & 0xffff0000 vmap',
-        indexes.map((index) => `${senderMark(index)} : jump from_${index}`),
-      ),
-      withSet(
-        'meta mark & 0xffff vmap',
-        indexes.map((index) => `${index} : goto to_${index}`),
-      ),
+      'meta mark & 0xffff0000 vmap @senders',
+      'meta mark & 0xffff vmap @receivers',
       `meta mark & 0xffff == ${uplinkMark} ip daddr @hosts_4 goto to_host`,
       `meta mark & 0xffff == ${uplinkMark} ip6 daddr @hosts_6 goto to_host`,
     ]),
+  ]);
+
+/** A connection counts for each secured local port at its ends, and without one for its network. */
+export const switchLimits = (view: HostView): string => {
+  const owner = (when: string, key: string): ConnectionOwner => ({
+    when,
+    key,
+    connectionsMax: view.portConnections,
+  });
+  const [sender, receiver] = ['meta mark & 0xffff0000', 'meta mark & 0xffff'];
+  // The only other unicast that is tracked on a physical network is the hosts' own, which all projects share.
+  const portless = [isGroupAddressed, withSet('iifname !=', physicalBridges(view)) || ''];
+  const byNetwork = withSet('meta mark set iifname map', networkIndexes(view)) || '';
+  return connectionLimits([
+    // Counted apart, so that a port at its limit still gets a lease.
+    owner(`${receiver} == ${servicesMark}`, 'meta mark'),
+    owner(`${sender} != 0 ${receiver} != ${servicesMark}`, sender),
+    owner(`${receiver} != { 0, ${servicesMark}, ${uplinkMark} }`, receiver),
+    ...portless.map((match) => owner(`meta mark { 0, ${uplinkMark} } ${match} ${byNetwork}`, 'meta mark')),
   ]);
 };

@@ -5,10 +5,8 @@ import { defaultRoute, serviceAddress6, serviceLinkLocal, serviceMac } from './a
 import { type AttachedPlan, innerLink } from './attachment.ts';
 import { planDhcp } from './dhcp.ts';
 import { type HostView, localPortsOn, neighborEntries, routersOn } from './host-view.ts';
-import { addressedSysctls, routeEntry } from './namespace-plan.ts';
+import { addressedSysctls, type NamespacePlan, routeEntry } from './namespace-plan.ts';
 import { hookChain, table } from './nftables.ts';
-
-export const servicesNamespace = (networkId: string): string => `services-${networkId}`;
 
 export const planServices = (view: HostView, network: NetworkSpec): AttachedPlan => {
   const dev = `sv${view.indexOf(network.id)}`;
@@ -23,8 +21,9 @@ export const planServices = (view: HostView, network: NetworkSpec): AttachedPlan
   // DNS must not be a way out of an isolated network.
   const hasWayOut =
     network.segment.type !== 'vxlan' || routersOn(view, network).some(({ gateway }) => gateway);
-  const plan = {
-    name: servicesNamespace(network.id),
+  const plan: NamespacePlan = {
+    name: `services-${network.id}`,
+    subject: `network ${network.id}`,
     sysctls: { ...addressedSysctls, 'ipv4/ip_forward': 0 },
     links: [innerLink(attachment)],
     entries: { address, route, neighbor: neighborEntries(ports, dev) },

@@ -3,21 +3,23 @@ import type { HostId } from '../../../../proto/ids.ts';
 import { hostsOfPort, type NetworkSpec } from '../../topology.ts';
 import { contains, versionOf } from './addresses.ts';
 import type { AttachedPlan } from './attachment.ts';
-import { bridgeFilter } from './bridge-filter.ts';
-import { type HostView, hostsOf, networkOf, type Tunnel, tapName } from './host-view.ts';
+import { bridgeFilter, portFilter, routerLinkFilter } from './bridge-filter.ts';
+import { trackingSysctls } from './connection-limits.ts';
+import type { Failures } from './failures.ts';
+import { bridgeName, type HostView, hostsOf, networkOf, type Tunnel, tapName } from './host-view.ts';
 import { type Link, type NamespacePlan, switchNamespace } from './namespace-plan.ts';
-import { securityGroups } from './security-groups.ts';
+import { portGroups, securityGroups, switchLimits } from './security-groups.ts';
 
 /** The forwarding entries with this address say where broadcast, multicast and unknown unicast go. */
 const floodMac = '00:00:00:00:00:00';
 
-const bridgeName = (view: HostView, network: NetworkSpec): string => `br${view.indexOf(network.id)}`;
 const tunnelName = (view: HostView, network: NetworkSpec): string => `vx${view.indexOf(network.id)}`;
 const uplinkName = (view: HostView, physicalNetwork: string): string =>
   `up${view.indexOf(`uplink ${physicalNetwork}`)}`;
 
-const onBridge = (view: HostView, network: NetworkSpec): Pick<Link, 'master' | 'mtu'> => ({
-  master: bridgeName(view, network),
+const onBridge = (view: HostView, network: NetworkSpec): Pick<Link, 'master' | 'mtu' | 'subject'> => ({
+  subject: `network ${network.id}`,
+  master: bridgeName(view, network.id),
   mtu: network.mtu,
 });
 
@@ -29,7 +31,10 @@ const uplinks = (view: HostView): Link[] =>
     if (carried.length === 0) return [];
     const flat = carried.find(({ segment }) => segment.type === 'flat');
     const name = uplinkName(view, physicalNetwork);
-    return [{ name, definition: { kind: 'uplink', ...uplink }, ...(flat && onBridge(view, flat)), mtu }];
+    const subject = `physical network ${physicalNetwork}` as const;
+    return [
+      { name, subject, definition: { kind: 'uplink', ...uplink }, ...(flat && onBridge(view, flat)), mtu },
+    ];
   });
 
 const segmentLinks = (view: HostView, network: NetworkSpec): Link[] => {
@@ -75,19 +80,42 @@ const tunnelEntries = (view: HostView, network: NetworkSpec): string[] => {
   ];
 };
 
-export const planSwitch = (view: HostView, attached: readonly AttachedPlan[]): NamespacePlan => ({
+const linkRules = (view: HostView, failures: Failures): Record<string, string[]> =>
+  Object.fromEntries([
+    ...view.localPorts.flatMap((port) =>
+      failures.orNone(`port ${port.id}`, () => [
+        tapName(port.id),
+        [...portFilter(view, port), ...portGroups(view, port)],
+      ]),
+    ),
+    ...view.routers
+      .flatMap(({ interfaces }) => interfaces)
+      .map(({ id, macAddress }) => [
+        `rt${view.indexOf(id)}`,
+        routerLinkFilter(`rt${view.indexOf(id)}`, macAddress),
+      ]),
+  ]);
+
+export const planSwitch = (
+  view: HostView,
+  attached: readonly AttachedPlan[],
+  statelessIps: readonly string[],
+  failures: Failures,
+): NamespacePlan => ({
   name: switchNamespace,
+  subject: 'the switch',
   sysctls: {
     'ipv6/conf/default/addr_gen_mode': 1,
     'ipv6/conf/default/accept_ra': 0,
     'bridge/bridge-nf-call-iptables': 1,
     'bridge/bridge-nf-call-ip6tables': 1,
-    'netfilter/nf_conntrack_tcp_be_liberal': 1,
+    ...trackingSysctls,
   },
   links: [
     ...view.networks.map(
       (network): Link => ({
-        name: bridgeName(view, network),
+        name: bridgeName(view, network.id),
+        subject: `network ${network.id}`,
         definition: { kind: 'bridge' },
         mtu: network.mtu,
         isDown: !network.adminStateUp,
@@ -101,6 +129,7 @@ export const planSwitch = (view: HostView, attached: readonly AttachedPlan[]): N
           name,
           definition: { kind: 'veth', peerName: name, peerNamespace: plan.name },
           ...onBridge(view, network),
+          subject: plan.subject,
         }),
       ),
     ),
@@ -110,6 +139,7 @@ export const planSwitch = (view: HostView, attached: readonly AttachedPlan[]): N
         definition: port.device,
         isDown: !port.adminStateUp,
         ...onBridge(view, networkOf(view, port)),
+        subject: `port ${port.id}`,
       }),
     ),
   ],
@@ -125,5 +155,7 @@ export const planSwitch = (view: HostView, attached: readonly AttachedPlan[]): N
       ),
     ],
   },
-  ruleset: `${bridgeFilter(view)}\n${securityGroups(view)}`,
+  ruleset: `${bridgeFilter(view)}\n${securityGroups(view, statelessIps)}`,
+  linkRules: linkRules(view, failures),
+  limits: switchLimits(view),
 });

@@ -48,9 +48,15 @@ export const runBatch = async (command: readonly string[], lines: readonly strin
   return run([...command, '-force', '-batch', '-'], lines).then(
     () => [],
     ({ message }: Error) =>
-      message.replace(/\s*Command failed -:(\d+)/g, (_, number) => ` (${lines[number - 1]})`).split('\n'),
+      message
+        .replace(/\n(?!Command failed)/g, ' ')
+        .replace(/\s*Command failed -:(\d+) ?/g, (_, number) => ` (${lines[number - 1]})\n`)
+        .trim()
+        .split('\n'),
   );
 };
 
 /** One transaction. nft refuses to read from a socket, which is what Node gives a child as its input. */
 export const nftCommand = ['sh', '-c', 'cat | nft -f -'];
+/** The kernel checks the transaction too, and then undoes it. */
+export const nftCheckCommand = ['sh', '-c', 'cat | nft --check -f -'];

@@ -39,20 +39,22 @@ export const applyDnsmasq = async (
     ...['user=nobody', 'no-hosts', 'no-resolv', 'leasefile-ro', 'quiet-dhcp', 'quiet-dhcp6', 'quiet-ra'],
     `pid-file=${join(folder, 'dnsmasq.pid')}`,
     `addn-hosts=${join(folder, 'hosts')}`,
-    // A line that dnsmasq rejects in this file is skipped, so one port's option cannot stop DHCP for the others.
+    // A line that dnsmasq rejects in these files is skipped, so one port cannot stop DHCP for the others.
+    `dhcp-hostsfile=${join(folder, 'leases')}`,
     `dhcp-optsfile=${join(folder, 'options')}`,
     ...plan.config,
   ];
   const changed = new Map<string, string>();
   for (const [name, lines] of Object.entries({
     'dnsmasq.conf': config,
+    leases: plan.leases ?? [],
     options: plan.dhcpOptions,
     hosts: plan.hosts,
   })) {
     const content = `${lines.join('\n')}\n`;
     if (content !== (await readOrEmpty(join(folder, name)))) changed.set(name, content);
   }
-  const mustRestart = changed.has('dnsmasq.conf');
+  const mustRestart = changed.has('dnsmasq.conf') || changed.has('leases');
   if (pid && mustRestart) await endProcess(pid);
   for (const [name, content] of changed) await writeForDnsmasq(join(folder, name), content);
   if (!pid || mustRestart) {
