@@ -9,7 +9,7 @@ import type { BucketSettings } from '../container/bucket-settings.ts';
 import { type Caller, type Grant, listAllows } from './access-list.ts';
 import { type AccountList, accountLevel } from './account-list.ts';
 import type { Permission } from './acl-grant.ts';
-import { grantsAllow } from './grants-allow.ts';
+import { accountOwnerRoles, grantsAllow } from './grants-allow.ts';
 
 /** What a call is about to do. The last two and `readContainer` (a listing) may also be granted by access lists. */
 export type Use =
@@ -42,7 +42,7 @@ const standing = (principal: Principal | undefined, project: string): 'owner' | 
   if (!principal) return 'stranger';
   if (isReseller(principal)) return 'owner';
   if (principal.scope.kind !== 'project' || principal.scope.id !== project) return 'stranger';
-  if (hasRole(principal, 'member', 'admin', 'swiftoperator')) return 'owner';
+  if (hasRole(principal, ...accountOwnerRoles)) return 'owner';
   return hasRole(principal, 'reader') ? 'reader' : 'stranger';
 };
 

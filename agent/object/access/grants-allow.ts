@@ -1,6 +1,6 @@
 /** Decides whether the grants of an S3 ACL give a caller a permission. */
 
-import type { Principal } from '../../http/port.ts';
+import { hasRole, type Principal } from '../../http/port.ts';
 import type { BucketSettings } from '../container/bucket-settings.ts';
 import { type AclGrant, type Group, isPublicGrant, type Permission } from './acl-grant.ts';
 
@@ -18,8 +18,17 @@ export const grantsAllowGroup = (
       grant.to.group === group,
   ) === true;
 
-const isMeant = ({ to }: AclGrant, principal: Principal | undefined): boolean => {
-  if ('project' in to) return principal?.scope.kind === 'project' && principal.scope.id === to.project;
+/** The roles on a project that may change its account. */
+export const accountOwnerRoles = ['member', 'admin', 'swiftoperator'] as const;
+
+/** May the caller use a permission that this project has? Its readers may only read. */
+export const actsFor = (project: string, permission: Permission, principal: Principal | undefined): boolean =>
+  principal?.scope.kind === 'project' &&
+  principal.scope.id === project &&
+  (permission.startsWith('READ') || hasRole(principal, ...accountOwnerRoles));
+
+const isMeant = ({ to }: AclGrant, permission: Permission, principal: Principal | undefined): boolean => {
+  if ('project' in to) return actsFor(to.project, permission, principal);
   return to.group === 'AllUsers' || (to.group === 'AuthenticatedUsers' && principal !== undefined);
 };
 
@@ -35,6 +44,6 @@ export const grantsAllow = (
   grants.some(
     (grant) =>
       (grant.permission === permission || grant.permission === 'FULL_CONTROL') &&
-      isMeant(grant, principal) &&
+      isMeant(grant, permission, principal) &&
       !(settings?.publicAccess?.ignoreAcls && isPublicGrant(grant)),
   );

@@ -1,7 +1,7 @@
 /** GetObject and HeadObject. */
 import { hasCode, type ShoalError } from '../../../proto/error.ts';
 import type { ApiAnswer } from '../../http/port.ts';
-import { grantsAllow } from '../access/grants-allow.ts';
+import { actsFor, grantsAllow } from '../access/grants-allow.ts';
 import { headerValue } from '../metadata.ts';
 import { partsOf } from '../multipart/long-parts.ts';
 import { largeEtag, type ObjectRow } from '../object-row.ts';
@@ -93,8 +93,9 @@ export const openObject = async (
   });
   const { grant } = action;
   const { bucket: settings } = bucket.row;
-  const isOwn = ownerOf(row, settings, bucket.project) === own;
-  if (refusal && grant && !isOwn) {
+  const owner = ownerOf(row, settings, bucket.project);
+  // For the bucket's own project the refusal stands: it was decided by the caller's role there.
+  if (refusal && grant && !(owner !== bucket.project && actsFor(owner, grant, ask.principal))) {
     if (!grantsAllow(row.grants, grant, ask.principal, settings)) throw refusal;
     ask.caller.usedList?.();
   }

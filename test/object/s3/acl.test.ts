@@ -243,3 +243,22 @@ test('acl: nothing is granted to an account that is none', async (t) => {
     t.is((await call('PUT', path, { headers: to('p2').headers })).status, 200, path);
   }
 });
+
+test("acl: a project's readers write nothing, whatever the project owns or is granted", async (t) => {
+  const { call } = await serveS3(t);
+  const fullControl = { headers: { 'x-amz-grant-full-control': 'id=p1, id=p2' } };
+  await call('PUT', '/reef');
+  t.is((await call('PUT', '/reef?acl', fullControl)).status, 200);
+  await call('PUT', '/reef/ours', { body: 'x' });
+  t.is((await call('PUT', '/reef/theirs', { ...other, body: 'x' })).status, 200);
+  for (const token of ['reader:p1', 'reader:p2']) {
+    t.is((await call('GET', '/reef', { token })).status, 200);
+    for (const path of ['/reef/new', '/reef?acl', '/reef/ours?acl', '/reef/theirs?acl'])
+      t.is(
+        (await call('PUT', path, { token, ...acl('public-read') })).code,
+        'AccessDenied',
+        `${token} ${path}`,
+      );
+  }
+  t.is((await call('PUT', '/reef/theirs?acl', { ...other, ...acl('public-read') })).status, 200);
+});
