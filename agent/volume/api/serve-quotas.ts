@@ -4,7 +4,8 @@ import type { Reader, Transaction } from '../../table/transaction/port.ts';
 import { usageOf } from '../../table/transaction/usage.ts';
 import { invalidInput, notFound } from '../errors.ts';
 import { builtInLimits, limitsOf, perTypeResources, resetLimits, setLimits } from '../model/quotas.ts';
-import { allTypes } from '../resources/types.ts';
+import type { Caller } from '../port.ts';
+import { allTypes, isOpenTo } from '../resources/types.ts';
 import { type Call, flagOf, projectInPath, type Serve } from './call.ts';
 import type { Json } from './views.ts';
 
@@ -13,16 +14,24 @@ const otherFields = ['tenant_id', 'id', 'class_name', 'skip_validation', 'force'
 const limitMax = 2 ** 31 - 1;
 
 /** From the API's names to the stored ones, which stay when a type is renamed. */
-const countersOf = async (reader: Reader): Promise<Map<string, string>> =>
+const countersOf = async (reader: Reader, viewer?: Caller): Promise<Map<string, string>> =>
   new Map([
     ...Object.keys(builtInLimits).map((name) => [name, name] as const),
-    ...(await allTypes(reader)).flatMap(({ id, name }) =>
-      perTypeResources.map((each) => [`${each}_${name}`, `${each}/${id}`] as const),
-    ),
+    ...(await allTypes(reader))
+      .filter((type) => !viewer || viewer.isAdmin || isOpenTo(type, viewer.projectId))
+      .flatMap(({ id, name }) =>
+        perTypeResources.map((each) => [`${each}_${name}`, `${each}/${id}`] as const),
+      ),
   ]);
 
-const quotaView = async (reader: Reader, projectId: string | null, withUsage = false): Promise<Json> => {
-  const [counters, limits] = await Promise.all([countersOf(reader), limitsOf(reader, projectId)]);
+/** With `viewer`, the private types of other projects are left out. */
+const quotaView = async (
+  reader: Reader,
+  projectId: string | null,
+  viewer?: Caller,
+  withUsage = false,
+): Promise<Json> => {
+  const [counters, limits] = await Promise.all([countersOf(reader, viewer), limitsOf(reader, projectId)]);
   const entries = [...counters].map(async ([name, counter]) => {
     const limit = limits[counter] ?? -1;
     return [
@@ -90,12 +99,12 @@ export const serveQuotas = (serve: Serve): void => {
     body: {
       quota_set: {
         id: call.id,
-        ...(await quotaView(call.reader, projectInPath(call), flagOf(call.query.get('usage')))),
+        ...(await quotaView(call.reader, projectInPath(call), call.actor, flagOf(call.query.get('usage')))),
       },
     },
   }));
-  serve(routes.showDefaultQuotas, async ({ id, reader }) => ({
-    body: { quota_set: { id, ...(await quotaView(reader, null)) } },
+  serve(routes.showDefaultQuotas, async ({ id, reader, actor }) => ({
+    body: { quota_set: { id, ...(await quotaView(reader, null, actor)) } },
   }));
   serve(routes.updateQuotas, async (call) => {
     const mustCoverUsage = !flagOf(call.query.get('skip_validation'), true);
