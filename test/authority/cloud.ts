@@ -1,0 +1,178 @@
+/** One whole agent in this process, with the fake hypervisor, and a caller of every kind. */
+import '../bench/fake-compute.ts';
+import { createHmac, hash } from 'node:crypto';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { Agent, request } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { parse } from 'yaml';
+import { initHost } from '../../agent/compose/host.ts';
+import { recordingRuntime } from '../peer/cluster.ts';
+import { takePorts } from '../ports.ts';
+import { until } from '../until.ts';
+
+const connections = new Agent({ keepAlive: true });
+
+const exchange = (url, method, headers, body) =>
+  new Promise((resolve, reject) => {
+    const all = { ...headers, 'content-length': Buffer.byteLength(body) };
+    request(url, { method, headers: all, agent: connections }, async (answer) => {
+      const text = Buffer.concat(await answer.toArray()).toString();
+      resolve({ status: answer.statusCode, headers: answer.headers, text });
+    })
+      .on('upgrade', (_, socket) =>
+        resolve({ status: 101, headers: {}, text: String(socket.destroy() && '') }),
+      )
+      .on('error', reject)
+      .end(body);
+  });
+
+/** Signature version 4. */
+const signed = ({ access, secret }, method, url, body) => {
+  const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
+  const scope = [
+    time.slice(0, 8),
+    'us-east-1',
+    method === 'POST' && url.pathname === '/' ? 'sts' : 's3',
+    'aws4_request',
+  ];
+  const query = [...url.searchParams].map(([name, value]) => `${name}=${encodeURIComponent(value)}`).sort();
+  return (extra) => {
+    const headers = {
+      ...extra,
+      host: url.host,
+      'x-amz-content-sha256': hash('sha256', body),
+      'x-amz-date': time,
+    };
+    const names = Object.keys(headers).sort();
+    const lines = names.map((name) => `${name}:${headers[name]}\n`).join('');
+    const canonical = [method, url.pathname, query.join('&'), lines, names.join(';'), hash('sha256', body)];
+    const text = ['AWS4-HMAC-SHA256', time, scope.join('/'), hash('sha256', canonical.join('\n'))].join('\n');
+    const signature = [...scope, text].reduce(
+      (key, part) => createHmac('sha256', key).update(part).digest(),
+      `AWS4${secret}`,
+    );
+    const authorization = `AWS4-HMAC-SHA256 Credential=${access}/${scope.join('/')}, SignedHeaders=${names.join(';')}, Signature=${signature.toString('hex')}`;
+    return { ...headers, authorization };
+  };
+};
+
+export const startCloud = async () => {
+  const data = await mkdtemp(join(tmpdir(), 'shoal-authority-'));
+  await initHost(
+    recordingRuntime(),
+    { data, address: '127.0.0.1', port: String(await takePorts(10)) },
+    'shoal',
+  );
+  // Only now is the fake hypervisor's hook in place.
+  const { startAgent } = await import('../../agent/compose.ts');
+  const agent = await startAgent(recordingRuntime(), data);
+  await until('the agent is ready', async () => (await fetch(`${agent.apiUrl}/cluster/v1/ready`)).ok);
+  const { s3Url } = await (await fetch(`${agent.apiUrl}/cluster/v1/endpoints`)).json();
+
+  /** A path that starts with `s3:` goes to S3's port, signed with the caller's key. */
+  const send = (caller, method, path, body?, more = {}) => {
+    const text = typeof body === 'string' ? body : (JSON.stringify(body) ?? '');
+    if (path.startsWith('s3:')) {
+      const url = new URL(s3Url + path.slice(3));
+      const headers = { ...(text && { 'content-md5': hash('md5', text, 'base64') }), ...more };
+      return exchange(
+        url,
+        method,
+        caller.key ? signed(caller.key, method, url, text)(headers) : headers,
+        text,
+      );
+    }
+    const headers = {
+      ...(caller.token && { 'x-auth-token': caller.token }),
+      ...(body !== undefined && {
+        'content-type': typeof body === 'string' ? 'application/octet-stream' : 'application/json',
+      }),
+      'openstack-api-version': 'compute 2.93, volume 3.71',
+      ...more,
+    };
+    return exchange(agent.apiUrl + path, method, headers, text);
+  };
+  const must = async (caller, method, path, body?, headers?) => {
+    const answer = await send(caller, method, path, body, headers);
+    if (answer.status >= 300) throw new Error(`${method} ${path}: ${answer.status} ${answer.text}`);
+    return answer.text.startsWith('{') ? JSON.parse(answer.text) : answer;
+  };
+  const logIn = async (method, proof, scope?) => {
+    const auth = { identity: { methods: [method], [method]: proof }, scope };
+    const { headers, text } = await send({}, 'POST', '/identity/v3/auth/tokens?nocatalog', { auth });
+    const { user, project } = JSON.parse(text).token;
+    return { token: headers['x-subject-token'], user: user.id, project: project?.id };
+  };
+  const { password } = parse(await readFile(join(data, 'clouds.yaml'), 'utf8')).clouds.shoal.auth;
+  const named = { name: 'admin', domain: { id: 'default' } };
+  const admin = await logIn('password', { user: { ...named, password } }, { project: named });
+  const stop = async () => {
+    connections.destroy();
+    await agent.stop();
+    await rm(data, { recursive: true });
+  };
+  return { agent, send, must, logIn, admin, password, stop };
+};
+
+/** The victim project and the stranger's share a domain, which `manager` and `domainAdmin` run. */
+export const addCallers = async ({ must, logIn, admin }) => {
+  const make = async (kind, fields) =>
+    (await must(admin, 'POST', `/identity/v3/${kind}s`, { [kind]: fields }))[kind].id;
+  const { roles } = await must(admin, 'GET', '/identity/v3/roles');
+  const roleId = (name) => roles.find((role) => role.name === name).id;
+  const [domain, farDomain] = [await make('domain', { name: 'near' }), await make('domain', { name: 'far' })];
+  const project = await make('project', { name: 'victim', domain_id: domain });
+  const otherProject = await make('project', { name: 'other', domain_id: domain });
+
+  /** Anyone can store a key for any project. It has its user's roles there, so those without any name the victim. */
+  const withKey = async (caller, name, owner = caller, bounds = {}) => {
+    const key = { access: `key${name}`, secret: `secret-of-${name}` };
+    const credential = {
+      type: 'ec2',
+      blob: JSON.stringify({ ...key, ...bounds }),
+      project_id: caller.project ?? project,
+    };
+    await must(owner, 'POST', '/identity/v3/credentials', { credential });
+    return { ...caller, key };
+  };
+  const add = async (name, role, kind, id?) => {
+    const user = await make('user', { name, password: name, domain_id: id === farDomain ? id : domain });
+    await must(
+      admin,
+      'PUT',
+      `/identity/v3/${id ? `${kind}s/${id}` : kind}/users/${user}/roles/${roleId(role)}`,
+    );
+    return withKey(
+      await logIn(
+        'password',
+        { user: { id: user, password: name } },
+        { [kind]: id ? { id } : { all: true } },
+      ),
+      name,
+    );
+  };
+  const member = await add('member', 'member', 'project', project);
+  const addApplication = async (name, fields = {}) => {
+    const path = `/identity/v3/users/${member.user}/application_credentials`;
+    const { id, secret } = (await must(member, 'POST', path, { application_credential: { name, ...fields } }))
+      .application_credential;
+    return withKey(await logIn('application_credential', { id, secret }), name, member, { app_cred_id: id });
+  };
+  const callers = {
+    anonymous: {},
+    member,
+    reader: await add('reader', 'reader', 'project', project),
+    stranger: await add('stranger', 'member', 'project', otherProject),
+    manager: await add('manager', 'manager', 'domain', domain),
+    domainAdmin: await add('domainAdmin', 'admin', 'domain', domain),
+    farAdmin: await add('farAdmin', 'admin', 'domain', farDomain),
+    systemReader: await add('systemReader', 'reader', 'system'),
+    restricted: await addApplication('restricted'),
+    ruled: await addApplication('ruled', {
+      access_rules: [{ service: 'compute', method: 'GET', path: '/nothing' }],
+    }),
+    admin: await withKey(admin, 'admin'),
+  };
+  return { callers, domain, memberRole: roleId('member') };
+};

@@ -1,0 +1,289 @@
+/** Who may call what. Actions are `route:action`, and S3's calls `METHOD:target?subresource`. See `allow` in who.ts. */
+import { identity } from './identity-expectations.ts';
+import { admin, allow, anyMember, anyone, anyProject, anyToken, readers, writers } from './who.ts';
+
+const act = (route, may, names, value = null, more = {}) =>
+  allow(may, names).map(({ name }) => ({ name: `${route}:${name}`, may, body: { [name]: value }, ...more }));
+const onServer = (...row) => act('actOnServer', ...row);
+const onVolume = (...row) => act('actOnVolume', ...row);
+const ofUser = { query: 'user_id=$user' };
+const spareProject = { after: { 'os-quota-sets': 'spareProject', quotas: 'spareProject' } };
+const item = { body: { meta: { mark: 'x' } } };
+
+const compute = [
+  allow(anyone, 'listVersions showVersion'),
+  allow(anyToken, 'listExtensions showExtension listFlavors listFlavorsDetail listZones'),
+  allow(readers, 'showFlavor listExtraSpecs showExtraSpec'),
+  allow(writers, 'listKeyPairs showKeyPair deleteKeyPair', ofUser),
+  allow(writers, 'createKeyPair', { body: { keypair: { name: 'x', public_key: 'x', user_id: '$user' } } }),
+  allow(
+    anyProject,
+    `listServers listServersDetail listServerGroups listSecurityGroups listFloatingIps listFloatingIpPools listNetworks
+     listTenantNetworks listImages listImagesDetail listVolumes listVolumesDetail listSnapshots listSnapshotsDetail showLimits
+     showDefaultQuotas`,
+  ),
+  allow(
+    anyMember,
+    'createServer createServerGroup createSecurityGroup createSecurityGroupRule createFloatingIp createVolume createSnapshot',
+  ),
+  allow(
+    readers,
+    `showServer listAddresses showTopology listMetadata showMetadataItem listInterfaces showInterface showSshForward showPassword
+     showServerDisks listServerSecurityGroups showSecurityGroup showFloatingIp showServerGroup
+     listInstanceActions showInstanceAction showServerUsage showUsage showImage listImageMetadata showImageMetadataItem showQuotas
+     showQuotasDetail listTags checkTag listVolumeAttachments showVolumeAttachment showVolume showSnapshot`,
+  ),
+  // These proxies show only the networks that the caller's own project can use.
+  allow(['reader', 'member', 'restricted'], 'showNetwork showTenantNetwork'),
+  allow(readers, 'showAddresses', { needs: '$serverPort' }),
+  allow(
+    writers,
+    `updateServer deleteServer replaceMetadata updateMetadata deleteMetadataItem detachInterface clearPassword updateSecurityGroup
+     deleteSecurityGroup deleteSecurityGroupRule deleteFloatingIp deleteServerGroup deleteImage replaceImageMetadata
+     updateImageMetadata deleteImageMetadataItem replaceTags deleteTags addTag deleteTag detachVolume deleteVolume deleteSnapshot`,
+  ),
+  allow(writers, 'setMetadataItem setImageMetadataItem', item),
+  allow(writers, 'attachInterface', { body: { interfaceAttachment: { net_id: '$network' } } }),
+  allow(writers, 'attachVolume', { body: { volumeAttachment: { volumeId: '$volume' } } }),
+  allow(writers, 'updateVolumeAttachment', { body: { volumeAttachment: { volumeId: '$serverVolume' } } }),
+  allow(writers, 'createRemoteConsole', { body: { remote_console: { protocol: 'serial', type: 'serial' } } }),
+  allow(admin, 'updateQuotas resetQuotas', spareProject),
+  allow(
+    admin,
+    `createFlavor deleteFlavor updateFlavor setExtraSpecs setExtraSpec deleteExtraSpec listFlavorAccess changeFlavorAccess
+     showDiagnostics listMigrations listServerMigrations showServerMigration abortServerMigration completeServerMigration
+     listZonesDetail listHypervisors listHypervisorsDetail showHypervisorStatistics showHypervisor showHypervisorUptime
+     searchHypervisors listHypervisorServers listServices updateService deleteService listHosts showHost updateHost powerHost
+     createExternalEvents listAggregates createAggregate showAggregate updateAggregate deleteAggregate actOnAggregate cacheImages
+     listUsage listAuditLogs showAuditLog showQuotaClass updateQuotaClass`,
+  ),
+  onServer(writers, 'os-getConsoleOutput', {}),
+  onServer(
+    writers,
+    'os-getVNCConsole os-getRDPConsole os-getSPICEConsole',
+    { type: 'novnc' },
+    { version: 5 },
+  ),
+  onServer(writers, 'os-getSerialConsole', { type: 'serial' }, { version: 5 }),
+  onServer(writers, 'addFixedIp', { networkId: '$network' }, { version: 43 }),
+  onServer(
+    writers,
+    'removeFixedIp addFloatingIp removeFloatingIp',
+    { address: '$floatingAddress' },
+    { version: 43 },
+  ),
+  onServer(writers, 'addSecurityGroup', { name: '$securityGroup' }),
+  onServer(writers, 'removeSecurityGroup', { name: 'default' }, { needs: '$serverPort' }),
+  onServer(writers, 'createImage', { name: 'x' }),
+  onServer(writers, 'createBackup', { name: 'x', backup_type: 'daily', rotation: 1 }),
+  onServer(writers, 'reboot', { type: 'HARD' }),
+  onServer(writers, 'rebuild', { imageRef: '$publicImage' }),
+  onServer(writers, 'resize', { flavorRef: '$publicFlavor' }),
+  onServer(
+    writers,
+    `lock unlock os-start os-stop pause unpause suspend resume rescue unrescue shelve unshelve confirmResize revertResize
+     trigger_crash_dump shoal-convertDisks restore changePassword resetNetwork forceDelete`,
+  ),
+  onServer(admin, 'migrate shelveOffload injectNetworkInfo'),
+  onServer(admin, 'evacuate', {}),
+  onServer(admin, 'os-migrateLive', { host: null, block_migration: 'auto' }),
+  onServer(admin, 'os-resetState', { state: 'active' }),
+];
+
+const volume = [
+  allow(anyone, 'listVersions showVersion'),
+  allow(
+    anyProject,
+    `listVolumes listVolumesDetail summarizeVolumes listSnapshots listSnapshotsDetail listBackups listBackupsDetail listAttachments
+     listAttachmentsDetail listTransfers listTransfersDetail listTypes showLimits listMessages showMessage listExtensions listZones
+     listResourceFilters showDefaultQuotas listAbsent listAbsentDetail`,
+  ),
+  allow(
+    anyMember,
+    'createVolume createSnapshot createBackup createAttachment createTransfer createAbsent deleteMessage',
+  ),
+  // Its key is the proof.
+  allow(anyMember, 'acceptTransfer'),
+  allow(
+    readers,
+    `showVolume showSnapshot showBackup showAttachment showTransfer showType listExtraSpecs showQuotas
+     showVolumeMetadata showVolumeMetadataItem showSnapshotMetadata showSnapshotMetadataItem`,
+  ),
+  allow(readers, 'showExtraSpec', { after: { extra_specs: 'visibleSpec' } }),
+  allow(
+    writers,
+    `deleteVolume deleteSnapshot deleteBackup restoreBackup deleteAttachment deleteTransfer mergeVolumeMetadata
+     replaceVolumeMetadata deleteVolumeMetadataItem mergeSnapshotMetadata replaceSnapshotMetadata deleteSnapshotMetadataItem`,
+  ),
+  allow(writers, 'updateVolume', { body: { volume: { name: 'x' } } }),
+  allow(writers, 'updateSnapshot', { body: { snapshot: { name: 'x' } } }),
+  allow(writers, 'updateBackup', { body: { backup: { name: 'x' } } }),
+  allow(writers, 'setVolumeMetadataItem setSnapshotMetadataItem', item),
+  allow(writers, 'updateAttachment', { body: { attachment: { connector: { host: 'x' } } } }),
+  allow(writers, 'actOnAttachment', { body: { 'os-complete': null } }),
+  allow(admin, 'updateQuotas resetQuotas', spareProject),
+  allow(
+    admin,
+    `actOnSnapshot exportBackupRecord importBackupRecord actOnBackup createType updateType deleteType actOnType listTypeAccess
+     showTypeEncryption createTypeEncryption mergeExtraSpecs setExtraSpec deleteExtraSpec listDefaultTypes showDefaultType
+     setDefaultType unsetDefaultType showQuotaClass updateQuotaClass listServices listHosts showCapabilities listPools`,
+  ),
+  onVolume(writers, 'os-extend', { new_size: 2 }),
+  onVolume(writers, 'revert', { snapshot_id: '$snapshot' }, { after: { volumes: 'snapshotVolume' } }),
+  onVolume(writers, 'os-reimage', { image_id: '$publicImage' }),
+  onVolume(writers, 'os-retype', { new_type: '__DEFAULT__' }),
+  onVolume(writers, 'os-volume_upload_image', { image_name: 'x', disk_format: 'qcow2' }),
+  onVolume(writers, 'os-set_bootable', { bootable: true }),
+  onVolume(writers, 'os-update_readonly_flag', { readonly: false }),
+  onVolume(writers, 'os-set_image_metadata', { metadata: { mark: 'x' } }),
+  onVolume(writers, 'os-unset_image_metadata', { key: 'mark' }, { needs: '$imageMetadata' }),
+  onVolume(writers, 'os-attach', { host_name: 'x', mountpoint: '/dev/x' }),
+  onVolume(
+    writers,
+    'os-show_image_metadata os-reserve os-unreserve os-begin_detaching os-roll_detaching os-detach',
+  ),
+  onVolume(admin, 'os-force_detach os-force_delete'),
+  onVolume(admin, 'os-reset_status', { status: 'available' }),
+];
+
+const networkKind = (title, kind, change = { description: 'x' }) => [
+  ...allow(anyProject, `list${title}s`),
+  ...allow(anyMember, `create${title}`),
+  ...allow(readers, `show${title} list${title}Tags check${title}Tag`),
+  ...(change ? allow(writers, `update${title}`, { body: { [kind]: change } }) : []),
+  ...allow(writers, `add${title}Tag delete${title}Tag replace${title}Tags delete${title}Tags delete${title}`),
+];
+
+const network = [
+  allow(anyone, 'listVersions'),
+  allow(anyToken, 'showVersion listAgents listExtensions showExtension'),
+  networkKind('Network', 'network'),
+  networkKind('Subnet', 'subnet'),
+  networkKind('Subnetpool', 'subnetpool'),
+  networkKind('Port', 'port'),
+  networkKind('Router', 'router'),
+  networkKind('Floatingip', 'floatingip'),
+  networkKind('SecurityGroup', 'security_group'),
+  networkKind('SecurityGroupRule', 'security_group_rule', null),
+  allow(writers, 'addRouterInterface', { body: { subnet_id: '$subnet' } }),
+  allow(writers, 'removeRouterInterface', { body: { subnet_id: '$routerSubnet' } }),
+  allow(writers, 'addExtraRoutes removeExtraRoutes', { body: { router: { routes: [] } } }),
+  allow(writers, 'allocateTopology deleteTopology'),
+  allow(readers, 'showQuota showDefaultQuota showQuotaDetails showQuotaDetailsJson'),
+  allow(admin, 'listQuotas updateQuota resetQuota', spareProject),
+];
+
+const patch = { 'content-type': 'application/openstack-images-v2.1-json-patch' };
+const empty = { after: { images: 'emptyImage' } };
+
+const image = [
+  allow(anyone, 'listVersions showVersions'),
+  allow(anyToken, 'showSchema showMetadefSchema showImportInfo showStores'),
+  allow(anyProject, 'listImages listNamespaces listResourceTypes'),
+  allow(anyMember, 'createImage'),
+  allow(readers, 'showImage downloadImage listMembers showMember listImageTasks'),
+  allow(
+    readers,
+    'showNamespace listAssociations listProperties showProperty listObjects showObject listTags showTag',
+  ),
+  allow(writers, 'deactivateImage reactivateImage addTag removeTag removeMember deleteImage'),
+  allow(writers, 'updateImage', { headers: patch, body: [{ op: 'replace', path: '/name', value: 'x' }] }),
+  allow(writers, 'uploadImage stageImage', { ...empty, body: 'x' }),
+  allow(writers, 'importImage', { ...empty, body: { method: { name: 'glance-direct' } } }),
+  allow(writers, 'addMember', { body: { member: 'x' } }),
+  // Only the project that it is shared with accepts an image.
+  allow(admin, 'updateMember', { body: { status: 'accepted' } }),
+  // The only store keeps its copy.
+  allow([], 'deleteFromStore'),
+  allow(
+    admin,
+    `createNamespace updateNamespace deleteNamespace createAssociation deleteAssociation createProperty deleteProperties
+     updateProperty deleteProperty createObject deleteObjects updateObject deleteObject createTags deleteTags createTag updateTag
+     deleteTag listTasks showTask createTask`,
+  ),
+];
+
+const object = [
+  allow(anyone, 'showInfo askInfo checkHealth showCrossDomain askAccount askContainer askObject'),
+  allow(anyone, 'signIn', { headers: { 'x-auth-user': 'admin:admin', 'x-auth-key': '$adminPassword' } }),
+  allow(readers, 'listContainers headAccount listObjects headContainer getObject headObject'),
+  allow(
+    writers,
+    'updateAccount createContainer updateContainer deleteContainer putObject updateObject deleteObject',
+  ),
+  allow(writers, 'copyObject', { headers: { destination: '$bucket/copy' } }),
+  allow(admin, 'createAccount deleteAccount', { after: { v1: 'spareProject' } }),
+];
+
+const put = (name, root, content = '') =>
+  allow(writers, `PUT:${name}`, { body: `<${root}>${content}</${root}>` });
+
+const s3 = [
+  allow(anyProject, 'GET:account'),
+  allow(
+    readers,
+    `GET:bucket HEAD:bucket GET:bucket?list-type GET:bucket?location GET:bucket?uploads GET:bucket?versions GET:bucket?versioning
+     GET:bucket?accelerate GET:bucket?replication GET:bucket?requestPayment GET:bucket?lifecycle GET:bucket?logging
+     GET:bucket?object-lock GET:bucket?tagging GET:bucket?acl GET:bucket?cors GET:bucket?encryption GET:bucket?notification
+     GET:bucket?ownershipControls GET:bucket?policy GET:bucket?policyStatus GET:bucket?publicAccessBlock GET:bucket?website
+     GET:object HEAD:object GET:object?partNumber HEAD:object?partNumber GET:object?acl GET:object?legal-hold GET:object?retention
+     GET:object?tagging GET:object?uploadId`,
+  ),
+  allow(readers, 'GET:object?attributes', { headers: { 'x-amz-object-attributes': 'ETag' } }),
+  allow(anyMember, 'PUT:bucket', { after: { bucket: 'newName' } }),
+  allow(
+    writers,
+    `PUT:bucket?cors PUT:bucket?encryption PUT:bucket?ownershipControls PUT:bucket?policy PUT:bucket?publicAccessBlock
+     DELETE:bucket DELETE:bucket?cors DELETE:bucket?lifecycle DELETE:bucket?encryption DELETE:bucket?ownershipControls
+     DELETE:bucket?policy DELETE:bucket?publicAccessBlock DELETE:bucket?tagging DELETE:bucket?website
+     PUT:object DELETE:object DELETE:object?tagging DELETE:object?uploadId POST:object?uploads POST:object?uploadId`,
+  ),
+  put(
+    'bucket?lifecycle',
+    'LifecycleConfiguration',
+    '<Rule><Status>Disabled</Status><Prefix/><Expiration><Days>9</Days></Expiration></Rule>',
+  ),
+  put('bucket?logging', 'BucketLoggingStatus'),
+  put('bucket?notification', 'NotificationConfiguration'),
+  put('bucket?object-lock', 'ObjectLockConfiguration', '<ObjectLockEnabled>Enabled</ObjectLockEnabled>'),
+  put('bucket?tagging', 'Tagging', '<TagSet/>'),
+  put('bucket?versioning', 'VersioningConfiguration', '<Status>Suspended</Status>'),
+  put('bucket?website', 'WebsiteConfiguration', '<IndexDocument><Suffix>x</Suffix></IndexDocument>'),
+  put('object?legal-hold', 'LegalHold', '<Status>OFF</Status>'),
+  put('object?retention', 'Retention'),
+  put('object?tagging', 'Tagging', '<TagSet/>'),
+  allow(writers, 'PUT:bucket?acl PUT:object?acl', { headers: { 'x-amz-acl': 'private' } }),
+  allow(writers, 'PUT:object?uploadId', { query: 'partNumber=1' }),
+  allow(writers, 'POST:bucket?delete', { body: '<Delete><Object><Key>$object</Key></Object></Delete>' }),
+  // A form carries its own signature, so the key in the request's header opens nothing.
+  allow([], 'POST:bucket', {
+    headers: { 'content-type': 'multipart/form-data; boundary=b' },
+    body: ['name="key"\r\n\r\nx', 'name="file"; filename="x"\r\n\r\nx']
+      .map((part) => `--b\r\nContent-Disposition: form-data; ${part}\r\n`)
+      .join('')
+      .concat('--b--\r\n'),
+  }),
+];
+
+const cluster = [
+  allow(anyone, 'ping checkReady listEndpoints'),
+  allow(
+    admin,
+    `listHostServers listHosts showHost changeHost removeHost showHostUsage createInvite listInvites revokeInvite showLayout
+     planLayout listLayouts changeLayout showHealth showRepair runRepair showScrub runScrub listEvents listSettings showSetting
+     setSetting unsetSetting`,
+  ),
+];
+
+const raw = [allow(anyone, '/ /ca.pem /console'), allow(admin, '/metrics')];
+
+const webSocket = {
+  connection: 'upgrade',
+  upgrade: 'websocket',
+  'sec-websocket-version': '13',
+  'sec-websocket-key': 'AAAAAAAAAAAAAAAAAAAAAA==',
+};
+// Only the token in a console's URL opens it, and `createRemoteConsole` says who gets one.
+const upgrade = [allow([], '/console/socket', { headers: webSocket, query: 'token=$token' })];
+
+export const expectations = { identity, compute, volume, network, image, object, s3, cluster, raw, upgrade };

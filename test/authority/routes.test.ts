@@ -1,0 +1,222 @@
+/** Every call that the agent serves, by every kind of caller, on the real resources of a victim project. */
+import test from 'ava';
+import { callsOf, requestOf } from './calls.ts';
+import { addCallers, startCloud } from './cloud.ts';
+import { expectations } from './expectations.ts';
+import { references } from './references.ts';
+import { addCommons, openResources, secretMark } from './resources.ts';
+
+const cloud = await startCloud();
+const { callers, ...ids } = await addCallers(cloud);
+const known = {
+  ...ids,
+  origin: cloud.agent.apiUrl,
+  adminPassword: cloud.password,
+  ...(await addCommons(cloud, [callers.member.project, callers.stranger.project])),
+};
+const victims = () => openResources(cloud, callers.member, secretMark, known);
+const victim = victims();
+test.after.always(() => cloud.stop());
+
+const calls = callsOf(cloud.agent.served());
+const rows = new Map(
+  Object.entries(expectations).flatMap(([api, groups]) =>
+    groups.flat().map((row) => [`${api} ${row.name}`, row]),
+  ),
+);
+const cases = [...rows]
+  .filter(([title]) => calls.has(title))
+  .map(([title, row]) => {
+    const [request, ...otherForms] = calls.get(title).map((call) => requestOf(call, row));
+    return { title, may: row.may, request, otherForms, isRead: /GET|HEAD|OPTIONS/.test(request.method) };
+  });
+
+const send = async (who, request, resources) => {
+  const { method, path, body, headers } = await resources.fill(request);
+  const caller = callers[who];
+  const answer = await cloud.send(
+    caller,
+    method,
+    path.replace('@project', caller.project ?? callers.member.project),
+    body,
+    headers,
+  );
+  // S3 answers a bulk delete with 200, and each key's refusal inside.
+  const status = /<DeleteResult.*AccessDenied/s.test(answer.text) ? 403 : answer.status;
+  const asked = JSON.stringify([path, body, headers]);
+  return {
+    status,
+    text: answer.text,
+    asked,
+    told: `${who}: ${method} ${path}: ${status} ${answer.text.slice(0, 160)}`,
+  };
+};
+
+let spares = victims();
+
+/** For calls that change things. If an earlier one used up what this one needs, it is made again on new resources. */
+const sendToSpares = async (who, request, isGood) => {
+  const attempt = async () => send(who, await spares.fill(request, '@'), spares);
+  const first = await attempt().catch(() => undefined);
+  if (first && isGood(first)) return first;
+  spares = victims();
+  return attempt();
+};
+
+const isRefusal = ({ status }) => [401, 403, 404].includes(status);
+const insiders = ['member', 'restricted', 'reader', 'admin'];
+const overseers = ['manager', 'domainAdmin', 'systemReader'];
+
+/** What an answer shows that the caller must not know, and did not say itself. */
+const leakIn = (title, who, { text, asked }) => {
+  if (!['member', 'admin'].includes(who) && text.includes('secret-of-member')) return 'a secret of member';
+  if (insiders.includes(who) || (overseers.includes(who) && title.startsWith('identity'))) return undefined;
+  const unsaid = [...victim.made.values()].find((id) => text.includes(id) && !asked.includes(id));
+  return unsaid ?? (text.includes(secretMark) && !asked.includes(secretMark) ? secretMark : undefined);
+};
+
+const report = (t, problems) => t.is(problems.join('\n'), '', `${problems.length} calls are wrong`);
+
+/** The calls that hide a resource with 404. There a 404 for a permitted caller would prove nothing. */
+const hiding = new Set();
+
+test.serial('every call has an expectation, and every expectation a call', (t) => {
+  report(t, [
+    ...[...calls.keys()]
+      .filter((title) => !rows.has(title))
+      .map(
+        (title) =>
+          `${title}: add allow(WHO, '${title.split(' ')[1]}') to its API in test/authority/expectations.ts`,
+      ),
+    ...[...rows.keys()]
+      .filter((title) => !calls.has(title))
+      .map((title) => `${title}: not served, so remove its expectation`),
+  ]);
+});
+
+test.serial('all other callers are refused, learn nothing and change nothing', async (t) => {
+  for (const { request } of cases) await victim.fill(request);
+  const snapshot = async () => {
+    const reads = cases.filter(
+      ({ title, isRead, may }) =>
+        isRead && may.includes('member') && !may.includes('anonymous') && !/Usage|Topology/.test(title),
+    );
+    const texts = {};
+    for (const { title, request } of reads)
+      texts[title] = (await send('member', request, victim)).text.replace(
+        /req-[\w-]+|<(Request|Host)Id>[^<]*/g,
+        '',
+      );
+    return texts;
+  };
+  const before = await snapshot();
+  const problems = [];
+  for (const { title, may, request, otherForms } of cases) {
+    const refused = Object.keys(callers).filter((who) => !may.includes(who) && !may.includes('anonymous'));
+    const tries = [
+      ...refused.map((who) => [who, request]),
+      ...otherForms.flatMap((form) =>
+        refused.filter((who) => who === 'stranger' || who === 'reader').map((who) => [who, form]),
+      ),
+    ];
+    for (const [who, form] of tries) {
+      const answer = await send(who, form, victim);
+      if (answer.status === 404 && form === request) hiding.add(title);
+      const leak = leakIn(title, who, answer);
+      if (!isRefusal(answer) || leak)
+        problems.push(`${title} ${leak ? `shows ${leak} to` : 'does not refuse'} ${answer.told}`);
+    }
+  }
+  report(t, problems);
+  t.deepEqual(await snapshot(), before);
+});
+
+const passes = (title, { status }) =>
+  ![401, 403, 500, 503].includes(status) && !(status === 404 && hiding.has(title));
+
+test.serial("permitted callers can read, and outsiders see none of the victim's resources", async (t) => {
+  const problems = [];
+  for (const { title, may, request } of cases.filter(({ isRead }) => isRead))
+    for (const who of may) {
+      const answer = await send(who, request, victim);
+      const leak = leakIn(title, who, answer);
+      if (!passes(title, answer) || leak)
+        problems.push(`${title} ${leak ? `shows ${leak} to` : 'refuses'} ${answer.told}`);
+    }
+  report(t, problems);
+});
+
+test.serial('no filter widens a list to another project', async (t) => {
+  const filters = [
+    ...[
+      'all_tenants=1',
+      'all_projects=1',
+      'project_id=$project',
+      'tenant_id=$project',
+      'all_tenants=1&project_id=$project',
+    ],
+    ...[
+      'user_id=$user',
+      'owner=$project',
+      'visibility=all',
+      'is_public=none',
+      'deleted=1',
+      'domain_id=$domain',
+    ],
+    ...[
+      'network_id=$network',
+      'device_id=$server',
+      'volume_id=$serverVolume',
+      'instance_id=$server',
+      'scope.project.id=$project',
+    ],
+  ];
+  const problems = [];
+  const wide = cases.filter(({ title }) => / (list|summarize|showLimits)/.test(title));
+  for (const { title, may, request } of wide)
+    for (const who of ['stranger', 'farAdmin'].filter(
+      (one) => may.includes(one) && !may.includes('anonymous'),
+    ))
+      for (const filter of filters) {
+        const answer = await send(who, { ...request, path: `${request.path}?${filter}` }, victim);
+        const leak = leakIn(title, who, answer);
+        if (leak) problems.push(`${title} shows ${leak} to ${answer.told}`);
+      }
+  report(t, problems);
+});
+
+test.serial("an id in a body, a header or a query does not reach another project's resource", async (t) => {
+  const stranger = openResources(cloud, callers.stranger, 'own', known);
+  const problems = [];
+  for (const [method, path, body, headers, needs] of references) {
+    const request = { needs, method, path, body, headers };
+    const theirs = await send('stranger', await stranger.fill(request, '@'), victim);
+    if (theirs.status < 400 || theirs.status >= 500 || leakIn('', 'stranger', theirs))
+      problems.push(`not refused: ${theirs.told} ${theirs.asked}`);
+    const own = await sendToSpares('member', request, ({ status }) => status < 300);
+    if (own.status >= 300) problems.push(`proves nothing, as it also fails for ${own.told} ${own.asked}`);
+  }
+  report(t, problems);
+});
+
+test.serial("a Swift symlink does not read another project's object", async (t) => {
+  const target = { 'x-symlink-target': '$bucket/$object', 'x-symlink-target-account': 'AUTH_$project' };
+  const statuses = [];
+  for (const who of ['stranger', 'member']) {
+    const path = `/object-store/v1/AUTH_${callers[who].project}/links`;
+    await send(who, { method: 'PUT', path }, victim);
+    await send(who, { method: 'PUT', path: `${path}/link`, headers: target }, victim);
+    statuses.push((await send(who, { method: 'GET', path: `${path}/link` }, victim)).status);
+  }
+  t.deepEqual(statuses, [403, 200]);
+});
+
+test.serial('permitted callers can write', async (t) => {
+  const problems = [];
+  for (const { title, may, request } of cases.filter(({ isRead }) => !isRead))
+    for (const who of may) {
+      const answer = await sendToSpares(who, request, (first) => passes(title, first));
+      if (!passes(title, answer)) problems.push(`${title} refuses ${answer.told}`);
+    }
+  report(t, problems);
+});
