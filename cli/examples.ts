@@ -127,6 +127,7 @@ keypair delete laptop
 
 quota show
 quota set research --servers 50 --gigabytes 20000 --floating-ips unlimited
+quota set research --images 100 --image-size 512000 --object-bytes 2T
 quota reset research
 
 object put photos reef.jpg

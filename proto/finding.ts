@@ -75,6 +75,14 @@ export const findingTable = {
     'Replace the disk and restart the agent. Its data is copied back from the other replicas.',
   ),
   DISK_FULL: warning('A disk of a host is full', 'Free space on the host, add a disk to it, or drain it.'),
+  STORAGE_FILLING: warning(
+    'A host has under 20% of its storage left',
+    'Add a host or a disk, or delete data. Limit the largest projects with "shoal quota set".',
+  ),
+  STORAGE_NEARLY_FULL: warning(
+    'The cluster refuses uploads, snapshots and new disks, to keep space for running servers',
+    'Add a host or a disk, or delete data, before running servers are paused.',
+  ),
   CHUNKS_DAMAGED: info('Chunks failed their checksum and are being replaced', endsByItself),
   CHUNKS_TO_COPY: info('A host is copying chunks that it missed', endsByItself),
   ROWS_DAMAGED: info('Rows failed their checksum and are being replaced', endsByItself),

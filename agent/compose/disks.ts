@@ -9,11 +9,10 @@ import { openHosts } from '../volume/disk/hosts.ts';
 import { openChunkCache } from '../volume/disk/image/chunk-cache.ts';
 import { openLogFiles } from '../volume/disk/log/files.ts';
 import { listenOnSocket } from '../volume/disk/nbd/listen.ts';
-import { openDisks } from '../volume/disk/open-disks.ts';
-import type { Disks } from '../volume/disk/port.ts';
+import { type OpenDisks, openDisks } from '../volume/disk/open-disks.ts';
 import type { Core } from './core.ts';
 
-export const openVolumeDisks = async (core: Core): Promise<Disks> => {
+export const openVolumeDisks = async (core: Core): Promise<OpenDisks> => {
   const { runtime, directory, ring, members, peer, tables, chunks, formats } = core;
   const { content } = chunks;
   const hosts = openHosts({ ring, members, isOnRoster: peer.roster.has });

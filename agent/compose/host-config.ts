@@ -6,11 +6,11 @@ import { existsSync, statfsSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { hasCode, ShoalError } from '../../proto/error.ts';
+import { parseSize } from '../../proto/units.ts';
 import { writeFileAtomic } from '../base/atomic-file.ts';
 import { readConfigFile } from '../cluster/settings/config-file.ts';
 import { chunkDirectoriesMax } from '../cluster/settings/host-schema.ts';
 import type { HostConfig } from '../cluster/settings/schema.ts';
-import { parseSize } from '../cluster/settings/size.ts';
 import { settingsSchema, validate } from '../cluster/settings/validate.ts';
 import { profiles } from './profiles.ts';
 

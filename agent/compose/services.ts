@@ -1,6 +1,7 @@
 /** The services that tenants use, and their listeners. Nothing listens yet. */
 
 import { fromBase64Url } from '../base/bytes.ts';
+import { startStorageFindings } from '../cluster/storage-findings.ts';
 import { type Compute, openCompute } from '../compute/open-compute.ts';
 import type { Listener } from '../http/listener.ts';
 import type { Http } from '../http/port.ts';
@@ -8,11 +9,13 @@ import { openHttp } from '../http/server.ts';
 import { type Identity, openIdentity } from '../identity/open-identity.ts';
 import { openImages } from '../image/open-images.ts';
 import type { Zones } from '../membership/availability-zones.ts';
+import { recentHosts } from '../membership/storage-room.ts';
 import { serveNetworkApi } from '../network/api/serve.ts';
 import { type NetworkService, openNetwork } from '../network/open-network.ts';
 import { openUserFirewall } from '../network/user-firewall.ts';
 import { openAccessLog } from '../object/access-log/open-access-log.ts';
 import { openObjects } from '../object/open-objects.ts';
+import { quotaSums } from '../object/write/room.ts';
 import { verifySignature } from '../peer/host-key.ts';
 import { sub } from '../store/namespace.ts';
 import type { Disks } from '../volume/disk/port.ts';
@@ -77,6 +80,7 @@ export const openServices = async (core: Core): Promise<Services> => {
   const objects = openObjects(
     {
       ...{ runtime, tables, content, journal, http, sealSecret },
+      members: recentHosts(members, runtime.clock),
       domainOf: identity.domainOf,
       standingOf: identity.standingOf,
       signIn: identity.signIn,
@@ -95,7 +99,11 @@ export const openServices = async (core: Core): Promise<Services> => {
     sealSecret,
   );
   const images = openImages(
-    { runtime, tables, content, journal, http, formats, objects, directory },
+    {
+      ...{ runtime, tables, content, journal, http, formats, objects, directory },
+      members: objects.members,
+      limitsOf: identity.imageLimitsOf,
+    },
     liveConfig,
   );
   closing('images', () => images.stop());
@@ -104,6 +112,16 @@ export const openServices = async (core: Core): Promise<Services> => {
     zones: (): Promise<Zones> => compute.zones(),
   });
   closing('volumes', volumes.stop);
+  const storage = startStorageFindings({
+    runtime,
+    members,
+    listProjects: identity.listProjects,
+    diskBytes: disks.storedBytes,
+    imageBytes: async (project) => (await images.usage(project)).bytes,
+    objectBytes: async (project) => (await quotaSums(objects, project)).bytes,
+  });
+  closing('storage findings', storage.stop);
+  core.addHealthCheck(storage.findings);
   const network = openNetwork({ runtime, tables, gossip, members, formats });
   closing('network', () => network.stop());
   serveNetworkApi({ http, store: network.store, journal, members });

@@ -7,6 +7,9 @@ export const defaultDomainId = 'default';
 export const builtInId = (what: string): string =>
   createHash('sha256').update(`shoal ${what}`).digest('hex').slice(0, 32);
 
+export const builtInServiceId = (type: string): string =>
+  createHash('sha256').update(`service ${type}`).digest('hex').slice(0, 32);
+
 /** As in Keystone after its bootstrap: admin implies manager implies member implies reader. */
 export const builtInRules = (
   [

@@ -7,6 +7,7 @@ import { createHash } from 'node:crypto';
 import type { CatalogEntry } from '../../proto/rest/identity.ts';
 import { apiPrefix } from '../../proto/rest/route.ts';
 import type { Principal } from '../http/port.ts';
+import { builtInServiceId } from './built-in.ts';
 import type { CatalogStore, EndpointGroupRow, EndpointRow, RegionRow, ServiceRow } from './catalog-store.ts';
 import { everywhere } from './directory.ts';
 
@@ -68,7 +69,7 @@ export const openCatalog = (
 ): Catalog => {
   const { region } = settings;
   const services = settings.services.map((type) => ({
-    id: idOf(`service ${type}`),
+    id: builtInServiceId(type),
     type,
     name: known[type].name,
     description: '',

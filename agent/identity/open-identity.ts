@@ -5,6 +5,7 @@
  *                        \-> tokens signed by this host's key
  */
 import { hourMs } from '../../proto/units.ts';
+import { mapLimit } from '../base/map-limit.ts';
 import type { Authenticate, ErrorShape, Http } from '../http/port.ts';
 import { keystoneShape } from '../http/shape.ts';
 import type { Journal } from '../journal/port.ts';
@@ -38,14 +39,14 @@ import { type Bootstrap, openBootstrap } from './bootstrap.ts';
 import { openCatalog, type ServiceType } from './catalog.ts';
 import { openCatalogStore } from './catalog-store.ts';
 import type { IdentityContext } from './context.ts';
-import { openDirectory } from './directory.ts';
+import { everywhere, openDirectory } from './directory.ts';
 import { type Ec2, openEc2 } from './ec2.ts';
 import { expecting } from './error.ts';
 import { guarded } from './guard.ts';
 import { openGuesses } from './guesses.ts';
 import { openIdentify } from './identify.ts';
 import { openIssue } from './issue.ts';
-import { guessesPerMinuteDefault } from './limits.ts';
+import { guessesPerMinuteDefault, readsMax } from './limits.ts';
 import { openLockout } from './lockout.ts';
 import { openLogin } from './login.ts';
 import { openOauth } from './oauth.ts';
@@ -54,6 +55,7 @@ import { openPasswordCheck } from './password-check.ts';
 import { openProjectStanding, type StandingOf } from './project-standing.ts';
 import { openSignIn, type SignIn } from './sign-in.ts';
 import type { Signer } from './token.ts';
+import type { UnifiedLimits } from './unified-limits.ts';
 
 /** All but `region` and `services` are read at each use, so they may change while the agent runs. */
 export interface IdentitySettings {
@@ -84,6 +86,9 @@ export interface Identity {
   /** The domain of a project; undefined: there is no such project. Seconds old at most. */
   domainOf(project: string): Promise<string | undefined>;
   readonly standingOf: StandingOf;
+  readonly imageLimitsOf: UnifiedLimits['imageLimitsOf'];
+  /** Of all domains. */
+  listProjects(): Promise<readonly { readonly id: string; readonly name: string }[]>;
   /** For Swift's door. */
   readonly signIn: SignIn;
   /** For the S3 door: the secret of an access key and who calls with it. */
@@ -199,6 +204,11 @@ export const openIdentity = async (
     bootstrap: bootstrap.run,
     adminAccess: openAdminAccess(context),
     standingOf: openProjectStanding(runtime, directory),
+    imageLimitsOf: store.unified.imageLimitsOf,
+    async listProjects() {
+      const domains = await directory.domains.list(everywhere);
+      return (await mapLimit(domains, readsMax, ({ id }) => directory.projects.list(id))).flat();
+    },
     signIn: openSignIn(issue),
     ec2Secret: ec2.secretOf,
     domainOf: async (project) => (await directory.recent.project.get(project))?.domainId,

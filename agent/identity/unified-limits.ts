@@ -1,5 +1,5 @@
 /**
- * Keystone's unified limits: services that operators add ask here how much of something a project may have (oslo.limit).
+ * Keystone's unified limits: the Image service and services that operators add ask here how much of something a project may have (oslo.limit).
  *
  *     registered limit   (service, region, resource) -> how much everybody may have
  *     limit              the same, and a project or domain -> how much that one may have instead
@@ -9,6 +9,7 @@
  */
 import { hash } from 'node:crypto';
 import type { Registers, Tables } from '../table/port.ts';
+import { builtInServiceId } from './built-in.ts';
 import { type Collection, openCollection } from './collection.ts';
 
 export interface Resource {
@@ -34,6 +35,8 @@ export interface UnifiedLimits {
   readonly limits: Collection<LimitRow>;
   /** Without those of a service that is gone. */
   registered(): Promise<Registered>;
+  /** What a project may have of the Image service, by resource name. Of several limits on a resource the lowest counts. */
+  imageLimitsOf(projectId: string): Promise<Record<string, number>>;
   /** Throws what `next` throws. */
   register(next: (present: Registered) => Registered): Promise<void>;
 }
@@ -43,6 +46,9 @@ export const isSameResource = (a: Resource, b: Resource): boolean =>
 
 export const limitIdOf = ({ kind, id }: LimitRow['owner'], { serviceId, regionId, name }: Resource): string =>
   hash('sha256', JSON.stringify([kind, id, serviceId, regionId, name]), 'hex').slice(0, 32);
+
+/** The only built-in service that has limits. */
+export const imageServiceId = builtInServiceId('image');
 
 const key = 'all';
 
@@ -54,11 +60,21 @@ export const openUnifiedLimits = ({
   readonly services: Pick<Collection<{ readonly id: string }>, 'list'>;
 }): UnifiedLimits => {
   const rows: Registers<Registered> = tables.registers({ name: 'identity.registered-limit' });
+  const limits = openCollection<LimitRow>({ tables }, 'limit');
   return {
-    limits: openCollection<LimitRow>({ tables }, 'limit'),
+    limits,
+    async imageLimitsOf(id) {
+      const amounts: Record<string, number> = {};
+      for (const { resource, amount: byDefault } of (await rows.get(key, key)) ?? []) {
+        if (resource.serviceId !== imageServiceId) continue;
+        const amount = (await limits.get(limitIdOf({ kind: 'project', id }, resource)))?.amount ?? byDefault;
+        if (amount >= 0) amounts[resource.name] = Math.min(amount, amounts[resource.name] ?? amount);
+      }
+      return amounts;
+    },
     async registered() {
       const [present = [], standing] = await Promise.all([rows.get(key, key), services.list()]);
-      const ids = new Set(standing.map(({ id }) => id));
+      const ids = new Set(standing.map(({ id }) => id)).add(imageServiceId);
       return present.filter(({ resource }) => ids.has(resource.serviceId));
     },
     async register(next) {

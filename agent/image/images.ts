@@ -3,10 +3,9 @@ import { ShoalError } from '../../proto/error.ts';
 import { newUuid, type Uuid } from '../../proto/ids.ts';
 import type { Principal } from '../http/port.ts';
 import type { Clock } from '../runtime/ports.ts';
-import { walkRows } from '../table/rows/walk-rows.ts';
 import { type Caller, checkMayChange, checkMaySay, maySee, noImage, projectIdOf, system } from './access.ts';
 import type { Garbage } from './garbage.ts';
-import { listPageRows, tagsMax } from './limits.ts';
+import { tagsMax } from './limits.ts';
 import { checkTag, parseNewImage } from './properties.ts';
 import { type ImageRow, imagePartition, type Records, statusOf, type UpdateRow } from './records.ts';
 import { idTaken } from './used-ids.ts';
@@ -103,14 +102,6 @@ export const openImageRows = ({
         return row;
       });
       return stored ?? row;
-    },
-
-    /** All rows that are not deleted. */
-    async list(): Promise<readonly ImageRow[]> {
-      const rows: ImageRow[] = [];
-      for await (const { row } of walkRows(images, imagePartition, { limit: listPageRows }))
-        if (row.status !== 'deleted') rows.push(row);
-      return rows;
     },
 
     /** Throws NOT_FOUND, FORBIDDEN (protected). An upload that is under way finds out by itself. */

@@ -2,6 +2,8 @@
 import { ShoalError } from '../../proto/error.ts';
 import { gate } from '../chunk/pacing/gate.ts';
 import type { Content } from '../chunk/port.ts';
+import type { Members } from '../membership/port.ts';
+import { requireRoom, whileRoom } from '../membership/storage-room.ts';
 import { type Digests, digestsOf, measure } from './digests.ts';
 import { clusterWritesMax, outsideWritesMax } from './limits.ts';
 import type { Blob } from './records.ts';
@@ -23,11 +25,16 @@ export type Ingest = (
   shared?: SharedChunks,
 ) => Promise<Digests>;
 
-export const openIngest = (stores: Stores): Ingest => {
+const action = 'store the image';
+
+export const openIngest = (stores: Stores, members: Pick<Members, 'list'>): Ingest => {
   const gates = { cluster: gate(clusterWritesMax), outside: gate(outsideWritesMax) };
 
   const toCluster: Ingest = async ({ key }, source, signal, shared) => {
-    if (!shared) return stores.cluster.put(key, source, signal);
+    if (!shared) {
+      requireRoom(members, action);
+      return stores.cluster.put(key, whileRoom(members, action, source), signal);
+    }
     await stores.cluster.share(key, shared.parts);
     const digests = await digestsOf(source);
     await shared.confirm();

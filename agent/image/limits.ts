@@ -17,8 +17,15 @@ export const tailBytesMax = 1536;
 /** Images in one answer, by default and at most: Glance's `limit_param_default` and `api_limit_max`. */
 export const listImagesDefault = 25;
 export const listImagesMax = 1000;
-/** Rows fetched at a time when a list is made: 1 to 2 KiB each. */
-export const listPageRows = 500;
+/** Entries of the index fetched at a time: some 100 bytes each. */
+export const indexPageRows = 500;
+/** Rows fetched at a time by a scan, and side by side for a list. Most have 1 KiB, but one may have 1 MiB. */
+export const scanPageRows = 32;
+export const rowsInFlightMax = 32;
+/** All rows are entered in the index again this often, in case a host stalled in a change and then died. */
+export const rebuildIndexMs = 24 * hourMs;
+/** A change starts over when a racing change alters the lists that it touches. */
+export const changePlansMax = 8;
 
 /** Glance's own: names, property names, tags. */
 export const textCharsMax = 255;

@@ -19,13 +19,17 @@ import { openImageRows } from './images.ts';
 import { objectOpener } from './import/cluster-object.ts';
 import { openImports } from './import/run-import.ts';
 import { importHandlers } from './import/serve-import.ts';
+import { type ImageIndex, openImageIndex } from './index/image-index.ts';
+import { indexedImages } from './index/indexed-images.ts';
 import { openIngest } from './ingest.ts';
 import { imageClaims, judgeImage } from './judge-image.ts';
 import { openLeases } from './leases.ts';
+import { openListing } from './listing.ts';
 import { openManifests } from './manifest.ts';
 import { openNamespaces } from './metadefs/namespaces.ts';
 import { metadefHandlers } from './metadefs/serve-metadefs.ts';
 import type { Images } from './port.ts';
+import { type ImageLimits, openImageQuotas } from './quota.ts';
 import { imagePartition, openRecords, type UpdateRow } from './records.ts';
 import { fileHandlers } from './serve-file.ts';
 import { recordHandlers } from './serve-images.ts';
@@ -44,7 +48,9 @@ export interface ImageParts {
   readonly journal: Journal;
   readonly http: ApiServer;
   readonly formats: Formats;
+  readonly members: Context['members'];
   readonly objects: Objects;
+  limitsOf(project: string): Promise<ImageLimits>;
   /** The host's data directory. */
   readonly directory: string;
 }
@@ -60,14 +66,18 @@ const handlers: Handlers<typeof imageRoutes> = {
 export const openImages = (
   parts: ImageParts,
   settings: ImageSettings = {},
-): Images & { stop(): Promise<void> } => {
-  const { runtime, tables, content, journal, http, formats } = parts;
+): Images & { usage: ImageIndex['usage']; stop(): Promise<void> } => {
+  const { runtime, tables, content, journal, http, formats, members } = parts;
   const { clock } = runtime;
   const log = runtime.log.with({ part: 'image' });
   const stopper = new AbortController();
   const stopping = stopper.signal;
 
-  const records = openRecords(tables);
+  const stored = openRecords(tables);
+  const index = openImageIndex({ ...parts, images: stored.images });
+  const quotas = openImageQuotas({ ...parts, index });
+  const records = { ...stored, images: indexedImages(stored.images, index, quotas) };
+  const listing = openListing({ clock, images: records.images, index });
   const manifests = openManifests(records);
   content.judgeBy(imageClaims, judgeImage({ ...records, manifests }));
   const update: UpdateRow = (id, next) =>
@@ -75,13 +85,25 @@ export const openImages = (
   const stores = openStores({ clock, cluster: openClusterStore({ content, manifests, log }) }, settings);
   const garbage = openGarbage({ ...records, stores, log, stopping });
   const rows = openImageRows({ clock, records, update, garbage });
-  const base = { runtime, journal, formats, settings, rows, update, stores, garbage };
+  const base = {
+    runtime,
+    journal,
+    formats,
+    members,
+    settings,
+    rows,
+    listing,
+    quotas,
+    update,
+    stores,
+    garbage,
+  };
   const writing = {
     ...base,
     clock,
     content,
     stopping,
-    ingest: openIngest(stores),
+    ingest: openIngest(stores, members),
     withLease: openLeases(base),
   };
   const context: Context = {
@@ -95,9 +117,10 @@ export const openImages = (
   http.shapeErrors('image', glanceShape);
   for (const route of Object.values(imageRoutes))
     http.serve<Route>(route, (request) => (handlers[route.name] as Serve)(context, request));
-  const sweeper = startSweeper(context, { tables, records });
+  const sweeper = startSweeper(context, { tables, records, index });
   return {
     ...imageService(context, openPreparer(writing, join(parts.directory, 'image-conversion'))),
+    usage: index.usage,
     async stop() {
       stopper.abort(new ShoalError('ABORTED', 'The agent is stopping'));
       await Promise.all([sweeper.stop(), context.imports.idle()]);

@@ -38,7 +38,7 @@ export interface Images {
   get(principal: Principal, id: string): Promise<Image>;
   /** Takes the filters, sorting and paging of `GET /v2/images`, but has no default limit. Throws BAD_REQUEST. */
   list(principal: Principal, query?: URLSearchParams): Promise<readonly Image[]>;
-  /** `fields` is the body of `POST /v2/images`. The image is `queued`. Throws BAD_REQUEST, FORBIDDEN, CONFLICT (id taken), TOO_LARGE. */
+  /** `fields` is the body of `POST /v2/images`. The image is `queued`. Throws BAD_REQUEST, FORBIDDEN, CONFLICT (id taken), TOO_LARGE (also at a quota), DISK_FULL. */
   create(principal: Principal, fields: Readonly<Record<string, unknown>>): Promise<Image>;
   /** Replaces the custom properties atomically. `next` must be pure. Throws NOT_FOUND, FORBIDDEN, BAD_REQUEST, TOO_LARGE. */
   changeProperties(principal: Principal, id: string, next: (old: Properties) => Properties): Promise<Image>;

@@ -12,8 +12,7 @@
  *
  * A failure, or an upload whose lease expired, leads back to queued.
  *
- * All images stand under one partition key: a list sees what was created before it began, in one range read.
- * Its price (every list reads every image's row, some 1 KiB) is paid in `docs/design/images.md`.
+ * All images stand under one partition key. Lists, usage and the sweeper find them through `index/image-index.ts`.
  * Rows of format 1 lack the optional fields.
  */
 import type { Uuid } from '../../proto/ids.ts';

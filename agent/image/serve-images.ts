@@ -1,21 +1,21 @@
 /** Image records over HTTP. */
 import { ShoalError } from '../../proto/error.ts';
 import type { recordRoutes } from '../../proto/rest/image.ts';
-import { type ApiRequest, principalOf } from '../http/port.ts';
+import { type ApiRequest, isAdmin, principalOf } from '../http/port.ts';
+import { projectIdOf } from './access.ts';
 import { type Context, type Handlers, imageOf, record, type Serve } from './context.ts';
 import { importMethods } from './import/task.ts';
 import { metadefSchemas } from './metadefs/schemas.ts';
 import { pageLinks } from './paging.ts';
 import { parsePatch, patchDraft } from './patch.ts';
-import { pageOf } from './query.ts';
 import type { ImageRow } from './records.ts';
 import { schemas } from './schema.ts';
 import { clusterStoreName } from './store/port.ts';
 import { updateImage } from './update-image.ts';
 import { imageView } from './view.ts';
 
-/** Glance's numbering of what a client may expect. v2.13 adds quotas, and v2.14 the cache. */
-const newestMinor = 12;
+/** Glance's numbering of what a client may expect. v2.14 adds the cache. */
+const newestMinor = 13;
 
 const listVersions: Serve = async (_context, request) => ({
   body: {
@@ -80,10 +80,20 @@ export const recordHandlers: Handlers<typeof recordRoutes> = {
   },
 
   async listImages(context, request) {
-    const nowMs = context.runtime.clock.wallMs();
-    const { rows, next } = pageOf(await context.rows.list(), request.query, principalOf(request), nowMs);
+    const { rows, next } = await context.listing.page(principalOf(request), request.query);
     const images = rows.map((row) => viewOf(context, request, row));
     return { body: { images, ...pageLinks('images', request.query, next), schema: '/v2/schemas/images' } };
+  },
+
+  /** `project_id` is shoal's extension, with which an admin sees another project's usage. */
+  async showUsage({ quotas }, request) {
+    const principal = principalOf(request);
+    const project = request.query.get('project_id') ?? projectIdOf(principal);
+    if (project === null)
+      throw new ShoalError('BAD_REQUEST', 'Use a project-scoped token, or give project_id');
+    if (project !== projectIdOf(principal) && !isAdmin(principal))
+      throw new ShoalError('FORBIDDEN', "Cannot show another project's usage: it takes the role admin");
+    return { body: { usage: await quotas.usage(project) } };
   },
 
   showImage: async (context, request) => ({

@@ -1,14 +1,15 @@
 /** The port for other services, on top of the use cases. */
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import { orAbort } from '../base/or-abort.ts';
-import { system } from './access.ts';
+import { requireRoom } from '../membership/storage-room.ts';
+import { projectIdOf, system } from './access.ts';
 import type { Context } from './context.ts';
 import { directBootOf, kindOf } from './disk/kind.ts';
 import type { Preparer } from './disk/prepare.ts';
 import type { Image, Images } from './port.ts';
 import { checkProperty, checkPropertyCount, checkSettable } from './properties.ts';
-import { pageOf } from './query.ts';
 import { type ImageRow, statusOf } from './records.ts';
+import { clusterStoreName } from './store/port.ts';
 
 const unlessMissing = (thrown: unknown): undefined => {
   if (!hasCode(thrown, 'NOT_FOUND')) throw thrown;
@@ -23,7 +24,8 @@ const cannotUse = (id: string, cause: unknown): never => {
   throw new ShoalError(code, `Cannot use image ${id}: ${cause.message}`, { cause });
 };
 
-export const imageService = ({ runtime, rows, stores, uploads }: Context, preparer: Preparer): Images => {
+export const imageService = (context: Context, preparer: Preparer): Images => {
+  const { runtime, rows, listing, quotas, stores, uploads } = context;
   const seen = (row: ImageRow): Image => ({ ...row, status: statusOf(row, runtime.clock.wallMs()) });
 
   /** Callers on this host share the work, and it goes on if one of them gives up. */
@@ -39,10 +41,14 @@ export const imageService = ({ runtime, rows, stores, uploads }: Context, prepar
   return {
     get: (principal, id) => rows.show(principal, id).then(seen),
     async list(principal, query = new URLSearchParams()) {
-      const page = pageOf(await rows.list(), query, principal, runtime.clock.wallMs(), Infinity);
-      return page.rows.map(seen);
+      return (await listing.page(principal, query, Infinity)).rows.map(seen);
     },
-    create: rows.create,
+    async create(principal, fields) {
+      // The bytes come in the background, where the caller would not see the refusal.
+      if (stores.defaultName() === clusterStoreName) requireRoom(context.members, 'create the image');
+      (await quotas.allowance(projectIdOf(principal) ?? '')).check(1);
+      return rows.create(principal, fields);
+    },
     changeProperties: (principal, id, next) =>
       rows
         .change(principal, id, (old) => {

@@ -1,11 +1,12 @@
 /** Cleans up after hosts that died: ends their leases, runs their imports again, and deletes what they wrote. */
 import { startReconciler } from '../flow/reconciler.ts';
 import type { LedKeys } from '../table/port.ts';
-import { walkRows } from '../table/rows/walk-rows.ts';
 import { withoutLease } from './blobs.ts';
 import type { Context } from './context.ts';
 import { runningTask } from './import/task.ts';
-import { listPageRows, sweepPeriodMs } from './limits.ts';
+import { lists } from './index/entries.ts';
+import type { ImageIndex } from './index/image-index.ts';
+import { sweepPeriodMs } from './limits.ts';
 import { type ImageRow, imagePartition, imageTable, isLive, leaseNames, type Records } from './records.ts';
 
 const withoutExpired = (row: ImageRow, nowMs: number): ImageRow =>
@@ -14,7 +15,11 @@ const withoutExpired = (row: ImageRow, nowMs: number): ImageRow =>
 /** Does nothing except on the one host that leads the images' partition. */
 export const startSweeper = (
   { runtime, update, garbage, imports }: Context,
-  { tables, records }: { readonly tables: LedKeys; readonly records: Records },
+  {
+    tables,
+    records,
+    index,
+  }: { readonly tables: LedKeys; readonly records: Records; readonly index: ImageIndex },
 ): { stop(): Promise<unknown> } => {
   const withGarbage = new Map<string, ImageRow>();
 
@@ -33,18 +38,28 @@ export const startSweeper = (
 
   const sweep = async (signal: AbortSignal): Promise<void> => {
     for await (const _ of tables.keysLed(imageTable))
-      for await (const { row: seen } of walkRows(records.images, imagePartition, { limit: listPageRows })) {
+      for (const { id } of await index.read([lists.unfinished])) {
         signal.throwIfAborted();
+        const seen = await records.images.get(imagePartition, id);
         const nowMs = runtime.clock.wallMs();
-        const hasExpired = withoutExpired(seen, nowMs) !== seen;
+        const hasExpired = seen && withoutExpired(seen, nowMs) !== seen;
         const row = hasExpired ? await update(seen.id, (old) => withoutExpired(old, nowMs)) : seen;
         if (row && row.status !== 'deleted' && runningTask(row) && !row.importing) imports.run(row.id);
         if (row?.garbage || row?.status === 'deleted') withGarbage.set(row.id, row);
       }
   };
+
+  const tendIndex = async (signal: AbortSignal): Promise<void> => {
+    await index.repair(signal);
+    for await (const _ of tables.keysLed(imageTable)) await index.build(signal);
+  };
+  const indexer = startReconciler(
+    { runtime, reconcile: tendIndex },
+    { name: 'image-index', periodMs: sweepPeriodMs },
+  );
   const sweeper = startReconciler(
     { runtime, reconcile: sweep },
     { name: 'image-sweeper', periodMs: sweepPeriodMs },
   );
-  return { stop: () => Promise.all([sweeper.stop(), collector.stop()]) };
+  return { stop: () => Promise.all([sweeper.stop(), collector.stop(), indexer.stop()]) };
 };

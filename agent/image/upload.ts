@@ -6,12 +6,14 @@ import { type Caller, checkMayChange } from './access.ts';
 import { inCluster, splitKey } from './blobs.ts';
 import { checkDigests, checkImageSize, type Digests } from './digests.ts';
 import type { ImageRows } from './images.ts';
+import { bytesOf } from './index/entries.ts';
 import type { Ingest, SharedChunks } from './ingest.ts';
 import { checkHead, inspectStream } from './inspect.ts';
 import type { WithLease } from './leases.ts';
 import { stagedPartsMax } from './limits.ts';
 import type { ImageUpload } from './port.ts';
 import { checkFormatsSet } from './properties.ts';
+import type { ImageQuotas } from './quota.ts';
 import { type ImageRow, isLive, type Location, statusOf } from './records.ts';
 import type { ImageSettings } from './settings.ts';
 import { clusterStoreName } from './store/port.ts';
@@ -59,13 +61,14 @@ export const openUploads = (
     readonly clock: Clock;
     readonly formats: Formats;
     readonly rows: ImageRows;
+    readonly quotas: ImageQuotas;
     readonly stores: Stores;
     readonly ingest: Ingest;
     readonly withLease: WithLease;
   },
   settings: ImageSettings,
 ) => {
-  const { clock, formats, rows, stores, ingest, withLease } = parts;
+  const { clock, formats, rows, quotas, stores, ingest, withLease } = parts;
   const declaredBy = (row: ImageRow) => ({ ...row, lenient: settings.lenientFormats ?? false });
 
   const enter = (
@@ -83,11 +86,20 @@ export const openUploads = (
     return { ...old, status, updatedAtMs: nowMs };
   };
 
+  /** Refuses announced bytes that the owner's quota has no room for, before any of them is read. */
+  const open = async (caller: Caller, wanted: string, bytes: number) => {
+    const row = await rows.show(caller, wanted);
+    checkMayChange(caller, row);
+    const allowance = await quotas.allowance(row.owner, bytesOf(row));
+    allowance.check(bytes);
+    return { id: row.id, allowance };
+  };
+
   return {
     /** Throws NOT_FOUND, FORBIDDEN, CONFLICT, BAD_REQUEST, UNSUPPORTED_MEDIA, TOO_LARGE, ABORTED, GONE. */
     async upload(caller: Caller, wanted: string, asked: FinalUpload): Promise<ImageRow> {
       checkImageSize(asked.bytes ?? 0);
-      const { id } = await rows.show(caller, wanted);
+      const { id, allowance } = await open(caller, wanted, asked.bytes ?? 0);
       const { store = stores.defaultName(), metadata } = asked;
       if (!stores.writable().includes(store))
         throw new ShoalError('BAD_REQUEST', `There is no writable image store ${JSON.stringify(store)}`);
@@ -96,7 +108,7 @@ export const openUploads = (
       const begin = (old: ImageRow): ImageRow => checkFormatsSet(enter(caller, old, 'saving'));
       return withLease({ id, name: 'upload', stores: [store], begin, signal: asked.signal }, async (held) => {
         const { row, key, signal } = held;
-        const { stream, virtualBytes } = inspectStream(asked.source, declaredBy(row));
+        const { stream, virtualBytes } = inspectStream(allowance.bound(asked.source), declaredBy(row));
         const digests = await ingest({ store, key }, stream, signal, asked.shared);
         checkLength(asked, digests.bytes);
         checkDigests(digests, asked.expected ?? {});
@@ -116,7 +128,7 @@ export const openUploads = (
       const { part, shared, andThen = (row) => row } = asked;
       formats.require(2, 'stage an image');
       checkImageSize(part?.totalBytes ?? asked.bytes ?? 0);
-      const { id } = await rows.show(caller, wanted);
+      const { id, allowance } = await open(caller, wanted, part?.totalBytes ?? asked.bytes ?? 0);
       const begin = (old: ImageRow): ImageRow => {
         const row = enter(caller, old, 'uploading', part !== undefined);
         if (part) checkPart(row, part);
@@ -130,7 +142,7 @@ export const openUploads = (
             // The import inspects all bytes. This only spares the client the other parts of a wrong image.
             const source =
               part?.start === 0 && row.diskFormat ? checkHead(asked.source, declaredBy(row)) : asked.source;
-            await ingest(inCluster(key), source, signal);
+            await ingest(inCluster(key), allowance.bound(source, part?.start), signal);
           }
           const added = await stores.cluster.size(key, signal);
           checkLength(asked, added);

@@ -1,9 +1,11 @@
 /** What the use cases of the object service share, and how they open what a caller may use. */
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { Code } from '../../proto/policy.ts';
+import type { Reserve } from '../flow/reservations.ts';
 import { isSuspended, type StandingOf } from '../identity/project-standing.ts';
 import type { SignIn } from '../identity/sign-in.ts';
 import type { Journal } from '../journal/port.ts';
+import type { Members } from '../membership/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { checkAccess, isOwner, isStranger, refusalOf, type Target, type Use } from './access/access.ts';
 import { type Caller, defaultDomain } from './access/access-list.ts';
@@ -33,6 +35,8 @@ export interface Context {
   readonly journal: Journal;
   readonly seals: Seals;
   readonly rates: Rates;
+  readonly reserve: Reserve;
+  readonly members: Pick<Members, 'list'>;
   readonly delivery: Delivery;
   /** Those that there are hosts for now. */
   codes(): readonly Code[];

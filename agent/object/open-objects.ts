@@ -3,6 +3,7 @@ import { objectRoutes } from '../../proto/rest/object.ts';
 import type { Route } from '../../proto/rest/route.ts';
 import type { ContentStore } from '../chunk/port.ts';
 import { startReconciler } from '../flow/reconciler.ts';
+import { openReservations } from '../flow/reservations.ts';
 import type { ApiServer } from '../http/port.ts';
 import type { StandingOf } from '../identity/project-standing.ts';
 import type { SignIn } from '../identity/sign-in.ts';
@@ -40,6 +41,8 @@ export interface ObjectParts {
   readonly domainOf: (project: string) => Promise<string | undefined>;
   readonly standingOf: StandingOf;
   readonly signIn: SignIn;
+  /** Their vitals tell when the cluster is full. Without them it never is. */
+  readonly members?: Context['members'];
   /** The cluster's, 32 bytes: what encrypts objects stands on it. */
   readonly sealSecret: Uint8Array;
 }
@@ -63,7 +66,7 @@ export interface Objects extends Context {
 }
 
 export const openObjects = (
-  { runtime, tables, content, journal, http, sealSecret, domainOf, standingOf, signIn }: ObjectParts,
+  { runtime, tables, content, journal, http, sealSecret, domainOf, standingOf, signIn, members }: ObjectParts,
   settings: ObjectSettings = {},
 ): Objects => {
   const { listBytesMax, region = 'us-east-1' } = settings;
@@ -96,6 +99,8 @@ export const openObjects = (
     journal,
     seals,
     rates: openRates(runtime, () => settings.rateLimits ?? {}),
+    reserve: openReservations({ runtime, tables }, 'object-reservation'),
+    members: members ?? { list: () => [] },
     delivery,
     codes: content.codes,
     domainOf,

@@ -198,7 +198,7 @@ export const openRecords = (tables: Tables): Records => ({
   expiry: tables.rows<ExpiryRow>({ name: 'object-expiry' }),
   bucketNames: tables.registers<BucketNameRow>({ name: 'object-bucket', wide: true }),
   multiparts: tables.registers<MultipartRow>({ name: 'object-multipart' }),
-  parts: tables.rows<PartRow>({ name: 'object-part' }),
+  parts: tables.rows<PartRow>({ name: 'object-part', weight: (row) => row.bytes }),
   locks: tables.registers<LockRow>({ name: 'object-lock' }),
   guards: tables.registers<GuardRow>({ name: 'object-guard' }),
   lifecycles: tables.registers<LifecycleRow>({ name: 'object-lifecycle' }),

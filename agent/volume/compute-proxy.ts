@@ -1,5 +1,6 @@
 /** The calls behind Nova's old `os-volumes` and `os-snapshots`. Like Cinder's own, they do not wait for the work. */
 import { newUuid } from '../../proto/ids.ts';
+import { requireRoom } from '../membership/storage-room.ts';
 import type { Context } from './context.ts';
 import { oldestFirst, snapshots, volumes } from './model/collections.ts';
 import { statusOf } from './model/status.ts';
@@ -11,7 +12,7 @@ import { createSnapshot, deleteSnapshot } from './resources/snapshots.ts';
 import { allTypes } from './resources/types.ts';
 import { deleteVolume } from './resources/volumes.ts';
 
-export const openComputeProxy = ({ store, zones }: Context): VolumeProxy => {
+export const openComputeProxy = ({ members, store, zones }: Context): VolumeProxy => {
   const proxied = async (found: readonly VolumeRecord[]): Promise<ProxiedVolume[]> => {
     const types = await allTypes(store.reader());
     return found.toSorted(oldestFirst).map((volume) => ({
@@ -28,6 +29,7 @@ export const openComputeProxy = ({ store, zones }: Context): VolumeProxy => {
       list: async ({ projectId }) => proxied(await volumes.find(store.reader(), 'project', projectId)),
       get: async (caller, id) => one(await volumes.require(store.reader(), caller, id)),
       async create(caller, { snapshotId, ...fields }) {
+        requireRoom(members, 'create the volume');
         const source = snapshotId
           ? ({ kind: 'snapshot', id: snapshotId } as const)
           : ({ kind: 'blank' } as const);
@@ -47,7 +49,8 @@ export const openComputeProxy = ({ store, zones }: Context): VolumeProxy => {
       list: async ({ projectId }) =>
         (await snapshots.find(store.reader(), 'project', projectId)).toSorted(oldestFirst),
       get: (caller, id) => snapshots.require(store.reader(), caller, id),
-      create(caller, fields) {
+      async create(caller, fields) {
+        requireRoom(members, 'create the snapshot');
         const request = { ...fields, id: newUuid() };
         return store.transact(caller.projectId, (tx) => createSnapshot(tx, actorOf(caller), request));
       },

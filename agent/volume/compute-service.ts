@@ -3,6 +3,7 @@
 import { ShoalError } from '../../proto/error.ts';
 import { newUuid } from '../../proto/ids.ts';
 import type { Principal } from '../http/port.ts';
+import { requireRoom } from '../membership/storage-room.ts';
 import { openComputeProxy } from './compute-proxy.ts';
 import type { Context } from './context.ts';
 import { invalidInput } from './errors.ts';
@@ -100,6 +101,7 @@ export const openComputeService = (context: Context): Omit<Volumes, 'onGrown' | 
 
     async check(caller, requests) {
       if (requests.length === 0) return;
+      requireRoom(context.members, 'create the volume');
       const wanted = await Promise.all(
         requests.map((request) => newVolume(caller, { ...request, id: newUuid() })),
       );
@@ -143,8 +145,9 @@ export const openComputeService = (context: Context): Omit<Volumes, 'onGrown' | 
     async createSnapshot(caller, request) {
       const { id } = request;
       await store.transact(caller.projectId, async (tx) => {
-        if (!(await snapshots.get(tx, id)))
-          await createSnapshot(tx, actorOf(caller), { ...request, force: true });
+        if (await snapshots.get(tx, id)) return;
+        requireRoom(context.members, 'create the snapshot');
+        await createSnapshot(tx, actorOf(caller), { ...request, force: true });
       });
       const snapshot = await settled(
         () => snapshots.require(store.reader(), caller, id),

@@ -32,6 +32,7 @@ export const recordRoutes = {
     body: Properties,
     status: 201,
   }),
+  showUsage: imageRoute('showUsage', 'GET', '/v2/info/usage', 200, 'project'),
   showImage: imageRoute('showImage', 'GET', image, 200, 'project'),
   /** JSON patch: `application/openstack-images-v2.1-json-patch`, or the older 2.0 form. */
   updateImage: route({

@@ -174,6 +174,37 @@ test.serial(
   },
 );
 
+test.serial(
+  'quota: limits on images, objects and subnet pools hold, and only an admin changes them',
+  async (t) => {
+    const rows = async () => Object.fromEntries((await nemo('quota show')).map((row) => [row.resource, row]));
+    const before = await rows();
+    t.like(before, {
+      image_count_total: { limit: -1 },
+      object_bytes: { limit: -1 },
+      subnetpool: { limit: 100 },
+    });
+    const count = before.image_count_total.in_use + 1;
+    await admin('quota set reef --images 0');
+    await admin(`quota set reef --images ${count} --image-size 900 --object-bytes 1.5T --subnet-pools 2`);
+    await nemo('image create last --file tiny.img');
+    await fails(t, nemo('image create more --file tiny.img'), 'TOO_LARGE', /image_count_total/);
+    await admin('image create not-limited --file tiny.img');
+    for (const option of ['--images', '--image-size', '--object-bytes', '--subnet-pools'])
+      await t.throwsAsync(nemo(`quota set reef ${option} unlimited`), { code: 'FORBIDDEN' });
+    t.like(await rows(), {
+      image_count_total: { limit: count, in_use: count },
+      image_size_total: { limit: 900 },
+      object_bytes: { limit: 1.5 * 2 ** 40 },
+      subnetpool: { limit: 2 },
+    });
+    await nemo('image delete last');
+    await admin('image delete not-limited');
+    await admin('quota reset reef');
+    t.deepEqual(await rows(), before);
+  },
+);
+
 test.serial('quota: an admin sets limits in three services, and a member sees them', async (t) => {
   const limits = async (line) =>
     Object.fromEntries((await nemo(line)).map((row) => [row.resource, row.limit]));

@@ -209,7 +209,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
       [...hosts.values()].map(({ member, compute }) => ({
         ...member,
         ...(compute && {
-          vitals: { ...compute.vitals(), atMs: Date.now(), storageUsedBytes: 0, storageFreeBytes: 0 },
+          vitals: { ...compute.vitals(), atMs: Date.now(), storageUsedBytes: 0, storageFreeBytes: 1e12 },
         }),
       })),
     get: (id) => hosts.get(id)?.member,

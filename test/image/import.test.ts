@@ -249,6 +249,7 @@ test('an import that a dead host left is finished by another, or failed after th
       importing: lease,
       tasks: [task],
     }));
+    await tables.rows({ name: 'image-index' }).put('unfinished', id, {});
     return ended(id);
   };
   t.like(await abandoned(1), { status: 'active', stores: 'a', os_hash_value: sha512 });

@@ -17,7 +17,7 @@ test('routes: versions, schemas and import methods are what clients look for', a
     versions: { id: string; status: string; links: { href: string }[] }[];
   };
   t.like(versions.versions[0], {
-    id: 'v2.12',
+    id: 'v2.13',
     status: 'CURRENT',
     links: [{ rel: 'self', href: `${url}/v2/` }],
   });

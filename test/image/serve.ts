@@ -34,7 +34,7 @@ export const temporaryFolder = async (t: ExecutionContext): Promise<string> => {
 };
 
 /** Tables that can be opened again with the same rows, as by a second host. */
-const sharedTables = () => {
+export const sharedTables = () => {
   const tables = fakeTables();
   const opened = new Map();
   const once = (kind) => (schema) => {
@@ -52,6 +52,10 @@ export const serveImages = async (
     readonly wallMs?: () => number;
     readonly settings?: ImageSettings;
     readonly format?: number;
+    readonly formats?: ReturnType<typeof fixedFormats>;
+    readonly hosts?: readonly object[];
+    /** By project. */
+    readonly limits?: Record<string, Record<string, number>>;
     /** Sweeps all the time. */
     readonly sweeps?: boolean;
     readonly after?: (delayMs: number, work: () => void) => () => void;
@@ -75,7 +79,7 @@ export const serveImages = async (
   const directory = await temporaryFolder(t);
   let opened: Images | undefined;
   const api = await startApi((http) => {
-    const shared = { tables, content, journal, http };
+    const shared = { tables, content, journal, http, members: { list: () => parts.hosts ?? [] } };
     const identity = {
       domainOf: async () => 'default',
       standingOf: async () => 'active',
@@ -86,8 +90,9 @@ export const serveImages = async (
       { ...shared, ...identity, tables: fakeTables(), runtime: base },
       parts.settings,
     );
-    const formats = fixedFormats(parts.format);
-    const service = openImages({ ...shared, runtime, formats, objects, directory }, parts.settings);
+    const formats = parts.formats ?? fixedFormats(parts.format);
+    const limitsOf = async (project: string) => parts.limits?.[project] ?? {};
+    const service = openImages({ ...shared, runtime, formats, objects, directory, limitsOf }, parts.settings);
     t.teardown(() => Promise.all([service.stop(), objects.stop()]));
     opened = service;
     // glanceclient percent-encodes its token.

@@ -1,8 +1,8 @@
 /** Checks settings that a person wrote against the schema, and words what is wrong. */
 import { Value } from 'typebox/value';
+import { parseSize } from '../../../proto/units.ts';
 import { HostConfig } from './schema.ts';
 import { childOf, mapValue, nearestPath, type Path, type SchemaNode } from './schema-tree.ts';
-import { parseSize } from './size.ts';
 
 export const settingsSchema = HostConfig as SchemaNode;
 

@@ -37,20 +37,22 @@ const queueImage = async (
   checkLimit((await context.quotas.limitsOf(server)).user, 'metadata_items', count, count);
   const base = await findSourceImage(context, server);
   const inherited = Object.entries(base?.properties ?? {}).filter(([name]) => !notInherited.test(name));
-  return context.images.create(principalOf(request), {
-    ...Object.fromEntries(inherited),
-    ...propertiesOf(server.hardware),
-    ...(server.driver &&
-      !driversForImage(base?.properties ?? {}) && { hypervisor_type: kinds[server.driver].imageTypes[0] }),
-    ...own,
-    ...asked.metadata,
-    name: asked.name,
-    visibility: 'private',
-    container_format: 'bare',
-    disk_format: format,
-    min_ram: base?.minRamMiB ?? 0,
-    min_disk: server.image.id === '' ? 0 : server.flavor.diskGiB,
-  });
+  return context.images
+    .create(principalOf(request), {
+      ...Object.fromEntries(inherited),
+      ...propertiesOf(server.hardware),
+      ...(server.driver &&
+        !driversForImage(base?.properties ?? {}) && { hypervisor_type: kinds[server.driver].imageTypes[0] }),
+      ...own,
+      ...asked.metadata,
+      name: asked.name,
+      visibility: 'private',
+      container_format: 'bare',
+      disk_format: format,
+      min_ram: base?.minRamMiB ?? 0,
+      min_disk: server.image.id === '' ? 0 : server.flavor.diskGiB,
+    })
+    .catch(asNovaQuotaError);
 };
 
 /** Gives the server the task that fills a new image from its root disk. If that is refused, there is no image. */

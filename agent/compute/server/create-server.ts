@@ -5,6 +5,7 @@ import type { CreateServer } from '../../../proto/rest/compute/server.ts';
 import { deadline } from '../../base/deadline.ts';
 import type { Sagas } from '../../flow/port.ts';
 import type { Principal } from '../../http/port.ts';
+import { requireRoom } from '../../membership/storage-room.ts';
 import type { Chance, Runtime } from '../../runtime/ports.ts';
 import { planVolumes } from '../disk/boot-volumes.ts';
 import { ownDisksOf } from '../disk/own-disks.ts';
@@ -141,6 +142,8 @@ export const openCreateServer = (
     const { min, max } = countsOf(asked);
     const resolved = await resolveRequest(principal, body);
     const planned = planServers(principal, asked, resolved, max);
+    if (planned[0]?.server.disks?.some(({ storage }) => storage === 'replicated'))
+      requireRoom(parts.members, 'create a server with replicated disks');
     await parts.serverQuota.preview(planned.slice(0, min).map(({ server }) => server));
     const boot = {
       userData: asked.user_data || null,

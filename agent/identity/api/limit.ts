@@ -1,4 +1,4 @@
-/** `/v3/limits`: what single projects and domains may have of a service that operators added. */
+/** `/v3/limits`: what single projects and domains may have of the Image service, or of one that operators added. */
 import { identityRoutes } from '../../../proto/rest/identity.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import { isAdmin, isSystemReader, type Principal, principalOf } from '../../http/port.ts';
@@ -6,7 +6,13 @@ import { type IdentityContext, journaled } from '../context.ts';
 import { badRequest, forbidden, notFound } from '../error.ts';
 import { readsMax } from '../limits.ts';
 import { boundDomain } from '../policy.ts';
-import { isSameResource, type LimitRow, limitIdOf, type Resource } from '../unified-limits.ts';
+import {
+  imageServiceId,
+  isSameResource,
+  type LimitRow,
+  limitIdOf,
+  type Resource,
+} from '../unified-limits.ts';
 import { listed, matches } from './filter.ts';
 import { duplicate, resourceFilters, resourceOf, showResource } from './registered-limit.ts';
 import { selfOf } from './render.ts';
@@ -45,6 +51,17 @@ export const serveLimit = (context: IdentityContext): void => {
     return row;
   };
 
+  /** One project's limits are found by their ids, without reading those of the others. */
+  const candidates = async (caller: Principal, query: URLSearchParams): Promise<readonly LimitRow[]> => {
+    const seesOnlyOwn = !isAdmin(caller) && !isSystemReader(caller);
+    const id = seesOnlyOwn && caller.scope.kind === 'project' ? caller.scope.id : query.get('project_id');
+    if (!id) return unified.limits.list();
+    const ids = (await unified.registered()).map(({ resource }) =>
+      limitIdOf({ kind: 'project', id }, resource),
+    );
+    return (await mapLimit(ids.sort(), readsMax, unified.limits.get)).filter((row) => row !== undefined);
+  };
+
   const mustBeRegistered = async (resources: readonly Resource[]): Promise<void> => {
     const known = await unified.registered();
     for (const resource of resources)
@@ -62,7 +79,7 @@ export const serveLimit = (context: IdentityContext): void => {
   }));
   http.serve(limit.list, async (request) => {
     const { origin, query } = request;
-    const rows = (await unified.limits.list()).filter(
+    const rows = (await candidates(principalOf(request), query)).filter(
       matches(query, { ...resourceFilters, ...ownerFilters }),
     );
     const seen = await mapLimit(
@@ -92,6 +109,8 @@ export const serveLimit = (context: IdentityContext): void => {
           ? { kind: 'domain' as const, id: domain ?? '' }
           : { kind: 'project' as const, id: project };
       const resource = resourceOf(asked);
+      if (owner.kind === 'domain' && resource.serviceId === imageServiceId)
+        throw badRequest('The limits of the Image service are for projects, not domains');
       return {
         ...{ id: limitIdOf(owner, resource), owner, resource },
         ...{ amount: asked.resource_limit, description: asked.description ?? null },

@@ -1,10 +1,11 @@
-/** `/v3/registered_limits`. Shoal's own services hold nobody to them, so there are none for those. */
+/** `/v3/registered_limits`. Of shoal's own services only Image holds projects to them, so there are none for the others. */
 import { newHexId } from '../../../proto/ids.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
+import { imageLimitNames } from '../../../proto/rest/image-limits.ts';
 import { type IdentityContext, journaled } from '../context.ts';
 import { badRequest, conflict, forbidden, notFound } from '../error.ts';
 import { registeredLimitsMax } from '../limits.ts';
-import { isSameResource, type RegisteredLimitRow, type Resource } from '../unified-limits.ts';
+import { imageServiceId, isSameResource, type RegisteredLimitRow, type Resource } from '../unified-limits.ts';
 import { listed, matches } from './filter.ts';
 import { selfOf } from './render.ts';
 
@@ -44,8 +45,14 @@ export const serveRegisteredLimit = (context: IdentityContext): void => {
   const { registeredLimit } = identityRoutes;
 
   /** Throws BAD_REQUEST, and FORBIDDEN for what nobody would be held to. */
-  const mustBeLimitable = async (origin: string, { serviceId, regionId }: Resource): Promise<void> => {
+  const mustBeLimitable = async (origin: string, { serviceId, regionId, name }: Resource): Promise<void> => {
     const own = catalog.builtIn(origin);
+    if (serviceId === imageServiceId) {
+      if (imageLimitNames.includes(name) && (regionId === null || regionId === own.region.id)) return;
+      throw forbidden(
+        `identity:create_registered_limits, the Image service has only ${imageLimitNames.join(' and ')}, in region ${own.region.id}`,
+      );
+    }
     if (own.services.some(({ id }) => id === serviceId))
       throw forbidden(
         `identity:create_registered_limits, service ${serviceId} is built in and does not use registered limits`,

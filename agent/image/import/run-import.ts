@@ -17,7 +17,7 @@ import { type ImageData, type ImageRow, isLive } from '../records.ts';
 import { clusterStoreName, httpStoreName } from '../store/port.ts';
 import { changeTask, runningTask, type Task } from './task.ts';
 
-interface Parts extends Pick<Context, 'runtime' | 'settings' | 'rows' | 'stores'> {
+interface Parts extends Pick<Context, 'runtime' | 'settings' | 'rows' | 'quotas' | 'stores'> {
   readonly ingest: Ingest;
   readonly withLease: WithLease;
   readonly stopping: AbortSignal;
@@ -39,7 +39,7 @@ const failed = (row: ImageRow, task: Task, { code, message }: ShoalError, atMs: 
 });
 
 export const openImports = (parts: Parts): Imports => {
-  const { runtime, settings, rows, stores, ingest, withLease, stopping } = parts;
+  const { runtime, settings, rows, quotas, stores, ingest, withLease, stopping } = parts;
   const { clock } = runtime;
   const log = runtime.log.with({ part: 'image' });
   const places = gate(importsMax);
@@ -50,11 +50,15 @@ export const openImports = (parts: Parts): Imports => {
     for (const key of row.staged?.keys ?? []) yield* await stores.cluster.get(key, signal);
   }
 
+  const download = async ({ row, signal }: Held, url: string): Promise<AsyncIterable<Uint8Array>> => {
+    const allowance = await quotas.allowance(row.owner);
+    return allowance.bound(await stores.get(httpStoreName).get(url, signal));
+  };
+
   /** Inspects the new bytes on their way into the cluster's store. */
   const receive = async (held: Held, { source, sha512 }: Task): Promise<ImageData> => {
     const { row, key, signal } = held;
-    const bytes =
-      source.kind === 'url' ? await stores.get(httpStoreName).get(source.url, signal) : readStaged(held);
+    const bytes = source.kind === 'url' ? await download(held, source.url) : readStaged(held);
     const { stream, virtualBytes } = inspectStream(bytes, {
       ...row,
       lenient: settings.lenientFormats ?? false,

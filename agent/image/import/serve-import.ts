@@ -10,8 +10,10 @@ import { pageByKey, pageLinks } from '../paging.ts';
 import { startImport } from './start-import.ts';
 import { importMethods, taskStatuses, taskSummary, tasksOf, taskTypes, taskView } from './task.ts';
 
-const allTasks = async ({ rows, runtime }: Context) =>
-  (await rows.list()).flatMap((row) => tasksOf(row, runtime.clock.wallMs()).map((task) => ({ row, task })));
+const allTasks = async ({ listing, runtime }: Context, taskId?: string) =>
+  (await listing.withTasks(taskId)).flatMap((row) =>
+    tasksOf(row, runtime.clock.wallMs()).map((task) => ({ row, task })),
+  );
 
 const filterOf = (
   query: URLSearchParams,
@@ -85,7 +87,7 @@ export const importHandlers: Handlers<typeof importRoutes> = {
   },
 
   async showTask(context, { params }) {
-    const found = (await allTasks(context)).find(({ task }) => task.id === params.task);
+    const found = (await allTasks(context, params.task)).find(({ task }) => task.id === params.task);
     if (!found) throw new ShoalError('NOT_FOUND', `Failed to find task ${params.task}`);
     return { body: taskView(found.row.id, found.task) };
   },

@@ -1,8 +1,7 @@
 /**
  * Quotas, as Swift has them: `X-Container-Meta-Quota-Bytes` and `-Count` by the owner, and by a reseller admin
  * `X-Account-Quota-Bytes` and `-Count`, of the whole account or, with `-Policy-<name>` behind, of what is kept under one policy.
- * `X-Account-Meta-Quota-Bytes` is the older name of the first. Checked against the counters when an upload begins; uploads
- * that run at the same time may pass it together, as in Swift.
+ * `X-Account-Meta-Quota-Bytes` is the older name of the first. `write/room.ts` holds writes to them.
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import { ShoalError } from '../../../proto/error.ts';
@@ -22,6 +21,8 @@ export const checkQuotaValues = (metadata: Metadata): void => {
       throw new ShoalError('BAD_REQUEST', `Invalid ${name === 'quota-bytes' ? 'bytes' : 'count'} quota.`);
 };
 
+export const overQuota = (): ShoalError => new ShoalError('TOO_LARGE', 'Upload exceeds quota.');
+
 export const hasQuota = (metadata: Metadata): boolean =>
   metadata['quota-bytes'] !== undefined || metadata['quota-count'] !== undefined;
 
@@ -35,7 +36,7 @@ export const bytesLeft = (metadata: Metadata, used: Tally, wantedBytes: number |
     left < 0 ||
     (wantedBytes !== undefined && wantedBytes > left && left < objectBytesMax)
   )
-    throw new ShoalError('TOO_LARGE', 'Upload exceeds quota.');
+    throw overQuota();
   return left;
 };
 
@@ -46,7 +47,9 @@ const legacyName = 'quota-bytes';
 export const quotasAsked = (headers: IncomingHttpHeaders, policies: readonly string[]): Metadata => {
   const asked: Record<string, string> = {};
   for (const header of Object.keys(headers)) {
-    const [, remove, meta, name = ''] = quotaHeader.exec(header) ?? [];
+    // Metadata takes `_` for `-`, and the byte quota is stored as metadata.
+    const spelled = header.replaceAll('_', '-');
+    const [, remove, meta, name = ''] = quotaHeader.exec(spelled) ?? [];
     const policy = /-policy-(.+)$/.exec(name)?.[1];
     if (name === '' || (meta && name !== legacyName)) continue;
     if (policy !== undefined && !policies.includes(policy)) continue;

@@ -20,12 +20,18 @@ const plus = (a: Sums, b: Sums): Sums => ({
   bytes: a.bytes + b.bytes,
 });
 
-/** Asks for the counters of all containers: exact, in time that grows with their number. */
-export const accountSums = async (containers: Containers, project: string): Promise<AccountSums> => {
+/** Asks for the counters of all containers: exact, in time that grows with their number. `extraBytes` are added, by container id. */
+export const accountSums = async (
+  containers: Containers,
+  project: string,
+  extraBytes?: ReadonlyMap<string, number>,
+): Promise<AccountSums> => {
   const policies: string[] = [];
+  const extras: number[] = [];
   async function* counted() {
     for await (const container of containers.walk(project)) {
       policies.push(policyOf(container));
+      extras.push(extraBytes?.get(container.id) ?? 0);
       yield container;
     }
   }
@@ -34,7 +40,7 @@ export const accountSums = async (containers: Containers, project: string): Prom
   let sums = none;
   tallies.forEach(({ rows, weight }, at) => {
     const policy = policies[at] ?? policyDefault;
-    const one = { containers: 1, objects: rows, bytes: weight };
+    const one = { containers: 1, objects: rows, bytes: weight + (extras[at] ?? 0) };
     byPolicy.set(policy, plus(byPolicy.get(policy) ?? none, one));
     sums = plus(sums, one);
   });

@@ -3,7 +3,6 @@ import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { isKeptAs } from '../../chunk/content/kept-as.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { codeFor } from '../container/policy.ts';
-import { objectBytesMax } from '../limits.ts';
 import type { NewPart } from '../multipart/multipart.ts';
 import { findPart, type Stored } from '../multipart/part-contents.ts';
 import type { ObjectRow } from '../object-row.ts';
@@ -11,7 +10,8 @@ import { type ByteRange, parseRange } from '../read/byte-range.ts';
 import type { MultipartRow, PartRow } from '../records.ts';
 import { isOneVault, type Opener, type Seal } from '../seal.ts';
 import { archiveObject } from '../version/archive.ts';
-import { openerFor, roomFor } from '../write/store-object.ts';
+import { withRoom } from '../write/room.ts';
+import { openerFor } from '../write/store-object.ts';
 import { record, type S3Ask, type S3Context } from './ask.ts';
 import { timeText, xmlAnswer } from './bucket.ts';
 import { openTarget } from './bucket-access.ts';
@@ -149,7 +149,8 @@ const storedAs = async (
 };
 
 const copyPart = async (context: S3Context, ask: S3Ask, number: number): Promise<ApiAnswer> => {
-  const { place } = await openTarget(context, ask, putAction);
+  const target = await openTarget(context, ask, putAction);
+  const { place } = target;
   const from = copySourceOf(ask);
   const { row, thing, bucket } = await openSource(context, ask, from);
   const range = copyRange(ask, thing.bytes);
@@ -167,15 +168,17 @@ const copyPart = async (context: S3Context, ask: S3Ask, number: number): Promise
     return now?.row.upload === row.upload && now.row.heldBy === row.heldBy;
   };
   const bytes = range ? range.end - range.start : thing.bytes;
-  const part: PartRow = await (stored
-    ? context.multiparts.share(place, uploadId, number, stored, stands)
-    : context.multiparts.put(place, uploadId, {
-        ...{ number, bytes, bytesMax: objectBytesMax, signal: ask.signal },
-        source: thing.read(range ?? {}),
-        sum: (name) => summed({ body: thing.read(range ?? {}), bytes }, name),
-        open: openWith(context, ask),
-      })
-  ).catch(orNoUpload(uploadId));
+  const part: PartRow = await withRoom(context, target, bytes, async (room) => {
+    if (stored)
+      return room.take().then(() => context.multiparts.share(place, uploadId, number, stored, stands));
+    const read = (): AsyncIterable<Uint8Array> => room.pass(thing.read(range ?? {}));
+    return context.multiparts.put(place, uploadId, {
+      ...{ number, bytes, bytesMax: room.bytesMax, signal: ask.signal },
+      source: read(),
+      sum: (name) => summed({ body: read(), bytes }, name),
+      open: openWith(context, ask),
+    });
+  }).catch(orNoUpload(uploadId));
   return xmlAnswer(
     root('CopyPartResult', [element('LastModified', timeText(part.atMs)), element('ETag', quoted(part.md5))]),
     { ...versionHeader(bucket.row, row, sourceVersionHeader), ...sealHeaders({ seal }) },
@@ -189,14 +192,14 @@ export const putPart = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer
   const bytes = announcedBytes(ask);
   const uploadId = uploadIdOf(ask);
   let seal: Seal | undefined;
-  const part = await context.multiparts
-    .put(target.place, uploadId, {
+  const part = await withRoom(context, target, bytes, (room) =>
+    context.multiparts.put(target.place, uploadId, {
       ...{ number, bytes, md5: ask.md5, signal: ask.signal },
-      source: ask.body,
-      bytesMax: await roomFor(context, target, bytes),
+      source: room.pass(ask.body),
+      bytesMax: room.bytesMax,
       checksum: () => ask.checksum,
       sum(name) {
-        if (!ask.checksum) return summed(ask, name);
+        if (!ask.checksum) return summed({ body: room.pass(ask.body), bytes: ask.bytes }, name);
         if (ask.checksum.name === name) return undefined;
         throw s3Error(
           'InvalidRequest',
@@ -207,7 +210,8 @@ export const putPart = async (context: S3Context, ask: S3Ask): Promise<ApiAnswer
         seal = of;
         return openWith(context, ask)(of);
       },
-    })
+    }),
+  )
     .catch(orBadDigest(ask))
     .catch(orNoUpload(uploadId));
   return { headers: { ETag: quoted(part.md5), ...checksumHeaders(part), ...sealHeaders({ seal }) } };

@@ -1,10 +1,8 @@
 /** Storing an object for a caller: access, quotas, what its container does with old versions, then the upload. */
-import { ShoalError } from '../../../proto/error.ts';
 import { isKeptAs } from '../../chunk/content/kept-as.ts';
 import type { Caller } from '../access/access-list.ts';
-import { accountBytesLeft, bytesLeft, hasQuota, quotasOf } from '../access/quota.ts';
-import { accountSums } from '../container/account-sums.ts';
-import { codeFor, policyOf } from '../container/policy.ts';
+import { overQuota } from '../access/quota.ts';
+import { codeFor } from '../container/policy.ts';
 import { type Context, openPlace } from '../context.ts';
 import { aheadBytesMax, objectBytesMax } from '../limits.ts';
 import type { ObjectPath } from '../name.ts';
@@ -15,6 +13,7 @@ import { type AccountRow, accountKey, type ContainerRow } from '../records.ts';
 import type { ManagedWish, Opener, Seal, SealWish } from '../seal.ts';
 import { archiveObject } from '../version/archive.ts';
 import type { Ahead } from './read-ahead.ts';
+import { withRoom } from './room.ts';
 
 export interface Store extends Omit<Upload, 'bytesMax' | 'opener' | 'code' | 'ahead'> {
   /** How to encrypt it. Default what its container says. */
@@ -54,23 +53,6 @@ export const openTarget = async (
   return { place, container, account, ahead };
 };
 
-/** Bytes that may come. Throws TOO_LARGE when a quota of the container or the account leaves no room. */
-export const roomFor = async (
-  context: Context,
-  { place: { project }, container, account }: Target,
-  wantedBytes: number | undefined,
-): Promise<number> => {
-  let room = objectBytesMax;
-  if (hasQuota(container.metadata)) {
-    const [tally] = await context.containers.tallies([container]);
-    room = bytesLeft(container.metadata, tally ?? { rows: 0, weight: 0 }, wantedBytes);
-  }
-  const quotas = account ? quotasOf(account) : {};
-  if (Object.keys(quotas).length === 0) return room;
-  const sums = await accountSums(context.containers, project);
-  return Math.min(room, accountBytesLeft(quotas, sums, policyOf(container), wantedBytes));
-};
-
 /** Of new content where nobody says more. */
 const sealDefault = ({ seals }: Pick<Context, 'seals'>, { bucket }: ContainerRow): ManagedWish | undefined =>
   seals.sealAll || bucket?.isSealed ? { kind: 'managed', keyName: bucket?.sealKey } : undefined;
@@ -93,15 +75,17 @@ export const openerFor = (
 /** Throws what `objects.put` throws, and PRECONDITION_FAILED when old versions have nowhere to go. */
 export const storeInto = async (context: Context, target: Target, store: Store): Promise<ObjectRow> => {
   const { place, container, ahead } = target;
-  const room = await roomFor(context, target, store.bytes);
-  if (container.archive) await archiveObject(context, place, container.archive);
-  return context.objects.put(place, {
-    ...store,
-    ahead,
-    // What a manifest or a link says is no content.
-    code: codeFor(container, store.storageClass),
-    opener: store.kind?.large || store.kind?.link ? undefined : openerFor(context, target, store.wish),
-    bytesMax: Math.min(room, store.bytesMax ?? objectBytesMax),
+  return withRoom(context, target, store.bytes, async (room) => {
+    if (container.archive) await archiveObject(context, place, container.archive);
+    return context.objects.put(place, {
+      ...store,
+      source: room.pass(store.source),
+      ahead,
+      // What a manifest or a link says is no content.
+      code: codeFor(container, store.storageClass),
+      opener: store.kind?.large || store.kind?.link ? undefined : openerFor(context, target, store.wish),
+      bytesMax: Math.min(room.bytesMax, store.bytesMax ?? objectBytesMax),
+    });
   });
 };
 
@@ -125,9 +109,6 @@ export const copyInto = async (
   options: Omit<CopyOptions, 'versionId'> & { readonly wish?: ManagedWish | undefined } = {},
 ): Promise<{ source: ObjectRow; row: ObjectRow }> => {
   const { place, container } = target;
-  if ((await roomFor(context, target, from.row.bytes)) < from.row.bytes)
-    throw new ShoalError('TOO_LARGE', 'Upload exceeds quota.');
-  if (container.archive) await archiveObject(context, place, container.archive);
   const { row, versionId } = from;
   // Without the customer's key its bytes cannot be written anew.
   const isBytes = !row.large && !row.link && row.seal?.kind !== 'customer';
@@ -147,5 +128,10 @@ export const copyInto = async (
     return { source: row, row: stored };
   }
   const { wish: _met, ...rest } = options;
-  return context.objects.copy(from.place, place, factsOf, { ...rest, versionId });
+  return withRoom(context, target, row.bytes, async (room) => {
+    if (room.bytesMax < row.bytes) throw overQuota();
+    await room.take();
+    if (container.archive) await archiveObject(context, place, container.archive);
+    return context.objects.copy(from.place, place, factsOf, { ...rest, versionId });
+  });
 };

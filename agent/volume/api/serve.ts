@@ -11,6 +11,7 @@ import {
   principalOf,
 } from '../../http/port.ts';
 import type { Journal } from '../../journal/port.ts';
+import { requireRoom } from '../../membership/storage-room.ts';
 import type { Context } from '../context.ts';
 import { quickJobMs } from '../limits.ts';
 import type { Call, Serve } from './call.ts';
@@ -24,6 +25,16 @@ import { serveSnapshots } from './serve-snapshots.ts';
 import { serveTransfers } from './serve-transfers.ts';
 import { serveTypes } from './serve-types.ts';
 import { serveVolumes } from './serve-volumes.ts';
+
+/** Refused while the cluster is nearly full, with these words. */
+const actionsThatNeedRoom: Readonly<Record<string, string>> = {
+  'volume.create': 'create the volume',
+  'volume.extend': 'extend the volume',
+  'volume.reimage': 'reimage the volume',
+  'volume.restore': 'restore the backup',
+  'volume_snapshot.create': 'create the snapshot',
+  'volume_backup.create': 'create the backup',
+};
 
 type ApiParts = Context & { readonly journal: Pick<Journal, 'append'> };
 
@@ -63,6 +74,8 @@ const callOf = ({ journal, ...context }: ApiParts, request: ApiRequest, version:
     key: params.key ?? '',
     reader: context.store.reader(),
     async change(action, target, work) {
+      const needsRoom = actionsThatNeedRoom[action];
+      if (needsRoom) requireRoom(context.members, needsRoom);
       const result = await context.store.transact(projectId, work);
       const { id, name } = (result ?? {}) as { id?: string; name?: string | null };
       const named = id === target && name ? { detail: { name } } : {};

@@ -25,6 +25,7 @@ import type { Disks } from './port.ts';
 import { startJanitor } from './reclaim/janitor.ts';
 import { openRecords, type Segment } from './record.ts';
 import { openStore } from './store.ts';
+import { storedBytesByProject } from './usage.ts';
 
 export interface DiskWorld {
   readonly runtime: Runtime;
@@ -46,6 +47,8 @@ export interface OpenDisks extends Disks {
   problems(): string[];
   /** Resolves when no log of this host's disks has a copy on a host that matches, or a smaller quorum than the layout. */
   moveLogsFrom(matches: Hosts['isLeaving'], signal: AbortSignal): Promise<void>;
+  /** By project. It reads the record of every disk. */
+  storedBytes(signal: AbortSignal): Promise<Map<string, number>>;
   /** Guests keep running. Their exports resume at the next start. */
   stop(): Promise<void>;
 }
@@ -110,6 +113,7 @@ export const openDisks = async (
         ),
       ...janitor.problems(),
     ],
+    storedBytes: (signal) => storedBytesByProject(records, parts.store.inventory, signal),
     async moveLogsFrom(matches, signal) {
       const mustMove = (diskId: string, { copies, quorum }: Segment): boolean =>
         quorum < parts.hosts.placement(diskId).quorum ||

@@ -5,9 +5,9 @@ import test from 'ava';
 import { readConfigFile } from '../../../agent/cluster/settings/config-file.ts';
 import { nearestPath } from '../../../agent/cluster/settings/schema-tree.ts';
 import { allKeys } from '../../../agent/cluster/settings/setting-key.ts';
-import { parseSize } from '../../../agent/cluster/settings/size.ts';
 import { settingsSchema } from '../../../agent/cluster/settings/validate.ts';
 import { planConfig } from '../../../agent/compose/host-config.ts';
+import { parseSize } from '../../../proto/units.ts';
 import { referenceFile, referenceText } from './reference.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'shoal-config-'));

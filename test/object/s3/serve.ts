@@ -73,6 +73,7 @@ export const serveS3 = async (
     readonly domainOf?: (project: string) => Promise<string | undefined>;
     readonly standingOf?: StandingOf;
     readonly frontend?: Frontend;
+    readonly hosts?: readonly object[];
     /** Of this host alone. */
     readonly keyValue?: KeyValue;
     readonly logPeriodMs?: number;
@@ -91,6 +92,7 @@ export const serveS3 = async (
         domainOf: parts.domainOf ?? (async () => 'default'),
         standingOf: parts.standingOf ?? (async () => 'active'),
         signIn: fakeSignIn,
+        members: { list: () => parts.hosts ?? [] },
       },
       parts,
     );

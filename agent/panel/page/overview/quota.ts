@@ -1,5 +1,6 @@
-/** A project's quotas and usage, gathered from the four APIs that have them. */
-import { all, cinder, compute, neutron, path, swift } from '../api.ts';
+/** A project's quotas and usage, gathered from the APIs that have them. */
+import { setImageLimits } from '../../../../proto/rest/image-limits.ts';
+import { all, cinder, compute, glance, keystone, neutron, path, swift } from '../api.ts';
 import { accountPath } from '../objects/bucket.ts';
 import type { Field, Values } from '../ui/field.ts';
 import { openForm } from '../ui/form.ts';
@@ -8,7 +9,7 @@ import { type Children, html } from '../ui/html.ts';
 import { link, tile, usageBar } from '../ui/parts.ts';
 
 interface Quota {
-  readonly api: 'compute' | 'volume' | 'network' | 'object';
+  readonly api: 'compute' | 'volume' | 'network' | 'image' | 'object';
   readonly name: string;
   readonly label: string;
   /** The page that lists what it counts. */
@@ -24,11 +25,14 @@ const quotas: readonly Quota[] = [
   { api: 'volume', name: 'volumes', label: 'Volumes', page: 'volumes' },
   { api: 'volume', name: 'gigabytes', label: 'Volume storage', page: 'volumes', unit: 'GiB' },
   { api: 'volume', name: 'snapshots', label: 'Volume snapshots', page: 'snapshots' },
+  { api: 'image', name: 'image_count_total', label: 'Images', page: 'images' },
+  { api: 'image', name: 'image_size_total', label: 'Image storage', page: 'images', unit: 'MiB' },
   { api: 'object', name: 'bytes', label: 'Object storage', page: 'objects', unit: 'bytes' },
   { api: 'network', name: 'network', label: 'Networks', page: 'networks' },
   { api: 'network', name: 'router', label: 'Routers', page: 'routers' },
   { api: 'network', name: 'port', label: 'Ports', page: 'networks' },
   { api: 'network', name: 'security_group', label: 'Security groups', page: 'security-groups' },
+  { api: 'network', name: 'subnetpool', label: 'Subnet pools', page: 'networks' },
 ];
 
 export interface Usage extends Quota {
@@ -38,7 +42,10 @@ export interface Usage extends Quota {
 }
 
 type Details = Readonly<
-  Record<string, { readonly limit: number; readonly in_use?: number; readonly used?: number }>
+  Record<
+    string,
+    { readonly limit: number; readonly in_use?: number; readonly used?: number; readonly usage?: number }
+  >
 >;
 
 const objectDetails = async (projectId: string): Promise<Details> => {
@@ -52,10 +59,11 @@ export const loadUsage = async (projectId: string): Promise<Usage[]> => {
     compute: compute.get<Details>(path`/os-quota-sets/${projectId}/detail`, 'quota_set'),
     volume: cinder.get<Details>(path`/os-quota-sets/${projectId}`, 'quota_set', { usage: true }),
     network: neutron.get<Details>(path`/quotas/${projectId}/details`, 'quota'),
+    image: glance.get<Details>('/info/usage', 'usage', { project_id: projectId }),
     object: objectDetails(projectId),
   });
   return quotas.map((quota) => {
-    const { limit = -1, in_use = 0, used = in_use } = details[quota.api][quota.name] ?? {};
+    const { limit = -1, usage = 0, in_use = usage, used = in_use } = details[quota.api][quota.name] ?? {};
     return { ...quota, used, limit };
   });
 };
@@ -72,6 +80,9 @@ export const usageTiles = (usage: readonly Usage[], hasLinks: boolean): Children
     );
   })}</div>`;
 
+const callKeystone: Parameters<typeof setImageLimits>[0] = async (method, path, options) =>
+  (await keystone.call(method, path, options)).json();
+
 const save = async (projectId: string, usage: readonly Usage[], values: Values<string>): Promise<void> => {
   const limits = usage.map((each) => ({ ...each, wanted: Number(values[each.name] || -1) }));
   const byApi = Map.groupBy(
@@ -81,6 +92,7 @@ const save = async (projectId: string, usage: readonly Usage[], values: Values<s
   for (const [api, some] of byApi) {
     const changes = Object.fromEntries(some.map(({ name, wanted }) => [name, wanted]));
     if (api === 'network') await neutron.put(path`/quotas/${projectId}`, { quota: changes });
+    else if (api === 'image') await setImageLimits(callKeystone, projectId, changes);
     else if (api === 'object')
       await swift.call('POST', accountPath(projectId), {
         headers: { 'x-account-quota-bytes': values.bytes ?? '' },

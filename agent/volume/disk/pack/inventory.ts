@@ -29,6 +29,8 @@ export interface Inventory {
   share(disk: Owner, item: Item): Promise<void>;
   release(disk: Owner, item: Item): Promise<void>;
   list(disk: Owner): AsyncIterable<Item>;
+  /** Of the disk's packs, from their number and a sample: they are in the order of their hashes. */
+  estimateBytes(disk: Owner): Promise<number>;
   /** For references that a fenced writer made after their sweep. */
   readonly judge: Judge;
 }
@@ -67,6 +69,11 @@ export const openInventory = (
     },
     async *list(disk) {
       for await (const { row } of walkRows(rows, disk.uid, { limit: 1000 })) yield row;
+    },
+    async estimateBytes(disk) {
+      const { entries, more } = await rows.range(disk.uid, { limit: 200 });
+      const bytes = entries.reduce((sum, { row }) => sum + (row.isImage ? 0 : row.length), 0);
+      return more ? (bytes / entries.length) * (await rows.tally(disk.uid)).rows : bytes;
     },
     async judge({ id, name, more }, _user, endedMs) {
       const uid = more?.uid ?? '';

@@ -1,0 +1,96 @@
+/** Makes a page of images from the index, and reads as few rows as the query allows. */
+import { mapLimit } from '../base/map-limit.ts';
+import { isAdmin, type Principal } from '../http/port.ts';
+import type { Clock } from '../runtime/ports.ts';
+import type { Registers } from '../table/port.ts';
+import { projectIdOf } from './access.ts';
+import { lists } from './index/entries.ts';
+import type { ImageIndex, Listed } from './index/image-index.ts';
+import { listImagesDefault, rowsInFlightMax } from './limits.ts';
+import { limitOf } from './paging.ts';
+import { type ImagePage, pageOf } from './query.ts';
+import { type ImageRow, imagePartition } from './records.ts';
+
+/** The value of a filter that asks for exactly one. */
+const exact = (query: URLSearchParams, name: string): string | undefined =>
+  query.getAll(name).find((text) => !text.startsWith('in:'));
+
+/** Together they hold every image that the query may show. Unaccepted and community images are read only on request. */
+const listsFor = (principal: Principal, query: URLSearchParams): string[] => {
+  const [project, owner, visibility] = [
+    projectIdOf(principal),
+    exact(query, 'owner'),
+    query.get('visibility'),
+  ];
+  if (owner !== undefined && (isAdmin(principal) || owner === project)) return [lists.ownedBy(owner)];
+  if (visibility === 'public' || visibility === 'community') return [lists[visibility]];
+  if (isAdmin(principal)) return [lists.all];
+  const status = query.get('member_status') ?? 'accepted';
+  const statuses = (['pending', 'accepted', 'rejected'] as const).filter(
+    (known) => visibility !== 'private' && (status === 'all' || status === known),
+  );
+  return [
+    ...(project === null
+      ? []
+      : [lists.ownedBy(project), ...statuses.map((one) => lists.sharedWith(project, one))]),
+    ...(visibility === null || visibility === 'all' ? [lists.public] : []),
+    ...(visibility === 'all' ? [lists.community] : []),
+  ];
+};
+
+const newestFirst = (a: Listed, b: Listed): number => b.createdAtMs - a.createdAtMs || (a.id < b.id ? 1 : -1);
+
+export const openListing = (parts: {
+  readonly clock: Clock;
+  readonly images: Registers<ImageRow>;
+  readonly index: ImageIndex;
+}) => {
+  const { clock, images, index } = parts;
+
+  const rowsOf = async (listed: readonly Listed[]): Promise<ImageRow[]> =>
+    (await mapLimit(listed, rowsInFlightMax, ({ id }) => images.get(imagePartition, id))).filter(
+      (row) => row !== undefined,
+    );
+
+  return {
+    /** Throws BAD_REQUEST. */
+    async page(
+      principal: Principal,
+      query: URLSearchParams,
+      limitDefault = listImagesDefault,
+    ): Promise<ImagePage> {
+      const filters = (['id', 'name', 'owner'] as const).map((key) => [key, exact(query, key)] as const);
+      const listed = (await index.read(listsFor(principal, query))).filter((entry) =>
+        filters.every(([key, wanted]) => wanted === undefined || entry[key] === wanted),
+      );
+      const pageFrom = (rows: readonly ImageRow[]): ImagePage =>
+        pageOf(rows, query, principal, clock.wallMs(), limitDefault);
+      if (['sort', 'sort_key', 'sort_dir'].some((name) => query.has(name)))
+        return pageFrom(await rowsOf(listed));
+
+      // The index knows the default order, so rows are read from the marker on, until the page is full.
+      listed.sort(newestFirst);
+      const [limit, marker] = [limitOf(query, limitDefault), query.get('marker')];
+      let from = marker === null ? 0 : listed.findIndex(({ id }) => id === marker);
+      if (from === -1) return pageFrom([]);
+      let rows: ImageRow[] = [];
+      for (let batch = limit + 1; ; batch *= 2) {
+        rows = rows.concat(await rowsOf(listed.slice(from, from + batch)));
+        from += batch;
+        const page = pageFrom(rows);
+        if (page.rows.length === limit || from >= listed.length) return page;
+      }
+    },
+
+    /** The images that have tasks, or the one with this task. */
+    async withTasks(taskId?: string): Promise<ImageRow[]> {
+      const listed = await index.read([lists.withTasks]);
+      const rows = await rowsOf(
+        listed.filter(({ taskIds }) => taskId === undefined || taskIds?.includes(taskId)),
+      );
+      return rows.filter(({ status }) => status !== 'deleted');
+    },
+  };
+};
+
+export type Listing = ReturnType<typeof openListing>;

@@ -1,0 +1,73 @@
+/**
+ * How full the cluster is, from the hosts' vitals. Running guests cannot wait for space, so the last of it is kept for them:
+ * uploads, snapshots and new disks are refused earlier. Vitals are some seconds old.
+ */
+import { ShoalError } from '../../proto/error.ts';
+import { GiB, MiB, secondMs } from '../../proto/units.ts';
+import type { Clock } from '../runtime/ports.ts';
+import type { Member, Members } from './port.ts';
+
+/** A host reaches a mark when its free space falls below this share of its storage, or below the bytes on a small disk. */
+const fillMarks = {
+  filling: { share: 0.2, bytes: GiB },
+  nearlyFull: { share: 0.05, bytes: 256 * MiB },
+} as const;
+
+type FillMark = keyof typeof fillMarks;
+
+type Hosts = Pick<Members, 'list'>;
+
+const storesData = ({ state, card, vitals }: Member): boolean =>
+  (state === 'alive' || state === 'suspect') && !!card?.capacityBytes && vitals !== undefined;
+
+const isAt = (mark: FillMark, { vitals }: Member): boolean => {
+  const { storageFreeBytes: free = 0, storageUsedBytes: used = 0 } = vitals ?? {};
+  return free < Math.max(fillMarks[mark].bytes, fillMarks[mark].share * (used + free));
+};
+
+export const hostsAt = (members: Hosts, mark: FillMark): Member[] =>
+  members.list().filter((member) => storesData(member) && isAt(mark, member));
+
+/** A write needs two of its three hosts, and any two hosts may share data. With fewer than three, it needs all. */
+export const isClusterFull = (members: Hosts): boolean => {
+  const count = hostsAt(members, 'nearlyFull').length;
+  return count > 1 || (count === 1 && members.list().filter(storesData).length < 3);
+};
+
+/** For paths that ask on every request: listing 200 hosts costs as much as a small upload. */
+export const recentHosts = (members: Hosts, clock: Pick<Clock, 'monotonicMs'>): Hosts => {
+  let seen = { atMs: -Infinity, hosts: members.list() };
+  return {
+    list() {
+      const atMs = clock.monotonicMs();
+      if (atMs - seen.atMs > secondMs / 4) seen = { atMs, hosts: members.list() };
+      return seen.hosts;
+    },
+  };
+};
+
+/** `what` follows "Cannot". Throws DISK_FULL. */
+export const requireRoom = (members: Hosts, what: string): void => {
+  if (isClusterFull(members))
+    throw new ShoalError(
+      'DISK_FULL',
+      `Cannot ${what}: the cluster's storage is nearly full, and the rest is kept for running servers. Delete data, or ask an admin to add space`,
+    );
+};
+
+/** Passes bytes on for as long as the cluster has room. */
+export async function* whileRoom(
+  members: Hosts,
+  what: string,
+  source: AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array> {
+  let uncheckedBytes = 0;
+  for await (const piece of source) {
+    uncheckedBytes += piece.length;
+    if (uncheckedBytes >= MiB) {
+      requireRoom(members, what);
+      uncheckedBytes = 0;
+    }
+    yield piece;
+  }
+}
