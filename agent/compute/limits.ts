@@ -40,8 +40,8 @@ export const restartWindowMs = 10 * minuteMs;
 export const detachGiveUpMs = 100 * secondMs;
 
 // --- requests between hosts ---
-/** The target decides from its own disk; a slower answer means trouble, and there are other hosts. */
-export const claimTimeoutMs = 5 * secondMs;
+/** The target decides from its own disk. It may be overloaded and still be the only host with room. */
+export const claimTimeoutMs = 20 * secondMs;
 export const consoleTimeoutMs = 10 * secondMs;
 /** Hosts asked for room, best first, before a server is told that there is none. */
 export const candidatesMax = 32;

@@ -9,6 +9,11 @@ import type { Records, Server } from '../records.ts';
 
 /** The source may have to wait for a step of its reconciler first. */
 const sourceTimeoutMs = 60 * secondMs;
+/** A client waits for it, and can do without. */
+const progressTimeoutMs = 5 * secondMs;
+const heartbeatMs = secondMs;
+/** While the source itself is stalled it hears nothing, so a longer gap between two of its looks counts as this. */
+const gapMsMax = 3 * secondMs;
 
 interface MoveRef {
   readonly projectId: string;
@@ -17,6 +22,8 @@ interface MoveRef {
 }
 
 export interface SourceCalls {
+  /** Until it is disposed of, tells the source that this host is working on the move, however slowly. */
+  heartbeat(server: Server): Disposable;
   describe(server: Server): Promise<unknown>;
   memory(server: Server, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>>;
   diskFile(server: Server, diskId: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>>;
@@ -27,15 +34,19 @@ export interface SourceCalls {
   forceComplete(server: Server): Promise<void>;
 }
 
-export const openSourceCalls = ({ rpc, bulk }: { readonly rpc: Rpc; readonly bulk: Bulk }): SourceCalls => {
+export const openSourceCalls = ({
+  runtime,
+  rpc,
+  bulk,
+}: Pick<DepartureParts, 'runtime' | 'rpc' | 'bulk'>): SourceCalls => {
   const sourceOf = ({ move }: Server): HostId => move?.source as HostId;
   const refOf = ({ projectId, id, move }: Server): MoveRef => ({
     projectId,
     serverId: id,
     epoch: move?.epoch ?? 0,
   });
-  const ask = (server: Server, method: string): Promise<unknown> =>
-    rpc.request(sourceOf(server), method, refOf(server));
+  const ask = (server: Server, method: string, timeoutMs = sourceTimeoutMs): Promise<unknown> =>
+    rpc.request(sourceOf(server), method, refOf(server), { timeoutMs });
   const fetch = async (
     server: Server,
     what: string,
@@ -45,11 +56,21 @@ export const openSourceCalls = ({ rpc, bulk }: { readonly rpc: Rpc; readonly bul
     return (await bulk.request(sourceOf(server), 'GET', path, { signal, timeoutMs: sourceTimeoutMs })).body;
   };
   return {
+    heartbeat(server) {
+      let cancel: () => void;
+      const beat = (): void => {
+        rpc.notify(sourceOf(server), 'compute.pulling', refOf(server));
+        cancel = runtime.timers.after(heartbeatMs, beat);
+      };
+      beat();
+      return { [Symbol.dispose]: () => cancel() };
+    },
     describe: (server) => ask(server, 'compute.describe'),
     memory: (server, signal) => fetch(server, 'memory', signal),
     diskFile: (server, diskId, signal) => fetch(server, `disk/${diskId}`, signal),
     checkSent: async (server) => void (await ask(server, 'compute.checkSent')),
-    progress: async (server) => (await ask(server, 'compute.progress')) as MigrationProgress | null,
+    progress: async (server) =>
+      (await ask(server, 'compute.progress', progressTimeoutMs)) as MigrationProgress | null,
     forceComplete: async (server) => void (await ask(server, 'compute.forceComplete')),
   };
 };
@@ -58,13 +79,15 @@ interface Departure {
   /** Of the move. */
   readonly epoch: number;
   readonly stop: AbortController;
-  activeAtMs: number;
-  isSent: boolean;
+  lookedAtMs: number;
+  silentMs: number;
+  /** Since the last of the memory was sent, which pauses the guest. Undefined before. */
+  sentMs: number | undefined;
 }
 
 export interface Departures {
-  /** Time since the target last fetched anything, or since this host first heard of the move. */
-  idleMs(server: Server): number;
+  /** How long this host has waited for its target. Call it at each look. */
+  waited(server: Server): Pick<Departure, 'silentMs' | 'sentMs'>;
   /** Stops sending for any other move than the one in the record. */
   endOthers(serverId: string, server: Server | undefined): void;
 }
@@ -94,7 +117,7 @@ export const serveDepartures = (parts: DepartureParts): Departures => {
 
   const departureOf = (serverId: string, epoch: number): Departure => {
     endOthers(serverId, epoch);
-    const fresh = { epoch, stop: new AbortController(), activeAtMs: nowMs(), isSent: false };
+    const fresh = { epoch, stop: new AbortController(), lookedAtMs: nowMs(), silentMs: 0, sentMs: undefined };
     if (!departures.has(serverId)) departures.set(serverId, fresh);
     return departures.get(serverId) ?? fresh;
   };
@@ -108,10 +131,10 @@ export const serveDepartures = (parts: DepartureParts): Departures => {
 
   async function* tracked(departure: Departure, bytes: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
     for await (const piece of bytes) {
-      departure.activeAtMs = nowMs();
+      departure.silentMs = 0;
       yield piece;
     }
-    departure.isSent = true;
+    departure.sentMs = 0;
   }
 
   rpc.handle('compute.describe', async (from, body) => {
@@ -120,10 +143,16 @@ export const serveDepartures = (parts: DepartureParts): Departures => {
       hypervisor.describe((body as MoveRef).serverId),
     );
   });
+  rpc.handle('compute.pulling', (_from, body) => {
+    const { serverId, epoch } = body as MoveRef;
+    const departure = departures.get(serverId);
+    if (departure?.epoch === epoch) departure.silentMs = 0;
+    return null;
+  });
   rpc.handle('compute.checkSent', (_from, body) => {
     const { serverId, epoch } = body as MoveRef;
     const departure = departures.get(serverId);
-    if (departure?.epoch === epoch && departure.isSent) return null;
+    if (departure?.epoch === epoch && departure.sentMs !== undefined) return null;
     throw over(serverId);
   });
   rpc.handle('compute.progress', async (_from, body) => {
@@ -151,7 +180,14 @@ export const serveDepartures = (parts: DepartureParts): Departures => {
   });
 
   return {
-    idleMs: ({ id, move }) => nowMs() - departureOf(id, move?.epoch ?? 0).activeAtMs,
+    waited({ id, move }) {
+      const departure = departureOf(id, move?.epoch ?? 0);
+      const gapMs = Math.min(nowMs() - departure.lookedAtMs, gapMsMax);
+      departure.lookedAtMs = nowMs();
+      departure.silentMs += gapMs;
+      if (departure.sentMs !== undefined) departure.sentMs += gapMs;
+      return departure;
+    },
     endOthers: (serverId, server) =>
       endOthers(serverId, server?.host === rpc.self ? server.move?.epoch : undefined),
   };

@@ -20,14 +20,21 @@ import type { Server } from '../records.ts';
 import { saveUefiVariables } from '../server/uefi-variables.ts';
 import type { Departures, SourceCalls } from './departures.ts';
 import type { MoveStep } from './move-plan.ts';
-import { abort, advance, pokeBoth, type RecordParts, tellOfMove } from './move-record.ts';
-import { arrived, handOver, inPhase } from './transitions.ts';
+import { abort, advance, changeMove, pokeBoth, type RecordParts, tellOfMove } from './move-record.ts';
+import { arrived, handOver, inPhase, isLeaving } from './transitions.ts';
 
 /** Nova's `live_migration_completion_timeout`, and its minimum size. */
 const migrationMsPerGiB = 800 * secondMs;
 const migrationGiBMin = 2;
-/** The source aborts a move whose target fetches nothing for this long. While memory is copied the guest may be paused. */
-const idleMsMax = { preparing: 2 * minuteMs, copying: 20 * secondMs, cold: 30 * minuteMs };
+/** The source aborts a move after this long without a sign of its target. A cold target of format 4 gives none while it fetches an image. */
+const silentMsMax = { live: 2 * minuteMs, cold: 30 * minuteMs };
+/** The same if gossip says that the target is down, as it may for a moment of one that is overloaded. */
+const downMsMax = 10 * secondMs;
+/** How long the guest stays paused for a target that has all its memory. */
+const handOverMsMax = minuteMs;
+/** Tries of a target at one part of a move, when the cause of a failure may pass. */
+const attemptsMax = 4;
+const retryAfterMs = secondMs;
 
 export type MoveParts = MachineParts &
   RegisterParts &
@@ -62,35 +69,61 @@ export const openMoveSteps = (parts: MoveParts, machines: Machines, self: string
   };
 
   const watch = async (server: Server): Promise<boolean> => {
-    const { kind, phase, target } = server.move ?? {};
-    const limitMs = kind === 'cold' ? idleMsMax.cold : idleMsMax[phase === 'copying' ? phase : 'preparing'];
+    const { kind, target } = server.move ?? {};
+    const { silentMs, sentMs = 0 } = parts.departures.waited(server);
     parts.lookSoon(server.id);
-    if (!parts.members.isReachable(target as HostId))
+    if (silentMs > downMsMax && !parts.members.isReachable(target as HostId))
       return abort(parts, server, 'error', 'The target host is down.');
-    if (parts.departures.idleMs(server) > limitMs)
+    if (silentMs > silentMsMax[kind === 'live' ? kind : 'cold'])
       return abort(parts, server, 'error', 'The target host does not respond.');
+    if (kind === 'live' && sentMs > handOverMsMax)
+      return abort(parts, server, 'error', 'The target host took too long to take over the paused guest.');
     // The target may have missed the first notice.
     if (target) parts.hosts.poke(target, server.id);
     return false;
   };
 
-  const pullMemory = async (seen: Server, given: AbortSignal): Promise<void> => {
-    const { id, flavor, move } = seen;
+  /** On overloaded hosts, requests time out and quorums are missed now and then. */
+  const retrying = async <T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> => {
+    for (let attempt = 1; ; attempt += 1)
+      try {
+        return await work();
+      } catch (thrown) {
+        const { retryable, code } = asShoalError(thrown);
+        if (!retryable || code === 'NO_CAPACITY' || attempt === attemptsMax) throw thrown;
+        await runtime.timers.sleep(retryAfterMs, signal);
+      }
+  };
+
+  /** Starts a machine that waits for the guest's memory. Resolves with the lease's term. */
+  const startTwin = async (server: Server, signal: AbortSignal): Promise<number> => {
+    const { id, move } = server;
     const epoch = move?.epoch ?? 0;
-    const timeoutMs = Math.max(migrationGiBMin, (flavor.memoryMiB * MiB) / GiB) * migrationMsPerGiB;
-    using limit = deadline('complete the migration', timeoutMs, given, runtime.timers.after);
-    await hypervisor.defineTwin(await source.describe(seen), epoch);
-    await provideBootFiles(parts, seen, limit.signal);
+    await hypervisor.defineTwin(await source.describe(server), epoch);
+    await provideBootFiles(parts, server, signal);
     await releaseExports(parts, id);
     const term = await lease.hold();
     await lease.guard(id, term);
     await parts.ports.prepareMove(id, self as HostId);
-    await exportDisks(parts, { ...seen, epoch }, true);
+    await exportDisks(parts, { ...server, epoch }, true);
     await hypervisor.awaitMemory(id);
-    const server = await advanceOrThrow(seen, (current) => inPhase(current, 'copying'));
-    await hypervisor.receiveMemory(id, await source.memory(server, limit.signal), limit.signal);
-    await source.checkSent(server);
-    const after = await advanceOrThrow(server, (current) => handOver(current, term));
+    return term;
+  };
+
+  const pullMemory = async (seen: Server, given: AbortSignal): Promise<void> => {
+    const { id, flavor } = seen;
+    const timeoutMs = Math.max(migrationGiBMin, (flavor.memoryMiB * MiB) / GiB) * migrationMsPerGiB;
+    using limit = deadline('complete the migration', timeoutMs, given, runtime.timers.after);
+    const { signal } = limit;
+    const term = await retrying(signal, () => startTwin(seen, signal));
+    const copying = inPhase(seen, 'copying');
+    // Repeatable, because an attempt that seemed to fail may have changed the record. The source refuses a move that has ended.
+    await retrying(signal, () =>
+      changeMove(parts, seen, isLeaving, (current) => inPhase(current, 'copying')),
+    );
+    await hypervisor.receiveMemory(id, await source.memory(copying, signal), signal);
+    await retrying(signal, () => source.checkSent(copying));
+    const after = await retrying(signal, () => advanceOrThrow(copying, (current) => handOver(current, term)));
     // The guest is paused, so this does not wait for the next look.
     if (after.wanted === 'running') await hypervisor.setPower(id, 'running').catch(() => undefined);
   };
@@ -110,8 +143,10 @@ export const openMoveSteps = (parts: MoveParts, machines: Machines, self: string
 
   const pull = async (server: Server, signal: AbortSignal): Promise<void> => {
     try {
-      await register(parts, server, roomAfterMove(server));
-      await (server.move?.kind === 'live' ? pullMemory : pullDisks)(server, signal);
+      using _ = source.heartbeat(server);
+      await retrying(signal, () => register(parts, server, roomAfterMove(server)));
+      if (server.move?.kind === 'live') await pullMemory(server, signal);
+      else await retrying(signal, () => pullDisks(server, signal));
     } catch (error) {
       if (signal.aborted) throw error;
       await abort(parts, server, 'error', asShoalError(error).message);
