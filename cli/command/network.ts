@@ -1,4 +1,5 @@
 /** shoal network: create, list, show, set, delete, subnets, and a server's interfaces. */
+
 import { type Command, Option } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
 import type { Client } from '../client.ts';
@@ -8,6 +9,7 @@ import { attachNetwork, detachNetwork, routers } from '../network/routers.ts';
 import { find } from '../resource/kind.ts';
 import { callCompute } from '../resource/service.ts';
 import { addCommonVerbs, addRename, changing, verb } from '../resource/verbs.ts';
+import { type Requested, requestOn } from '../server/instance-actions.ts';
 import { servers } from '../server/servers.ts';
 import { findByNameOrId } from './find.ts';
 import { repeatable, wholeNumber } from './values.ts';
@@ -84,11 +86,14 @@ const addInterfaceVerbs = (network: Command): void => {
       const found = await attached();
       if (found.length === 0)
         throw new ShoalError('NOT_FOUND', `Server "${server}" is not on network "${wanted}"`);
-      for (const port of found) await callCompute(api, 'DELETE', `/servers/${id}/os-interface/${port.id}`);
+      const requests: Requested[] = [];
+      for (const port of found) requests.push(await requestOn(api, id, 'DELETE', `/os-interface/${port.id}`));
       return {
         id,
-        until: async () =>
-          (await attached()).length > 0 ? 'the guest still holds the interface' : undefined,
+        async until() {
+          await Promise.all(requests.map(({ pending }) => pending()));
+          return (await attached()).length > 0 ? 'the guest still holds the interface' : undefined;
+        },
       };
     },
   );

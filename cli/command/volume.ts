@@ -1,12 +1,14 @@
 /** shoal volume: create, list, show, set, extend, attach, detach, revert, delete, serve, and snapshots and backups. */
+
 import { type Command, Option } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
 import type { Client } from '../client.ts';
 import { installedData } from '../clouds.ts';
 import { images } from '../image/images.ts';
 import { find, findId } from '../resource/kind.ts';
-import { callBaseCompute, callVolume } from '../resource/service.ts';
+import { callVolume } from '../resource/service.ts';
 import { addCommonVerbs, addRename, changing, type Started, verb } from '../resource/verbs.ts';
+import { type Requested, requestOn } from '../server/instance-actions.ts';
 import { servers } from '../server/servers.ts';
 import { serveVolume } from '../volume/serve.ts';
 import { backups, snapshots, type VolumeRow, volumes } from '../volume/volumes.ts';
@@ -65,10 +67,19 @@ const addBackupVerbs = (backup: Command): void => {
   addCommonVerbs(backup, backups);
 };
 
-/** A failed attach or detach returns the volume to the status that it had before. */
-const reaching = (api: Client, id: string, status: string, action: string): Started<VolumeRow> => ({
+/** The server's history has the reason of a failure. Agents of earlier releases only put the volume back as it was. */
+const reaching = (
+  api: Client,
+  request: Requested,
+  id: string,
+  status: string,
+  action: string,
+): Started<VolumeRow> => ({
   id,
-  async until(row) {
+  async until() {
+    const waiting = await request.pending();
+    if (waiting !== undefined) return waiting;
+    const row = await volumes.show(api, id);
     const pending = await volumes.pending(api, row);
     if (pending !== undefined || row.status === status) return pending;
     throw new ShoalError(
@@ -79,16 +90,17 @@ const reaching = (api: Client, id: string, status: string, action: string): Star
 });
 
 const addServerVerbs = (volume: Command): void => {
-  const attachments = (serverId: string): string =>
-    `/servers/${encodeURIComponent(serverId)}/os-volume_attachments`;
+  const attachments = '/os-volume_attachments';
   changing(
     verb(volume, 'attach <volume> <server>', 'attach a volume to a server'),
     volumes,
     async (api, [wanted = '', server = '']) => {
       const { id } = await find(api, volumes, wanted);
-      const path = attachments((await find(api, servers, server)).id);
-      await callBaseCompute(api, 'POST', path, { volumeAttachment: { volumeId: id } });
-      return reaching(api, id, 'in-use', 'attach');
+      const serverId = (await find(api, servers, server)).id;
+      const request = await requestOn(api, serverId, 'POST', attachments, {
+        volumeAttachment: { volumeId: id },
+      });
+      return reaching(api, request, id, 'in-use', 'attach');
     },
   );
   changing(
@@ -99,8 +111,13 @@ const addServerVerbs = (volume: Command): void => {
       const serverId = found.attachments?.[0]?.server_id;
       if (!serverId)
         throw new ShoalError('CONFLICT', `Cannot detach volume "${wanted}": it is not attached to a server`);
-      await callBaseCompute(api, 'DELETE', `${attachments(serverId)}/${found.id}`);
-      return reaching(api, found.id, 'available', 'detach');
+      const request = await requestOn(
+        api,
+        encodeURIComponent(serverId),
+        'DELETE',
+        `${attachments}/${found.id}`,
+      );
+      return reaching(api, request, found.id, 'available', 'detach');
     },
   );
 };

@@ -13,15 +13,24 @@ export type Service = <Answer>(
   query?: Query,
 ) => Promise<Answer>;
 
-const service =
-  (name: ApiName, root: string, microversion?: string): Service =>
-  async (api, method, path, json, query = {}) => {
+type Fetch = (...request: Parameters<Service>) => ReturnType<Client['fetch']>;
+
+const fetching =
+  (name: ApiName, root: string, microversion?: string): Fetch =>
+  (api, method, path, json, query = {}) => {
     const headers = microversion ? { 'OpenStack-API-Version': `${name} ${microversion}` } : {};
-    const answer = await api.fetch(name, method, root + path, { headers, json, query });
-    return JSON.parse((await answer.text()) || 'null');
+    return api.fetch(name, method, root + path, { headers, json, query });
   };
 
-export const callCompute = service('compute', '/v2.1', '2.93');
+const parsing =
+  (fetch: Fetch): Service =>
+  async (...request) =>
+    JSON.parse((await (await fetch(...request)).text()) || 'null');
+
+const service = (...where: Parameters<typeof fetching>): Service => parsing(fetching(...where));
+
+export const fetchCompute = fetching('compute', '/v2.1', '2.93');
+export const callCompute = parsing(fetchCompute);
 /** Every release serves this version, and scripts rely on its form of a server. */
 export const callBaseCompute = service('compute', '/v2.1');
 export const callVolume = service('volume', '/v3', '3.66');

@@ -1,16 +1,15 @@
 /** The everyday actions on a server: `shoal server start`, `stop`, `resize` and others. */
 import type { Command } from 'commander';
-import { ShoalError } from '../../proto/error.ts';
 import type { Client } from '../client.ts';
 import { settingsOf } from '../command/options.ts';
 import { type Wait, waitOption, waitUntil } from '../command/wait.ts';
 import { images } from '../image/images.ts';
 import { printList } from '../output.ts';
 import { find, findId } from '../resource/kind.ts';
-import { callCompute } from '../resource/service.ts';
 import { changing, showing, verb } from '../resource/verbs.ts';
 import { flavors } from './flavors.ts';
-import { type ServerRow, servers } from './servers.ts';
+import { act, historyOf } from './instance-actions.ts';
+import { servers } from './servers.ts';
 
 interface Options {
   readonly hard?: true;
@@ -85,46 +84,14 @@ const verbs: Readonly<Record<string, Verb>> = {
   },
 };
 
-interface Action {
-  readonly action: string;
-  readonly start_time: string;
-  readonly user_id: string;
-  readonly message: string | null;
-}
-
-/** The newest first. */
-const historyOf = async (api: Client, id: string, query = {}): Promise<Action[]> =>
-  (
-    await callCompute<{ instanceActions: Action[] }>(
-      api,
-      'GET',
-      `/servers/${id}/os-instance-actions`,
-      undefined,
-      query,
-    )
-  ).instanceActions;
-
-export const act = <Answer>(api: Client, id: string, action: object): Promise<Answer> =>
-  callCompute(api, 'POST', `/servers/${id}/action`, action);
-
-/** Why the server's latest action is not done yet. Throws if it has failed. */
-export const pendingAction = async (api: Client, server: ServerRow): Promise<string | undefined> => {
-  const task = server['OS-EXT-STS:task_state'];
-  if (task && server.status !== 'UNKNOWN') return `the server's task is ${task}`;
-  const [latest] = await historyOf(api, server.id, { limit: '1' });
-  if (!latest?.message && server.status !== 'ERROR' && server.status !== 'UNKNOWN') return undefined;
-  const reason = server.fault?.message ?? '';
-  throw new ShoalError('CONFLICT', `The action failed, and the server is ${server.status}. ${reason}`.trim());
-};
-
 export const actionCommands = (server: Command): void => {
   for (const [name, { description, addOptions, body }] of Object.entries(verbs)) {
     const command = verb(server, `${name} <server>`, description);
     addOptions?.(command);
     changing(command, servers, async (api, [wanted = ''], options: Options) => {
       const { id } = await find(api, servers, wanted);
-      await act(api, id, await body(options, api));
-      return { id, until: (row) => pendingAction(api, row) };
+      const { pending } = await act(api, id, await body(options, api));
+      return { id, until: pending };
     });
   }
 
@@ -134,9 +101,8 @@ export const actionCommands = (server: Command): void => {
       .addOption(waitOption('it is done')),
     async (api, [wanted = ''], { name, wait }) => {
       const { id } = await find(api, servers, wanted);
-      const answer = await act<object>(api, id, { createImage: { name } });
-      if (wait !== undefined)
-        await waitUntil(wait, async () => pendingAction(api, await servers.show(api, id)));
+      const { answer, pending } = await act(api, id, { createImage: { name } });
+      if (wait !== undefined) await waitUntil(wait, pending);
       return answer;
     },
   );
@@ -148,8 +114,8 @@ export const actionCommands = (server: Command): void => {
       printList(format, await historyOf(api, (await find(api, servers, wanted)).id), [
         { title: 'TIME', value: (row) => `${row.start_time.slice(0, 19)}Z` },
         { title: 'ACTION', value: (row) => row.action },
-        { title: 'USER', value: (row) => row.user_id },
-        { title: 'FAILURE', value: (row) => row.message },
+        { title: 'USER', value: (row) => row.user_id ?? 'shoal' },
+        { title: 'FAILURE', value: (row) => row.reason ?? row.message },
       ]);
     },
   );

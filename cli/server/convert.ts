@@ -2,13 +2,15 @@
 import { ShoalError } from '../../proto/error.ts';
 import { computeRoutes } from '../../proto/rest/compute.ts';
 import type { Client } from '../client.ts';
-import { type ServerRow, waitForStart } from './servers.ts';
+import { waitUntil } from '../command/wait.ts';
+import { act } from './instance-actions.ts';
+import type { ServerRow } from './servers.ts';
 
 /** Waits until the copy is complete. After a failure the server has its local disks as before. */
 export const convertServer = async (api: Client, { id, name }: ServerRow): Promise<void> => {
   const params = { serverId: id };
-  await api.call(computeRoutes.actOnServer, { params, json: { 'shoal-convertDisks': null } });
-  await waitForStart(api, id);
+  await waitUntil(true, (await act(api, id, { 'shoal-convertDisks': null })).pending);
+  // Agents of earlier releases do not record the failure.
   const { disks } = await api.call(computeRoutes.showServerDisks, { params });
   if (disks.some(({ storage }) => storage === 'local'))
     throw new ShoalError(

@@ -140,7 +140,7 @@ export const otherActions = (server: Server): Action[] => {
       'The guest gets a non-maskable interrupt. If it is set up for it, it writes a crash dump.',
       () => act(server, 'trigger_crash_dump'),
       {
-        when: isReady(server, 'ACTIVE', 'PAUSED', 'RESCUE'),
+        when: isReady(server, 'ACTIVE', 'PAUSED', 'RESCUE', 'VERIFY_RESIZE'),
       },
     ),
     { label: 'Rebuild', isDestructive: true, when: mayRebuild(server), run: () => forms.openRebuild(server) },

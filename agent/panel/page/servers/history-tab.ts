@@ -1,30 +1,26 @@
 /** What was done to a server, by whom, and how it ended. */
-import { all, compute, keystone } from '../api.ts';
+import { all, keystone } from '../api.ts';
 import { hasRole, type Named, session } from '../session.ts';
-import { dateTime, nameIn, toMs, words } from '../ui/format.ts';
+import { dateTime, nameIn, toMs } from '../ui/format.ts';
 import type { Children } from '../ui/html.ts';
 import { list } from '../ui/list.ts';
 import { useLive } from '../ui/live.ts';
-import { badge, mono } from '../ui/parts.ts';
-import { type Server, serverPath } from './server.ts';
-
-interface Entry {
-  readonly action: string;
-  readonly request_id: string;
-  readonly user_id: string;
-  readonly start_time: string;
-  readonly message: string | null;
-}
+import { badge, mono, twoLines } from '../ui/parts.ts';
+import { actionText, listHistory } from './history.ts';
+import type { Server } from './server.ts';
 
 const load = async (server: Server) => {
   const { entries, users } = await all({
-    entries: compute.get<Entry[]>(`${serverPath(server)}/os-instance-actions`, 'instanceActions'),
+    entries: listHistory(server),
     // Only admins may look up other users.
     users: hasRole('admin') ? keystone.list<Named>('/users', 'users') : [session().user],
   });
   const userOf = (id: string): string =>
     users.some((user) => user.id === id) ? nameIn(users, id) : `User ${id.slice(0, 8)}`;
-  return entries.map((entry, at) => ({ ...entry, user: userOf(entry.user_id), isNewest: at === 0 }));
+  return entries.map((entry) => ({
+    ...entry,
+    user: entry.user_id === null ? 'shoal' : userOf(entry.user_id),
+  }));
 };
 
 type Row = Awaited<ReturnType<typeof load>>[number];
@@ -36,14 +32,12 @@ export const History = ({ server }: { readonly server: Server }): Children =>
     keyOf: (entry) => entry.request_id,
     sort: '-Time',
     columns: [
-      { title: 'Action', value: (entry) => words(entry.action) },
+      { title: 'Action', value: actionText },
       {
         title: 'Result',
-        cell: ({ message, isNewest }) => {
-          if (message) return badge('Failed', 'bad');
-          return isNewest && server['OS-EXT-STS:task_state']
-            ? badge('In progress', 'busy')
-            : badge('Done', 'good');
+        cell: ({ result, details }) => {
+          if (result === 'Error') return twoLines(badge('Failed', 'bad'), details);
+          return result ? badge('Done', 'good') : badge('In progress', 'busy');
         },
       },
       { title: 'By', value: (entry) => entry.user },

@@ -8,6 +8,7 @@ import { banner } from '../ui/parts.ts';
 import { href } from '../ui/router.ts';
 import { mainActions, otherActions } from './actions.ts';
 import { ConsoleLog, GraphicalConsole, SerialConsole } from './console-tabs.ts';
+import { actionText, listHistory } from './history.ts';
 import { History } from './history-tab.ts';
 import { Networking } from './network-tab.ts';
 import { Overview } from './overview-tab.ts';
@@ -28,6 +29,13 @@ const tabs: readonly Tab[] = [
   ['snapshots', 'Snapshots', Snapshots],
   ['history', 'History', History],
 ];
+
+/** Many failures leave the server as it was, so its status does not show them. */
+const LastFailure = ({ server }: { readonly server: Server }): Children => {
+  const inputs = [server.id, server['OS-EXT-STS:task_state']];
+  const [latest] = useLive(() => listHistory(server, 1), { inputs }).value ?? [];
+  return latest?.result === 'Error' && banner('bad', `${actionText(latest)} failed. ${latest.details ?? ''}`);
+};
 
 const notice = (server: Server): Children => {
   if (server.fault) return banner('bad', server.fault.message);
@@ -58,6 +66,7 @@ export const ServerPage = ({ id, tab }: { readonly id: string; readonly tab: str
         href: path ? href('servers', id, path) : href('servers', id),
       })),
     },
+    !server.fault && element(LastFailure, { server }),
     notice(server),
     element(content, { server }),
   ]);

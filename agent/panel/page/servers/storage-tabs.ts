@@ -64,7 +64,7 @@ export const Volumes = ({ server }: { readonly server: Server }): Children => {
     label: 'Attach volume',
     icon: 'plus',
     when:
-      isReady(server, 'ACTIVE', 'PAUSED', 'SHUTOFF', 'SHELVED', 'SHELVED_OFFLOADED') &&
+      isReady(server, 'ACTIVE', 'PAUSED', 'SHUTOFF', 'VERIFY_RESIZE', 'SHELVED', 'SHELVED_OFFLOADED') &&
       server.tenant_id === session().project.id,
     run: () => openAttach(server),
   };
