@@ -16,6 +16,7 @@ import type { Member, MemberState, Members } from '../../agent/membership/port.t
 import { serveNetworkApi } from '../../agent/network/api/serve.ts';
 import { openNetwork } from '../../agent/network/open-network.ts';
 import type { Rpc, RpcHandler } from '../../agent/peer/port.ts';
+import type { Runtime } from '../../agent/runtime/ports.ts';
 import type { KeyValue } from '../../agent/store/key-value.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import { sub } from '../../agent/store/namespace.ts';
@@ -134,6 +135,10 @@ export interface HostOptions {
   readonly directory?: string;
   /** Default: started. */
   readonly isIdle?: boolean;
+  /** For all its services. Default: real time, which Compute's can skip. */
+  readonly runtime?: Runtime;
+  /** Stands between the host and what it shares with others, and may delay or fail its calls. */
+  through?<Part>(part: Part, name: 'tables' | 'rpc' | 'disks' | 'images' | 'http'): Part;
 }
 
 const isUp = (host) => ['alive', 'draining'].includes(host?.member.state);
@@ -142,7 +147,7 @@ const hostIdOf = (name: string): HostId =>
   `12D3Koo${name.replace(/[^1-9A-HJ-NP-Za-km-z]/g, 'x').padEnd(45, 'x')}` as HostId;
 
 export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
-  const tables = sharedTables();
+  const allTables = sharedTables();
   const { skip, ...time } = skippableTime();
   const root = mkdtempSync(join(tmpdir(), 'shoal-compute-'));
   t.teardown(() => rmSync(root, { recursive: true, force: true }));
@@ -285,13 +290,16 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
       member,
     };
     hosts.set(id, host);
-    const runtime = fakeRuntime();
+    const { runtime = fakeRuntime(), through = (part) => part } = options;
+    const [tables, images] = [through(allTables, 'tables'), through(bootImages, 'images')];
+    const ownRpc = through(rpc(id, handlers), 'rpc');
     const sagas = openSagas({ keyValue: sub(keyValue, 'flow'), runtime });
     const gossip = { publish: () => undefined, subscribe: () => undefined };
     const network = openNetwork({ runtime, tables, gossip, members: members(id), formats });
     let compute: Compute | undefined;
     let volumes: VolumeService;
-    const api = await startApi(async (http) => {
+    const api = await startApi(async (server) => {
+      const http = through(server, 'http');
       const journal = { append: () => undefined, read: async () => ({ records: [], next: {} }) };
       serveNetworkApi({ http, store: network.store, journal, members: members(id) });
       const storage = {
@@ -300,25 +308,25 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
         formats,
         journal,
         http,
-        disks: disks.onHost(id),
-        images: bootImages,
+        disks: through(disks.onHost(id), 'disks'),
+        images,
       };
       volumes = openVolumes({ ...storage, objects: {}, members: members(id), zones: () => compute.zones() });
       compute = await openCompute(
         {
-          runtime: { ...runtime, ...time },
+          runtime: options.runtime ?? { ...runtime, ...time },
           network,
           fabric,
           formats,
           tables,
-          rpc: rpc(id, handlers),
-          bulk: bulkOver(rpc(id, handlers)),
+          rpc: ownRpc,
+          bulk: bulkOver(ownRpc),
           disks: storage.disks,
           volumes,
           domainOf: async (project) => (deletedProjects.has(project) ? undefined : 'default'),
           reauthenticate: (token) => (changedTokens.get(token) ?? fakeAuthenticate)(token),
           members: members(id),
-          images: bootImages,
+          images,
           content,
           sagas,
           keyValue: sub(keyValue, 'compute'),
@@ -367,7 +375,8 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
 
   const guest = new TextEncoder().encode('a disk image of a guest '.repeat(2000));
   return {
-    records: openRecords(tables),
+    records: openRecords(allTables),
+    tables: allTables,
     image: await addImage({}, guest),
     images: bootImages,
     content,

@@ -1,0 +1,174 @@
+/** What must hold once the cloud has come to rest. Each check throws. */
+import assert from 'node:assert/strict';
+import { disksOf, pluggedDisksOf } from '../../../agent/compute/host/description.ts';
+import { possibleValues } from './model.ts';
+import { serverPath } from './requests.ts';
+
+const powers = {
+  ACTIVE: 'running',
+  RESCUE: 'running',
+  PAUSED: 'paused',
+  SHUTOFF: 'stopped',
+  SUSPENDED: 'stopped',
+};
+const sorted = (items) => [...items].sort();
+
+/** Gives each accepted request the outcome of its instance action. Returns the actions that have not ended. */
+export const readOutcomes = async ({ world }, server) => {
+  const path = `${serverPath(server.id)}/os-instance-actions`;
+  const open = [];
+  for (const { request_id: id, action, message } of (await world.ok('GET', path)).instanceActions) {
+    if (server.ended.has(id)) continue;
+    const [event] = (await world.ok('GET', `${path}/${id}`)).instanceAction.events;
+    if (event.result === null) open.push(`${action} ${id}`);
+    else server.ended.add(id);
+    if (event.result !== 'Error') continue;
+    assert.ok(event.details, `${action} ${id} failed without a reason`);
+    server.hasFailed = true;
+    const request = server.requests.find(({ requestId }) => requestId === id);
+    // A detach that cuts an attach short and then fails itself leaves the device there.
+    if (request) request.outcome = /detached before/.test(event.details) ? 'unknown' : 'failed';
+    assert.ok(message === 'Error' || message === null);
+  }
+  return open;
+};
+
+const portsOf = async ({ world }, id) => (await world.ok('GET', `/network/v2.0/ports?device_id=${id}`)).ports;
+
+/** No accepted change was undone, and no refused or failed one took effect. */
+export const checkFacts = async (run, { id, requests, initial, hasFailed }, shown) => {
+  const require = (fact, value, first) => {
+    const possible = possibleValues(fact, first, requests);
+    assert.ok(possible.includes(value), `"${fact}" of ${id} is ${value}, and should be one of: ${possible}`);
+  };
+  require('isDeleted', shown === undefined, false);
+  if (!shown) return;
+  const attached = shown['os-extended-volumes:volumes_attached'];
+  const portIds = (await portsOf(run, id)).map((port) => port.id);
+  require('name', shown.name, 'server');
+  require('metadata', shown.metadata.key, undefined);
+  require('image', shown.image.id, initial.image);
+  require('flavor', shown.flavor.original_name, initial.flavor);
+  for (const portId of run.portIds) require(`has ${portId}`, portIds.includes(portId), false);
+  for (const volumeId of run.volumeIds) {
+    const found = attached.find((volume) => volume.id === volumeId);
+    require(`has ${volumeId}`, found !== undefined, false);
+    if (found) require(`deletes ${volumeId}`, found.delete_on_termination, undefined);
+  }
+  if (shown.status === 'ERROR') assert.ok(shown.fault.message, `${id} is in ERROR without a reason`);
+  else if (shown.status === 'SHELVED')
+    assert.ok(hasFailed, `${id} was not offloaded, and nothing has failed`);
+  else if (shown.status !== 'VERIFY_RESIZE') require('status', shown.status, 'ACTIVE');
+};
+
+/** The machine, Block Storage and the Network API agree with what Compute shows. */
+export const checkMachine = async (run, shown) => {
+  const { id, status } = shown;
+  const { world } = run;
+  const record = await world.cloud.records.servers.get('p-admin', id);
+  const ports = await portsOf(run, id);
+  const hostName = shown['OS-EXT-SRV-ATTR:host'];
+  const holders = world.hosts.filter(({ machines }) => machines.has(id));
+  const strays = holders.filter(({ name, agent }) => name !== hostName && agent.id !== record.move?.source);
+  assert.deepEqual(
+    strays.map(({ name }) => name),
+    [],
+    `other hosts have a machine of ${id}`,
+  );
+  for (const volume of shown['os-extended-volumes:volumes_attached']) {
+    const { status: volumeStatus, attachments } = (await world.ok('GET', `/volume/v3/volumes/${volume.id}`))
+      .volume;
+    assert.deepEqual(
+      [volumeStatus, attachments[0]?.server_id],
+      ['in-use', id],
+      `volume ${volume.id} of ${id}`,
+    );
+  }
+  if (!powers[status]) return;
+  const machine = holders.find(({ name }) => name === hostName)?.machines.get(id);
+  assert.equal(machine?.power ?? 'stopped', powers[status], `the power of ${id} in ${status}`);
+  if (powers[status] === 'stopped') return;
+  const idsOf = (devices) => sorted(devices.map((each) => each.id));
+  assert.deepEqual(idsOf(machine.definition.disks), idsOf(pluggedDisksOf(record)), `the disks of ${id}`);
+  assert.deepEqual(idsOf(machine.definition.nics), idsOf(ports), `the interfaces of ${id}`);
+  assert.equal(machine.definition.memoryMiB, shown.flavor.ram, `the memory of ${id}`);
+  assert.equal(
+    pluggedDisksOf(record)[0].role,
+    status === 'RESCUE' ? 'rescue' : 'root',
+    `the boot disk of ${id}`,
+  );
+  for (const port of ports) assert.equal(port['binding:host_id'], hostName, `the host of port ${port.id}`);
+  const root = disksOf(record).find(({ role, state }) => role === 'root' && state === 'attached');
+  if (shown.image) assert.equal(root.sizeBytes, shown.flavor.disk * 2 ** 30, `the root disk of ${id}`);
+};
+
+/** A snapshot that succeeded has its bytes, and one that failed has left no image. */
+export const checkImages = async ({ world }, { requests }) => {
+  for (const { imageId, outcome } of requests.filter((request) => request.imageId)) {
+    const status = (await world.cloud.images.find(imageId))?.status;
+    // A deletion may come between the last byte and the end of the task.
+    assert.ok(
+      status === 'active' || (outcome !== 'done' && !status),
+      `image ${imageId} is ${status}: ${outcome}`,
+    );
+  }
+};
+
+/** After all servers are deleted. */
+export const checkNothingLeft = async (run) => {
+  const { world, servers } = run;
+  const { cloud } = world;
+  for (const { name, machines, agent } of world.hosts) {
+    assert.deepEqual([...machines.keys()], [], `the machines of ${name}`);
+    assert.equal(agent.compute.vitals().machines, 0, `the claims of ${name}`);
+    assert.deepEqual(cloud.disks.onHost(agent.id).exports(), [], `the exports of ${name}`);
+    assert.deepEqual(
+      (await cloud.records.byHost.range(agent.id, { limit: 9 })).entries,
+      [],
+      `the rows of ${name}`,
+    );
+  }
+  const { absolute } = (await world.ok('GET', '/compute/v2.1/limits')).limits;
+  assert.deepEqual([absolute.totalInstancesUsed, absolute.totalCoresUsed, absolute.totalRAMUsed], [0, 0, 0]);
+  assert.deepEqual(
+    await cloud.tables.registers({ name: 'compute-ledger' }).get('p-admin', 'servers'),
+    [],
+    'the ledger',
+  );
+
+  const { ports } = await world.ok('GET', '/network/v2.0/ports');
+  const own = ports.filter(({ device_owner }) => !device_owner.startsWith('network:'));
+  assert.deepEqual(sorted(own.map(({ id, device_id }) => id + device_id)), sorted(run.portIds), 'the ports');
+
+  const { volumes } = await world.ok('GET', '/volume/v3/volumes/detail');
+  const { snapshots } = await world.ok('GET', '/volume/v3/snapshots');
+  for (const { id, status } of volumes) assert.equal(status, 'available', `volume ${id}`);
+  assert.equal(
+    cloud.disks.stored().length,
+    volumes.length + snapshots.length,
+    `disks: ${cloud.disks.stored()}`,
+  );
+  for (const id of run.volumeIds) {
+    const fates = servers.map(({ requests }) => ({
+      has: possibleValues(`has ${id}`, false, requests),
+      deletes: possibleValues(`deletes ${id}`, false, requests),
+    }));
+    const isThere = volumes.some((volume) => volume.id === id);
+    const mayGo = fates.some(({ has, deletes }) => has.includes(true) && deletes.includes(true));
+    const mustGo = fates.some(({ has, deletes }) => !has.includes(false) && !deletes.includes(false));
+    assert.ok(isThere || mayGo, `volume ${id} was to be kept`);
+    assert.ok(
+      !isThere || !mustGo || snapshots.some(({ volume_id }) => volume_id === id),
+      `volume ${id} was to go`,
+    );
+  }
+  const left = (await cloud.images.list()).filter(
+    ({ name, status }) => status !== 'active' || /-shelved$/.test(name),
+  );
+  if (!run.hasLostRequest)
+    assert.deepEqual(
+      left.map(({ name, status }) => `${name} ${status}`),
+      [],
+      'the images',
+    );
+};
