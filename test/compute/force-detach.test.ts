@@ -101,6 +101,24 @@ for (const [name, [before, after]] of Object.entries(interruptions))
     t.deepEqual([opened, (await user.get(`/servers/${id}`)).server.status], [[], 'ACTIVE']);
   });
 
+test('forced detach: no guest runs with a disk that was opened just after it was taken', async (t) => {
+  const { cloud, id, diskId, hypervisor, takeAway, entry, writer, act } = await setUp(t, { isTold: false });
+  await act({ 'os-stop': null }, 'SHUTOFF');
+  const disks = cloud.disks.onHost((await cloud.records.servers.get('p1', id)).host);
+  const [open, setPower] = [disks.export, hypervisor.setPower];
+  disks.export = async (request) => {
+    if (request.diskId === diskId) await takeAway();
+    return open(request);
+  };
+  const writersAtStart = [];
+  hypervisor.setPower = async (...args) => {
+    if (args[1] === 'running') writersAtStart.push(await writer());
+    return setPower(...args);
+  };
+  await act({ 'os-start': null });
+  t.deepEqual([writersAtStart, await entry()], [[null], undefined]);
+});
+
 test('forced detach: an offloaded server forgets the volume at once', async (t) => {
   const { takeAway, entry, act } = await setUp(t);
   await act({ shelve: null }, 'SHELVED_OFFLOADED');

@@ -342,6 +342,9 @@ test('domain: an id may be chosen once', async (t) => {
   const made = await asAdmin('POST', '/v3/domains', { domain: { name: 'one', explicit_domain_id } });
   t.like(made.body.domain, { id: explicit_domain_id, name: 'one', description: '' });
   t.is((await asAdmin('POST', '/v3/domains', { domain: { name: 'two', explicit_domain_id } })).status, 409);
+  const { project } = (await asAdmin('POST', '/v3/projects', { project: { name: 'taken' } })).body;
+  const namesake = { domain: { name: 'two', explicit_domain_id: project.id } };
+  t.is((await asAdmin('POST', '/v3/domains', namesake)).status, 409);
   t.is(
     (await asAdmin('POST', '/v3/domains', { domain: { name: 'three', explicit_domain_id: 'a/b' } })).status,
     400,

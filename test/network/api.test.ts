@@ -183,6 +183,16 @@ test("network API: a host's SNAT port follows the subnets and blocks no deletion
   t.deepEqual(await brokenInvariants(service.store.reader()), []);
 });
 
+test("network API: the owner of an external network cannot delete another project's floating IPs with it", async (t) => {
+  const { create, call } = await startNetworkApi(t);
+  const { id } = await create('network', { 'router:external': true, project_id: 'b' }, 'admin');
+  await create('subnet', { network_id: id, cidr: '192.0.2.0/24' }, 'member:b');
+  const floatingip = await create('floatingip', { floating_network_id: id });
+  t.is(outcomeOf(await call('DELETE', `/networks/${id}`, undefined, 'member:b')), '409 NetworkInUse');
+  t.is((await call('GET', `/floatingips/${floatingip.id}`)).status, 200);
+  t.is((await call('DELETE', `/networks/${id}`, undefined, 'admin')).status, 204);
+});
+
 test('network API: changes of rules, members and floating IPs are announced', async (t) => {
   const { create, call, service, port, router } = await startRouted(t);
   const [groupId] = port.security_groups;

@@ -52,3 +52,11 @@ test('serve: when its host is cut off, another host frees the volume and the com
   t.is(await writer(), null);
   t.regex(await answer.text(), /"ended":"the volume was taken away"/);
 });
+
+test('serve: a forced detach just before the disk is opened holds', async (t) => {
+  const { cluster, id, writer, socketPath } = await setUp(t);
+  const before = (name) =>
+    name === 'export' && cluster.act(id, { 'os-force_detach': {} }, { token: 'admin' });
+  t.is((await openExport(await cluster.addHost({ before }), id, socketPath)).status, 400);
+  t.is(await writer(), null);
+});

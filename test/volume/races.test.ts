@@ -145,3 +145,21 @@ for (const [name, requestOf] of Object.entries(operations))
       await until('all data is gone', () => disks.stored().length === 0);
     }
   });
+
+test('races: a transfer is accepted only after the clones of its former owner are made', async (t) => {
+  const { addHost, create, ok, call, reach } = await openCluster(t);
+  const { id } = await create('volume', { size: 1 });
+  const { before, reached, resume } = pauseAt('snapshot');
+  const cloning = (await addHost({ before })).ok('POST', '/volumes', { volume: { source_volid: id } });
+  await reached;
+  const { transfer } = await ok('POST', '/volume-transfers', { transfer: { volume_id: id } });
+  const [path, body] = [
+    `/volume-transfers/${transfer.id}/accept`,
+    { accept: { auth_key: transfer.auth_key } },
+  ];
+  const accept = async () => (await call('POST', path, body, { token: 'member:p2' })).status;
+  t.is(await accept(), 400);
+  resume();
+  await reach('volume', (await cloning).volume.id, 'available');
+  t.deepEqual([await accept(), await accept()], [202, 404]);
+});

@@ -45,7 +45,7 @@ const intercepted = (target, names: string[], before) => ({
   ),
 });
 
-const diskChanges = ['create', 'grow', 'delete', 'snapshot', 'deleteSnapshot', 'write', 'detach'];
+const diskChanges = ['export', 'create', 'grow', 'delete', 'snapshot', 'deleteSnapshot', 'write', 'detach'];
 
 export const openCluster = async (t, formatLevel?: number) => {
   const inner = fakeTables();

@@ -1,4 +1,5 @@
 /** Domains: the names of everything else live in one. To Keystone each is a project, too. */
+import { ShoalError } from '../../../proto/error.ts';
 import { newHexId } from '../../../proto/ids.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
 import { type ApiRequest, principalOf } from '../../http/port.ts';
@@ -106,7 +107,11 @@ export const serveDomain = (context: IdentityContext): void => {
 
   http.serve(create, async (request) => {
     const { domain } = request.body;
-    const row = await createDomain(context, request, domain, domain.explicit_domain_id);
+    const id = domain.explicit_domain_id;
+    // A domain is also a project with the same id, and would own that project's resources.
+    if (id !== undefined && (await directory.project(id)))
+      throw new ShoalError('CONFLICT', `Cannot use ${id} as the id of a domain: it is taken`);
+    const row = await createDomain(context, request, domain, id);
     return { body: { domain: showDomain(request.origin, row) } };
   });
 

@@ -113,18 +113,28 @@ export const updateNetwork = async (
   return networks.update(tx, current, network);
 };
 
-/** Also deletes its subnets, SNAT ports and floating IPs. Without a router gateway, none of those is associated. */
-export const deleteNetwork = async (tx: Transaction, network: NetworkRecord): Promise<void> => {
+/** Also deletes its subnets, SNAT ports and floating IPs. Without a router gateway, none of those is associated. Only admins delete other projects' this way. */
+export const deleteNetwork = async (
+  tx: Transaction,
+  network: NetworkRecord,
+  caller?: Caller,
+): Promise<void> => {
   const attached = await ports.find(tx, 'network', network.id);
   if (!attached.every((port) => isSnatPort(port) || holdsFloatingIp(port)))
     throw conflict(
       'NetworkInUse',
       `Cannot delete network ${network.id}. There are one or more ports still in use on the network.`,
     );
-  for (const port of attached) {
-    if (holdsFloatingIp(port)) await floatingIps.delete(tx, await floatingIps.require(tx, port.deviceId));
-    await removePort(tx, port);
+  for (const port of attached.filter(holdsFloatingIp)) {
+    const floatingIp = await floatingIps.require(tx, port.deviceId);
+    if (!caller?.isAdmin && floatingIp.projectId !== network.projectId)
+      throw conflict(
+        'NetworkInUse',
+        `Cannot delete network ${network.id}: other projects have floating IPs on it.`,
+      );
+    await floatingIps.delete(tx, floatingIp);
   }
+  for (const port of attached) await removePort(tx, port);
   for (const subnet of await subnetsOf(tx, network)) await subnets.delete(tx, subnet);
   releaseSegment(tx, network.segment);
   await networks.delete(tx, network);

@@ -60,7 +60,7 @@ const sessions = openSessions(
   },
   new Uint8Array(32),
 );
-const session = sessions.make(access, 900, undefined);
+const session = sessions.make(access, { secret, principal }, 900, undefined);
 
 export const s3Targets = (): readonly Target[] => [
   bytesTarget(

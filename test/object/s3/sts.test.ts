@@ -96,14 +96,18 @@ test('sts: neither the key nor its token is good without the other, or changed',
 });
 
 test('sts: a key that is gone takes those along that were made with it', async (t) => {
-  let isThere = true;
+  let holder = { secret, principal };
   const { clock, chance } = fakeRuntime();
-  const secretOf = async () => (isThere ? { secret, principal } : undefined);
+  const secretOf = async () => holder;
   const sessions = openSessions({ clock, chance, secretOf }, Buffer.alloc(32, 1));
-  const key = sessions.make(access, 900, undefined);
+  const key = sessions.make(access, holder, 900, undefined);
   t.is((await sessions.holderOf(key.access, key.token))?.principal, principal);
-  isThere = false;
-  t.is(await sessions.holderOf(key.access, key.token), undefined);
+  const successors = [
+    { secret: 'another', principal },
+    { secret, principal: { ...principal, user: { id: 'another' } } },
+    { secret, principal: { ...principal, scope: { kind: 'project', id: 'another' } } },
+  ];
+  for (holder of [undefined, ...successors]) t.is(await sessions.holderOf(key.access, key.token), undefined);
   const foreign = openSessions({ clock, chance, secretOf }, Buffer.alloc(32, 2));
   await t.throwsAsync(foreign.holderOf(key.access, key.token), undefined, 'of another cluster');
 });

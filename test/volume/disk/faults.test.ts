@@ -57,6 +57,17 @@ test('takeover: a follower whose promotion met a full disk is promoted by the ne
   t.is(target.stateOf('d'), 'serving');
 });
 
+test('takeover: a follower reads nothing once another writer has had the disk', async (t) => {
+  await using rig = await startWritten(randomBytes(512));
+  const [a, b, c] = rig.hosts;
+  const follower = await b.attach('d', 2, { follow: true });
+  await a.disks.detach('d', 'server');
+  await (await c.attach('d', 1, { writer: { id: 'other', epoch: 1 } })).write(0, Buffer.alloc(512, 7));
+  const read = follower.read(0, 512).catch((error) => error.code);
+  await until('the follower is lost', () => b.stateOf('d') === 'lost');
+  t.is(await read, 'GONE');
+});
+
 test('takeover: other writers, and lower or equal epochs on other hosts, are refused and leave nothing', async (t) => {
   await using rig = await startWritten(randomBytes(512));
   const [a, b] = rig.hosts;

@@ -129,7 +129,7 @@ export const openSts = ({
     // Else one that ends could go on for ever, and one that is limited shed its limits.
     if (holder.isTemporary)
       throw s3Error('AccessDenied', 'Temporary credentials cannot create further credentials');
-    const key = sessions.make(access, seconds, policy);
+    const key = sessions.make(access, holder, seconds, policy);
     journal.append({
       ...{ requestId, actor: actorOf(holder.principal), action: 's3.temporary-key', target: key.access },
       ...{ outcome: 'done', detail: { madeWith: access, seconds, isLimited: policy !== undefined } },

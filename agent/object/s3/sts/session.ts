@@ -7,7 +7,7 @@
  * Whoever asks with it is who holds the key that it was made with, as that is now: a user who loses a role, or a key that is
  * deleted, takes all of its temporary keys along at once.
  */
-import { createCipheriv, createDecipheriv, hkdfSync } from 'node:crypto';
+import { createCipheriv, createDecipheriv, hash, hkdfSync } from 'node:crypto';
 import type { Principal } from '../../../http/port.ts';
 import type { Chance, Clock } from '../../../runtime/ports.ts';
 import { statementsOf } from '../../bucket-policy/decide.ts';
@@ -33,6 +33,8 @@ export interface SessionKey {
 interface Session extends Omit<SessionKey, 'token'> {
   /** The key that it was made with. */
   readonly madeWith: string;
+  /** Users may choose access keys, so that name can be another key's later. Absent before format 5. */
+  readonly fingerprint?: string;
   readonly policy?: string;
 }
 
@@ -40,12 +42,15 @@ const nonceBytes = 12;
 const tagBytes = 16;
 const algorithm = 'aes-256-gcm';
 
+const fingerprintOf = ({ secret, principal: { user, scope } }: KeyHolder): string =>
+  hash('sha256', JSON.stringify([secret, user.id, 'id' in scope && scope.id]), 'base64url');
+
 const isSession = (value: unknown): value is Session =>
   typeof value === 'object' && value !== null && 'madeWith' in value && 'endsAtMs' in value;
 
 export interface Sessions {
   /** @param policy checked before */
-  make(madeWith: string, seconds: number, policy: string | undefined): SessionKey;
+  make(madeWith: string, holder: KeyHolder, seconds: number, policy: string | undefined): SessionKey;
   /** Undefined: no such key, or nobody may use it now. Throws InvalidToken, ExpiredToken. */
   holderOf(access: string, token: string | undefined): Promise<KeyHolder | undefined>;
 }
@@ -88,9 +93,9 @@ export const openSessions = (
   };
 
   return {
-    make(madeWith, seconds, policy) {
+    make(madeWith, holder, seconds, policy) {
       const session = {
-        ...{ madeWith, endsAtMs: clock.wallMs() + seconds * 1000 },
+        ...{ madeWith, fingerprint: fingerprintOf(holder), endsAtMs: clock.wallMs() + seconds * 1000 },
         // As AWS's: some clients look at the first letters.
         access: `ASIA${Buffer.from(chance.bytes(8)).toString('hex').toUpperCase()}`,
         secret: Buffer.from(chance.bytes(30)).toString('base64url'),
@@ -105,6 +110,7 @@ export const openSessions = (
       if (session?.access !== access) throw s3Error('InvalidToken');
       if (clock.wallMs() >= session.endsAtMs) throw s3Error('ExpiredToken');
       const holder = await secretOf(session.madeWith);
+      if (holder && session.fingerprint && session.fingerprint !== fingerprintOf(holder)) return undefined;
       return (
         holder && {
           ...{ principal: holder.principal, secret: session.secret, isTemporary: true },

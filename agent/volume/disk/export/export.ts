@@ -146,7 +146,11 @@ export const openExport = (
   const readEarly = (block: number, into: Uint8Array): Promise<void> =>
     retry(runtime, { signal, shouldRetry: () => !writer }, async () => {
       if (taking) await opened.promise;
-      await (writer?.read(block, into) ?? readThroughWriter(parts, saved.request, block, into));
+      if (writer) return writer.read(block, into);
+      if (!(await readThroughWriter(parts, saved.request, block, into))) {
+        life.abort(new ShoalError('GONE', `Disk ${diskId} has been given to another writer`));
+        signal.throwIfAborted();
+      }
     });
   const device = openDevice({
     sizeBytes,

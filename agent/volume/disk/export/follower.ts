@@ -6,20 +6,22 @@ import { recoverLog } from '../log/recover.ts';
 import type { Parts } from '../parts.ts';
 import { blockBytes, type ExportRequest } from '../port.ts';
 import { requireReady } from '../record.ts';
-import { fenced } from '../takeover.ts';
 
 const drainEveryMs = 1_000;
 
-/** Asks the writer, who alone knows the writes that are still in its log. */
+/** Asks the writer, who alone knows the writes that are still in its log. False if the disk has had another writer id since. */
 export const readThroughWriter = async (
   parts: Parts,
   { diskId, writer }: ExportRequest,
   first: number,
   into: Uint8Array,
-): Promise<void> => {
+): Promise<boolean> => {
   const record = requireReady(diskId, await parts.records.get(diskId));
-  if (record.lastWriter && record.lastWriter.id !== writer.id) throw fenced(diskId, record);
-  if (!record.holder) return parts.store.read((await recoverLog(parts, record)).root, first, into);
+  if (record.lastWriter && record.lastWriter.id !== writer.id) return false;
+  if (!record.holder) {
+    await parts.store.read((await recoverLog(parts, record)).root, first, into);
+    return true;
+  }
   for (let done = 0; done * blockBytes < into.length; done += recordBlocksMax) {
     const part = blocksOf(into, done, recordBlocksMax);
     const request = { diskId, offset: (first + done) * blockBytes, length: part.length };
@@ -28,6 +30,7 @@ export const readThroughWriter = async (
       throw new ShoalError('DAMAGED', `The writer of disk ${diskId} sent a short read`);
     part.set(bytes);
   }
+  return true;
 };
 
 /** Keeps the writer's log short, so that the takeover has little to replay. */
