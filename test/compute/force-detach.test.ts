@@ -146,6 +146,7 @@ test('forced detach: without its root volume a server fails, and neither rebuild
   t.regex((await untilStatus(host, id, 'ERROR')).fault.message, /detached from server .* by force/);
   await cloud.disks.write(diskId, [{ offset: 0, bytes: Buffer.alloc(4096, 7) }]);
   await act({ reboot: { type: 'HARD' } }, 'ERROR');
+  t.is(await user.act(id, { rescue: {} }), 409);
   await user.act(id, { rebuild: { imageRef: cloud.image.id } });
   await untilStatus(host, id, 'ERROR');
   await remove();

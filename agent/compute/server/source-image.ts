@@ -12,7 +12,7 @@ import type { History } from './history.ts';
 
 interface Parts {
   readonly images: Pick<Images, 'find'>;
-  readonly volumes: Pick<Volumes, 'get'>;
+  readonly volumes: Pick<Volumes, 'get' | 'attachments'>;
   readonly history: Pick<History, 'eventsOf'>;
 }
 
@@ -33,6 +33,11 @@ export const sourceImageOf = async (
 ): Promise<{ readonly id: string; readonly md5?: string | undefined }> => {
   const root = rootOf(server);
   if (root.storage !== 'volume') return { id: server.image.id };
+  if (!(await volumes.attachments.isHeld(root.volumeId, server.id)))
+    throw new ShoalError(
+      'CONFLICT',
+      `Volume ${root.volumeId} was detached from server ${server.id} by force.`,
+    );
   const { imageMetadata } = await volumes.get(trustedCaller(server), root.volumeId);
   return { id: imageMetadata.image_id ?? '', md5: imageMetadata.checksum };
 };
