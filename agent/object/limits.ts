@@ -97,6 +97,9 @@ export const partsReleasedMax = 4;
 
 /** How often a host looks whether a bucket with lifecycle rules waits for its sweep. */
 export const lifecyclePeriodMs = 10 * minuteMs;
+/** Every host reads the rules of all buckets, and one bucket may have 1,000. So it takes few at a time, and pauses. */
+export const lifecyclePageRows = 8;
+export const lifecycleRulesPerSecond = 5_000;
 /** Between two sweeps of a bucket, whichever host does them. Rules count in days: S3 itself obeys within one or two. */
 export const lifecycleSweepMs = 6 * hourMs;
 

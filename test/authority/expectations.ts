@@ -179,7 +179,7 @@ const empty = { after: { images: 'emptyImage' } };
 const image = [
   allow(anyone, 'listVersions showVersions'),
   allow(anyToken, 'showSchema showMetadefSchema showImportInfo showStores'),
-  allow(anyProject, 'listImages listNamespaces listResourceTypes'),
+  allow(anyProject, 'listImages listNamespaces listResourceTypes showUsage'),
   allow(anyMember, 'createImage'),
   allow(readers, 'showImage downloadImage listMembers showMember listImageTasks'),
   allow(

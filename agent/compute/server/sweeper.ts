@@ -10,6 +10,7 @@
  */
 
 import { hourMs } from '../../../proto/units.ts';
+import { throttle } from '../../chunk/pacing/throttle.ts';
 import type { Reconciler } from '../../flow/port.ts';
 import { startReconciler } from '../../flow/reconciler.ts';
 import type { Members } from '../../membership/port.ts';
@@ -26,6 +27,9 @@ import { hostStatusOf } from './host-status.ts';
 import { type PurgeParts, purgeServer } from './purge-server.ts';
 import { failed } from './server-state.ts';
 
+/** So that one project's many servers and ports leave the host its time for the requests of others. */
+const recordsPerSecond = 500;
+
 interface SweeperParts extends PurgeParts {
   readonly runtime: Runtime;
   readonly members: Members;
@@ -37,6 +41,7 @@ export const startSweeper = (parts: SweeperParts): Reconciler => {
   /** When this host first saw each server or attachment stalled. Its own clock measures the wait, so skew does not matter. */
   let stalledSince = new Map<string, number>();
 
+  const pace = throttle(runtime, { perSecond: recordsPerSecond });
   let expiredAtMs = runtime.clock.wallMs();
 
   const hasWaited = (key: string, waitMs: number, stalled: Map<string, number>): boolean => {
@@ -99,9 +104,15 @@ export const startSweeper = (parts: SweeperParts): Reconciler => {
   /** One partition without a quorum must not hold up the others. */
   const skip = (error: unknown): void => runtime.log.debug('skipped in this sweep', { error });
 
-  const sweepPartition = async (partition: string, stalled: Map<string, number>): Promise<void> => {
-    for await (const { sortKey, row } of walkRows(records.index, partition, { limit: walkPageRows }))
+  const sweepPartition = async (
+    partition: string,
+    stalled: Map<string, number>,
+    signal: AbortSignal,
+  ): Promise<void> => {
+    for await (const { sortKey, row } of walkRows(records.index, partition, { limit: walkPageRows })) {
+      await pace.take(1, signal);
       await sweepServer(sortKey, row.projectId, stalled).catch(skip);
+    }
   };
 
   const sweepAttachments = async (stalled: Map<string, number>, signal: AbortSignal): Promise<void> => {
@@ -115,12 +126,12 @@ export const startSweeper = (parts: SweeperParts): Reconciler => {
     const stalled = new Map<string, number>();
     for await (const partition of parts.tables.keysLed(indexTable)) {
       signal.throwIfAborted();
-      await sweepPartition(partition, stalled).catch(skip);
+      await sweepPartition(partition, stalled, signal).catch(skip);
     }
     await sweepAttachments(stalled, signal).catch(skip);
     stalledSince = stalled;
     for await (const port of ports.walk()) {
-      signal.throwIfAborted();
+      await pace.take(1, signal);
       await sweepPort(port.id, port.deviceId).catch(skip);
     }
     if (runtime.clock.wallMs() - expiredAtMs < hourMs) return;

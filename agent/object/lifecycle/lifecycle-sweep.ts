@@ -11,11 +11,12 @@ import { isDeepStrictEqual } from 'node:util';
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { dayMs } from '../../../proto/units.ts';
 import { stripeBytesMin } from '../../chunk/limits.ts';
+import { throttle } from '../../chunk/pacing/throttle.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
 import { codeFor, parseStorageClass, type StorageClass } from '../container/policy.ts';
 import type { Context } from '../context.ts';
 import { placeOf } from '../context.ts';
-import { lifecycleSweepMs, listingPageRows } from '../limits.ts';
+import { lifecyclePageRows, lifecycleRulesPerSecond, lifecycleSweepMs, listingPageRows } from '../limits.ts';
 import { walkObjects } from '../listing/object-listing.ts';
 import { walkVersions } from '../listing/version-listing.ts';
 import type { ObjectRow } from '../object-row.ts';
@@ -223,11 +224,12 @@ const sweepBucket = async (
 /** All buckets whose time has come. Throws what a range throws; what is left is found again. */
 export const sweepLifecycles = async (context: Context, signal: AbortSignal): Promise<number> => {
   const { records, runtime } = context;
+  const pace = throttle(runtime, { perSecond: lifecycleRulesPerSecond });
   let removed = 0;
   for await (const { sortKey: id, row } of walkRows(records.lifecycles, lifecycleGroup, {
-    limit: listingPageRows,
+    limit: lifecyclePageRows,
   })) {
-    signal.throwIfAborted();
+    await pace.take(row.rules.length, signal);
     const nowMs = runtime.clock.wallMs();
     if (!isDue(row, nowMs)) continue;
     const taken = await take(context, id, nowMs);

@@ -39,6 +39,30 @@ const aging = async (t: ExecutionContext) => {
 const prefix = (text: string): string => `<Filter><Prefix>${text}</Prefix></Filter>`;
 const after = (days: number): string => `<Expiration><Days>${days}</Days></Expiration>`;
 
+test('a sweep reads the rules of few buckets at a time, and pauses for many rules', async (t) => {
+  const { objects } = await aging(t);
+  const { records, runtime } = objects;
+  const row = {
+    rules: Array(1000).fill({}),
+    sweptAtMs: runtime.clock.wallMs(),
+    doneAtMs: runtime.clock.wallMs(),
+  };
+  for (let count = 0; count < 20; count++) await records.lifecycles.change('rules', `b${count}`, () => row);
+  const [pages, pauses] = [[], []];
+  const range = async (...args) => {
+    const page = await records.lifecycles.range(...args);
+    pages.push(page.entries.length);
+    return page;
+  };
+  const counting = {
+    records: { lifecycles: { range } },
+    runtime: { ...runtime, timers: { sleep: async (ms) => void pauses.push(ms) } },
+  };
+  await sweepLifecycles(counting, new AbortController().signal);
+  t.deepEqual(pages, [8, 8, 4]);
+  t.true(pauses.length > 10);
+});
+
 test('rules are told as they were written, old form and new, and taken away', async (t) => {
   const { call, rules } = await aging(t);
   t.is((await call('GET', '/reef?lifecycle')).code, 'NoSuchLifecycleConfiguration');
