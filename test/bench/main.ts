@@ -28,6 +28,7 @@ import { benchRing } from './ring.ts';
 import { benchRows } from './rows.ts';
 import { benchServers } from './servers.ts';
 import { sized } from './size.ts';
+import { benchTenants } from './tenants.ts';
 import { benchVolume } from './volume.ts';
 
 export interface BenchOptions {
@@ -96,6 +97,7 @@ const benches: Readonly<Record<string, Bench>> = {
   s3: { about: 'the same by S3, signed', run: benchS3 },
   servers: { about: 'creating and listing up to 1,000 servers, on a fake hypervisor', run: benchServers },
   table: { about: 'rows written, read and listed on three hosts', run: benchRows },
+  tenants: { about: "a project's lists, alone and beside 10,000 resources of each kind", run: benchTenants },
   volume: { about: 'fio on a replicated disk of three hosts, beside qemu-nbd', run: benchVolume },
 };
 

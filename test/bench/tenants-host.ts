@@ -1,0 +1,115 @@
+/**
+ * `tenants-host.ts DIRECTORY PASSWORD`: a real agent that can copy resources. It notes the rows that some requests write, and
+ * writes them again under new ids, which is a hundred times faster than more requests. It offers no room, so no server runs.
+ */
+import { mapLimit } from '../../agent/base/map-limit.ts';
+import { openContext } from '../../agent/compose/context.ts';
+import { openCore } from '../../agent/compose/core.ts';
+import { openNode } from '../../agent/compose/node.ts';
+import { retryUntilDone } from '../../agent/compose/retry.ts';
+import { openServices } from '../../agent/compose/services.ts';
+import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
+
+const [directory, adminPassword] = process.argv.slice(2);
+const runtime = systemRuntime({ level: 'error' });
+const { signal } = new AbortController();
+const parts = new AsyncDisposableStack();
+const core = await openCore(await openNode(openContext({ runtime, directory, stopping: signal }, parts)));
+
+const idPattern = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{32}/g;
+const written = new Map();
+const knownIds = new Set();
+let rowsRead = 0;
+
+/** Copies of volumes share the disk of their original: a disk's place depends on its id in another way. */
+const noting = (kind) => (schema) => {
+  const table = core.tables[kind](schema);
+  if (schema.name.startsWith('disk')) return table;
+  const writes = ['change', 'put', 'putAt', 'putUnwatched', 'getForPut'].filter((name) => table[name]);
+  const noted = writes.map((name) => [
+    name,
+    (partitionKey, sortKey, ...rest) => {
+      written.set(JSON.stringify([schema.name, partitionKey, sortKey]), { table, partitionKey, sortKey });
+      return table[name](partitionKey, sortKey, ...rest);
+    },
+  ]);
+  const counted = ['get', 'range'].map((name) => [
+    name,
+    async (...args) => {
+      const found = await table[name](...args);
+      rowsRead += name === 'range' ? found.entries.length : 1;
+      return found;
+    },
+  ]);
+  return { ...table, ...Object.fromEntries([...noted, ...counted]) };
+};
+
+const mapTexts = (value, change) => {
+  if (typeof value === 'string') return change(value);
+  if (Array.isArray(value)) return value.map((item) => mapTexts(item, change));
+  if (value?.constructor !== Object) return value;
+  return Object.fromEntries(
+    Object.entries(value).map(([key, item]) => [change(key), mapTexts(item, change)]),
+  );
+};
+
+/** Keeps the first digits, a UUID's version and the sum of all digits, so that the copy belongs in the same shard. */
+const shuffled = (id) => {
+  const chars = [...id];
+  const places = chars.flatMap((char, at) => (at < 2 || at === 14 || at === 19 || char === '-' ? [] : at));
+  for (const at of places) {
+    const other = places[Math.floor(Math.random() * places.length)];
+    [chars[at], chars[other]] = [chars[other], chars[at]];
+  }
+  return chars.join('');
+};
+
+/** Copies the rows about ids that have appeared since the last call. Resolves with the number of rows written. */
+const copy = async (times) => {
+  const keys = [...written.values()];
+  written.clear();
+  const rows = await mapLimit(keys, 64, async (key) => ({
+    ...key,
+    row: await key.table.get(key.partitionKey, key.sortKey),
+  }));
+  const newIds = new Set(
+    JSON.stringify(rows.map(({ table, ...texts }) => texts))
+      .match(idPattern)
+      ?.filter((id) => !knownIds.has(id)),
+  );
+  for (const id of newIds) knownIds.add(id);
+  const originals = rows.filter(
+    ({ partitionKey, sortKey, row }) =>
+      row !== undefined && `${partitionKey} ${sortKey}`.match(idPattern)?.some((id) => newIds.has(id)),
+  );
+  function* copies() {
+    for (let count = 0; count < times; count++) {
+      const ids = new Map([...newIds].map((id) => [id, shuffled(id)]));
+      const renamed = (text) => text.replace(idPattern, (id) => ids.get(id) ?? id);
+      for (const { table, ...texts } of originals) yield { table, ...mapTexts(texts, renamed) };
+    }
+  }
+  await mapLimit(copies(), 256, async ({ table, partitionKey, sortKey, row }) => {
+    await (table.change
+      ? table.change(partitionKey, sortKey, () => row)
+      : table.put(partitionKey, sortKey, row));
+  });
+  return times * originals.length;
+};
+
+const tables = { ...core.tables, rows: noting('rows'), registers: noting('registers') };
+const { http, s3, identity, compute, network, volumes } = await openServices({ ...core, tables });
+for (const part of [core.ring, core.tables, core.chunks, http, s3]) await part.start();
+await retryUntilDone({ runtime, what: 'the first start', signal }, async () => {
+  await identity.bootstrap({ adminPassword });
+  await compute.bootstrap();
+});
+await core.sagas.resume();
+for (const service of [network, volumes, compute]) service.start();
+
+process.on('message', async (asked) => process.send(asked === 'rowsRead' ? rowsRead : await copy(asked)));
+process.once('disconnect', async () => {
+  await parts.disposeAsync();
+  process.exit();
+});
+process.send(0);

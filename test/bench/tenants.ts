@@ -1,0 +1,40 @@
+/** What a project's lists cost on a cloud of its own, and on one where other projects have many resources of each kind. */
+import { sized } from './size.ts';
+import { printTable, round } from './table.ts';
+import { addOthers, openCloud } from './tenants-cloud.ts';
+import { quantile } from './times.ts';
+
+const otherProjects = sized(10, 1);
+const eachPerProject = sized(1_000, 3);
+const samples = sized(100, 2);
+const ratioMax = 1.5;
+
+export const benchTenants = async (): Promise<void> => {
+  await using parts = new AsyncDisposableStack();
+  const [alone, crowded] = [await openCloud(parts), await openCloud(parts)];
+  const startMs = performance.now();
+  let rows = 0;
+  for (let count = 0; count < otherProjects; count++) rows += await addOthers(crowded, eachPerProject);
+  console.log(`${rows} rows copied in ${round((performance.now() - startMs) / 1_000)} s`);
+
+  const results = [];
+  for (const title of alone.lists.keys()) {
+    const times = [[], []];
+    // In turns, so that both see the same machine.
+    for (let sample = 0; sample < 2 * samples; sample++) {
+      const sentMs = performance.now();
+      await [alone, crowded][sample % 2].lists.get(title)();
+      times[sample % 2].push(performance.now() - sentMs);
+    }
+    const [own, shared] = times.map((each) => quantile(each, 0.5));
+    results.push([
+      title,
+      round(own),
+      round(shared),
+      round(shared / own),
+      shared / own <= ratioMax ? 'met' : 'MISSED',
+    ]);
+  }
+  const others = `beside ${otherProjects * eachPerProject} of each, ms`;
+  printTable(['list (median)', 'alone, ms', others, 'ratio', `at most ${ratioMax}`], results);
+};
