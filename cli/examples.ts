@@ -157,6 +157,8 @@ host servers node2
 host remove node2
 host drain node2 --wait
 host undrain node2
+host maintain node2 --wait
+host maintain node2 --end --wait
 host expire node2 --in 86400
 health --wait 300
 admin reset-password

@@ -52,6 +52,18 @@ export const findingTable = {
   HOST_JOINING: info('A host is not in the layout yet', endsByItself),
   HOST_DRAINING: info('A host is moving its servers and data away', 'Wait until they have moved.'),
   HOST_DRAINED: warning('A host is ready to be removed', 'Remove the host, or undrain it.'),
+  HOST_KEEPS_REPLICA: warning(
+    'A drained host keeps its replica, because too few other hosts could take it',
+    'Invite another host, or undrain this one. Remove it only if you accept fewer replicas.',
+  ),
+  HOST_IN_MAINTENANCE: info(
+    'A host is in maintenance',
+    'Reboot it once its servers have left. Then end the maintenance with "shoal host maintain NAME --end".',
+  ),
+  HOST_DOWN_IN_MAINTENANCE: warning(
+    'A host in maintenance is down, and its replicas are not being replaced',
+    'Start the host. If it stays down, end the maintenance or remove the host, and the others restore its replicas.',
+  ),
   HOST_EXPIRED: warning(
     'The membership of a host has expired, but the cluster needs it',
     'Invite another host, or remove this one by force.',
@@ -126,6 +138,7 @@ export const findingTable = {
     'A server cannot leave a host that is draining or in maintenance',
     'Remove the cause that the finding names, or migrate or delete the server yourself.',
   ),
+  SERVERS_RETURNING: info('Servers are moving back to a host after its maintenance', endsByItself),
   FAILOVER_NO_ROOM: warning(
     'The other hosts have no room for the servers of a host',
     'Invite another host, or delete or shrink servers. Stopped servers count too.',

@@ -59,6 +59,8 @@ export interface Chunks {
   readonly content: ContentStore;
   readonly single: SingleChunks;
   status(): ChunkStatus;
+  /** The erasure codes of the stripes on this host. */
+  codesInUse(): readonly (Code & { readonly name: string })[];
   /** How far repair and scrub are. */
   upkeep(): Upkeep;
   /** Begins now what would come by itself; nothing happens while it runs. */
@@ -185,6 +187,7 @@ export const openChunks = async (
         retired: files.directories.flatMap(({ path, retired: why }) => (why ? [`${path}: ${why}`] : [])),
       };
     },
+    codesInUse: () => striped.codes().map((code) => ({ ...code, name: codeName(code) })),
     upkeep: () =>
       sumUpkeep(upkeepOf({ ...copies, held: space.copies }), upkeepOf({ ...stripes, held: space.stripes })),
     run(what) {

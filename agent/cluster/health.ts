@@ -15,12 +15,14 @@ import { quorumOf } from '../ring/owner-index.ts';
 import { clockFindings } from './clock-findings.ts';
 import { clusterWideFindings, hostFindings } from './host-findings.ts';
 import { askStates, type HostStates, known, movingOf, type StateOf } from './host-state.ts';
+import type { UpkeepFacts } from './host-view.ts';
 import { waitMsMin } from './limits.ts';
+import { removalCosts } from './removal-costs.ts';
 import { lateIn, waitingFindings } from './waiting-findings.ts';
 import { nameList, plural, spanText } from './wording.ts';
 
 /** What the host that is asked knows by itself. */
-export interface Facts {
+export interface Facts extends Partial<UpkeepFacts> {
   /** Time since the newest layout was agreed. */
   readonly settlesForMs: number;
   /** Hosts whose membership has expired, but which the live layouts still need. */
@@ -68,20 +70,55 @@ const voterFindings = ({ members, layout, states }: View): Finding[] => {
   ];
 };
 
-const memberFindings = ({ layout, states }: View, { hostId, name, state }: Member): Finding[] => {
-  const isInLayout = layout.members.some((member) => member.hostId === hostId);
-  const found = (code: FindingCode, text: string): Finding[] => [
-    finding(code, `Host ${name} ${text}`, hostSubject(hostId, name)),
-  ];
-  if (state === 'left') return found('HOST_STOPPED', 'is stopped');
-  if (state === 'dead') return found('HOST_DEAD', 'is dead');
-  if (state === 'suspect') return found('HOST_SUSPECT', 'is suspect');
-  if (state === 'draining')
-    return !isInLayout && layout.settled
-      ? found('HOST_DRAINED', `is drained. Remove it, or take it back with "shoal host undrain ${name}"`)
-      : found('HOST_DRAINING', 'is draining');
-  if (!states.get(hostId)) return found('HOST_SILENT', 'did not answer the health check');
-  return isInLayout ? [] : found('HOST_JOINING', 'is not in the layout yet and holds no data');
+type Verdict = readonly [FindingCode, string];
+
+const drainVerdict = (view: View, { hostId, name, vitals }: Member): Verdict => {
+  const { layout, states, retained = [], codes = [] } = view;
+  const servers = states.get(hostId)?.servers ?? vitals?.machines ?? 0;
+  if (servers > 0) return ['HOST_DRAINING', `is draining, and still has ${plural(servers, 'server')}`];
+  if (!layout.settled) return ['HOST_DRAINING', 'is draining'];
+  const costs = removalCosts({ ...view, codes }, hostId);
+  if (retained.includes(hostId))
+    return [
+      'HOST_KEEPS_REPLICA',
+      ['is drained, but keeps its replica because no other host can take it', ...costs].join('. '),
+    ];
+  if (layout.members.some((member) => member.hostId === hostId)) return ['HOST_DRAINING', 'is draining'];
+  const short =
+    layout.replicas < layout.replicasWanted
+      ? `, and data has only ${plural(layout.replicas, 'replica')} without it`
+      : '';
+  return ['HOST_DRAINED', `is drained${short}. Remove it, or take it back with "shoal host undrain ${name}"`];
+};
+
+const stateVerdict = (view: View, member: Member): Verdict | undefined => {
+  const { hostId, state } = member;
+  if (state === 'left') return ['HOST_STOPPED', 'is stopped'];
+  if (state === 'dead') return ['HOST_DEAD', 'is dead'];
+  if (state === 'suspect') return ['HOST_SUSPECT', 'is suspect'];
+  if (!view.states.get(hostId)) return ['HOST_SILENT', 'did not answer the health check'];
+  if (state === 'draining') return drainVerdict(view, member);
+  const isInLayout = view.layout.members.some((owner) => owner.hostId === hostId);
+  return isInLayout ? undefined : ['HOST_JOINING', 'is not in the layout yet and holds no data'];
+};
+
+const memberFindings = (view: View, member: Member): Finding[] => {
+  const { hostId, name, vitals } = member;
+  const found = ([code, text]: Verdict): Finding =>
+    finding(code, `Host ${name} ${text}`, hostSubject(hostId, name));
+  const verdict = stateVerdict(view, member);
+  const findings = verdict ? [found(verdict)] : [];
+  if (view.maintenance?.hostId !== hostId) return findings;
+  if (!view.members.isReachable(hostId))
+    return [
+      found([
+        'HOST_DOWN_IN_MAINTENANCE',
+        'is in maintenance and down. Its data has one replica fewer until it is back',
+      ]),
+    ];
+  const servers = view.states.get(hostId)?.servers ?? vitals?.machines ?? 0;
+  const left = servers > 0 ? `, and still has ${plural(servers, 'server')}` : '';
+  return [...findings, found(['HOST_IN_MAINTENANCE', `is in maintenance${left}`])];
 };
 
 const replicaFindings = ({ members, layout }: View): Finding[] => {

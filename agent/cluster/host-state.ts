@@ -35,6 +35,8 @@ export interface HostState {
   readonly disksFull?: readonly string[];
   /** Erasure codes that want more hosts than there are. Absent: an agent that knows of none. */
   readonly codesCrowded?: readonly string[];
+  /** Servers that have room on it. Absent: an agent that does not say. */
+  readonly servers?: number;
   /** What stands still here. Absent: an agent that does not say. */
   readonly waits?: Waits;
   /** What the health checks of its other modules report. Older agents send none. */
@@ -103,6 +105,7 @@ const isState = (value: unknown): value is HostState =>
   hasNumbers(value.held, ['rows', 'bytes']) &&
   isTexts(value.directoriesRetired) &&
   (value.rowsDamaged === undefined || Number.isFinite(value.rowsDamaged)) &&
+  (value.servers === undefined || Number.isFinite(value.servers)) &&
   (value.disksFull === undefined || isTexts(value.disksFull)) &&
   (value.codesCrowded === undefined || isTexts(value.codesCrowded)) &&
   (value.findings === undefined || isTexts(value.findings)) &&

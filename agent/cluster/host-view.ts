@@ -3,10 +3,18 @@
 import { parseHostVersion } from '../../proto/format.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { Host } from '../../proto/rest/cluster/host.ts';
+import type { MaintenanceRecord } from '../compute/place/fleet.ts';
 import type { Member } from '../membership/port.ts';
-import type { LayoutDescription } from '../ring/layout-report.ts';
+import { type CostFacts, removalCosts } from './removal-costs.ts';
 
-export const hostView = (member: Member, layout: LayoutDescription, self: HostId): Host => {
+/** What the host that is asked knows of drains and maintenance. */
+export interface UpkeepFacts extends Pick<CostFacts, 'codes'> {
+  readonly retained: readonly HostId[];
+  readonly maintenance: MaintenanceRecord | undefined;
+}
+
+export const hostView = (member: Member, facts: CostFacts & UpkeepFacts, self: HostId): Host => {
+  const { layout, retained, maintenance } = facts;
   const { hostId, name, state, incarnation, card, vitals } = member;
   return {
     hostId,
@@ -22,5 +30,8 @@ export const hostView = (member: Member, layout: LayoutDescription, self: HostId
     partitions: layout.members.find((owner) => owner.hostId === hostId)?.partitions ?? 0,
     self: hostId === self,
     vitals: vitals ? { ...vitals, hypervisors: [...vitals.hypervisors] } : null,
+    ...(maintenance?.hostId === hostId && { maintenance: { by: maintenance.by, atMs: maintenance.atMs } }),
+    keepsReplica: retained.includes(hostId),
+    removalCosts: removalCosts(facts, hostId),
   };
 };

@@ -9,11 +9,11 @@ import { type EventsOf, listEvents } from './events.ts';
 import { type Facts, healthOf } from './health.ts';
 import type { StateOf } from './host-state.ts';
 import { recorder as openRecorder } from './recorder.ts';
-import { type HostParts, serveHosts } from './serve-hosts.ts';
+import { type HostParts, serveHosts, upkeepFacts } from './serve-hosts.ts';
 import { serveLayout } from './serve-layout.ts';
 import { serveUpkeep, type UpkeepOf } from './upkeep.ts';
 
-export interface OperatorParts extends HostParts {
+export interface OperatorParts extends Omit<HostParts, 'askHealth'> {
   readonly roster: HostParts['roster'] & Pick<OwnRoster, 'list' | 'isOver'>;
   readonly journal: Journal;
   readonly events: EventsOf;
@@ -30,6 +30,7 @@ export const serveOperator = (parts: OperatorParts): void => {
     const [newest] = layout.history();
     const rostered = roster.list().map(({ hostId }) => hostId);
     return {
+      ...upkeepFacts(parts),
       settlesForMs: newest ? Math.max(0, parts.clock.wallMs() - newest.atMs) : 0,
       overstaying: rostered.filter(roster.isOver).map((hostId) => ({
         hostId,
@@ -39,13 +40,14 @@ export const serveOperator = (parts: OperatorParts): void => {
       })),
     };
   };
-  serveHosts(parts, recorder);
+  const askHealth: HostParts['askHealth'] = () => healthOf(parts.health, members, layout.describe(), facts());
+  serveHosts({ ...parts, askHealth }, recorder);
   serveLayout({ ...parts, recorder });
   serveUpkeep({ ...parts, recorder });
   http.serve(clusterRoutes.ping, async () => ({ body: { ready: parts.isReady() } }));
 
   http.serve(clusterRoutes.showHealth, async () => ({
-    body: { health: await healthOf(parts.health, members, layout.describe(), facts()) },
+    body: { health: await askHealth() },
   }));
 
   http.serve(clusterRoutes.listEvents, (request) => listEvents(parts.events, request));

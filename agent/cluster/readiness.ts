@@ -9,6 +9,7 @@ export interface ReadinessParts {
   readonly ring: Pick<Ring, 'newest' | 'partitionCount' | 'ownerSets'>;
   /** Has the agent finished starting? */
   isReady(): boolean;
+  isInMaintenance(): boolean;
 }
 
 export const partitionsWithQuorum = ({ members, ring }: ReadinessParts): number =>
@@ -24,6 +25,7 @@ export const whyNotReady = (parts: ReadinessParts): string | undefined => {
   const { members, ring } = parts;
   if (!parts.isReady() || ring.newest === 0) return 'the agent is starting';
   if (members.get(members.self)?.state === 'draining') return 'the host is drained';
+  if (parts.isInMaintenance()) return 'the host is in maintenance';
   if (partitionsWithQuorum(parts) <= ring.partitionCount / 2) return 'the host cannot reach a quorum';
   return undefined;
 };

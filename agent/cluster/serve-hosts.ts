@@ -1,4 +1,4 @@
-/** Hosts in the operator API: list, show, drain, expire and remove. */
+/** Hosts in the operator API: list, show, drain, maintain, expire and remove. */
 import { asShoalError, hasCode, ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { Host, HostServer } from '../../proto/rest/cluster/host.ts';
@@ -8,13 +8,13 @@ import type { Member, Members } from '../membership/port.ts';
 import type { RosterChanges } from '../peer/roster/roster-changes.ts';
 import type { RingOperator } from '../ring/ring-operator.ts';
 import type { Clock } from '../runtime/ports.ts';
-import { hostView } from './host-view.ts';
+import { beginMaintenance, type MaintenanceParts } from './host-maintenance.ts';
+import { hostView, type UpkeepFacts } from './host-view.ts';
 import type { Recorder } from './recorder.ts';
-import { plural } from './wording.ts';
+import { plural, shortList } from './wording.ts';
 
-export interface HostParts {
+export interface HostParts extends MaintenanceParts {
   readonly http: ApiServer;
-  readonly members: Members;
   readonly layout: RingOperator;
   readonly roster: Pick<RosterChanges, 'remove' | 'expire'>;
   readonly clock: Pick<Clock, 'wallMs'>;
@@ -22,8 +22,18 @@ export interface HostParts {
   serversOn(hostId: HostId): Promise<readonly HostServer[]>;
 }
 
-/** Servers that one error message names. */
-const namedServersMax = 10;
+/** How long a removal waits for a drained host to hand over its replica, before it asks to be repeated. */
+const [releaseLooksMax, releaseLookMs] = [40, 500];
+
+export const upkeepFacts = ({
+  layout,
+  maintenance,
+  codesInUse,
+}: Omit<HostParts, 'askHealth'>): UpkeepFacts => ({
+  retained: layout.retained(),
+  maintenance: maintenance.current(),
+  codes: codesInUse(),
+});
 
 export const findHost = (members: Members, wanted = ''): Member => {
   const [found, ...namesakes] = members
@@ -48,13 +58,10 @@ const refuseIfItHasServers = async ({ serversOn }: HostParts, { hostId, name }: 
     );
   });
   if (servers.length === 0) return;
-  const named = servers
-    .slice(0, namedServersMax)
-    .map((server) => `${JSON.stringify(server.name)} (${server.id})`);
-  if (servers.length > namedServersMax) named.push('...');
+  const named = servers.map((server) => `${JSON.stringify(server.name)} (${server.id})`);
   throw new ShoalError(
     'CONFLICT',
-    `Cannot remove host ${name}: it has ${plural(servers.length, 'server')}: ${named.join(', ')}. ` +
+    `Cannot remove host ${name}: it has ${plural(servers.length, 'server')}: ${shortList(named)}. ` +
       'Delete them first, or use --abandon-servers to give them up with their disks',
   );
 };
@@ -64,12 +71,55 @@ const refuseSelf = ({ members }: HostParts, hostId: HostId): void => {
     throw new ShoalError('CONFLICT', 'Cannot remove the host that runs this command. Run it on another host');
 };
 
-const removeHost = async (parts: HostParts, wanted: string, abandonServers: boolean): Promise<HostId> => {
+/** With one host away for maintenance, the loss of a second could cost the quorum. */
+const refuseDuringMaintenance = (
+  { members, layout, maintenance }: HostParts,
+  { hostId, name }: Member,
+): void => {
+  const other = maintenance.current()?.hostId;
+  if (other && other !== hostId && layout.describe().progress.some((host) => host.hostId === hostId))
+    throw new ShoalError(
+      'CONFLICT',
+      `Cannot remove host ${name} while ${members.get(other)?.name} is in maintenance. End that first`,
+    );
+};
+
+/** Where the others have no quorum without it, a drained host must leave the layout before it is cut off. */
+const releaseReplica = async (
+  { members, layout, timers }: HostParts,
+  { hostId, name }: Member,
+  by: string,
+): Promise<void> => {
+  const isNeeded = (): boolean =>
+    layout.needOf(hostId, (host) => host !== hostId && !!members.get(host)) !== undefined;
+  const hasSuccessor = layout
+    .describe()
+    .members.some((other) => other.hostId !== hostId && other.capacityBytes > 0);
+  if (!isNeeded() || !hasSuccessor || !members.isReachable(hostId) || !(await layout.release(hostId, by)))
+    return;
+  for (let look = 0; isNeeded(); look++) {
+    if (look === releaseLooksMax)
+      throw new ShoalError(
+        'BUSY',
+        `Cannot remove host ${name} yet: it is handing its data over. Repeat the command when "shoal layout show" says settled`,
+      );
+    await timers.sleep(releaseLookMs);
+  }
+};
+
+const removeHost = async (
+  parts: HostParts,
+  wanted: string,
+  abandonServers: boolean,
+  by: string,
+): Promise<HostId> => {
   const { members, layout, roster } = parts;
   const member = findHost(members, wanted);
   const { hostId, name } = member;
   refuseSelf(parts, hostId);
   if (!abandonServers) await refuseIfItHasServers(parts, member);
+  refuseDuringMaintenance(parts, member);
+  await releaseReplica(parts, member, by);
   await roster.remove(hostId, { check: (isLeft) => layout.checkSpare(hostId, isLeft, name) });
   return hostId;
 };
@@ -91,8 +141,8 @@ const forceHostOut = async (parts: HostParts, wanted: string): Promise<HostId> =
 export const serveHosts = (parts: HostParts, recorder: Recorder): void => {
   const { http, members, layout, roster, clock } = parts;
   const views = (some: readonly Member[]): Host[] => {
-    const described = layout.describe();
-    return some.map((member) => hostView(member, described, members.self));
+    const facts = { members, layout: layout.describe(), ...upkeepFacts(parts) };
+    return some.map((member) => hostView(member, facts, members.self));
   };
 
   http.serve(clusterRoutes.listHosts, async () => ({
@@ -107,19 +157,35 @@ export const serveHosts = (parts: HostParts, recorder: Recorder): void => {
     body: { servers: await parts.serversOn(findHost(members, params.host).hostId) },
   }));
 
+  http.serve(clusterRoutes.showHostMoves, async ({ params }) => ({
+    body: { moves: await parts.maintenance.movesOf(findHost(members, params.host).hostId) },
+  }));
+
   http.serve(clusterRoutes.removeHost, async (request) => {
     const { host = '' } = request.params;
     const forced = request.query.get('force') === 'true';
     const target = forced
       ? await forceHostOut(parts, host)
-      : await removeHost(parts, host, request.query.get('abandonServers') === 'true');
+      : await removeHost(
+          parts,
+          host,
+          request.query.get('abandonServers') === 'true',
+          recorder.actorOf(request).userName,
+        );
     recorder.record(request, { action: 'host.remove', target, detail: { forced }, outcome: 'accepted' });
     return {};
   });
 
   http.serve(clusterRoutes.changeHost, async (request) => {
-    const { hostId } = findHost(members, request.params.host);
-    const { drained, expiresInSeconds: seconds } = request.body;
+    const member = findHost(members, request.params.host);
+    const { hostId, name } = member;
+    const { drained, maintenance, expiresInSeconds: seconds } = request.body;
+    if (maintenance !== undefined) {
+      if (maintenance) await beginMaintenance(parts, member, recorder.actorOf(request).userName);
+      else await parts.maintenance.end(hostId);
+      const action = maintenance ? 'host.maintain' : 'host.resume';
+      recorder.record(request, { action, target: hostId, detail: { name }, outcome: 'accepted' });
+    }
     if (drained !== undefined) {
       await layout.drain(hostId, drained, recorder.actorOf(request).userName);
       recorder.record(request, {

@@ -10,3 +10,8 @@ export const spanText = (ms: number): string => {
     ms >= 2 * dayMs ? [dayMs, 'days'] : ms >= 2 * hourMs ? [hourMs, 'hours'] : [minuteMs, 'minutes'];
   return `${Math.floor(ms / unit)} ${name}`;
 };
+
+const listedMax = 10;
+
+export const shortList = (items: readonly string[], separator = ', '): string =>
+  [...items.slice(0, listedMax), ...(items.length > listedMax ? ['...'] : [])].join(separator);

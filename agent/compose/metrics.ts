@@ -1,6 +1,6 @@
 /** Connects the metrics to the modules that they describe. */
 import { serveMetrics } from '../cluster/metrics/serve-metrics.ts';
-import { partitionsWithQuorum, whyNotReady } from '../cluster/readiness.ts';
+import { partitionsWithQuorum, type ReadinessParts, whyNotReady } from '../cluster/readiness.ts';
 import type { Core } from './core.ts';
 import type { Services } from './services.ts';
 import { stateOf } from './state.ts';
@@ -9,12 +9,11 @@ import { version } from './version.ts';
 export const openMetrics = (
   core: Core,
   { http, identity, compute }: Services,
-  isReady: () => boolean,
+  readiness: ReadinessParts,
 ): void => {
   const { members, ring, chunks, settings } = core;
   const directories = [core.directory, ...core.chunkDirectories];
   const state = stateOf({ ...core, clock: core.runtime.clock, directories });
-  const readiness = { members, ring, isReady };
   const stop = serveMetrics({
     http,
     authenticate: identity.authenticate,

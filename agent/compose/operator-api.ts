@@ -1,4 +1,5 @@
 /** Connects the operator API to the modules that it reports on and controls. */
+import { startHostEvents } from '../cluster/host-events.ts';
 import { serveState } from '../cluster/host-state.ts';
 import { startHostUsage } from '../cluster/host-usage.ts';
 import { openInviteBook } from '../cluster/invite-book.ts';
@@ -15,10 +16,10 @@ export const openOperatorApi = (core: Core, { http, compute }: Services, isReady
   const { rpc, roster } = peer;
   const invites = openInviteBook({ tables, clock: runtime.clock });
   const directories = [directory, ...chunkDirectories];
-  const health = {
-    rpc,
-    state: stateOf({ ring, tables, chunks, clock: runtime.clock, directories, findings: core.findings }),
-  };
+  const state = stateOf({ ring, tables, chunks, clock: runtime.clock, directories, findings: core.findings });
+  const health = { rpc, state: () => ({ ...state(), servers: compute.vitals().machines }) };
+  ring.followMaintenance(() => compute.upkeep.current()?.hostId);
+  core.closing('host events', startHostEvents({ ...core, rpc, isReady }).stop);
   serveState(health);
   core.closing('host usage', startHostUsage({ runtime, rpc, http, members }).stop);
   serveSettings({ ...core, http, recorder: recorder(journal) });
@@ -37,6 +38,9 @@ export const openOperatorApi = (core: Core, { http, compute }: Services, isReady
     },
     layout: ring,
     serversOn: compute.serversOn,
+    maintenance: compute.upkeep,
+    codesInUse: chunks.codesInUse,
+    timers: runtime.timers,
     roster,
     clock: runtime.clock,
     events: { journal, runtime },

@@ -24,8 +24,10 @@ export const openOperatorListeners = (
     },
   };
   openOperatorApi(core, { ...services, http: both }, isReady);
-  serveReadiness(http, { ...core, isReady });
-  openMetrics(core, services, isReady);
+  const isInMaintenance = (): boolean => services.compute.upkeep.current()?.hostId === core.members.self;
+  const readiness = { ...core, isReady, isInMaintenance };
+  serveReadiness(http, readiness);
+  openMetrics(core, services, readiness);
   serveAdminCredentials(core, socket, identity.adminAccess);
   services.volumes.serveAdminSocket(socket);
   return socket;

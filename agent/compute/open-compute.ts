@@ -45,7 +45,10 @@ import { openDrivers, type RegistrySettings } from './hypervisor/registry.ts';
 import { openKeyPairs } from './key-pair/key-pairs.ts';
 import type { KeyAlgorithm } from './key-pair/ssh-key.ts';
 import { openMetadataService } from './metadata/service.ts';
+import { type HostUpkeep, openHostUpkeep } from './move/host-upkeep.ts';
+import { openDisplaced } from './move/returns.ts';
 import { openState } from './open-state.ts';
+import { openMaintenance } from './place/maintenance.ts';
 import { openPlacer } from './place/placer.ts';
 import { openPromises } from './place/promises.ts';
 import { openBaseImages } from './server/base-images.ts';
@@ -106,6 +109,7 @@ export interface Compute extends Pick<DiskSpace, 'promisedBytes'>, Pick<Host, 'h
   findings(): CheckResult[];
   /** The servers of any host, dead ones included. Throws QUORUM_MISSED. */
   serversOn(hostId: string): Promise<{ id: string; name: string; status: string; isMovable: boolean }[]>;
+  readonly upkeep: HostUpkeep;
   /** Machines run on. */
   stop(): Promise<void>;
 }
@@ -126,6 +130,8 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
     bootVolumes: openBootVolumes(base),
     attachments: reportAttachments(base),
     placer: openPlacer(base),
+    maintenance: openMaintenance(base),
+    displaced: openDisplaced(parts.tables),
   };
   shared.volumes.onGrown((volume, serverId) => growVolume(shared, volume, serverId));
   shared.volumes.onTaken((attachmentId, serverId) => forgetVolume(shared, attachmentId, serverId));
@@ -174,6 +180,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
     bootstrap: () => flavorUses.bootstrap(),
     start() {
       sweeper ??= startSweeper(shared);
+      shared.maintenance.start();
       host.start();
     },
     findings: () => [
@@ -182,6 +189,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
       ),
       ...host.findings(),
     ],
+    upkeep: openHostUpkeep({ ...shared, listHost: serverUses.listHost, report: host.report }),
     haltGuests: host.haltGuests,
     vitals: () => vitalsOf(claims, ownRoom(), hypervisor, capacity),
     zones: () => shared.fleet.zones(),
@@ -198,7 +206,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
     async stop() {
       consoles.close();
       await usage.stop();
-      await Promise.all([sweeper?.stop(), host.stop()]);
+      await Promise.all([sweeper?.stop(), host.stop(), shared.maintenance.stop()]);
     },
   };
 };

@@ -11,13 +11,15 @@ import {
   planGrowth,
 } from './growth.ts';
 import { hostIdsOf, replicasFor } from './layout.ts';
-import { isDrained, partitionBitsOf, pauseOf, replicasOf } from './wishes.ts';
+import { drainOf, isDrained, partitionBitsOf, pauseOf, released, replicasOf } from './wishes.ts';
 
 export interface PlanHost {
   readonly hostId: HostId;
   readonly isRostered: boolean;
   /** Its time on the roster has run out: it leaves as one that is drained, for it is needed until then. */
   readonly isOver?: boolean;
+  /** It keeps its place however long it is down. */
+  readonly isInMaintenance?: boolean;
   /** Without a break, as this host has seen it; 0 when it is not so. */
   readonly aliveForMs: number;
   readonly deadForMs: number;
@@ -46,6 +48,8 @@ export interface PlanWorld {
   readonly wishes: Wishes;
   /** Every host can read a layout with more partitions. */
   readonly mayGrow: boolean;
+  /** No host would drop a drained one whose replica has nowhere to go. */
+  readonly mayRetain: boolean;
 }
 
 /** A version without its weights: those take a moment to compute, and only who proposes it needs them. */
@@ -61,6 +65,8 @@ export interface Plan {
   readonly draft?: LayoutDraft;
   /** Why it is not proposed now. */
   readonly hold?: string;
+  /** Drained hosts that stay, because too few others could hold the replicas. */
+  readonly retained: readonly HostId[];
   /** Hosts whose time to join or to be given up has not come. */
   readonly coming: readonly {
     readonly hostId: HostId;
@@ -76,7 +82,7 @@ const capacityChangeMin = 0.1;
 const reasonCharsMax = 1024;
 
 const isGone = (host: PlanHost | undefined, settings: PlanSettings): boolean =>
-  !host?.isRostered || host.deadForMs >= settings.deadRemoveMs;
+  !host?.isRostered || (host.deadForMs >= settings.deadRemoveMs && !host.isInMaintenance);
 
 /** What a member's card says now, where it matters. */
 const renewed = (member: Draft, host: PlanHost | undefined, settings: PlanSettings): Draft => {
@@ -93,6 +99,31 @@ const bare = ({ hostId, zone, capacityBytes }: LayoutMember): Draft => ({ hostId
 const countStoring = (members: readonly Draft[]): number =>
   members.filter(({ capacityBytes }) => capacityBytes > 0).length;
 
+/**
+ * The drained hosts to keep, so that the data keeps its replicas. A host that is down does not count as a replacement.
+ * An expired host is about to be removed, and is not kept.
+ */
+const retainedOf = (
+  { hosts, wishes }: PlanWorld,
+  present: readonly Draft[],
+  replicasWanted: number,
+): HostId[] => {
+  const storing = new Set(present.flatMap(({ hostId, capacityBytes }) => (capacityBytes > 0 ? hostId : [])));
+  const usable = hosts.filter(({ hostId, isOver }) => storing.has(hostId) && !isOver);
+  const others = usable.filter(({ hostId, deadForMs }) => !isDrained(wishes, hostId) && deadForMs === 0);
+  const drainedAtMs = ({ hostId }: PlanHost): number => wishes[drainOf(hostId)]?.atMs ?? 0;
+  return usable
+    .filter(({ hostId }) => isDrained(wishes, hostId) && wishes[drainOf(hostId)]?.value !== released)
+    .sort(
+      (a, b) =>
+        Math.sign(a.deadForMs) - Math.sign(b.deadForMs) ||
+        drainedAtMs(b) - drainedAtMs(a) ||
+        (a.hostId < b.hostId ? -1 : 1),
+    )
+    .slice(0, Math.max(0, replicasWanted - others.length))
+    .map(({ hostId }) => hostId);
+};
+
 export const planLayout = (world: PlanWorld, settings: PlanSettings): Plan => {
   const { newest, isSettled, blockers, wishes } = world;
   const byId = new Map(world.hosts.map((host) => [host.hostId as string, host]));
@@ -105,8 +136,6 @@ export const planLayout = (world: PlanWorld, settings: PlanSettings): Plan => {
   // An unsettled version is left alone, unless it waits for a host that will not come: then that one only goes.
   const isUrgent = !isSettled && gone.some((id) => blockers.includes(id));
   const isLeaving = (id: HostId): boolean => isDrained(wishes, id) || byId.get(id)?.isOver === true;
-  const drained = isUrgent ? [] : hostIdsOf(newest).filter((id) => !gone.includes(id) && isLeaving(id));
-  const kept = before.filter(({ hostId }) => ![...gone, ...drained].includes(hostId as HostId));
 
   const candidates = world.hosts.filter(
     ({ hostId, isRostered, offer, aliveForMs }) =>
@@ -121,15 +150,20 @@ export const planLayout = (world: PlanWorld, settings: PlanSettings): Plan => {
     due.every((host) => host.aliveForMs < waitMsMax);
   const joining = isUrgent || isCompanyNear ? [] : due;
 
+  const joiners = joining.flatMap(({ hostId, offer }) =>
+    offer ? [{ hostId, zone: offer.zone, capacityBytes: offer.capacityBytes }] : [],
+  );
+  const replicasWanted = (isUrgent ? undefined : replicasOf(wishes)) ?? newest.replicasWanted;
+
+  const present = before.filter(({ hostId }) => !gone.includes(hostId as HostId));
+  const retained = world.mayRetain ? retainedOf(world, [...present, ...joiners], replicasWanted) : [];
+  const drained = isUrgent
+    ? []
+    : hostIdsOf(newest).filter((id) => !gone.includes(id) && isLeaving(id) && !retained.includes(id));
+  const kept = present.filter(({ hostId }) => !drained.includes(hostId as HostId));
   const staying = isUrgent ? kept : kept.map((member) => renewed(member, byId.get(member.hostId), settings));
   const changed = staying.filter((member, at) => member !== kept[at]);
-  const members = [
-    ...staying,
-    ...joining.flatMap(({ hostId, offer }) =>
-      offer ? [{ hostId, zone: offer.zone, capacityBytes: offer.capacityBytes }] : [],
-    ),
-  ];
-  const replicasWanted = (isUrgent ? undefined : replicasOf(wishes)) ?? newest.replicasWanted;
+  const members = [...staying, ...joiners];
 
   const leaving = world.hosts.filter(
     (host) => host.deadForMs > 0 && !gone.includes(host.hostId) && memberIds.has(host.hostId),
@@ -142,15 +176,17 @@ export const planLayout = (world: PlanWorld, settings: PlanSettings): Plan => {
         change: 'join' as const,
         dueInMs: Math.max(0, settings.joinStableMs - aliveForMs),
       })),
-    ...leaving.map(({ hostId, deadForMs }) => ({
-      hostId,
-      change: 'leave' as const,
-      dueInMs: settings.deadRemoveMs - deadForMs,
-    })),
+    ...leaving
+      .filter((host) => !host.isInMaintenance)
+      .map(({ hostId, deadForMs }) => ({
+        hostId,
+        change: 'leave' as const,
+        dueInMs: settings.deadRemoveMs - deadForMs,
+      })),
   ];
 
   // Replacing the replicas of a host that is down or leaves comes first.
-  const isWhole = gone.length + drained.length + leaving.length === 0;
+  const isWhole = gone.length + drained.length + retained.length + leaving.length === 0;
   const hasSpace = kept.every(({ hostId }) => (byId.get(hostId)?.fill ?? 0) <= growthFillMax);
   const demand = {
     hostsBefore: countStoring(before),
@@ -176,17 +212,23 @@ export const planLayout = (world: PlanWorld, settings: PlanSettings): Plan => {
     .filter(([, what]) => what !== '')
     .map(([verb, what]) => `${verb}: ${what}`)
     .join('; ');
-  if (reason === '') return { coming };
+  if (reason === '') return { retained, coming };
 
   const pause = pauseOf(wishes);
+  // A version cannot settle while that host reboots. Only the loss of another host is worth starting one.
+  const absent =
+    gone.length === 0 &&
+    world.hosts.find((host) => host.isInMaintenance && kept.some(({ hostId }) => hostId === host.hostId));
   const hold = pause
     ? `paused by ${pause.by}`
     : !members.some(({ capacityBytes }) => capacityBytes > 0)
       ? 'no other host would hold the data'
       : !isSettled && !isUrgent
         ? `rebalancing to layout ${newest.version} must finish first and waits for ${list(blockers) || 'nobody'}`
-        : undefined;
+        : absent
+          ? `${nameOf(absent.hostId)} is in maintenance`
+          : undefined;
   const partitioning = grown ?? partitioningOf(newest);
   const draft = { members, replicasWanted, partitioning, reason: reason.slice(0, reasonCharsMax) };
-  return hold === undefined ? { draft, coming } : { draft, hold, coming };
+  return hold === undefined ? { draft, retained, coming } : { draft, hold, retained, coming };
 };

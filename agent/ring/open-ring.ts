@@ -34,7 +34,7 @@ import { defaultSettings, type RingSettings } from './settings.ts';
 import { settling } from './settling.ts';
 import { rowPartitionsOf } from './wide.ts';
 import { wishBook } from './wish-book.ts';
-import { isDrained, pauseOf } from './wishes.ts';
+import { isDrained, pauseOf, retentionFormat } from './wishes.ts';
 
 /** What the ring needs of the roster. */
 interface RingRoster {
@@ -63,6 +63,8 @@ export interface OwnRing extends Ring, RingOperator {
   /** After all syncers were added: settles and proposes from now on. */
   start(): void;
   stop(): void;
+  /** Compute opens later, and knows which host is in maintenance. The layout stands still for that host. */
+  followMaintenance(hostInMaintenance: () => HostId | undefined): void;
   /** This host knows a layout and is a member of the newest one. */
   readonly isMember: boolean;
   /** It knows what it voted; false for a host that lost its disk, until it has recalled that. */
@@ -175,11 +177,14 @@ export const openRing = (world: RingWorld, options: RingOptions = {}): OwnRing =
     look();
     return isTaken;
   };
+  let hostInMaintenance = (): HostId | undefined => undefined;
   const plan = planner(
     {
       ...{ runtime, log, self, members, roster, index, wishes, isRostered, isReachable, agree: chain.agree },
       history: () => keeper.history,
       mayGrow: () => formats.level() >= growthFormat,
+      mayRetain: () => formats.level() >= retentionFormat,
+      hostInMaintenance: () => hostInMaintenance(),
       agreed: async (layout) => void (await takeOver(layout)),
     },
     settings,
@@ -280,6 +285,9 @@ export const openRing = (world: RingWorld, options: RingOptions = {}): OwnRing =
     onChange(listener) {
       listeners.add(listener);
       return () => listeners.delete(listener);
+    },
+    followMaintenance(source) {
+      hostInMaintenance = source;
     },
     start: beats.start,
     stop() {

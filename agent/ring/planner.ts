@@ -26,6 +26,8 @@ export interface PlannerWorld {
   readonly wishes: WishBook;
   history(): History;
   mayGrow(): boolean;
+  mayRetain(): boolean;
+  hostInMaintenance(): HostId | undefined;
   isRostered(host: HostId): boolean;
   isReachable(host: HostId): boolean;
   agree(previous: Layout, next: Layout, signal: AbortSignal): Promise<Layout>;
@@ -79,6 +81,7 @@ export const planner = (world: PlannerWorld, settings: RingSettings) => {
         hostId,
         isRostered: isRostered(hostId),
         isOver,
+        isInMaintenance: hostId === world.hostInMaintenance(),
         ...seen.of(hostId),
         ...(vitals && { fill: fillOf(vitals) }),
         ...(card ? { offer: card } : { silentForMs: silentForMs(hostId) }),
@@ -91,7 +94,15 @@ export const planner = (world: PlannerWorld, settings: RingSettings) => {
     const isSettled = history.live.length === 1;
     const wishes = world.wishes.held;
     return planLayout(
-      { newest, isSettled, blockers, hosts: hostsOf(newest), wishes, mayGrow: world.mayGrow() },
+      {
+        newest,
+        isSettled,
+        blockers,
+        hosts: hostsOf(newest),
+        wishes,
+        mayGrow: world.mayGrow(),
+        mayRetain: world.mayRetain(),
+      },
       settings,
     );
   };
@@ -115,7 +126,8 @@ export const planner = (world: PlannerWorld, settings: RingSettings) => {
       }
       const plan = isMember(newest, self) && isRostered(self) ? planNext(newest) : undefined;
       propose.look(newest, plan?.hold === undefined ? plan?.draft : undefined);
-      return plan !== undefined && (plan.draft !== undefined || plan.coming.length > 0);
+      if (!plan) return false;
+      return plan.draft !== undefined || plan.coming.length > 0 || world.hostInMaintenance() !== undefined;
     },
     stop(): void {
       seen.stop();

@@ -26,7 +26,7 @@ import type { DataSize } from './port.ts';
 import { needOf } from './spare.ts';
 import { rowPartitionsOf } from './wide.ts';
 import type { WishBook } from './wish-book.ts';
-import { drainOf } from './wishes.ts';
+import { drainOf, isDrained, released, retentionFormat } from './wishes.ts';
 
 export interface RingOperator {
   describe(): LayoutDescription;
@@ -53,8 +53,12 @@ export interface RingOperator {
    * possible, and CONFLICT before all hosts are upgraded.
    */
   setPartitions(count: number, by: string): Promise<void>;
-  /** The host takes no new load and leaves the next layout; it serves on. `false` takes it back. */
+  /** The host takes no new load and leaves the next layout, unless it is retained; it serves on. `false` takes it back. */
   drain(host: HostId, drained: boolean, by: string): Promise<void>;
+  /** The drained hosts that keep their replicas, because too few other hosts could take them. */
+  retained(): readonly HostId[];
+  /** Lets a drained host leave the layout even if that costs a replica. False if it is not drained. */
+  release(host: HostId, by: string): Promise<boolean>;
   /** Why the live layouts cannot go on without it, where so many others are left; undefined: they can. */
   needOf(host: HostId, isLeft: (host: HostId) => boolean): string | undefined;
   /**
@@ -172,6 +176,15 @@ export const ringOperator = (world: {
       await wishes.wish('partitionBits', Math.log2(count), by);
     },
     drain: (host, drained, by) => wishes.wish(drainOf(host), Number(drained), by),
+    retained() {
+      const newest = world.newest();
+      return newest ? world.planNext(newest).retained : [];
+    },
+    async release(host, by) {
+      if (!isDrained(wishes.held, host) || world.formats.level() < retentionFormat) return false;
+      if (wishes.held[drainOf(host)]?.value !== released) await wishes.wish(drainOf(host), released, by);
+      return true;
+    },
     checkSpare(host, isLeft, name = host) {
       const why = need(host, isLeft);
       if (why !== undefined)

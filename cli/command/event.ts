@@ -8,11 +8,14 @@ import { online, settingsOf } from './options.ts';
 /** One long poll; the server ends it earlier when something happens. */
 const followWaitSeconds = 20;
 
+const targetText = ({ action, target, detail }: Event): string =>
+  action.startsWith('host.') && typeof detail?.name === 'string' ? `${target} (${detail.name})` : target;
+
 const columns = [
   { title: 'TIME', value: (row: Event) => new Date(row.atMs).toISOString() },
   { title: 'ACTION', value: (row: Event) => row.action },
   { title: 'OUTCOME', value: (row: Event) => row.outcome },
-  { title: 'TARGET', value: (row: Event) => row.target },
+  { title: 'TARGET', value: targetText },
   { title: 'BY', value: (row: Event) => row.actor?.userName ?? 'agent' },
   { title: 'HOST', value: (row: Event) => row.host.slice(-8) },
 ];

@@ -1,33 +1,13 @@
-/** shoal host list|show|servers|remove|drain|undrain|expire. */
+/** shoal host list|show|servers|remove|drain|undrain|maintain|expire. */
 import type { Command } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
-import type { HostServer } from '../../proto/rest/cluster/host.ts';
+import type { Host } from '../../proto/rest/cluster/host.ts';
 import { clusterRoutes } from '../../proto/rest/cluster.ts';
-import type { Operator } from '../admin-socket.ts';
-import { bytes, printList, printOne, table } from '../output.ts';
+import { bytes, printList, printOne } from '../output.ts';
+import { drainHost, maintainHost } from './host-moves.ts';
+import { sayRemovalCosts, serverColumns, serverWarning } from './host-warnings.ts';
 import { online, settingsOf } from './options.ts';
-import { type Wait, waitOption, waitUntil } from './wait.ts';
-
-/** Without a quorum the list of servers never comes, and must not hold up a recovery. */
-const serversTimeoutMs = 5_000;
-
-const serverColumns = [
-  { title: 'ID', value: (row: HostServer) => row.id },
-  { title: 'NAME', value: (row: HostServer) => row.name },
-  { title: 'STATUS', value: (row: HostServer) => row.status },
-];
-
-/** A warning that names the servers with local disks on a host. Empty if it has none. */
-const serverWarning = async (operator: Operator, host: string, heading: string): Promise<string> => {
-  try {
-    const signal = AbortSignal.timeout(serversTimeoutMs);
-    const { servers } = await operator.call(clusterRoutes.listHostServers, { params: { host }, signal });
-    const local = servers.filter(({ isMovable }) => !isMovable);
-    return local.length === 0 ? '' : `${heading}\n${table(local, serverColumns)}\n`;
-  } catch {
-    return `Could not check whether ${host} has servers.\n`;
-  }
-};
+import { waitOption } from './wait.ts';
 
 const removeHost = async (
   host: string,
@@ -37,6 +17,8 @@ const removeHost = async (
   const { operator } = settingsOf(command);
   const warning =
     force || abandonServers ? await serverWarning(operator, host, 'These servers are lost with it:') : '';
+  // A forced removal that was interrupted names a host that is no longer listed.
+  const before = await operator.call(clusterRoutes.showHost, { params: { host } }).catch(() => undefined);
   await operator.call(clusterRoutes.removeHost, {
     params: { host },
     query: { force: force && 'true', abandonServers: abandonServers && 'true' },
@@ -44,28 +26,11 @@ const removeHost = async (
   process.stderr.write(
     `${host} is removed. "shoal health" is green when all data is fully replicated.\n${warning}`,
   );
+  sayRemovalCosts(before?.host);
 };
 
-/** Undefined once the host holds no data that the cluster needs, and no server that can move. */
-const whyNotDrained = async (operator: Operator, host: string): Promise<string | undefined> => {
-  const { layout } = await operator.call(clusterRoutes.showLayout);
-  if (layout.members.some(({ name, hostId }) => host === name || host === hostId))
-    return (await operator.call(clusterRoutes.planLayout)).plan.hold ?? `${host} is still in the layout`;
-  if (!layout.settled) return `rebalancing to layout ${layout.newest}`;
-  const { servers } = await operator.call(clusterRoutes.listHostServers, { params: { host } });
-  const moving = servers.filter(({ isMovable }) => isMovable).map(({ name }) => name);
-  return moving.length === 0 ? undefined : `servers still to move: ${moving.join(', ')}`;
-};
-
-const drainHost = async (host: string, { wait }: { wait?: Wait }, command: Command): Promise<void> => {
-  const { operator } = settingsOf(command);
-  await operator.call(clusterRoutes.changeHost, { params: { host }, json: { drained: true } });
-  const warning = await serverWarning(operator, host, 'These servers have local disks, and stay on it:');
-  process.stderr.write(
-    `${host} takes no new servers, and its servers and data move to the other hosts.\n${warning}`,
-  );
-  if (wait !== undefined) await waitUntil(wait, () => whyNotDrained(operator, host));
-};
+const stateText = ({ state, maintenance }: Host): string =>
+  maintenance ? (state === 'alive' ? 'maintenance' : `maintenance, ${state}`) : state;
 
 export const hostCommands = (program: Command): void => {
   const host = program.command('host').description('manage the hosts of the cluster');
@@ -76,7 +41,7 @@ export const hostCommands = (program: Command): void => {
       const { hosts } = await operator.call(clusterRoutes.listHosts);
       printList(format, hosts, [
         { title: 'NAME', value: (row) => row.name },
-        { title: 'STATE', value: (row) => row.state },
+        { title: 'STATE', value: stateText },
         { title: 'ZONE', value: (row) => row.zone },
         { title: 'API', value: (row) => row.apiUrl },
         { title: 'PARTITIONS', value: (row) => row.partitions, right: true },
@@ -123,6 +88,15 @@ export const hostCommands = (program: Command): void => {
     },
   );
 
+  online(
+    host
+      .command('maintain <host>')
+      .description("move a host's servers away so that it can reboot; its data stays"),
+  )
+    .option('--end', 'end the maintenance and bring the servers back')
+    .addOption(waitOption('its servers have moved'))
+    .action(maintainHost);
+
   online(host.command('expire <host>').description("set when a host's membership expires"))
     .option('--in <seconds>', 'seconds from now')
     .option('--never', 'cancel the expiry')
@@ -140,5 +114,7 @@ export const hostCommands = (program: Command): void => {
           ? `${name} does not expire\n`
           : `${name} expires in ${expiresInSeconds} s\n`,
       );
+      if (expiresInSeconds !== null)
+        sayRemovalCosts((await operator.call(clusterRoutes.showHost, { params: { host: name } })).host);
     });
 };

@@ -88,7 +88,7 @@ export const Progress = Type.Object({ ack: Numbers, sync: Numbers, syncAck: Numb
 export type Progress = Static<typeof Progress>;
 
 /**
- * What operators want of the ring, by name: `paused` (0 or 1), `replicas`, `partitionBits` (format 4), `drain/HOST` (0 or 1). Each is a value that
+ * What operators want of the ring, by name: `paused` (0 or 1), `replicas`, `partitionBits` (format 4), `drain/HOST` (0, 1, or from format 5 on 2: it leaves even if that costs a replica). Each is a value that
  * the newest sequence wins, the larger host id between equals: on every host's disk, gossiped, merged.
  */
 export const Wish = Type.Object({

@@ -269,3 +269,25 @@ test('health: the sentences of an older agent still tell an upgrade from a probl
     ['HOST_NOT_UPGRADED', 'HOST_PROBLEM'],
   );
 });
+
+test('health: a host is not drained while it has a server, and one that keeps its replica says what removal costs', async (t) => {
+  const drained = async (servers, layout, retained = []) =>
+    (
+      await health(
+        { ...all(), [c]: { ...well, servers } },
+        layout,
+        { [c]: 'draining' },
+        { settlesForMs: 0, overstaying: [], retained },
+      )
+    ).details[0];
+  const without = { members: calm.members.slice(0, 2), replicas: 2 };
+  t.like(await drained(1, without), {
+    code: 'HOST_DRAINING',
+    text: 'Host shoal-3 is draining, and still has 1 server',
+  });
+  t.regex((await drained(0, without)).text, /is drained, and data has only 2 replicas without it/);
+  t.regex(
+    (await drained(0, {}, [c])).text,
+    /keeps its replica.*Removing shoal-3 leaves 2 replicas instead of 3/,
+  );
+});

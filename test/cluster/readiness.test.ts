@@ -7,9 +7,10 @@ const owners = hosts.flatMap((a) =>
   hosts.slice(a + 1).flatMap((b) => hosts.slice(b + 1).map((c) => [a, b, c])),
 );
 
-const reasonWith = ({ reachable = 7, state = 'alive', isStarted = true }) =>
+const reasonWith = ({ reachable = 7, state = 'alive', isStarted = true, isInMaintenance = false }) =>
   whyNotReady({
     isReady: () => isStarted,
+    isInMaintenance: () => isInMaintenance,
     members: { self: 0, get: () => ({ state }), isReachable: (host) => host < reachable },
     ring: {
       newest: 1,
@@ -23,7 +24,8 @@ test('readiness: the larger side of a split stays ready, and the smaller does no
   for (const reachable of [3, 1]) t.is(reasonWith({ reachable }), 'the host cannot reach a quorum');
 });
 
-test('readiness: a host that is starting or drained is not ready', (t) => {
+test('readiness: a host that is starting, drained or in maintenance is not ready', (t) => {
   t.is(reasonWith({ isStarted: false }), 'the agent is starting');
   t.is(reasonWith({ state: 'draining' }), 'the host is drained');
+  t.is(reasonWith({ isInMaintenance: true }), 'the host is in maintenance');
 });

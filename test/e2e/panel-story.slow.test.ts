@@ -135,7 +135,7 @@ test('the admin drains its host and sees the server move, while the guest keeps 
   t.not(await row(page, 'web').locator('[data-label=Host]').textContent(), source);
   await typeInConsole(await panels.as('nemo'), 'echo moved-$kept', 'moved-42');
   await openRow(page, 'hosts', source);
-  await see(page, 'The host is drained and safe to switch off.');
+  await see(page, 'The host is drained. Leave it running until you remove it.');
   await click(page, 'Undrain');
   await hasStatus(page, 'Alive');
 });

@@ -22,6 +22,7 @@ asRoot('manual: install, add, restart, drain, replace, change of address, move t
   t.true((await hostOf('node4')).partitions > 0);
   await manual.store('node1');
   await follow('Restart a host');
+  await follow('Reboot a host');
   await follow('Drain and remove a host');
   await manual.check(three);
 

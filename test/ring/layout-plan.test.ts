@@ -111,6 +111,7 @@ test('layout plan: while it is paused nothing is proposed, and the plan says wha
 test('layout plan: what waits for its time is listed', (t) => {
   const dead = host(b, { aliveForMs: 0, deadForMs: 200_000 });
   t.deepEqual(plan([host(a), dead, host(c, { aliveForMs: 4_000 })]), {
+    retained: [],
     coming: [
       { hostId: c, change: 'join', dueInMs: 6_000 },
       { hostId: b, change: 'leave', dueInMs: 400_000 },
@@ -157,4 +158,42 @@ test('layout plan: another number of replicas is a version of its own', (t) => {
   t.is(next?.replicasWanted, 2);
   t.is(next?.reason, 'replicas: 2');
   t.is(draft([host(a), host(b)], { wishes: { replicas: wish(3) } }), undefined);
+});
+
+const layoutOf = (...ids) =>
+  layoutAfter(
+    newest,
+    ids.map((id) => member(id)),
+    '',
+  );
+const drainedAt = (id, atMs = 1, value = 1) => ({ [`drain/${id}`]: { ...wish(value), atMs } });
+
+test('layout plan: a drained host keeps the third replica until another host takes it, or it is released or removed', (t) => {
+  const world = { newest: layoutOf(a, b, c), wishes: drainedAt(c), mayRetain: true };
+  const three = (change) => [host(a), host(b), host(c, change)];
+  t.deepEqual(plan(three(), world), { retained: [c], coming: [] });
+  t.deepEqual(idsOf(draft([...three(), host(d)], world)), [a, b, d]);
+  t.deepEqual(idsOf(draft(three(), { ...world, wishes: drainedAt(c, 1, 2) })), [a, b]);
+  t.deepEqual(idsOf(draft(three(), { ...world, wishes: { ...drainedAt(c), replicas: wish(2) } })), [a, b]);
+  for (const change of [{ isRostered: false }, { isOver: true }])
+    t.deepEqual(idsOf(draft(three(change), world)), [a, b]);
+});
+
+test('layout plan: of four hosts, the later of two drained ones stays, and so does one while another is down', (t) => {
+  const world = { newest: layoutOf(a, b, c, d), mayRetain: true };
+  const four = (change) => [host(a), host(b, change), host(c), host(d)];
+  t.deepEqual(idsOf(draft(four(), { ...world, wishes: { ...drainedAt(c, 2), ...drainedAt(d, 1) } })), [
+    a,
+    b,
+    c,
+  ]);
+  t.deepEqual(plan(four({ aliveForMs: 0, deadForMs: 1 }), { ...world, wishes: drainedAt(d) }).retained, [d]);
+});
+
+test('layout plan: a host in maintenance is never given up, and only the loss of another host changes the layout', (t) => {
+  const world = { newest: layoutOf(a, b, c) };
+  const away = host(b, { aliveForMs: 0, deadForMs: 1e9, isInMaintenance: true });
+  t.deepEqual(plan([host(a), away, host(c)], world), { retained: [], coming: [] });
+  t.is(plan([host(a), away, host(c), host(d)], world).hold, 'name of 3 is in maintenance');
+  t.deepEqual(idsOf(draft([host(a), away, host(c, { isRostered: false })], world)), [a, b]);
 });

@@ -673,6 +673,37 @@ test('ring: a drained host leaves the layout, stays a member that is there, and 
   );
 });
 
+test('ring: a drained host that keeps its replica is spared once it is released', async (t) => {
+  using house = town(fixedFormats(5));
+  const [a, b] = [await house.start(0), await house.start(1)];
+  await settled('two', [a, b]);
+  t.false(await a.ring.release(b.self, 'ada'));
+  await a.ring.drain(b.self, true, 'ada');
+  t.deepEqual(b.ring.retained(), [b.self]);
+  t.true(await a.ring.release(b.self, 'ada'));
+  await settled('one', [a, b], [a]);
+  t.notThrows(() => a.ring.checkSpare(b.self, (host) => host !== b.self));
+});
+
+test('ring: a host that is down in maintenance is given up only when the maintenance ends', async (t) => {
+  using house = town();
+  const settings = { deadRemoveMs: 1 };
+  const [a, b, c] = [
+    await house.start(0, { settings }),
+    await house.start(1, { settings }),
+    await house.start(2, { settings }),
+  ];
+  await settled('three', [a, b, c]);
+  let away = c.self;
+  for (const { ring } of [a, b, c]) ring.followMaintenance(() => away);
+  await house.leave(c);
+  await until('it is down', () => !a.members.isReachable(c.self));
+  t.like(a.ring.plan(), { next: null, coming: [] });
+  t.is(a.ring.describe().members.length, 3);
+  away = undefined;
+  await settled('two', [a, b]);
+});
+
 test('ring: a host that the live layouts need is not spared, until it was drained', async (t) => {
   using house = town();
   const a = await house.start(0);

@@ -20,13 +20,18 @@ export interface Host extends Member {
 const hostOf = (member: Member, fleet: Fleet, zones: Zones): Host => {
   const { hostId, state, vitals } = member;
   const { isDisabled, disabledReason, isForcedDown = false } = fleet.services[hostId] ?? {};
+  const isInMaintenance = fleet.maintenance?.hostId === hostId;
   return {
     ...member,
     zone: zones.ofHost(hostId) ?? '',
     isUp: (state === 'alive' || state === 'draining') && !isForcedDown,
     isForcedDown,
-    status: isDisabled || vitals?.computeRefusal || state === 'draining' ? 'disabled' : 'enabled',
-    disabledReason: disabledReason ?? vitals?.computeRefusal ?? null,
+    status:
+      isDisabled || isInMaintenance || vitals?.computeRefusal || state === 'draining'
+        ? 'disabled'
+        : 'enabled',
+    disabledReason:
+      disabledReason ?? (isInMaintenance ? 'In maintenance' : undefined) ?? vitals?.computeRefusal ?? null,
     heardAt: vitals ? longTimeText(vitals.atMs) : null,
   };
 };

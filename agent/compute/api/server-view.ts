@@ -69,7 +69,7 @@ const bookmarked = (id: string, collection: string, { origin }: Viewer) => ({
 const hostStatusOf = ({ host }: Server, { members, fleet }: Viewer): string => {
   if (host === null) return '';
   const [state, service] = [memberOf(members, host)?.state, fleet.services[host]];
-  if (service?.isDisabled || state === 'draining') return 'MAINTENANCE';
+  if (service?.isDisabled || state === 'draining' || fleet.maintenance?.hostId === host) return 'MAINTENANCE';
   if (service?.isForcedDown) return 'DOWN';
   return state === 'alive' || state === 'suspect' ? 'UP' : 'UNKNOWN';
 };

@@ -5,20 +5,16 @@ import type { Reconciler } from '../../flow/port.ts';
 import { startReconciler } from '../../flow/reconciler.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
-import { rankHosts } from '../place/place.ts';
+import { findUnplaceable, type RulesByServer } from '../place/dry-run.ts';
 import type { Placer } from '../place/placer.ts';
 import type { Server } from '../records.ts';
-import type { Room } from './claims.ts';
 import { failsOver } from './description.ts';
 import { type DiskParts, machineExports } from './machine-disks.ts';
-import { roomOf } from './server-room.ts';
 
 /** With fewer, the loss of a host leaves no quorum to fail over with. */
 const failoverHostsMin = 3;
 /** Zones, aggregates and groups change rarely, and cost a few reads for each server. */
 const rulesPeriodMs = minuteMs;
-
-type Rules = ReadonlyMap<string, Awaited<ReturnType<Placer['rulesFor']>>>;
 
 interface FindingParts extends Pick<DiskParts, 'disks'> {
   readonly runtime: Runtime;
@@ -29,31 +25,13 @@ interface FindingParts extends Pick<DiskParts, 'disks'> {
 }
 
 /** Places the servers as a failover would, by what gossip says of the other hosts. */
-const countUnplaceable = ({ members, servers }: FindingParts, rules: Rules): number => {
+const countUnplaceable = ({ members, servers }: FindingParts, rules: RulesByServer): number => {
   const others = members.list().filter(({ hostId }) => hostId !== members.self);
   if (others.length + 1 < failoverHostsMin) return 0;
-  const placed = new Map<string, Room>();
-  const largestFirst = servers()
-    .filter(failsOver)
-    .sort((a, b) => b.flavor.memoryMiB - a.flavor.memoryMiB);
-  let count = 0;
-  for (const server of largestFirst) {
-    const room = roomOf(server);
-    const [best] = rankHosts(others, { ...room, ...rules.get(server.id) }, placed, () => 0).candidates;
-    if (!best) count += 1;
-    else {
-      const { vcpus = 0, memoryMiB = 0 } = placed.get(best.hostId) ?? {};
-      placed.set(best.hostId, {
-        vcpus: vcpus + room.vcpus,
-        memoryMiB: memoryMiB + room.memoryMiB,
-        diskGiB: 0,
-      });
-    }
-  }
-  return count;
+  return findUnplaceable(others, servers().filter(failsOver), rules).length;
 };
 
-const findingsOf = (parts: FindingParts, rules: Rules): CheckResult[] => {
+const findingsOf = (parts: FindingParts, rules: RulesByServer): CheckResult[] => {
   const [unplaceable, frozen] = [countUnplaceable(parts, rules), parts.frozenCount()];
   const paused = new Map(
     machineExports(parts)
@@ -79,7 +57,7 @@ const findingsOf = (parts: FindingParts, rules: Rules): CheckResult[] => {
 
 export const startFindings = (parts: FindingParts): Reconciler & { findings(): CheckResult[] } => {
   const { runtime, members, placer } = parts;
-  let rules: Rules = new Map();
+  let rules: RulesByServer = new Map();
   const reconcile = async (signal: AbortSignal): Promise<void> => {
     const read = new Map();
     for (const server of parts.servers().filter(failsOver)) {

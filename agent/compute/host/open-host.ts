@@ -2,6 +2,7 @@
 
 import { ShoalError } from '../../../proto/error.ts';
 import type { CheckResult } from '../../../proto/finding.ts';
+import type { HostMoves } from '../../../proto/rest/cluster/host.ts';
 import type { Reconciler } from '../../flow/port.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { Fabric } from '../../network/fabric/port.ts';
@@ -11,11 +12,13 @@ import type { Hypervisor, Refusal } from '../hypervisor/port.ts';
 import { type LeaseHolder, startLeaseHolder } from '../lease/holder.ts';
 import { openLeases, renewed } from '../lease/lease.ts';
 import { openSourceCalls, serveDepartures } from '../move/departures.ts';
-import { startDrain } from '../move/drain.ts';
+import { type Drain, startDrain } from '../move/drain.ts';
 import { serveTakeOver, startFailover } from '../move/failover.ts';
 import { openMigrationLog } from '../move/migration-log.ts';
 import { type Moves, openMoves } from '../move/moves.ts';
+import type { ReturnParts } from '../move/returns.ts';
 import type { TargetParts } from '../move/targets.ts';
+import type { Maintenance } from '../place/maintenance.ts';
 import { startFindings } from './findings.ts';
 import { haltMachines } from './halt-machines.ts';
 import { type HostCalls, serveHostCalls } from './host-calls.ts';
@@ -26,7 +29,9 @@ type OwnParts = 'hypervisor' | 'lease' | 'source' | 'departures' | 'migrations' 
 
 export interface HostParts
   extends Omit<KeeperParts, OwnParts | 'hosts'>,
-    Pick<TargetParts, 'promises' | 'placer'> {
+    Pick<TargetParts, 'promises' | 'placer'>,
+    Pick<ReturnParts, 'groups' | 'displaced'> {
+  readonly maintenance: Maintenance;
   readonly tables: Tables & LedKeys;
   readonly rpc: Rpc;
   readonly bulk: Bulk;
@@ -40,6 +45,8 @@ export interface Host {
   /** When tables and images can be read. Idempotent. */
   start(): void;
   findings(): CheckResult[];
+  /** How far its drain or maintenance is. Throws BUSY while it starts. */
+  report(): Promise<HostMoves>;
   /** In place of `start`: shuts the guests down, and ends the lease so that other hosts take them at once. */
   haltGuests(graceMs: number): Promise<void>;
   /** Machines run on, under a parked lease. */
@@ -49,6 +56,7 @@ export interface Host {
 interface Running {
   readonly keeper: Keeper;
   readonly lease: LeaseHolder;
+  readonly drain: Drain;
   readonly reporters: readonly (Reconciler & Pick<Host, 'findings'>)[];
 }
 
@@ -71,16 +79,24 @@ export const openHost = (given: HostParts, hypervisor: Hypervisor | Refusal): Ho
   const exclusively: Keeper['exclusively'] = async (serverId, work) =>
     started().keeper.exclusively(serverId, work);
 
+  const isInMaintenance = (): boolean => parts.maintenance.current()?.hostId === parts.rpc.self;
+  /** For servers that are new here: a placement that was decided just before the maintenance began must fail too. */
+  const capacity: HostParts['capacity'] = (driver) => {
+    if (isInMaintenance()) throw new ShoalError('NO_CAPACITY', 'The host is in maintenance');
+    return parts.capacity(driver);
+  };
+
   const serveMachines = (driver: Hypervisor): (() => Running) => {
     const departures = serveDepartures({ ...parts, hypervisor: driver, exclusively });
-    serveTakeOver({ ...parts, exclusively, lease: { hold: () => started().lease.hold() } });
+    serveTakeOver({ ...parts, capacity, exclusively, lease: { hold: () => started().lease.hold() } });
     return () => {
       const lease = startLeaseHolder({ ...parts, hypervisor: driver }, parts.rpc.self, () =>
         keeper.lookAtAll(),
       );
       const keeper = startKeeper({ ...parts, hypervisor: driver, lease, departures });
       const own = { ...parts, moves, servers: keeper.servers, frozenCount: lease.frozenCount };
-      return { lease, keeper, reporters: [startFindings(own), startDrain(own)] };
+      const drain = startDrain(own);
+      return { lease, keeper, drain, reporters: [startFindings(own), drain] };
     };
   };
   const startMachines = 'refusal' in hypervisor ? undefined : serveMachines(hypervisor);
@@ -91,6 +107,7 @@ export const openHost = (given: HostParts, hypervisor: Hypervisor | Refusal): Ho
   };
   serveHostCalls({
     ...parts,
+    capacity,
     clock: parts.runtime.clock,
     host: 'refusal' in hypervisor ? hypervisor : { hypervisor, keeper },
   });
@@ -102,6 +119,11 @@ export const openHost = (given: HostParts, hypervisor: Hypervisor | Refusal): Ho
       running ??= startMachines?.();
     },
     findings: () => running?.reporters.flatMap(({ findings }) => findings()) ?? [],
+    async report() {
+      if (startMachines) return started().drain.report();
+      await parts.maintenance.refresh();
+      return { goal: isInMaintenance() ? 'maintenance' : 'return', servers: [] };
+    },
     async haltGuests(graceMs) {
       if ('refusal' in hypervisor) return;
       await haltMachines(hypervisor, { graceMs });

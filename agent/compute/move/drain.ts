@@ -1,66 +1,153 @@
-/** A host that is draining moves its own servers away, one at a time: live if they run. Those with local disks stay. */
-
-import { asShoalError } from '../../../proto/error.ts';
+/**
+ * A host that is draining or in maintenance moves its own servers away: live if they run. After a maintenance it
+ * fetches them back. It works from the records alone, so it goes on after any restart, whoever was asked.
+ */
 import { type CheckResult, hostFinding } from '../../../proto/finding.ts';
+import type { HostMoves } from '../../../proto/rest/cluster/host.ts';
 import { secondMs } from '../../../proto/units.ts';
+import { mapLimit } from '../../base/map-limit.ts';
 import type { Reconciler } from '../../flow/port.ts';
 import { startReconciler } from '../../flow/reconciler.ts';
-import type { Members } from '../../membership/port.ts';
-import type { Runtime } from '../../runtime/ports.ts';
-import { hasLocalDisks } from '../host/description.ts';
-import type { Server } from '../records.ts';
-import type { Moves } from './moves.ts';
-import { isLeaving } from './transitions.ts';
+import type { Formats } from '../../membership/formats.ts';
+import { walkRows } from '../../table/rows/walk-rows.ts';
+import type { Claims } from '../host/claims.ts';
+import { keeperParallelMax, walkPageRows } from '../limits.ts';
+import { type Maintenance, maintenanceFormat } from '../place/maintenance.ts';
+import { openMover, type Standing } from './mover.ts';
+import { openReturns, type ReturnParts } from './returns.ts';
 
-const drainPeriodMs = 2 * secondMs;
-/** Before a server that is still here is tried again. */
-const retryAfterMs = 30 * secondMs;
+const drainPeriodMs = secondMs;
 
-interface DrainParts {
-  readonly runtime: Runtime;
-  readonly members: Members;
-  readonly moves: Pick<Moves, 'live' | 'cold'>;
-  servers(): readonly Server[];
+interface DrainParts extends ReturnParts {
+  readonly claims: Pick<Claims, 'list' | 'get'>;
+  readonly formats: Pick<Formats, 'level'>;
+  readonly maintenance: Pick<Maintenance, 'current' | 'refresh' | 'onRequest'>;
 }
 
-export const startDrain = ({
-  runtime,
-  members,
-  moves,
-  servers,
-}: DrainParts): Reconciler & { findings(): CheckResult[] } => {
-  const attempts = new Map<string, { readonly atMs: number; readonly problem?: string }>();
+export interface Drain extends Reconciler {
+  findings(): CheckResult[];
+  /** From the records as they are now. Throws QUORUM_MISSED. */
+  report(): Promise<HostMoves>;
+}
 
-  const reconcile = async (): Promise<void> => {
-    if (members.get(members.self)?.state !== 'draining') return attempts.clear();
-    if (servers().some(isLeaving)) return;
-    const atMs = runtime.clock.monotonicMs();
-    const server = servers().find(
-      (each) =>
-        !hasLocalDisks(each) &&
-        each.taskState === null &&
-        atMs - (attempts.get(each.id)?.atMs ?? -Infinity) > retryAfterMs,
+interface Survey {
+  readonly goal: HostMoves['goal'];
+  readonly standings: readonly Standing[];
+}
+
+const findingsOf = ({ goal, standings }: Survey): CheckResult[] => {
+  if (goal === 'return') {
+    const count = standings.filter(({ state }) => state !== 'blocked').length;
+    return count > 0
+      ? [
+          hostFinding(
+            'SERVERS_RETURNING',
+            `Its maintenance has ended, and ${count} of its servers have yet to come back`,
+          ),
+        ]
+      : [];
+  }
+  return standings
+    .filter(({ state }) => state === 'blocked' || (state === 'staying' && goal === 'drain'))
+    .map(({ server: { id, name }, reason }) =>
+      hostFinding('SERVER_CANNOT_MOVE', `Cannot move server ${id} away: ${reason}`, {
+        type: 'server',
+        id,
+        name,
+      }),
     );
-    if (!server) return;
-    attempts.set(server.id, { atMs });
-    const moving =
-      server.vmState === 'stopped' ? moves.cold(server, { isFinal: true }) : moves.live(server, {});
-    await moving.catch((error: unknown) =>
-      attempts.set(server.id, { atMs, problem: asShoalError(error).message }),
-    );
+};
+
+export const startDrain = (parts: DrainParts): Drain => {
+  const { runtime, members, records, claims, maintenance } = parts;
+  const { self } = members;
+  const [mover, returns] = [openMover(parts), openReturns(parts)];
+  /** The projects of the servers that were seen here, to follow them until they have arrived. */
+  const projects = new Map<string, string>();
+  let last: Survey = { goal: 'return', standings: [] };
+
+  const goalOf = (): Survey['goal'] => {
+    if (members.get(self)?.state === 'draining') return 'drain';
+    return maintenance.current()?.hostId === self ? 'maintenance' : 'return';
   };
 
+  const assess = async (id: string, projectId: string): Promise<Standing | undefined> => {
+    const server = await records.servers.get(projectId, id);
+    if (!server) return undefined;
+    if (server.host === self) return mover.assess(server);
+    const { move, vmState, fault } = server;
+    // It runs elsewhere. This host only keeps what a revert needs.
+    if (move?.phase === 'verifying') return undefined;
+    if (move?.source === self) return { server, state: 'moving' };
+    if (claims.get(id)) return mover.waitFor(server, 'arriving on this host or leaving it');
+    const hasFailed = vmState === 'error' && mover.started().includes(id);
+    return hasFailed
+      ? { server, state: 'blocked', reason: `it has moved, but is in error: ${fault?.message}` }
+      : undefined;
+  };
+
+  /** A claim leads to a server that is on its way here, before its record and its row say so. */
+  const surveyOwn = async (): Promise<Standing[]> => {
+    for (const { serverId, projectId } of claims.list()) projects.set(serverId, projectId);
+    for await (const { sortKey, row } of walkRows(records.byHost, self, { limit: walkPageRows }))
+      projects.set(sortKey, row.projectId);
+    const standings: Standing[] = [];
+    await mapLimit([...projects], keeperParallelMax, async ([id, projectId]) => {
+      const standing = await assess(id, projectId);
+      if (standing) return void standings.push(standing);
+      projects.delete(id);
+      mover.forget(id);
+    });
+    return standings;
+  };
+
+  const reset = (): void => {
+    mover.forget();
+    returns.reset();
+  };
+
+  /** Until the register has been read, a host that rebooted in maintenance would take it for ended. */
+  let isKnown = false;
+  const survey = async (): Promise<Survey> => {
+    const mayReturn = parts.formats.level() >= maintenanceFormat;
+    if (!isKnown) await maintenance.refresh();
+    isKnown = mayReturn;
+    const goal = goalOf();
+    if (goal !== last.goal) {
+      reset();
+      last = { goal, standings: [] };
+    }
+    const standings = goal !== 'return' ? await surveyOwn() : mayReturn ? await returns.survey() : [];
+    if (goal === last.goal) last = { goal, standings };
+    return { goal, standings };
+  };
+
+  const reconcile = async (): Promise<void> => {
+    const { goal, standings } = await survey();
+    if (goal !== goalOf()) return;
+    if (goal === 'return') await returns.startDue(standings);
+    else await mover.startDue(standings, {}, goal === 'maintenance' ? returns.remember : undefined);
+  };
+
+  const reconciler = startReconciler({ runtime, reconcile }, { name: 'drain', periodMs: drainPeriodMs });
+  maintenance.onRequest(() => {
+    reset();
+    reconciler.poke();
+  });
+
   return {
-    ...startReconciler({ runtime, reconcile }, { name: 'drain', periodMs: drainPeriodMs }),
-    findings: () =>
-      servers().flatMap(({ id }) => {
-        const problem = attempts.get(id)?.problem;
-        return problem
-          ? hostFinding('SERVER_CANNOT_MOVE', `Cannot move server ${id} away: ${problem}`, {
-              type: 'server',
-              id,
-            })
-          : [];
-      }),
+    ...reconciler,
+    findings: () => findingsOf(last),
+    async report() {
+      await maintenance.refresh();
+      const { goal, standings } = await survey();
+      const servers = standings.map(({ server: { id, name }, state, reason }) => ({
+        id,
+        name,
+        state,
+        ...(reason && { reason }),
+      }));
+      return { goal, servers: servers.sort((a, b) => a.name.localeCompare(b.name)) };
+    },
   };
 };

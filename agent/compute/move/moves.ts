@@ -30,6 +30,8 @@ export interface MoveRequest {
   readonly host?: string | undefined;
   /** Absent: the cluster moves the server by itself. */
   readonly asker?: Asker | undefined;
+  /** The caller also moves the members of its affinity group that share its host. */
+  readonly withGroup?: boolean;
 }
 
 /** All calls throw CONFLICT in the wrong state, and those that need a target BAD_REQUEST if there is none. */
@@ -100,6 +102,7 @@ export const openMoves = (parts: MovesParts): Moves => {
     const search = {
       room: roomOn(null),
       only: request.host ?? null,
+      withGroup: request.withGroup,
       mayStay: !!request.flavor && !request.host,
     };
     refuseOwnHost(seen, request);

@@ -24,17 +24,21 @@ interface Search {
   readonly only: string | null;
   /** A resize may stay on its host, if no other has room. */
   readonly mayStay?: boolean;
+  /** The members of its server group on its host follow it, so they do not hold it back. */
+  readonly withGroup?: boolean | undefined;
 }
 
 /** Calls `attempt` for each host that fits, best first, until one does not throw. Throws NO_CAPACITY with the reasons. */
 export const findTarget = async (
   { runtime, members, placer, promises }: TargetParts,
   server: Server,
-  { room, only, mayStay = false }: Search,
+  { room, only, mayStay = false, withGroup }: Search,
   attempt: (host: string) => Promise<void>,
 ): Promise<string> => {
   const isHostGoing =
-    server.move?.kind === 'evacuation' || members.get(server.host as HostId)?.state === 'draining';
+    withGroup ||
+    server.move?.kind === 'evacuation' ||
+    members.get(server.host as HostId)?.state === 'draining';
   const leaving = (isHostGoing && server.host) || undefined;
   const placement = { ...room, ...(await placer.rulesFor(server, { leaving })) };
   const others = members.list().filter(({ hostId }) => hostId !== server.host && hostId === (only ?? hostId));

@@ -2,7 +2,9 @@
  * What admins have said about hosts: aggregates, and which hosts take no new servers. It is one register, so that a
  * rule over several aggregates, such as "a host is in one zone", is checked in one compare-and-set.
  */
+
 import { ShoalError } from '../../../proto/error.ts';
+import type { HostId } from '../../../proto/ids.ts';
 import { type Zones, zonesOf } from '../../membership/availability-zones.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { Members } from '../../membership/port.ts';
@@ -26,11 +28,20 @@ export interface Service {
   readonly isForcedDown?: boolean;
 }
 
+export interface MaintenanceRecord {
+  readonly hostId: HostId;
+  /** The name of the user who asked. */
+  readonly by: string;
+  readonly atMs: number;
+}
+
 export interface Fleet {
   readonly aggregates: readonly Aggregate[];
   readonly lastAggregateId: number;
   /** By host id. */
   readonly services: Readonly<Record<string, Service>>;
+  /** From format 5 on. One host at a time. */
+  readonly maintenance?: MaintenanceRecord;
 }
 
 export interface FleetStore {

@@ -41,6 +41,7 @@ export const hostRulesOf = (fleet: Fleet, { projectId, flavor }: Server): HostRu
     why: 'are disabled',
     allows: ({ hostId }) => !fleet.services[hostId]?.isDisabled && !fleet.services[hostId]?.isForcedDown,
   },
+  { why: 'are in maintenance', allows: ({ hostId }) => hostId !== fleet.maintenance?.hostId },
   {
     why: 'are reserved for other projects',
     allows({ hostId }) {

@@ -23,7 +23,7 @@ export const openHosts = ({
       layout = { version: ring.newest, hosts: new Set(ring.describe().members.map(({ hostId }) => hostId)) };
     return layout.hosts.has(host);
   };
-  const isLeaving = (host: HostId): boolean => members.get(host)?.state === 'draining' || !isInLayout(host);
+  const isLeaving = (host: HostId): boolean => !isInLayout(host);
   const zoneOf = (host: HostId): string | undefined => members.get(host)?.card?.zone;
   const newZonesFirst = (hosts: readonly HostId[]): HostId[] => {
     const zones = new Set([zoneOf(self)]);

@@ -21,7 +21,7 @@ export interface Hosts {
     readonly quorum: number;
   };
   isReachable(host: HostId): boolean;
-  /** Draining, or out of the newest layout. */
+  /** Out of the newest layout. A drained host that keeps its replica is not. */
   isLeaving(host: HostId): boolean;
   /** Off the roster, so it will never answer again. */
   isRemoved(host: HostId): boolean;

@@ -38,6 +38,12 @@ export const Host = Type.Object({
   /** Is this the host that answered? */
   self: Type.Boolean(),
   vitals: Type.Union([Vitals, Type.Null()]),
+  /** Present while it is in maintenance: who asked, and when. */
+  maintenance: Type.Optional(Type.Object({ by: Type.String(), atMs: Type.Number() })),
+  /** It is drained, but keeps its replica until it is removed or another host can take it. */
+  keepsReplica: Type.Optional(Type.Boolean()),
+  /** What the cluster loses if it is removed, one sentence each. */
+  removalCosts: Type.Optional(Type.Array(Type.String())),
 });
 export type Host = Static<typeof Host>;
 
@@ -49,6 +55,28 @@ const HostServer = Type.Object({
   isMovable: Type.Optional(Type.Boolean()),
 });
 export type HostServer = Static<typeof HostServer>;
+
+const ServerMoveState = Type.Object({
+  id: Type.String(),
+  name: Type.String(),
+  /** `blocked` needs an operator. `staying` cannot move either, but a reboot of the host does not interrupt it. */
+  state: Type.Union([
+    Type.Literal('waiting'),
+    Type.Literal('moving'),
+    Type.Literal('blocked'),
+    Type.Literal('staying'),
+  ]),
+  reason: Type.Optional(Type.String()),
+});
+export type ServerMoveState = Static<typeof ServerMoveState>;
+
+const HostMoves = Type.Object({
+  /** `return` is the normal state: the host fetches back the servers that a maintenance moved away. */
+  goal: Type.Union([Type.Literal('drain'), Type.Literal('maintenance'), Type.Literal('return')]),
+  /** Those that are not yet where they should be. */
+  servers: Type.Array(ServerMoveState),
+});
+export type HostMoves = Static<typeof HostMoves>;
 
 /** Ten years: longer is for ever. */
 export const hostSeconds = Type.Integer({ minimum: 1, maximum: 315_360_000 });
@@ -74,6 +102,16 @@ export const hostRoutes = {
     answer: Type.Object({ servers: Type.Array(HostServer) }),
     status: 200,
   }),
+  /** How far a drain, a maintenance or the return after one is. */
+  showHostMoves: route({
+    api: 'cluster',
+    name: 'showHostMoves',
+    method: 'GET',
+    path: '/v1/hosts/:host/moves',
+    policy: 'admin',
+    answer: Type.Object({ moves: HostMoves }),
+    status: 200,
+  }),
   listHosts: route({
     api: 'cluster',
     name: 'listHosts',
@@ -95,7 +133,8 @@ export const hostRoutes = {
   }),
   /**
    * `drained`: it takes no new load and leaves the next layout, and serves on. `expiresInSeconds`: it is off the roster
-   * then, by each host's own clock; null: it stays until it is removed.
+   * then, by each host's own clock; null: it stays until it is removed. `maintenance`: its servers move away, or back, and
+   * its data stays; 409 if the cluster cannot spare it.
    */
   changeHost: route({
     api: 'cluster',
@@ -106,6 +145,7 @@ export const hostRoutes = {
     body: Type.Object(
       {
         drained: Type.Optional(Type.Boolean()),
+        maintenance: Type.Optional(Type.Boolean()),
         expiresInSeconds: Type.Optional(Type.Union([hostSeconds, Type.Null()])),
       },
       { additionalProperties: false },

@@ -141,10 +141,10 @@ test('a cold migration is confirmed', async (t) => {
 
 test('a drain moves the guest away without a reboot', async (t) => {
   const [source, boot] = [await reaches('ACTIVE'), await bootId()];
-  await follow('shoal host drain node2 --wait', { node2: source.name });
+  await follow('shoal host drain NAME', { NAME: [source.name, '--wait'] });
   t.not((await show()).server['OS-EXT-SRV-ATTR:host'], source.name);
   t.is(await bootId(), boot);
-  await follow('shoal host undrain node2', { node2: source.name });
+  await world.cloud.shoalOk('host', 'undrain', source.name);
   await healthSays(/^green/);
 });
 

@@ -8,7 +8,8 @@ import { nameIn, plural } from '../ui/format.ts';
 import { type Children, html } from '../ui/html.ts';
 import { useLive } from '../ui/live.ts';
 import { bar, card, link, status, whenLoaded } from '../ui/parts.ts';
-import { holdsNoData, movingText } from './host.ts';
+import { costText, holdsNoData, movingText, showMoves } from './host.ts';
+import { moveLines, step } from './steps.ts';
 
 const periodMs = 1_000;
 const movesShown = 5;
@@ -30,11 +31,10 @@ const load = (host: Host) =>
       'changes-since': new Date(Date.now() - recentMs).toISOString(),
       limit: movesShown,
     }),
+    // An older agent cannot say why a server stays.
+    report: showMoves(host).catch(() => undefined),
     plan: cluster.get<LayoutPlan>('/layout/plan', 'plan'),
   });
-
-const step = (isDone: boolean, title: string, content: Children): Children =>
-  html`<li class=${isDone ? 'done' : undefined}><div><strong>${title}</strong>${content}</div></li>`;
 
 const moveStatus = ({ status: word }: Migration): string =>
   ['completed', 'confirmed', 'done'].includes(word) ? 'done' : word === 'running' ? 'moving' : word;
@@ -50,14 +50,17 @@ export const DrainProgress = ({
   const names = useLive(() => listServerNames({ all_tenants: true }), { periodMs: 30_000 }).value ?? [];
   // The API reports only what is left, so the bars measure against the most that this page has seen.
   const most = useRef({ servers: 1, bytes: 1 }).current;
-  const progress = whenLoaded(live, ({ left, moves, plan }) => {
+  const progress = whenLoaded(live, ({ left, moves, plan, report }) => {
     const isDataGone = holdsNoData(host, layout);
     const bytesLeft = layout.moving?.bytesLeft ?? (host.partitions > 0 ? most.bytes : 0);
     most.servers = Math.max(most.servers, left.length);
     most.bytes = Math.max(most.bytes, bytesLeft);
-    const stuck = left.filter(({ isMovable }) => isMovable === false);
+    const stuck = report?.servers.filter(({ state }) => state === 'blocked' || state === 'staying') ?? [];
     const waiting = host.partitions > 0 && `Waiting for the next layout${plan.hold ? `: ${plan.hold}` : ''}.`;
-    const isDone = isDataGone && left.length === 0;
+    const isDone = (isDataGone || (host.keepsReplica && layout.settled)) && left.length === 0;
+    const verdict = host.keepsReplica
+      ? `The host is drained. Leave it running until you remove it.${costText(host)}`
+      : 'The host is drained and safe to switch off.';
     return html`<ol class="steps">
       ${step(
         left.length === 0,
@@ -69,18 +72,26 @@ export const DrainProgress = ({
               ${link(nameIn(names, move.instance_uuid), 'servers', move.instance_uuid)} to ${move.dest_compute} ${status(moveStatus(move))}
             </p>`,
           )}
-          ${stuck.length > 0 && html`<p>These have local disks, and stay until you migrate them or replicate their disks: ${stuck.map(({ name }) => name).join(', ')}.</p>`}`,
+          ${moveLines(stuck)}`,
       )}
-      ${step(
-        isDataGone,
-        'Copy its data to other hosts',
-        html`${bar('Data copied', isDataGone ? 1 : 0.95 * (1 - bytesLeft / most.bytes), isDataGone ? 'good' : 'busy')}
+      ${
+        host.keepsReplica
+          ? step(
+              true,
+              'Keep its data',
+              html`<small>No other host can take its replica. It moves when you add a host.</small>`,
+            )
+          : step(
+              isDataGone,
+              'Copy its data to other hosts',
+              html`${bar('Data copied', isDataGone ? 1 : 0.95 * (1 - bytesLeft / most.bytes), isDataGone ? 'good' : 'busy')}
           <small>${isDataGone ? 'The other hosts have all of its data.' : waiting || movingText(layout)}</small>`,
-      )}
+            )
+      }
       ${step(
         false,
-        'Remove it, or undrain it after maintenance',
-        html`<small role="status">${isDone ? 'The host is drained and safe to switch off.' : 'Wait for the steps above.'}
+        'Remove it, or undrain it',
+        html`<small role="status">${isDone ? verdict : 'Wait for the steps above.'}
           ${host.self && " To remove it, use another host's panel."}</small>`,
       )}
     </ol>`;

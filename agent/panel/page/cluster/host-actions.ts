@@ -1,21 +1,37 @@
-/** Draining a host, taking it back, and removing it. */
+/** Maintaining a host, draining it, taking it back, and removing it. */
 import type { Host } from '../../../../proto/rest/cluster/host.ts';
 import { cluster } from '../api.ts';
 import { type Action, destructive } from '../ui/action.ts';
 import { openForm } from '../ui/form.ts';
 import { FieldError } from '../ui/form-errors.ts';
 import { href, navigate } from '../ui/router.ts';
-import { isUp } from './host.ts';
+import { costText, isUp } from './host.ts';
 
 const setDrained = (host: Host, drained: boolean): Promise<unknown> =>
   cluster.patch(`/hosts/${host.hostId}`, { drained });
 
+const setMaintenance = (host: Host, maintenance: boolean): Promise<unknown> =>
+  cluster.patch(`/hosts/${host.hostId}`, { maintenance });
+
+const openMaintain = (host: Host): void =>
+  openForm(`Maintain ${host.name}?`, {
+    intro:
+      'Its servers move to other hosts while they keep running, and its data stays. You can then reboot it. The servers come back when you end the maintenance.',
+    fields: [],
+    submitLabel: 'Begin maintenance',
+    success: `${host.name} is in maintenance.`,
+    async submit() {
+      await setMaintenance(host, true);
+      navigate(href('hosts', host.name));
+    },
+  });
+
 const openRemove = (host: Host): void =>
   openForm(`Remove ${host.name}?`, {
     intro:
-      host.state === 'alive'
+      (host.state === 'alive'
         ? 'It has not been drained, so its data has one replica fewer until the other hosts have copied it. It cannot rejoin with its data.'
-        : 'It leaves the cluster for good, and cannot rejoin with its data.',
+        : 'It leaves the cluster for good, and cannot rejoin with its data.') + costText(host),
     fields: [
       { name: 'abandonServers', label: 'Give up its servers, with their local disks', type: 'checkbox' },
       {
@@ -61,10 +77,16 @@ export const hostActions = (host: Host): Action[] => {
     navigate(href('hosts', host.name));
   };
   return [
+    {
+      label: 'Maintain',
+      when: !host.maintenance && host.state !== 'draining',
+      run: () => openMaintain(host),
+    },
+    { label: 'End maintenance', when: !!host.maintenance, run: () => setMaintenance(host, false) },
     destructive(
       'Drain',
       host.name,
-      'Its servers and data move to other hosts while they keep running. You can undo this.',
+      `Its servers move to other hosts while they keep running, and so does its data if another host can take it. You can undo this.${costText(host)}`,
       drain,
       {
         when: isUp(host) && host.state !== 'draining',

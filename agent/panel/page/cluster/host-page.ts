@@ -13,13 +13,16 @@ import { useProjectColumn } from './all-servers.ts';
 import { DrainProgress } from './drain-progress.ts';
 import { isUp, showLayout, stateOf, vitalsOf } from './host.ts';
 import { hostActions } from './host-actions.ts';
+import { MaintenanceProgress } from './maintenance-progress.ts';
 import { resources } from './resources.ts';
 
 const periodMs = 2_000;
 
 const Servers = ({ host }: { readonly host: Host }): Children => {
   const live = useLive(() => listServers({ all_tenants: true, host: host.name }), { periodMs });
-  const text = host.vitals?.computeRefusal ?? 'New servers go to a host that has room and is not drained.';
+  const text =
+    host.vitals?.computeRefusal ??
+    'New servers go to a host that has room and is neither drained nor in maintenance.';
   return serverList(
     { live, isPart: true, empty: { icon: 'server', title: 'No servers on this host', text } },
     [useProjectColumn()],
@@ -54,11 +57,14 @@ export const HostPage = ({ name }: { readonly name: string }): Children => {
   return detailPage(live, { label: 'Hosts', href: href('hosts') }, ({ host, layout }) => [
     { title: host.name, badge: status(stateOf(host, layout)), actions: hostActions(host) },
     !isUp(host) &&
+      !host.maintenance &&
       banner(
         'bad',
         'This host is down. Start it, or remove it if it is lost. Servers on replicated disks restart elsewhere.',
       ),
-    host.state === 'draining' && element(DrainProgress, { host, layout }),
+    host.state === 'draining'
+      ? element(DrainProgress, { host, layout })
+      : element(MaintenanceProgress, { host }),
     html`<div class="columns">${card('Details', details(host))}${card('Capacity in use', capacity(host))}</div>`,
     section('Servers', [], element(Servers, { host })),
     isUp(host) &&

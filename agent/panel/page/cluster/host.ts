@@ -1,5 +1,5 @@
 /** Hosts and the layout, from the operator API. */
-import type { Host } from '../../../../proto/rest/cluster/host.ts';
+import type { Host, HostMoves } from '../../../../proto/rest/cluster/host.ts';
 import type { Layout } from '../../../../proto/rest/cluster/layout.ts';
 import { cluster } from '../api.ts';
 import { bytes, duration, plural } from '../ui/format.ts';
@@ -13,6 +13,8 @@ export const hostTabs: readonly Link[] = [
 ];
 
 export const listHosts = (): Promise<Host[]> => cluster.get('/hosts', 'hosts');
+export const showMoves = ({ hostId }: Host): Promise<HostMoves> =>
+  cluster.get(`/hosts/${hostId}/moves`, 'moves');
 export const showLayout = (): Promise<Layout> => cluster.get('/layout', 'layout');
 
 export const isUp = ({ state }: Host): boolean => state !== 'dead' && state !== 'left';
@@ -24,11 +26,18 @@ export const vitalsOf = (host: Host): Host['vitals'] => (isUp(host) ? host.vital
 export const holdsNoData = (host: Host, layout: Layout): boolean => host.partitions === 0 && layout.settled;
 
 export const stateOf = (host: Host, layout: Layout): string => {
+  if (host.maintenance) return isUp(host) ? 'maintenance' : 'down for maintenance';
   if (host.state === 'left') return 'stopped';
-  return host.state === 'draining' && holdsNoData(host, layout) && !host.vitals?.machines
+  return host.state === 'draining' &&
+    (holdsNoData(host, layout) || host.keepsReplica) &&
+    !host.vitals?.machines
     ? 'drained'
     : host.state;
 };
+
+/** Each sentence has a space before it. */
+export const costText = ({ removalCosts = [] }: Host): string =>
+  removalCosts.map((cost) => ` ${cost}.`).join('');
 
 export const movingText = ({ moving }: Layout): string => {
   if (!moving) return 'The hosts are confirming the new layout.';

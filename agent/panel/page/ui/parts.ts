@@ -8,9 +8,9 @@ import { href } from './router.ts';
 export type Tone = 'good' | 'busy' | 'warning' | 'bad' | 'neutral';
 
 const tones: readonly (readonly [Tone, RegExp])[] = [
-  ['bad', /error|fail|dead|killed|refused|unknown/],
+  ['bad', /error|fail|dead|killed|blocked|refused|unknown/],
   ['good', /^(active|alive|available|in-use|enabled|done|accepted|success|settled|running)$/],
-  ['warning', /suspect|verify|rescue$|paused|pending/],
+  ['warning', /suspect|maintenance|staying|verify|rescue$|paused|pending/],
   ['busy', /ing\b|build|reboot|resize/],
 ];
 

@@ -1,0 +1,150 @@
+/**
+ * Records each death and return of a host as one event. Every host sees them, so a register holds the last one that
+ * was recorded, and only the host whose compare-and-set changes it writes the event. The next few hosts by id try, so
+ * it does not matter which of them are down.
+ */
+import type { HostId } from '../../proto/ids.ts';
+import { secondMs } from '../../proto/units.ts';
+import { drawUuid } from '../base/uuid.ts';
+import type { Reconciler } from '../flow/port.ts';
+import { startReconciler } from '../flow/reconciler.ts';
+import type { Journal } from '../journal/port.ts';
+import type { Formats } from '../membership/formats.ts';
+import type { Member, Members } from '../membership/port.ts';
+import type { Rpc } from '../peer/port.ts';
+import type { Runtime } from '../runtime/ports.ts';
+import type { Tables } from '../table/port.ts';
+
+const eventsFormat = 5;
+const recordersMax = 3;
+const retryPeriodMs = 5 * secondMs;
+const uptimeMethod = 'cluster.uptime';
+
+interface Sighting {
+  readonly isDown: boolean;
+  readonly incarnation: number;
+}
+
+interface Recorded extends Sighting {
+  /** Tells the writer that a change whose answer was lost was its own. */
+  readonly token: string;
+}
+
+interface Pending extends Recorded {
+  readonly member: Member;
+  readonly atMs: number;
+  readonly monotonicMs: number;
+}
+
+interface EventParts {
+  readonly runtime: Runtime;
+  readonly rpc: Rpc;
+  readonly members: Members;
+  readonly tables: Pick<Tables, 'registers'>;
+  readonly journal: Pick<Journal, 'append'>;
+  readonly formats: Pick<Formats, 'level'>;
+  /** Can tables be read yet? */
+  isReady(): boolean;
+}
+
+/** A host returns with a higher incarnation than it died with, so a late observer cannot repeat an event. */
+const follows = (
+  seen: Sighting,
+  { isDown, incarnation }: Sighting = { isDown: false, incarnation: 0 },
+): boolean =>
+  seen.isDown !== isDown && (seen.isDown ? seen.incarnation >= incarnation : seen.incarnation > incarnation);
+
+const isRecorderOf = (members: Members, hostId: HostId): boolean => {
+  const up = members
+    .list()
+    .map((member) => member.hostId)
+    .filter((id) => members.isReachable(id))
+    .sort();
+  const next = [...up.filter((id) => id > hostId), ...up.filter((id) => id < hostId)];
+  return next.slice(0, recordersMax).includes(members.self);
+};
+
+export const startHostEvents = (parts: EventParts): Pick<Reconciler, 'stop'> => {
+  const { runtime, rpc, members, journal } = parts;
+  const { clock } = runtime;
+  const register = parts.tables.registers<Recorded>({ name: 'host-liveness' });
+  const startedMs = clock.monotonicMs();
+  /** By host: its last death or return, after the one before it if that is not recorded yet. */
+  const queues = new Map<HostId, Pending[]>();
+  const lastSeen = new Map<HostId, boolean>();
+
+  rpc.handle(uptimeMethod, () => clock.monotonicMs() - startedMs);
+
+  const observe = (member: Member): void => {
+    const { hostId, state, incarnation } = member;
+    if (!members.get(hostId)) for (const known of [queues, lastSeen]) known.delete(hostId);
+    const isDown = state === 'dead' || state === 'left';
+    const isNews = state !== 'suspect' && incarnation > 0 && lastSeen.get(hostId) !== isDown;
+    if (!isNews || hostId === members.self || !members.get(hostId)) return;
+    lastSeen.set(hostId, isDown);
+    if (parts.formats.level() < eventsFormat) return;
+    const times = { atMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
+    const seen = { member, isDown, incarnation, token: drawUuid(runtime.chance), ...times };
+    queues.set(hostId, [...(queues.get(hostId) ?? []).slice(-1), seen]);
+    reconciler.poke();
+  };
+
+  /**
+   * A host that was cut off saw all others die. So a death that could not be recorded while it lasted, for lack of a
+   * quorum, counts only if the agent has really started since.
+   */
+  const isBelieved = async ({ member, isDown, monotonicMs }: Pending): Promise<boolean> => {
+    if (member.state === 'left' || !isDown || !members.isReachable(member.hostId)) return true;
+    return Number(await rpc.request(member.hostId, uptimeMethod, null)) < clock.monotonicMs() - monotonicMs;
+  };
+
+  const record = async (seen: Pending): Promise<void> => {
+    const { member, isDown, incarnation, token, atMs } = seen;
+    const { hostId, name, state } = member;
+    const known = await register.get(hostId, 'last');
+    if (known?.token !== token) {
+      if (!follows(seen, known) || !(await isBelieved(seen))) return;
+      const row = { isDown, incarnation, token };
+      const after = await register.change(hostId, 'last', (last) => (follows(seen, last) ? row : last));
+      if (after?.token !== token) return;
+    }
+    journal.append({
+      ...{ requestId: null, actor: null, target: hostId, outcome: 'done' },
+      action: isDown ? 'host.down' : 'host.up',
+      detail: {
+        name,
+        seenAt: new Date(atMs).toISOString(),
+        ...(isDown && { state: state === 'left' ? 'stopped' : 'dead' }),
+      },
+    });
+  };
+
+  const recordAll = async (hostId: HostId, queue: readonly Pending[]): Promise<void> => {
+    for (const seen of queue) {
+      await record(seen);
+      const rest = (queues.get(hostId) ?? []).filter((other) => other !== seen);
+      if (rest.length > 0) queues.set(hostId, rest);
+      else queues.delete(hostId);
+    }
+  };
+
+  const reconcile = async (): Promise<void> => {
+    if (!parts.isReady()) return;
+    const own = [...queues].filter(([hostId]) => isRecorderOf(members, hostId));
+    // What fails stays queued. One host without a quorum must not hold up the events of the others.
+    await Promise.allSettled(own.map(([hostId, queue]) => recordAll(hostId, queue)));
+  };
+
+  const reconciler = startReconciler(
+    { runtime, reconcile },
+    { name: 'host events', periodMs: retryPeriodMs },
+  );
+  for (const member of members.list()) observe(member);
+  const unfollow = members.onChange(observe);
+  return {
+    async stop() {
+      unfollow();
+      await reconciler.stop();
+    },
+  };
+};

@@ -1,0 +1,113 @@
+/** Can the cluster spare a host for a while? Decided before its maintenance begins. */
+import { ShoalError } from '../../proto/error.ts';
+import type { Finding, FindingCode } from '../../proto/finding.ts';
+import type { HostId } from '../../proto/ids.ts';
+import type { Health } from '../../proto/rest/cluster/upkeep.ts';
+import { secondMs } from '../../proto/units.ts';
+import type { HostUpkeep } from '../compute/move/host-upkeep.ts';
+import type { Member, Members } from '../membership/port.ts';
+import type { RingOperator } from '../ring/ring-operator.ts';
+import type { Timers } from '../runtime/ports.ts';
+import { type CodeInUse, failuresTolerated } from './removal-costs.ts';
+import { plural, shortList } from './wording.ts';
+
+export interface MaintenanceParts {
+  readonly members: Members;
+  readonly layout: Pick<RingOperator, 'describe' | 'needOf'>;
+  readonly maintenance: HostUpkeep;
+  readonly timers: Pick<Timers, 'sleep'>;
+  codesInUse(): readonly CodeInUse[];
+  askHealth(): Promise<Health>;
+}
+
+/** With these, some data has fewer good replicas than it should, or servers are on the move. */
+const pendingCodes: ReadonlySet<string> = new Set<FindingCode>([
+  ...([
+    'QUORUM_LOST',
+    'LAYOUT_MISSING',
+    'LAYOUT_VOTERS_LOST',
+    'LAYOUT_BEHIND',
+    'REBALANCING',
+    'REBALANCING_STALLED',
+  ] as const),
+  ...(['CHUNKS_DAMAGED', 'CHUNKS_TO_COPY', 'ROWS_DAMAGED', 'ROWS_TO_REPAIR', 'REPAIR_STALLED'] as const),
+  ...([
+    'METADATA_UNSYNCED',
+    'METADATA_RECOVERING',
+    'VOTES_RECOVERING',
+    'RECORDS_MIGRATING',
+    'SERVERS_RETURNING',
+  ] as const),
+]);
+/** These count only for another host: on the host itself they are a reason for maintenance. */
+const unfitCodes: ReadonlySet<string> = new Set<FindingCode>([
+  'HOST_DEAD',
+  'HOST_STOPPED',
+  'HOST_SUSPECT',
+  'HOST_SILENT',
+  'HOST_SHUT_OUT',
+  'DISK_FULL',
+  'SERVERS_FROZEN',
+]);
+/** A busy cluster has a few writes to repair at many moments. They are done within seconds, and a backlog is not. */
+const [looksMax, lookPauseMs] = [4, secondMs];
+
+const whyUnwell = async (parts: MaintenanceParts, hostId: HostId): Promise<string | undefined> => {
+  for (let look = 1; ; look++) {
+    const { details = [] } = await parts.askHealth();
+    const { members: owners } = parts.layout.describe();
+    // The others have replaced the replicas of a host that has left the layout.
+    const isOtherOwner = ({ subject: { id } }: Finding): boolean =>
+      id !== hostId && owners.some((owner) => owner.hostId === id);
+    const found = details.filter(
+      (one) => pendingCodes.has(one.code) || (unfitCodes.has(one.code) && isOtherOwner(one)),
+    );
+    if (found.length === 0) return undefined;
+    if (look === looksMax || found.some(({ severity }) => severity !== 'info'))
+      return `${shortList(
+        found.map(({ text }) => text),
+        '; ',
+      )}. See "shoal health"`;
+    await parts.timers.sleep(lookPauseMs);
+  }
+};
+
+const whyNeeded = ({ members, layout, codesInUse }: MaintenanceParts, hostId: HostId): string | undefined => {
+  const need = layout.needOf(hostId, (other) => other !== hostId && members.isReachable(other));
+  if (need) return `the cluster has no quorum without it (${need})`;
+  const storing = layout.describe().members.filter(({ capacityBytes }) => capacityBytes > 0);
+  if (!storing.some((member) => member.hostId === hostId)) return undefined;
+  const code = codesInUse().find((one) => failuresTolerated(one, storing.length) === 0);
+  return code && `data with erasure code ${code.name} cannot be read without it`;
+};
+
+const whyNoRoom = async (
+  { members, maintenance }: MaintenanceParts,
+  hostId: HostId,
+): Promise<string | undefined> => {
+  const found = members.isReachable(hostId) ? await maintenance.unplaceableOn(hostId) : [];
+  const [first] = found;
+  const names = shortList(found.map(({ server }) => JSON.stringify(server.name)));
+  return (
+    first &&
+    `the other hosts have no room for ${plural(found.length, 'server')}: ${names} (${first.reasons}). Add a host, or stop servers`
+  );
+};
+
+/** Throws CONFLICT, and then nothing has changed. Asking again for a host in maintenance retries its stuck servers. */
+export const beginMaintenance = async (
+  parts: MaintenanceParts,
+  { hostId, name }: Member,
+  by: string,
+): Promise<void> => {
+  const refuse = (why: string | undefined): void => {
+    if (why) throw new ShoalError('CONFLICT', `Cannot put host ${name} into maintenance: ${why}`);
+  };
+  // Without a quorum the register cannot be read, and health gives the better reason.
+  const held = parts.maintenance.current() && (await parts.maintenance.refresh());
+  if (!held) {
+    refuse((await whyUnwell(parts, hostId)) ?? whyNeeded(parts, hostId));
+    refuse(await whyNoRoom(parts, hostId));
+  }
+  await parts.maintenance.begin(hostId, by);
+};

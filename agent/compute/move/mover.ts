@@ -1,0 +1,156 @@
+/** Starts the moves of a drain or a maintenance, a few at a time, repeats those that fail, and says how each stands. */
+import { asShoalError } from '../../../proto/error.ts';
+import type { ServerMoveState } from '../../../proto/rest/cluster/host.ts';
+import { minuteMs, secondMs } from '../../../proto/units.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import type { Server } from '../records.ts';
+import type { Migration } from './migration-log.ts';
+import type { MoveRequest, Moves } from './moves.ts';
+import { obstacleOf, runsOnHost, taskOf } from './obstacles.ts';
+import { nextEpoch } from './transitions.ts';
+
+/** They share the host's link, and a guest converges only while its memory is copied faster than it changes. */
+const parallelMovesMax = 4;
+/** A server is reported as blocked after this many failures. It is still tried again, but less often. */
+const quickTriesMax = 3;
+const [quickRetryMs, slowRetryMs] = [3 * secondMs, 30 * secondMs];
+/** A server that is busy for this long is reported as blocked. */
+const busyMsMax = 5 * minuteMs;
+/** Ids of migrations come from the clocks of different hosts. */
+const clockSlackMs = minuteMs;
+
+export interface MoverParts {
+  readonly runtime: Runtime;
+  readonly moves: Pick<Moves, 'live' | 'cold' | 'history'>;
+}
+
+export interface Standing extends Pick<ServerMoveState, 'state' | 'reason'> {
+  readonly server: Server;
+  /** Its move can start now. */
+  readonly isDue?: boolean;
+}
+
+interface Tries {
+  failures: number;
+  retryAtMs: number;
+  problem?: string;
+  busySinceMs?: number | undefined;
+  /** The move that was started last, until it has failed. */
+  started?: { readonly epoch: number; readonly atMs: number } | undefined;
+}
+
+export interface Mover {
+  /** For a server that is not yet where it should be. */
+  assess(server: Server): Promise<Standing>;
+  /** For one that must settle first. It counts as blocked if that takes too long. */
+  waitFor(server: Server, task: string): Standing;
+  /** `prepare` runs before each move, with the epoch that the server has if the move succeeds. */
+  startDue(
+    standings: readonly Standing[],
+    request: MoveRequest,
+    prepare?: (server: Server, epoch: number) => Promise<void>,
+  ): Promise<void>;
+  /** The servers whose last move has not been seen to fail. */
+  started(): string[];
+  /** Without an id: all, so that each gets its quick tries again. */
+  forget(serverId?: string): void;
+}
+
+/** Newest first. */
+export const migrationsSince = async (
+  { moves }: MoverParts,
+  serverId: string,
+  sinceMs: number,
+): Promise<Migration[]> => {
+  const found: Migration[] = [];
+  for await (const migration of moves.history.walk()) {
+    if (migration.createdAtMs < sinceMs - clockSlackMs) break;
+    if (migration.serverId === serverId) found.push(migration);
+  }
+  return found;
+};
+
+export const stuck = (server: Server, reason: string): Standing => ({
+  server,
+  reason,
+  state: runsOnHost(server) ? 'blocked' : 'staying',
+});
+
+export const openMover = (parts: MoverParts): Mover => {
+  const { runtime, moves } = parts;
+  const nowMs = (): number => runtime.clock.monotonicMs();
+  const byServer = new Map<string, Tries>();
+  const triesOf = ({ id }: Server): Tries => {
+    const tries = byServer.get(id) ?? { failures: 0, retryAtMs: 0 };
+    byServer.set(id, tries);
+    return tries;
+  };
+
+  const fail = (tries: Tries, problem: string): void => {
+    tries.started = undefined;
+    tries.problem = problem;
+    tries.retryAtMs = nowMs() + (++tries.failures < quickTriesMax ? quickRetryMs : slowRetryMs);
+  };
+
+  const waitFor: Mover['waitFor'] = (server, task) => {
+    const tries = triesOf(server);
+    tries.busySinceMs ??= nowMs();
+    return nowMs() - tries.busySinceMs > busyMsMax
+      ? {
+          server,
+          state: 'blocked',
+          reason: `it has been busy for over ${busyMsMax / minuteMs} minutes: ${task}`,
+        }
+      : { server, state: 'waiting', reason: `it is busy: ${task}` };
+  };
+
+  const assess: Mover['assess'] = async (server) => {
+    const tries = triesOf(server);
+    const { started } = tries;
+    // A record that was read just before the move began does not show it yet.
+    const isStarting = started !== undefined && (server.reservedEpoch ?? 0) < started.epoch;
+    if (isStarting || (server.move && server.move.phase !== 'verifying')) return { server, state: 'moving' };
+    if (started) {
+      const migrations = await migrationsSince(parts, server.id, started.atMs);
+      const reason = migrations.find(({ epoch }) => epoch === started.epoch)?.reason;
+      if (tries.started === started) fail(tries, reason ?? 'its migration failed');
+    }
+    const [obstacle, task] = [obstacleOf(server), taskOf(server)];
+    if (obstacle) return stuck(server, obstacle);
+    if (task) return waitFor(server, task);
+    tries.busySinceMs = undefined;
+    const { failures, problem, retryAtMs } = tries;
+    const isDue = nowMs() >= retryAtMs;
+    if (problem && failures >= quickTriesMax) return { ...stuck(server, problem), isDue };
+    return { server, state: 'waiting', isDue, ...(problem && { reason: problem }) };
+  };
+
+  return {
+    assess,
+    waitFor,
+    async startDue(standings, request, prepare) {
+      let free = parallelMovesMax - standings.filter(({ state }) => state === 'moving').length;
+      // Running servers get the room first, and of those the largest, which are hardest to place.
+      const rank = (server: Server): number => (runsOnHost(server) ? server.flavor.memoryMiB : 0);
+      const due = standings.flatMap(({ server, isDue }) => (isDue ? [server] : []));
+      // One start after the other, so that each sees the room and the group reservations of those before.
+      for (const server of due.sort((a, b) => rank(b) - rank(a))) {
+        if (free <= 0) return;
+        const [tries, epoch] = [triesOf(server), nextEpoch(server)];
+        tries.started = { epoch, atMs: runtime.clock.wallMs() };
+        try {
+          await prepare?.(server, epoch);
+          const whole = { ...request, withGroup: true };
+          await (server.vmState === 'stopped'
+            ? moves.cold(server, { ...whole, isFinal: true })
+            : moves.live(server, whole));
+          free -= 1;
+        } catch (error) {
+          fail(tries, asShoalError(error).message);
+        }
+      }
+    },
+    started: () => [...byServer].flatMap(([id, { started }]) => (started ? [id] : [])),
+    forget: (serverId) => (serverId === undefined ? byServer.clear() : void byServer.delete(serverId)),
+  };
+};

@@ -1,0 +1,27 @@
+/** What keeps a drain or a maintenance from moving a server. Pure. */
+import { hasLocalDisks } from '../host/description.ts';
+import { isRemote } from '../hypervisor/kinds.ts';
+import type { Server } from '../records.ts';
+import { refusalOf } from '../server/state-table.ts';
+
+/** Whether a reboot of its host would interrupt its guest. */
+export const runsOnHost = ({ wanted, mode, driver }: Server): boolean =>
+  wanted !== 'stopped' && mode !== 'suspended' && mode !== 'shelved' && !isRemote(driver);
+
+/** A reason that lasts until somebody acts. */
+export const obstacleOf = (server: Server): string | undefined => {
+  if (server.wanted === 'deleted' || server.taskState !== null) return undefined;
+  if (isRemote(server.driver)) return 'it is on a remote hypervisor';
+  if (server.vmState === 'resized') return 'it waits for a resize or migration to be confirmed or reverted';
+  if (server.vmState === 'error') return 'it is in error';
+  if (server.mode === 'suspended' || server.mode === 'shelved') return `it is ${server.mode}`;
+  return hasLocalDisks(server) ? 'it has local disks' : undefined;
+};
+
+/** A reason that should end by itself. */
+export const taskOf = (server: Server): string | undefined => {
+  const action = server.vmState === 'stopped' ? 'migrate' : 'vacate';
+  if (!refusalOf(server, action, { isAdmin: true, host: 'up' })) return undefined;
+  if (server.vmState === 'building') return 'building';
+  return server.taskState ?? server.job?.kind ?? 'changing its devices';
+};

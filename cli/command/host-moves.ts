@@ -1,0 +1,146 @@
+/** shoal host drain|maintain: the two commands that empty a host, and how they wait. */
+import type { Command } from 'commander';
+import { asShoalError, ShoalError } from '../../proto/error.ts';
+import type { Host, HostMoves, ServerMoveState } from '../../proto/rest/cluster/host.ts';
+import { clusterRoutes } from '../../proto/rest/cluster.ts';
+import { secondMs } from '../../proto/units.ts';
+import type { Operator } from '../admin-socket.ts';
+import { say } from '../output.ts';
+import { sayRemovalCosts, serverWarning } from './host-warnings.ts';
+import { settingsOf } from './options.ts';
+import { type Wait, waitUntil } from './wait.ts';
+
+/** Long enough for an agent to restart. */
+const silenceMsMax = 45 * secondMs;
+const transientCodes = ['UNREACHABLE', 'TIMEOUT', 'BUSY', 'QUORUM_MISSED'];
+
+const inState = (
+  servers: readonly ServerMoveState[],
+  ...states: ServerMoveState['state'][]
+): ServerMoveState[] => servers.filter(({ state }) => states.includes(state));
+
+const reasonLines = (servers: readonly ServerMoveState[]): string =>
+  servers.map(({ id, name, reason }) => `\n  ${JSON.stringify(name)} (${id}): ${reason}`).join('');
+
+const stillToMove = (servers: readonly { readonly name: string }[]): string =>
+  `servers still to move: ${servers.map(({ name }) => name).join(', ')}`;
+
+/** Like `waitUntil`, but it gives up on a cluster that does not answer. The hosts go on by themselves. */
+const watch = (wait: Wait, pending: () => Promise<string | undefined>): Promise<void> => {
+  let answeredMs = performance.now();
+  return waitUntil(wait, async () => {
+    try {
+      const reason = await pending();
+      answeredMs = performance.now();
+      return reason;
+    } catch (thrown) {
+      const { code, message } = asShoalError(thrown);
+      if (!transientCodes.includes(code)) throw thrown;
+      if (performance.now() - answeredMs < silenceMsMax) return message;
+      throw new ShoalError(
+        'TIMEOUT',
+        `Cannot tell how far the host is: ${message}. Repeat the command, on any host`,
+      );
+    }
+  });
+};
+
+const movesOf = async (operator: Operator, host: string): Promise<HostMoves> =>
+  (await operator.call(clusterRoutes.showHostMoves, { params: { host } })).moves;
+
+const showHost = async (operator: Operator, host: string): Promise<Host> =>
+  (await operator.call(clusterRoutes.showHost, { params: { host } })).host;
+
+/** Undefined once the host has no server that can move, and no data that another host could take. */
+const whyNotDrained = async (operator: Operator, host: string): Promise<string | undefined> => {
+  const { servers } = await operator.call(clusterRoutes.listHostServers, { params: { host } });
+  const movable = servers.filter(({ isMovable }) => isMovable);
+  // An older agent cannot say why a server stays.
+  const moves = await movesOf(operator, host).catch(() => undefined);
+  const left = moves?.goal === 'drain' ? moves.servers : [];
+  const isLocal = ({ id }: ServerMoveState): boolean =>
+    servers.some((server) => server.id === id && !server.isMovable);
+  const stuck = inState(left, 'blocked', 'staying').filter((server) => !isLocal(server));
+  const underWay = inState(left, 'waiting', 'moving');
+  if (underWay.length > 0) return stillToMove(underWay);
+  if (stuck.length > 0)
+    throw new ShoalError(
+      'CONFLICT',
+      `${host} is still draining. These servers cannot move:${reasonLines(stuck)}`,
+    );
+  if (movable.length > 0) return stillToMove(movable);
+
+  const { hostId, keepsReplica } = await showHost(operator, host);
+  const { layout } = await operator.call(clusterRoutes.showLayout);
+  if (!keepsReplica && layout.members.some((member) => member.hostId === hostId))
+    return (await operator.call(clusterRoutes.planLayout)).plan.hold ?? `${host} is still in the layout`;
+  return layout.settled ? undefined : `rebalancing to layout ${layout.newest}`;
+};
+
+export const drainHost = async (host: string, { wait }: { wait?: Wait }, command: Command): Promise<void> => {
+  const { operator } = settingsOf(command);
+  const before = await showHost(operator, host);
+  await operator.call(clusterRoutes.changeHost, { params: { host }, json: { drained: true } });
+  const { keepsReplica } = await showHost(operator, host);
+  say(
+    keepsReplica
+      ? `${host} takes no new servers, and its servers move to the other hosts. It keeps its replica of the data, because no other host can take it: leave it running until you add a host or remove it.`
+      : `${host} takes no new servers, and its servers and data move to the other hosts.`,
+  );
+  sayRemovalCosts(before);
+  process.stderr.write(
+    await serverWarning(operator, host, 'These servers have local disks, and stay on it:'),
+  );
+  if (wait !== undefined) await watch(wait, () => whyNotDrained(operator, host));
+};
+
+const whyNotEmpty = async (operator: Operator, host: string): Promise<string | undefined> => {
+  const { goal, servers } = await movesOf(operator, host);
+  if (goal === 'return') throw new ShoalError('CONFLICT', `The maintenance of ${host} was ended meanwhile`);
+  const [underWay, blocked, staying] = [
+    inState(servers, 'waiting', 'moving'),
+    inState(servers, 'blocked'),
+    inState(servers, 'staying'),
+  ];
+  if (underWay.length > 0) return stillToMove(underWay);
+  if (staying.length > 0) say(`These servers stay on ${host}, but do not run on it:${reasonLines(staying)}`);
+  if (blocked.length > 0)
+    throw new ShoalError(
+      'CONFLICT',
+      `${host} is in maintenance, but not safe to reboot. These servers cannot move:${reasonLines(blocked)}\n` +
+        `Stop or migrate them and repeat the command, or run "shoal host maintain ${host} --end"`,
+    );
+  say(`No server runs on ${host}. It is safe to reboot.`);
+  return undefined;
+};
+
+const whyNotBack = async (operator: Operator, host: string): Promise<string | undefined> => {
+  const { goal, servers } = await movesOf(operator, host);
+  if (goal !== 'return')
+    throw new ShoalError(
+      'CONFLICT',
+      `The servers of ${host} do not come back: it is ${goal === 'drain' ? 'drained' : 'in maintenance again'}`,
+    );
+  const underWay = inState(servers, 'waiting', 'moving');
+  if (underWay.length > 0) return stillToMove(underWay);
+  if (servers.length === 0) return undefined;
+  throw new ShoalError(
+    'CONFLICT',
+    `The maintenance of ${host} has ended, but these servers are not back:${reasonLines(servers)}`,
+  );
+};
+
+export const maintainHost = async (
+  host: string,
+  { wait, end }: { wait?: Wait; end?: true },
+  command: Command,
+): Promise<void> => {
+  const { operator } = settingsOf(command);
+  await operator.call(clusterRoutes.changeHost, { params: { host }, json: { maintenance: !end } });
+  say(
+    end
+      ? `${host} takes servers again, and those that left it for maintenance move back.`
+      : `${host} is in maintenance. Its servers move to the other hosts, and its data stays.`,
+  );
+  if (wait !== undefined) await watch(wait, () => (end ? whyNotBack : whyNotEmpty)(operator, host));
+};

@@ -1,0 +1,68 @@
+import test from 'ava';
+import { beginMaintenance } from '../../agent/cluster/host-maintenance.ts';
+import { failuresTolerated, removalCosts } from '../../agent/cluster/removal-costs.ts';
+import { finding, hostSubject } from '../../proto/finding.ts';
+
+const owners = (zones) => [...zones].map((zone, at) => ({ hostId: 'abcdef'[at], zone, capacityBytes: 1 }));
+const ec = (data, parity) => ({ name: `ec-${data}-${parity}`, data, parity });
+
+/** The refusal for host a of a, b and c, or "begun". Each look at health takes the next list of `looks`. */
+const ask = ({ looks = [[]], need = undefined, codes = [], unplaceable = [] }) => {
+  let isBegun = false;
+  const parts = {
+    members: { isReachable: () => true },
+    layout: { describe: () => ({ members: owners('xyz') }), needOf: () => need },
+    maintenance: {
+      current() {},
+      unplaceableOn: async () => unplaceable,
+      begin: async () => (isBegun = true),
+    },
+    timers: { sleep: async () => {} },
+    codesInUse: () => codes,
+    askHealth: async () => ({ details: looks.length > 1 ? looks.shift() : looks[0] }),
+  };
+  return beginMaintenance(parts, { hostId: 'a', name: 'a' }, 'ada').then(
+    () => isBegun && 'begun',
+    ({ message }) => !isBegun && message,
+  );
+};
+const about = (code, host) => finding(code, `${code} ${host}`, hostSubject(host, host));
+
+test('maintenance: it is refused if the cluster cannot spare the host', async (t) => {
+  t.regex(await ask({ looks: [[about('HOST_DEAD', 'b')]] }), /HOST_DEAD b/);
+  t.regex(await ask({ looks: [[about('CHUNKS_TO_COPY', 'c')]] }), /CHUNKS_TO_COPY c/);
+  t.regex(await ask({ need: 'two voters' }), /no quorum without it/);
+  t.regex(await ask({ codes: [ec(8, 3)] }), /ec-8-3 cannot be read without it/);
+  t.regex(
+    await ask({ unplaceable: [{ server: { name: 'db' }, reasons: 'full' }] }),
+    /no room for 1 server: "db"/,
+  );
+});
+
+test('maintenance: its own trouble, a host outside the layout and a moment of repair do not refuse it', async (t) => {
+  t.is(
+    await ask({ looks: [[about('DISK_FULL', 'a'), about('HOST_DEAD', 'd')]], codes: [ec(4, 2)] }),
+    'begun',
+  );
+  t.is(await ask({ looks: [[about('ROWS_TO_REPAIR', 'b')], []] }), 'begun');
+});
+
+const costsOf = (zones, { draining = '', codes = [] } = {}) => {
+  const members = { get: (name) => ({ name, state: draining.includes(name) ? 'draining' : 'alive' }) };
+  return removalCosts({ members, codes, layout: { replicas: 3, members: owners(zones) } }, 'a');
+};
+
+test('removal costs: fewer replicas, fewer zones and too few hosts for a code are named', (t) => {
+  t.deepEqual(costsOf('wxyz'), []);
+  t.deepEqual(costsOf('xxx'), ['Removing a leaves 2 replicas instead of 3, which tolerates no host failure']);
+  t.regex(String(costsOf('wxyz', { draining: 'b' })), /^Removing a, b leaves 2 replicas/);
+  t.regex(String(costsOf('xyzz')), /^Removing a leaves the replicas in 2 zones instead of 3/);
+  t.regex(
+    String(costsOf('xxxxxx', { codes: [ec(4, 2), ec(2, 1)] })),
+    /^[^,]*5 hosts for erasure code ec-4-2.*tolerates 1 host failure$/,
+  );
+  t.deepEqual(
+    [6, 5, 3, 2].map((hosts) => failuresTolerated(ec(4, 2), hosts)),
+    [2, 1, 1, 0],
+  );
+});

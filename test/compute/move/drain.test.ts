@@ -1,0 +1,158 @@
+/** Drain and maintenance of a host's servers, on fake hypervisors and disks. */
+import test from 'ava';
+import { ShoalError } from '../../../proto/error.ts';
+import { until } from '../../until.ts';
+import { createServer, startCloud, untilGone, untilStatus } from '../cloud.ts';
+
+const admin = { token: 'admin:p1', headers: { 'openstack-api-version': 'compute 2.80' } };
+const roomFor = (servers) => ({ vcpus: servers, memoryMiB: 4096, diskGiB: 100 });
+
+/** Servers on host `a`, an empty host `b`, and an API host that has no room. */
+const setUp = async (t, { count = 1, localCount = 0, policy = undefined, spare = roomFor(16) } = {}) => {
+  const cloud = await startCloud(t);
+  const addHost = (name, options) => cloud.addHost(name, { hasFabric: true, ...options });
+  const a = await addHost('a', { capacity: roomFor(16) });
+  const api = await addHost('api', { capacity: roomFor(0) });
+  const call = (method, path, body) => api.call(method, `/v2.1${path}`, { ...admin, body });
+  const post = async (path, body) =>
+    (await api.call('POST', `/v2.1${path}`, { headers: admin.headers, body })).body;
+  const act = async (id, body, status) => {
+    const answer = await call('POST', `/servers/${id}/action`, body);
+    t.true(answer.status < 300, answer.text);
+    await untilStatus(api, id, status);
+  };
+  const group =
+    policy && (await post('/os-server-groups', { server_group: { name: 'g', policy } })).server_group.id;
+  const create = async (name) => {
+    const server = { name, imageRef: cloud.image.id, flavorRef: '42', networks: 'none' };
+    const { id } = (await post('/servers', { server, ...(group && { 'os:scheduler_hints': { group } }) }))
+      .server;
+    await untilStatus(api, id, 'ACTIVE');
+    return id;
+  };
+  const ids = await Promise.all(
+    Array.from({ length: count }, async (_, index) => {
+      const id = await create(`s${index}`);
+      if (index < localCount) return id;
+      await act(id, { 'os-stop': null }, 'SHUTOFF');
+      await act(id, { 'shoal-convertDisks': null }, 'SHUTOFF');
+      await act(id, { 'os-start': null }, 'ACTIVE');
+      return id;
+    }),
+  );
+  const b = await addHost('b', { capacity: spare });
+  const { upkeep } = api.compute;
+  const hostsOf = () => Promise.all(ids.map(async (id) => (await cloud.records.servers.get('p1', id))?.host));
+  /** Waits as `--wait` does, and gives the servers that are left. */
+  const settled = () =>
+    until('nothing moves', async () => {
+      cloud.skipTime(1_000);
+      const { servers } = await upkeep.movesOf(a.id);
+      const left = servers.map(({ name, state, reason }) => `${name} ${state}: ${reason}`);
+      return servers.every(({ state }) => state === 'blocked' || state === 'staying') && left;
+    });
+  const begin = () => upkeep.begin(a.id, 'ada').then(settled);
+  const end = () => upkeep.end(a.id).then(settled);
+  return { cloud, addHost, a, b, api, ids, call, act, create, upkeep, hostsOf, settled, begin, end };
+};
+
+test('maintenance: four servers move at a time, in the state that they had, and come back after a reboot', async (t) => {
+  const { addHost, a, b, ids, act, upkeep, hostsOf, settled, end } = await setUp(t, { count: 6 });
+  await act(ids[0], { pause: null }, 'PAUSED');
+  await act(ids[1], { 'os-stop': null }, 'SHUTOFF');
+  const memories = ids.slice(2).map((id) => a.hypervisor.disk.get(id).memory);
+  const sending = Promise.withResolvers();
+  let sends = 0;
+  a.hypervisor.onStep = (step) => (step === 'send' && ++sends ? sending.promise : undefined);
+  await upkeep.begin(a.id, 'ada');
+  await until('four at once', () => sends >= 4);
+  const { servers } = await upkeep.movesOf(a.id);
+  t.is(servers.filter(({ state }) => state === 'moving').length, 4);
+  sending.resolve();
+  t.deepEqual(await settled(), []);
+  t.deepEqual(new Set(await hostsOf()), new Set([b.id]));
+
+  await a.kill();
+  const again = await addHost('a', { keyValue: a.keyValue, directory: a.directory, capacity: roomFor(16) });
+  t.deepEqual(await upkeep.movesOf(a.id), { goal: 'maintenance', servers: [] });
+  t.deepEqual(await end(), []);
+  t.deepEqual(new Set(await hostsOf()), new Set([a.id]));
+  const guests = ids.map((id) => again.hypervisor.disk.get(id));
+  t.deepEqual(
+    guests.slice(2).map(({ memory }) => memory),
+    memories,
+  );
+  t.is(guests[0].power, 'paused');
+  t.not(guests[1]?.power, 'running');
+});
+
+test('maintenance: one host at a time, which takes no new server and no failover', async (t) => {
+  const { cloud, a, b, api, upkeep, hostsOf, begin, end } = await setUp(t, { spare: roomFor(1) });
+  await begin();
+  await t.throwsAsync(upkeep.begin(b.id, 'bob'), { code: 'CONFLICT', message: /a is in maintenance/ });
+  await upkeep.end(b.id);
+  t.like(b.compute.upkeep.current(), { hostId: a.id, by: 'ada' });
+  const refused = await untilStatus(api, await createServer(api, cloud), 'ERROR');
+  t.regex(refused.fault.message, /1 of 3 hosts are in maintenance/);
+
+  const [id] = b.hypervisor.disk.keys();
+  await b.kill();
+  await cloud.fastForwardUntil('the failover finds no host', async () =>
+    /in maintenance/.test((await cloud.records.servers.get('p1', id)).move?.problem ?? ''),
+  );
+  t.deepEqual(await end(), []);
+  t.deepEqual(await hostsOf(), [a.id]);
+});
+
+test('maintenance: servers that cannot move are named, and only those that run block it', async (t) => {
+  const { a, ids, act, upkeep, begin } = await setUp(t, { count: 4, localCount: 2, spare: roomFor(1) });
+  await act(ids[1], { 'os-stop': null }, 'SHUTOFF');
+  t.like(await upkeep.unplaceableOn(a.id), [{ reasons: '2 of 2 hosts lack vCPUs' }]);
+  const [local, stopped, crowded, ...rest] = await begin();
+  t.deepEqual(
+    [local, stopped, rest],
+    ['s0 blocked: it has local disks', 's1 staying: it has local disks', []],
+  );
+  t.regex(crowded, /^s[23] blocked: No valid host.*lack vCPUs/);
+  t.deepEqual(a.compute.findings().filter(({ code }) => code === 'SERVER_CANNOT_MOVE').length, 2);
+});
+
+test('drain: a migration that keeps failing is reported with its reason, and is tried again', async (t) => {
+  const { cloud, a, b, hostsOf, settled } = await setUp(t);
+  a.hypervisor.onStep = (step) => {
+    if (step === 'send') throw new ShoalError('INTERNAL', 'the wire broke');
+  };
+  cloud.setState(a.id, 'draining');
+  t.regex(String(await settled()), /^s0 blocked: .*the wire broke/);
+  a.hypervisor.onStep = () => undefined;
+  await until('it has moved', async () => {
+    cloud.skipTime(1_000);
+    return (await hostsOf())[0] === b.id;
+  });
+});
+
+test('maintenance: a server that was deleted or moved on purpose stays away, one that failed over comes back', async (t) => {
+  const { cloud, addHost, a, b, api, ids, call, act, hostsOf, begin, end } = await setUp(t, { count: 3 });
+  await begin();
+  const c = await addHost('c');
+  await call('DELETE', `/servers/${ids[0]}`);
+  await untilGone(api, ids[0]);
+  await act(ids[1], { 'os-migrateLive': { host: 'c', block_migration: 'auto' } }, 'ACTIVE');
+  await b.kill();
+  await cloud.fastForwardUntil(
+    'the failover',
+    async () => c.hypervisor.disk.get(ids[2])?.power === 'running',
+  );
+  t.deepEqual(await end(), []);
+  t.deepEqual((await hostsOf()).slice(1), [c.id, a.id]);
+});
+
+test('maintenance: an affinity group leaves and returns whole, and stays away once it has grown', async (t) => {
+  const { a, b, create, hostsOf, begin, end } = await setUp(t, { count: 2, policy: 'affinity' });
+  t.deepEqual([await begin(), await hostsOf()], [[], [b.id, b.id]]);
+  t.deepEqual([await end(), await hostsOf()], [[], [a.id, a.id]]);
+  await begin();
+  await create('late');
+  t.regex(String(await end()), /s0 blocked: its affinity group.*s1 blocked/);
+  t.deepEqual(await hostsOf(), [b.id, b.id]);
+});
