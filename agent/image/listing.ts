@@ -47,10 +47,14 @@ export const openListing = (parts: {
 }) => {
   const { clock, images, index } = parts;
 
-  const rowsOf = async (listed: readonly Listed[]): Promise<ImageRow[]> =>
-    (await mapLimit(listed, rowsInFlightMax, ({ id }) => images.get(imagePartition, id))).filter(
-      (row) => row !== undefined,
-    );
+  const rowsOf = async (listed: readonly Listed[], names: readonly string[]): Promise<ImageRow[]> => {
+    const rows = await mapLimit(listed, rowsInFlightMax, async (image) => {
+      const row = await images.get(imagePartition, image.id);
+      if (!row) await index.forget(image, names);
+      return row ?? [];
+    });
+    return rows.flat();
+  };
 
   return {
     /** Throws BAD_REQUEST. */
@@ -60,13 +64,14 @@ export const openListing = (parts: {
       limitDefault = listImagesDefault,
     ): Promise<ImagePage> {
       const filters = (['id', 'name', 'owner'] as const).map((key) => [key, exact(query, key)] as const);
-      const listed = (await index.read(listsFor(principal, query))).filter((entry) =>
+      const names = listsFor(principal, query);
+      const listed = (await index.read(names)).filter((entry) =>
         filters.every(([key, wanted]) => wanted === undefined || entry[key] === wanted),
       );
       const pageFrom = (rows: readonly ImageRow[]): ImagePage =>
         pageOf(rows, query, principal, clock.wallMs(), limitDefault);
       if (['sort', 'sort_key', 'sort_dir'].some((name) => query.has(name)))
-        return pageFrom(await rowsOf(listed));
+        return pageFrom(await rowsOf(listed, names));
 
       // The index knows the default order, so rows are read from the marker on, until the page is full.
       listed.sort(newestFirst);
@@ -75,7 +80,7 @@ export const openListing = (parts: {
       if (from === -1) return pageFrom([]);
       let rows: ImageRow[] = [];
       for (let batch = limit + 1; ; batch *= 2) {
-        rows = rows.concat(await rowsOf(listed.slice(from, from + batch)));
+        rows = rows.concat(await rowsOf(listed.slice(from, from + batch), names));
         from += batch;
         const page = pageFrom(rows);
         if (page.rows.length === limit || from >= listed.length) return page;
@@ -87,6 +92,7 @@ export const openListing = (parts: {
       const listed = await index.read([lists.withTasks]);
       const rows = await rowsOf(
         listed.filter(({ taskIds }) => taskId === undefined || taskIds?.includes(taskId)),
+        [lists.withTasks],
       );
       return rows.filter(({ status }) => status !== 'deleted');
     },

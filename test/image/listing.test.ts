@@ -190,3 +190,11 @@ test('the sweeper enters an image whose host died before it wrote the index', as
   await until('the note is gone', async () => (await notes.tally('image')).rows === 0);
   t.deepEqual(idsOf(await list()), [id]);
 });
+
+test('an entry that outlived its image stops counting once a list meets it', async (t) => {
+  const { tables, stored } = countingTables();
+  const { create, list, call } = await serveImages(t, { tables });
+  await stored.change('image', (await create()).id, () => undefined);
+  t.deepEqual(idsOf(await list()), []);
+  t.is((await (await call('GET', '/v2/info/usage')).json()).usage.image_count_total.usage, 0);
+});

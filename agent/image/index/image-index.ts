@@ -32,6 +32,8 @@ export interface ImageIndex {
     names: readonly string[],
     change: () => Promise<ImageRow | undefined>,
   ): Promise<ImageRow | undefined>;
+  /** Removes an image whose row was not found from these lists, and from its owner's usage. Never throws. */
+  forget(image: Listed, names: readonly string[]): Promise<void>;
   /** Finishes the changes of hosts that died. Does nothing except on the host that leads the notes. */
   repair(signal: AbortSignal): Promise<void>;
   /** Enters all rows, if that is due. For one host to call. */
@@ -127,6 +129,11 @@ export const openImageIndex = (parts: {
       }
       return row;
     },
+
+    forget: ({ id, owner }, names) =>
+      write(id, [...new Set([...names, lists.all, lists.ownedBy(owner)])], undefined).catch((thrown) =>
+        log.warn('stale image entry not removed', { id, error: String(thrown) }),
+      ),
 
     async repair(signal) {
       if (formats.level() < indexFormat) return;
