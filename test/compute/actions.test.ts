@@ -123,6 +123,21 @@ test('rescue and suspend: the server gets back its disk and its memory', async (
   t.like(machine(), { memory, power: 'running' });
 });
 
+test('shelve: if the image outgrows its quota, the server keeps its host and disk and can be unshelved', async (t) => {
+  const { cloud, host, user, id, act } = await withServer(t, ['one', 'two', 'three']);
+  const stored = cloud.disks.stored();
+  cloud.images.fill = () =>
+    Promise.reject(new ShoalError('TOO_LARGE', 'Quota exceeded for image_size_total'));
+  await user.ok('POST', `/servers/${id}/action`, { shelve: null });
+  await until('it has failed', async () => {
+    const { failures, job } = await cloud.records.servers.get('p1', id);
+    return !job && /Quota/.test(failures?.[0].message);
+  });
+  t.deepEqual((await clientOf(host, 35).get(`/images?server=${id}`)).images, []);
+  await act({ unshelve: null }, 'ACTIVE');
+  t.deepEqual(cloud.disks.stored(), stored);
+});
+
 test('shelve: the server frees its host, starts on another, and leaves nothing when deleted', async (t) => {
   const { cloud, host, hosts, user, admin, server, id, act } = await withServer(t, ['one', 'two']);
   const images = async () => (await clientOf(host, 35).get(`/images/detail?server=${id}`)).images;

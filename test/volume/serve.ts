@@ -62,6 +62,8 @@ export const openCluster = async (t, formatLevel?: number) => {
   const formats = fixedFormats(formatLevel);
   const store = openStore({ runtime: fakeRuntime(), tables: tablesOf(() => {}), formats }, () => {});
   let hostCount = 0;
+  /** Further members of the cluster. */
+  const others = [];
 
   /** `before` runs ahead of each operation on a register or a disk. `peers` are the hosts that it believes alive. */
   const addHost = async ({ before = (_name) => nextTick(), runtime = fakeRuntime(), peers = [] } = {}) => {
@@ -71,7 +73,11 @@ export const openCluster = async (t, formatLevel?: number) => {
     const parts = {
       runtime,
       formats,
-      members: { ...members, isReachable: (id) => id === self || peers.includes(id) },
+      members: {
+        ...members,
+        list: () => [...members.list(), ...others],
+        isReachable: (id) => id === self || peers.includes(id),
+      },
       tables: tablesOf(before),
       disks: intercepted(disks.onHost(self), diskChanges, before),
       images: glance.images,
@@ -201,6 +207,7 @@ export const openCluster = async (t, formatLevel?: number) => {
   return {
     ...(await addHost()),
     addHost,
+    others,
     store,
     disks,
     glance,
