@@ -103,11 +103,16 @@ const removeNic = async (
   }
 };
 
-/** Binds the server's ports to its host. */
-export const bindPorts = async ({ ports, fleet }: NicParts, server: Server): Promise<void> => {
+/** Binds the server's ports to its host. Throws ABORTED if it has left this one. */
+export const bindPorts = async ({ ports, fleet, records }: NicParts, server: Server): Promise<void> => {
   if (server.macAddress !== null) return;
   const own = await ports.ofDevice(server.id);
-  if (own.some(({ hostId }) => hostId !== server.host)) await ports.rebind(await bindingOf(fleet, server));
+  if (own.every(({ hostId }) => hostId === server.host)) return;
+  const binding = await bindingOf(fleet, server);
+  const current = await records.servers.get(server.projectId, server.id);
+  if (!current || !isStillHere(server)(current))
+    throw new ShoalError('ABORTED', `Server ${server.id} has left this host`);
+  await ports.rebind(binding);
 };
 
 const recordSlots = async ({ hypervisor, records }: NicParts, server: Server): Promise<void> => {
@@ -124,7 +129,11 @@ export const syncNics = async (parts: NicParts, server: Server, signal: AbortSig
   // Such a machine gets its NICs when it is defined for its next start.
   if (!driverOf(parts.hypervisor, server).attach) return;
   const { attachingPortIds = [], detachingPortIds = [] } = server;
-  const ports = await portsOf(parts.ports, server);
+  const found = await portsOf(parts.ports, server);
+  // An earlier host may have bound them late. They would otherwise be unplugged for good.
+  const isAstray = found.some(({ hostId }) => hostId !== server.host);
+  if (isAstray) await bindPorts(parts, server);
+  const ports = isAstray ? await portsOf(parts.ports, server) : found;
   // Left by a live migration that was aborted.
   if (ports.some(({ targetHostId }) => targetHostId)) await parts.ports.prepareMove(server.id, null);
   const wanted = ports.filter(({ id, hostId }) => hostId === server.host && !detachingPortIds.includes(id));

@@ -17,11 +17,15 @@ const outcomes = {};
 let failures = 0;
 for (let seed = from; seed < from + count; seed += 1) {
   const { error, lines, requests } = await runSeed(seed);
-  for (const { outcome } of requests) outcomes[outcome] = (outcomes[outcome] ?? 0) + 1;
-  if (values.trace) console.log(lines.join('\n'));
+  for (const { name, outcome } of requests) {
+    outcomes[name] ??= { done: 0, failed: 0, refused: 0, unknown: 0 };
+    outcomes[name][outcome] += 1;
+  }
+  if (values.trace && (error || count === 1)) console.log(lines.join('\n'));
   if (!error) continue;
   failures += 1;
   console.log(`Seed ${seed} failed: ${values.trace ? error.stack : error.message}`);
 }
-console.log(`${count - failures} of ${count} seeds passed. Requests:`, outcomes);
+console.table(outcomes);
+console.log(`${count - failures} of ${count} seeds passed.`);
 process.exitCode = failures > 0 ? 1 : 0;

@@ -100,6 +100,10 @@ export const requests = {
     const id = device(run, run.portIds, Object.keys(nicTags), true);
     return { method: 'DELETE', path: `/os-interface/${id}`, sets: { [`has ${id}`]: [false] } };
   },
+  extendVolume(run, server) {
+    const url = `/volume/v3/volumes/${volume(run, server, true)}/action`;
+    return { method: 'POST', url, body: { 'os-extend': { new_size: 1 + Math.ceil(run.ticks / 20) } } };
+  },
   delete: () => ({ method: 'DELETE', path: '', sets: { isDeleted: [true] } }),
 };
 
@@ -108,6 +112,7 @@ export const weights = {
   delete: 0.15,
   update: 0.3,
   metadata: 0.3,
+  extendVolume: 0.3,
   resize: 2,
   revertResize: 2,
   evacuate: 3,

@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict';
 import { drawUuid } from '../../../agent/base/uuid.ts';
-import { refusalOf } from '../../../agent/compute/server/state-table.ts';
+import { refusalOf, rules } from '../../../agent/compute/server/state-table.ts';
 import { prng } from '../../sim/prng.ts';
 import { checkFacts, checkImages, checkMachine, checkNothingLeft, readOutcomes } from './checks.ts';
 import { flavorIds, requests, serverPath, weights } from './requests.ts';
@@ -52,13 +52,11 @@ const recordOf = ({ world }, { id }) => world.cloud.records.servers.get('p-admin
 const send = async (run, server, name) => {
   const record = await recordOf(run, server);
   if (!record) return undefined;
-  const { method, path, body, ...effects } = requests[name](run, record);
+  const { method, path, url = serverPath(server.id) + path, body, ...effects } = requests[name](run, record);
   const request = { name, ...effects, sentAt: ++run.ticks };
   run.trace(`> ${request.sentAt} ${name} ${server.id} ${JSON.stringify(effects.sets ?? {})}`);
   // A host that crashes may not answer.
-  const answer = await run.world
-    .call(method, serverPath(server.id) + path, body)
-    .catch(() => ({ status: 503 }));
+  const answer = await run.world.call(method, url, body).catch(() => ({ status: 503 }));
   const { status, text = '', headers } = answer;
   run.trace(
     `< ${request.sentAt} ${name} ${status} ${status < 300 ? headers.get('x-openstack-request-id') : text}`,
@@ -82,7 +80,9 @@ const drawName = async (run, server) => {
   const isUp = world.upHosts().some(({ agent }) => agent.id === record?.host);
   const circumstances = { isAdmin: true, host: record?.host ? (isUp ? 'up' : 'down') : 'none' };
   const isCareful = record && random.chance(0.85);
-  const names = Object.keys(requests).filter((name) => !isCareful || !refusalOf(record, name, circumstances));
+  const names = Object.keys(requests).filter(
+    (name) => !isCareful || !(name in rules) || !refusalOf(record, name, circumstances),
+  );
   for (;;) {
     const name = random.pick(names);
     if (random.chance((name === 'delete' && isCareful ? 0.02 : (weights[name] ?? 1)) / 3)) return name;
@@ -102,20 +102,24 @@ const sendRequests = async (run) => {
   await Promise.all(sent);
 };
 
-const troubleHost = async ({ world, random, time, trace }) => {
+const troubleHost = async ({ world, random, time, trace, servers }) => {
   const { sleep } = time.timers;
+  const { host: hostId } = (await recordOf({ world }, random.pick(servers))) ?? {};
+  const busy = world.hosts.find(({ agent }) => agent.id === hostId && random.chance(0.5));
   const [host, trouble] = [
-    random.pick(world.hosts),
-    random.pick(['none', 'slow', 'crash', 'power', 'power']),
+    busy ?? random.pick(world.hosts),
+    random.pick(['none', 'slow', 'crash', 'power', 'power', 'drain']),
   ];
   await sleep(random.between(0, 25_000));
   if (trouble === 'none') return;
   trace(`! ${host.name}: ${trouble}`);
   if (trouble === 'slow') host.isSlow = true;
+  else if (trouble === 'drain') world.cloud.setState(host.agent.id, 'draining');
   else await world.crash(host, { losesPower: trouble === 'power' });
   await sleep(random.pick([random.between(0, 10_000), random.between(15_000, 45_000)]));
   trace(`! ${host.name}: back`);
   if (trouble === 'slow') host.isSlow = false;
+  else if (trouble === 'drain') world.cloud.setState(host.agent.id, 'alive');
   else await world.start(host);
 };
 
@@ -178,8 +182,9 @@ const play = async (run) => {
   await comeToRest(run);
   for (let round = 0; round < rounds; round += 1) {
     world.faultRate = random.pick([0, 0.03, 0.15]);
+    world.lossRate = random.pick([0, 0, 0.02]);
     await Promise.all([sendRequests(run), troubleHost(run)]);
-    world.faultRate = 0;
+    Object.assign(world, { faultRate: 0, lossRate: 0 });
     await comeToRest(run);
   }
   for (const server of run.servers) {

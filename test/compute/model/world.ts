@@ -21,7 +21,7 @@ const intercept = (part, picks, around) =>
 export const startWorld = async (t, time, random, trace) => {
   const cloud = await startCloud(t);
   const { sleep } = time.timers;
-  const world = { cloud, hosts: [], faultRate: 0, bugs: [] };
+  const world = { cloud, hosts: [], faultRate: 0, lossRate: 0, bugs: [] };
 
   const runtimeOf = (name, life) => {
     const tell = (message, { error, server = '', reason = '' } = {}) => {
@@ -47,8 +47,24 @@ export const startWorld = async (t, time, random, trace) => {
     return result;
   };
 
+  /** The caller cannot know whether the call took effect. */
+  const unreliably = (host, life) => (call) =>
+    slowly(
+      host,
+      life,
+    )(async () => {
+      if (!random.chance(world.lossRate)) return call();
+      if (random.chance(0.5)) await call();
+      throw new ShoalError('QUORUM_MISSED', 'Injected: no answer');
+    });
+
   const throughOf = (host, life) => (part, name) => {
-    const delayed = (target) => intercept(target, (call) => !instantCalls.has(call), slowly(host, life));
+    const delayed = (target, table?) =>
+      intercept(
+        target,
+        (call) => !instantCalls.has(call),
+        (table === 'server-event' ? slowly : unreliably)(host, life),
+      );
     if (name === 'http') {
       const counted = (handler) => async (request) => {
         time.travel(-1);
@@ -64,7 +80,7 @@ export const startWorld = async (t, time, random, trace) => {
     if (name !== 'tables') return delayed(part);
     return {
       ...part,
-      rows: (schema) => delayed(part.rows(schema)),
+      rows: (schema) => delayed(part.rows(schema), schema.name),
       registers: (schema) => delayed(part.registers(schema)),
     };
   };
