@@ -1,5 +1,7 @@
 /** How actions end, as the API and the command line report it, and what a failure or a revert leaves. */
+
 import test from 'ava';
+import { fixedFormats } from '../../agent/membership/formats.ts';
 import { act as command, historyOf, requestOn } from '../../cli/server/instance-actions.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { until } from '../until.ts';
@@ -8,10 +10,10 @@ import { callApi, startCloud, untilGone, untilStatus } from './cloud.ts';
 
 const liveMigration = { 'os-migrateLive': { host: null, block_migration: 'auto' } };
 
-const setUp = async (t, names = ['a', 'b', 'c']) => {
+const setUp = async (t, names = ['a', 'b', 'c'], options = {}) => {
   const cloud = await startCloud(t);
   const hosts = {};
-  for (const name of names) hosts[name] = await cloud.addHost(name);
+  for (const name of names) hosts[name] = await cloud.addHost(name, options);
   const server = await boot(hosts.a, cloud);
   const { id } = server;
   const own = hosts[hostOf(server)];
@@ -142,6 +144,62 @@ test('revert: it takes back the flavor, and none of the changes to volumes since
     'available',
     'available',
   ]);
+});
+
+test('delete: a volume whose detach was accepted is kept, whatever it was marked with', async (t) => {
+  const { host, id, user, failAt, statusOf, newVolume, attach, detach } = await setUp(t);
+  const volumeId = await newVolume();
+  await attach(volumeId, { delete_on_termination: true });
+  failAt('detach', 'TIMEOUT');
+  await detach(volumeId);
+  await user.ok('DELETE', `/servers/${id}`);
+  await untilGone(host, id);
+  t.is(await statusOf(volumeId), 'available');
+});
+
+test('upgrade: while an old host could revert a resize, the volumes cannot be changed', async (t) => {
+  const { user, volumes, act, statusOf, newVolume, attach } = await setUp(t, ['a'], {
+    formats: fixedFormats(4),
+  });
+  const [old, added] = [await newVolume(), await newVolume()];
+  await attach(old);
+  t.is(await act({ resize: { flavorRef: '84' } }), 'done');
+  const change = { volumeAttachment: { volumeId: old, delete_on_termination: true } };
+  const statuses = [
+    (await attach(added)).status,
+    await user.status('PUT', `${volumes}/${old}`, change),
+    await user.status('DELETE', `${volumes}/${old}`),
+  ];
+  t.deepEqual([statuses, await statusOf(added)], [[409, 409, 409], 'available']);
+});
+
+test('upgrade: a server that an earlier release left in a failed rescue comes back', async (t) => {
+  const { cloud, own, id, act } = await setUp(t, ['a']);
+  const disk = { storage: 'local', sizeBytes: 2 ** 30 };
+  const disks = [
+    {
+      ...disk,
+      id: crypto.randomUUID(),
+      role: 'rescue',
+      origin: { kind: 'image', imageId: 'gone' },
+      state: 'attaching',
+    },
+    {
+      ...disk,
+      id: 'root',
+      role: 'root',
+      origin: { kind: 'image', imageId: cloud.image.id },
+      state: 'attached',
+    },
+  ];
+  await cloud.records.servers.change('p1', id, (server) => ({
+    ...server,
+    disks,
+    mode: 'rescued',
+    vmState: 'error',
+  }));
+  t.is(await act({ reboot: { type: 'HARD' } }), 'done');
+  t.like(own.hypervisor.disk.get(id), { power: 'running', definition: { disks: [{ id: 'root' }] } });
 });
 
 for (const way of [{ unrescue: null }, { reboot: { type: 'HARD' } }])

@@ -14,7 +14,7 @@ import {
 } from '../host/description.ts';
 import type { Hardware } from '../hypervisor/port.ts';
 import type { Server } from '../records.ts';
-import { endTask, failRequests, failTask } from '../server/outcomes.ts';
+import { endTask, failTask, failUnlessDetaching, openRequestFor } from '../server/outcomes.ts';
 import { rootOf } from './job-files.ts';
 
 /** Gives the same ids each time that a change is tried. */
@@ -48,10 +48,20 @@ export const beginPower = (server: Server, name: PowerRequest): Server => {
   return { ...withoutMode(free), ...request };
 };
 
+/** A volume that is on its way in or out is not the server's to delete. */
 export const beginDelete = (server: Server): Server => {
   if (server.wanted === 'deleted') return server;
   const why = 'The server was deleted before this was done.';
-  return { ...endTask(failTask(failRequests(server, why), why)), wanted: 'deleted', taskState: 'deleting' };
+  const spared = (disk: ServerDisk): ServerDisk =>
+    disk.storage === 'volume' && (disk.state === 'detaching' || openRequestFor(server, `attach:${disk.id}`))
+      ? { ...disk, deleteOnTermination: false }
+      : disk;
+  return {
+    ...endTask(failTask(failUnlessDetaching(server, why), why)),
+    ...(server.disks && { disks: server.disks.map(spared) }),
+    wanted: 'deleted',
+    taskState: 'deleting',
+  };
 };
 
 /** Each old disk stays until its replacement exists. A stopped server stays stopped. */

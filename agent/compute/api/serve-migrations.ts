@@ -61,11 +61,21 @@ const commonChanges = [
 /** Nova shows the flavors' database keys. shoal has none, and shows ids that are numbers. */
 const flavorKey = (id: string): number | null => (/^\d{1,9}$/.test(id) ? Number(id) : null);
 
+/** A deletion ends a move where it stands. */
+const serverBehind = async (
+  context: Context,
+  request: ApiRequest,
+  id: string,
+): Promise<Server | undefined> => {
+  const server = await context.servers.show(principalOf(request), id).catch(() => undefined);
+  if (server) return server;
+  const deleted = await context.history.findDeleted(id);
+  return deleted && { ...deleted, move: undefined };
+};
+
 const listedView = async (context: Context, request: ApiRequest, migration: Migration): Promise<View> => {
   const { id, serverId, kind, ending } = migration;
-  const server = ending
-    ? undefined
-    : await context.servers.show(principalOf(request), serverId).catch(() => undefined);
+  const server = ending ? undefined : await serverBehind(context, request, serverId);
   const href = `${request.origin}/compute/v2.1/servers/${serverId}/migrations/${id}`;
   return {
     ...commonView(context, migration, server),

@@ -12,7 +12,7 @@ import type { Formats } from '../../membership/formats.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { ServerAttachment, Volume, Volumes } from '../../volume/port.ts';
-import { disksOf, type ServerDisk, type VolumeAttachments, type VolumeDisk } from '../host/description.ts';
+import { disksOf, type VolumeAttachments, type VolumeDisk } from '../host/description.ts';
 import type { HostCalls } from '../host/host-calls.ts';
 import { withoutTaken } from '../host/taken-volumes.ts';
 import { requireFeatures } from '../place/offers.ts';
@@ -24,6 +24,7 @@ import { hostStatusOf } from '../server/host-status.ts';
 import { failRequest, failureOf } from '../server/outcomes.ts';
 import { callerFrom, type Servers } from '../server/servers.ts';
 import { listAction, requireAllowed, submit } from '../server/submit.ts';
+import { detachOffloaded } from './detach-offloaded.ts';
 import { findVolume, trustedCaller, type VolumeOptions, withVolume } from './volume-disks.ts';
 
 export interface Attachments {
@@ -114,16 +115,9 @@ export const openAttachments = (
 ): Attachments => {
   const { members, volumes, servers } = parts;
 
-  /** No host has the volume open. If this is cut short, the user's next attempt or the next host finishes it. */
-  const detachOffloaded = async (seen: Server, { id, volumeId }: VolumeDisk): Promise<void> => {
-    await volumes.attachments.detach(volumeId, seen.id);
-    const isLeaving = (disk: ServerDisk): boolean => disk.id === id && disk.state === 'detaching';
-    await changeServer(
-      parts.records,
-      seen,
-      ({ host }) => host === null,
-      (server) => ({ ...server, disks: disksOf(server).filter((disk) => !isLeaving(disk)) }),
-    );
+  /** Hosts of earlier formats would put the volumes back as they were when the resize began. */
+  const requireLasting = ({ move }: Server): void => {
+    if (move?.resize) parts.formats.require(5, "change a server's volumes during a resize");
   };
 
   const alreadyAttached = (volumeId: string): ShoalError =>
@@ -140,6 +134,7 @@ export const openAttachments = (
       const volume = await volumes.get(trustedCaller(seen), volumeId);
       const awaits = seen.host === null ? undefined : (`attach:${volume.diskId}` as const);
       return await submit(parts, seen, { asker, action: 'attachVolume', awaits }, (server) => {
+        requireLasting(server);
         if (findVolume(server, volumeId)) throw alreadyAttached(volumeId);
         if ((server.host === null) !== (seen.host === null))
           throw new ShoalError('CONFLICT', `Instance ${seen.id} was shelved or unshelved meanwhile`);
@@ -189,13 +184,14 @@ export const openAttachments = (
         seen,
         { asker, action: 'detachVolume', awaits: `detach:${disk.id}` },
         (server) => {
+          requireLasting(server);
           const why = 'The volume was detached before the server had it.';
           return changeVolume(failRequest(server, `attach:${disk.id}`, why), volumeId, {
             state: 'detaching',
           });
         },
       );
-      if (host === null) await detachOffloaded(seen, disk);
+      if (host === null) await detachOffloaded(parts, seen, disk);
       else {
         // The host is told only now, because a detach that it gives up must leave the volume in use.
         await volumes.attachments.beginDetach(volumeId, serverId);
@@ -203,9 +199,10 @@ export const openAttachments = (
       }
     },
     async setDeleteOnTermination(request, serverId, volumeId, deleteOnTermination) {
-      await servers.submit(request, serverId, 'updateVolume', (server) =>
-        changeVolume(server, volumeId, { deleteOnTermination }),
-      );
+      await servers.submit(request, serverId, 'updateVolume', (server) => {
+        requireLasting(server);
+        return changeVolume(server, volumeId, { deleteOnTermination });
+      });
     },
   };
 };

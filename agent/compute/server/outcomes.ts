@@ -56,8 +56,11 @@ export const failTask = (server: Server, message: string): Server =>
 export const failRequest = (server: Server, subject: Subject, message: string): Server =>
   withFailure(server, openRequestFor(server, subject)?.requestId, message);
 
-export const failRequests = (server: Server, message: string): Server =>
-  openRequestsOf(server).reduce((all, [, { requestId }]) => withFailure(all, requestId, message), server);
+/** A deletion completes every detach. */
+export const failUnlessDetaching = (server: Server, message: string): Server =>
+  openRequestsOf(server)
+    .filter(([subject]) => !subject.startsWith('detach:'))
+    .reduce((all, [, { requestId }]) => withFailure(all, requestId, message), server);
 
 /** Ends the task, so that the one that replaces it has its own number. */
 export const endTask = (server: Server): Server =>

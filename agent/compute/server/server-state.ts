@@ -43,7 +43,6 @@ export const statusOf = ({ vmState, taskState }: Pick<Server, 'vmState' | 'taskS
 /** Nova's power states: 1 running, 3 paused, 4 shut down. Any other state has 0. */
 const powerStates: Partial<Record<VmState, number>> = {
   active: 1,
-  resized: 1,
   rescued: 1,
   paused: 3,
   stopped: 4,
@@ -52,7 +51,10 @@ const powerStates: Partial<Record<VmState, number>> = {
   shelved_offloaded: 4,
 };
 
-export const powerStateOf = ({ vmState }: Pick<Server, 'vmState'>): number => powerStates[vmState] ?? 0;
+export const powerStateOf = ({ vmState, wanted }: Pick<Server, 'vmState' | 'wanted'>): number => {
+  if (vmState === 'resized') return wanted === 'stopped' ? 4 : 1;
+  return powerStates[vmState] ?? 0;
+};
 
 export const failed = (server: Server, message: string, nowMs: number, code = 500): Server => ({
   ...failRequest(failTask(server, message), 'evacuation', message),

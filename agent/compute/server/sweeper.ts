@@ -6,6 +6,8 @@
  *   an index row without a server                is removed, after `abandonedAfterMs`
  *   a port of a deleted or failed server         is released
  *   a volume that no server's record lists       is freed, after `abandonedAfterMs`
+ *   a volume whose status lags behind the record gets the right one, after `abandonedAfterMs`
+ *   a detach from a server without a host        is finished, after `abandonedAfterMs`
  *   a server that was deleted long ago           is forgotten
  */
 
@@ -19,7 +21,9 @@ import type { LedKeys } from '../../table/port.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
 import type { ServerAttachment } from '../../volume/port.ts';
 import { beginDelete } from '../action/transitions.ts';
-import { findVolume } from '../disk/volume-disks.ts';
+import { detachOffloaded } from '../disk/detach-offloaded.ts';
+import { findVolume, volumesOf } from '../disk/volume-disks.ts';
+import type { VolumeAttachments } from '../host/description.ts';
 import { abandonedAfterMs, sweepPeriodMs, volumesAbandonedAfterMs, walkPageRows } from '../limits.ts';
 import { findServer, indexTable, type Server } from '../records.ts';
 import { changeServer } from './change-server.ts';
@@ -34,6 +38,7 @@ interface SweeperParts extends PurgeParts {
   readonly runtime: Runtime;
   readonly members: Members;
   readonly tables: LedKeys;
+  readonly attachments: Pick<VolumeAttachments, 'complete'>;
 }
 
 export const startSweeper = (parts: SweeperParts): Reconciler => {
@@ -73,6 +78,10 @@ export const startSweeper = (parts: SweeperParts): Reconciler => {
     const server = await records.servers.get(projectId, id);
     if (server && hostStatusOf(members, server) === 'up') return;
     if (server?.wanted === 'deleted') return purgeServer(parts, server);
+    if (server?.host === null)
+      for (const disk of volumesOf(server))
+        if (disk.state === 'detaching' && hasWaited(`detach ${disk.attachmentId}`, abandonedAfterMs, stalled))
+          await detachOffloaded(parts, server, disk);
     if (server && server.vmState !== 'building') return;
     const isBuilding = hostStatusOf(members, { host: server?.host ?? server?.builder ?? null }) === 'up';
     if (!hasWaited(id, isBuilding ? volumesAbandonedAfterMs : abandonedAfterMs, stalled)) return;
@@ -86,16 +95,21 @@ export const startSweeper = (parts: SweeperParts): Reconciler => {
       await ports.release(portId, serverId);
   };
 
-  /** Only a reservation can be left behind: a volume is attached after the record lists it, and freed before. */
+  /** A volume is attached after the record lists it, and freed before, so one that is attached needs no look. */
   const sweepAttachment = async (
     attachment: ServerAttachment,
     stalled: Map<string, number>,
   ): Promise<void> => {
     const { id, serverId, volumeId, status } = attachment;
-    if (status !== 'reserved') return;
+    if (status === 'attached') return;
     const server = await findServer(records, serverId);
-    const isInUse = server && (server.vmState === 'building' || findVolume(server, volumeId));
-    if (isInUse || !hasWaited(id, abandonedAfterMs, stalled)) return;
+    const disk = server && findVolume(server, volumeId);
+    // The server's host reports those that it is working on.
+    const isOffloaded = server?.mode === 'shelved' && server.host === null;
+    const isSettled = disk?.state === 'attached' || (disk?.state === 'attaching' && isOffloaded);
+    if (server?.vmState === 'building' || (disk && !isSettled)) return;
+    if (!hasWaited(id, abandonedAfterMs, stalled)) return;
+    if (server && disk) return parts.attachments.complete(server, disk);
     await (server
       ? parts.volumes.attachments.detach(volumeId, serverId)
       : parts.volumes.attachments.terminate(serverId));

@@ -53,7 +53,7 @@ export const startWorld = async (t, time, random, trace) => {
       host,
       life,
     )(async () => {
-      if (!random.chance(world.lossRate)) return call();
+      if (!life.isStarted || !random.chance(world.lossRate)) return call();
       if (random.chance(0.5)) await call();
       throw new ShoalError('QUORUM_MISSED', 'Injected: no answer');
     });
@@ -116,6 +116,7 @@ export const startWorld = async (t, time, random, trace) => {
       hypervisor: hypervisorOf(host, life),
     });
     agent.volumes.start();
+    life.isStarted = true;
     Object.assign(host, { agent, life });
   };
 
