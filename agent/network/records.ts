@@ -57,6 +57,14 @@ export interface PortRecord extends Resource, PortSpec {
   readonly name: string;
   readonly deviceOwner: string;
   readonly isPlugged: boolean;
+  readonly addressPairs: readonly (PortSpec['addressPairs'][number] & {
+    /** `address` as the user gave it, if that has host bits. */
+    readonly givenCidr?: string;
+  })[];
+  /** `binding:profile`, which is only stored. As JSON, so that any key and number comes back as it was sent. */
+  readonly profile?: string;
+  /** A `binding:host_id` that names no host of the cluster. It counts only while `hostId` is null. */
+  readonly unknownHost?: string;
   /** As in its binding. */
   readonly isOutside?: boolean;
   /** Compute created it for its server, so releasing it deletes it. */

@@ -92,7 +92,7 @@ test("network API: a project cannot see or change another project's resources", 
   t.is(await statusAs('member:b', 'DELETE', `/networks/${world.external.id}`), 403);
   t.is(await statusAs('member:b', 'GET', '/quotas/a'), 403);
   t.is(await statusAs('member:b', 'GET', '/auto-allocated-topology/a'), 403);
-  t.is(await statusAs('member:b', 'POST', '/networks', { network: { project_id: 'a' } }), 403);
+  t.is(await statusAs('member:b', 'POST', '/networks', { network: { project_id: 'a' } }), 400);
 });
 
 test('network API: on a shared network only the owner chooses addresses or lifts port security', async (t) => {

@@ -37,10 +37,10 @@ export const startNetworkApi = async (t: ExecutionContext, formatLevel?: number)
   const api = await startApi((http) => serveNetworkApi({ ...parts, store: service.store, http }));
   t.teardown(api.stop);
 
-  const call = async (method: string, path: string, body?: unknown, token = 'member:a') => {
+  const call = async (method: string, path: string, body?: unknown, token = 'member:a', headers = {}) => {
     const answer = await fetch(`${api.url}/network/v2.0${path}`, {
       method,
-      headers: { 'x-auth-token': token, 'content-type': 'application/json' },
+      headers: { 'x-auth-token': token, 'content-type': 'application/json', ...headers },
       body: JSON.stringify(body),
     });
     return { status: answer.status, body: JSON.parse((await answer.text()) || 'null') };

@@ -51,6 +51,7 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/network/address/ip.ts': 'seeded property tests in test/network/address.test.ts',
   'agent/network/address/mac.ts': 'seeded property tests in test/network/address.test.ts',
   'agent/network/address/routes.ts': 'parses through ip.ts',
+  'agent/network/api/views.ts': 'own rows only',
   'agent/network/fabric/state.ts': 'own store only',
   'agent/network/fabric/system/entries.ts': 'JSON output of iproute2',
   'agent/network/fabric/system/links.ts': 'JSON output of iproute2',

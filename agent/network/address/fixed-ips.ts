@@ -8,7 +8,7 @@ import type { PortRecord, SubnetRecord } from '../records.ts';
 import type { Reader, Transaction } from '../store/port.ts';
 import type { FixedIp } from '../topology.ts';
 import { claimAddress, claimFreeAddress, releaseAddress } from './allocator.ts';
-import { isHostOf, parseIp } from './ip.ts';
+import { contains, isHostOf, parseCidr, parseIp } from './ip.ts';
 import { eui64Address } from './mac.ts';
 
 type Port = Pick<PortRecord, 'networkId' | 'macAddress' | 'deviceOwner' | 'fixedIps'>;
@@ -35,13 +35,17 @@ const exhausted = (networkId: string): ShoalError =>
 const subnetsAround = async (reader: Reader, port: Port): Promise<SubnetRecord[]> =>
   subnetsOf(reader, await networks.require(reader, port.networkId));
 
+/** The first address of an IPv6 subnet is for routers (RFC 4291), so it may be its gateway. */
+const isAssignable = ({ cidr, gatewayIp }: SubnetRecord, address: string): boolean =>
+  isHostOf(cidr, address) || (address === gatewayIp && contains(parseCidr(cidr), parseIp(address)));
+
 const resolve = async (reader: Reader, port: Port, request: FixedIpBody): Promise<Wanted> => {
   const address = request.ip_address === undefined ? undefined : parseIp(request.ip_address).text;
   if (request.subnet_id !== undefined) {
     const subnet = await subnets.require(reader, request.subnet_id);
     if (subnet.networkId !== port.networkId)
       throw invalidInput(`subnet ${subnet.id} is not on network ${port.networkId}`);
-    if (address && !isHostOf(subnet.cidr, address))
+    if (address && !isAssignable(subnet, address))
       throw badRequest(
         'InvalidIpForSubnet',
         `IP address ${address} is not a valid IP for subnet ${subnet.id}.`,
@@ -49,7 +53,7 @@ const resolve = async (reader: Reader, port: Port, request: FixedIpBody): Promis
     return { subnet, address };
   }
   if (!address) throw invalidInput('a fixed IP needs a subnet_id or an ip_address');
-  const subnet = (await subnetsAround(reader, port)).find(({ cidr }) => isHostOf(cidr, address));
+  const subnet = (await subnetsAround(reader, port)).find((each) => isAssignable(each, address));
   if (subnet) return { subnet, address };
   throw badRequest(
     'InvalidIpForNetwork',

@@ -56,6 +56,13 @@ export const parseCidr = (text: string): Prefix => {
 
 export const parseIpOrCidr = (text: string): Prefix => (text.includes('/') ? parseCidr(text) : parseIp(text));
 
+/** The canonical form of a CIDR that has host bits, which keeps them: `10.2.3.124/24`. */
+export const withHostBits = (text: string): string | undefined => {
+  const { first, length } = parseIpOrCidr(text);
+  const address = parseIp(text.replace(/\/.*/, ''));
+  return address.first === first ? undefined : `${address.text}/${length}`;
+};
+
 export const contains = (outer: IpRange, inner: IpRange): boolean =>
   outer.version === inner.version && outer.first <= inner.first && inner.last <= outer.last;
 
@@ -74,12 +81,11 @@ export const findOverlap = <R extends IpRange>(ranges: readonly R[]): readonly [
   return undefined;
 };
 
-/** Without the network address, and without the broadcast address of IPv4. */
-export const hostRange = ({ version, first, last }: IpRange): IpRange => ({
-  version,
-  first: first + 1n,
-  last: version === 4 ? last - 1n : last,
-});
+/** Without the network address, and without the broadcast address of IPv4. A /31, /32 or /128 has neither. */
+export const hostRange = ({ version, first, last }: IpRange): IpRange => {
+  if (last - first <= (version === 4 ? 1n : 0n)) return { version, first, last };
+  return { version, first: first + 1n, last: version === 4 ? last - 1n : last };
+};
 
 export const isHostOf = (cidr: string, address: string): boolean =>
   contains(hostRange(parseCidr(cidr)), parseIp(address));

@@ -7,6 +7,8 @@ type Filter = (item: Json) => boolean;
 
 const controls = ['fields', 'sort_key', 'sort_dir', 'limit', 'marker', 'page_reverse', 'verbose'];
 
+const caseless = ['mac_address', 'ethertype', 'protocol', 'cidr', 'gateway_ip'];
+
 const refuse = (message: string): never => {
   throw badRequest('HTTPBadRequest', message);
 };
@@ -46,6 +48,8 @@ const filterOf = (name: string, texts: readonly string[], attributes: readonly s
     return (item) => Date.parse(String(item.updated_at)) >= sinceMs;
   }
   if (!attributes.includes(name)) refuse(`['${name}'] is invalid attribute for filtering.`);
+  if (caseless.includes(name))
+    return (item) => texts.some((text) => String(item[name] ?? '').toLowerCase() === text.toLowerCase());
   return name === 'fixed_ips'
     ? fixedIpFilter(texts)
     : (item) => texts.some((text) => matches(item[name], text));
@@ -106,9 +110,11 @@ export const listPage = (
   if (!limit) return { items };
 
   const link = (rel: 'next' | 'previous', from: Json | undefined): Json[] => {
-    if (!from || (rest.length <= limit && isReversed === (rel === 'previous'))) return [];
+    // As in Neutron, a full page links on even if nothing follows, and an empty page links back to the other end.
+    if (page.length < limit && isReversed === (rel === 'previous')) return [];
     const href = new URL(url);
-    href.searchParams.set('marker', String(from.id));
+    if (from) href.searchParams.set('marker', String(from.id));
+    else href.searchParams.delete('marker');
     if (rel === 'previous') href.searchParams.set('page_reverse', 'True');
     else href.searchParams.delete('page_reverse');
     return [{ rel, href: href.href }];

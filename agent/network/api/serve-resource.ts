@@ -36,6 +36,8 @@ export interface ResourceApi<Kind extends ResourceKind, R extends Resource> {
   /** For kinds that other projects may see. */
   get?(reader: Reader, caller: Caller, id: string): Promise<R>;
   visible?(reader: Reader, projectId: string): Promise<R[]>;
+  /** Set if all who may see one may change it. Otherwise only its own project may. */
+  readonly hasSeveralOwners?: boolean;
   /** By filter, the records that may match one of its values. An administrator's list then reads no others. */
   readonly lookups?: Readonly<Record<string, Lookup<R>>>;
   beforeList?(call: Call): Promise<void>;
@@ -44,14 +46,22 @@ export interface ResourceApi<Kind extends ResourceKind, R extends Resource> {
   delete(tx: Transaction, record: R, caller: Caller): Promise<void>;
 }
 
-type Access<R extends Resource> = Pick<ResourceApi<ResourceKind, R>, 'kind' | 'collection' | 'get'>;
+type Access<R extends Resource> = Pick<
+  ResourceApi<ResourceKind, R>,
+  'kind' | 'collection' | 'get' | 'hasSeveralOwners'
+>;
 
 const find = <R extends Resource>(api: Access<R>, reader: Reader, { caller, id }: Call): Promise<R> =>
   api.get?.(reader, caller, id) ?? getOwned(reader, caller, api.collection, id);
 
 const checkRevision = ({ request }: Call, { revision }: Resource): void => {
-  const expected = /revision_number=([^,]*)/.exec(request.headers['if-match'] ?? '')?.[1];
-  if (expected !== undefined && Number(expected) !== revision)
+  const [expected, another] = [
+    ...(request.headers['if-match'] ?? '').matchAll(/revision_number=([^,"]*)/g),
+  ].map(([, text = '']) => text.trim());
+  if (expected === undefined) return;
+  if (another !== undefined || !/^-?\d+$/.test(expected))
+    throw invalidInput('If-Match takes one revision_number=N, with a whole number');
+  if (Number(expected) !== revision)
     throw new ShoalError('PRECONDITION_FAILED', `Expected revision ${expected}, but it is ${revision}.`, {
       details: { type: 'RevisionNumberConstraintFailed' },
     });
@@ -68,7 +78,8 @@ export const changeResource = async <R extends Resource, Result>(
 ): Promise<Result> => {
   const { name, result } = await call.store.transact(call.caller.projectId, async (tx) => {
     const record = await find(api, tx, call);
-    if (!owns(call.caller, record)) throw forbidden(`Only its owner may change ${api.kind} ${record.id}.`);
+    if (!api.hasSeveralOwners && !owns(call.caller, record))
+      throw forbidden(`Only its owner may change ${api.kind} ${record.id}.`);
     checkRevision(call, record);
     return { name: nameOf(record), result: await work(tx, record) };
   });
@@ -168,7 +179,8 @@ export const serveResource = <Kind extends ResourceKind, R extends Resource>(
     const given = bulk ?? [unwrap(call.body, kind)];
     if (!Array.isArray(given) || given.length === 0 || given.length > bulkItemsMax)
       throw invalidInput(`'${plural}' must be a list of 1 to ${bulkItemsMax} entries`);
-    const bodies = given.map(checkCreate);
+    // An entry of a bulk request may have an envelope of its own.
+    const bodies = given.map((item) => checkCreate(bulk ? (unwrap(item, kind) ?? item) : item));
     const { caller } = call;
     const records = await call.store.transact(caller.projectId, (tx) =>
       mapLimit(bodies, 1, (body) => api.create(tx, caller, body)),

@@ -1,13 +1,14 @@
 /** The eight kinds of resources, each joined to its view and its use cases, and the actions of routers. */
 import type { RouterInterfaceBody, UpdateBody } from '../../../proto/rest/network/bodies.ts';
 import { networkRoutes } from '../../../proto/rest/network.ts';
-import { invalidInput } from '../errors.ts';
 import {
   getNetwork,
+  getRule,
   getSubnet,
   getSubnetPool,
   requireAdminFor,
   visibleNetworks,
+  visibleRules,
   visibleSubnetPools,
   visibleSubnets,
 } from '../model/access.ts';
@@ -99,11 +100,10 @@ const serveRouters = (serve: Serve): void => {
 const servePorts = (serve: Serve, { members }: ApiParts): void => {
   const withHostId = <Body extends PortBody>(caller: Caller, body: Body): Body => {
     const name = body['binding:host_id'];
-    if (!name) return name === undefined ? body : { ...body, hostId: null };
-    requireAdminFor(caller, { 'binding:host_id': true });
+    if (name === undefined) return body;
+    requireAdminFor(caller, { 'binding:host_id': Boolean(name) });
     const host = members.list().find((member) => member.name === name);
-    if (!host) throw invalidInput(`there is no host named '${name}'`);
-    return { ...body, hostId: host.hostId };
+    return { ...body, hostId: host?.hostId ?? null, unknownHost: host ? '' : (name ?? '') };
   };
   serveResource(serve, {
     kind: 'port',
@@ -183,6 +183,9 @@ export const serveResources = (serve: Serve, parts: ApiParts): void => {
     kind: 'security_group_rule',
     collection: rules,
     view: ruleView,
+    get: getRule,
+    visible: visibleRules,
+    hasSeveralOwners: true,
     lookups: { security_group_id: (reader, id) => rules.find(reader, 'group', id) },
     beforeList: withDefaultGroup,
     create: createRule,

@@ -117,7 +117,10 @@ export const portView: View<PortRecord> = {
   port_security_enabled: ({ portSecurity }) => portSecurity,
   security_groups: ({ securityGroupIds }) => securityGroupIds,
   allowed_address_pairs: ({ addressPairs }) =>
-    addressPairs.map((pair) => ({ ip_address: pair.address, mac_address: pair.macAddress })),
+    addressPairs.map((pair) => ({
+      ip_address: pair.givenCidr ?? pair.address,
+      mac_address: pair.macAddress,
+    })),
   extra_dhcp_opts: ({ dhcpOptions }) =>
     dhcpOptions.map(({ name, value, ipVersion }) => ({
       opt_name: name,
@@ -125,12 +128,15 @@ export const portView: View<PortRecord> = {
       ip_version: ipVersion,
     })),
   'binding:vnic_type': () => 'normal',
-  'binding:host_id': forAdmin(({ hostId }, { members }) =>
-    hostId ? (members.get(hostId)?.name ?? hostId) : '',
+  'binding:host_id': forAdmin(({ hostId, unknownHost = '' }, { members }) =>
+    hostId ? (members.get(hostId)?.name ?? hostId) : unknownHost,
   ),
-  'binding:vif_type': forAdmin(({ hostId }) => (hostId ? 'bridge' : 'unbound')),
+  'binding:vif_type': forAdmin(({ hostId, unknownHost }) => {
+    if (hostId) return 'bridge';
+    return unknownHost ? 'binding_failed' : 'unbound';
+  }),
   'binding:vif_details': forAdmin(() => ({})),
-  'binding:profile': forAdmin(() => ({})),
+  'binding:profile': forAdmin(({ profile = '{}' }) => JSON.parse(profile)),
 };
 
 export const routerView: View<RouterRecord> = {

@@ -1,10 +1,10 @@
 /** Who may see and change what, after Neutron's default policy. What a caller may not see is NOT_FOUND. */
 import { forbidden } from '../errors.ts';
 import type { Caller } from '../port.ts';
-import type { NetworkRecord, Resource, SubnetPoolRecord, SubnetRecord } from '../records.ts';
+import type { NetworkRecord, Resource, RuleRecord, SubnetPoolRecord, SubnetRecord } from '../records.ts';
 import type { Reader } from '../store/port.ts';
 import type { Collection } from './collection.ts';
-import { networks, subnetPools, subnets } from './collections.ts';
+import { networks, rules, securityGroups, subnetPools, subnets } from './collections.ts';
 
 export const owns = (caller: Caller, { projectId }: Pick<Resource, 'projectId'>): boolean =>
   caller.isAdmin || caller.projectId === projectId;
@@ -63,6 +63,15 @@ export const getSubnetPool = async (
   throw subnetPools.missing(id);
 };
 
+/** A rule is also its group's owner's, whichever project an administrator gave it. */
+export const getRule = async (reader: Reader, caller: Caller, id: string): Promise<RuleRecord> => {
+  const rule = await rules.require(reader, id);
+  if (owns(caller, rule)) return rule;
+  const group = await securityGroups.get(reader, rule.groupId);
+  if (group && owns(caller, group)) return rule;
+  throw rules.missing(id);
+};
+
 export const union = async <R extends Resource>(...lists: Promise<R[]>[]): Promise<R[]> => [
   ...new Map((await Promise.all(lists)).flat().map((record) => [record.id, record])).values(),
 ];
@@ -77,6 +86,14 @@ export const visibleNetworks = (reader: Reader, projectId: string): Promise<Netw
 export const visibleSubnets = async (reader: Reader, projectId: string): Promise<SubnetRecord[]> => {
   const ids = (await usableNetworks(reader, projectId)).flatMap(({ subnetIds }) => subnetIds);
   return union(subnets.find(reader, 'project', projectId), subnets.getMany(reader, ids));
+};
+
+export const visibleRules = async (reader: Reader, projectId: string): Promise<RuleRecord[]> => {
+  const groups = await securityGroups.find(reader, 'project', projectId);
+  return union(
+    rules.find(reader, 'project', projectId),
+    ...groups.map(({ id }) => rules.find(reader, 'group', id)),
+  );
 };
 
 export const visibleSubnetPools = (reader: Reader, projectId: string): Promise<SubnetPoolRecord[]> =>

@@ -1,11 +1,11 @@
 /** The fields that every new resource starts with. */
 import type { CommonBody, ResourceKind } from '../../../proto/rest/network/bodies.ts';
 import { drawUuid } from '../../base/uuid.ts';
-import { invalidInput } from '../errors.ts';
+import { badRequest } from '../errors.ts';
 import type { Caller } from '../port.ts';
 import type { Resource } from '../records.ts';
 import type { Transaction } from '../store/port.ts';
-import { differs, requireAdminFor } from './access.ts';
+import { differs } from './access.ts';
 import { checkQuota } from './quotas.ts';
 
 /** For what the service creates on its own, which no quota refuses. */
@@ -27,8 +27,13 @@ export const admitResource = async (
   body: CommonBody,
 ): Promise<Resource> => {
   const projectId = body.project_id ?? body.tenant_id ?? caller.projectId;
-  if (differs(body.tenant_id, projectId)) throw invalidInput('project_id and tenant_id do not match');
-  requireAdminFor(caller, { project_id: projectId !== caller.projectId });
+  if (differs(body.tenant_id, projectId))
+    throw badRequest('HTTPBadRequest', "'project_id' and 'tenant_id' do not match");
+  if (projectId !== caller.projectId && !caller.isAdmin)
+    throw badRequest(
+      'HTTPBadRequest',
+      "Only an administrator may name another project in 'project_id' or 'tenant_id'.",
+    );
   await checkQuota(tx, projectId, kind);
   return { ...newResource(tx, projectId), description: body.description ?? '', tags: body.tags ?? [] };
 };

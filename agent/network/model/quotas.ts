@@ -32,13 +32,18 @@ export const limitsOf = async (reader: Reader, projectId: string): Promise<Limit
   ...(await reader.get<QuotaRecord>(quotaKey(projectId)))?.limits,
 });
 
-/** Throws CONFLICT unless the project may have one more. */
-export const checkQuota = async (reader: Reader, projectId: string, kind: ResourceKind): Promise<void> => {
+/** Throws CONFLICT unless the project may have `count` more. */
+export const checkQuota = async (
+  reader: Reader,
+  projectId: string,
+  kind: ResourceKind,
+  count = 1,
+): Promise<void> => {
   const [{ [kind]: limit }, used] = await Promise.all([
     limitsOf(reader, projectId),
     usageOf(reader, projectId, kind),
   ]);
-  if (limit >= 0 && used >= limit)
+  if (limit >= 0 && used + count > limit)
     throw conflict('OverQuota', `Quota exceeded for resources: ['${kind}']. The limit is ${limit}.`);
 };
 

@@ -1,8 +1,8 @@
 import type { CreateBody, UpdateBody } from '../../../proto/rest/network/bodies.ts';
 import { parseIp } from '../address/ip.ts';
 import { badRequest, conflict, invalidInput, notFound } from '../errors.ts';
-import { getNetwork, getOwned, requireAdminFor } from '../model/access.ts';
-import { floatingIps, ports, routers, subnets } from '../model/collections.ts';
+import { getNetwork, owns, requireAdminFor } from '../model/access.ts';
+import { floatingIps, networks, ports, routers, subnets } from '../model/collections.ts';
 import { admitResource } from '../model/new-resource.ts';
 import { deviceOwners, isServicePort } from '../model/port-kinds.ts';
 import type { Caller } from '../port.ts';
@@ -48,7 +48,14 @@ const planAssociation = async (
     if (body.fixed_ip_address) throw invalidInput('fixed_ip_address needs a port_id');
     return null;
   }
-  const port = await getOwned(reader, caller, ports, body.port_id);
+  const port = await ports.require(reader, body.port_id);
+  if (!owns(caller, port))
+    throw owns(caller, await networks.require(reader, port.networkId))
+      ? badRequest(
+          'BadRequest',
+          `Cannot associate a floating IP with port ${port.id}: it belongs to another project.`,
+        )
+      : ports.missing(port.id);
   if (isServicePort(port)) throw invalidInput(`a ${port.deviceOwner} port cannot have a floating IP`);
   const { subnetId, address } = chooseFixedIp(port, body.fixed_ip_address);
   const routerId = await chooseRouter(reader, subnetId, floatingIp.networkId);
@@ -95,8 +102,8 @@ export const updateFloatingIp = async (
   body: UpdateBody<'floatingip'>,
 ): Promise<FloatingIpRecord> => {
   const { description, port_id, fixed_ip_address } = body;
-  const isOnlyDescribed = description !== undefined && port_id === undefined && !fixed_ip_address;
-  const association = isOnlyDescribed ? undefined : await planAssociation(tx, caller, floatingIp, body);
+  const keepsPort = Object.keys(body).length > 0 && port_id === undefined && !fixed_ip_address;
+  const association = keepsPort ? undefined : await planAssociation(tx, caller, floatingIp, body);
   return floatingIps.update(tx, floatingIp, { description, association });
 };
 

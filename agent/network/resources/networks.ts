@@ -14,8 +14,8 @@ import { checkMtuFits } from './subnet-settings.ts';
 
 /** Also the defaults. VXLAN takes 50 bytes of a 1500-byte underlay. */
 const mtuMax = { vxlan: 1450, flat: 1500, vlan: 1500 };
-/** The smallest datagram that a DHCP client must accept. */
-const mtuMin = 576;
+/** The smallest that IPv4 allows. */
+const mtuMin = 68;
 
 const holdsFloatingIp = (port: PortRecord): boolean => port.deviceOwner === deviceOwners.floatingIp;
 
@@ -41,7 +41,7 @@ const applyBody = async (
     isExternal: body['router:external'],
     isDefault: body.is_default ?? (current.isDefault && body['router:external']),
     portSecurity: body.port_security_enabled,
-    mtu: body.mtu,
+    mtu: body.mtu === 0 ? mtuMax[current.segment.type] : body.mtu,
   });
   const { mtu, segment } = network;
   if (mtu < mtuMin || mtu > mtuMax[segment.type])

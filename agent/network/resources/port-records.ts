@@ -12,6 +12,7 @@ export const unbound = {
   deviceId: '',
   deviceOwner: '',
   hostId: null,
+  unknownHost: '',
   targetHostId: null,
   dnsName: '',
   isPlugged: false,

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { HostId } from '../../../proto/ids.ts';
 import { dhcpOptionsMax, type UpdateBody } from '../../../proto/rest/network/bodies.ts';
 import { namesNewAddress } from '../address/fixed-ips.ts';
-import { parseIpOrCidr } from '../address/ip.ts';
+import { parseIpOrCidr, withHostBits } from '../address/ip.ts';
 import { parseMac } from '../address/mac.ts';
 import { badRequest, conflict, invalidInput, refuseDuplicates } from '../errors.ts';
 import { formatDhcpOption } from '../fabric/dhcp-option.ts';
@@ -16,8 +16,14 @@ import type { PortRecord } from '../records.ts';
 import type { Reader } from '../store/port.ts';
 import type { DhcpOption } from '../topology.ts';
 
-/** `hostId` is what the API resolved `binding:host_id` to. */
-export type PortBody = UpdateBody<'port'> & { readonly hostId?: HostId | null };
+/** `hostId` and `unknownHost` are what the API resolved `binding:host_id` to. */
+export type PortBody = UpdateBody<'port'> & {
+  readonly hostId?: HostId | null;
+  readonly unknownHost?: string;
+};
+
+/** Neutron's limit, on the profile as JSON. */
+const profileLengthMax = 4_095;
 
 /** Options that are not mentioned stay; a null value removes one. */
 const mergeDhcpOptions = (port: PortRecord, given: PortBody['extra_dhcp_opts']): readonly DhcpOption[] => {
@@ -39,16 +45,37 @@ const parsePairs = (
   given: PortBody['allowed_address_pairs'],
 ): PortRecord['addressPairs'] => {
   if (given === undefined) return port.addressPairs;
-  const pairs = (given ?? []).map((pair) => ({
-    address: parseIpOrCidr(pair.ip_address).text,
-    macAddress: parseMac(pair.mac_address || port.macAddress),
-  }));
+  const pairs = (given ?? []).map((pair) => {
+    const givenCidr = withHostBits(pair.ip_address);
+    return {
+      address: parseIpOrCidr(pair.ip_address).text,
+      macAddress: parseMac(pair.mac_address || port.macAddress),
+      ...(givenCidr && { givenCidr }),
+    };
+  });
   return refuseDuplicates('address pair', pairs);
+};
+
+/** An update replaces it whole, and null empties it. */
+const parseProfile = (
+  caller: Caller,
+  current: PortRecord,
+  given: PortBody['binding:profile'],
+): PortRecord['profile'] => {
+  if (given === undefined) return undefined;
+  const profile = JSON.stringify(given ?? {});
+  // Some clients send an empty one with every port.
+  requireAdminFor(caller, {
+    'binding:profile': [profile, current.profile ?? '{}'].some((each) => each !== '{}'),
+  });
+  if (profile.length > profileLengthMax)
+    throw invalidInput(`binding:profile takes at most ${profileLengthMax} characters of JSON`);
+  return profile;
 };
 
 /** The metadata service answers by a port's device id, so users must not be able to point a live port elsewhere. */
 const checkDevice = (caller: Caller, current: PortRecord, port: PortRecord): void => {
-  const isMoved = port.hostId !== current.hostId;
+  const isMoved = port.hostId !== current.hostId || (port.unknownHost ?? '') !== (current.unknownHost ?? '');
   const isReassigned = port.deviceId !== current.deviceId || port.deviceOwner !== current.deviceOwner;
   if (!isMoved && !isReassigned) return;
   if (isServicePort(current))
@@ -103,10 +130,12 @@ export const applyPortBody = async (
     deviceOwner: body.device_owner,
     deleteOnRelease: current.deleteOnRelease && !differs(body.device_id, current.deviceId),
     hostId: body.hostId,
+    unknownHost: body.unknownHost,
+    profile: parseProfile(caller, current, body['binding:profile']),
     isPlugged: current.isPlugged && !differs(body.hostId, current.hostId),
     dnsName: body.dns_name?.toLowerCase(),
     portSecurity: body.port_security_enabled,
-    securityGroupIds: [...new Set(groupIds)],
+    securityGroupIds: refuseDuplicates('security group', groupIds ?? []),
     addressPairs: parsePairs(current, body.allowed_address_pairs),
     dhcpOptions: mergeDhcpOptions(current, body.extra_dhcp_opts),
   });

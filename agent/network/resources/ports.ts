@@ -11,7 +11,7 @@ import type { PortRecord } from '../records.ts';
 import type { Transaction } from '../store/port.ts';
 import { draftPort, insertPort, removePort } from './port-records.ts';
 import { applyPortBody, type PortBody } from './port-settings.ts';
-import { checkRouter } from './router-checks.ts';
+import { reviseRouter } from './router-checks.ts';
 import { ensureDefaultGroup } from './security-groups.ts';
 
 /** `trusted` holds fields that Compute sets and that no policy applies to. */
@@ -92,7 +92,7 @@ export const updatePort = async (
   port = await applyPortBody(tx, caller, port, body);
   if (body.fixed_ips) port = await changeFixedIps(tx, port, body.fixed_ips);
   port = ports.update(tx, current, port);
-  if (body.fixed_ips && isRouterPort(port)) await checkRouter(tx, port.deviceId);
+  if (body.fixed_ips && isRouterPort(port)) await reviseRouter(tx, port.deviceId);
   return port;
 };
 

@@ -4,7 +4,7 @@ import { badRequest, conflict } from '../errors.ts';
 import { floatingIps, ports, routers, subnets } from '../model/collections.ts';
 import { isInterfacePort } from '../model/port-kinds.ts';
 import type { PortRecord, RouterRecord, SubnetRecord } from '../records.ts';
-import type { Reader } from '../store/port.ts';
+import type { Reader, Transaction } from '../store/port.ts';
 import type { StaticRoute } from '../topology.ts';
 
 /** A subnet appears once for each port that is on it. */
@@ -57,4 +57,10 @@ export const checkRouter = async (reader: Reader, id: string): Promise<void> => 
         `Router ${id} needs this interface for the floating IP ${address}.`,
       );
   }
+};
+
+/** Checks the router after a change to one of its ports, and raises its revision. */
+export const reviseRouter = async (tx: Transaction, id: string): Promise<void> => {
+  await checkRouter(tx, id);
+  routers.update(tx, await routers.require(tx, id), {});
 };

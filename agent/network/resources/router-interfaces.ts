@@ -14,9 +14,15 @@ import {
   unbound,
   unfiltered,
 } from './port-records.ts';
-import { checkRouter } from './router-checks.ts';
+import { reviseRouter } from './router-checks.ts';
 
 const deviceOwner = deviceOwners.routerInterface;
+
+const checkIds = (body: RouterInterfaceBody): void => {
+  for (const [name, id] of Object.entries(body))
+    if (id && !/^[\da-f]{8}(-?[\da-f]{4}){3}-?[\da-f]{12}$/i.test(id))
+      throw invalidInput(`${name} '${id}' is not a UUID`);
+};
 
 const attachSubnet = async (
   tx: Transaction,
@@ -67,6 +73,7 @@ export const addInterface = async (
   router: RouterRecord,
   body: RouterInterfaceBody,
 ): Promise<PortRecord> => {
+  checkIds(body);
   const id = body.port_id || body.subnet_id;
   if (!id || (body.port_id && body.subnet_id)) throw invalidInput('give either subnet_id or port_id');
   const port = await (body.port_id ? attachPort : attachSubnet)(tx, caller, router, id);
@@ -74,7 +81,7 @@ export const addInterface = async (
   // Every host has a copy of the router, and on a physical network all copies would answer for one address.
   if (segment.type !== 'vxlan')
     throw invalidInput(`a ${segment.type} network can be a router's external gateway, but not an interface`);
-  await checkRouter(tx, router.id);
+  await reviseRouter(tx, router.id);
   return port;
 };
 
@@ -84,6 +91,7 @@ export const removeInterface = async (
   router: RouterRecord,
   body: RouterInterfaceBody,
 ): Promise<PortRecord> => {
+  checkIds(body);
   const { port_id: portId, subnet_id: subnetId = '' } = body;
   if (!portId && !subnetId) throw invalidInput('give subnet_id or port_id');
   const interfaces = (await ports.find(tx, 'router', router.id)).filter(isInterfacePort);
@@ -100,6 +108,6 @@ export const removeInterface = async (
   const removed = port.fixedIps.filter((ip) => portId || ip.subnetId === subnetId);
   if (removed.length === port.fixedIps.length) await removePort(tx, port);
   else await leaveSubnet(tx, port, subnetId);
-  await checkRouter(tx, router.id);
+  await reviseRouter(tx, router.id);
   return { ...port, fixedIps: removed };
 };

@@ -1,6 +1,6 @@
 /** Parses which packets a security group rule matches. */
 import type { CreateBody } from '../../../proto/rest/network/bodies.ts';
-import { formatIp, type IpVersion, parseIp, parseIpOrCidr, prefixAt } from '../address/ip.ts';
+import { type IpVersion, parseIpOrCidr, prefixAt, withHostBits } from '../address/ip.ts';
 import { badRequest, invalidInput } from '../errors.ts';
 import type { RuleRecord } from '../records.ts';
 import type { RuleSpec } from '../topology.ts';
@@ -32,6 +32,9 @@ const protocols = {
   udplite: 136,
 };
 const numbersByName = new Map(Object.entries(protocols));
+const ipv6Protocols = Object.entries(protocols).flatMap(([name, number]) =>
+  name.includes('v6') ? number : [],
+);
 const protocolsWithPorts = [protocols.tcp, protocols.udp, protocols.dccp, protocols.sctp, protocols.udplite];
 
 const parseEthertype = (text: string): IpVersion => {
@@ -46,7 +49,7 @@ const parseProtocol = (name: string, version: IpVersion): number | null => {
       'SecurityGroupRuleInvalidProtocol',
       `The protocol '${name}' is neither a number up to 255 nor one of ${Object.keys(protocols).join(', ')}.`,
     );
-  if (version === 4 && (name.includes('v6') || number === protocols.icmpv6))
+  if (version === 4 && ipv6Protocols.includes(number))
     throw badRequest(
       'SecurityGroupEthertypeConflictWithProtocol',
       `The protocol ${name} needs the ethertype IPv6.`,
@@ -124,9 +127,8 @@ export const parseRule = (
     remoteGroupId: body.remote_group_id || null,
   };
   checkPorts(rule);
-  const [address, length] = body.remote_ip_prefix?.split('/') ?? [];
-  const givenCidr = address && length && `${formatIp(ipVersion, parseIp(address).first)}/${length}`;
-  return givenCidr && givenCidr !== rule.remoteCidr ? { ...rule, givenCidr } : rule;
+  const givenCidr = body.remote_ip_prefix && withHostBits(body.remote_ip_prefix);
+  return givenCidr ? { ...rule, givenCidr } : rule;
 };
 
 /** Equal for rules that differ only in spelling. */

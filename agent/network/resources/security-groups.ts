@@ -5,18 +5,20 @@ import { conflict, invalidInput } from '../errors.ts';
 import { differs, union } from '../model/access.ts';
 import { ports, rules, securityGroups } from '../model/collections.ts';
 import { admitResource, newResource } from '../model/new-resource.ts';
+import { checkQuota } from '../model/quotas.ts';
 import type { Caller } from '../port.ts';
 import type { SecurityGroupRecord } from '../records.ts';
 import type { Key, Reader, Store, Transaction } from '../store/port.ts';
 import { parseRule } from './rule-match.ts';
 
 const defaultName = 'default';
+const ethertypes = ['IPv4', 'IPv6'];
 
 const defaultKey = (projectId: string): Key => ['default-group', shardOf(projectId), projectId];
 
 /** A new group allows all egress. The default group also allows ingress from its own members. */
 const insertGroup = async (tx: Transaction, group: SecurityGroupRecord): Promise<SecurityGroupRecord> => {
-  for (const ethertype of ['IPv4', 'IPv6']) {
+  for (const ethertype of ethertypes) {
     const matches = [parseRule({ ethertype, direction: 'egress' })];
     if (group.name === defaultName)
       matches.push(parseRule({ ethertype, direction: 'ingress', remote_group_id: group.id }));
@@ -70,10 +72,9 @@ export const createSecurityGroup = async (
   checkBody(body, '');
   // The default group counts towards the quota.
   await ensureDefaultGroup(tx, body.project_id ?? body.tenant_id ?? caller.projectId);
-  return insertGroup(tx, {
-    ...(await admitResource(tx, caller, 'security_group', body)),
-    name: body.name ?? '',
-  });
+  const resource = await admitResource(tx, caller, 'security_group', body);
+  await checkQuota(tx, resource.projectId, 'security_group_rule', ethertypes.length);
+  return insertGroup(tx, { ...resource, name: body.name ?? '' });
 };
 
 export const updateSecurityGroup = async (
@@ -103,7 +104,9 @@ export const deleteSecurityGroup = async (
       );
     tx.set(defaultKey(group.projectId), undefined);
   }
-  for (const rule of await union(rules.find(tx, 'group', group.id), rules.find(tx, 'remoteGroup', group.id)))
-    await rules.delete(tx, rule);
+  const removed = await union(rules.find(tx, 'group', group.id), rules.find(tx, 'remoteGroup', group.id));
+  for (const rule of removed) await rules.delete(tx, rule);
+  for (const id of new Set(removed.map(({ groupId }) => groupId)))
+    if (id !== group.id) securityGroups.update(tx, await securityGroups.require(tx, id), {});
   await securityGroups.delete(tx, group);
 };

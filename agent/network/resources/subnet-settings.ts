@@ -18,6 +18,8 @@ import { badRequest, conflict, invalidInput, refuseDuplicates } from '../errors.
 import { withChanges } from '../model/collection.ts';
 import type { AllocationPool, NetworkRecord, SubnetRecord } from '../records.ts';
 
+const ipv6LinkLocal = 'fe80::/10';
+
 /** Unspecified, loopback, link-local (which has the metadata address), multicast and broadcast addresses. */
 export const reservedPrefixes: readonly Prefix[] = [
   '0.0.0.0/8',
@@ -26,7 +28,7 @@ export const reservedPrefixes: readonly Prefix[] = [
   '224.0.0.0/4',
   '255.255.255.255/32',
   '::/64',
-  'fe80::/10',
+  ipv6LinkLocal,
   'ff00::/8',
 ].map(parseCidr);
 
@@ -47,9 +49,6 @@ export const checkSubnetCidr = (cidr: Prefix): void => {
   if (reserved) throw invalidInput(`${cidr.text} overlaps the reserved range ${reserved.text}`);
   if (cidr.version === 4 && cidr.length < ipv4LengthMin)
     throw invalidInput(`${cidr.text} is too large; the largest IPv4 subnet is a /${ipv4LengthMin}`);
-  const lengthMax = addressBits[cidr.version] - 2;
-  if (cidr.length > lengthMax)
-    throw invalidInput(`${cidr.text} is too small; the smallest subnet is a /${lengthMax}`);
 };
 
 /** Every host address but the gateway's. */
@@ -93,6 +92,24 @@ const checkPools = ({ cidr, gatewayIp, allocationPools }: SubnetRecord): void =>
     );
 };
 
+/** As in Neutron, it may be outside the subnet. For IPv6 it may also be link-local. */
+const checkGateway = ({ cidr, gatewayIp, ipVersion }: SubnetRecord): void => {
+  if (!gatewayIp) return;
+  const gateway = parseIp(gatewayIp);
+  if (ipVersion === 4 && contains(parseCidr(cidr), gateway) && !isHostOf(cidr, gatewayIp))
+    throw invalidInput(`the gateway ${gatewayIp} is not a host address of ${cidr}`);
+  const reserved = reservedPrefixes.find(
+    (prefix) => prefix.text !== ipv6LinkLocal && contains(prefix, gateway),
+  );
+  if (reserved) throw invalidInput(`the gateway ${gatewayIp} is in the reserved range ${reserved.text}`);
+};
+
+const checkDhcpFits = ({ cidr, enableDhcp, ipVersion }: SubnetRecord): void => {
+  const lengthMax = addressBits[ipVersion] - 2;
+  if (enableDhcp && parseCidr(cidr).length > lengthMax)
+    throw invalidInput(`${cidr} is too small for DHCP, which needs at least a /${lengthMax}`);
+};
+
 const checkIpv6Modes = (subnet: SubnetRecord): void => {
   const { ipv6AddressMode: addressMode, ipv6RaMode: raMode } = subnet;
   if (!addressMode && !raMode) return;
@@ -128,8 +145,8 @@ export const applySubnetBody = (current: SubnetRecord, body: UpdateBody<'subnet'
     dnsNameservers: refuseDuplicates('name server', (nameservers ?? []).map(address)),
     hostRoutes: parseRoutes(routes).map((route) => ({ ...route, nexthop: address(route.nexthop) })),
   });
-  if (subnet.gatewayIp && !isHostOf(subnet.cidr, subnet.gatewayIp))
-    throw invalidInput(`the gateway ${subnet.gatewayIp} is not a host address of ${subnet.cidr}`);
+  checkGateway(subnet);
+  checkDhcpFits(subnet);
   checkPools(subnet);
   checkIpv6Modes(subnet);
   return subnet;

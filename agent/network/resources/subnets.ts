@@ -10,7 +10,7 @@ import type { Caller } from '../port.ts';
 import type { NetworkRecord, SubnetPoolRecord, SubnetRecord } from '../records.ts';
 import type { Reader, Transaction } from '../store/port.ts';
 import { addMissingVersions, isOnSubnet, leaveSubnet } from './port-records.ts';
-import { checkRouter } from './router-checks.ts';
+import { reviseRouter } from './router-checks.ts';
 import { choosePrefix, defaultSubnetPool } from './subnet-pools.ts';
 import { applySubnetBody, checkMtuFits, checkSubnetCidr, defaultPools } from './subnet-settings.ts';
 
@@ -104,7 +104,9 @@ export const createSubnet = async (
     ipv6AddressMode: body.ipv6_address_mode ?? null,
     ipv6RaMode: body.ipv6_ra_mode ?? null,
   };
-  const subnet = applySubnetBody(defaults, body);
+  // Only an update can leave a subnet without pools.
+  const pools = body.allocation_pools?.length ? body.allocation_pools : [...defaults.allocationPools];
+  const subnet = applySubnetBody(defaults, { ...body, allocation_pools: pools });
   await checkFitsNetwork(tx, network, subnet);
   await subnets.insert(tx, subnet);
   networks.update(tx, network, { subnetIds: [...network.subnetIds, subnet.id] });
@@ -130,6 +132,7 @@ export const updateSubnet = async (
         `Cannot change the gateway ${current.gatewayIp}: router ${holder.deviceId} has it.`,
       );
   }
+  networks.update(tx, await networks.require(tx, subnet.networkId), {});
   return subnets.update(tx, current, subnet);
 };
 
@@ -148,6 +151,6 @@ export const deleteSubnet = async (tx: Transaction, subnet: SubnetRecord): Promi
   for (const user of users) {
     const port = await leaveSubnet(tx, user, subnet.id);
     if (isSnatPort(port)) await addMissingVersions(tx, port);
-    if (isGatewayPort(port)) await checkRouter(tx, port.deviceId);
+    if (isGatewayPort(port)) await reviseRouter(tx, port.deviceId);
   }
 };

@@ -1,6 +1,6 @@
 /** Security groups, for Compute's proxy. */
 import { conflict, notFound } from '../errors.ts';
-import { getOwned } from '../model/access.ts';
+import { getOwned, getRule } from '../model/access.ts';
 import { ports, rules, securityGroups } from '../model/collections.ts';
 import type { Caller, Network, SecurityGroupDetails } from '../port.ts';
 import type { SecurityGroupRecord } from '../records.ts';
@@ -65,13 +65,14 @@ export const openSecurityGroups = (store: Store): Network['securityGroups'] => {
           remote_group_id: rule.remoteGroupId,
         }),
       ),
-    deleteRule: (caller, id) =>
-      change(caller, async (tx) => deleteRule(tx, await getOwned(tx, caller, rules, id))),
+    deleteRule: (caller, id) => change(caller, async (tx) => deleteRule(tx, await getRule(tx, caller, id))),
     addToDevice: (caller, deviceId, nameOrId) =>
       change(caller, async (tx) => {
         const id = await findGroupId(tx, caller.projectId, nameOrId);
         for (const port of await ports.find(tx, 'server', deviceId))
-          await updatePort(tx, caller, port, { security_groups: [...port.securityGroupIds, id] });
+          await updatePort(tx, caller, port, {
+            security_groups: [...new Set([...port.securityGroupIds, id])],
+          });
       }),
     removeFromDevice: (caller, deviceId, nameOrId) =>
       change(caller, async (tx) => {

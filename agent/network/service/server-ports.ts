@@ -19,6 +19,7 @@ import { findGroupId } from './security-groups.ts';
 
 const fieldsOf = ({ zone, ...binding }: Binding): Partial<PortRecord> => ({
   ...binding,
+  unknownHost: '',
   deviceOwner: `compute:${zone}`,
 });
 
@@ -77,7 +78,7 @@ const attach = async (
   const body = {
     network_id: nic.networkId,
     ...(nic.fixedIp && { fixed_ips: [{ ip_address: nic.fixedIp }] }),
-    ...(nic.securityGroupIds.length > 0 && { security_groups: [...nic.securityGroupIds] }),
+    ...(nic.securityGroupIds.length > 0 && { security_groups: [...new Set(nic.securityGroupIds)] }),
   };
   return checkOutside(
     await createPort(tx, caller, body, { ...fieldsOf(binding), id: nic.portId, deleteOnRelease: true }),

@@ -100,7 +100,7 @@ const port = optional({
   extra_dhcp_opts: orNull(list(DhcpOption, dhcpOptionsMax)),
   'binding:host_id': orNull(Text),
   'binding:vnic_type': Text,
-  'binding:profile': orNull(exactly({})),
+  'binding:profile': orNull(Type.Record(Type.String(), Type.Unknown())),
 });
 
 const Gateway = exactly(

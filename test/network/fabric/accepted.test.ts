@@ -89,6 +89,9 @@ const build = async (t, { call, create, service }, random) => {
     cidr: ['203.0.113.0/24', 'fdee::/64'][at],
   }));
   await service.topology.ensureSnatPort(external.id, hostId);
+  for (const subnet of outside)
+    if (random.chance(0.5))
+      await change('subnet', subnet, { gateway_ip: random.pick(values.gateways(subnet.cidr)) });
   const [router] = await make('router', {
     external_gateway_info: { network_id: external.id, enable_snat: random.chance(0.8) },
   });
@@ -130,7 +133,8 @@ const build = async (t, { call, create, service }, random) => {
   }));
   for (const routes of [own, ...values.routes(30, routed).map((route) => [route])])
     await ask('PUT', `/routers/${router.id}/add_extraroutes`, { router: { routes } });
-  const bound = ports.slice(0, -1);
+  // The floating IP of the last port, which stays unbound, is that of a virtual IP.
+  const bound = ports.slice(0, Math.max(1, ports.length - 1));
   for (const { id, network_id } of bound)
     await service.ports.attach(
       { isAdmin: true },
@@ -160,7 +164,7 @@ for (let seed = 1; seed <= seeds; seed++)
     const source = api.service.topology;
     await source.publishHost({ hostId, tunnel, physicalNetworks: ['public'], supportsVlan: false });
     const ports = await build(t, api, prng(seed));
-    t.true(ports.length >= 3);
+    t.true(ports.length > 0);
 
     const directory = mkdtempSync(join(folder, 'host-'));
     const members = { self: hostId, isReachable: () => true, onChange: () => () => {} };

@@ -40,6 +40,8 @@ const cidrs = {
   4: [
     '10.0.0.0/24',
     '10.1.0.0/30',
+    '10.2.0.2/31',
+    '10.3.0.255/32',
     '64.0.0.0/3',
     '16.0.0.0/4',
     '240.0.0.0/5',
@@ -53,6 +55,8 @@ const cidrs = {
     '2000::/3',
     'fd01::/48',
     'fd02::/126',
+    'fd04::/127',
+    'fd05::1/128',
     'fd00:ec2::/64',
     'fec0::/10',
     '0:0:0:1::/64',
@@ -130,11 +134,16 @@ export const edgeValues = (random) => {
   const asCidr = (text) => (text.includes('/') ? text : `${text}/${text.includes(':') ? 128 : 32}`);
   const hostOf = (cidr) => {
     const { version, first, last } = parseCidr(cidr);
+    if (last - first < 3n) return formatIp(version, last);
     return formatIp(
       version,
       random.pick([first + 2n, last - 1n, first + 2n + (BigInt(random.int(200)) % (last - first - 2n))]),
     );
   };
+  const gateways = (cidr) => [
+    cidr.replace(/\/.*/, ''),
+    ...(cidr.includes(':') ? ['fe80::1', 'fd99::1'] : ['198.51.100.1']),
+  ];
   const longCidr = (version, at) =>
     version === 4
       ? `200.200.${100 + at}.200/30`
@@ -153,11 +162,11 @@ export const edgeValues = (random) => {
       }),
     );
   return {
-    hostOf,
+    gateways,
     routes,
     longCidr,
     network: () => ({
-      mtu: random.pick([576, 1279, 1280, 1450, 1450, 1450]),
+      mtu: random.pick([68, 576, 1279, 1280, 1450, 1450, 1450]),
       admin_state_up: random.chance(0.9),
     }),
     subnet(ip_version) {
@@ -167,8 +176,14 @@ export const edgeValues = (random) => {
           ? random.pick([null, 'slaac', 'dhcpv6-stateless', 'dhcpv6-stateful', 'dhcpv6-stateful'])
           : null;
       return {
-        ...{ cidr, ip_version, enable_dhcp: random.chance(0.9), ipv6_ra_mode: mode, ipv6_address_mode: mode },
-        ...(random.chance(0.3) && { gateway_ip: random.pick([null, hostOf(cidr)]) }),
+        ...{
+          cidr,
+          ip_version,
+          enable_dhcp: random.chance(0.9) && !/\/(3[12]|12[78])$/.test(cidr),
+          ipv6_ra_mode: mode,
+          ipv6_address_mode: mode,
+        },
+        ...(random.chance(0.4) && { gateway_ip: random.pick([null, hostOf(cidr), ...gateways(cidr)]) }),
         dns_nameservers: random.sample(
           edges[ip_version].filter((text) => !text.includes('/')),
           count(5),

@@ -23,7 +23,9 @@ const tcpAckOrReset = 0x14;
 const hostRanges = ['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/3'];
 
 /** QEMU needs a gateway inside the subnet. If there is none, it takes the first address that is not the guest's. */
-export const userNetwork = ({ address, cidr, gateway }: UserLink): UserNetwork => {
+export const userNetwork = ({ address, cidr: subnet, gateway }: UserLink): UserNetwork => {
+  // A /31 or /32 has no room for one.
+  const cidr = subnet.replace(/(\d+)\/3[12]$/, (_, octet) => `${Number(octet) & ~3}/30`);
   const nth = (offset: number): string =>
     cidr.replace(/(\d+)\/\d+$/, (_, octet) => String(Number(octet) + offset));
   const isUsable = gateway !== null && gateway !== address && ipv4Set([cidr]).check(gateway);

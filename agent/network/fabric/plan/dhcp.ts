@@ -3,7 +3,7 @@ import ipaddr from 'ipaddr.js';
 import type { NetworkSpec, PortSpec, SubnetSpec } from '../../topology.ts';
 import { formatDhcpOption } from '../dhcp-option.ts';
 import { serviceAddress } from '../port.ts';
-import { defaultRoute, dnsRelayPort, serviceAddress6, versionOf } from './addresses.ts';
+import { contains, defaultRoute, dnsRelayPort, serviceAddress6, versionOf } from './addresses.ts';
 import type { DnsmasqPlan } from './namespace-plan.ts';
 
 /** Neutron's defaults. */
@@ -30,6 +30,7 @@ export const nameserversOf = ({ dnsNameservers, ipVersion }: SubnetSpec): string
 
 const ipv4Options = (network: NetworkSpec, subnet: SubnetSpec, router: string | undefined): string[] => {
   const routes = new Map([[`${serviceAddress}/32`, onLink]]);
+  if (router && !contains(subnet.cidr, router)) routes.set(`${router}/32`, onLink);
   // A client that takes classless routes ignores the router option (RFC 3442).
   if (router) routes.set(defaultRoute[4], router);
   for (const { destination, nexthop } of subnet.hostRoutes) routes.set(destination, nexthop);

@@ -47,7 +47,9 @@ const advertisements = (links: readonly RouterLink[]): { dnsmasq?: DnsmasqPlan }
   );
   if (advertised.length === 0) return {};
   const config = advertised.flatMap(({ name, network, subnet, mode }) => {
-    const [prefix, length] = rangeAround(subnet.gatewayIp ?? subnet.cidr.replace(/\/.*/, ''), subnet);
+    const { cidr, gatewayIp } = subnet;
+    const inside = gatewayIp && contains(cidr, gatewayIp) ? gatewayIp : cidr.replace(/\/.*/, '');
+    const [prefix, length] = rangeAround(inside, subnet);
     return [
       `dhcp-range=set:${subnet.id},${prefix},${advertModes[mode]},${length},1d`,
       `ra-param=${name},mtu:${network.mtu},${advertIntervalSeconds},${routerLifetimeSeconds}`,
