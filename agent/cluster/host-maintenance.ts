@@ -1,7 +1,8 @@
-/** Can the cluster spare a host for a while? Decided before its maintenance begins. */
+/** Can the cluster spare a host for a while? Asked before its maintenance begins, and again before it is called safe to reboot. */
 import { ShoalError } from '../../proto/error.ts';
 import type { Finding, FindingCode } from '../../proto/finding.ts';
 import type { HostId } from '../../proto/ids.ts';
+import type { HostMoves } from '../../proto/rest/cluster/host.ts';
 import type { Health } from '../../proto/rest/cluster/upkeep.ts';
 import { secondMs } from '../../proto/units.ts';
 import type { HostUpkeep } from '../compute/move/host-upkeep.ts';
@@ -52,7 +53,11 @@ const unfitCodes: ReadonlySet<string> = new Set<FindingCode>([
 /** A busy cluster has a few writes to repair at many moments. They are done within seconds, and a backlog is not. */
 const [looksMax, lookPauseMs] = [4, secondMs];
 
-const whyUnwell = async (parts: MaintenanceParts, hostId: HostId): Promise<string | undefined> => {
+const whyUnwell = async (
+  parts: MaintenanceParts,
+  hostId: HostId,
+  looks: number,
+): Promise<string | undefined> => {
   for (let look = 1; ; look++) {
     const { details = [] } = await parts.askHealth();
     const { members: owners } = parts.layout.describe();
@@ -63,7 +68,7 @@ const whyUnwell = async (parts: MaintenanceParts, hostId: HostId): Promise<strin
       (one) => pendingCodes.has(one.code) || (unfitCodes.has(one.code) && isOtherOwner(one)),
     );
     if (found.length === 0) return undefined;
-    if (look === looksMax || found.some(({ severity }) => severity !== 'info'))
+    if (look === looks || found.some(({ severity }) => severity !== 'info'))
       return `${shortList(
         found.map(({ text }) => text),
         '; ',
@@ -106,8 +111,18 @@ export const beginMaintenance = async (
   // Without a quorum the register cannot be read, and health gives the better reason.
   const held = parts.maintenance.current() && (await parts.maintenance.refresh());
   if (!held) {
-    refuse((await whyUnwell(parts, hostId)) ?? whyNeeded(parts, hostId));
+    refuse((await whyUnwell(parts, hostId, looksMax)) ?? whyNeeded(parts, hostId));
     refuse(await whyNoRoom(parts, hostId));
   }
   await parts.maintenance.begin(hostId, by);
+};
+
+/** Another host may have failed since the maintenance began. */
+export const movesOf = async (parts: MaintenanceParts, hostId: HostId): Promise<HostMoves> => {
+  const moves = await parts.maintenance.movesOf(hostId);
+  const isMoving = moves.servers.some(({ state }) => state === 'waiting' || state === 'moving');
+  if (isMoving || parts.maintenance.current()?.hostId !== hostId || !parts.members.isReachable(hostId))
+    return moves;
+  const hazard = (await whyUnwell(parts, hostId, 1)) ?? whyNeeded(parts, hostId);
+  return hazard ? { ...moves, hazard } : moves;
 };

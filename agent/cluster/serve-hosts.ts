@@ -8,7 +8,7 @@ import type { Member, Members } from '../membership/port.ts';
 import type { RosterChanges } from '../peer/roster/roster-changes.ts';
 import type { RingOperator } from '../ring/ring-operator.ts';
 import type { Clock } from '../runtime/ports.ts';
-import { beginMaintenance, type MaintenanceParts } from './host-maintenance.ts';
+import { beginMaintenance, type MaintenanceParts, movesOf } from './host-maintenance.ts';
 import { hostView, type UpkeepFacts } from './host-view.ts';
 import type { Recorder } from './recorder.ts';
 import { plural, shortList } from './wording.ts';
@@ -158,7 +158,7 @@ export const serveHosts = (parts: HostParts, recorder: Recorder): void => {
   }));
 
   http.serve(clusterRoutes.showHostMoves, async ({ params }) => ({
-    body: { moves: await parts.maintenance.movesOf(findHost(members, params.host).hostId) },
+    body: { moves: await movesOf(parts, findHost(members, params.host).hostId) },
   }));
 
   http.serve(clusterRoutes.removeHost, async (request) => {

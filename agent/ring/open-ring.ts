@@ -301,6 +301,7 @@ export const openRing = (world: RingWorld, options: RingOptions = {}): OwnRing =
       ...{ self, log, store, index, wishes, moving, formats, newest, planNext: plan.planNext },
       clock: runtime.clock,
       history: () => keeper.history,
+      hostInMaintenance: () => hostInMaintenance(),
       impose: takeOver,
       agreeSoon: (previous, next) =>
         voteOnForce({ timers: runtime.timers, log, newest, agree: chain.agree }, previous, next),

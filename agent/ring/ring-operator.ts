@@ -59,7 +59,7 @@ export interface RingOperator {
   retained(): readonly HostId[];
   /** Lets a drained host leave the layout even if that costs a replica. False if it is not drained. */
   release(host: HostId, by: string): Promise<boolean>;
-  /** Why the live layouts cannot go on without it, where so many others are left; undefined: they can. */
+  /** Why the live layouts cannot go on without it, where so many others are left; undefined: they can. A host in maintenance does not count. */
   needOf(host: HostId, isLeft: (host: HostId) => boolean): string | undefined;
   /**
    * Before a host is taken off the roster, so that `isLeft` of the others are on it. Throws CONFLICT where the live layouts
@@ -89,6 +89,7 @@ export const ringOperator = (world: {
   history(): History;
   newest(): Layout | undefined;
   planNext(newest: Layout): Plan;
+  hostInMaintenance(): HostId | undefined;
   /** Takes a version over without votes; false when another one came first. */
   impose(layout: Layout): Promise<boolean>;
 }): RingOperator => {
@@ -97,7 +98,8 @@ export const ringOperator = (world: {
     const newest = world.newest();
     const partitions = newest ? rowPartitionsOf(newest) : 0;
     const sets = Array.from({ length: partitions }, (_, partition) => index.sets(partition)).flat();
-    return newest && needOf(host, isLeft, newest, sets);
+    const away = world.hostInMaintenance();
+    return newest && needOf(host, (other) => other !== away && isLeft(other), newest, sets);
   };
   /** Somebody who asks twice is told of one version. */
   const force = coalesce(async (name: string): Promise<void> => {

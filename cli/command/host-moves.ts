@@ -10,8 +10,8 @@ import { sayRemovalCosts, serverWarning } from './host-warnings.ts';
 import { settingsOf } from './options.ts';
 import { type Wait, waitUntil } from './wait.ts';
 
-/** Long enough for an agent to restart. */
-const silenceMsMax = 45 * secondMs;
+/** Long enough for an agent to restart and catch up. */
+const troubleMsMax = 45 * secondMs;
 const transientCodes = ['UNREACHABLE', 'TIMEOUT', 'BUSY', 'QUORUM_MISSED'];
 
 const inState = (
@@ -25,22 +25,19 @@ const reasonLines = (servers: readonly ServerMoveState[]): string =>
 const stillToMove = (servers: readonly { readonly name: string }[]): string =>
   `servers still to move: ${servers.map(({ name }) => name).join(', ')}`;
 
-/** Like `waitUntil`, but it gives up on a cluster that does not answer. The hosts go on by themselves. */
+/** Like `waitUntil`, but it gives up on transient errors that last. The hosts go on by themselves. */
 const watch = (wait: Wait, pending: () => Promise<string | undefined>): Promise<void> => {
-  let answeredMs = performance.now();
+  let wellMs = performance.now();
   return waitUntil(wait, async () => {
     try {
       const reason = await pending();
-      answeredMs = performance.now();
+      wellMs = performance.now();
       return reason;
     } catch (thrown) {
       const { code, message } = asShoalError(thrown);
       if (!transientCodes.includes(code)) throw thrown;
-      if (performance.now() - answeredMs < silenceMsMax) return message;
-      throw new ShoalError(
-        'TIMEOUT',
-        `Cannot tell how far the host is: ${message}. Repeat the command, on any host`,
-      );
+      if (performance.now() - wellMs < troubleMsMax) return message;
+      throw new ShoalError('TIMEOUT', `Gave up: ${message}. You can repeat the command on any host`);
     }
   });
 };
@@ -95,7 +92,7 @@ export const drainHost = async (host: string, { wait }: { wait?: Wait }, command
 };
 
 const whyNotEmpty = async (operator: Operator, host: string): Promise<string | undefined> => {
-  const { goal, servers } = await movesOf(operator, host);
+  const { goal, servers, hazard } = await movesOf(operator, host);
   if (goal === 'return') throw new ShoalError('CONFLICT', `The maintenance of ${host} was ended meanwhile`);
   const [underWay, blocked, staying] = [
     inState(servers, 'waiting', 'moving'),
@@ -103,6 +100,8 @@ const whyNotEmpty = async (operator: Operator, host: string): Promise<string | u
     inState(servers, 'staying'),
   ];
   if (underWay.length > 0) return stillToMove(underWay);
+  if (hazard && blocked.length === 0)
+    throw new ShoalError('BUSY', `${host} is not safe to reboot: ${hazard}`);
   if (staying.length > 0) say(`These servers stay on ${host}, but do not run on it:${reasonLines(staying)}`);
   if (blocked.length > 0)
     throw new ShoalError(
@@ -136,11 +135,14 @@ export const maintainHost = async (
   command: Command,
 ): Promise<void> => {
   const { operator } = settingsOf(command);
+  const isIdle = end && !(await showHost(operator, host)).maintenance;
   await operator.call(clusterRoutes.changeHost, { params: { host }, json: { maintenance: !end } });
-  say(
-    end
-      ? `${host} takes servers again, and those that left it for maintenance move back.`
-      : `${host} is in maintenance. Its servers move to the other hosts, and its data stays.`,
-  );
+  if (isIdle) say(`${host} is not in maintenance.`);
+  else
+    say(
+      end
+        ? `${host} takes servers again, and those that left it for maintenance move back.`
+        : `${host} is in maintenance. Its servers move to the other hosts, and its data stays.`,
+    );
   if (wait !== undefined) await watch(wait, () => (end ? whyNotBack : whyNotEmpty)(operator, host));
 };

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { beginMaintenance } from '../../agent/cluster/host-maintenance.ts';
+import { beginMaintenance, movesOf } from '../../agent/cluster/host-maintenance.ts';
 import { failuresTolerated, removalCosts } from '../../agent/cluster/removal-costs.ts';
 import { finding, hostSubject } from '../../proto/finding.ts';
 
@@ -45,6 +45,19 @@ test('maintenance: its own trouble, a host outside the layout and a moment of re
     'begun',
   );
   t.is(await ask({ looks: [[about('ROWS_TO_REPAIR', 'b')], []] }), 'begun');
+});
+
+test('maintenance: an empty host is not safe to reboot once another has died', async (t) => {
+  const parts = {
+    members: { isReachable: () => true },
+    layout: { describe: () => ({ members: owners('xyz') }) },
+    maintenance: {
+      current: () => ({ hostId: 'a' }),
+      movesOf: async () => ({ goal: 'maintenance', servers: [] }),
+    },
+    askHealth: async () => ({ details: [about('HOST_DEAD', 'b')] }),
+  };
+  t.regex((await movesOf(parts, 'a')).hazard, /HOST_DEAD b/);
 });
 
 const costsOf = (zones, { draining = '', codes = [] } = {}) => {

@@ -696,6 +696,10 @@ test('ring: a host that is down in maintenance is given up only when the mainten
   await settled('three', [a, b, c]);
   let away = c.self;
   for (const { ring } of [a, b, c]) ring.followMaintenance(() => away);
+  t.truthy(
+    a.ring.needOf(b.self, (host) => host !== b.self),
+    'so an expired host stays meanwhile',
+  );
   await house.leave(c);
   await until('it is down', () => !a.members.isReachable(c.self));
   t.like(a.ring.plan(), { next: null, coming: [] });

@@ -17,6 +17,8 @@ import { openMover, type Standing } from './mover.ts';
 import { openReturns, type ReturnParts } from './returns.ts';
 
 const drainPeriodMs = secondMs;
+/** A host can stay drained for weeks with servers that cannot move, and each look reads all their records. */
+const restMs = 5 * secondMs;
 
 interface DrainParts extends ReturnParts {
   readonly claims: Pick<Claims, 'list' | 'get'>;
@@ -122,8 +124,12 @@ export const startDrain = (parts: DrainParts): Drain => {
     return { goal, standings };
   };
 
+  let restUntilMs = 0;
   const reconcile = async (): Promise<void> => {
+    const isActive = last.standings.some(({ state }) => state === 'waiting' || state === 'moving');
+    if (!isActive && last.goal === goalOf() && runtime.clock.monotonicMs() < restUntilMs) return;
     const { goal, standings } = await survey();
+    restUntilMs = runtime.clock.monotonicMs() + restMs;
     if (goal !== goalOf()) return;
     if (goal === 'return') await returns.startDue(standings);
     else await mover.startDue(standings, {}, goal === 'maintenance' ? returns.remember : undefined);
@@ -132,6 +138,7 @@ export const startDrain = (parts: DrainParts): Drain => {
   const reconciler = startReconciler({ runtime, reconcile }, { name: 'drain', periodMs: drainPeriodMs });
   maintenance.onRequest(() => {
     reset();
+    restUntilMs = 0;
     reconciler.poke();
   });
 

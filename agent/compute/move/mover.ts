@@ -44,7 +44,7 @@ export interface Mover {
   assess(server: Server): Promise<Standing>;
   /** For one that must settle first. It counts as blocked if that takes too long. */
   waitFor(server: Server, task: string): Standing;
-  /** `prepare` runs before each move, with the epoch that the server has if the move succeeds. */
+  /** `prepare` gets the epoch that the server has after its move, and again its present one if the move does not start. */
   startDue(
     standings: readonly Standing[],
     request: MoveRequest,
@@ -147,6 +147,7 @@ export const openMover = (parts: MoverParts): Mover => {
           free -= 1;
         } catch (error) {
           fail(tries, asShoalError(error).message);
+          await prepare?.(server, server.epoch);
         }
       }
     },

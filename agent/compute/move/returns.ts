@@ -15,7 +15,7 @@ const returnMsMax = 15 * minuteMs;
 /** By the host in maintenance and the server's id. */
 interface Displaced {
   readonly projectId: string;
-  /** The server's epoch after the move that took it away. */
+  /** The server's epoch after the last move that the maintenance started. Any later move is somebody else's. */
   readonly epoch: number;
   readonly atMs: number;
 }

@@ -75,6 +75,8 @@ const HostMoves = Type.Object({
   goal: Type.Union([Type.Literal('drain'), Type.Literal('maintenance'), Type.Literal('return')]),
   /** Those that are not yet where they should be. */
   servers: Type.Array(ServerMoveState),
+  /** In maintenance, once no server is moving: why the cluster cannot spare the host at the moment. */
+  hazard: Type.Optional(Type.String()),
 });
 export type HostMoves = Static<typeof HostMoves>;
 

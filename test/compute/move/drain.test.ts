@@ -156,3 +156,19 @@ test('maintenance: an affinity group leaves and returns whole, and stays away on
   t.regex(String(await end()), /s0 blocked: its affinity group.*s1 blocked/);
   t.deepEqual(await hostsOf(), [b.id, b.id]);
 });
+
+test('maintenance: a blocked server that the operator migrates by hand is not fetched back', async (t) => {
+  const { addHost, api, ids, call, hostsOf, begin, end } = await setUp(t, { spare: roomFor(0) });
+  t.regex(String(await begin()), /^s0 blocked/);
+  const c = await addHost('c');
+  t.is(
+    (
+      await call('POST', `/servers/${ids[0]}/action`, {
+        'os-migrateLive': { host: 'c', block_migration: 'auto' },
+      })
+    ).status,
+    202,
+  );
+  await untilStatus(api, ids[0], 'ACTIVE');
+  t.deepEqual([await end(), await hostsOf()], [[], [c.id]]);
+});

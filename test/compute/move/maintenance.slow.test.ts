@@ -15,6 +15,7 @@ const test = (title, run) =>
   skipIf(ava.serial, obstacle)(title, async (t) => {
     if (world.isBroken) throw new Error('An earlier step failed');
     world.isBroken = true;
+    world.cloud ??= await startDevCloud(3);
     await run(t);
     world.isBroken = false;
   });
@@ -43,7 +44,6 @@ const eventsOf = async (name) =>
     .map(({ action }) => action);
 
 test('of two operators who begin a maintenance at once, one is refused', async (t) => {
-  world.cloud = await startDevCloud(3);
   await ok('health --wait --check');
   const answers = await Promise.all([
     shoal('host maintain shoal-1', 'shoal-1'),
