@@ -166,6 +166,21 @@ export const checkPropertyCount = (properties: Readonly<Record<string, string>>)
     );
 };
 
+/** These describe one image's bytes or origin, or are a volume's notes about its image. */
+const notInherited =
+  /^(img_signature|cinder_encryption_key_|owner_specified\.(openstack|shade)\.(md5|sha256|object)$|(signature_verified|cache_in_nova|bittorrent|image_id|image_name|image_type|backup_type|instance_uuid|(img_)?(block_device_mapping|mappings)|bdm_v2|root_device_name)$)/;
+
+const isOwnProperty = (name: string): boolean =>
+  !isBaseProperty(name) &&
+  !name.startsWith(reservedPrefix) &&
+  ![...serviceProperties, ...derivedProperties, ...reservedProperties].includes(name);
+
+/** What an image inherits when it is made from a server or volume that came from an image with these properties. */
+export const inheritedProperties = (properties: Readonly<Record<string, string>>): Record<string, string> =>
+  Object.fromEntries(
+    Object.entries(properties).filter(([name]) => isOwnProperty(name) && !notInherited.test(name)),
+  );
+
 /** The body of a creation. Throws FORBIDDEN, BAD_REQUEST, TOO_LARGE. */
 export const parseNewImage = (
   body: Readonly<Record<string, unknown>>,

@@ -14,7 +14,13 @@ import type { Caller, Volume, VolumeRequest, Volumes } from './port.ts';
 import type { Resource, VolumeRecord } from './records.ts';
 import { actorOf } from './resources/actor.ts';
 import { newAttachment } from './resources/attachments.ts';
-import { bootFactsOf, createVolume, findImage, type NewVolume } from './resources/create-volume.ts';
+import {
+  bootFactsOf,
+  createVolume,
+  findImage,
+  type NewVolume,
+  sourceOfImage,
+} from './resources/create-volume.ts';
 import { createSnapshot, deleteSnapshot } from './resources/snapshots.ts';
 import { requireType, unmetSpec } from './resources/types.ts';
 import { removeVolume } from './resources/volumes.ts';
@@ -60,7 +66,7 @@ export const openComputeService = (context: Context): Omit<Volumes, 'onGrown' | 
     if (source.kind === 'snapshot') return { ...request, source: { kind: 'snapshot', id: source.id } };
     return {
       ...request,
-      source: { kind: 'image', image: await findImage(images, principalOf(caller), source.id) },
+      source: sourceOfImage(await findImage(images, principalOf(caller), source.id)),
     };
   };
 

@@ -72,3 +72,18 @@ test('images: a volume becomes an image with its properties, and a volume from t
   });
   await assertTidy();
 });
+
+test('images: the property cinder_img_volume_type gives a new volume its type', async (t) => {
+  const { create, act, reach, call } = await openCluster(t);
+  await call('POST', '/types', { volume_type: { name: 'fast' } }, { token: 'admin' });
+  const { id } = await create('volume', { size: 1 });
+  await act(id, { 'os-set_image_metadata': { metadata: { cinder_img_volume_type: 'fast', self: 'x' } } });
+  const { body } = await act(id, { 'os-volume_upload_image': { image_name: 'typed', disk_format: 'qcow2' } });
+  await reach('volume', id, 'available');
+  const imageRef = `http://cloud/image/v2/images/${body['os-volume_upload_image'].image_id}`;
+  t.is((await create('volume', { size: 1, imageRef })).volume_type, 'fast');
+  t.is(
+    (await create('volume', { size: 1, imageRef, volume_type: '__DEFAULT__' })).volume_type,
+    '__DEFAULT__',
+  );
+});

@@ -1,11 +1,12 @@
 import type { Static } from 'typebox';
+import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import type { CreateVolume } from '../../../proto/rest/volume/bodies.ts';
 import { volumeRoutes as routes } from '../../../proto/rest/volume.ts';
 import { principalOf } from '../../http/port.ts';
 import { invalidInput, unsupported } from '../errors.ts';
 import { volumes } from '../model/collections.ts';
-import { createVolume, findImage, type Source } from '../resources/create-volume.ts';
+import { createVolume, findImage, type Source, sourceOfImage } from '../resources/create-volume.ts';
 import { allTypes } from '../resources/types.ts';
 import { deleteVolume } from '../resources/volumes.ts';
 import { type Call, dispatch, flagOf, labelsOf, requireAdmin, requireVersion, type Serve } from './call.ts';
@@ -23,11 +24,13 @@ const refuseUnsupported = ({ body: { volume, 'OS-SCH-HNT:scheduler_hints': hints
   if (Object.keys(hints ?? {}).length > 0) throw unsupported('A scheduler hint');
 };
 
-/** Cinder also takes an image's name. */
+/** Cinder also takes an image's link or name. */
 const imageIdOf = async ({ images, request }: Call, nameOrId: string): Promise<string> => {
-  if (/^[\da-f-]{36}$/i.test(nameOrId)) return nameOrId;
+  const id = /(?:^|\/)([\da-f-]{36})$/i.exec(nameOrId)?.[1];
+  if (id) return id;
   const named = await images.list(principalOf(request), new URLSearchParams({ name: nameOrId }));
-  if (named.length > 1) throw invalidInput(`${named.length} images are named '${nameOrId}'. Give an id.`);
+  if (named.length > 1)
+    throw new ShoalError('CONFLICT', `${named.length} images are named '${nameOrId}'. Give an id.`);
   return named[0]?.id ?? nameOrId;
 };
 
@@ -44,11 +47,10 @@ const sourceOf = async (call: Creation): Promise<Source> => {
     throw invalidInput('May specify only one of snapshot_id, source_volid, imageRef and backup_id.');
   if (snapshotId) return { kind: 'snapshot', id: snapshotId };
   if (volumeId) return { kind: 'volume', id: volumeId };
-  if (image)
-    return {
-      kind: 'image',
-      image: await findImage(call.images, principalOf(call.request), await imageIdOf(call, image)),
-    };
+  if (image) {
+    const found = await findImage(call.images, principalOf(call.request), await imageIdOf(call, image));
+    return call.version >= 46 ? sourceOfImage(found) : { kind: 'image', image: found };
+  }
   if (!backupId) return { kind: 'blank' };
   requireVersion(call, 47, 'backup_id');
   return { kind: 'backup', id: backupId };

@@ -4,6 +4,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import type { actionBodies } from '../../../proto/rest/volume/bodies.ts';
 import { type ApiAnswer, principalOf } from '../../http/port.ts';
+import { inheritedProperties } from '../../image/properties.ts';
 import { unsupported } from '../errors.ts';
 import { volumes } from '../model/collections.ts';
 import { discard, jobs } from '../model/jobs.ts';
@@ -17,12 +18,8 @@ import { pick, volumeView } from './views.ts';
 /** If this host dies before the upload is recorded, the empty image is deleted after this time. */
 const abandonedImageMs = 120_000;
 
-/** These describe the file that the volume came from, not what the guest needs. */
-const ofOldFile =
-  /^(id|name|owner|status|tags|visibility|protected|checksum|size|virtual_size|image_id|image_name|(disk|container)_format|min_(disk|ram)|os_(hash|glance|hidden).*|img_signature.*|signature_verified|owner_specified\..*)$/;
-
 const propertiesOf = (imageMetadata: Metadata): object => ({
-  ...Object.fromEntries(Object.entries(imageMetadata).filter(([key]) => !ofOldFile.test(key))),
+  ...inheritedProperties(imageMetadata),
   ...(/^\d+$/.test(imageMetadata.min_ram ?? '') && { min_ram: Number(imageMetadata.min_ram) }),
 });
 

@@ -64,6 +64,20 @@ export const findImage = async (
   return image;
 };
 
+/** The snapshot of a volume-backed server is an empty image that names a snapshot of its root volume. */
+export const sourceOfImage = (image: Image): Source => {
+  let devices: unknown;
+  try {
+    devices = JSON.parse(image.properties.block_device_mapping ?? '[]');
+  } catch {
+    throw invalidInput(`The block_device_mapping of image ${image.id} is not JSON.`);
+  }
+  const id: unknown =
+    Array.isArray(devices) &&
+    devices.find((device) => device?.source_type === 'snapshot' && device.boot_index === 0)?.snapshot_id;
+  return typeof id === 'string' ? { kind: 'snapshot', id } : { kind: 'image', image };
+};
+
 export const checkImageFits = ({ id, minDiskGiB, data }: Image, sizeGib: number): void => {
   const imageGib = Math.ceil((data?.virtualBytes ?? 0) / gibBytes);
   if (sizeGib < minDiskGiB)
@@ -144,8 +158,10 @@ export const createVolume = async (
   const origin = await openSource(tx, actor, source);
   const sizeGib = sizeFor(request, origin);
   await checkSize(tx, actor.projectId, sizeGib);
-  const type = request.type
-    ? await requireType(tx, actor, request.type)
+  const typeName =
+    request.type || (source.kind === 'image' && source.image.properties.cinder_img_volume_type);
+  const type = typeName
+    ? await requireType(tx, actor, typeName)
     : ((await allTypes(tx)).find((each) => each.id === origin.typeId) ?? (await defaultType(tx, actor)));
   const unmet = unmetSpec(type);
   const labels = {
