@@ -68,8 +68,12 @@ export const serversPerGroupMax = 1000;
 export const tagsPerServerMax = 50;
 export const extraSpecsMax = 128;
 export const aggregatesMax = 1000;
-/** With `nicsPerServerMax`, what the PCI bus of a machine has room for. */
-export const disksPerServerMax = 12;
+/** vda to vdz. A machine's disk bridge has 31 slots, which leaves room for a config drive and a rescue. */
+export const disksPerServerMax = 26;
+/** Hosts before format level 5 have one PCI bus for disks and NICs. */
+export const disksOnOldHostsMax = 12;
+/** The image properties that a server keeps for its snapshots. Beyond this, long values are cut. */
+export const imageFactsCharsMax = 64 * KiB;
 export const flavorsMax = 1000;
 /** A name filter is a pattern of at most so many characters; matching takes pattern times name steps. */
 export const patternCharsMax = 255;
@@ -79,7 +83,7 @@ export const patternStepsMax = 1000;
 export const recordTimeoutMs = 20 * secondMs;
 
 // --- networking ---
-/** Leaves a machine enough PCI slots for its disks. */
+/** They share a PCI bus of 27 free slots with the boot disk. */
 export const nicsPerServerMax = 16;
 /** How long a request waits for the host to hot-plug a NIC. */
 export const reconcileTimeoutMs = 30 * secondMs;

@@ -2,7 +2,7 @@
  * The rows of compute.
  *
  *   server           registers  pk project           sk server id   the API's record: what is wanted and what is so
- *   server-boot      rows       pk server id         sk "boot"      user data and password: large, read once
+ *   server-boot      rows       pk server id         sk "boot"      user data, files, password, image properties: large
  *   server-base      rows       pk server id         sk "boot"      the chunks of its image, which it keeps alive
  *   server-uefi      rows       pk server id         sk "boot"      a copy of its UEFI variables
  *   server-index     rows       pk first 2 digits    sk server id   which project: for admins, over all projects
@@ -15,6 +15,7 @@
  * Reservations of room are no rows: each host keeps its own in its local store (`claims.ts`).
  */
 
+import type { Personality } from '../../proto/rest/compute/server.ts';
 import type { Registers, Rows, Tables } from '../table/port.ts';
 import { walkRows } from '../table/rows/walk-rows.ts';
 import type { Job, Mode } from './action/job.ts';
@@ -22,6 +23,7 @@ import type { MachineDescription } from './host/description.ts';
 import type { StoredImage } from './host/image-files.ts';
 import type { Hardware } from './hypervisor/port.ts';
 import { walkPageRows } from './limits.ts';
+import type { ImageFacts } from './server/image-facts.ts';
 
 export interface Flavor {
   readonly id: string;
@@ -182,6 +184,10 @@ export interface ServerBoot {
   readonly adminPassword: string;
   /** Replaces it while the server is rescued. */
   readonly rescuePassword?: string;
+  /** For the config drive. */
+  readonly files?: Personality | undefined;
+  /** As it was at the last build or rebuild. Absent before format level 5. */
+  readonly image?: ImageFacts;
 }
 
 export interface ServerRef {

@@ -42,6 +42,8 @@ export interface Images {
   create(principal: Principal, fields: Readonly<Record<string, unknown>>): Promise<Image>;
   /** Replaces the custom properties atomically. `next` must be pure. Throws NOT_FOUND, FORBIDDEN, BAD_REQUEST, TOO_LARGE. */
   changeProperties(principal: Principal, id: string, next: (old: Properties) => Properties): Promise<Image>;
+  /** Adds a project as a pending member. Idempotent. Throws NOT_FOUND, FORBIDDEN. */
+  share(principal: Principal, id: string, projectId: string): Promise<void>;
   /** Throws NOT_FOUND, FORBIDDEN. */
   delete(principal: Principal, id: string): Promise<void>;
 

@@ -60,6 +60,15 @@ export const imageService = (context: Context, preparer: Preparer): Images => {
           return { ...old, properties };
         })
         .then(seen),
+    async share(principal, id, project) {
+      const atMs = runtime.clock.wallMs();
+      const added = { project, status: 'pending', createdAtMs: atMs, updatedAtMs: atMs } as const;
+      await rows.change(principal, id, (old) =>
+        old.members?.some((member) => member.project === project)
+          ? old
+          : { ...old, members: [...(old.members ?? []), added] },
+      );
+    },
     async delete(principal, id) {
       await rows.delete(principal, id);
     },

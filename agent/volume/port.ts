@@ -81,6 +81,8 @@ interface Attachments {
     serverId: string,
     place: { device: string; hostName: string | null },
   ): Promise<void>;
+  /** The guest now has the volume under this name. Does nothing unless the server has the volume. */
+  rename(volumeId: string, serverId: string, device: string): Promise<void>;
   /** Does nothing unless the server has the volume. */
   beginDetach(volumeId: string, serverId: string): Promise<void>;
   /** Frees the volume from any state. Close its disk first. Does nothing unless the server has the volume. */

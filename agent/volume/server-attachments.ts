@@ -68,6 +68,9 @@ export const openAttachments = ({ store, disks, members }: Context): Volumes['at
       if (!(await change(volumeId, serverId, attach)))
         throw new ShoalError('CONFLICT', `Volume ${volumeId} is not reserved for server ${serverId}.`);
     },
+    async rename(volumeId, serverId, device) {
+      await change(volumeId, serverId, (tx, volume, held) => changeAttachment(tx, volume, held, { device }));
+    },
     async beginDetach(volumeId, serverId) {
       await change(volumeId, serverId, (tx, volume, held) =>
         changeAttachment(tx, volume, held, { status: 'detaching' }),

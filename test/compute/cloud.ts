@@ -176,6 +176,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
         createdAtMs,
         updatedAtMs: 0,
         properties,
+        visibility,
         diskFormat: disk_format,
         status: 'queued',
         data: null,
@@ -188,6 +189,8 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
       const { data: _, ...record } = images.get(id).record;
       return addImage({ ...record, status: 'active' }, Buffer.concat(pieces));
     },
+    share: async (_principal, id, project) =>
+      void Object.assign(images.get(id).record, { members: [{ project }] }),
     discard: async (id) => void images.delete(id),
     async get(_principal, id) {
       const found = images.get(id);

@@ -173,6 +173,13 @@ test('metadata: a guest reads its own documents in both forms and posts its pass
     ['/2009-04-04/meta-data/local-ipv4', '10.1.0.9'],
     ['/latest/meta-data/public-keys/', '0=k'],
     ['/latest/meta-data/public-keys/0/openssh-key', keypair.public_key],
+    ['/ec2/latest/meta-data/public-keys/0', 'openssh-key'],
+    ['/latest/meta-data/ami-launch-index', '0'],
+    ['/latest/meta-data/block-device-mapping', 'ami\nroot'],
+    ['/1.0/meta-data/placement', 404],
+    ['/openstack/2012-08-10', 'meta_data.json\nuser_data'],
+    ['/openstack/latest/vendor_data2.json', '{"static":{}}'],
+    ['/openstack/latest/constructor', 404],
     ['/latest/constructor', 404],
     ['/openstack/1999-01-01/user_data', 404],
   ])
@@ -183,6 +190,26 @@ test('metadata: a guest reads its own documents in both forms and posts its pass
   t.is((await host.call('GET', `/v2.1/servers/${id}/os-server-password`)).body.password, 'secret');
   const stranger = await metadataFor(t, host, { id: crypto.randomUUID(), deviceId: id });
   t.is(await stranger('/latest/user-data'), 404);
+});
+
+test('metadata: every interface gives the first address, and an IPv6 mode comes with its address', async (t) => {
+  const { host, boot, nicsOf } = await startNetworkedCloud(t);
+  const first = await addNetwork(host, { name: 'a' }, { cidr: '10.1.0.0/24' });
+  const second = await addNetwork(host, { name: 'b' }, { cidr: '10.2.0.0/24' });
+  const subnet = {
+    network_id: second,
+    ip_version: 6,
+    cidr: 'fd00::/64',
+    ipv6_address_mode: 'dhcpv6-stateful',
+  };
+  await neutron(host, 'POST', 'subnets', { subnet });
+  const { id } = await boot({ networks: [{ uuid: first, fixed_ip: '10.1.0.9' }, { uuid: second }] });
+  const get = await metadataFor(t, host, { id: (await nicsOf(id))[1], deviceId: id });
+  t.is(await get('/latest/meta-data/local-ipv4'), '10.1.0.9');
+  const { networks } = JSON.parse(await get('/openstack/latest/network_data.json'));
+  const ipv6 = networks.find(({ type }) => type === 'ipv6_dhcpv6-stateful');
+  t.like(ipv6, { link: 'link1', netmask: 'ffff:ffff:ffff:ffff::', routes: [{ network: '::' }] });
+  t.regex(ipv6.ip_address, /^fd00::/);
 });
 
 test('upgrade: at format 1 a server gets the old user-mode NIC, and keeps it at format 2', async (t) => {

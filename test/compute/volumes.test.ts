@@ -43,7 +43,8 @@ test('volumes: attach, extend and detach reach Block Storage and the record', as
     });
   t.like((await attach(id, { tag: 'logs' })).body.volumeAttachment, {
     id: volumeId,
-    device: '/dev/vdb',
+    // The config drive is vdb.
+    device: '/dev/vdc',
     tag: 'logs',
   });
   await reach(volumeId, 'in-use');
@@ -61,7 +62,7 @@ test('volumes: attach, extend and detach reach Block Storage and the record', as
   await until('it has grown', async () => (await disksOf(id))[1].sizeBytes === 2 * GiB);
   await reach(volumeId, 'in-use');
   t.like((await cinder('GET', `/volumes/${volumeId}`)).volume.attachments, [
-    { server_id: id, device: '/dev/vdb' },
+    { server_id: id, device: '/dev/vdc' },
   ]);
   t.is((await user.get(`/servers/${id}/os-instance-actions`)).instanceActions[0].action, 'extend_volume');
   await user.ok('DELETE', `/servers/${id}/os-volume_attachments/${volumeId}`);
@@ -129,7 +130,6 @@ test('volumes: a create that is refused leaves no server and deletes no volume',
   const create = (devices, fields = {}) =>
     user.status('POST', '/servers', serverBody(cloud, { block_device_mapping_v2: devices, ...fields }));
   for (const devices of [
-    [{ ...marked, boot_index: 0 }],
     [{ ...marked, boot_index: 2 }],
     [marked, marked],
     [marked, ofVolume(crypto.randomUUID())],
@@ -139,6 +139,7 @@ test('volumes: a create that is refused leaves no server and deletes no volume',
     t.is(await create(devices), 400, JSON.stringify(devices));
   t.is(await create([marked], { max_count: 2 }), 400);
   t.is(await create([marked], { imageRef: '' }), 400);
+  t.is(await create([{ ...marked, boot_index: 0 }], { imageRef: '' }), 400);
   t.deepEqual((await user.get('/servers')).servers, []);
   const statuses = await Promise.all([create([marked]), create([marked])]);
   t.deepEqual(statuses.sort(), [202, 400]);

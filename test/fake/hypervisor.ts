@@ -13,6 +13,7 @@ import {
   withDevice,
   withoutDevice,
 } from '../../agent/compute/hypervisor/devices.ts';
+import { diskIdsOf, nameDisks, namesAtStart } from '../../agent/compute/hypervisor/disk-names.ts';
 import { isMachineId } from '../../agent/compute/hypervisor/machine-folder.ts';
 import type {
   DriverParts,
@@ -69,6 +70,11 @@ export const powerOn = (disk: FakeDisk, id: string, nowMs: number): Power | unde
   return isBarred && machine.power !== 'stopped' ? 'frozen' : machine.power;
 };
 
+const named = (machine) => ({
+  ...machine,
+  diskNames: nameDisks(machine, diskIdsOf(machine), machine.diskNames),
+});
+
 const textOf = async (bytes: AsyncIterable<Uint8Array>) =>
   Buffer.concat(await Array.fromAsync(bytes)).toString();
 
@@ -103,7 +109,7 @@ export const fakeHypervisor = (
       diskSources: ['image', 'blank', 'nbd'],
       nicLinks: fabric ? ['fabric', 'user'] : ['user'],
       hotPlug: ['blank', 'nbd', fabric ? 'fabric' : 'user'],
-      devicesMax: 27,
+      devicesMax: 58,
       consoles: ['serial', 'vnc'],
       canPause: true,
     },
@@ -213,6 +219,7 @@ export const fakeHypervisor = (
         local.map(({ id, copyOf }) => [id, machine.files[id] ?? machine.files[copyOf] ?? '']),
       );
       machine.definition = { ...rest, hasConfigDrive: machine.drive !== '' };
+      machine.definition.diskNames = namesAtStart(machine.definition, spec.diskOrder);
       return machine.definition;
     },
     async setPower(id, power) {
@@ -244,12 +251,12 @@ export const fakeHypervisor = (
       const next = withDevice(definition, device);
       checkDevices(fake.capabilities, next, isLive ? device : undefined);
       if (isLive) await plug(next);
-      machine.definition = next;
+      machine.definition = named(next);
     },
     async detach(id, deviceId) {
       await fake.onStep?.('detach', id);
       const { machine, definition } = defined(id);
-      machine.definition = withoutDevice(definition, deviceId);
+      machine.definition = named(withoutDevice(definition, deviceId));
       if (definition.nics.some((nic) => nic.id === deviceId)) await fabric?.unplug(deviceId);
     },
     /** Both consoles echo their input. */

@@ -68,6 +68,7 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/peer/join/join-host.ts': 'targets "join request" and "join proof"',
   'agent/peer/join/join-search.ts': 'an option, read by parseHostPort and the multiaddr library',
   'agent/register/change.ts': 'a name that begins so',
+  'agent/volume/resources/create-volume.ts': 'one string from the JSON of an image property',
   'agent/volume/disk/export/exports.ts': 'own store only',
   'agent/volume/disk/export/follower.ts': 'a name that begins so',
   'agent/volume/disk/image/base-images.ts': 'own packs only, after their checksums',

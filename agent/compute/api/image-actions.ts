@@ -3,14 +3,14 @@ import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import { CreateBackup, CreateImage } from '../../../proto/rest/compute/action.ts';
 import { type ApiAnswer, type ApiRequest, principalOf } from '../../http/port.ts';
+import { rootOf } from '../action/job-files.ts';
 import { beginShelve, type NewId } from '../action/transitions.ts';
 import { asNovaQuotaError, trustedCaller, volumesOf } from '../disk/volume-disks.ts';
-import { propertiesOf } from '../hardware.ts';
-import { kinds } from '../hypervisor/kinds.ts';
-import { driversForImage } from '../place/offers.ts';
 import { checkLimit } from '../quota/quotas.ts';
-import type { Server } from '../records.ts';
+import { bootKey, type Server } from '../records.ts';
+import { factsOfImage, factsOfVolume, type ImageFacts } from '../server/image-facts.ts';
 import { callerFrom } from '../server/servers.ts';
+import { copyProperties, inheritedFields, mappingProperties } from '../server/snapshot-fields.ts';
 import { findSourceImage } from '../server/source-image.ts';
 import type { ActionName } from '../server/state-table.ts';
 import { listAction, requireAllowed } from '../server/submit.ts';
@@ -20,11 +20,19 @@ import type { Microversion } from './microversion.ts';
 
 type Properties = Readonly<Record<string, string>>;
 
-/** They describe the bytes or the origin of the server's own image, and would be wrong on a copy. */
-const notInherited =
-  /^(os_glance|img_signature|owner_specified\.|(backup_type|image_type|instance_uuid|block_device_mapping|bdm_v2|root_device_name)$)/;
+/** A server of an earlier release has no copy, and gets what its image or root volume has now. */
+const imageFactsOf = async (context: Context, server: Server): Promise<ImageFacts> => {
+  const { records, volumes } = context;
+  const stored = (await records.boots.get(server.id, bootKey))?.image;
+  if (stored) return stored;
+  const root = rootOf(server);
+  if (root.storage === 'volume')
+    return factsOfVolume((await volumes.get(trustedCaller(server), root.volumeId)).imageMetadata);
+  const image = await findSourceImage(context, server);
+  return image ? factsOfImage(image) : factsOfVolume();
+};
 
-/** Creates the image's record. Its bytes come later. */
+/** Creates the image's record. Its bytes come later. An admin's image of another project's server is shared with it. */
 const queueImage = async (
   context: Context,
   request: ApiRequest,
@@ -35,24 +43,27 @@ const queueImage = async (
 ) => {
   const count = Object.keys(asked.metadata ?? {}).length;
   checkLimit((await context.quotas.limitsOf(server)).user, 'metadata_items', count, count);
-  const base = await findSourceImage(context, server);
-  const inherited = Object.entries(base?.properties ?? {}).filter(([name]) => !notInherited.test(name));
-  return context.images
-    .create(principalOf(request), {
-      ...Object.fromEntries(inherited),
-      ...propertiesOf(server.hardware),
-      ...(server.driver &&
-        !driversForImage(base?.properties ?? {}) && { hypervisor_type: kinds[server.driver].imageTypes[0] }),
+  const principal = principalOf(request);
+  const { properties, ...minimums } = inheritedFields(server, await imageFactsOf(context, server));
+  const isForeign = callerFrom(principal).projectId !== server.projectId;
+  const image = await context.images
+    .create(principal, {
+      ...properties,
       ...own,
       ...asked.metadata,
+      ...minimums,
       name: asked.name,
-      visibility: 'private',
+      visibility: isForeign ? 'shared' : 'private',
       container_format: 'bare',
       disk_format: format,
-      min_ram: base?.minRamMiB ?? 0,
-      min_disk: server.image.id === '' ? 0 : server.flavor.diskGiB,
     })
     .catch(asNovaQuotaError);
+  if (isForeign)
+    await context.images.share(principal, image.id, server.projectId).catch(async (thrown: unknown) => {
+      await context.images.discard(image.id);
+      throw thrown;
+    });
+  return image;
 };
 
 /** Gives the server the task that fills a new image from its root disk. If that is refused, there is no image. */
@@ -68,7 +79,7 @@ const beginCopy = async (
   next: (server: Server, imageId: string, newId: NewId) => Server,
 ): Promise<string> => {
   requireAllowed(context.members, request, server, action);
-  const origin = { instance_uuid: server.id, user_id: server.userId, base_image_ref: server.image.id };
+  const origin = copyProperties(server, principalOf(request).user.id);
   // A container's snapshot is a tar archive.
   const format = server.driver === 'lxc' ? 'raw' : 'qcow2';
   const { id } = await queueImage(context, request, server, asked, { ...origin, ...own }, format);
@@ -111,22 +122,14 @@ const snapshotVolumes = async (
   const { volumes, images } = context;
   const caller = callerFrom(principalOf(request));
   const disks = volumesOf(server).map((disk) => ({ ...disk, snapshotId: newUuid() }));
-  const mappings = disks.map((disk) => ({
-    source_type: 'snapshot',
-    destination_type: 'volume',
-    snapshot_id: disk.snapshotId,
-    boot_index: disk.role === 'root' ? 0 : null,
-    device_name: disk.device,
-    volume_size: Math.ceil(disk.sizeBytes / 2 ** 30),
-    delete_on_termination: disk.deleteOnTermination,
-    tag: disk.tag ?? null,
-  }));
-  const own = {
-    block_device_mapping: JSON.stringify(mappings),
-    bdm_v2: 'True',
-    root_device_name: '/dev/vda',
-  };
-  const { id } = await queueImage(context, request, server, asked, own, 'raw');
+  const own = mappingProperties(
+    server,
+    new Map(disks.map(({ volumeId, snapshotId }) => [volumeId, snapshotId])),
+  );
+  const metadata = Object.fromEntries(
+    Object.entries(asked.metadata ?? {}).filter(([name]) => !Object.hasOwn(own, name)),
+  );
+  const { id } = await queueImage(context, request, server, { ...asked, metadata }, own, 'raw');
   try {
     for (const { snapshotId, volumeId } of disks)
       await volumes.createSnapshot(caller, {

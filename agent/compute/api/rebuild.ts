@@ -12,8 +12,10 @@ import { requireBootable, requireFeatures } from '../place/offers.ts';
 import { checkLimit } from '../quota/quotas.ts';
 import { bootKey, type Server } from '../records.ts';
 import { drawPassword } from '../server/create-server.ts';
+import { factsOfImage } from '../server/image-facts.ts';
+import { checkPersonality } from '../server/personality.ts';
 import { badRequestOn } from '../server/server-ports.ts';
-import { checkImageFits, checkRequest, isTrue } from '../server/server-request.ts';
+import { checkImageFits, checkRequest, isTrue, needsConfigDrive } from '../server/server-request.ts';
 import { refuseReplacement, sourceImageOf } from '../server/source-image.ts';
 import { type Act, type Action, type Context, viewOfServer } from './context.ts';
 import { beginTask, serverIn } from './host-actions.ts';
@@ -60,6 +62,7 @@ const rebuild: Act<Rebuild> = async (context, request, asked, version) => {
       'BAD_REQUEST',
       'Unable to rebuild with a different image for a volume-backed server.',
     );
+  await checkPersonality(context, server, asked.personality);
   const changes = {
     ...(await changesOf(context, server, asked)),
     hardware: await resolveHardware(
@@ -68,6 +71,7 @@ const rebuild: Act<Rebuild> = async (context, request, asked, version) => {
       isVolumeBacked ? { properties: image.properties } : image,
     ),
     guestPassword: '',
+    ...(needsConfigDrive(image.properties, asked) && { hasConfigDrive: true }),
     rebuiltAtMs: context.runtime.clock.wallMs(),
     ...(asked.user_data && { hasUserData: true }),
     ...(!isVolumeBacked && { image: { id: image.id, name: image.name } }),
@@ -85,7 +89,12 @@ const rebuild: Act<Rebuild> = async (context, request, asked, version) => {
   await beginTask(context, request, 'rebuild', next, async () => {
     const userData =
       asked.user_data === undefined ? (await boots.get(server.id, bootKey))?.userData : asked.user_data;
-    await boots.put(server.id, bootKey, { userData: userData || null, adminPassword: adminPass });
+    await boots.put(server.id, bootKey, {
+      userData: userData || null,
+      adminPassword: adminPass,
+      files: asked.personality,
+      image: factsOfImage({ ...image, properties: { ...image.properties, base_image_ref: image.id } }),
+    });
   });
   const view = await viewOfServer(context, request, version, viewUpdatedServer);
   const { userData = null } = (await boots.get(server.id, bootKey)) ?? {};

@@ -17,7 +17,11 @@ const pathsOf = (path: string): string[] => {
   if (!path.startsWith('/v2.1')) return [path];
   const rest = path.slice('/v2.1'.length);
   const prefixes = rest === '' ? ['/v2.1', '/v2'] : ['/v2.1', '/v2', '/v2.1/:urlProject', '/v2/:urlProject'];
-  return prefixes.map((prefix) => `${prefix}${rest}`);
+  // Older clients use this other name for `servers` when a server boots from a volume.
+  const aliases = /^\/servers(\/[^/]+(\/action)?)?$/.test(rest)
+    ? [rest.replace('servers', 'os-volumes_boot')]
+    : [];
+  return prefixes.flatMap((prefix) => [rest, ...aliases].map((name) => `${prefix}${name}`));
 };
 
 const checkUrlProject = ({ params: { urlProject }, principal, path }: ApiRequest): void => {

@@ -1,5 +1,7 @@
 /** Which servers a listing shows, and in which order. Pure. Throws BAD_REQUEST, and FORBIDDEN for what only admins may. */
+
 import { ShoalError } from '../../../proto/error.ts';
+import { rootDeviceOf } from '../disk/device-names.ts';
 import type { Server as Plain } from '../records.ts';
 import { isTrue } from '../server/server-request.ts';
 import { powerStateOf, statusOf } from '../server/server-state.ts';
@@ -53,7 +55,7 @@ const fields: Readonly<Record<string, Field>> = {
   progress: () => 0,
   kernel_id: ({ hardware }) => hardware?.kernelId,
   ramdisk_id: ({ hardware }) => hardware?.ramdiskId,
-  root_device_name: () => '/dev/vda',
+  root_device_name: rootDeviceOf,
 };
 
 const aliases: Readonly<Record<string, string>> = {

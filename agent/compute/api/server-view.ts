@@ -1,8 +1,10 @@
 /** A server as Nova's JSON, in the newest microversion and converted for older ones. */
+
 import { createHash } from 'node:crypto';
 import type { HostId } from '../../../proto/ids.ts';
 import type { Zones } from '../../membership/availability-zones.ts';
 import type { Member, Members } from '../../membership/port.ts';
+import { rootDeviceOf } from '../disk/device-names.ts';
 import { volumesOf } from '../disk/volume-disks.ts';
 import type { Fleet } from '../place/fleet.ts';
 import { zoneOfServer } from '../place/server-zone.ts';
@@ -82,7 +84,7 @@ const adminFields = (server: Server, viewer: Viewer, { userData }: Extras) => ({
   'OS-EXT-SRV-ATTR:launch_index': server.launchIndex,
   'OS-EXT-SRV-ATTR:kernel_id': server.hardware?.kernelId ?? '',
   'OS-EXT-SRV-ATTR:ramdisk_id': server.hardware?.ramdiskId ?? '',
-  'OS-EXT-SRV-ATTR:root_device_name': '/dev/vda',
+  'OS-EXT-SRV-ATTR:root_device_name': rootDeviceOf(server),
   'OS-EXT-SRV-ATTR:user_data': userData,
   host_status: hostStatusOf(server, viewer),
 });

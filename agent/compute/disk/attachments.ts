@@ -25,7 +25,13 @@ import { failRequest, failureOf } from '../server/outcomes.ts';
 import { callerFrom, type Servers } from '../server/servers.ts';
 import { listAction, requireAllowed, submit } from '../server/submit.ts';
 import { detachOffloaded } from './detach-offloaded.ts';
-import { findVolume, trustedCaller, type VolumeOptions, withVolume } from './volume-disks.ts';
+import {
+  checkRoomForVolume,
+  findVolume,
+  trustedCaller,
+  type VolumeOptions,
+  withVolume,
+} from './volume-disks.ts';
 
 export interface Attachments {
   /** Throws NOT_FOUND unless the server has the volume. */
@@ -74,6 +80,7 @@ export const reportAttachments = ({
 }: Pick<Parts, 'volumes' | 'members'>): VolumeAttachments => ({
   complete: ({ id, host }, { volumeId, device }) =>
     volumes.attachments.attach(volumeId, id, { device, hostName: members.get(host as HostId)?.name ?? null }),
+  rename: ({ id }, { volumeId, device }) => volumes.attachments.rename(volumeId, id, device),
   release: ({ id }, { volumeId }) => volumes.attachments.detach(volumeId, id),
   isHeld: ({ id }, { volumeId }) => volumes.attachments.isHeld(volumeId, id),
 });
@@ -138,7 +145,8 @@ export const openAttachments = (
         if (findVolume(server, volumeId)) throw alreadyAttached(volumeId);
         if ((server.host === null) !== (seen.host === null))
           throw new ShoalError('CONFLICT', `Instance ${seen.id} was shelved or unshelved meanwhile`);
-        return { ...server, disks: withVolume(disksOf(server), volume, id, { ...options, role: 'data' }) };
+        checkRoomForVolume(parts.formats, server);
+        return { ...server, disks: withVolume(server, volume, id, { ...options, role: 'data' }) };
       });
     } catch (thrown) {
       // After any other error the record may have changed, and the sweeper decides.
@@ -168,8 +176,10 @@ export const openAttachments = (
       const after = await submitVolume(request, server, reserved, options);
       const disk = requireVolume(after, volumeId);
       if (after.host === null) await reportAttachments(parts).complete(after, disk);
-      const failure = failureOf(await awaitDevices(parts, after), request.requestId);
-      if (failure === undefined) return disk;
+      const plugged = await awaitDevices(parts, after);
+      const failure = failureOf(plugged, request.requestId);
+      // The guest may have given it another name than was predicted.
+      if (failure === undefined) return findVolume(plugged, volumeId) ?? disk;
       throw new ShoalError(
         'CONFLICT',
         `Cannot attach volume ${volumeId} to instance ${serverId}: ${failure}`,

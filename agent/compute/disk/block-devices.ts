@@ -16,6 +16,7 @@ export interface Mapping {
   readonly deleteOnTermination: boolean;
   readonly volumeType: string | undefined;
   readonly tag: string | undefined;
+  readonly bus: string | undefined;
 }
 
 export const badMapping = (reason: string): ShoalError =>
@@ -51,10 +52,6 @@ const checkDevice = (device: BlockDevice, { source, sourceId, destination }: Map
     throw badMapping(`A volume with the source ${source} needs a volume_size.`);
   if ((device.device_type || 'disk') !== 'disk')
     throw badMapping(`The device_type ${device.device_type} is not supported.`);
-  if ((device.disk_bus || 'virtio') !== 'virtio')
-    throw badMapping(
-      `The disk_bus ${device.disk_bus} is not supported. Set hw_disk_bus on the image instead.`,
-    );
   if (destination === 'local' && !['swap', 'ext4'].includes(device.guest_format || 'ext4'))
     throw badMapping(`The guest_format ${device.guest_format} is not supported.`);
 };
@@ -76,6 +73,7 @@ const mappingOf = (device: BlockDevice): Mapping => {
     deleteOnTermination: isTrue(device.delete_on_termination),
     volumeType: device.volume_type || undefined,
     tag: device.tag,
+    bus: device.disk_bus || undefined,
   };
   checkDevice(device, mapping);
   return mapping;
@@ -92,16 +90,34 @@ export const devicesOf = (asked: CreateServer['server']): readonly BlockDevice[]
 const isLocalImage = ({ source, destination }: Mapping): boolean =>
   source === 'image' && destination === 'local';
 
-/** The image that the server's own root disk would be made from. Empty if the request names none. */
-export const imageIdOf = (imageRef: string | undefined, devices: readonly BlockDevice[]): string => {
-  const mapped = devices
+/** The mapping of the server's own root disk, if the request has one. */
+export const ownRootOf = (devices: readonly BlockDevice[]): Mapping | undefined =>
+  devices
     .filter((device) => !device.no_device)
     .map(mappingOf)
     .find(isLocalImage);
-  const ref = imageRef || mapped?.sourceId || '';
+
+/** A mapping may only name the bus that its disk gets anyway, or virtio. */
+export const checkBuses = (mappings: readonly Mapping[], bootBus = 'virtio'): void => {
+  for (const { bus = 'virtio', bootIndex, destination } of mappings)
+    if (bus !== 'virtio' && (bus !== bootBus || (destination === 'volume' && bootIndex !== 0)))
+      throw badMapping(
+        `The disk_bus ${bus} is not supported. Set hw_disk_bus on the image instead. Data volumes are always virtio.`,
+      );
+};
+
+/** The image that the server's own root disk would be made from. Empty if the request names none. */
+export const imageIdOf = (imageRef: string | undefined, devices: readonly BlockDevice[]): string => {
+  const ref = imageRef || ownRootOf(devices)?.sourceId || '';
   // Old clients send the image's link.
   return ref.slice(ref.lastIndexOf('/') + 1);
 };
+
+/** A root disk is `vda` or `sda`, depending on its bus, and clients send either. */
+const replaces = (asked: BlockDevice, listed: BlockDevice): boolean =>
+  Number(asked.boot_index ?? -1) === 0 && isRootName(asked)
+    ? Number(listed.boot_index ?? -1) === 0
+    : nameOf(asked) !== '' && nameOf(asked) === nameOf(listed);
 
 /**
  * The devices in boot order, without the image's own root disk. `ofImage` are those that the image lists, as the
@@ -112,8 +128,7 @@ export const mappingsOf = (
   devices: readonly BlockDevice[],
   ofImage: readonly BlockDevice[],
 ): Mapping[] => {
-  const names = devices.map(nameOf).filter(Boolean);
-  const all = [...ofImage.filter((device) => !names.includes(nameOf(device))), ...devices]
+  const all = [...ofImage.filter((listed) => !devices.some((asked) => replaces(asked, listed))), ...devices]
     .filter((device) => !device.no_device)
     .map(mappingOf);
   if (all.some((one) => isLocalImage(one) && (one.sourceId !== imageId || one.bootIndex !== 0)))

@@ -24,10 +24,15 @@ export interface VolumePlan extends VolumeOptions {
 
 export interface BootVolumes {
   /**
-   * Checks the mappings of `serverCount` servers. Resolves with the image metadata of the root volume if that comes
+   * Checks the mappings of a request. As in Nova, the root volume need not be bootable if the request also names an
+   * image. Resolves with the image metadata of the root volume if that comes
    * from a volume or a snapshot. Throws BAD_REQUEST, and FORBIDDEN at a quota.
    */
-  check(caller: Caller, mappings: readonly Mapping[], serverCount: number): Promise<Metadata | undefined>;
+  check(
+    caller: Caller,
+    mappings: readonly Mapping[],
+    request: { readonly serverCount: number; readonly hasImage: boolean },
+  ): Promise<Metadata | undefined>;
   /** Reserves those that exist. */
   reserve(caller: Caller, server: Server, plans: readonly VolumePlan[]): Promise<void>;
   /** Creates the others, and lists all in the server's record. Both calls are idempotent. */
@@ -65,6 +70,7 @@ export const openBootVolumes = (parts: {
   const checkSource = async (
     caller: Caller,
     { source, sourceId, bootIndex }: Mapping,
+    hasImage: boolean,
   ): Promise<Metadata | undefined> => {
     if (source !== 'volume' && source !== 'snapshot') return undefined;
     const found = await (source === 'volume'
@@ -75,19 +81,19 @@ export const openBootVolumes = (parts: {
         'BAD_REQUEST',
         `Invalid ${source}: ${sourceId} must be available, but it is ${found.status}.`,
       );
-    if (bootIndex === 0 && !found.isBootable)
+    if (bootIndex === 0 && !found.isBootable && !hasImage)
       throw new ShoalError('BAD_REQUEST', `Block Device ${sourceId} is not bootable.`);
     return bootIndex === 0 ? found.imageMetadata : undefined;
   };
 
   return {
-    async check(caller, mappings, serverCount) {
+    async check(caller, mappings, { serverCount, hasImage }) {
       const plans = planVolumes(mappings);
       const existing = plans.filter(({ create }) => !create).map(({ volumeId }) => volumeId);
       if (existing.length > 0 && serverCount > 1)
         throw new ShoalError('BAD_REQUEST', 'Cannot attach one or more volumes to multiple instances');
       if (new Set(existing).size < existing.length) throw badMapping('A volume is mapped twice.');
-      const sources = await Promise.all(mappings.map((one) => checkSource(caller, one))).catch(
+      const sources = await Promise.all(mappings.map((one) => checkSource(caller, one, hasImage))).catch(
         badRequestOn('NOT_FOUND'),
       );
       const requests = Array.from({ length: serverCount }, () =>
@@ -123,7 +129,7 @@ export const openBootVolumes = (parts: {
           () => true,
           (current) =>
             current.wanted !== 'deleted' && !findVolume(current, volumeId)
-              ? { ...current, disks: withVolume(current.disks ?? [], volume, attachment.id, plan) }
+              ? { ...current, disks: withVolume(current, volume, attachment.id, plan) }
               : current,
         );
         if (!after) return volumes.attachments.terminate(server.id);

@@ -17,12 +17,18 @@ export const storageFor = ({ extraSpecs }: Flavor, hostCount: number): OwnDisk['
   return hostCount >= replicatingHostsMin ? 'replicated' : 'local';
 };
 
+interface Blank {
+  readonly size: number;
+  readonly tag?: string | undefined;
+}
+
 /** Mappings may split up the flavor's ephemeral space, or use less swap. Throws BAD_REQUEST if they ask for more. */
-const blankSizes = (mapped: readonly Mapping[], allowed: number, what: string): number[] => {
-  const sizes = mapped.length > 0 ? mapped.map(({ size }) => size ?? allowed) : [allowed];
-  if (sizes.reduce((sum, size) => sum + size) > allowed)
+const blankDisks = (mapped: readonly Mapping[], allowed: number, what: string): Blank[] => {
+  const disks: Blank[] =
+    mapped.length > 0 ? mapped.map(({ size = allowed, tag }) => ({ size, tag })) : [{ size: allowed }];
+  if (disks.reduce((sum, { size }) => sum + size, 0) > allowed)
     throw badMapping(`The ${what} disks are larger than the flavor allows.`);
-  return sizes.filter((size) => size > 0);
+  return disks.filter(({ size }) => size > 0);
 };
 
 /** `root` is undefined for a server that boots from a volume. */
@@ -31,21 +37,25 @@ export const ownDisksOf = (
   root: DiskOrigin | undefined,
   mappings: readonly Mapping[],
   storage: OwnDisk['storage'],
+  rootTag?: string,
 ): OwnDisk[] => {
-  const disk = (role: OwnDisk['role'], sizeBytes: number): OwnDisk => ({
+  const disk = (role: OwnDisk['role'], sizeBytes: number, tag?: string): OwnDisk => ({
     id: newUuid(),
     role,
     storage,
     origin: (role === 'root' && root) || { kind: 'blank' },
     sizeBytes,
     state: 'attaching',
+    ...(tag !== undefined && { tag }),
   });
   const local = mappings.filter(({ destination }) => destination === 'local');
   const [swap, ephemeral] = [local.filter(({ isSwap }) => isSwap), local.filter(({ isSwap }) => !isSwap)];
   if (swap.length > 1) throw badMapping('More than one swap drive requested.');
   return [
-    ...(root ? [disk('root', flavor.diskGiB * GiB)] : []),
-    ...blankSizes(ephemeral, flavor.ephemeralGiB, 'ephemeral').map((size) => disk('ephemeral', size * GiB)),
-    ...blankSizes(swap, flavor.swapMiB, 'swap').map((size) => disk('swap', size * MiB)),
+    ...(root ? [disk('root', flavor.diskGiB * GiB, rootTag)] : []),
+    ...blankDisks(ephemeral, flavor.ephemeralGiB, 'ephemeral').map(({ size, tag }) =>
+      disk('ephemeral', size * GiB, tag),
+    ),
+    ...blankDisks(swap, flavor.swapMiB, 'swap').map(({ size, tag }) => disk('swap', size * MiB, tag)),
   ];
 };

@@ -1,10 +1,12 @@
 /** Block Storage volumes as entries of a server's list of disks. Pure. */
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { GiB } from '../../../proto/units.ts';
+import type { Formats } from '../../membership/formats.ts';
 import type { Caller, Volume } from '../../volume/port.ts';
-import type { ServerDisk, VolumeDisk } from '../host/description.ts';
-import { disksPerServerMax } from '../limits.ts';
+import { disksOf, pluggedDisksOf, type ServerDisk, type VolumeDisk } from '../host/description.ts';
+import { disksOnOldHostsMax, disksPerServerMax } from '../limits.ts';
 import type { Server } from '../records.ts';
+import { predictDevice, rootDeviceOf } from './device-names.ts';
 
 export const volumesOf = ({ disks = [] }: Pick<Server, 'disks'>): VolumeDisk[] =>
   disks.filter((disk) => disk.storage === 'volume');
@@ -24,21 +26,16 @@ export const asNovaQuotaError = (thrown: unknown): never => {
   throw hasCode(thrown, 'TOO_LARGE') ? new ShoalError('FORBIDDEN', thrown.message) : thrown;
 };
 
-export const checkDiskCount = (count: number): void => {
+export const checkDiskCount = (formats: Pick<Formats, 'require'>, count: number): void => {
   if (count > disksPerServerMax)
     throw new ShoalError('FORBIDDEN', `A server can have at most ${disksPerServerMax} disks.`);
+  if (count > disksOnOldHostsMax) formats.require(5, `give a server more than ${disksOnOldHostsMax} disks`);
 };
 
-/**
- * The name that a Linux guest is likely to choose: the first that is free. As with Nova's libvirt driver, a name in
- * the request has no effect. A guest finds a volume reliably by its serial number.
- */
-const freeDevice = (disks: readonly ServerDisk[]): string => {
-  const named = volumesOf({ disks }).map(({ device }) => device);
-  const free = [...'abcdefghijklmnopqrstuvwxyz']
-    .map((letter) => `/dev/vd${letter}`)
-    .filter((name) => !named.includes(name));
-  return free[disks.filter(({ storage, state }) => storage !== 'volume' && state !== 'kept').length] ?? '';
+/** Throws FORBIDDEN if the server cannot take another volume. A disk that is being replaced counts once. */
+export const checkRoomForVolume = (formats: Pick<Formats, 'require'>, server: Server): void => {
+  const own = pluggedDisksOf(server).filter(({ storage }) => storage !== 'volume');
+  checkDiskCount(formats, own.length + volumesOf(server).length + 1);
 };
 
 export interface VolumeOptions {
@@ -49,12 +46,12 @@ export interface VolumeOptions {
 
 /** A root volume goes first, any other last. */
 export const withVolume = (
-  disks: readonly ServerDisk[],
+  server: Server,
   volume: Volume,
   attachmentId: string,
   { role, deleteOnTermination, tag }: VolumeOptions,
 ): ServerDisk[] => {
-  checkDiskCount(disks.length + 1);
+  const disks = disksOf(server);
   const disk: VolumeDisk = {
     id: volume.diskId,
     role,
@@ -63,7 +60,7 @@ export const withVolume = (
     sizeBytes: volume.sizeGib * GiB,
     volumeId: volume.id,
     attachmentId,
-    device: role === 'root' ? '/dev/vda' : freeDevice(disks),
+    device: role === 'root' ? rootDeviceOf(server) : predictDevice(server),
     deleteOnTermination,
     isReadOnly: volume.isReadOnly,
     ...(tag !== undefined && { tag }),

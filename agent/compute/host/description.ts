@@ -13,7 +13,7 @@
  */
 
 import { GiB } from '../../../proto/units.ts';
-import type { DriverName } from '../hypervisor/port.ts';
+import type { DiskNames, DriverName } from '../hypervisor/port.ts';
 
 /** What a disk holds when the host creates it. */
 export type DiskOrigin =
@@ -35,6 +35,8 @@ interface DiskFields {
    * kept       the disk exists, but the machine does not see it
    */
   readonly state: 'attaching' | 'attached' | 'detaching' | 'kept';
+  /** The guest finds it in its metadata. */
+  readonly tag?: string;
 }
 
 /** A disk that belongs to the server and is deleted with it. */
@@ -49,11 +51,10 @@ export interface VolumeDisk extends DiskFields {
   /** The guest sees its first 20 characters as the disk's serial number. */
   readonly volumeId: string;
   readonly attachmentId: string;
-  /** As the API reports it, such as `/dev/vdb`. */
+  /** Its name in the guest, such as `/dev/vdb`: see `disk/device-names.ts`. */
   readonly device: string;
   readonly deleteOnTermination: boolean;
   readonly isReadOnly?: boolean;
-  readonly tag?: string;
 }
 
 export type ServerDisk = OwnDisk | VolumeDisk;
@@ -62,6 +63,8 @@ export type ServerDisk = OwnDisk | VolumeDisk;
 export interface VolumeAttachments {
   /** The machine has the volume, on the host that the server's record names. */
   complete(server: { readonly id: string; readonly host: string | null }, disk: VolumeDisk): Promise<void>;
+  /** The guest now has the volume under this name. */
+  rename(server: { readonly id: string }, disk: VolumeDisk): Promise<void>;
   /** The machine has given the volume up, or could not take it. */
   release(server: { readonly id: string }, disk: VolumeDisk): Promise<void>;
   /** False after a forced detach. */
@@ -103,6 +106,8 @@ export interface MachineDescription<Flavor = unknown, Task = unknown> {
   readonly driver?: DriverName | undefined;
   /** The machine boots from the first that it has. Absent: one local root disk, made from the server's image. */
   readonly disks?: readonly ServerDisk[];
+  /** The names of its own disks and its config drive in the guest, by label. Absent until its host has recorded them. */
+  readonly ownDevices?: DiskNames;
   /** The PCI slot of each port's NIC, so that the guest's interfaces keep their names on another host. */
   readonly nicSlots?: Readonly<Record<string, number>>;
   /** Ports that its host is to plug in. */

@@ -1,10 +1,11 @@
 /** Turns a server's list of disks into the hypervisor's, and provides what is behind each: a base file or a replicated disk. */
 import { ShoalError } from '../../../proto/error.ts';
 import { blockBytes, type Disks, type NewDisk } from '../../volume/disk/port.ts';
+import { labelOf } from '../disk/device-names.ts';
 import { type Bound, checkBound, mediumBound, rootBoundOf } from '../disk/image-bounds.ts';
 import { allDisksOf } from '../hypervisor/devices.ts';
 import { containerRootBytes } from '../hypervisor/lxc/root-disk.ts';
-import type { Disk, DiskFormat, MachineDefinition } from '../hypervisor/port.ts';
+import type { Disk, FileSystem, MachineDefinition } from '../hypervisor/port.ts';
 import type { Server } from '../records.ts';
 import type { BaseImages } from '../server/base-images.ts';
 import { disksOf, type OwnDisk, pluggedDisksOf, type ServerDisk } from './description.ts';
@@ -17,10 +18,10 @@ export interface SpecParts {
   readonly baseImages: BaseImages;
 }
 
-export const formatOf = ({ role, origin }: OwnDisk): DiskFormat | undefined => {
-  if (origin.kind !== 'blank') return undefined;
-  if (role === 'swap') return 'swap';
-  return role === 'ephemeral' ? 'ext4' : undefined;
+export const fileSystemOf = (server: Server, disk: OwnDisk): FileSystem | undefined => {
+  if (disk.origin.kind !== 'blank') return undefined;
+  if (disk.role === 'swap') return { format: 'swap' };
+  return disk.role === 'ephemeral' ? { format: 'ext4', label: labelOf(server, disk) } : undefined;
 };
 
 /** The disk that this one is yet to be copied from. */
@@ -89,7 +90,7 @@ const localSpec = async (
       `Cannot make local disk ${id}: it can only be a copy of another local disk`,
     );
   if (origin.kind === 'blank')
-    return { id, source: { kind: 'blank', sizeBytes, format: isNew ? formatOf(disk) : undefined } };
+    return { id, source: { kind: 'blank', sizeBytes, ...(isNew && fileSystemOf(server, disk)) } };
   const bound = isNew ? boundOf(server, disk) : undefined;
   const stored = await parts.baseImages.retain(server, origin.imageId, signal, bound);
   const bytes = stored.record.data?.bytes ?? 0;

@@ -1,15 +1,24 @@
 /** Keeps the disks of a machine in step with its server's list, and exports those that are replicated. */
-
+import { isDeepStrictEqual } from 'node:util';
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { ExportStatus } from '../../volume/disk/port.ts';
+import { diskOrderOf, withDiskNames } from '../disk/device-names.ts';
+import { volumesOf } from '../disk/volume-disks.ts';
 import type { Hypervisor, MachineDefinition } from '../hypervisor/port.ts';
 import type { Records, Server } from '../records.ts';
 import { changeServer, isStillHere } from '../server/change-server.ts';
 import { failRequest, failTask, openRequestFor } from '../server/outcomes.ts';
 import { disksOf, pluggedDisksOf, type ServerDisk, type VolumeAttachments } from './description.ts';
 import { shouldGiveUpDetach } from './detach-timeout.ts';
-import { formatOf, isOriginal, originalOf, provideReplicated, type SpecParts, specOf } from './disk-specs.ts';
+import {
+  fileSystemOf,
+  isOriginal,
+  originalOf,
+  provideReplicated,
+  type SpecParts,
+  specOf,
+} from './disk-specs.ts';
 import { requireHeld } from './taken-volumes.ts';
 
 export interface DiskParts extends SpecParts {
@@ -53,17 +62,35 @@ export const exportDisks = async (parts: DiskParts, server: Server, follow = fal
 };
 
 /** Throws ABORTED if the server has left this host. */
-const changeDisks = async (
+const changeHere = async (
   { records }: DiskParts,
+  seen: Server,
+  next: (server: Server) => Server,
+): Promise<Server> => {
+  const after = await changeServer(records, seen, isStillHere(seen), next);
+  if (after) return after;
+  throw new ShoalError('ABORTED', `Server ${seen.id} has left this host`);
+};
+
+const changeDisks = (
+  parts: DiskParts,
   seen: Server,
   next: (disks: readonly ServerDisk[]) => readonly ServerDisk[],
   withFailures = (server: Server): Server => server,
-): Promise<Server> => {
-  const after = await changeServer(records, seen, isStillHere(seen), (server) =>
+): Promise<Server> =>
+  changeHere(parts, seen, (server) =>
     server.disks ? { ...withFailures(server), disks: next(server.disks) } : server,
   );
-  if (after) return after;
-  throw new ShoalError('ABORTED', `Server ${seen.id} has left this host`);
+
+/** Tells Block Storage and the record what the guest calls the disks of its machine. Resolves with the record. */
+export const recordDiskNames = async (parts: DiskParts, seen: Server): Promise<Server> => {
+  const names = (await parts.hypervisor.definition(seen.id))?.diskNames;
+  if (!names) return seen;
+  const named = withDiskNames(seen, names);
+  const renamed = volumesOf(named).filter(({ device }, index) => device !== volumesOf(seen)[index]?.device);
+  if (renamed.length === 0 && isDeepStrictEqual(named.ownDevices, seen.ownDevices)) return seen;
+  for (const disk of renamed) await parts.attachments.rename(seen, disk);
+  return changeHere(parts, seen, (server) => withDiskNames(server, names));
 };
 
 /** Writes the first content of a replicated disk, where creating it has not. */
@@ -74,9 +101,11 @@ const fill = async (
   signal: AbortSignal,
 ): Promise<void> => {
   if (disk.storage !== 'replicated') return;
-  const [original, format] = [originalOf(server, disk), formatOf(disk)];
+  const [original, fileSystem] = [originalOf(server, disk), fileSystemOf(server, disk)];
   const content =
-    original?.storage === 'local' ? { diskId: original.id } : format && { format, sizeBytes: disk.sizeBytes };
+    original?.storage === 'local'
+      ? { diskId: original.id }
+      : fileSystem && { ...fileSystem, sizeBytes: disk.sizeBytes };
   if (!content) return;
   await exportDisk(parts, server, disk);
   await parts.hypervisor.fillDisk(server.id, disk.id, content, signal);
@@ -184,7 +213,8 @@ const hotAttach = async (
       await exportDisk(parts, server, disk);
       await parts.hypervisor.attach(server.id, spec);
     }
-    return await markAttached(parts, server, disk);
+    const named = await recordDiskNames(parts, server);
+    return await markAttached(parts, named, disksOf(named).find(({ id }) => id === disk.id) ?? disk);
   } catch (error) {
     if (signal.aborted || asShoalError(error).retryable) throw error;
     return (await undoAttaching(parts, server, error, [disk])) ?? server;
@@ -235,8 +265,10 @@ export const syncLiveDisks = async (parts: DiskParts, seen: Server, signal: Abor
   if (!machine) return;
   // After a task that failed, its changes to the server's own disks wait for the request that recovers it.
   const isDue = ({ storage }: ServerDisk): boolean => storage === 'volume' || seen.vmState !== 'error';
-  let server = seen;
-  for (const disk of attachingDisksOf(seen))
+  let server = await recordDiskNames(parts, seen);
+  // In the order of their names, so that each gets the one that was predicted for it.
+  const order = diskOrderOf(seen);
+  for (const disk of attachingDisksOf(seen).sort((a, b) => order.indexOf(a.id) - order.indexOf(b.id)))
     if (isDue(disk) && disk !== pluggedDisksOf(seen)[0] && !originalOf(seen, disk))
       server = await hotAttach(parts, server, disk, signal);
   await growDisks(parts, server, machine, signal);

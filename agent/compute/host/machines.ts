@@ -2,8 +2,11 @@
 
 import { existsSync } from 'node:fs';
 import { asShoalError, hasCode } from '../../../proto/error.ts';
+import type { Formats } from '../../membership/formats.ts';
 import type { PortDetails } from '../../network/port.ts';
+import { diskOrderOf, withDiskNames } from '../disk/device-names.ts';
 import { allDisksOf, defaultUserNic } from '../hypervisor/devices.ts';
+import { namesAtStart } from '../hypervisor/disk-names.ts';
 import { driverOf } from '../hypervisor/host-drivers.ts';
 import type { MachineDefinition, MachineSpec } from '../hypervisor/port.ts';
 import { buildConfigDrive, configFilesOf } from '../metadata/config-drive.ts';
@@ -21,6 +24,7 @@ import {
   exportDisks,
   finishAttaching,
   finishDetaching,
+  recordDiskNames,
   releaseExports,
   syncIdleVolumes,
   syncLiveDisks,
@@ -28,7 +32,9 @@ import {
 } from './machine-disks.ts';
 import { bindPorts, hasFabric, nicOf, syncNics } from './machine-nics.ts';
 
-export interface MachineParts extends InstanceParts, DiskParts {}
+export interface MachineParts extends InstanceParts, DiskParts {
+  readonly formats: Pick<Formats, 'level'>;
+}
 
 export interface Machines {
   /** Makes the definition of a stopped machine match the record. */
@@ -48,6 +54,11 @@ export const baseFilesOf = (machine: MachineDefinition | undefined): string[] =>
 /** A guest finds the metadata service through DHCPv4 on its first NIC. */
 const reachesMetadata = ([first]: readonly PortDetails[]): boolean =>
   first?.subnets.some(({ ipVersion, enableDhcp }) => ipVersion === 4 && enableDhcp) ?? false;
+
+/** While a server stays stopped its volumes keep their names, so that a new one can take the place of a detached one. */
+const isChangingVolumes = (server: Server): boolean =>
+  server.wanted === 'stopped' &&
+  disksOf(server).every(({ role, state }) => role === 'data' || state === 'attached' || state === 'kept');
 
 export const openMachines = (parts: MachineParts): Machines => {
   const { hypervisor, imageFiles, baseImages } = parts;
@@ -97,8 +108,18 @@ export const openMachines = (parts: MachineParts): Machines => {
     const known = await hypervisor.definition(id);
     const { disks, keptDisks } = await diskSpecsOf(parts, server, known, signal);
     // A new boot disk, as after a rebuild, may need another key or other user data.
-    const isSameGuest = known !== undefined && known.disks[0]?.id === disks[0]?.id;
-    const config = isSameGuest ? { configDrive: 'keep' as const } : await configDriveOf(server);
+    const isSameGuest =
+      known !== undefined && known.disks[0]?.id === disks[0]?.id && known.rebuiltAtMs === server.rebuiltAtMs;
+    const [hardware, diskOrder] = [hardwareOf(server), diskOrderOf(server)];
+    const isForOldHosts = parts.formats.level() < 5;
+    // The drive tells cloud-init where its swap and ephemeral disks are. In the old layout it comes after all disks.
+    const names = namesAtStart(
+      { driver: server.driver, hardware, disks, hasConfigDrive: !isForOldHosts },
+      diskOrder,
+    );
+    const config = isSameGuest
+      ? { configDrive: 'keep' as const }
+      : await configDriveOf(withDiskNames(server, names));
     const { vcpus, memoryMiB } = flavor;
     const nics = await nicsOf(server);
     const spec = {
@@ -107,9 +128,12 @@ export const openMachines = (parts: MachineParts): Machines => {
       ...(server.driver && { driver: server.driver }),
       vcpus,
       memoryMiB,
-      hardware: hardwareOf(server),
+      hardware,
       disks,
       keptDisks,
+      diskOrder,
+      isForOldHosts,
+      rebuiltAtMs: server.rebuiltAtMs,
       nics,
       ...config,
     };
@@ -136,10 +160,12 @@ export const openMachines = (parts: MachineParts): Machines => {
     if ((await hypervisor.power(seen.id)) === 'off') await hypervisor.setPower(seen.id, 'stopped');
     await bindPorts(parts, seen);
     await restoreBases(seen, signal);
-    const server = await attachAll(seen, signal);
-    if (!hasPendingDisks(seen)) return server;
-    await define(server, signal);
-    return finishDetaching(parts, server, detachingDisksOf(server));
+    let server = await attachAll(seen, signal);
+    if (hasPendingDisks(seen)) {
+      await define(server, signal);
+      server = await finishDetaching(parts, server, detachingDisksOf(server));
+    }
+    return isChangingVolumes(seen) ? server : recordDiskNames(parts, server);
   };
 
   return {
@@ -155,6 +181,7 @@ export const openMachines = (parts: MachineParts): Machines => {
     async maintain(server, signal) {
       const power = await hypervisor.power(server.id);
       if (power === 'stopped') await releaseExports(parts, server.id);
+      if (power === 'stopped' && !server.ownDevices) await recordDiskNames(parts, server);
       await syncNics(parts, server, signal);
       if (power === 'running' || power === 'paused') await syncLiveDisks(parts, server, signal);
       else if (server.vmState === 'error') await syncIdleVolumes(parts, server, signal);

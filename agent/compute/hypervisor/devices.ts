@@ -1,6 +1,6 @@
 /** The rules for a machine's device lists, shared by all drivers. Pure. */
 import { ShoalError } from '../../../proto/error.ts';
-import type { Capabilities, Device, Disk, DiskFormat, MachineDefinition, Nic } from './port.ts';
+import type { Capabilities, Device, Disk, FileSystem, MachineDefinition, Nic } from './port.ts';
 
 type DeviceLists = Pick<MachineDefinition, 'id' | 'disks' | 'nics'>;
 
@@ -65,17 +65,7 @@ export const defaultUserNic = (macAddress: string, hostName: string): Nic => ({
   link: { kind: 'user', address: '10.0.2.15', cidr: '10.0.2.0/24', gateway: '10.0.2.2', hostName },
 });
 
-/** cloud-init finds an ephemeral disk by this label. */
-export const formatCommands: Readonly<Record<DiskFormat, readonly string[]>> = {
-  swap: ['/usr/sbin/mkswap'],
-  ext4: [
-    '/usr/sbin/mke2fs',
-    '-qF',
-    '-t',
-    'ext4',
-    '-L',
-    'ephemeral0',
-    '-E',
-    'lazy_itable_init,lazy_journal_init',
-  ],
-};
+export const formatCommand = ({ format, label = 'ephemeral0' }: FileSystem): string[] =>
+  format === 'swap'
+    ? ['/usr/sbin/mkswap']
+    : ['/usr/sbin/mke2fs', '-qF', '-t', 'ext4', '-L', label, '-E', 'lazy_itable_init,lazy_journal_init'];

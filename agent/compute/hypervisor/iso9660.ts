@@ -167,10 +167,16 @@ export const buildIso = (label: string, files: readonly IsoFile[], atMs: number)
       tree.at.set(folder, next);
       next += sectors(lengthIn(tree)(folder));
     }
+  // Equal files share their sectors: a config drive has the same user data in every version's folder.
+  const contentAt = new Map<string, number>();
   for (const folder of folders)
     for (const file of folder.files) {
-      fileAt.set(file, next);
-      next += sectors(file.bytes.length);
+      const content = Buffer.from(file.bytes).toString('latin1');
+      if (!contentAt.has(content)) {
+        contentAt.set(content, next);
+        next += sectors(file.bytes.length);
+      }
+      fileAt.set(file, contentAt.get(content) ?? 0);
     }
 
   next += paddingSectors;

@@ -4,6 +4,15 @@ export type DriverName = 'qemu' | 'lxc' | 'uml' | 'xen' | 'xenserver' | 'esx' | 
 
 export type DiskFormat = 'swap' | 'ext4';
 
+/** What a blank disk is formatted with. cloud-init finds an ephemeral disk by its label, by default `ephemeral0`. */
+export interface FileSystem {
+  readonly format: DiskFormat;
+  readonly label?: string | undefined;
+}
+
+/** Device names such as `/dev/vdb`. */
+export type DiskNames = Readonly<Record<string, string>>;
+
 export type DiskSource =
   /** A writable layer over a verified image file, which is never written. At least the image's virtual size. */
   | {
@@ -12,7 +21,7 @@ export type DiskSource =
       readonly baseFormat: 'qcow2' | 'raw';
       readonly sizeBytes: number;
     }
-  | { readonly kind: 'blank'; readonly sizeBytes: number; readonly format?: DiskFormat | undefined }
+  | ({ readonly kind: 'blank'; readonly sizeBytes: number } & Partial<FileSystem>)
   /** Served at `diskSocket`. The guest waits while the server is away, and pauses on an error. */
   | { readonly kind: 'nbd'; readonly sizeBytes: number; readonly isReadOnly?: boolean };
 
@@ -88,9 +97,17 @@ export interface MachineDefinition {
   readonly keptDisks?: readonly Disk[];
   readonly nics: readonly Nic[];
   readonly hasConfigDrive: boolean;
+  /** The server's last rebuild before this config drive was made. */
+  readonly rebuiltAtMs?: number | undefined;
+  /** What a Linux guest calls each disk and the config drive now, by id. Absent if the driver does not know. */
+  readonly diskNames?: DiskNames | undefined;
 }
 
-export interface MachineSpec extends Omit<MachineDefinition, 'hasConfigDrive'> {
+export interface MachineSpec extends Omit<MachineDefinition, 'hasConfigDrive' | 'diskNames'> {
+  /** Ids, also `configDriveId`, in the order in which the guest is to name the disks. The others come last. */
+  readonly diskOrder?: readonly string[];
+  /** Hosts before format level 5 must be able to take the machine over. It then has room for fewer devices. */
+  readonly isForOldHosts?: boolean;
   /** An ISO 9660 image, or `keep` for what the machine has. */
   readonly configDrive: Uint8Array | null | 'keep';
   /** The files of a new config drive by their paths, for a driver that asks for them with `takesConfigFiles`. */

@@ -15,9 +15,9 @@ import type { Runtime } from '../../runtime/ports.ts';
 import type {
   BootFile,
   Device,
-  DiskFormat,
   DiskSource,
   DriverName,
+  FileSystem,
   MachineDefinition,
   MachineSpec,
   NicLink,
@@ -96,7 +96,7 @@ interface DriverCore {
   setPower(id: string, power: 'running' | 'paused' | 'stopped', options?: PowerOptions): Promise<void>;
   /** Stops the machine and removes everything it has. Idempotent. */
   destroy(id: string): Promise<void>;
-  /** Called when a machine's power may have changed by itself. Returns its own cancellation. */
+  /** Called when a machine's power or disk names may have changed by itself. Returns its own cancellation. */
   onChange(listener: (id: string) => void): () => void;
   /** Machines keep running. */
   close(): Promise<void>;
@@ -129,7 +129,7 @@ interface MachineDisks {
   fillDisk(
     id: string,
     diskId: string,
-    content: { readonly diskId: string } | { readonly format: DiskFormat; readonly sizeBytes: number },
+    content: { readonly diskId: string } | (FileSystem & { readonly sizeBytes: number }),
     signal: AbortSignal,
   ): Promise<void>;
   /** A stopped machine's local disk, in a form that only `writeDiskFile` understands. */

@@ -1,7 +1,10 @@
-/** Metadata in EC2's form, with the keys that Nova serves. */
+/** Metadata in EC2's form, with the keys that Nova serves in each version. */
 import { isIPv4 } from 'node:net';
+import { ownDevicesOf, rootDeviceOf } from '../disk/device-names.ts';
+import { volumesOf } from '../disk/volume-disks.ts';
+import type { Server } from '../records.ts';
 import { groupNamesOf } from '../server/server-ports.ts';
-import type { Documents, Instance } from './instance.ts';
+import { type Instance, since, userDataOf } from './instance.ts';
 
 export const ec2Versions: readonly string[] = [
   '1.0',
@@ -16,30 +19,79 @@ export const ec2Versions: readonly string[] = [
   'latest',
 ];
 
-/** The files under `VERSION/`, for a guest that asks through the port `portId`. */
-export const ec2Documents = ({ server, boot, ports, zone }: Instance, portId: string): Documents => {
-  const fixedIps = ports.find(({ id }) => id === portId)?.fixedIps;
+/** `_name` replaces a folder's name in the listing of its parent. */
+export interface Ec2Folder {
+  readonly [name: string]: string | number | Uint8Array | string[] | Ec2Folder;
+}
+
+const ec2IdOf = (kind: string, id: string): string => `${kind}-${id.slice(0, 8).padEnd(8, '0')}`;
+
+const blockDevicesOf = (server: Server): Ec2Folder => {
+  const root = rootDeviceOf(server);
+  const scratch = Object.entries(ownDevicesOf(server)).filter(([label]) => /^(swap|ephemeral)/.test(label));
+  const volumes = volumesOf(server).map(({ device }) => device);
   return {
-    'meta-data/ami-id': `ami-${server.image.id.slice(0, 8)}`,
-    'meta-data/ami-launch-index': String(server.launchIndex),
-    'meta-data/block-device-mapping/ami': 'vda',
-    'meta-data/block-device-mapping/root': '/dev/vda',
-    'meta-data/hostname': server.hostName,
-    'meta-data/instance-action': 'none',
-    'meta-data/instance-id': `i-${server.id.slice(0, 8)}`,
-    'meta-data/instance-type': server.flavor.name,
-    'meta-data/local-hostname': server.hostName,
-    'meta-data/local-ipv4': fixedIps?.find(({ address }) => isIPv4(address))?.address ?? '',
-    'meta-data/placement/availability-zone': zone,
-    'meta-data/public-hostname': server.hostName,
-    'meta-data/public-ipv4': ports.flatMap((port) => port.floatingIps)[0]?.address ?? '',
-    ...(server.key && {
-      // This folder has a listing of its own kind.
-      'meta-data/public-keys/': `0=${server.key.name}`,
-      'meta-data/public-keys/0/openssh-key': server.key.publicKey,
-    }),
-    'meta-data/reservation-id': server.reservationId ?? `r-${server.id.slice(0, 8)}`,
-    'meta-data/security-groups': groupNamesOf(ports).join('\n'),
-    ...(boot.userData !== null && { 'user-data': Buffer.from(boot.userData, 'base64') }),
+    ami: root.replace('/dev/', ''),
+    root,
+    ...Object.fromEntries(scratch),
+    ...Object.fromEntries(volumes.sort().map((device, index) => [`ebs${index}`, device])),
   };
+};
+
+export const ec2MetaData = ({ server, ports, zone }: Instance, version: string): Ec2Folder => {
+  const { hostName, key, hardware } = server;
+  return {
+    'ami-id': ec2IdOf('ami', server.image.id),
+    'ami-launch-index': server.launchIndex,
+    // Nova's value, literally.
+    'ami-manifest-path': 'FIXME',
+    'instance-id': ec2IdOf('i', server.id),
+    hostname: hostName,
+    'local-ipv4':
+      ports.flatMap(({ fixedIps }) => fixedIps).find(({ address }) => isIPv4(address))?.address ?? '',
+    'reservation-id': server.reservationId ?? ec2IdOf('r', server.id),
+    'security-groups': groupNamesOf(ports),
+    ...(key && { 'public-keys': { 0: { _name: `0=${key.name}`, 'openssh-key': key.publicKey } } }),
+    ...since('2007-01-19', version, {
+      'local-hostname': hostName,
+      'public-hostname': hostName,
+      'public-ipv4': ports.flatMap((port) => port.floatingIps)[0]?.address ?? '',
+    }),
+    ...since('2007-08-29', version, { 'instance-type': server.flavor.name }),
+    ...since('2007-12-15', version, {
+      'block-device-mapping': blockDevicesOf(server),
+      ...(hardware?.kernelId && { 'kernel-id': ec2IdOf('aki', hardware.kernelId) }),
+      ...(hardware?.ramdiskId && { 'ramdisk-id': ec2IdOf('ari', hardware.ramdiskId) }),
+    }),
+    ...since('2008-02-01', version, { placement: { 'availability-zone': zone } }),
+    ...since('2008-09-01', version, { 'instance-action': 'none' }),
+  };
+};
+
+type Ec2Entry = Ec2Folder[string];
+
+const isFolder = (entry: Ec2Entry | undefined): entry is Ec2Folder =>
+  typeof entry === 'object' && !Array.isArray(entry) && !(entry instanceof Uint8Array);
+
+const listingOf = (folder: Ec2Folder): string =>
+  Object.entries(folder)
+    .filter(([name]) => name !== '_name')
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([name, entry]) => (isFolder(entry) ? (entry._name ?? `${name}/`) : name))
+    .join('\n');
+
+/** What the service answers for a path under `VERSION/`: a value, or the listing of a folder. */
+export const ec2Document = (
+  instance: Instance,
+  version: string,
+  path: readonly string[],
+): string | Uint8Array | undefined => {
+  const userData = userDataOf(instance);
+  const entry = path.reduce<Ec2Entry | undefined>(
+    (folder, name) => (isFolder(folder) && Object.hasOwn(folder, name) ? folder[name] : undefined),
+    { 'meta-data': ec2MetaData(instance, version), ...(userData && { 'user-data': userData }) },
+  );
+  if (isFolder(entry)) return listingOf(entry);
+  if (Array.isArray(entry)) return entry.join('\n');
+  return typeof entry === 'number' ? String(entry) : entry;
 };

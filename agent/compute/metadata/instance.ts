@@ -28,6 +28,13 @@ export interface InstanceParts {
 /** Files by their path. */
 export type Documents = Readonly<Record<string, string | Uint8Array>>;
 
+/** The fields, if `version` is `first` or later. Versions sort as text: `1.0`, then dates, then `latest`. */
+export const since = <Fields>(first: string, version: string, fields: Fields): Fields | undefined =>
+  version >= first ? fields : undefined;
+
+export const userDataOf = ({ boot }: Instance): Uint8Array | undefined =>
+  boot.userData === null ? undefined : Buffer.from(boot.userData, 'base64');
+
 const seedBytes = 512;
 
 export const loadInstance = async (parts: InstanceParts, server: Server): Promise<Instance> => ({

@@ -23,16 +23,12 @@ const routesOf = ({ gatewayIp, ipVersion, hostRoutes }: SubnetSpec): StaticRoute
 const dnsServices = (addresses: Iterable<string>): object[] =>
   Array.from(addresses, (address) => ({ type: 'dns', address }));
 
+/** An IPv6 network with an address mode has the static fields too: Talos configures the address from them. */
 const addressing = (subnet: SubnetSpec, address: string): object => {
-  if (subnet.enableDhcp)
-    return {
-      type:
-        subnet.ipVersion === 4
-          ? 'ipv4_dhcp'
-          : `ipv6_${subnet.ipv6AddressMode ?? subnet.ipv6RaMode ?? 'dhcp'}`,
-    };
+  const mode = subnet.enableDhcp && (subnet.ipv6AddressMode ?? subnet.ipv6RaMode);
+  if (subnet.enableDhcp && !mode) return { type: `ipv${subnet.ipVersion}_dhcp` };
   return {
-    type: `ipv${subnet.ipVersion}`,
+    type: `ipv${subnet.ipVersion}${mode ? `_${mode}` : ''}`,
     ip_address: address,
     netmask: netmaskOf(subnet.cidr),
     routes: routesOf(subnet).map(({ destination, nexthop }) => ({
@@ -43,6 +39,11 @@ const addressing = (subnet: SubnetSpec, address: string): object => {
     services: dnsServices(subnet.dnsNameservers),
   };
 };
+
+/** Several addresses of a port must not start several DHCP clients. */
+const withoutRepeats = (networks: readonly object[]): object[] => [
+  ...new Map(networks.map((network) => [JSON.stringify(network), network])).values(),
+];
 
 interface Link {
   readonly id: string;
@@ -63,15 +64,18 @@ const linksOf = ({ server, ports, isUserMode }: Instance): Link[] => {
     mtu: port.network.mtu,
     networks: isUserMode
       ? userMode
-      : subnetAddressesOf(port).map(({ subnet, address }) =>
-          addressing({ ...subnet, enableDhcp: subnet.enableDhcp && hasDhcp }, address),
+      : withoutRepeats(
+          subnetAddressesOf(port).map(({ subnet, address }) =>
+            addressing({ ...subnet, enableDhcp: subnet.enableDhcp && hasDhcp }, address),
+          ),
         ),
   }));
 };
 
 export const networkDataOf = (instance: Instance): object => {
   const links = linksOf(instance);
-  const subnets = instance.ports.flatMap((port) => port.subnets);
+  if (links.length === 0) return {};
+  const subnets = instance.ports.flatMap(subnetAddressesOf).map(({ subnet }) => subnet);
   return {
     links: links.map(({ id, macAddress, mtu }, index) => ({
       id: `link${index}`,

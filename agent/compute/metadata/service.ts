@@ -9,38 +9,24 @@ import type { PortSpec } from '../../network/topology.ts';
 import { guestPasswordBytesMax, metadataWaitersMax } from '../limits.ts';
 import { findServer, type Records, type Server } from '../records.ts';
 import { changeServer } from '../server/change-server.ts';
-import { ec2Documents, ec2Versions } from './ec2.ts';
-import { type Documents, type Instance, type InstanceParts, loadInstance } from './instance.ts';
-import { openStackDocuments, openStackVersions } from './openstack.ts';
+import { ec2Document, ec2Versions } from './ec2.ts';
+import { type Instance, type InstanceParts, loadInstance } from './instance.ts';
+import { openStackDocument, openStackVersions } from './openstack.ts';
 
 type Body = string | Uint8Array;
 
 const notFound = (): ShoalError => new ShoalError('NOT_FOUND', 'The resource could not be found.');
 
-/** A file, or the listing of a folder, in which subfolders end with a slash. */
-const lookUp = (documents: Documents, segments: readonly string[]): Body => {
-  const files = new Map(Object.entries(documents));
-  const folder = segments.map((segment) => `${segment}/`).join('');
-  const file = files.get(segments.join('/')) ?? files.get(folder);
-  if (file !== undefined) return file;
-  const entries = [...files.keys()]
-    .filter((path) => path.startsWith(folder))
-    .map((path) => path.slice(folder.length).replace(/\/.*/, '/'));
-  if (entries.length === 0) throw notFound();
-  return [...new Set(entries)].join('\n');
-};
-
-const documentAt = (instance: Instance, portId: string, segments: readonly string[]): Body => {
+/** EC2's form is both at the top and under `ec2/`. */
+const documentAt = (instance: Instance, segments: readonly string[]): Body => {
   const isOpenStack = segments[0] === 'openstack';
   const versions = isOpenStack ? openStackVersions : ec2Versions;
-  const [version, ...rest] = segments.slice(isOpenStack ? 1 : 0);
+  const [version, ...path] = segments.slice(isOpenStack || segments[0] === 'ec2' ? 1 : 0);
   if (version === undefined) return versions.join('\n');
   if (!versions.includes(version)) throw notFound();
-  const password = instance.server.guestPassword ?? '';
-  return lookUp(
-    isOpenStack ? { ...openStackDocuments(instance), password } : ec2Documents(instance, portId),
-    rest,
-  );
+  const document = (isOpenStack ? openStackDocument : ec2Document)(instance, version, path);
+  if (document === undefined) throw notFound();
+  return document;
 };
 
 const receivePassword = (request: IncomingMessage): Promise<string> => {
@@ -73,7 +59,7 @@ export const openMetadataService = (parts: InstanceParts): MetadataHandler => {
 
   const answer = async (port: PortSpec, request: IncomingMessage, path: string): Promise<Body> => {
     if (request.method === 'GET' || request.method === 'HEAD')
-      return withInstance(port, (instance) => documentAt(instance, port.id, path.split('/').filter(Boolean)));
+      return withInstance(port, (instance) => documentAt(instance, path.split('/').filter(Boolean)));
     if (request.method !== 'POST' || !/^\/openstack\/[^/]+\/password$/.test(path))
       throw new ShoalError('METHOD_NOT_ALLOWED', 'Metadata is read-only.');
     const password = await receivePassword(request);

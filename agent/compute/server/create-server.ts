@@ -36,16 +36,22 @@ const drawMac = (chance: Chance): string =>
   ['fa', '16', '3e', ...[...chance.bytes(3)].map((byte) => byte.toString(16).padStart(2, '0'))].join(':');
 
 /** A server with nothing but a local root disk needs no list, and hosts of format 1 can run it. */
-const disksFor = ({ flavor, image, hardware, mappings, storage }: Resolved): Pick<Server, 'disks'> => {
+const disksFor = (
+  formats: ResolveParts['formats'],
+  { flavor, image, hardware, mappings, storage, rootTag }: Resolved,
+): Pick<Server, 'disks'> => {
   const disks = ownDisksOf(
     flavor,
     image.id === '' ? undefined : originOf(image.id, hardware),
     mappings,
     storage,
+    rootTag,
   );
   const volumeCount = planVolumes(mappings).length;
-  checkDiskCount(disks.length + volumeCount);
-  return storage === 'local' && disks.length === 1 && volumeCount === 0 && !hardware ? {} : { disks };
+  checkDiskCount(formats, disks.length + volumeCount);
+  return storage === 'local' && disks.length === 1 && volumeCount === 0 && !hardware && !rootTag
+    ? {}
+    : { disks };
 };
 
 export const openCreateServer = (
@@ -95,7 +101,7 @@ export const openCreateServer = (
         nicTags: nicTagsOf(asked, nics),
         hasConfigDrive: isTrue(asked.config_drive) || resolved.needsConfigDrive || nics.length === 0,
         hasUserData: Boolean(asked.user_data),
-        ...disksFor(resolved),
+        ...disksFor(parts.formats, resolved),
         ...(volumes.length > 0 && { builder: parts.members.self }),
         needsAdmission: parts.formats.level() >= 2,
         availabilityZone: zone,
@@ -148,6 +154,8 @@ export const openCreateServer = (
     const boot = {
       userData: asked.user_data || null,
       adminPassword: asked.adminPass ?? drawPassword(runtime.chance),
+      files: asked.personality,
+      image: resolved.imageFacts,
     };
     const { isAdmin } = callerFrom(principal);
     const start = {

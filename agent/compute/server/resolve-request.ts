@@ -8,7 +8,14 @@ import type { Images } from '../../image/port.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Network, NicPlan } from '../../network/port.ts';
-import { devicesOf, imageIdOf, type Mapping, mappingsOf } from '../disk/block-devices.ts';
+import {
+  checkBuses,
+  devicesOf,
+  imageIdOf,
+  type Mapping,
+  mappingsOf,
+  ownRootOf,
+} from '../disk/block-devices.ts';
 import { type BootVolumes, planVolumes } from '../disk/boot-volumes.ts';
 import { parseImageDevices } from '../disk/image-devices.ts';
 import { ownDisksOf, storageFor } from '../disk/own-disks.ts';
@@ -23,12 +30,15 @@ import { type HostHints, resolveHints } from '../place/hints.ts';
 import { machineNeedsOf } from '../place/offers.ts';
 import { checkLimit, type Quotas } from '../quota/quotas.ts';
 import type { Flavor, Server } from '../records.ts';
+import { factsOfImage, factsOfVolume, type ImageFacts } from './image-facts.ts';
+import { checkPersonality } from './personality.ts';
 import { badRequestOn, type Ports } from './server-ports.ts';
 import {
   checkImageFits,
   checkMemoryFits,
   checkRequest,
   countsOf,
+  needsConfigDrive,
   nicRequestsOf,
   securityGroupsOf,
 } from './server-request.ts';
@@ -51,6 +61,8 @@ export interface ResolveParts {
 
 export interface Resolved extends Pick<Server, 'flavor' | 'image' | 'hardware' | 'key' | 'driver'> {
   readonly needsConfigDrive: boolean;
+  readonly imageFacts: ImageFacts;
+  readonly rootTag: string | undefined;
   readonly mappings: readonly Mapping[];
   readonly storage: OwnDisk['storage'];
   readonly zone: string | null;
@@ -83,18 +95,30 @@ export const openResolveRequest = (parts: ResolveParts) => {
     const mappings = mappingsOf(imageId, devices, parseImageDevices(image?.properties.block_device_mapping));
     const root = mappings.find(({ bootIndex }) => bootIndex === 0);
     if (mappings.length > 0) formats.require(2, 'create a server with block device mappings');
-    const ofVolume = await parts.bootVolumes.check(callerFrom(principal), mappings, countsOf(asked).max);
+    const ofVolume = await parts.bootVolumes.check(callerFrom(principal), mappings, {
+      serverCount: countsOf(asked).max,
+      hasImage: image !== undefined,
+    });
     const rootImage = root?.source === 'image' ? await getImage(root.sourceId) : undefined;
     const ownImage = root ? undefined : image;
     if (ownImage) checkImageFits(ownImage, flavor);
-    else checkMemoryFits(rootImage?.minRamMiB ?? Number(ofVolume?.min_ram), flavor);
-    const source = ownImage ?? { properties: rootImage?.properties ?? ofVolume ?? {} };
+    // The properties of an image that the request names come before those of the root volume.
+    const ofRoot = rootImage ? factsOfImage(rootImage) : factsOfVolume(ofVolume);
+    const properties = { ...(rootImage?.properties ?? ofVolume), ...image?.properties };
+    const imageFacts = factsOfImage({ ...(image ?? ofRoot), properties });
+    checkMemoryFits(imageFacts.minRamMiB, flavor);
+    const source = ownImage ?? { properties };
+    const hardware = await resolveHardware(parts.images, principal, source);
+    const ownRoot = ownRootOf(devices);
+    checkBuses(ownRoot ? [ownRoot, ...mappings] : mappings, hardware?.diskBus);
     return {
       mappings,
       image: { id: ownImage?.id ?? '', name: ownImage?.name ?? null },
-      hardware: await resolveHardware(parts.images, principal, source),
-      properties: source.properties,
-      needsConfigDrive: source.properties.img_config_drive === 'mandatory',
+      imageFacts,
+      rootTag: ownRoot?.tag,
+      hardware,
+      properties,
+      needsConfigDrive: needsConfigDrive(properties, asked),
     };
   };
 
@@ -168,6 +192,7 @@ export const openResolveRequest = (parts: ResolveParts) => {
       resolveKey(principal, asked.key_name),
       resolveHints(hinted, hostOf),
       checkMetadata(principal, asked),
+      checkPersonality(parts, callerFrom(principal), asked.personality),
     ]);
     const { driver, nics } = await chooseDriver(parts, {
       caller: callerFrom(principal),

@@ -69,26 +69,26 @@ export const nicTagsOf = ({ networks }: Asked, nics: readonly NicPlan[]): Record
     }),
   );
 
+export const isBase64 = (text: string): boolean =>
+  /^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}(==)?|[A-Za-z0-9+/]{3}=?)?$/.test(text.replace(/\s/g, ''));
+
 /** What needs no look-up. */
 export const checkRequest = (
-  asked: Pick<
-    Asked,
-    'user_data' | 'personality' | 'trusted_image_certificates' | 'hostname' | 'min_count' | 'max_count'
-  >,
+  asked: Pick<Asked, 'user_data' | 'trusted_image_certificates' | 'hostname' | 'min_count' | 'max_count'>,
 ): void => {
-  const { user_data, personality } = asked;
+  const { user_data } = asked;
   if (asked.trusted_image_certificates)
     throw bad('Image certificate validation is not supported: there is no key manager.');
   if (asked.hostname && Number(asked.max_count ?? asked.min_count) > 1)
     throw bad('Several servers cannot share a hostname.');
-  if (
-    user_data &&
-    !/^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}(==)?|[A-Za-z0-9+/]{3}=?)?$/.test(user_data.replace(/\s/g, ''))
-  )
-    throw bad('Userdata content cannot be decoded');
-  if (personality && personality.length > 0)
-    throw bad('Personality is no longer served: pass files as user data');
+  if (user_data && !isBase64(user_data)) throw bad('Userdata content cannot be decoded');
 };
+
+/** Personality files reach the guest in no other way. */
+export const needsConfigDrive = (
+  properties: Image['properties'],
+  { personality = [] }: Pick<Asked, 'personality'>,
+): boolean => properties.img_config_drive === 'mandatory' || personality.length > 0;
 
 export const checkMemoryFits = (minRamMiB: number, flavor: Flavor): void => {
   if (flavor.memoryMiB < minRamMiB) throw bad("Flavor's memory is too small for requested image.");

@@ -2,7 +2,7 @@
 import { type Static, Type } from 'typebox';
 import { Metadata } from './metadata.ts';
 import { Count, DiskConfig, Flag, Name, Nullable, Since, Strict, Text, Uuid } from './schema.ts';
-import { serverFields } from './server.ts';
+import { Personality, serverFields } from './server.ts';
 import { Versioned } from './versions.ts';
 
 export const Rebuild = Type.Object(
@@ -13,7 +13,7 @@ export const Rebuild = Type.Object(
     adminPass: Type.Optional(Text),
     metadata: Type.Optional(Metadata),
     preserve_ephemeral: Type.Optional(Flag),
-    personality: Type.Optional(Versioned({ until: 56 }, Type.Array(Type.Unknown()))),
+    personality: Type.Optional(Versioned({ until: 56 }, Personality)),
     key_name: Since(54, Nullable(Name)),
     user_data: Since(57, Nullable(Type.String({ maxLength: 65535 }))),
     trusted_image_certificates: Since(63, Nullable(Type.Array(Text))),

@@ -63,6 +63,12 @@ const Nic = Type.Object(
   Strict,
 );
 
+/** Files for the guest. `contents` is Base64. */
+export const Personality = Type.Array(
+  Type.Object({ path: Type.String({ minLength: 1 }), contents: Type.String() }, Strict),
+);
+export type Personality = Static<typeof Personality>;
+
 /** The fields that an update changes, and that a create or rebuild may set. */
 export const serverFields = {
   accessIPv4: Type.Optional(Address('ipv4')),
@@ -97,7 +103,7 @@ export const CreateServer = Type.Object(
         ),
         block_device_mapping: Type.Optional(Type.Array(LegacyBlockDevice)),
         block_device_mapping_v2: Type.Optional(Type.Array(BlockDevice)),
-        personality: Type.Optional(Versioned({ until: 56 }, Type.Array(Type.Unknown()))),
+        personality: Type.Optional(Versioned({ until: 56 }, Personality)),
         tags: Since(52, Tags),
         trusted_image_certificates: Since(63, Nullable(Type.Array(Text, { minItems: 1, maxItems: 50 }))),
         host: Since(74, Name),

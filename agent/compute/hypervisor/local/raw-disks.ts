@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { ShoalError } from '../../../../proto/error.ts';
 import { GiB } from '../../../../proto/units.ts';
 import { runConfined } from '../../../base/run-confined.ts';
-import { formatCommands } from '../devices.ts';
+import { formatCommand } from '../devices.ts';
 import { formatTimeoutMs } from '../limits.ts';
 import type { Disk } from '../port.ts';
 import { type Backend, localFiles, type Machine, runFor } from './backend.ts';
@@ -56,7 +56,9 @@ export const createRawDisk = async (machine: Machine, disk: Disk, signal: AbortS
   }
   await truncate(path, Math.ceil(source.sizeBytes / 512) * 512);
   if (source.kind === 'blank' && source.format)
-    await runFor(machine, 'format the disk', [...formatCommands[source.format], name], { signal });
+    await runFor(machine, 'format the disk', [...formatCommand({ ...source, format: source.format }), name], {
+      signal,
+    });
 };
 
 /** Whether the disk begins with an MBR, which a GPT disk also has. */

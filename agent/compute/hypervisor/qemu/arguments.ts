@@ -3,9 +3,17 @@
 import { firstSharedFd } from '../confine/launcher.ts';
 import { machineFiles } from '../machine-folder.ts';
 import { bootArguments } from './boot.ts';
-import { baseFilesOf, type Component, configDriveComponents, pciBus, pciDevice } from './components.ts';
-import { pciSlots, type QemuDefinition } from './definition.ts';
+import {
+  baseFilesOf,
+  type Component,
+  configDriveComponents,
+  diskBridge,
+  pciBus,
+  pciDevice,
+} from './components.ts';
+import type { QemuDefinition } from './definition.ts';
 import type { QemuPrograms } from './probe.ts';
+import { hasDiskBridge, pciSlots } from './slots.ts';
 
 /**
  * Before version 9, QEMU misses writes of an emulated CPU during a migration, and the guest arrives with corrupt
@@ -44,9 +52,10 @@ export const qemuArguments = (
   ]),
   // The root bus of q35 has no hot-plug. A bridge gives it the slots that the i440FX has.
   ...(machine.hardware?.chipset === 'q35' ? ['-device', `pcie-pci-bridge,id=${pciBus},addr=2`] : []),
+  ...(hasDiskBridge(machine) ? diskBridge(machine.hardware).option : []),
   ...bootArguments(machine.hardware),
   ...devices.flatMap(({ option }) => option),
-  ...(machine.hasConfigDrive ? configDriveComponents().flatMap(({ option }) => option) : []),
+  ...(machine.hasConfigDrive ? configDriveComponents(machine).flatMap(({ option }) => option) : []),
   ...pciDevice('virtio-rng-pci', pciSlots.random).option,
   '-chardev',
   // In append mode, so that the log can be trimmed while QEMU has it open.

@@ -1,10 +1,12 @@
 /** Disks and NICs as lists of QEMU objects, described once for both the command line and hot-plug. Pure. */
 import { firstSharedFd } from '../confine/launcher.ts';
 import { allDisksOf } from '../devices.ts';
+import { bootBusDisksOf, configDriveId } from '../disk-names.ts';
 import { nbdReconnectSeconds } from '../limits.ts';
 import { diskSocketFile, machineFiles } from '../machine-folder.ts';
 import type { Disk, Hardware, MachineDefinition, Nic, UserLink } from '../port.ts';
-import { diskFile, pciSlots, type QemuDefinition, slotOf } from './definition.ts';
+import { diskFile, type QemuDefinition } from './definition.ts';
+import { pciSlots, slotOf, slotsPerBus } from './slots.ts';
 import { userNetwork } from './user-network.ts';
 
 export type QmpCommand = readonly [name: string, parameters: Readonly<Record<string, unknown>>];
@@ -37,13 +39,25 @@ const component = (flag: string, command: string, properties: Properties): Compo
 });
 
 export const pciBus = 'pci.0';
+const diskBus = 'disks';
+
+/** On q35 it comes after the bridge that is `pciBus`, so that the guest still finds the boot disk first. */
+export const diskBridge = ({ chipset }: Hardware = {}): Component =>
+  component('-device', 'device_add', {
+    driver: 'pci-bridge',
+    id: diskBus,
+    chassis_nr: 1,
+    ...(chipset === 'q35'
+      ? { bus: 'pcie.0', addr: 3 }
+      : { bus: pciBus, addr: pciSlots.diskBridge.toString(16) }),
+  });
 
 export const pciDevice = (driver: string, slot: number, properties: Properties = {}): Component =>
   component('-device', 'device_add', {
     driver,
     id: slotIds(slot).device,
-    bus: pciBus,
-    addr: slot.toString(16),
+    bus: slot < slotsPerBus ? pciBus : diskBus,
+    addr: (slot % slotsPerBus).toString(16),
     ...properties,
   });
 
@@ -78,9 +92,7 @@ const blockDevice = (slot: number, node: object, properties: Properties, place?:
 };
 
 const placeOf = ({ disks, hardware }: MachineDefinition, { id }: Disk): Place => {
-  const index = disks
-    .filter(({ serial }, place) => place === 0 || serial === undefined)
-    .findIndex((disk) => disk.id === id);
+  const index = bootBusDisksOf({ disks }).findIndex((disk) => disk.id === id);
   return hardware?.diskBus && index >= 0 ? { bus: hardware.diskBus, index } : undefined;
 };
 
@@ -145,11 +157,11 @@ export const diskComponents = (machine: QemuDefinition, disk: Disk): Component[]
 };
 
 /** A virtio disk, because cloud-init looks for the drive before a cloud kernel has loaded its CD-ROM driver. */
-export const configDriveComponents = (): Component[] =>
+export const configDriveComponents = (machine: QemuDefinition): Component[] =>
   blockDevice(
-    pciSlots.configDrive,
+    slotOf(machine, { id: configDriveId }),
     { ...fileNode('raw', machineFiles.configDrive), 'read-only': true },
-    { serial: 'config-2' },
+    { serial: configDriveId },
   );
 
 type NicModel = Hardware['nicModel'];

@@ -8,9 +8,10 @@ import { portlessNicId } from '../devices.ts';
 import { qmpPendingMax } from '../limits.ts';
 import { connectIn, machineFiles } from '../machine-folder.ts';
 import type { ConsoleKind, DriverParts } from '../port.ts';
-import { type QemuDefinition, slotOf } from './definition.ts';
+import type { QemuDefinition } from './definition.ts';
 import { startFrameRelay } from './frame-relay.ts';
 import { openQmp, type Qmp } from './qmp.ts';
+import { slotOf } from './slots.ts';
 
 export interface Connections {
   /** Sends a command to the monitor. */
@@ -31,6 +32,7 @@ export const openConnections = (
   { userFirewall }: DriverParts,
   folder: string,
   onPowerChange: () => void,
+  onReset: () => void,
 ): Connections => {
   const relays = new Map<number, Socket>();
   const relayLock = serial('frame relays', qmpPendingMax);
@@ -45,6 +47,7 @@ export const openConnections = (
     };
     opening = openQmp({ folder, name }, ({ event }) => {
       if (powerEvents.has(event)) onPowerChange();
+      if (event === 'RESET') onReset();
     });
     opening.then((qmp) => qmp.closed.then(forget).then(onPowerChange), forget);
     return opening;

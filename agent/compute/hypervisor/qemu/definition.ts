@@ -1,15 +1,15 @@
-/** A machine's definition as machine.json stores it. Devices keep their PCI slots, since guests name NICs by slot. */
+/** A machine's definition as machine.json stores it. */
 import { join } from 'node:path';
 import { ShoalError } from '../../../../proto/error.ts';
 import { readFileIfExists, writeFileAtomic } from '../../../base/atomic-file.ts';
-import { allDisksOf, defaultUserNic, devicesOf, isLocal } from '../devices.ts';
+import { allDisksOf, defaultUserNic, isLocal } from '../devices.ts';
+import { diskIdsOf, nameDisks } from '../disk-names.ts';
 import { machineFiles } from '../machine-folder.ts';
-import type { Device, Disk, DiskSource, MachineDefinition } from '../port.ts';
+import type { Disk, DiskSource, MachineDefinition } from '../port.ts';
+import { inferNames } from './inferred-names.ts';
+import { assignSlots, type SlottedMachine } from './slots.ts';
 
-export interface QemuDefinition extends MachineDefinition {
-  readonly format: 2;
-  /** The id of the device in each PCI slot from `pciSlots.first` on. Null for a free slot. */
-  readonly slots: readonly (string | null)[];
+export interface QemuDefinition extends SlottedMachine {
   /** The file of each local disk. */
   readonly files: Readonly<Record<string, string>>;
   /** Set while the machine must match one on another host. Otherwise QEMU uses its newest version. */
@@ -22,12 +22,6 @@ interface DefinitionV1 extends Omit<MachineDefinition, 'disks' | 'nics'> {
   readonly nic: { readonly macAddress: string; readonly hostName: string } | null;
 }
 
-/** The chipset and the display have slots 0 to 2. */
-export const pciSlots = { first: 3, last: 29, configDrive: 30, random: 31 } as const;
-
-export const slotOf = (machine: QemuDefinition, device: Device): number =>
-  pciSlots.first + machine.slots.indexOf(device.id);
-
 /** The name that format 1 expects of the boot disk. */
 const firstDiskFile = 'disk.qcow2';
 
@@ -37,7 +31,7 @@ export const diskFile = ({ files }: QemuDefinition, { id }: Pick<Disk, 'id'>): s
   throw new ShoalError('NOT_FOUND', `Cannot find local disk ${id}`);
 };
 
-type Layout = MachineDefinition & Partial<QemuDefinition>;
+type Layout = SlottedMachine & Partial<QemuDefinition>;
 
 /** A disk keeps its file. Only the first definition uses `firstDiskFile`, so no file ever changes its disk. */
 const assignFiles = (machine: Layout): QemuDefinition['files'] =>
@@ -50,24 +44,20 @@ const assignFiles = (machine: Layout): QemuDefinition['files'] =>
       ]),
   );
 
-/** Frees the slots of removed devices. A new device gets the slot that it asks for, or else the lowest free one. */
-export const assignSlots = (machine: Layout): QemuDefinition => {
-  const ids = devicesOf(machine).map(({ id }) => id);
-  const slots = Array.from({ length: pciSlots.last - pciSlots.first + 1 }, (_, index) => {
-    const id = machine.slots?.[index];
-    return id && ids.includes(id) ? id : null;
+/** Gives new devices their name, slot and file, and frees those of removed ones. */
+export const layOut = (machine: Layout): QemuDefinition =>
+  assignSlots({
+    ...machine,
+    diskNames: machine.diskNames && nameDisks(machine, diskIdsOf(machine), machine.diskNames),
+    files: assignFiles(machine),
   });
-  for (const { id, slot = 0 } of machine.nics)
-    if (!slots.includes(id) && slots[slot - pciSlots.first] === null) slots[slot - pciSlots.first] = id;
-  for (const id of ids) if (!slots.includes(id)) slots[[...slots, null].indexOf(null)] = id;
-  const nics = machine.nics.map((nic) => ({ ...nic, slot: pciSlots.first + slots.indexOf(nic.id) }));
-  return { ...machine, format: 2, slots, nics, files: assignFiles(machine) };
-};
 
 /** The disk and the NIC get slots 3 and 4, where QEMU had put them. */
 const migrate = ({ disk, nic, format: _, ...rest }: DefinitionV1): QemuDefinition =>
-  assignSlots({
+  layOut({
     ...rest,
+    format: 2,
+    slots: [],
     disks: [{ id: 'root', source: { kind: 'image', ...disk } }],
     nics: nic ? [defaultUserNic(nic.macAddress, nic.hostName)] : [],
   });
@@ -78,7 +68,8 @@ export const loadDefinition = async (folder: string): Promise<QemuDefinition | u
   if (!bytes) return undefined;
   const stored = JSON.parse(Buffer.from(bytes).toString()) as QemuDefinition | DefinitionV1;
   if (stored.format === undefined) return migrate(stored);
-  if (stored.format === 2) return assignSlots(stored);
+  if (stored.format === 2 || stored.format === 3)
+    return layOut({ ...stored, diskNames: stored.diskNames ?? (await inferNames(folder, stored)) });
   throw new ShoalError(
     'CONFLICT',
     `Cannot read the machine in ${folder}: a newer release of shoal defined it`,

@@ -6,8 +6,8 @@ import { tapName } from '../../../network/fabric/plan/host-view.ts';
 import { findMachineProcess } from '../machine-process.ts';
 import type { Diagnostics, Nic, Traffic } from '../port.ts';
 import { slotIds } from './components.ts';
-import { slotOf } from './definition.ts';
 import { type Machine, requireDefinition } from './machine.ts';
+import { slotOf } from './slots.ts';
 
 /** Linux reports times in /proc in hundredths of a second. */
 const ticksPerSecond = 100;

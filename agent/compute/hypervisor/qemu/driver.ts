@@ -19,8 +19,8 @@ import { findMachineProcess, isSuspended } from '../machine-process.ts';
 import type { Capabilities, ConsoleKind, Driver, DriverParts, Hypervisor, QemuSettings } from '../port.ts';
 import { readFirmware, setBootFile, writeFirmware } from './boot.ts';
 import { openConnections } from './connections.ts';
-import { define, destroy } from './define.ts';
-import { loadDefinition, pciSlots } from './definition.ts';
+import { define, destroy, recordReset } from './define.ts';
+import { loadDefinition } from './definition.ts';
 import { diagnose } from './diagnostics.ts';
 import { attach, detach, growDisk, hasLiveGuest } from './hot-plug.ts';
 import { fillDisk, readDiskFile, writeDiskFile } from './local-disks.ts';
@@ -37,13 +37,14 @@ import {
 import { powerOf, setPower } from './power.ts';
 import { probeQemu } from './probe.ts';
 import { copyDisk, restore, suspend } from './saved-state.ts';
+import { devicesMax } from './slots.ts';
 
 const capabilitiesOf = ({ fabric }: DriverParts): Capabilities => ({
   diskSources: ['image', 'blank', 'nbd'],
   nicLinks: fabric ? ['fabric', 'user'] : ['user'],
   // A running process can neither be given another image file nor change its network namespace.
   hotPlug: ['blank', 'nbd', fabric ? 'fabric' : 'user'],
-  devicesMax: pciSlots.last - pciSlots.first + 1,
+  devicesMax,
   consoles: ['serial', 'vnc'],
   canPause: true,
 });
@@ -91,10 +92,28 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
     const known = machines.get(id);
     if (known) return known;
     const folder = folderOf(id);
-    const qemu = openConnections(parts, folder, () => {
+    const tell = (): void => {
       for (const listener of listeners) listener(id);
-    });
-    const machine = { ...parts, id, folder, qemu, programs, launcher, capabilities };
+    };
+    let isResetQueued = false;
+    // A guest can reset without end, and must not fill the queue of its lock.
+    const handleReset = (): void => {
+      if (isResetQueued) return;
+      isResetQueued = true;
+      const record = (): Promise<boolean> => {
+        isResetQueued = false;
+        return recordReset(machine);
+      };
+      locks.run(id, record).then(
+        (isRenamed) => isRenamed && tell(),
+        (error: unknown) => {
+          isResetQueued = false;
+          runtime.log.warn('cannot record disk names', { machine: id, error });
+        },
+      );
+    };
+    const qemu = openConnections(parts, folder, tell, handleReset);
+    const machine: Machine = { ...parts, id, folder, qemu, programs, launcher, capabilities };
     machines.set(id, machine);
     return machine;
   };

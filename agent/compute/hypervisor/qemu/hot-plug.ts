@@ -5,10 +5,11 @@ import { detachTimeoutMs, processPollMs } from '../limits.ts';
 import type { Device, Disk } from '../port.ts';
 import { nbdNode, rawNode, removeBackendCommands, slotIds } from './components.ts';
 import { isLegacyProcess } from './connections.ts';
-import { assignSlots, type QemuDefinition, saveDefinition, slotOf } from './definition.ts';
+import { layOut, type QemuDefinition, saveDefinition } from './definition.ts';
 import { createDisk } from './local-disks.ts';
 import { type Machine, prepareDevice, releaseDevice, requireDefinition } from './machine.ts';
 import { powerOf } from './power.ts';
+import { slotOf } from './slots.ts';
 
 /** Whether a guest is running or paused. Throws CONFLICT if its process is too old for hot-plug and consoles. */
 export const hasLiveGuest = async (machine: Machine): Promise<boolean> => {
@@ -82,7 +83,7 @@ const plugIn = async (machine: Machine, definition: QemuDefinition, device: Devi
 export const attach = async (machine: Machine, device: Device): Promise<void> => {
   const before = await requireDefinition(machine);
   if (findDevice(before, device.id)) return;
-  const after = assignSlots(withDevice(before, device));
+  const after = layOut(withDevice(before, device));
   const isLive = await hasLiveGuest(machine);
   checkDevices(machine.capabilities, after, isLive ? device : undefined);
   // An agent that died during an attach may have left a device in the slot.
@@ -96,7 +97,7 @@ export const detach = async (machine: Machine, deviceId: string, signal?: AbortS
   const before = await requireDefinition(machine);
   const device = findDevice(before, deviceId);
   if (!device) return;
-  const after = assignSlots(withoutDevice(before, deviceId));
+  const after = layOut(withoutDevice(before, deviceId));
   if (await hasLiveGuest(machine)) await clearSlot(machine, slotOf(before, device), signal);
   // In this order a crash can leave an unused file, but never a definition whose disk is missing.
   await saveDefinition(machine.folder, after);

@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import { ShoalError } from '../../../../proto/error.ts';
 import { MiB } from '../../../../proto/units.ts';
 import { lastOutput } from '../console-log.ts';
-import { allDisksOf, formatCommands, isLocal } from '../devices.ts';
+import { allDisksOf, formatCommand, isLocal } from '../devices.ts';
 import { formatTimeoutMs } from '../limits.ts';
 import { diskSocketFile } from '../machine-folder.ts';
-import type { Disk, DiskFormat, Hypervisor } from '../port.ts';
+import type { Disk, FileSystem, Hypervisor } from '../port.ts';
 import { runProgram } from '../program.ts';
 import { baseFilesOf, localDiskNode } from './components.ts';
 import { diskFile, type QemuDefinition } from './definition.ts';
@@ -38,14 +38,14 @@ export const createQcow2 = (
 /** Formats a sparse file and converts it. `target` are the last arguments of `qemu-img convert`. */
 const writeFormatted = async (
   machine: Machine,
-  { format, sizeBytes }: { readonly format: DiskFormat; readonly sizeBytes: number },
+  { sizeBytes, ...fileSystem }: FileSystem & { readonly sizeBytes: number },
   target: readonly string[],
 ): Promise<void> => {
   const path = join(machine.folder, 'format.tmp');
   try {
     await using file = await open(path, 'w', 0o600);
     await file.truncate(sizeBytes);
-    await run(machine, [...(formatCommands[format] ?? []), path]);
+    await run(machine, [...formatCommand(fileSystem), path]);
     await run(machine, [machine.programs.image, 'convert', '-f', 'raw', path, ...target]);
   } finally {
     await rm(path, { force: true });

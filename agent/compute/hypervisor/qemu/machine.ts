@@ -9,8 +9,9 @@ import { machineFiles } from '../machine-folder.ts';
 import type { Capabilities, Device, DriverParts } from '../port.ts';
 import { type Component, diskComponents, tapComponents, userComponents } from './components.ts';
 import type { Connections } from './connections.ts';
-import { diskFile, loadDefinition, type QemuDefinition, slotOf } from './definition.ts';
+import { diskFile, loadDefinition, type QemuDefinition } from './definition.ts';
 import type { QemuPrograms } from './probe.ts';
+import { slotOf } from './slots.ts';
 
 export interface Machine extends DriverParts {
   readonly id: string;

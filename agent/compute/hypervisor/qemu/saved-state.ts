@@ -8,11 +8,12 @@ import { syncFolder } from '../../../base/atomic-file.ts';
 import { migrationPollMs } from '../limits.ts';
 import { machineFiles } from '../machine-folder.ts';
 import { slotIds } from './components.ts';
-import { saveDefinition, slotOf } from './definition.ts';
+import { saveDefinition } from './definition.ts';
 import { convertConfined, createQcow2 } from './local-disks.ts';
 import { grant, type Machine, requireDefinition } from './machine.ts';
 import { awaitMemory, describe, receiveMemory, sendMemory } from './migration.ts';
 import { endProcess, powerOf } from './power.ts';
+import { slotOf } from './slots.ts';
 
 const exists = (path: string): Promise<boolean> => stat(path).then(Boolean, () => false);
 
