@@ -1,5 +1,5 @@
 import test from 'ava';
-import { namesFromArguments } from '../../agent/compute/hypervisor/qemu/inferred-names.ts';
+import { namesFrom } from '../../agent/compute/hypervisor/qemu/inferred-names.ts';
 import { assignSlots } from '../../agent/compute/hypervisor/qemu/slots.ts';
 import { fixedFormats } from '../../agent/membership/formats.ts';
 import { until } from '../until.ts';
@@ -164,7 +164,7 @@ test('slots: a full machine in the old layout refuses another device', (t) => {
   t.throws(() => assignSlots(machineWith(27)), { code: 'CONFLICT', message: /hard reboot/ });
 });
 
-test('slots: the command line of an old machine tells which disks came before its config drive', (t) => {
+test('slots: the names in an old machine follow from what its guest found at boot', (t) => {
   const args = [
     'driver=virtio-blk-pci,id=device3,serial=root',
     'driver=virtio-blk-pci,id=device4,serial=detached',
@@ -173,10 +173,11 @@ test('slots: the command line of an old machine tells which disks came before it
   ];
   const slots = ['root', 'a', null, null, 'b'];
   const machine = { format: 2, slots, hasConfigDrive: true, disks: ['root', 'b', 'a'].map(diskOf) };
-  t.deepEqual(namesFromArguments(machine, args), {
-    root: '/dev/vda',
-    a: '/dev/vdb',
-    'config-2': '/dev/vdc',
-    b: '/dev/vde',
-  });
+  const namesOf = (evidence) => {
+    const names = namesFrom(machine, { args, ...evidence });
+    return names && ['root', 'a', 'b', 'config-2'].map((id) => names[id].at(-1)).join('');
+  };
+  t.is(namesOf({ hotPlugged: ['device4', 'device7'] }), 'abec');
+  t.is(namesOf({ hotPlugged: [] }), 'abcd', 'the guest has rebooted by itself');
+  t.is(namesOf({ hotPlugged: [], args: [...args, '-incoming'] }), undefined);
 });

@@ -91,18 +91,27 @@ withQemu('disk names: a gap is filled by the next disk, or closed by a reboot fr
 withQemu(
   'disk names: a guest of an earlier release keeps them, also through suspension and a restart',
   async (t) => {
-    const { id, driver, inGuest, agreed, restart, file } = await withGuest(t, { isForOldHosts: true });
-    for (const name of ['a', 'b']) await driver.attach(id, volume(name));
+    const { id, driver, inGuest, agreed, reboot, restart, file } = await withGuest(t, {
+      isForOldHosts: true,
+    });
+    const forgetNames = () =>
+      writeFileSync(
+        file,
+        JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), diskNames: undefined }),
+      );
+    await driver.attach(id, volume('a'));
+    await reboot();
+    for (const name of ['b', 'c']) await driver.attach(id, volume(name));
     await agreed();
-    await driver.detach(id, 'a');
-    const stored = JSON.parse(readFileSync(file, 'utf8'));
-    t.is(stored.format, 2);
-    writeFileSync(file, JSON.stringify({ ...stored, diskNames: undefined }));
-    t.like(await agreed(), { 'config-2': '/dev/vdb', b: '/dev/vdd' });
+    await driver.detach(id, 'b');
+    t.is((await driver.definition(id)).format, 2);
+    forgetNames();
+    t.like(await agreed(), { a: '/dev/vdb', 'config-2': '/dev/vdc', c: '/dev/vde' });
     await driver.suspend(id, signal);
+    forgetNames();
     await driver.restore(id, signal);
     await driver.setPower(id, 'running');
-    await driver.attach(id, volume('c'));
+    await driver.attach(id, volume('d'));
     const nicAddress = () => inGuest('readlink -f /sys/class/net/eth0/device/..');
     const before = [await agreed(), await nicAddress()];
     await restart({ isForOldHosts: false });

@@ -10,6 +10,7 @@ import { createFolder, machineFiles } from '../machine-folder.ts';
 import { findMachineProcess } from '../machine-process.ts';
 import type { Disk, MachineSpec } from '../port.ts';
 import { layOut, loadDefinition, type QemuDefinition, saveDefinition } from './definition.ts';
+import { inferNames } from './inferred-names.ts';
 import { createDisk } from './local-disks.ts';
 import { type Machine, releaseDevice } from './machine.ts';
 import { endProcess } from './power.ts';
@@ -53,6 +54,15 @@ export const recordReset = async ({ folder }: Machine): Promise<boolean> => {
   if (isDeepStrictEqual(renamed, known)) return false;
   await saveDefinition(folder, renamed);
   return true;
+};
+
+/** Gives names to the running machine of an earlier release. Resolves with whether it has. */
+export const recordInferredNames = async ({ id, folder, qemu }: Machine): Promise<boolean> => {
+  const [known, found] = [await loadDefinition(folder), await findMachineProcess(folder, id)];
+  if (!known || known.diskNames || !found) return false;
+  const diskNames = await inferNames(qemu, found, known);
+  if (diskNames) await saveDefinition(folder, { ...known, diskNames });
+  return diskNames !== undefined;
 };
 
 /** All that a spec can change, but for the places of the disks. */

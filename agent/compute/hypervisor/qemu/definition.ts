@@ -1,13 +1,15 @@
 /** A machine's definition as machine.json stores it. */
+
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { ShoalError } from '../../../../proto/error.ts';
 import { readFileIfExists, writeFileAtomic } from '../../../base/atomic-file.ts';
 import { allDisksOf, defaultUserNic, isLocal } from '../devices.ts';
 import { diskIdsOf, nameDisks } from '../disk-names.ts';
 import { machineFiles } from '../machine-folder.ts';
+import { findMachineProcess } from '../machine-process.ts';
 import type { Disk, DiskSource, MachineDefinition } from '../port.ts';
-import { inferNames } from './inferred-names.ts';
-import { assignSlots, type SlottedMachine } from './slots.ts';
+import { assignSlots, diskIdsBySlot, type SlottedMachine } from './slots.ts';
 
 export interface QemuDefinition extends SlottedMachine {
   /** The file of each local disk. */
@@ -62,6 +64,15 @@ const migrate = ({ disk, nic, format: _, ...rest }: DefinitionV1): QemuDefinitio
     nics: nic ? [defaultUserNic(nic.macAddress, nic.hostName)] : [],
   });
 
+/** For a definition without names. Those of a guest that runs or is suspended depend on its past: see inferred-names.ts. */
+const namesIfStopped = async (
+  folder: string,
+  machine: QemuDefinition,
+): Promise<QemuDefinition['diskNames']> =>
+  existsSync(join(folder, machineFiles.memory)) || (await findMachineProcess(folder, machine.id))
+    ? undefined
+    : nameDisks(machine, diskIdsBySlot(machine));
+
 /** A file of format 1 is migrated in memory, and rewritten only when the machine's devices change. */
 export const loadDefinition = async (folder: string): Promise<QemuDefinition | undefined> => {
   const bytes = await readFileIfExists(join(folder, machineFiles.definition));
@@ -69,7 +80,7 @@ export const loadDefinition = async (folder: string): Promise<QemuDefinition | u
   const stored = JSON.parse(Buffer.from(bytes).toString()) as QemuDefinition | DefinitionV1;
   if (stored.format === undefined) return migrate(stored);
   if (stored.format === 2 || stored.format === 3)
-    return layOut({ ...stored, diskNames: stored.diskNames ?? (await inferNames(folder, stored)) });
+    return layOut({ ...stored, diskNames: stored.diskNames ?? (await namesIfStopped(folder, stored)) });
   throw new ShoalError(
     'CONFLICT',
     `Cannot read the machine in ${folder}: a newer release of shoal defined it`,

@@ -18,8 +18,8 @@ import { diskSocketFile, isMachineId, machineFolder } from '../machine-folder.ts
 import { findMachineProcess, isSuspended } from '../machine-process.ts';
 import type { Capabilities, ConsoleKind, Driver, DriverParts, Hypervisor, QemuSettings } from '../port.ts';
 import { readFirmware, setBootFile, writeFirmware } from './boot.ts';
-import { openConnections } from './connections.ts';
-import { define, destroy, recordReset } from './define.ts';
+import { isLegacyProcess, openConnections } from './connections.ts';
+import { define, destroy, recordInferredNames, recordReset } from './define.ts';
 import { loadDefinition } from './definition.ts';
 import { diagnose } from './diagnostics.ts';
 import { attach, detach, growDisk, hasLiveGuest } from './hot-plug.ts';
@@ -70,11 +70,13 @@ const sshPort = async ({ id, folder, qemu }: Machine): Promise<number | undefine
 };
 
 /** Uses local state only, so it goes on while the host is cut off from the cluster. */
-const maintain = async ({ id, folder, qemu }: Machine): Promise<void> => {
+const maintain = async ({ id, folder, qemu }: Machine, inferNames: () => void): Promise<void> => {
   await trimLogs(folder);
   const definition = await loadDefinition(folder);
   const found = await findMachineProcess(folder, id);
-  if (definition && found && !(await isSuspended(found))) await qemu.relayFrames(definition);
+  if (!definition || !found || (await isSuspended(found))) return;
+  await qemu.relayFrames(definition);
+  if (!definition.diskNames && !isLegacyProcess(folder)) inferNames();
 };
 
 export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { directory, accel = 'auto' }) => {
@@ -85,42 +87,46 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
   const capabilities = capabilitiesOf(parts);
   const listeners = new Set<(id: string) => void>();
   const machines = new Map<string, Machine>();
+  const queuedRenames = new Set<string>();
   const locks = keyedSerial('machine', qmpPendingMax);
 
   const folderOf = (id: string): string => machineFolder(directory, id);
+  const tell = (id: string): void => {
+    for (const listener of listeners) listener(id);
+  };
+  /** Queues each kind of `record` only once: a guest can reset without end, and must not fill the queue of its lock. */
+  const renameSoon = (id: string, record: (machine: Machine) => Promise<boolean>): void => {
+    const key = `${id} ${record.name}`;
+    if (queuedRenames.has(key)) return;
+    queuedRenames.add(key);
+    const rename = async (): Promise<void> => {
+      queuedRenames.delete(key);
+      const machine = machines.get(id);
+      if (machine && (await record(machine))) tell(id);
+    };
+    locks.run(id, rename).catch((error: unknown) => {
+      queuedRenames.delete(key);
+      runtime.log.warn('cannot record disk names', { machine: id, error });
+    });
+  };
   const machineOf = (id: string): Machine => {
     const known = machines.get(id);
     if (known) return known;
     const folder = folderOf(id);
-    const tell = (): void => {
-      for (const listener of listeners) listener(id);
-    };
-    let isResetQueued = false;
-    // A guest can reset without end, and must not fill the queue of its lock.
-    const handleReset = (): void => {
-      if (isResetQueued) return;
-      isResetQueued = true;
-      const record = (): Promise<boolean> => {
-        isResetQueued = false;
-        return recordReset(machine);
-      };
-      locks.run(id, record).then(
-        (isRenamed) => isRenamed && tell(),
-        (error: unknown) => {
-          isResetQueued = false;
-          runtime.log.warn('cannot record disk names', { machine: id, error });
-        },
-      );
-    };
-    const qemu = openConnections(parts, folder, tell, handleReset);
-    const machine: Machine = { ...parts, id, folder, qemu, programs, launcher, capabilities };
+    const qemu = openConnections(
+      parts,
+      folder,
+      () => tell(id),
+      () => renameSoon(id, recordReset),
+    );
+    const machine = { ...parts, id, folder, qemu, programs, launcher, capabilities };
     machines.set(id, machine);
     return machine;
   };
   const list = async (): Promise<string[]> => (await readdir(directory).catch(() => [])).filter(isMachineId);
   const maintainAll = async (): Promise<void> => {
     for (const id of await list())
-      await maintain(machineOf(id)).catch((error: unknown) =>
+      await maintain(machineOf(id), () => renameSoon(id, recordInferredNames)).catch((error: unknown) =>
         runtime.log.warn('machine maintenance failed', { machine: id, error: String(error) }),
       );
   };

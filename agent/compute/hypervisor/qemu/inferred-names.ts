@@ -1,53 +1,80 @@
-/** The disk names of a machine that was defined by a release that did not track them. */
-import { existsSync } from 'node:fs';
+/** The disk names of a running machine that was started by a release that did not track them. */
 import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import { diskIdsOf, nameDisks } from '../disk-names.ts';
-import { machineFiles } from '../machine-folder.ts';
-import { findMachineProcess } from '../machine-process.ts';
+import type { MachineProcess } from '../machine-process.ts';
 import type { DiskNames } from '../port.ts';
-import { diskIdsBySlot, pciSlots, type SlottedMachine, slotOf } from './slots.ts';
+import { slotIds } from './components.ts';
+import type { Connections } from './connections.ts';
+import { pciSlots, type SlottedMachine, slotOf } from './slots.ts';
+
+export interface Evidence {
+  /** QEMU's command line. */
+  readonly args: readonly string[];
+  /** QEMU's ids of the PCI devices that were plugged in since the guest last booted. */
+  readonly hotPlugged: readonly string[];
+}
 
 /**
- * The command line has the disks that the guest found at boot. Each later one took the first free slot and the first
- * free name, so a free slot before it stands for a name that is free again.
+ * Each hot-plugged disk took the first free slot and the first free name, so a free slot before it stands for a name that
+ * is free again. Undefined if nothing tells whether a free slot had a disk at boot.
  */
-export const namesFromArguments = (machine: SlottedMachine, args: readonly string[]): DiskNames => {
-  const idsInSlots = new Map(diskIdsOf(machine).map((id) => [slotOf(machine, { id }), id]));
-  const serialOf = (id: string): string =>
-    (machine.disks.find((disk) => disk.id === id)?.serial ?? id).slice(0, 20);
-  const [atBoot, later]: [string[], string[]] = [[], []];
-  for (let slot = pciSlots.first; slot <= pciSlots.configDrive; slot++) {
-    const option = args.find((arg) => arg.includes(`,id=device${slot},`)) ?? '';
-    const isVirtioDisk = option.startsWith('driver=virtio-blk-pci,');
-    const isNic = option.includes(',netdev=');
-    const id = idsInSlots.get(slot);
-    const isSame =
-      id && (isVirtioDisk ? option.includes(`,serial=${serialOf(id)}`) : option !== '' && !isNic);
-    if (isSame) atBoot.push(id);
-    else {
-      if (isVirtioDisk) atBoot.push(`gone-${slot}`);
-      if (id) later.push(id);
-      else if (!isNic && !machine.slots[slot - pciSlots.first]) later.push(`gap-${slot}`);
-    }
-  }
+export const namesFrom = (machine: SlottedMachine, { args, hotPlugged }: Evidence): DiskNames | undefined => {
   const ids = diskIdsOf(machine);
-  const names = nameDisks(
+  const places = Array.from({ length: pciSlots.configDrive - pciSlots.first + 1 }, (_, index) => {
+    const slot = pciSlots.first + index;
+    const { device } = slotIds(slot);
+    const id = ids.find((each) => slotOf(machine, { id: each }) === slot);
+    const option = args.find((arg) => arg.includes(`,id=${device},`));
+    return {
+      key: id ?? `free-${slot}`,
+      isCold: id !== undefined && !hotPlugged.includes(device),
+      isHot: id !== undefined && hotPlugged.includes(device),
+      isGap: id === undefined && !machine.slots[index] && !option?.includes(',netdev='),
+      wasEmpty: option === undefined,
+      hadDisk: option?.startsWith('driver=virtio-blk-pci,') ?? false,
+    };
+  });
+  const lastCold = places.slice(0, -1).findLastIndex(({ isCold }) => isCold);
+  if (
+    args.includes('-incoming') &&
+    places.slice(0, lastCold).some(({ isGap, wasEmpty }) => isGap && wasEmpty)
+  )
+    return undefined;
+  // Unless the guest has rebooted by itself, it also found the disks of the command line that are gone now.
+  const hasRebooted = places.some(({ isCold, wasEmpty }) => isCold && wasEmpty);
+  const atBoot = places.filter(({ isCold, hadDisk }) => isCold || (hadDisk && !hasRebooted));
+  const bootNames = nameDisks(
     machine,
-    [...atBoot.filter((id) => ids.includes(id)), ...later],
-    nameDisks(machine, atBoot),
+    atBoot.map(({ key, isCold }) => (isCold ? key : `was-${key}`)),
   );
-  return nameDisks(machine, ids, names);
+  const later = places.filter(({ isHot, isGap }) => isHot || isGap).map(({ key }) => key);
+  const cold = places.filter(({ isCold }) => isCold).map(({ key }) => key);
+  return nameDisks(machine, ids, nameDisks(machine, [...cold, ...later], bootNames));
 };
 
-/** Undefined for a guest that booted in an earlier process, before a migration or a suspension. */
-export const inferNames = async (folder: string, machine: SlottedMachine): Promise<DiskNames | undefined> => {
-  const found = await findMachineProcess(folder, machine.id);
-  if (!found)
-    return existsSync(join(folder, machineFiles.memory))
-      ? undefined
-      : nameDisks(machine, diskIdsBySlot(machine));
-  const args = (await readFile(`/proc/${found.pid}/cmdline`, 'utf8').catch(() => '')).split('\0');
-  const isReadable = args.some((arg) => arg.includes(`,id=device${pciSlots.random},`));
-  return isReadable && !args.includes('-incoming') ? namesFromArguments(machine, args) : undefined;
+interface PciDevice {
+  readonly qdev_id: string;
+  readonly irq?: number;
+  readonly pci_bridge?: { readonly devices?: readonly PciDevice[] };
+}
+
+const withChildren = (device: PciDevice): PciDevice[] => [
+  device,
+  ...(device.pci_bridge?.devices ?? []).flatMap(withChildren),
+];
+
+/** The firmware writes an interrupt line into each device that it finds at boot. Linux leaves that register alone. */
+export const inferNames = async (
+  qemu: Connections,
+  { pid }: MachineProcess,
+  machine: SlottedMachine,
+): Promise<DiskNames | undefined> => {
+  const buses = (await qemu.execute('query-pci')) as { readonly devices: readonly PciDevice[] }[];
+  const devices = buses.flatMap((bus) => bus.devices.flatMap(withChildren));
+  const hasBooted = devices.some(({ qdev_id, irq }) => qdev_id === slotIds(pciSlots.random).device && irq);
+  if (!hasBooted) return undefined;
+  return namesFrom(machine, {
+    args: (await readFile(`/proc/${pid}/cmdline`, 'utf8')).split('\0'),
+    hotPlugged: devices.filter(({ irq }) => !irq).map(({ qdev_id }) => qdev_id),
+  });
 };
