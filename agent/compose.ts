@@ -7,6 +7,7 @@ import { openContext } from './compose/context.ts';
 import { openCore } from './compose/core.ts';
 import { readAdminPassword } from './compose/credentials.ts';
 import { apiUrlOf } from './compose/host.ts';
+import { openLeftovers } from './compose/leftovers.ts';
 import { openNode } from './compose/node.ts';
 import { openOperatorListeners } from './compose/operator-listeners.ts';
 import { retryUntilDone } from './compose/retry.ts';
@@ -70,6 +71,7 @@ export const startAgent = async (
   closing('vitals', () => clearInterval(vitals));
   // After the API has ended and before anything else does: from then on nobody asks this host.
   closing('membership', () => members.leave());
+  const leftovers = openLeftovers(core, services);
   await s3.start();
   closing('s3', () => s3.stop());
   await http.start();
@@ -90,6 +92,7 @@ export const startAgent = async (
       services.network.start();
       services.volumes.start();
       compute.start();
+      leftovers.start();
     },
   );
   void identity.tend(stopping.signal);

@@ -189,6 +189,7 @@ project create research
 project list
 project show research
 project delete research
+project delete research --purge
 role create auditor
 role list
 role show auditor

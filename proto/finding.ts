@@ -116,6 +116,11 @@ export const findingTable = {
     'Start the hosts that are down. Complete or abort old multipart uploads.',
   ),
 
+  PROJECT_LEFTOVERS: warning(
+    'A deleted project has left resources',
+    'Save what you still need, then run "shoal project delete ID --purge".',
+  ),
+
   VOLUME_PROBLEM: warning(
     'A replicated disk is stalled or paused, or cannot be cleaned up',
     'Start the hosts that are down, and check that the cluster has free space.',

@@ -4,6 +4,7 @@ import { serveState } from '../cluster/host-state.ts';
 import { startHostUsage } from '../cluster/host-usage.ts';
 import { openInviteBook } from '../cluster/invite-book.ts';
 import { serveOperator } from '../cluster/operator.ts';
+import { serveProjects } from '../cluster/project/serve-projects.ts';
 import { recorder } from '../cluster/recorder.ts';
 import { serveInvites } from '../cluster/serve-invites.ts';
 import { serveSettings } from '../cluster/serve-settings.ts';
@@ -11,7 +12,11 @@ import type { Core } from './core.ts';
 import type { Services } from './services.ts';
 import { stateOf } from './state.ts';
 
-export const openOperatorApi = (core: Core, { http, compute }: Services, isReady: () => boolean): void => {
+export const openOperatorApi = (
+  core: Core,
+  { http, compute, identity, projectResources }: Services,
+  isReady: () => boolean,
+): void => {
   const { runtime, directory, peer, members, ring, tables, chunks, chunkDirectories, journal } = core;
   const { rpc, roster } = peer;
   const invites = openInviteBook({ tables, clock: runtime.clock });
@@ -46,6 +51,8 @@ export const openOperatorApi = (core: Core, { http, compute }: Services, isReady
     events: { journal, runtime },
     isReady,
   });
+  const kinds = projectResources.flatMap((service) => service.kinds);
+  serveProjects({ runtime, http, journal, deleted: identity.deletedProjects, kinds });
   serveInvites({ ...core, http, issuer: peer.invites, book: invites });
   peer.invites.serve({ consume: invites.consume, welcome: async () => null });
 };

@@ -3,6 +3,7 @@
 import { fromBase64Url } from '../base/bytes.ts';
 import { startStorageFindings } from '../cluster/storage-findings.ts';
 import { type Compute, openCompute } from '../compute/open-compute.ts';
+import type { ProjectResources } from '../flow/project-resources.ts';
 import type { Listener } from '../http/listener.ts';
 import type { Http } from '../http/port.ts';
 import { openHttp } from '../http/server.ts';
@@ -12,9 +13,11 @@ import type { Zones } from '../membership/availability-zones.ts';
 import { recentHosts } from '../membership/storage-room.ts';
 import { serveNetworkApi } from '../network/api/serve.ts';
 import { type NetworkService, openNetwork } from '../network/open-network.ts';
+import { networkResources } from '../network/project-resources.ts';
 import { openUserFirewall } from '../network/user-firewall.ts';
 import { openAccessLog } from '../object/access-log/open-access-log.ts';
 import { openObjects } from '../object/open-objects.ts';
+import { objectResources } from '../object/project-resources.ts';
 import { quotaSums } from '../object/write/room.ts';
 import { verifySignature } from '../peer/host-key.ts';
 import { sub } from '../store/namespace.ts';
@@ -36,6 +39,8 @@ export interface Services {
   readonly disks: Disks;
   readonly volumes: VolumeService;
   readonly compute: Compute;
+  /** In the order of a purge: a service comes before those whose resources it uses. */
+  readonly projectResources: readonly ProjectResources[];
 }
 
 export const openServices = async (core: Core): Promise<Services> => {
@@ -158,5 +163,14 @@ export const openServices = async (core: Core): Promise<Services> => {
   core.serverDisks.promisedBytes = compute.promisedBytes;
 
   frontends.serve(http);
-  return { http, s3, identity, network, disks, volumes, compute };
+  const { hasServer } = compute;
+  const projectResources = [
+    compute.projectResources,
+    networkResources({ store: network.store, tables, hasServer }),
+    volumes.projectResources(tables, hasServer),
+    images.projectResources,
+    objectResources(objects, tables),
+    identity.projectResources,
+  ];
+  return { http, s3, identity, network, disks, volumes, compute, projectResources };
 };

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { type CheckResult, hostFinding } from '../../proto/finding.ts';
 import type { ContentStore } from '../chunk/port.ts';
 import type { Reconciler, Sagas } from '../flow/port.ts';
+import type { ProjectResources } from '../flow/project-resources.ts';
 import type { Authenticate, Http } from '../http/port.ts';
 import type { Images } from '../image/port.ts';
 import type { Journal } from '../journal/port.ts';
@@ -51,12 +52,15 @@ import { openState } from './open-state.ts';
 import { openMaintenance } from './place/maintenance.ts';
 import { openPlacer } from './place/placer.ts';
 import { openPromises } from './place/promises.ts';
+import { computeResources } from './project-resources.ts';
+import { findServer } from './records.ts';
 import { openBaseImages } from './server/base-images.ts';
 import { createSaga } from './server/create-saga.ts';
 import { openCreateServer } from './server/create-server.ts';
 import { asObserved } from './server/host-status.ts';
 import { openInterfaces } from './server/interfaces.ts';
 import { openRecordings } from './server/recordings.ts';
+import { isUuid } from './server/server-request.ts';
 import { statusOf } from './server/server-state.ts';
 import { openServers } from './server/servers.ts';
 import { startSweeper } from './server/sweeper.ts';
@@ -110,6 +114,8 @@ export interface Compute extends Pick<DiskSpace, 'promisedBytes'>, Pick<Host, 'h
   /** The servers of any host, dead ones included. Throws QUORUM_MISSED. */
   serversOn(hostId: string): Promise<{ id: string; name: string; status: string; isMovable: boolean }[]>;
   readonly upkeep: HostUpkeep;
+  readonly projectResources: ProjectResources;
+  hasServer(id: string): Promise<boolean>;
   /** Machines run on. */
   stop(): Promise<void>;
 }
@@ -191,6 +197,8 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
     ],
     upkeep: openHostUpkeep({ ...shared, listHost: serverUses.listHost, report: host.report }),
     haltGuests: host.haltGuests,
+    projectResources: computeResources({ ...shared, ...uses }),
+    hasServer: async (id) => isUuid(id) && (await findServer(shared.records, id)) !== undefined,
     vitals: () => vitalsOf(claims, ownRoom(), hypervisor, capacity),
     zones: () => shared.fleet.zones(),
     promisedBytes: disk.promisedBytes,

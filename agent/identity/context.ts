@@ -6,6 +6,7 @@ import type { Runtime } from '../runtime/ports.ts';
 import type { Authenticator } from './authenticate.ts';
 import type { Catalog } from './catalog.ts';
 import type { CatalogStore } from './catalog-store.ts';
+import type { DeletedProjects } from './deleted-projects.ts';
 import type { Directory } from './directory.ts';
 import type { Issue } from './issue.ts';
 import type { Lockout } from './lockout.ts';
@@ -19,6 +20,7 @@ export interface IdentityContext {
   readonly http: Pick<Http, 'serve'>;
   readonly journal: Journal;
   readonly directory: Directory;
+  readonly deletedProjects: DeletedProjects;
   readonly passwords: Passwords;
   readonly passwordCheck: PasswordCheck;
   readonly lockout: Lockout;

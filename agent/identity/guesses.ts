@@ -83,7 +83,7 @@ export const openGuesses = (clock: Clock, currentBound: () => number): Guess => 
     admit();
     return inTurn(from, async () => {
       admit();
-      // Only a wrong password is looked up again, so an error gives away as much as a refusal.
+      // An error counts too: the account is locked, or a wrong password could not be looked up again.
       const proof = await verify(from).catch((thrown: unknown) => {
         fail();
         throw thrown;

@@ -6,6 +6,7 @@
  */
 import { hourMs } from '../../proto/units.ts';
 import { mapLimit } from '../base/map-limit.ts';
+import type { ProjectResources } from '../flow/project-resources.ts';
 import type { Authenticate, ErrorShape, Http } from '../http/port.ts';
 import { keystoneShape } from '../http/shape.ts';
 import type { Journal } from '../journal/port.ts';
@@ -39,6 +40,7 @@ import { type Bootstrap, openBootstrap } from './bootstrap.ts';
 import { openCatalog, type ServiceType } from './catalog.ts';
 import { openCatalogStore } from './catalog-store.ts';
 import type { IdentityContext } from './context.ts';
+import { type DeletedProjects, openDeletedProjects } from './deleted-projects.ts';
 import { everywhere, openDirectory } from './directory.ts';
 import { type Ec2, openEc2 } from './ec2.ts';
 import { expecting } from './error.ts';
@@ -52,6 +54,7 @@ import { openLogin } from './login.ts';
 import { openOauth } from './oauth.ts';
 import { openPasswords } from './password.ts';
 import { openPasswordCheck } from './password-check.ts';
+import { identityResources } from './project-resources.ts';
 import { openProjectStanding, type StandingOf } from './project-standing.ts';
 import { openSignIn, type SignIn } from './sign-in.ts';
 import type { Signer } from './token.ts';
@@ -89,6 +92,8 @@ export interface Identity {
   readonly imageLimitsOf: UnifiedLimits['imageLimitsOf'];
   /** Of all domains. */
   listProjects(): Promise<readonly { readonly id: string; readonly name: string }[]>;
+  readonly deletedProjects: DeletedProjects;
+  readonly projectResources: ProjectResources;
   /** For Swift's door. */
   readonly signIn: SignIn;
   /** For the S3 door: the secret of an access key and who calls with it. */
@@ -162,6 +167,7 @@ export const openIdentity = async (
     http: guarded({ http, directory }),
     journal,
     directory,
+    deletedProjects: openDeletedProjects(runtime.clock, allTables, directory),
     passwords,
     passwordCheck,
     lockout,
@@ -209,6 +215,8 @@ export const openIdentity = async (
       const domains = await directory.domains.list(everywhere);
       return (await mapLimit(domains, readsMax, ({ id }) => directory.projects.list(id))).flat();
     },
+    deletedProjects: context.deletedProjects,
+    projectResources: identityResources(store),
     signIn: openSignIn(issue),
     ec2Secret: ec2.secretOf,
     domainOf: async (project) => (await directory.recent.project.get(project))?.domainId,

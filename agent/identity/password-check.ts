@@ -63,11 +63,11 @@ export const openPasswordCheck = (
     }
     const rules = await rulesOf(found.domainId);
     const locks = found.options?.ignore_lockout_failure_attempts !== true;
-    if (locks && (await lockout.isLocked(rules, found.id)))
-      throw unauthorized(`The account is locked for user: ${found.id}.`);
-    const user = await guess({ address, subject: `password ${found.id}` }, (owner) =>
-      verifies(found, password, owner),
-    );
+    const user = await guess({ address, subject: `password ${found.id}` }, async (owner) => {
+      if (locks && (await lockout.isLocked(rules, found.id)))
+        throw unauthorized(`The account is locked for user: ${found.id}.`);
+      return verifies(found, password, owner);
+    });
     if (!user) {
       if (locks) await lockout.failed(rules, found.id);
       throw unauthorized();

@@ -3,7 +3,7 @@
  * nothing, so kill -9 anywhere after it leaves garbage and no access. Only a domain goes last, after all it holds:
  * it is disabled by then, and a half-deleted one can be deleted again.
  */
-import { ShoalError } from '../../proto/error.ts';
+import { asShoalError, ShoalError } from '../../proto/error.ts';
 import { mapLimit } from '../base/map-limit.ts';
 import type { IdentityContext } from './context.ts';
 import { type Directory, everywhere } from './directory.ts';
@@ -12,10 +12,10 @@ import { type Actor, actorKey, type Grant, type Target } from './grants.ts';
 import { mustBeMutable } from './immutable.ts';
 import { readsMax } from './limits.ts';
 import type { NamedRecords } from './named.ts';
-import type { RoleRow, TrustRow } from './records.ts';
+import type { ProjectRow, RoleRow, TrustRow } from './records.ts';
 import type { TrustRoot } from './trusts.ts';
 
-type Parts = Pick<IdentityContext, 'directory' | 'lockout'>;
+type Parts = Pick<IdentityContext, 'directory' | 'lockout' | 'deletedProjects'>;
 
 const takeAll = async (directory: Directory, grants: readonly Grant[]): Promise<void> => {
   await mapLimit(grants, readsMax, (grant) =>
@@ -89,9 +89,15 @@ export const removeRole = async (
     );
 };
 
+/** Taking access away must not depend on the note. Without it, the search for owners finds what was left. */
+const noteDeletion = (deleted: Parts['deletedProjects'], { id, name }: ProjectRow): Promise<void> =>
+  deleted.note(id, name).catch((thrown: unknown) => {
+    if (!asShoalError(thrown).retryable) throw thrown;
+  });
+
 /** Throws NOT_FOUND, and FORBIDDEN while other projects are below it. `whole`: they go, too, and nothing is asked. */
 export const removeProject = async (
-  { directory }: Parts,
+  { directory, deletedProjects }: Parts,
   id: string,
   options: { readonly whole?: boolean } = {},
 ): Promise<void> => {
@@ -99,11 +105,14 @@ export const removeProject = async (
   if (!project || project.isDomain) throw notFound('project', id);
   await directory.changing('project', id, () =>
     directory.projects.delete(project.domainId, id, async (row) => {
-      if (options.whole) return;
-      mustBeMutable('project', row);
-      await directory.tree.mustBeLeaf(row);
+      if (!options.whole) {
+        mustBeMutable('project', row);
+        await directory.tree.mustBeLeaf(row);
+      }
+      await noteDeletion(deletedProjects, row);
     }),
   );
+  deletedProjects.announce(id);
   await directory.tree.forget(project);
   await takeAll(directory, await directory.grants.ofTarget({ kind: 'project', id }));
   await removeTrustsOn({ directory }, { kind: 'project', id });

@@ -4,6 +4,7 @@ import { ShoalError } from '../../proto/error.ts';
 import { imageRoutes } from '../../proto/rest/image.ts';
 import type { Route } from '../../proto/rest/route.ts';
 import type { ContentStore } from '../chunk/port.ts';
+import type { ProjectResources } from '../flow/project-resources.ts';
 import type { ApiServer } from '../http/port.ts';
 import { glanceShape } from '../http/shape.ts';
 import type { Journal } from '../journal/port.ts';
@@ -29,6 +30,7 @@ import { openManifests } from './manifest.ts';
 import { openNamespaces } from './metadefs/namespaces.ts';
 import { metadefHandlers } from './metadefs/serve-metadefs.ts';
 import type { Images } from './port.ts';
+import { imageResources } from './project-resources.ts';
 import { type ImageLimits, openImageQuotas } from './quota.ts';
 import { imagePartition, openRecords, type UpdateRow } from './records.ts';
 import { fileHandlers } from './serve-file.ts';
@@ -66,7 +68,7 @@ const handlers: Handlers<typeof imageRoutes> = {
 export const openImages = (
   parts: ImageParts,
   settings: ImageSettings = {},
-): Images & { usage: ImageIndex['usage']; stop(): Promise<void> } => {
+): Images & { usage: ImageIndex['usage']; projectResources: ProjectResources; stop(): Promise<void> } => {
   const { runtime, tables, content, journal, http, formats, members } = parts;
   const { clock } = runtime;
   const log = runtime.log.with({ part: 'image' });
@@ -121,6 +123,7 @@ export const openImages = (
   return {
     ...imageService(context, openPreparer(writing, join(parts.directory, 'image-conversion'))),
     usage: index.usage,
+    projectResources: imageResources(context, index, tables),
     async stop() {
       stopper.abort(new ShoalError('ABORTED', 'The agent is stopping'));
       await Promise.all([sweeper.stop(), context.imports.idle()]);

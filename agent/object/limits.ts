@@ -177,3 +177,6 @@ export const accessLogKeptBytesMax = 256 * MiB;
 export const accessLogDropsToldMs = minuteMs;
 /** Of what senders choose in a line, such as addresses and agents. */
 export const accessFieldCharactersMax = 2 * KiB;
+
+/** Objects of one container that a project's purge deletes at once. */
+export const purgesInFlightMax = 16;

@@ -1,10 +1,11 @@
 /** The Block Storage service: one store of records, used by the API, by Compute and by this host's jobs. */
+import type { ProjectResources } from '../flow/project-resources.ts';
 import type { ApiServer } from '../http/port.ts';
 import type { Journal } from '../journal/port.ts';
 import { zonesOf } from '../membership/availability-zones.ts';
 import type { Formats } from '../membership/formats.ts';
 import type { Context as ObjectContext } from '../object/context.ts';
-import type { Tables } from '../table/port.ts';
+import type { LedKeys, Tables } from '../table/port.ts';
 import { serveVolumeApi } from './api/serve.ts';
 import { serveExport } from './api/serve-export.ts';
 import { openFolders } from './backup/folders.ts';
@@ -15,6 +16,7 @@ import { performTasks } from './jobs/tasks.ts';
 import { openLocalExports } from './local-exports.ts';
 import { openStore } from './model/store.ts';
 import type { Volumes } from './port.ts';
+import { volumeResources } from './project-resources.ts';
 
 interface VolumeParts extends Omit<Context, 'store' | 'runner' | 'tellTaken' | 'zones'> {
   /** Compute's, which has the aggregates. Without Compute there are none. */
@@ -29,6 +31,7 @@ interface VolumeParts extends Omit<Context, 'store' | 'runner' | 'tellTaken' | '
 export interface VolumeService extends Volumes {
   /** Adds the route of `shoal volume serve`, which only the admin socket may have. */
   serveAdminSocket(socket: ApiServer): void;
+  projectResources(tables: LedKeys, hasServer: (id: string) => Promise<boolean>): ProjectResources;
   /** Starts the background work, once the tables can be read. */
   start(): void;
   stop(): Promise<void>;
@@ -72,6 +75,7 @@ export const openVolumes = (parts: VolumeParts): VolumeService => {
     onTaken(listener) {
       forget = listener;
     },
+    projectResources: (tables, hasServer) => volumeResources(context, tables, hasServer),
     serveAdminSocket: (socket) => serveExport(socket, localExports, journal),
     start() {
       runner.start();

@@ -8,6 +8,7 @@ import { type Column, printList, printOne } from '../output.ts';
 import { readPassword } from '../user-file.ts';
 import { findByNameOrId } from './find.ts';
 import { online, settingsOf } from './options.ts';
+import { addProjectDelete } from './project-delete.ts';
 
 interface Row {
   readonly id: string;
@@ -86,6 +87,7 @@ const fourVerbs = (noun: Command, columns: readonly Column<Row>[], options: (cre
     },
   );
 
+  if (kind === 'project') return addProjectDelete(noun);
   online(noun.command(`delete <${kind}>`).description(`delete a ${kind}, by name or id`)).action(
     async (wanted: string, _, command: Command) => {
       const api = await settingsOf(command).client();

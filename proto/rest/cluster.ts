@@ -4,6 +4,7 @@ import { eventRoutes } from './cluster/event.ts';
 import { hostRoutes } from './cluster/host.ts';
 import { inviteRoutes } from './cluster/invite.ts';
 import { layoutRoutes } from './cluster/layout.ts';
+import { projectRoutes } from './cluster/project.ts';
 import { settingRoutes } from './cluster/setting.ts';
 import { upkeepRoutes } from './cluster/upkeep.ts';
 import { usageRoutes } from './cluster/usage.ts';
@@ -17,4 +18,5 @@ export const clusterRoutes = {
   ...upkeepRoutes,
   ...eventRoutes,
   ...settingRoutes,
+  ...projectRoutes,
 } as const;

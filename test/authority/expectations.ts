@@ -271,7 +271,7 @@ const cluster = [
     admin,
     `listHostServers listHosts showHost changeHost removeHost showHostUsage createInvite listInvites revokeInvite showLayout
      planLayout listLayouts changeLayout showHealth showRepair runRepair showScrub runScrub listEvents listSettings showSetting
-     setSetting unsetSetting`,
+     setSetting unsetSetting listProjectResources listDeletedProjects purgeProject`,
   ),
 ];
 

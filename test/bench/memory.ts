@@ -112,6 +112,8 @@ export const benchMemory = async ({ seconds }: BenchOptions): Promise<void> => {
   const add = (what: string, value: number, limit: number): void => {
     rows.push([what, round(value), limit, `${round((100 * value) / limit)} %`]);
   };
+  // The slow clients are all of one project.
+  await cloud.shoal('config', 'set', 'requestsPerProject', '1024');
   await cloud.request('PUT', '/memory');
   await sleep(seconds * 1_000);
   add('idle', await cloud.memoryMiB(), idleMiBMax);

@@ -125,3 +125,12 @@ test('guesses: every route that checks a password, a code or a secret is bounded
   t.is((await login('192.0.2.9', withCode('bob', 'wrong'))).status, 401);
   t.is((await login('192.0.2.9', withCode('ann', totpCode(parseBase32(seed), Date.now())))).status, 201);
 });
+
+test('guesses: those at a locked account count too', async (t) => {
+  const { host } = await openHost(t, { guessesPerMinute: 3, lockoutFailures: 1 });
+  for (const status of [401, 401, 401, 429])
+    t.is(
+      (await host.call('POST', '/v3/auth/tokens', { body: passwordAuth('admin', 'wrong') })).status,
+      status,
+    );
+});

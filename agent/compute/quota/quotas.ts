@@ -59,6 +59,8 @@ export interface Quotas {
   /** Without a user, both are the project's. */
   limitsOf(scope: Scope): Promise<{ readonly project: Limits; readonly user: Limits }>;
   set(scope: Scope, limits: Partial<Limits>): Promise<void>;
+  /** Has the project, or one of its users, limits of its own? */
+  isSet(projectId: string): Promise<boolean>;
   /** Resetting a project resets its users too. */
   reset(scope: Scope): Promise<void>;
   /** The class `default` holds the defaults of all projects. */
@@ -100,6 +102,8 @@ export const openQuotas = ({
         [userId]: { ...all?.[userId], ...limits },
       }));
     },
+    isSet: async (projectId) =>
+      formats.level() >= 2 && (await projects.get(projectId, 'limits')) !== undefined,
     async reset({ projectId, userId }) {
       if (formats.level() < 2) return;
       await projects.change(projectId, 'limits', (all) =>

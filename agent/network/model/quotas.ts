@@ -62,5 +62,8 @@ export const setLimits = async (tx: Transaction, projectId: string, body: QuotaB
   return limitsOf(tx, projectId);
 };
 
+export const hasLimits = async (reader: Reader, projectId: string): Promise<boolean> =>
+  (await reader.get(quotaKey(projectId))) !== undefined;
+
 export const resetLimits = (tx: Transaction, projectId: string): void =>
   tx.set(quotaKey(projectId), undefined);

@@ -24,7 +24,7 @@ interface AutoTopology {
   readonly routerId: string | null;
 }
 
-const keyOf = (projectId: string): Key => ['auto-topology', shardOf(projectId), projectId];
+export const keyOf = (projectId: string): Key => ['auto-topology', shardOf(projectId), projectId];
 
 const createSubnets = async (tx: Transaction, caller: Caller, networkId: string): Promise<void> => {
   const external = await defaultExternalNetwork(tx);

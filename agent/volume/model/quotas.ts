@@ -36,6 +36,9 @@ export const limitsOf = async (reader: Reader, projectId: string | null): Promis
 export const setLimits = async (tx: Transaction, projectId: string | null, limits: Amounts): Promise<void> =>
   tx.set(limitsKey(projectId), { ...(await tx.get<Amounts>(limitsKey(projectId))), ...limits });
 
+export const hasLimits = async (reader: Reader, projectId: string): Promise<boolean> =>
+  (await reader.get(limitsKey(projectId))) !== undefined;
+
 export const resetLimits = (tx: Transaction, projectId: string): void =>
   tx.set(limitsKey(projectId), undefined);
 

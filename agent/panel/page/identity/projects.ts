@@ -22,6 +22,7 @@ import {
   listProjects,
   type Project,
 } from './directory.ts';
+import { DeletedProjects, deleteAction } from './project-delete.ts';
 
 const fieldsOf = (project?: Project) =>
   [
@@ -46,19 +47,6 @@ const createAction: Action = {
     }),
 };
 
-/** Keystone would delete the project and leave its resources running without an owner. */
-const deleteProject = async ({ id }: Project): Promise<void> => {
-  const left = (await loadUsage(id)).filter(
-    ({ name, used }) => used > 0 && ['instances', 'volumes', 'bytes', 'floatingip'].includes(name),
-  );
-  if (left.length > 0)
-    throw new Error(
-      `The project still has resources. Delete these first: ${left.map(({ label }) => label).join(', ')}.`,
-    );
-  await keystone.delete(`/projects/${id}`);
-  navigate(href('projects'));
-};
-
 const projectActions = (project: Project): Action[] => {
   const { id, name, enabled } = project;
   const update = (changes: object): Promise<unknown> =>
@@ -78,13 +66,7 @@ const projectActions = (project: Project): Action[] => {
       () => update({ enabled: false }),
       { when: enabled && isOther },
     ),
-    destructive(
-      'Delete',
-      name,
-      'Its members lose their roles on it. This cannot be undone.',
-      () => deleteProject(project),
-      { when: isOther },
-    ),
+    deleteAction(project, isOther),
   ];
 };
 
@@ -121,6 +103,7 @@ const ProjectList = (): Children => {
         action: createAction,
       },
     }),
+    element(DeletedProjects, {}),
   );
 };
 

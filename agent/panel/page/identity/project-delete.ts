@@ -1,0 +1,107 @@
+/** Deleting a project with what it owns, and the deleted projects that have left something. */
+import { countsText, countText, runPurge } from '../../../../proto/project-purge.ts';
+import type { DeletedProject, PurgePass, ResourceGroup } from '../../../../proto/rest/cluster/project.ts';
+import { cluster, keystone, path } from '../api.ts';
+import { ApiError, hasStatus, ignoreNotFound } from '../call.ts';
+import type { Action } from '../ui/action.ts';
+import { openForm } from '../ui/form.ts';
+import { type Children, element, html } from '../ui/html.ts';
+import { byId, list } from '../ui/list.ts';
+import { select, useLive } from '../ui/live.ts';
+import { section } from '../ui/page.ts';
+import { twoLines } from '../ui/parts.ts';
+import { href, navigate } from '../ui/router.ts';
+import { createStore, type Store, useStore } from '../ui/store.ts';
+
+const purge = (id: string, progress: Store<string>): Promise<void> =>
+  runPurge({
+    pass: () => cluster.post<PurgePass>(path`/deleted-projects/${id}/purge`),
+    isTransient: (error) => error instanceof ApiError && [0, 429, 502, 503, 504].includes(error.status),
+    onProgress: (remaining) => progress.set(countsText(remaining)),
+    nowMs: () => performance.now(),
+    sleep: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
+  }).finally(() => progress.set(''));
+
+const Progress = ({ store }: { readonly store: Store<string> }): Children => {
+  const left = useStore(store);
+  return left && html`<p role="status">Left: ${left}</p>`;
+};
+
+const resourceList = (groups: readonly ResourceGroup[]): Children =>
+  html`<ul>${groups.map(
+    (group) =>
+      html`<li key=${group.kind}><strong>${countText(group)}</strong>${': '}${group.items.map(({ id, name }) => name || id).join(', ')}${group.count > group.items.length ? ', …' : ''}</li>`,
+  )}</ul>`;
+
+const openDeletion = async (id: string, name: string, isDeleted: boolean): Promise<void> => {
+  // A domain's manager may delete a project but not see into it.
+  const owned = await cluster
+    .get<ResourceGroup[]>(path`/projects/${id}/resources`, 'resources')
+    .catch((error: unknown) => {
+      if (isDeleted || !hasStatus(error, 403)) throw error;
+    });
+  const progress = createStore('');
+  const ownsSome = !!owned?.length;
+  const effect = isDeleted
+    ? 'The project is already deleted.'
+    : 'Its members lose their roles, and its URLs stop working.';
+  openForm(`${isDeleted ? 'Purge' : 'Delete'} ${name}?`, {
+    intro: html`<p>${effect} This cannot be undone.</p>${ownsSome && html`<p>It owns:</p>${resourceList(owned)}`}`,
+    fields: [
+      {
+        name: 'purge',
+        type: 'checkbox',
+        label: 'Delete all that it owns',
+        hint: 'Otherwise its servers keep running and its data stays, until you purge it.',
+        isShown: () => ownsSome && !isDeleted,
+      },
+    ],
+    footer: () => element(Progress, { store: progress }),
+    submitLabel: isDeleted ? 'Purge' : 'Delete',
+    isDestructive: true,
+    async submit(values) {
+      // After a purge that failed, the project is gone already.
+      if (!isDeleted) await keystone.delete(path`/projects/${id}`).catch(ignoreNotFound);
+      if (isDeleted || values.purge) await purge(id, progress);
+      navigate(href('projects'));
+    },
+  });
+};
+
+export const deleteAction = (
+  { id, name }: { readonly id: string; readonly name: string },
+  when: boolean,
+): Action => ({
+  label: 'Delete',
+  isDestructive: true,
+  when,
+  run: () => openDeletion(id, name, false),
+});
+
+export const DeletedProjects = (): Children => {
+  const live = useLive(() => cluster.get<DeletedProject[]>('/deleted-projects', 'projects'));
+  const withLeftovers = select(live, (projects) => projects.filter(({ left }) => left.length > 0));
+  if (!withLeftovers.value?.length) return null;
+  return section(
+    'Deleted projects that left resources',
+    [],
+    list<DeletedProject>({
+      live: withLeftovers,
+      noun: 'deleted projects',
+      isPart: true,
+      keyOf: byId,
+      columns: [
+        {
+          title: 'Name',
+          value: ({ id, name }) => name ?? id,
+          cell: ({ id, name }) => twoLines(name ?? 'Name unknown', id),
+        },
+        { title: 'Left', value: ({ left }) => countsText(left) },
+      ],
+      actions: ({ id, name }) => [
+        { label: 'Purge', isDestructive: true, run: () => openDeletion(id, name ?? id, true) },
+      ],
+      empty: { icon: 'project', title: 'Nothing is left', text: '' },
+    }),
+  );
+};

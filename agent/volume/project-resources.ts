@@ -1,0 +1,106 @@
+/** What a project owns in Block Storage. Transfers and attachments are part of their volume's record. */
+import { ShoalError } from '../../proto/error.ts';
+import {
+  type OwnedKind,
+  type ProjectResources,
+  type Purge,
+  projectSetting,
+  requireNoForeign,
+} from '../flow/project-resources.ts';
+import type { LedKeys } from '../table/port.ts';
+import type { Transaction } from '../table/transaction/port.ts';
+import type { Context } from './context.ts';
+import { backups, messages, oldestFirst, type Resources, snapshots, volumes } from './model/collections.ts';
+import { hasLimits, resetLimits } from './model/quotas.ts';
+import type { Resource, VolumeRecord } from './records.ts';
+import type { Actor } from './resources/actor.ts';
+import { writerIdOf } from './resources/attachments.ts';
+import { deleteBackup } from './resources/backups.ts';
+import { deleteSnapshot } from './resources/snapshots.ts';
+import { allTypes, projectDefault, saveType, setProjectDefault } from './resources/types.ts';
+import { deleteVolume } from './resources/volumes.ts';
+
+const actorIn = ({ projectId, userId, requestId }: Purge): Actor => ({
+  projectId,
+  userId,
+  requestId,
+  isAdmin: true,
+});
+
+export const volumeResources = (
+  { store, disks }: Pick<Context, 'store' | 'disks'>,
+  tables: LedKeys,
+  hasServer: (id: string) => Promise<boolean>,
+): ProjectResources => {
+  const owned = <R extends Resource>(
+    kind: string,
+    records: Pick<Resources<R>, 'get' | 'find'>,
+    remove: (tx: Transaction, actor: Actor, record: R) => Promise<void>,
+  ): OwnedKind => ({
+    kind,
+    // Newest first, because an incremental backup must go before its parent.
+    list: async (projectId) =>
+      (await records.find(store.reader(), 'project', projectId)).sort(oldestFirst).reverse(),
+    remove: (id, purge) =>
+      store.transact(purge.projectId, async (tx) => {
+        const record = await records.get(tx, id);
+        if (record?.projectId === purge.projectId) await remove(tx, actorIn(purge), record);
+      }),
+  });
+
+  /** The project's own servers are gone by now, so a server that has the volume is another's. An export is the operator's. */
+  const purgeVolume = async (tx: Transaction, actor: Actor, volume: VolumeRecord): Promise<void> => {
+    const { attachment, diskId } = volume;
+    if (attachment?.owner === 'export')
+      throw new ShoalError(
+        'CONFLICT',
+        `It is exported on host ${attachment.hostName}. Stop "shoal volume serve" there.`,
+      );
+    if (attachment?.owner === 'compute' && attachment.serverId && (await hasServer(attachment.serverId)))
+      throw new ShoalError('CONFLICT', `It is attached to server ${attachment.serverId}.`);
+    // Does no harm if the transaction runs again.
+    if (attachment && diskId) await disks.detach(diskId, writerIdOf(attachment));
+    await deleteVolume(tx, actor, { ...volume, attachment: null }, { force: true });
+  };
+
+  return {
+    kinds: [
+      owned('backup', backups, async (tx, actor, backup) => {
+        requireNoForeign(backup.projectId, 'backup', await backups.find(tx, 'parent', backup.id));
+        if (backup.status !== 'deleting') await deleteBackup(tx, actor, backup, true);
+      }),
+      owned('snapshot', snapshots, (tx, actor, snapshot) => deleteSnapshot(tx, actor, snapshot, true)),
+      owned('volume', volumes, purgeVolume),
+      {
+        kind: 'volume message',
+        isSetting: true,
+        list: (projectId) => messages.find(store.reader(), 'project', projectId),
+        remove: (id, { projectId }) => store.transact(projectId, (tx) => messages.set(tx, id, undefined)),
+      },
+      projectSetting(
+        'default volume type',
+        (projectId) => projectDefault(store.reader(), projectId),
+        (projectId) => store.transact(projectId, async (tx) => setProjectDefault(tx, projectId, undefined)),
+      ),
+      {
+        kind: 'volume type permission',
+        isSetting: true,
+        list: async (projectId) =>
+          (await allTypes(store.reader())).filter(({ projectIds }) => projectIds.includes(projectId)),
+        remove: (id, { projectId }) =>
+          store.transact(id, async (tx) => {
+            const type = (await allTypes(tx)).find((one) => one.id === id);
+            if (type)
+              await saveType(tx, { ...type, projectIds: type.projectIds.filter((one) => one !== projectId) });
+          }),
+      },
+      projectSetting(
+        'volume quota',
+        (projectId) => hasLimits(store.reader(), projectId),
+        (projectId) => store.transact(projectId, async (tx) => resetLimits(tx, projectId)),
+      ),
+    ],
+    // A project has a usage counter for each kind of which it owns something.
+    owners: () => tables.keysLed('block-storage.usage'),
+  };
+};

@@ -1,0 +1,112 @@
+/** shoal project delete [--purge]. */
+import { createInterface } from 'node:readline/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Command } from 'commander';
+import { ShoalError } from '../../proto/error.ts';
+import { countsText, countText, runPurge } from '../../proto/project-purge.ts';
+import { projectRoutes, type ResourceGroup } from '../../proto/rest/cluster/project.ts';
+import type { Client } from '../client.ts';
+import { say } from '../output.ts';
+import { findByNameOrId } from './find.ts';
+import { online, settingsOf } from './options.ts';
+
+interface Project {
+  readonly id: string;
+  readonly name: string | null;
+  readonly isDeleted?: true;
+}
+
+/** A project that exists goes before a deleted one of the same name. */
+const findProject = async (api: Client, wanted: string, mayBeDeleted: boolean): Promise<Project> => {
+  const { projects } = await api.json<{ projects: Project[] }>('identity', 'GET', '/v3/projects');
+  if (!mayBeDeleted || projects.some(({ id, name }) => id === wanted || name === wanted))
+    return findByNameOrId('project', projects, wanted);
+  const noted = (await api.call(projectRoutes.listDeletedProjects)).projects;
+  const isUnnoted =
+    /^[\da-f]{32}$/.test(wanted) && !noted.some(({ id, name }) => id === wanted || name === wanted);
+  return {
+    ...(isUnnoted ? { id: wanted, name: null } : findByNameOrId('project', noted, wanted)),
+    isDeleted: true,
+  };
+};
+
+const describe = (group: ResourceGroup): string => {
+  const names = group.items.map(({ id, name }) => (name || id).replaceAll('\n', ' '));
+  return `  ${countText(group)}: ${names.join(', ')}${group.count > names.length ? ', ...' : ''}`;
+};
+
+/** Throws ABORTED unless the user agrees. */
+const confirm = async (question: string): Promise<void> => {
+  const terminal = createInterface({ input: process.stdin, output: process.stderr });
+  const answer = await terminal.question(`${question} [y/N] `).catch(() => '');
+  terminal.close();
+  if (!/^y(es)?$/i.test(answer.trim())) throw new ShoalError('ABORTED', 'Nothing was deleted');
+};
+
+const purge = async (api: Client, project: string): Promise<void> => {
+  let shown = '';
+  await runPurge({
+    pass: () => api.call(projectRoutes.purgeProject, { params: { project } }),
+    isTransient: (error) => error instanceof ShoalError && error.retryable,
+    onProgress(remaining) {
+      const text = countsText(remaining);
+      if (text !== shown && text !== '') say(`Left: ${text}`);
+      shown = text;
+    },
+    nowMs: () => performance.now(),
+    sleep,
+  }).catch((cause: unknown) => {
+    if (!(cause instanceof ShoalError)) throw cause;
+    throw new ShoalError(
+      cause.code,
+      `${cause.message}\nTo go on, run: shoal project delete ${project} --purge`,
+      { cause },
+    );
+  });
+};
+
+export const addProjectDelete = (noun: Command): void =>
+  void online(
+    noun
+      .command('delete <project>')
+      .description('delete a project, by name or id; lists what it owns, and asks first in a terminal'),
+  )
+    .option(
+      '--purge',
+      'also delete all that it owns; run it again to resume, or for a project that is already deleted',
+    )
+    .option('--yes', 'do not ask')
+    .action(async (wanted: string, options: { purge?: true; yes?: true }, command: Command) => {
+      const api = await settingsOf(command).client();
+      const { id, isDeleted } = await findProject(api, wanted, options.purge === true);
+      // A domain's manager may delete a project but not see into it, and an older agent has no such route.
+      const listed = await api
+        .call(projectRoutes.listProjectResources, { params: { project: id } })
+        .catch((error: unknown) => {
+          if (options.purge || !(error instanceof ShoalError)) throw error;
+          say(
+            `Cannot list what the project owns: ${error.code === 'FORBIDDEN' ? "only the cloud's admin can" : error.message}`,
+          );
+        });
+      const owned = listed?.resources ?? [];
+      if (owned.length > 0) say([`Project ${id} owns:`, ...owned.map(describe)].join('\n'));
+      if (options.purge && id === api.projectId)
+        throw new ShoalError(
+          'CONFLICT',
+          'Cannot purge the project that you are logged in to. Log in to another one',
+        );
+      if (process.stdin.isTTY && process.stderr.isTTY && !options.yes) {
+        const rest = options.purge
+          ? ' and all that it owns'
+          : owned.length > 0
+            ? ' and leave these behind'
+            : '';
+        await confirm(`Delete project ${JSON.stringify(wanted)}${rest}?`);
+      }
+      if (!isDeleted) await api.fetch('identity', 'DELETE', `/v3/projects/${id}`);
+      if (options.purge) await purge(api, id);
+      else if (owned.length > 0)
+        say(
+          `These remain, and servers keep running. To delete them, run: shoal project delete ${id} --purge`,
+        );
+    });

@@ -1,0 +1,69 @@
+/** What a project owns, and the deletion of what a deleted project has left. */
+import { type Static, Type } from 'typebox';
+import { route } from '../route.ts';
+
+const KindCount = Type.Object({
+  /** In the singular, such as "floating IP". */
+  kind: Type.String(),
+  count: Type.Integer(),
+});
+export type KindCount = Static<typeof KindCount>;
+
+const ResourceGroup = Type.Object({
+  ...KindCount.properties,
+  /** The first 20. */
+  items: Type.Array(Type.Object({ id: Type.String(), name: Type.String() })),
+});
+export type ResourceGroup = Static<typeof ResourceGroup>;
+
+const DeletedProject = Type.Object({
+  id: Type.String(),
+  /** Null if a release before format 5 deleted it. */
+  name: Type.Union([Type.String(), Type.Null()]),
+  /** As last counted. Empty also if it has not been counted yet. */
+  left: Type.Array(KindCount),
+});
+export type DeletedProject = Static<typeof DeletedProject>;
+
+const PurgePass = Type.Object({
+  isDone: Type.Boolean(),
+  /** Something was deleted in this call. */
+  hasProgressed: Type.Boolean(),
+  /** Something is still being deleted, or failed in a way that may pass. */
+  isWaiting: Type.Boolean(),
+  remaining: Type.Array(KindCount),
+  /** A sentence for each of the first 20 resources that could not be deleted. */
+  failures: Type.Array(Type.String()),
+});
+export type PurgePass = Static<typeof PurgePass>;
+
+export const projectRoutes = {
+  listProjectResources: route({
+    api: 'cluster',
+    name: 'listProjectResources',
+    method: 'GET',
+    path: '/v1/projects/:project/resources',
+    policy: 'admin',
+    answer: Type.Object({ resources: Type.Array(ResourceGroup) }),
+    status: 200,
+  }),
+  listDeletedProjects: route({
+    api: 'cluster',
+    name: 'listDeletedProjects',
+    method: 'GET',
+    path: '/v1/deleted-projects',
+    policy: 'admin',
+    answer: Type.Object({ projects: Type.Array(DeletedProject) }),
+    status: 200,
+  }),
+  /** Deletes for some seconds. Call it again, on any host, until it is done. 409 unless the project is deleted. */
+  purgeProject: route({
+    api: 'cluster',
+    name: 'purgeProject',
+    method: 'POST',
+    path: '/v1/deleted-projects/:project/purge',
+    policy: 'admin',
+    answer: PurgePass,
+    status: 200,
+  }),
+} as const;
