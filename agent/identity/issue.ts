@@ -6,6 +6,7 @@ import { minuteMs } from '../../proto/units.ts';
 import { actorOf } from '../http/port.ts';
 import type { Journal } from '../journal/port.ts';
 import type { Clock } from '../runtime/ports.ts';
+import { unauthorized } from './error.ts';
 import type { LoginRequest } from './known.ts';
 import { refusalsPerMinuteMax } from './limits.ts';
 import type { Issued, Login } from './login.ts';
@@ -39,6 +40,11 @@ const nameOf = (proofs: AuthRequest['auth']['identity']): string => {
   return (named?.id ?? named?.name ?? 'token').slice(0, 255);
 };
 
+/** What a shell makes of an openrc file with Windows line ends. */
+const endsWithReturn = (auth: AuthRequest['auth']): boolean => /[^\\]\\r"/.test(JSON.stringify(auth));
+const crlfHint =
+  'The login failed, and one of its values ends with a carriage return. If they come from an openrc file, save it with LF line ends instead of CRLF.';
+
 export const openIssue = ({
   login,
   journal,
@@ -64,7 +70,7 @@ export const openIssue = ({
         const target = nameOf(auth.identity);
         journal.append({ ...event, actor: null, target, outcome: 'refused', detail: { code } });
       }
-      throw error;
+      throw code === 'NOT_AUTHENTICATED' && endsWithReturn(auth) ? unauthorized(crlfHint) : error;
     }
   };
 };

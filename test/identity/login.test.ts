@@ -333,3 +333,10 @@ test('login: done and refused logins are in the journal, never a password', asyn
   t.like(logins[1], { outcome: 'refused', target: 'admin', actor: null });
   t.notRegex(JSON.stringify(world.events), /secret|first light/);
 });
+
+test('login: values from an openrc file with Windows line ends are refused with that reason', async (t) => {
+  const { host } = await openHost(t);
+  const answer = await host.call('POST', '/v3/auth/tokens', { body: passwordAuth('admin\r', 'secret\r') });
+  t.is(answer.status, 401);
+  t.regex(answer.body.error.message, /CRLF/);
+});
