@@ -36,8 +36,10 @@ export const buildAttemptsMax = 12;
 export const restartsMax = 3;
 export const restartWindowMs = 10 * minuteMs;
 
-/** A guest that has not released a disk or NIC after this keeps it. It may have had to boot first. */
-export const detachGiveUpMs = 100 * secondMs;
+/** An attach or detach that is still failing after this is rolled back. The guest may have had to boot first. */
+export const deviceGiveUpMs = 100 * secondMs;
+/** A task whose steps keep failing for a cause that may pass fails after this. */
+export const taskGiveUpMs = 10 * minuteMs;
 
 // --- requests between hosts ---
 /** The target decides from its own disk. It may be overloaded and still be the only host with room. */

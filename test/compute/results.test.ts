@@ -6,7 +6,7 @@ import { act as command, historyOf, requestOn } from '../../cli/server/instance-
 import { ShoalError } from '../../proto/error.ts';
 import { until } from '../until.ts';
 import { boot, clientOf, hostOf } from './calls.ts';
-import { callApi, startCloud, untilGone, untilStatus } from './cloud.ts';
+import { callApi, showServer, startCloud, untilGone, untilStatus } from './cloud.ts';
 
 const liveMigration = { 'os-migrateLive': { host: null, block_migration: 'auto' } };
 
@@ -241,6 +241,27 @@ test('results: a failover is in the history, and completes the task that it inte
     { action: 'evacuate', user_id: null, message: null },
     { action: 'stop' },
   ]);
+});
+
+test('results: a failover completes a hard reboot from ERROR', async (t) => {
+  const { cloud, host, own, id, api, user, record } = await setUp(t);
+  await user.act(id, { 'os-resetState': { state: 'error' } });
+  own.hypervisor.onStep = () => Promise.reject(new ShoalError('TIMEOUT', 'It is dying'));
+  await command(api, id, { reboot: { type: 'HARD' } });
+  await own.kill();
+  await cloud.fastForwardUntil('the failover', async () => (await record()).host !== own.id);
+  await until('its arrival', async () => (await record()).taskState === null);
+  t.is((await showServer(host, id)).status, 'ACTIVE');
+});
+
+test('results: a task is not tried for ever, and a source that cannot stop ends the resize', async (t) => {
+  const { cloud, id, api, act, waitFor, failAt, record } = await setUp(t, ['a']);
+  failAt('stopped');
+  t.regex(await act({ resize: { flavorRef: '84' } }), /ACTIVE. No stopped today/);
+  failAt('export', 'TIMEOUT');
+  const copying = await command(api, id, { createImage: { name: 'copy' } });
+  await cloud.fastForwardUntil('it gives up', async () => (await record()).taskState === null);
+  t.regex(await waitFor(copying), /ACTIVE. No export today/);
 });
 
 test('live migration: a target that takes minutes to get ready, and times out once, still gets the server', async (t) => {

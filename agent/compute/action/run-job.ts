@@ -1,5 +1,5 @@
 /** Does a server's job on its host, as a step of the reconciler. */
-import { asShoalError, ShoalError } from '../../../proto/error.ts';
+import { ShoalError } from '../../../proto/error.ts';
 import type { Images } from '../../image/port.ts';
 import type { Extent } from '../../volume/disk/port.ts';
 import { qcow2Stream } from '../../volume/image/qcow2-stream.ts';
@@ -137,22 +137,12 @@ const runners: { readonly [Kind in Job['kind']]: Run<Kind> } = {
   offload,
 };
 
-/** Throws what may pass, so that the next look tries again. */
-export const runJob = async (parts: JobParts, seen: Server, job: Job, signal: AbortSignal): Promise<void> => {
-  const nowMs = (): number => parts.runtime.clock.wallMs();
-  const end = await (runners[job.kind] as Run<Job['kind']>)(parts, seen, job, signal).then(
-    (changes) => (server: Server) => ({ ...server, ...changes }),
-    (thrown: unknown) => {
-      const error = asShoalError(thrown);
-      if (error.retryable || signal.aborted) throw thrown;
-      parts.runtime.log.warn('job failed', { server: seen.id, job: job.kind, error });
-      // The other jobs have not harmed the server.
-      return (server: Server) =>
-        job.kind === 'reimage'
-          ? failed(server, error.message, nowMs())
-          : { ...failTask(server, error.message), taskState: null };
-    },
-  );
+const endJob = async (
+  parts: JobParts,
+  seen: Server,
+  job: Job,
+  end: (server: Server) => Server,
+): Promise<void> => {
   await cleanUpJob(parts, seen);
   await changeServer(
     parts.records,
@@ -163,6 +153,20 @@ export const runJob = async (parts: JobParts, seen: Server, job: Job, signal: Ab
       server.tasksEnded === seen.tasksEnded &&
       server.wanted !== 'deleted' &&
       !server.move,
-    (server) => ({ ...end(server), job: undefined, updatedAtMs: nowMs() }),
+    (server) => ({ ...end(server), job: undefined, updatedAtMs: parts.runtime.clock.wallMs() }),
   );
 };
+
+/** If it throws, the job is still in the record. */
+export const runJob = async (parts: JobParts, seen: Server, job: Job, signal: AbortSignal): Promise<void> => {
+  const changes = await (runners[job.kind] as Run<Job['kind']>)(parts, seen, job, signal);
+  await endJob(parts, seen, job, (server) => ({ ...server, ...changes }));
+};
+
+/** Only overwriting its root volume can have harmed the server. */
+export const failJob = (parts: JobParts, seen: Server, job: Job, reason: string): Promise<void> =>
+  endJob(parts, seen, job, (server) =>
+    job.kind === 'reimage'
+      ? failed(server, reason, parts.runtime.clock.wallMs())
+      : { ...failTask(server, reason), taskState: null },
+  );

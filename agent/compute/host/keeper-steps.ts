@@ -5,7 +5,7 @@
 
 import { asShoalError } from '../../../proto/error.ts';
 import { cleanUpJob } from '../action/job-files.ts';
-import { type JobParts, runJob } from '../action/run-job.ts';
+import { failJob, type JobParts, runJob } from '../action/run-job.ts';
 import {
   buildAttemptsMax,
   claimGraceMs,
@@ -14,6 +14,7 @@ import {
   restartWindowMs,
   shutdownGraceMs,
 } from '../limits.ts';
+import { abort } from '../move/move-record.ts';
 import { type MoveParts, openMoveSteps } from '../move/move-steps.ts';
 import { failedInMove } from '../move/transitions.ts';
 import type { Server } from '../records.ts';
@@ -24,6 +25,7 @@ import { releasePorts } from '../server/server-ports.ts';
 import { failed } from '../server/server-state.ts';
 import { isSameRoom } from './claims.ts';
 import { isTransient } from './copy-check.ts';
+import { openTaskFailures } from './give-up.ts';
 import { machineExports, releaseExports } from './machine-disks.ts';
 import { bindPorts } from './machine-nics.ts';
 import { openMachines } from './machines.ts';
@@ -51,6 +53,7 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
   const buildFailures = new Map<string, number>();
   /** Server to its task and the request's time: a reboot whose record could not be written is not done again for that. */
   const rebooted = new Map<string, string>();
+  const taskFailures = openTaskFailures(runtime.clock);
   const resumed = new Map<string, number>();
   const nowMs = (): number => runtime.clock.wallMs();
 
@@ -108,7 +111,7 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
     await releaseExports(parts, serverId);
     await records.byHost.delete(self, serverId);
     await claims.release(serverId);
-    for (const memory of [restarts, buildFailures, rebooted, resumed]) memory.delete(serverId);
+    for (const memory of [restarts, buildFailures, taskFailures, rebooted, resumed]) memory.delete(serverId);
   };
 
   const build = async (server: Server, signal: AbortSignal): Promise<void> => {
@@ -266,8 +269,9 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
       if (!server || step.do === 'remove' || step.do === 'let go') return;
       // The machine itself is fine, and its maintenance is tried again.
       if (step.do === 'nothing') return;
-      if (step.do === 'move' && step.part !== 'arrive') return;
-      const mayPass = isTransient(parts, server, error);
+      // The other parts end the move themselves.
+      if (step.do === 'move' && step.part !== 'arrive' && step.part !== 'leave') return;
+      const mayPass = isTransient(parts, server, error) && !taskFailures.isHopeless(server);
       // A server that has just lost its host must not wait for the next pass.
       if (mayPass && server.move) parts.lookSoon(server.id);
       if (step.do === 'build') {
@@ -275,7 +279,14 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
         buildFailures.set(server.id, failures);
         if (!mayPass || error.code === 'NO_CAPACITY' || failures >= buildAttemptsMax)
           await giveUp(server, error.message);
-      } else if (!mayPass) await fail(server, error.message);
+        return;
+      }
+      if (mayPass) return;
+      if (step.do === 'job') await failJob(parts, server, step.job, error.message);
+      else if (step.do === 'move' && step.part === 'leave')
+        await abort(parts, server, 'error', error.message);
+      else await fail(server, error.message);
+      parts.lookSoon(server.id);
     },
   };
 };

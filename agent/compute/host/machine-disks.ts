@@ -10,7 +10,6 @@ import type { Records, Server } from '../records.ts';
 import { changeServer, isStillHere } from '../server/change-server.ts';
 import { failRequest, failTask, openRequestFor } from '../server/outcomes.ts';
 import { disksOf, pluggedDisksOf, type ServerDisk, type VolumeAttachments } from './description.ts';
-import { shouldGiveUpDetach } from './detach-timeout.ts';
 import {
   fileSystemOf,
   isOriginal,
@@ -19,6 +18,7 @@ import {
   type SpecParts,
   specOf,
 } from './disk-specs.ts';
+import { shouldGiveUpAttach, shouldGiveUpDetach } from './give-up.ts';
 import { requireHeld } from './taken-volumes.ts';
 
 export interface DiskParts extends SpecParts {
@@ -216,7 +216,7 @@ const hotAttach = async (
     const named = await recordDiskNames(parts, server);
     return await markAttached(parts, named, disksOf(named).find(({ id }) => id === disk.id) ?? disk);
   } catch (error) {
-    if (signal.aborted || asShoalError(error).retryable) throw error;
+    if (signal.aborted || !shouldGiveUpAttach(parts, server, disk.id, error)) throw error;
     return (await undoAttaching(parts, server, error, [disk])) ?? server;
   }
 };
@@ -285,7 +285,7 @@ export const syncIdleVolumes = async (parts: DiskParts, seen: Server, signal: Ab
       await provideReplicated(parts, server, disk, { signal });
       server = await markAttached(parts, server, disk);
     } catch (error) {
-      if (signal.aborted || asShoalError(error).retryable) throw error;
+      if (signal.aborted || !shouldGiveUpAttach(parts, server, disk.id, error)) throw error;
       server = (await undoAttaching(parts, server, error, [disk])) ?? server;
     }
   await finishDetaching(

@@ -12,7 +12,7 @@ import type { Records, Server } from '../records.ts';
 import { changeServer, isStillHere } from '../server/change-server.ts';
 import { failRequest } from '../server/outcomes.ts';
 import { bindingOf, type Ports, portsOf, subnetAddressesOf } from '../server/server-ports.ts';
-import { shouldGiveUpDetach } from './detach-timeout.ts';
+import { shouldGiveUpAttach, shouldGiveUpDetach } from './give-up.ts';
 
 interface NicParts {
   readonly runtime: Runtime;
@@ -79,7 +79,7 @@ const addNic = async (parts: NicParts, server: Server, port: PortDetails): Promi
   try {
     await parts.hypervisor.attach(serverId, nicOf(parts.hypervisor, server, port));
   } catch (error) {
-    if (asShoalError(error).retryable) throw error;
+    if (!shouldGiveUpAttach(parts, server, port.id, error)) throw error;
     parts.runtime.log.warn('cannot attach a port', { server: serverId, port: port.id, error });
     await parts.ports.release(port.id, serverId);
     await endChange(parts, server, 'attach', port.id, asShoalError(error).message);

@@ -1,7 +1,7 @@
 /** Defines a server's machine from its record, and supplies what it needs to run: disks, base images and NICs. */
 
 import { existsSync } from 'node:fs';
-import { asShoalError, hasCode } from '../../../proto/error.ts';
+import { hasCode } from '../../../proto/error.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { PortDetails } from '../../network/port.ts';
 import { diskOrderOf, withDiskNames } from '../disk/device-names.ts';
@@ -18,6 +18,7 @@ import { restoreUefiVariables, saveUefiVariables } from '../server/uefi-variable
 import { hardwareOf, provideBootFiles } from './boot-files.ts';
 import { disksOf, hasPendingDisks } from './description.ts';
 import { diskSpecsOf, originalOf } from './disk-specs.ts';
+import { shouldGiveUpAttach } from './give-up.ts';
 import {
   type DiskParts,
   detachingDisksOf,
@@ -148,7 +149,8 @@ export const openMachines = (parts: MachineParts): Machines => {
       await define(server, signal);
       return await finishAttaching(parts, server, signal);
     } catch (error) {
-      const mayPass = signal.aborted || asShoalError(error).retryable || server.vmState === 'building';
+      const isFinal = disksOf(server).some(({ id }) => shouldGiveUpAttach(parts, server, id, error));
+      const mayPass = signal.aborted || !isFinal || server.vmState === 'building';
       // A server that cannot get a new disk still starts. A move must not end as if it had succeeded.
       const undone = mayPass ? undefined : await undoAttaching(parts, server, error);
       if (!undone || (server.move && disksOf(server).some((disk) => originalOf(server, disk)))) throw error;

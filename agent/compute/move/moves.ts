@@ -173,7 +173,9 @@ export const openMoves = (parts: MovesParts): Moves => {
       const submission = { ...submissionOf('evacuate', request.asker), awaits: 'evacuation' } as const;
       const after = await change(seen, submission, (server) => {
         const recovered: Server =
-          server.vmState === 'error' ? { ...withoutMode(server), vmState: 'active', fault: null } : server;
+          server.vmState === 'error' && !server.taskState
+            ? { ...withoutMode(server), vmState: 'active', fault: null }
+            : server;
         return beginEvacuation(recovered, id, request.host ?? null);
       });
       if (seen.move) await migrations.end(seen.move, isLeaving(seen) ? 'error' : 'completed');

@@ -158,9 +158,11 @@ export const arrived = (server: Server): Server => {
   };
 };
 
-/** Ends any other move. One that had not left the host has failed. */
-export const beginEvacuation = (server: Server, id: number, target: string | null): Server => {
-  const { move } = server;
+/** Ends any other move. One that had not left the host has failed. A task that was leading out of ERROR still does. */
+export const beginEvacuation = (seen: Server, id: number, target: string | null): Server => {
+  const { move } = seen;
+  const isRecovering = seen.vmState === 'error' && seen.taskState !== null && !move;
+  const server: Server = isRecovering ? { ...seen, vmState: vmStateFor(seen), fault: null } : seen;
   const interruptedTask = move ? move.interruptedTask : (server.taskState ?? undefined);
   const isAborted = isLeaving(server) && !isEvacuating(server);
   const free = isAborted ? endTask(failTask(server, "The server's host went down.")) : server;

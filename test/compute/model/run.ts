@@ -14,8 +14,22 @@ import { startWorld } from './world.ts';
 
 const rounds = 3;
 const requestsPerRound = 25;
-/** The sweeper frees what a dead host left after two minutes, and a detach is given up after 100 s. */
-const restMsMax = 10 * 60_000;
+/** A task that keeps failing is given up after ten minutes, and the sweeper waits two. */
+const restMsMax = 15 * 60_000;
+/** A deletion is never given up, so `destroy` is not among them. */
+const driverSteps = [
+  'define',
+  'running',
+  'stopped',
+  'paused',
+  'attach',
+  'detach',
+  'fill',
+  'export',
+  'suspend',
+  'twin',
+  'send',
+];
 
 const setUp = async (run) => {
   const { world, random } = run;
@@ -153,6 +167,16 @@ const comeToRest = async (run) => {
   }
 };
 
+/** Also while a step of the driver never works. Only an evacuation goes on trying, and a detach from a paused guest. */
+const actionsEnd = async (run) => {
+  for (const server of run.servers)
+    await eventually(run, async () => {
+      const { move, wanted } = (await recordOf(run, server)) ?? {};
+      if (move?.kind === 'evacuation' || wanted === 'paused') return;
+      assert.deepEqual(await readOutcomes(run, server), [], `actions on ${server.id} never end`);
+    });
+};
+
 const waysBack = {
   ...{ ERROR: 'rebootHard', SHUTOFF: 'start', PAUSED: 'unpause', SUSPENDED: 'resume', RESCUE: 'unrescue' },
   ...{ SHELVED: 'unshelve', SHELVED_OFFLOADED: 'unshelve', VERIFY_RESIZE: 'revertResize' },
@@ -182,9 +206,13 @@ const play = async (run) => {
   await comeToRest(run);
   for (let round = 0; round < rounds; round += 1) {
     world.faultRate = random.pick([0, 0.03, 0.15]);
+    if (random.chance(0.2))
+      world.broken = { step: random.pick(driverSteps), code: random.chance(0.25) ? 'TIMEOUT' : 'INTERNAL' };
     world.lossRate = random.pick([0, 0, 0.02]);
     await Promise.all([sendRequests(run), troubleHost(run)]);
     Object.assign(world, { faultRate: 0, lossRate: 0 });
+    if (world.broken) await actionsEnd(run);
+    world.broken = undefined;
     await comeToRest(run);
   }
   for (const server of run.servers) {

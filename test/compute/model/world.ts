@@ -96,6 +96,8 @@ export const startWorld = async (t, time, random, trace) => {
       )(async () => {
         await sleep(random.exponential(host.isSlow ? 8_000 : 150));
         if (life.isOver) throw new ShoalError('UNREACHABLE', 'This agent has crashed');
+        if (step === world.broken?.step)
+          throw new ShoalError(world.broken.code, `Injected: "${step}" never works`);
         if (!random.chance(world.faultRate)) return;
         trace(`  ${host.name}: "${step}" fails for ${id}`);
         throw new ShoalError(

@@ -1,0 +1,57 @@
+/** When a host stops trying. A failure that may pass is tried again, but not for ever: its request must get an end. */
+import { asShoalError } from '../../../proto/error.ts';
+import type { Clock, Runtime } from '../../runtime/ports.ts';
+import type { Hypervisor } from '../hypervisor/port.ts';
+import { deviceGiveUpMs, taskGiveUpMs } from '../limits.ts';
+import type { Server } from '../records.ts';
+import { isBusy, openRequestFor, type Subject, taskNumberOf } from '../server/outcomes.ts';
+
+interface Parts {
+  readonly runtime: Runtime;
+  readonly hypervisor: Hypervisor;
+}
+
+const isOverdue = ({ runtime }: Parts, server: Server, subject: Subject): boolean =>
+  runtime.clock.wallMs() - (openRequestFor(server, subject)?.atMs ?? Infinity) > deviceGiveUpMs;
+
+export const shouldGiveUpAttach = (
+  parts: Parts,
+  server: Server,
+  deviceId: string,
+  thrown: unknown,
+): boolean => !asShoalError(thrown).retryable || isOverdue(parts, server, `attach:${deviceId}`);
+
+/** A paused guest cannot answer, so its detach waits. So does one without a request that could show the failure. */
+export const shouldGiveUpDetach = async (
+  parts: Parts,
+  server: Server,
+  deviceId: string,
+  thrown: unknown,
+): Promise<boolean> => {
+  if (!openRequestFor(server, `detach:${deviceId}`)) return false;
+  if (!asShoalError(thrown).retryable) return true;
+  return (
+    isOverdue(parts, server, `detach:${deviceId}`) && (await parts.hypervisor.power(server.id)) === 'running'
+  );
+};
+
+export interface TaskFailures {
+  /** Notes a failed step. True once steps of the same task have been failing for too long. */
+  isHopeless(server: Server): boolean;
+  delete(serverId: string): void;
+}
+
+/** An evacuation is never given up, because nobody may be there to ask again. */
+export const openTaskFailures = (clock: Clock): TaskFailures => {
+  const first = new Map<string, { readonly task: number; readonly atMs: number }>();
+  return {
+    isHopeless(server) {
+      if (!isBusy(server) || server.move?.kind === 'evacuation') return false;
+      const [known, task] = [first.get(server.id), taskNumberOf(server)];
+      if (known?.task === task) return clock.monotonicMs() - known.atMs > taskGiveUpMs;
+      first.set(server.id, { task, atMs: clock.monotonicMs() });
+      return false;
+    },
+    delete: (serverId) => void first.delete(serverId),
+  };
+};
