@@ -7,6 +7,9 @@ import test from 'ava';
 import { buildIso } from '../../agent/compute/hypervisor/iso9660.ts';
 import { buildConfigDrive } from '../../agent/compute/metadata/config-drive.ts';
 import { lacking, skipIf } from '../skip.ts';
+import { clientOf, serverBody } from './calls.ts';
+import { untilStatus } from './cloud.ts';
+import { startNetworkedCloud } from './networks.ts';
 import { aServer } from './samples.ts';
 
 /** A reader of its own: finds files by walking the Joliet tree. */
@@ -85,4 +88,79 @@ test('config drive: metadata holds name, keys and properties as Nova writes them
     admin_pass: 'pw',
     random_seed: 'AAAA',
   });
+});
+
+test('config drive: it has the folders and files of each version that Nova writes', (t) => {
+  const boot = { userData: btoa('x'.repeat(40_000)), adminPassword: 'pw' };
+  const drive = buildConfigDrive(
+    { server: aServer(), boot, ports: [], zone: 'a', seed: new Uint8Array(3) },
+    0,
+  );
+  const files = readIso(drive);
+  const namesIn = (folder) =>
+    [...files.keys()].flatMap((path) => path.split(`${folder}/`)[1] ?? []).join(' ');
+  const fieldsIn = (path) => Object.keys(JSON.parse(files.get(path)));
+  t.is(namesIn('/openstack/2012-08-10'), 'meta_data.json user_data');
+  t.is(namesIn('/openstack/2015-10-15'), 'meta_data.json network_data.json user_data vendor_data.json');
+  t.is(namesIn('/openstack/2025-04-04'), namesIn('/openstack/latest'));
+  t.is(
+    namesIn('/ec2'),
+    '2009-04-04/meta-data.json 2009-04-04/user-data latest/meta-data.json latest/user-data',
+  );
+  t.deepEqual(
+    ['2013-10-17', '2016-06-30'].map((version) =>
+      fieldsIn(`/openstack/${version}/meta_data.json`).includes('devices'),
+    ),
+    [false, true],
+  );
+  t.like(JSON.parse(files.get('/ec2/latest/meta-data.json')), {
+    hostname: 'one',
+    'instance-type': 'm1.nano',
+    placement: { 'availability-zone': 'a' },
+  });
+  t.true(drive.length < 500_000, 'the user data is stored once');
+});
+
+test('personality: the files of the last build or rebuild are on the config drive, within the quotas', async (t) => {
+  const { cloud, host, boot } = await startNetworkedCloud(t);
+  const old = clientOf(host, 56);
+  const fileOf = (text, path = '/etc/motd') => ({ path, contents: btoa(text) });
+  const filesOf = (id) => {
+    const drive = readIso(Buffer.from(host.hypervisor.disk.get(id).drive, 'latin1'));
+    const { files = [] } = JSON.parse(drive.get('/openstack/latest/meta_data.json'));
+    return files.map(({ path, content_path }) => [path, drive.get(`/openstack${content_path}`)]);
+  };
+  const rebuild = async (id, fields) => {
+    t.is(await old.act(id, { rebuild: { imageRef: cloud.image.id, ...fields } }), 202);
+    await untilStatus(host, id, 'ACTIVE');
+  };
+  const longest = ['/'.repeat(255), 'x'.repeat(10_240)];
+  const { id } = await boot({ personality: [fileOf(''), fileOf(longest[1], longest[0])] });
+  t.deepEqual(filesOf(id), [['/etc/motd', ''], longest]);
+  await rebuild(id, {});
+  t.deepEqual(filesOf(id), []);
+
+  const root = {
+    source_type: 'image',
+    uuid: cloud.image.id,
+    destination_type: 'volume',
+    volume_size: 1,
+    boot_index: 0,
+  };
+  const onVolume = await boot({ imageRef: '', block_device_mapping_v2: [root] });
+  await rebuild(onVolume.id, { personality: [fileOf('new')] });
+  t.deepEqual(filesOf(onVolume.id), [['/etc/motd', 'new']]);
+
+  for (const [personality, status] of [
+    [Array(6).fill(fileOf('')), 403],
+    [[fileOf('x'.repeat(10_241))], 403],
+    [[fileOf('', '/'.repeat(256))], 403],
+    [[{ path: '/a', contents: 'not base64!' }], 400],
+    [[{ path: '/a' }], 400],
+  ]) {
+    t.is(await old.status('POST', '/servers', serverBody(cloud, { personality })), status);
+    t.is(await old.act(id, { rebuild: { imageRef: cloud.image.id, personality } }), status);
+  }
+  t.is(await clientOf(host, 57).status('POST', '/servers', serverBody(cloud, { personality: [] })), 400);
+  t.like((await old.get('/limits')).limits.absolute, { maxPersonality: 5, maxPersonalitySize: 10_240 });
 });

@@ -19,10 +19,9 @@ export const builtInLimits = {
   metadata_items: 128,
   server_groups: 100,
   server_group_members: 100,
-  // Files cannot be injected, so no value of these is ever reached.
-  injected_files: 0,
-  injected_file_content_bytes: 0,
-  injected_file_path_bytes: 0,
+  injected_files: 5,
+  injected_file_content_bytes: 10_240,
+  injected_file_path_bytes: 255,
 };
 
 export type Resource = keyof typeof builtInLimits;
