@@ -36,7 +36,7 @@ const withServer = async (t, { names = ['one'], properties = {}, fields = {}, fo
     return { volumeId, ...(await admin.call('POST', path, { volumeAttachment: { volumeId, ...more } })) };
   };
   return {
-    ...{ cloud, host, admin, id, imageRef, machine, tryAttach, volumeOf },
+    ...{ cloud, host, hosts, admin, id, imageRef, machine, tryAttach, volumeOf },
     async attach(more?) {
       const { body } = await tryAttach(more);
       await settled();
@@ -67,7 +67,7 @@ const withServer = async (t, { names = ['one'], properties = {}, fields = {}, fo
 
 test('device names: a volume that took the place of another keeps it through every action', async (t) => {
   const names = ['one', 'two', 'three'];
-  const { imageRef, attach, detach, act, namesOf } = await withServer(t, {
+  const { cloud, hosts, admin, id, imageRef, attach, detach, act, namesOf } = await withServer(t, {
     names,
     fields: { flavorRef: 'swap' },
   });
@@ -88,6 +88,15 @@ test('device names: a volume that took the place of another keeps it through eve
     for (const [action, status] of steps) await act(action, status);
     t.is(await namesOf(fresh, kept), 'vdd vde', JSON.stringify(steps));
   }
+  const hostName = async () => hostOf((await admin.get(`/servers/${id}`)).server);
+  // The test talks to the first host, which must survive.
+  if ((await hostName()) === 'one') await act({ 'os-migrateLive': { host: 'two', block_migration: 'auto' } });
+  await detach(fresh);
+  const dead = await hostName();
+  await hosts[dead].kill();
+  await cloud.fastForwardUntil('the failover', async () => (await hostName()) !== dead);
+  await untilStatus(hosts.one, id, 'ACTIVE');
+  t.is(await namesOf(kept), 'vdd');
 });
 
 test('device names: where the guest must rename a volume, both services report the new name', async (t) => {
