@@ -3,6 +3,7 @@ import '../bench/fake-compute.ts';
 import { createHmac, hash } from 'node:crypto';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { Agent, request } from 'node:http';
+import { registerHooks } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parse } from 'yaml';
@@ -57,6 +58,18 @@ const signed = ({ access, secret }, method, url, body) => {
   };
 };
 
+// As on a host without root: programming the kernel for each port would take most of the test's time.
+registerHooks({
+  load: (url, context, next) =>
+    url.endsWith('/fabric/system/probe.ts')
+      ? {
+          format: 'module',
+          shortCircuit: true,
+          source: `export * from '${url}?real'; export const probeKernel = async () => ({ refusal: 'a test' });`,
+        }
+      : next(url, context),
+});
+
 export const startCloud = async () => {
   const data = await mkdtemp(join(tmpdir(), 'shoal-authority-'));
   await initHost(
@@ -64,7 +77,7 @@ export const startCloud = async () => {
     { data, address: '127.0.0.1', port: String(await takePorts(10)) },
     'shoal',
   );
-  // Only now is the fake hypervisor's hook in place.
+  // Only now are the hooks in place.
   const { startAgent } = await import('../../agent/compose.ts');
   const agent = await startAgent(recordingRuntime(), data);
   await until('the agent is ready', async () => (await fetch(`${agent.apiUrl}/cluster/v1/ready`)).ok);

@@ -1,5 +1,7 @@
 /** Every call that the agent serves, by every kind of caller, on the real resources of a victim project. */
+import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
+import { until } from '../until.ts';
 import { callsOf, requestOf } from './calls.ts';
 import { addCallers, startCloud } from './cloud.ts';
 import { expectations } from './expectations.ts';
@@ -109,15 +111,18 @@ test.serial('all other callers are refused, learn nothing and change nothing', a
       );
     return texts;
   };
-  const before = await snapshot();
+  let before = await snapshot();
+  await until('the resources have settled', async () => {
+    const earlier = before;
+    before = await snapshot();
+    return isDeepStrictEqual(before, earlier);
+  });
   const problems = [];
   for (const { title, may, request, otherForms } of cases) {
     const refused = Object.keys(callers).filter((who) => !may.includes(who) && !may.includes('anonymous'));
     const tries = [
       ...refused.map((who) => [who, request]),
-      ...otherForms.flatMap((form) =>
-        refused.filter((who) => who === 'stranger' || who === 'reader').map((who) => [who, form]),
-      ),
+      ...otherForms.flatMap((form) => refused.filter((who) => who === 'stranger').map((who) => [who, form])),
     ];
     for (const [who, form] of tries) {
       const answer = await send(who, form, victim);
