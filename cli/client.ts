@@ -2,6 +2,7 @@
 import { type ErrorCode, errorTable, ShoalError } from '../proto/error.ts';
 import { type AnswerOf, type ApiName, apiPrefix, type Method, type Route } from '../proto/rest/route.ts';
 import { type Hosts, openHosts } from './cloud/failover.ts';
+import { logInWithPasscode } from './cloud/passcode.ts';
 import { type TlsOptions, tlsOptionsOf } from './cloud/transport.ts';
 import { type Cloud, type CloudChoice, readCloud } from './clouds.ts';
 
@@ -90,33 +91,55 @@ interface Token {
   readonly expires_at?: string;
 }
 
-const logIn = async (hosts: Hosts, cloud: Cloud): Promise<LoggedIn> => {
+/** A command may connect several times, and asks for a code once. */
+const passcodeLogins = new Map<string, LoggedIn>();
+const loginKey = ({ authUrl, auth, totp }: Cloud): string => JSON.stringify([authUrl, auth, totp]);
+
+const logIn = async (hosts: Hosts, cloud: Cloud, auth: object, hasPasscode: boolean): Promise<LoggedIn> => {
   const base = cloud.authUrl.endsWith('/v3') ? cloud.authUrl : `${cloud.authUrl}/v3`;
   const init = {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ auth: cloud.auth }),
+    body: JSON.stringify({ auth }),
   };
-  // A second login does no harm.
+  // A second login does no harm, and a one-time code is good for it too.
   const response = await send(hosts, 'log in', `${new URL(base).pathname}/auth/tokens`, init, true);
   const token = response.headers.get('x-subject-token');
   const answer = (await response.json()) as { token?: Token };
   if (token === null)
     throw new ShoalError('NOT_AUTHENTICATED', `Cannot log in at ${base}: the answer has no token`);
   const { project, user, issued_at = '', expires_at = '' } = answer.token ?? {};
-  const renewAtMs = performance.now() + (Date.parse(expires_at) - Date.parse(issued_at)) / 2;
-  return { token, projectId: project?.id ?? '', userId: user?.id ?? '', renewAtMs };
+  // A login that needs the user is put off for as long as possible.
+  const usedShare = hasPasscode ? 0.98 : 0.5;
+  const renewAtMs = performance.now() + (Date.parse(expires_at) - Date.parse(issued_at)) * usedShare;
+  const login = { token, projectId: project?.id ?? '', userId: user?.id ?? '', renewAtMs };
+  if (hasPasscode) passcodeLogins.set(loginKey(cloud), login);
+  return login;
+};
+
+const currentLogin = async (hosts: Hosts, cloud: Cloud): Promise<LoggedIn> => {
+  const kept = passcodeLogins.get(loginKey(cloud));
+  if (kept && performance.now() <= kept.renewAtMs) return kept;
+  return logInWithPasscode(cloud, kept !== undefined, (auth, hasPasscode) =>
+    logIn(hosts, cloud, auth, hasPasscode),
+  );
 };
 
 export const connect = async (choice: CloudChoice): Promise<Client> => {
   const cloud = readCloud(choice);
   const hosts = await openHosts(cloud);
-  let login = await logIn(hosts, cloud);
+  let login = await currentLogin(hosts, cloud);
+  let renewal: Promise<LoggedIn> | undefined;
   const { projectId, userId } = login;
 
   /** A long transfer or wait outlasts its token. */
   const freshToken = async (): Promise<string> => {
-    if (performance.now() > login.renewAtMs) login = await logIn(hosts, cloud);
+    if (performance.now() > login.renewAtMs) {
+      renewal ??= currentLogin(hosts, cloud).finally(() => {
+        renewal = undefined;
+      });
+      login = await renewal;
+    }
     return login.token;
   };
 

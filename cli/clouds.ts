@@ -7,13 +7,11 @@ import { existsSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { ShoalError } from '../proto/error.ts';
-import { authRequestOf, type Option } from './cloud/auth-request.ts';
+import { authRequestOf, type LoginOptions, type Option } from './cloud/auth-request.ts';
 import { type Fields, fieldsOf, findFile, merge, readSection } from './cloud/config-files.ts';
 
-export interface Cloud {
+export interface Cloud extends LoginOptions {
   readonly authUrl: string;
-  /** The `auth` object of a Keystone login. */
-  readonly auth: object;
   readonly tls: {
     readonly verify: boolean;
     readonly caFile: string | undefined;
@@ -66,8 +64,10 @@ const isWebUrl = (text: unknown): text is string =>
   typeof text === 'string' && /^https?:\/\//i.test(text) && URL.canParse(text);
 
 const cloudOf = (source: string, options: Fields, folder = '.'): Cloud => {
+  // A file has a list where the environment has commas.
+  const flat: Fields = { ...options, auth_methods: [options.auth_methods].flat().join() || undefined };
   const option: Option = (...names) =>
-    names.map((name) => options[name]).find((value) => typeof value === 'string');
+    names.map((name) => flat[name]).find((value) => typeof value === 'string');
   const authUrl = option('auth_url')?.trim();
   if (!isWebUrl(authUrl))
     throw new ShoalError(
@@ -76,7 +76,7 @@ const cloudOf = (source: string, options: Fields, folder = '.'): Cloud => {
     );
   return {
     authUrl: authUrl.replace(/\/+$/, ''),
-    auth: authRequestOf(source, option),
+    ...authRequestOf(source, option),
     tls: {
       verify:
         !/^(false|no|off|0)$/i.test(option('verify') ?? '') &&
@@ -115,11 +115,15 @@ const fromFile = (
       `Cannot use cloud "${name}": ${file} has ${names.join(', ') || 'none'}`,
     );
   // As with the openstack command, the environment supplies what people keep out of the file.
-  const { password, application_credential_secret, cacert, insecure } = environmentOptions(env);
+  const { password, passcode, application_credential_secret, cacert, insecure } = environmentOptions(env);
   const entry = withProfile(clouds[name], env);
   const secrets =
     entry.application_credential_id === undefined ? { password } : { application_credential_secret };
-  return cloudOf(`cloud "${name}" of ${file}`, { ...secrets, cacert, insecure, ...entry }, dirname(file));
+  return cloudOf(
+    `cloud "${name}" of ${file}`,
+    { ...secrets, cacert, insecure, ...entry, passcode: passcode ?? entry.passcode },
+    dirname(file),
+  );
 };
 
 /** True also inside a folder that this user may not enter. */
@@ -138,7 +142,9 @@ const withoutCarriageReturns = (env: NodeJS.ProcessEnv): NodeJS.ProcessEnv =>
 /** Throws BAD_REQUEST, NOT_FOUND, FORBIDDEN. */
 export const readCloud = ({ cloud, data }: CloudChoice, given: NodeJS.ProcessEnv = process.env): Cloud => {
   const env = withoutCarriageReturns(given);
-  if (data !== undefined) return fromFile(join(data, 'clouds.yaml'), undefined, cloud, {});
+  // A host's own file is complete, except for a code.
+  const codeOnly = { OS_PASSCODE: env.OS_PASSCODE };
+  if (data !== undefined) return fromFile(join(data, 'clouds.yaml'), undefined, cloud, codeOnly);
   const name = cloud ?? (env.OS_CLOUD || undefined);
   const isEnvironment = name === undefined || name === (env.OS_CLOUD_NAME ?? 'envvars');
   if (isEnvironment && env.OS_AUTH_URL) return cloudOf('OS_*', environmentOptions(env));
@@ -148,7 +154,7 @@ export const readCloud = ({ cloud, data }: CloudChoice, given: NodeJS.ProcessEnv
   // A named file that seems missing may lie in a folder that this user cannot enter. Reading it tells which.
   if (env.OS_CLIENT_CONFIG_FILE) return fromFile(env.OS_CLIENT_CONFIG_FILE, undefined, name, env);
   const installed = join(installedData, 'clouds.yaml');
-  if (mayExist(installed)) return fromFile(installed, undefined, name, {});
+  if (mayExist(installed)) return fromFile(installed, undefined, name, codeOnly);
   throw new ShoalError(
     'BAD_REQUEST',
     'Cannot tell which cloud to use: give --data DIR, or --cloud NAME with a clouds.yaml, or set OS_AUTH_URL, OS_USERNAME, OS_PASSWORD',

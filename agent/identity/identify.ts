@@ -9,6 +9,7 @@
  */
 
 import { hasCode } from '../../proto/error.ts';
+import { passcodeNeeded, passcodeWrong } from '../../proto/rest/identity/passcode.ts';
 import type { AuthRequest } from '../../proto/rest/identity.ts';
 import type { Clock } from '../runtime/ports.ts';
 import type { Authenticator } from './authenticate.ts';
@@ -17,15 +18,14 @@ import { expecting, notFound, unauthorized } from './error.ts';
 import { openFinder } from './finder.ts';
 import type { Guess } from './guesses.ts';
 import type { Known, LoginRequest } from './known.ts';
-import { totpStepsAround } from './limits.ts';
 import type { Oauth } from './oauth.ts';
 import type { Passwords } from './password.ts';
 import type { PasswordCheck } from './password-check.ts';
-import type { ApplicationCredentialRow, UserRow } from './records.ts';
+import type { ApplicationCredentialRow } from './records.ts';
+import { isPasscodeRight, meetsOwnRules, needsPasscode } from './second-factor.ts';
 import { verifySecret } from './secret.ts';
 import { freshSource, recentSource } from './source.ts';
 import type { TokenPayload } from './token.ts';
-import { parseBase32, verifyTotp } from './totp.ts';
 
 type Proofs = AuthRequest['auth']['identity'];
 
@@ -42,15 +42,6 @@ export const holderOf = ({
     trust: { id: delegation.trust.id, trustorGeneration: delegation.trustor.generation },
   }),
 });
-
-/** Does the user ask for more than one proof, and are these enough? As Keystone: one rule must be met as a whole. */
-const meetsOwnRules = ({ options }: UserRow, methods: readonly string[]): boolean => {
-  const rules = options?.multi_factor_auth_rules;
-  if (options?.multi_factor_auth_enabled !== true || !Array.isArray(rules) || rules.length === 0) return true;
-  return (rules as readonly (readonly string[])[]).some((rule) =>
-    rule.every((method) => methods.includes(method)),
-  );
-};
 
 export const openIdentify = ({
   clock,
@@ -133,15 +124,9 @@ export const openIdentify = ({
     const user = await findUser(asked);
     // With one's own password one must neither try another user's codes nor use up that user's guesses.
     if (!user || user.id !== proven?.user.id) throw unauthorized();
-    const seeds = (await directory.credentials.ofUser(user.id))
-      .filter(({ type }) => type === 'totp')
-      .map(({ blob }) => parseBase32(blob));
-    // Each guess is compared with the codes of several time steps.
-    const attempt = { address, subject: `code ${user.id}`, weight: 2 * totpStepsAround + 1 };
-    const isRight = await guess(attempt, async () =>
-      seeds.some((seed) => seed && verifyTotp(seed, asked.passcode ?? '', clock.wallMs())),
-    );
-    if (!isRight) throw unauthorized();
+    const attempt = { userId: user.id, passcode: asked.passcode ?? '', address };
+    if (!(await isPasscodeRight({ clock, credentials: directory.credentials, guess }, attempt)))
+      throw unauthorized(passcodeWrong);
     return { user, methods: ['totp'] };
   };
 
@@ -190,6 +175,7 @@ export const openIdentify = ({
     const user = meetsOwnRules(first.user, methods)
       ? first.user
       : await freshSource(directory).user(first.user.id);
+    if (user && needsPasscode(user, methods)) throw unauthorized(passcodeNeeded);
     if (!user || !meetsOwnRules(user, methods)) throw unauthorized();
     return Object.assign({}, ...known, { user, methods }) as Known;
   };

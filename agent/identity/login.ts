@@ -4,7 +4,7 @@
  * Both work on copies that are seconds old, and what they refuse is looked at again in rows read now. A token that
  * was made on an old copy is harmless: before it is handed out it is resolved from rows not older than itself.
  *
- * Every refusal is the same 401. The password is checked before the scope, so a stranger learns nothing about
+ * Every refusal of a stranger is the same 401. The password is checked before the scope, so a stranger learns nothing about
  * which projects there are.
  */
 import type { AuthRequest } from '../../proto/rest/identity.ts';

@@ -33,6 +33,7 @@ import { serveProject } from './api/project.ts';
 import { serveRegisteredLimit } from './api/registered-limit.ts';
 import { serveRole } from './api/role.ts';
 import { serveTag } from './api/tag.ts';
+import { serveTotp } from './api/totp.ts';
 import { serveTrust } from './api/trust.ts';
 import { serveUser } from './api/user.ts';
 import { openAuthenticator } from './authenticate.ts';
@@ -202,6 +203,7 @@ export const openIdentity = async (
     serve(context);
   serveApplicationCredential(context, { tables });
   serveEc2(context, ec2);
+  serveTotp(context, guess);
   serveOauth(context, oauth);
 
   return {

@@ -111,6 +111,8 @@ export const policies: Readonly<Record<string, Policy>> = {
   showUser: readerOrUser,
   listUserProjects: readerOrUser,
   listUserGroups: readerOrUser,
+  enableTotp: { ...owner, ownOnly: true, ...inPerson },
+  disableTotp: { ...owner, ownOnly: true, ...inPerson },
   ...rows('Group', 'Groups', reader, groupManager),
   createGroup: manager,
   listGroupUsers: reader,

@@ -41,6 +41,8 @@ export interface UserRow {
   readonly formerPasswords: readonly string[];
   /** Raised to end all tokens issued before. */
   readonly generation: number;
+  /** The TOTP credential with which the user turned one-time codes on. Absent: only an admin turns them off. */
+  readonly ownSeedId?: string;
   readonly options?: Options;
   readonly extra: Extra;
 }

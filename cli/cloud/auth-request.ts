@@ -35,8 +35,21 @@ const impliedType = (option: Option): string => {
   return option('token') !== undefined && option('password') === undefined ? 'token' : 'password';
 };
 
+const bareType = (type: string): string => type.trim().replace(/^v3/, '');
+
+export interface LoginOptions {
+  /** The `auth` object of a Keystone login, without a one-time code. */
+  readonly auth: object;
+  /** Present where the options name a user. `isRequired`: they also name the method, so the cloud need not ask. */
+  readonly totp?: {
+    readonly user: object;
+    readonly passcode: string | undefined;
+    readonly isRequired: boolean;
+  };
+}
+
 /** `source` names the options in errors. Throws BAD_REQUEST. */
-export const authRequestOf = (source: string, option: Option): object => {
+export const authRequestOf = (source: string, option: Option): LoginOptions => {
   const refuse = (why: string): never => {
     throw new ShoalError('BAD_REQUEST', `Cannot log in with ${source}: ${why}`);
   };
@@ -45,26 +58,39 @@ export const authRequestOf = (source: string, option: Option): object => {
     const id = option('user_id');
     return id === undefined ? { name: need('username'), domain: domainOf(option, 'user') } : { id };
   };
-  const identity = (method: string, proof: object): object => ({ methods: [method], [method]: proof });
+  const proofOf = (type: string): [method: string, proof: object] => {
+    switch (type) {
+      case 'password':
+        return ['password', { user: { ...user(), password: need('password') } }];
+      case 'token':
+        return ['token', { id: need('token') }];
+      case 'applicationcredential': {
+        const [id, name] = [option('application_credential_id'), option('application_credential_name')];
+        const credential =
+          id === undefined && name !== undefined
+            ? { name, user: user() }
+            : { id: need('application_credential_id') };
+        return ['application_credential', { ...credential, secret: need('application_credential_secret') }];
+      }
+      default:
+        return refuse(
+          `auth_type is ${JSON.stringify(named === 'multifactor' ? type : given)}. Use password, token, v3applicationcredential or v3multifactor`,
+        );
+    }
+  };
 
-  const type = option('auth_type', 'auth_plugin') ?? impliedType(option);
-  switch (type.replace(/^v3/, '')) {
-    case 'password': {
-      const proof = { user: { ...user(), password: need('password') } };
-      return { identity: identity('password', proof), scope: scopeOf(option) };
-    }
-    case 'token':
-      return { identity: identity('token', { id: need('token') }), scope: scopeOf(option) };
-    case 'applicationcredential': {
-      const [id, name] = [option('application_credential_id'), option('application_credential_name')];
-      const credential =
-        id === undefined && name !== undefined
-          ? { name, user: user() }
-          : { id: need('application_credential_id') };
-      const secret = need('application_credential_secret');
-      return { identity: identity('application_credential', { ...credential, secret }) };
-    }
-    default:
-      return refuse(`auth_type is ${JSON.stringify(type)}. Use password, token or v3applicationcredential`);
-  }
+  const given = option('auth_type', 'auth_plugin') ?? impliedType(option);
+  const named = bareType(given);
+  const types = named === 'multifactor' ? need('auth_methods').split(',').map(bareType) : [named];
+  const isRequired = types.includes('totp');
+  // A code alone is no proof.
+  const others = types.filter((type) => type !== 'totp');
+  const proofs = Object.fromEntries((others.length > 0 ? others : ['password']).map(proofOf));
+  const identity = { methods: Object.keys(proofs), ...proofs };
+  return {
+    auth: proofs.application_credential ? { identity } : { identity, scope: scopeOf(option) },
+    ...((isRequired || proofs.password) && {
+      totp: { user: user(), passcode: option('passcode'), isRequired },
+    }),
+  };
 };

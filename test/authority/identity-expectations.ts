@@ -84,7 +84,7 @@ export const identity = [
     [...user, ...system],
     'listApplicationCredentials showApplicationCredential listAccessRules showAccessRule listEc2Credentials',
   ),
-  allow(['member'], 'createApplicationCredential'),
+  allow(['member'], 'createApplicationCredential enableTotp disableTotp'),
   allow(
     ['member', ...admin],
     'deleteApplicationCredential deleteAccessRule deleteCredential deleteEc2Credential deleteAccessToken deleteTrust',

@@ -132,6 +132,8 @@ const expected: Readonly<Record<string, readonly Who[]>> = {
 
   listApplicationCredentials: [...readers, 'owner'],
   createApplicationCredential: ['owner'],
+  enableTotp: ['owner'],
+  disableTotp: ['owner'],
   showApplicationCredential: [...readers, 'owner'],
   deleteApplicationCredential: [...admins, 'owner'],
   listAccessRules: [...readers, 'owner'],
@@ -345,6 +347,8 @@ const bodyFor = (name: string): object => {
     Policy: { policy: { blob: 'x', type: 'x' } },
     EndpointGroup: { endpoint_group: { name: 'x', filters: {} } },
     ApplicationCredential: { application_credential: { name: 'x' } },
+    enableTotp: { totp: { password: 'x', passcode: 'x', secret: 'x' } },
+    disableTotp: { totp: { password: 'x', passcode: 'x' } },
     Ec2Credential: { tenant_id: 'x' },
     ProjectTags: { tags: ['x'] },
     User: { user: { name: 'x' } },

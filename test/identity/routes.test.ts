@@ -5,6 +5,7 @@
 import { createHmac } from 'node:crypto';
 import test from 'ava';
 import { Compile } from 'typebox/compile';
+import { totpCode } from '../../agent/identity/totp.ts';
 import { identityRouteList } from '../../proto/rest/identity.ts';
 import type { Route } from '../../proto/rest/route.ts';
 import { oauthClient, type Pair } from './oauth-client.ts';
@@ -149,6 +150,8 @@ test('identity: every route answers as its definition says', async (t) => {
       .digest('base64'),
   };
 
+  host.runtime.stopsAtMs = Date.now();
+  const totpProof = { password: 'secret', passcode: totpCode(new Uint8Array(20), host.runtime.stopsAtMs) };
   const calls: Record<string, Call> = {
     listVersions: { path: '/' },
     showVersion: {},
@@ -313,6 +316,16 @@ test('identity: every route answers as its definition says', async (t) => {
     ...named('Group', 'groups', ids.group),
     ...named('User', 'users', ids.user),
     ...named('Domain', 'domains', ids.domain),
+    enableTotp: {
+      path: `${mine}/shoal-totp/enable`,
+      token: await host.login('ann', 'secret'),
+      body: { totp: { ...totpProof, secret: 'A'.repeat(32) } },
+    },
+    disableTotp: {
+      path: `${mine}/shoal-totp/disable`,
+      token: await host.login('ann', 'secret'),
+      body: { totp: totpProof },
+    },
     changePassword: {
       path: `${mine}/password`,
       body: { user: { original_password: 'secret', password: 'other' } },

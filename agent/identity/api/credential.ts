@@ -1,4 +1,5 @@
 /** `/v3/credentials` and the keys of S3 and EC2 among them. */
+import { ShoalError } from '../../../proto/error.ts';
 import { newHexId } from '../../../proto/ids.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
 import { toHex } from '../../base/bytes.ts';
@@ -10,6 +11,7 @@ import { everywhere } from '../directory.ts';
 import { badRequest, forbidden, notFound } from '../error.ts';
 import { readsMax } from '../limits.ts';
 import type { CredentialRow } from '../records.ts';
+import { needsPasscode, seedsOf } from '../second-factor.ts';
 import { mustBeUnrestricted } from './application-credential.ts';
 import { extraOf } from './extra.ts';
 import { listed } from './filter.ts';
@@ -171,9 +173,21 @@ export const serveCredential = (context: IdentityContext): void => {
     return { body: { credential: show(request, row) } };
   });
 
+  /** Users do not lock themselves out. Throws CONFLICT. */
+  const mustKeepASeed = async ({ userId }: CredentialRow): Promise<void> => {
+    const user = await directory.user(userId);
+    if (user && needsPasscode(user) && (await seedsOf(directory.credentials, userId)).length === 1)
+      throw new ShoalError(
+        'CONFLICT',
+        'Cannot delete your only TOTP credential while your login needs a one-time code.',
+      );
+  };
+
   http.serve(remove, async (request) => {
     mustBeUnrestricted(principalOf(request), 'identity:delete_credential');
-    await drop(request, await find(request, true));
+    const row = await find(request, true);
+    if (row.type === 'totp' && row.userId === principalOf(request).user.id) await mustKeepASeed(row);
+    await drop(request, row);
     return {};
   });
 

@@ -113,8 +113,12 @@ export const serveUser = (context: IdentityContext): void => {
       const changed = asked.password === undefined ? row : withPassword(row, hash, history, setAtMs);
       const ends = row.enabled && asked.enabled === false;
       const options = withOptions(row.options, asked.options);
+      const { ownSeedId: _, ...withAdminsRules } = changed;
+      const setsRules = Object.keys(asked.options ?? {}).some((name) =>
+        name.startsWith('multi_factor_auth_'),
+      );
       return {
-        ...changed,
+        ...(setsRules ? withAdminsRules : changed),
         ...(asked.password !== undefined && {
           mustChangePassword: options.ignore_change_password_upon_first_use !== true,
         }),

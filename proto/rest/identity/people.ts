@@ -1,5 +1,5 @@
 /** Users, groups and roles: who may do what. */
-import { Type } from 'typebox';
+import { type TProperties, Type } from 'typebox';
 import { route } from '../route.ts';
 import { Project, ResourceOptions } from './resource.ts';
 import {
@@ -86,7 +86,19 @@ const InferenceAnswer = Type.Object({ role_inference: Inference, links: Links })
 
 const member = '/v3/groups/:groupId/users/:userId';
 
+const totpProof = { password: Type.String(), passcode: Type.String({ maxLength: 64 }) };
+const totpRoute = <Fields extends TProperties>(verb: 'enable' | 'disable', fields: Fields) =>
+  route({
+    ...act(`${verb}Totp`, 'POST', `/v3/users/:userId/shoal-totp/${verb}`),
+    body: Type.Object({ totp: Type.Object(fields, strict) }, strict),
+    bodyBytesMax,
+  });
+
 export const peopleRoutes = {
+  totp: {
+    enable: totpRoute('enable', { ...totpProof, secret: Type.String({ maxLength: 255 }) }),
+    disable: totpRoute('disable', totpProof),
+  },
   user: {
     ...collection(
       { one: 'user', many: 'users', title: 'User', titles: 'Users' },
