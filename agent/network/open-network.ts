@@ -66,7 +66,7 @@ export const openNetwork = ({ runtime, tables, gossip, members, formats }: Netwo
       return () => listeners.delete(listener);
     }),
     start() {
-      sweeper ??= startSweeper(runtime, members, store);
+      sweeper ??= startSweeper(runtime, members, store, formats);
     },
     stop: async () => sweeper?.stop(),
   };

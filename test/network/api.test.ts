@@ -1,4 +1,5 @@
 import test from 'ava';
+import { fixedFormats } from '../../agent/membership/formats.ts';
 import { startSweeper } from '../../agent/network/service/sweeper.ts';
 import { fakeRuntime } from '../fake/http.ts';
 import { hostId } from '../membership/fake-network.ts';
@@ -228,7 +229,7 @@ test('network sweep: a host that left the roster loses its SNAT port, and a dead
     get: (id) => roster.find((each) => each.hostId === id),
     isReachable: (id) => id === self,
   };
-  const sweeper = startSweeper(fakeRuntime(), members, service.store);
+  const sweeper = startSweeper(fakeRuntime(), members, service.store, fixedFormats());
   t.teardown(sweeper.stop);
   sweeper.poke();
   await until('the host is forgotten', async () => (await service.topology.hosts()).length === 1);

@@ -1,11 +1,17 @@
 /** What one project can create, and what its records cost the others. */
 import test from 'ava';
+import { fixedFormats } from '../../agent/membership/formats.ts';
 import { openFollower } from '../../agent/network/fabric/follower.ts';
+import { startSweeper } from '../../agent/network/service/sweeper.ts';
 import { openUserFirewall } from '../../agent/network/user-firewall.ts';
+import { shards } from '../../agent/table/transaction/keys.ts';
 import { createBodies } from '../../proto/rest/network/bodies.ts';
 import { collectionPath } from '../../proto/rest/network.ts';
 import { fakeRuntime } from '../fake/http.ts';
+import { hostId } from '../membership/fake-network.ts';
+import { testMembers } from '../table/network.ts';
 import { until } from '../until.ts';
+import { brokenInvariants } from './invariants.ts';
 import { startNetworkApi } from './serve.ts';
 
 test('network quotas: every kind of resource has a limit by default', async (t) => {
@@ -151,4 +157,51 @@ test("network costs: other projects' changes make a host read nothing again", as
     () => firewall.allows(flow) && follower.merged().rules[group.id]?.length === 3,
     10_000,
   );
+});
+
+test('network costs: the index of bound ports is rebuilt at format level 5, and spares a host the floating IPs', async (t) => {
+  const world = await startWithProject(t);
+  const { service, reads, external, own } = world;
+  const { store, topology } = service;
+  // What an older agent leaves: no entry for a port that it bound, and one for a port that it deleted.
+  await store.transact('a', async (tx) => {
+    const key = (id) => ['port', `boundOn/${own.network.id}`, id];
+    tx.set(key('deleted'), { ...(await tx.get(key(own.port.id))), id: 'deleted' });
+    tx.set(key(own.port.id), undefined);
+  });
+  const rebuilt = async () =>
+    (await Promise.all(shards.map((shard) => store.reader().list('rebuilt-index', shard)))).flat().length;
+  for (const level of [4, 5]) {
+    // A pass begins by sweeping the first shard, so the second one shows that the first is over.
+    let passes = 0;
+    const sweep = async (shard) => shard === shards[0] && passes++;
+    const sweeper = startSweeper(
+      fakeRuntime(),
+      testMembers(hostId(0), [hostId(0)]),
+      { ...store, sweep },
+      fixedFormats(level),
+    );
+    sweeper.poke();
+    await until('a whole pass', () => passes > 1);
+    await sweeper.stop();
+    t.is(await rebuilt(), level === 5 ? shards.length : 0);
+    t.deepEqual(await brokenInvariants(store.reader()), []);
+  }
+
+  const cost = async () => {
+    reads.count = 0;
+    await topology.read(external.id, 'host');
+    return reads.count;
+  };
+  const alone = await cost();
+  await addProject(world, 'b', external);
+  t.is(await cost(), alone);
+});
+
+test('a host with a server on an external network keeps its ports when a router reads it without them', async (t) => {
+  const { service, external, own } = await startWithProject(t);
+  const topologies = {};
+  for (const { id } of [external, own.network]) topologies[id] = await service.topology.read(id, 'host');
+  const { networks } = openFollower({ state: { topologies } }, 'host').merged();
+  t.is(networks.find(({ id }) => id === external.id).ports.length, 1);
 });

@@ -1,5 +1,6 @@
 /** What must hold for the Network records whenever no transaction is running. */
 import { isDeepStrictEqual } from 'node:util';
+import { boundPortsOf } from '../../agent/network/model/bound-ports.ts';
 import { networks, ports, subnets } from '../../agent/network/model/collections.ts';
 import { limitsOf } from '../../agent/network/model/quotas.ts';
 import type { Reader, TableName } from '../../agent/network/store/port.ts';
@@ -46,6 +47,12 @@ export const brokenInvariants = async (reader: Reader): Promise<string[]> => {
       `port index of ${id}`,
       await ports.find(reader, 'network', id),
       allPorts.filter((port) => port.networkId === id),
+    );
+  for (const { id } of allNetworks)
+    expect(
+      `bound ports of ${id}`,
+      await boundPortsOf(reader, id),
+      allPorts.filter((port) => port.networkId === id && port.hostId),
     );
   for (const { id } of allSubnets) {
     const claimed = (await reader.list<{ used: string }>('address-block', id)).reduce(

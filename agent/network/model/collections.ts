@@ -43,6 +43,7 @@ export const ports = collection({
   title: 'Port',
   indexes: (port: PortRecord) => ({
     network: port.networkId,
+    boundOn: port.hostId !== null && port.networkId,
     group: port.securityGroupIds,
     server: isServerPort(port) && port.deviceId,
     router: isRouterPort(port) && port.deviceId,

@@ -1,11 +1,16 @@
-/** Cleans up after other hosts: their abandoned transactions, and the SNAT ports of those that were removed. */
+/**
+ * Cleans up after other hosts: their abandoned transactions, and the SNAT ports of those that were removed.
+ * After an upgrade it also rebuilds the index that older hosts did not keep.
+ */
 import type { HostId } from '../../../proto/ids.ts';
 import type { Reconciler } from '../../flow/port.ts';
 import { startReconciler } from '../../flow/reconciler.ts';
+import type { Formats } from '../../membership/formats.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { shardOf } from '../../table/transaction/keys.ts';
 import { ownShards } from '../../table/transaction/own-shards.ts';
+import { rebuildBoundIndex } from '../model/bound-ports.ts';
 import { networks, ports } from '../model/collections.ts';
 import { listHosts, setHost } from '../model/hosts.ts';
 import { removePort } from '../resources/port-records.ts';
@@ -20,7 +25,12 @@ const forgetHost = async (tx: Transaction, hostId: HostId): Promise<void> => {
   setHost(tx, hostId, undefined);
 };
 
-export const startSweeper = (runtime: Runtime, members: Members, store: Store): Reconciler => {
+export const startSweeper = (
+  runtime: Runtime,
+  members: Members,
+  store: Store,
+  formats: Pick<Formats, 'level'>,
+): Reconciler => {
   let missedBefore: HostId[] = [];
   const reconcile = async (signal: AbortSignal): Promise<void> => {
     const own = ownShards(members);
@@ -35,6 +45,7 @@ export const startSweeper = (runtime: Runtime, members: Members, store: Store): 
     for (const hostId of missed)
       if (missedBefore.includes(hostId)) await store.transact(hostId, (tx) => forgetHost(tx, hostId));
     missedBefore = missed;
+    if (formats.level() >= 5) for (const shard of own) await rebuildBoundIndex(store, shard, signal);
   };
   return startReconciler({ runtime, reconcile }, { name: 'network sweeper', periodMs });
 };

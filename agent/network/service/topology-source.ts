@@ -1,6 +1,7 @@
 /** The records, as a host's data plane reads and updates them. */
 import { isDeepStrictEqual } from 'node:util';
 import type { HostId } from '../../../proto/ids.ts';
+import { boundPortsOf } from '../model/bound-ports.ts';
 import { floatingIps, networks, ports, routers, rules, subnetsOf } from '../model/collections.ts';
 import { getHost, listHosts, setHost } from '../model/hosts.ts';
 import { deviceOwners, isGatewayPort, isInterfacePort } from '../model/port-kinds.ts';
@@ -23,7 +24,7 @@ const byId = async <Value>(
 ): Promise<Record<string, Value>> =>
   Object.fromEntries(await Promise.all(unique(ids).map(async (id) => [id, await load(id)])));
 
-/** An external network has a port for each floating IP and router of every project, so they are read only if needed. */
+/** Routers need to know no port of a physical external network, on which any project may have servers. */
 const networkSpecOf = async (
   reader: Reader,
   network: NetworkRecord,
@@ -31,10 +32,7 @@ const networkSpecOf = async (
 ): Promise<NetworkSpec> => {
   const spec = { ...network, subnets: await subnetsOf(reader, network) };
   if (!isInside && network.segment.type !== 'vxlan') return { ...spec, ports: [], isGatewayOnly: true };
-  return {
-    ...spec,
-    ports: (await ports.find(reader, 'network', network.id)).filter(({ hostId }) => hostId !== null),
-  };
+  return { ...spec, ports: await boundPortsOf(reader, network.id) };
 };
 
 const routerSpecOf = async (reader: Reader, router: RouterRecord): Promise<RouterSpec> => {

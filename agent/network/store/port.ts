@@ -18,6 +18,7 @@ export const tableNames = [
   'default-group',
   'auto-topology',
   'host',
+  'rebuilt-index',
 ] as const;
 
 type TableName = (typeof tableNames)[number];

@@ -121,3 +121,21 @@ test('a guest without port security is bounded in its router, and so are its bro
   const broadcasts = await added(() => flood(alone, '10.1.0.255'));
   t.true(broadcasts.switched > 0 && broadcasts.switched <= 2 * limit, JSON.stringify(broadcasts));
 });
+
+test('closed TCP connections do not count, and cannot pile up', async (t) => {
+  const { lab, network } = world;
+  const [client, server] = [
+    await lab.guest('a', network, ['10.0.0.11']),
+    await lab.guest('a', network, ['10.0.0.12']),
+  ];
+  const listening =
+    'require("net").createServer((socket) => socket.on("error", () => {}).end()).listen(7, console.log)';
+  await once(server.start(process.execPath, '-e', listening).stdout, 'data');
+  const script = `let left = ${3 * limit};
+    const next = () => left-- > 0 && require("net").connect(7, "10.0.0.12").resume().on("close", next);
+    for (let count = 0; count < 300; count++) next()`;
+  await client.sh(`${process.execPath} -e '${script}'`);
+  const [switched] = await holders();
+  const entries = readFileSync(`/proc/${switched}/net/nf_conntrack`, 'utf8').match(/ dport=7 /g).length;
+  t.true(entries <= 2 * limit, String(entries));
+});
