@@ -60,7 +60,7 @@ export const openVolumes = (parts: VolumeParts): VolumeService => {
   const tellTaken: Context['tellTaken'] = async ({ id, owner, serverId }) => {
     if (owner !== 'compute' || !serverId) return;
     await forget?.(id, serverId).catch((error: unknown) =>
-      runtime.log.warn("a server's host will learn of a forced detach later", { server: serverId, error }),
+      runtime.log.warn("a server's host has not confirmed a forced detach", { server: serverId, error }),
     );
   };
   const context: Context = { runtime, members, store, runner, disks, images, zones, tellTaken };

@@ -178,6 +178,6 @@ export interface Volumes {
    * It is called again until it resolves; the volume is `extending` until then.
    */
   onGrown(resize: (volume: Volume, serverId: string) => Promise<void>): void;
-  /** `forget` runs once after a volume was taken from a server by force, unless this host dies first. */
+  /** `forget` runs once a forced detach has freed a server's volume, before its writer is evicted. It must end within seconds. */
   onTaken(forget: (attachmentId: string, serverId: string) => Promise<void>): void;
 }

@@ -82,6 +82,18 @@ for (const isStuck of [false, true])
     t.deepEqual([opened, await statusOf()], [[], 'available']);
   });
 
+test('forced detach: a guest is not asked to unplug a disk that is no longer served', async (t) => {
+  const { cloud, id, hypervisor, takeAway, entry } = await setUp(t, { isTold: false });
+  const steps = [];
+  hypervisor.onStep = (step) => void steps.push(step);
+  await takeAway();
+  await cloud.fastForwardUntil(
+    'it runs without it',
+    async () => !(await entry()) && (await hypervisor.power(id)) === 'running',
+  );
+  t.deepEqual([steps.includes('detach'), steps.includes('define')], [false, true]);
+});
+
 const interruptions = {
   'a start': [[{ 'os-stop': null }, 'SHUTOFF'], { 'os-start': null }],
   'a resume': [[{ suspend: null }, 'SUSPENDED'], { resume: null }],

@@ -6,7 +6,9 @@
 
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { type HostId, newRequestId } from '../../../proto/ids.ts';
-import { GiB } from '../../../proto/units.ts';
+import { GiB, secondMs } from '../../../proto/units.ts';
+import { deadline } from '../../base/deadline.ts';
+import { orAbort } from '../../base/or-abort.ts';
 import { type ApiRequest, type Principal, principalOf } from '../../http/port.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { Members } from '../../membership/port.ts';
@@ -15,6 +17,7 @@ import type { ServerAttachment, Volume, Volumes } from '../../volume/port.ts';
 import { disksOf, type VolumeAttachments, type VolumeDisk } from '../host/description.ts';
 import type { HostCalls } from '../host/host-calls.ts';
 import { withoutTaken } from '../host/taken-volumes.ts';
+import { forcedDetachGraceMs } from '../limits.ts';
 import { requireFeatures } from '../place/offers.ts';
 import { findServer, type Records, type Server } from '../records.ts';
 import { awaitDevices } from '../server/await-devices.ts';
@@ -85,9 +88,12 @@ export const reportAttachments = ({
   isHeld: ({ id }, { volumeId }) => volumes.attachments.isHeld(volumeId, id),
 });
 
-/** After a forced detach. The server's host would find out by itself, but later, and an offloaded server has none. */
+/**
+ * During a forced detach, before the disk is taken from its writer: gives the guest a moment to unplug it. The server's host
+ * would find out by itself, but later, and an offloaded server has none.
+ */
 export const forgetVolume = async (
-  { records, hosts }: Parts,
+  { records, members, hosts }: Parts,
   attachmentId: string,
   serverId: string,
 ): Promise<void> => {
@@ -99,7 +105,9 @@ export const forgetVolume = async (
     () => true,
     (current) => withoutTaken(current, attachmentId),
   );
-  if (server?.host) hosts.poke(server.host, serverId);
+  if (!server || hostStatusOf(members, server) !== 'up') return;
+  using limit = deadline('wait for the host', forcedDetachGraceMs + 2 * secondMs);
+  await orAbort(hosts.reconcile(server.host as HostId, serverId), limit.signal);
 };
 
 /** Tells the guest that its volume has grown. A host that is down sees the size in the record later. */

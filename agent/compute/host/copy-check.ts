@@ -56,9 +56,10 @@ const giveUpTakenVolumes = async (
       );
       return 'changed';
     }
-    if (!machineExports(parts, id).some(({ diskId }) => diskId === disk.id)) continue;
-    await parts.disks.detach(disk.id, id);
-    if (!(await unplug(parts, server, disk)))
+    const exported = machineExports(parts, id).find(({ diskId }) => diskId === disk.id);
+    if (!exported) continue;
+    // QEMU flushes a disk that is unplugged, and its monitor hangs if nobody serves that disk.
+    if (exported.state !== 'serving' || !(await unplug(parts, server, disk)))
       return kill(parts, id, 'killing a server whose volume was detached by force');
     await parts.disks.release(disk.id);
     return 'changed';

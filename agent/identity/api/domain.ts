@@ -109,7 +109,7 @@ export const serveDomain = (context: IdentityContext): void => {
     const { domain } = request.body;
     const id = domain.explicit_domain_id;
     // A domain is also a project with the same id, and would own that project's resources.
-    if (id !== undefined && (await directory.project(id)))
+    if (id !== undefined && ((await directory.project(id)) || (await context.deletedProjects.get(id))))
       throw new ShoalError('CONFLICT', `Cannot use ${id} as the id of a domain: it is taken`);
     const row = await createDomain(context, request, domain, id);
     return { body: { domain: showDomain(request.origin, row) } };
