@@ -62,6 +62,7 @@ test('maintenance: four servers move at a time, in the state that they had, and 
   await act(ids[1], { 'os-stop': null }, 'SHUTOFF');
   const memories = ids.slice(2).map((id) => a.hypervisor.disk.get(id).memory);
   const sending = Promise.withResolvers();
+  t.teardown(sending.resolve);
   let sends = 0;
   a.hypervisor.onStep = (step) => (step === 'send' && ++sends ? sending.promise : undefined);
   await upkeep.begin(a.id, 'ada');

@@ -1,0 +1,51 @@
+/** The exit statuses of `health --check`, `host maintain` and `host drain`, against an admin socket with set answers. */
+import { mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test from 'ava';
+import { adminSocketFolder, adminSocketPath } from '../../proto/admin-socket.ts';
+import { run, shoalBin } from '../e2e/cloud.ts';
+
+/** `answer` is the body of every response, so it has the fields of all the routes that the command calls. */
+const shoal = async (t, command, answer = {}) => {
+  const directory = mkdtempSync(join(tmpdir(), 'shoal-cli-'));
+  const folder = join(directory, adminSocketFolder);
+  mkdirSync(folder);
+  writeFileSync(join(directory, 'config.json'), '{}');
+  const server = createServer((_, response) => response.end(JSON.stringify({ ready: true, ...answer })));
+  await new Promise((resolve) => server.listen(adminSocketPath(openSync(folder, 'r')), resolve));
+  t.teardown(() => server.close(() => rmSync(directory, { recursive: true })));
+  return run(process.execPath, [shoalBin, ...command.split(' '), '--data', directory]);
+};
+
+const healthIs = (status) => ({ health: { status, findings: ['bad'], hosts: {}, layout: {} } });
+
+test('health: only --check turns the colour into the exit status, and an error has its own', async (t) => {
+  const answers = await Promise.all([
+    shoal(t, 'health', healthIs('red')),
+    shoal(t, 'health --check', healthIs('yellow')),
+    shoal(t, 'health --check --wait 0', healthIs('red')),
+    shoal(t, 'health --check --frob'),
+  ]);
+  t.deepEqual(
+    answers.map(({ status }) => status),
+    [0, 1, 2, 3],
+  );
+});
+
+test('host maintain and drain: --wait fails with the reason of a server that cannot move', async (t) => {
+  const servers = [{ id: '1', name: 'db', state: 'blocked', reason: 'no room', isMovable: true }];
+  for (const [verb, goal] of [
+    ['maintain', 'maintenance'],
+    ['drain', 'drain'],
+  ]) {
+    const { status, err } = await shoal(t, `host ${verb} a --wait`, {
+      host: {},
+      servers,
+      moves: { goal, servers },
+    });
+    t.not(status, 0);
+    t.regex(err, /cannot move:\n {2}"db" \(1\): no room/);
+  }
+});
