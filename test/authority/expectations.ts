@@ -269,7 +269,7 @@ const cluster = [
   allow(anyone, 'ping checkReady listEndpoints'),
   allow(
     admin,
-    `listHostServers listHosts showHost changeHost removeHost showHostUsage createInvite listInvites revokeInvite showLayout
+    `listHostServers listHosts showHost showHostMoves changeHost removeHost showHostUsage createInvite listInvites revokeInvite showLayout
      planLayout listLayouts changeLayout showHealth showRepair runRepair showScrub runScrub listEvents listSettings showSetting
      setSetting unsetSetting listProjectResources listDeletedProjects purgeProject`,
   ),
