@@ -81,7 +81,7 @@ export const openGuesses = (clock: Clock, currentBound: () => number): Guess => 
       }
     };
     admit();
-    return inTurn(from, async () => {
+    const check = async (): ReturnType<typeof verify> => {
       admit();
       // An error counts too: the account is locked, or a wrong password could not be looked up again.
       const proof = await verify(from).catch((thrown: unknown) => {
@@ -91,6 +91,8 @@ export const openGuesses = (clock: Clock, currentBound: () => number): Guess => 
       if (proof) remember(loggedIn, pair, true);
       else fail();
       return proof;
-    });
+    };
+    // The pair's own queue comes first, so that other users at that address do not wait behind a guesser.
+    return inTurn(pair, () => inTurn(from, check));
   };
 };

@@ -46,6 +46,17 @@ test('guesses: many addresses against one user get one guess each, and the user 
   t.true(await attempt('198.51.100.1', 'ann', true));
 });
 
+test("guesses: another user at a guesser's address does not wait for its queue", async (t) => {
+  const guess = openGuesses({ monotonicMs: () => 0 }, () => 30);
+  const order = [];
+  await Promise.all(
+    [...'aaaaaaaab'].map((subject) =>
+      guess({ address: '192.0.2.1', subject }, async () => order.push(subject)),
+    ),
+  );
+  t.is(order.indexOf('b'), 2);
+});
+
 test('turns: a long queue of one owner does not delay another, and has a bound', async (t) => {
   const inTurn = openTurns({ runningMax: 1, runningPerOwnerMax: 1, waitingPerOwnerMax: 4 });
   const order = [];
