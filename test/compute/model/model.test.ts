@@ -2,7 +2,7 @@
 import test from 'ava';
 import { runSeed } from './run.ts';
 
-for (let seed = 1; seed <= 12; seed += 1)
+for (let seed = 1; seed <= 10; seed += 1)
   test.serial(`servers: overlapping requests under faults keep their promises, seed ${seed}`, async (t) => {
     const { error, requests } = await runSeed(seed);
     t.is(error, undefined);

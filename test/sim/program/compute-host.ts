@@ -6,6 +6,7 @@ import { openClaims } from '../../../agent/compute/host/claims.ts';
 import { openHostCalls } from '../../../agent/compute/host/host-calls.ts';
 import { vitalsOf } from '../../../agent/compute/host/host-room.ts';
 import { openHost } from '../../../agent/compute/host/open-host.ts';
+import { openFleet } from '../../../agent/compute/place/fleet.ts';
 import { openPromises } from '../../../agent/compute/place/promises.ts';
 import { openRecords } from '../../../agent/compute/records.ts';
 import { fixedFormats } from '../../../agent/membership/formats.ts';
@@ -85,6 +86,8 @@ export const openComputeService = async (host: Host, core, { guests, ports, capa
     baseImages: { release: async () => {} },
     journal: { append() {} },
     history: { add: async () => {} },
+    fleet: openFleet({ tables, members, formats: fixedFormats() }),
+    maintenance: { current: () => undefined, refresh: async () => {}, onRequest() {} },
   });
   const compute = openHost(parts, parts.hypervisor);
   // After the tables have started.
