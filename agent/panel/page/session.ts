@@ -1,4 +1,5 @@
 /** Who is logged in, and what they may do. The tokens live in sessionStorage, so closing the tab logs out. */
+import { passcodeNeeded } from '../../../proto/rest/identity/passcode.ts';
 import { ApiError, call, hasStatus } from './call.ts';
 import { createStore } from './ui/store.ts';
 
@@ -60,6 +61,7 @@ export const endSession = (notice = ''): void => {
 
 interface Token extends Pick<Session, 'user' | 'project'> {
   readonly roles: readonly Named[];
+  readonly is_domain?: boolean;
   readonly catalog?: readonly { readonly endpoints: readonly { readonly region_id: string }[] }[];
 }
 
@@ -82,7 +84,8 @@ const enter = async (key: string, projectId: string): Promise<void> => {
     key,
     user: token.user,
     project: token.project,
-    roles: token.roles.map(({ name }) => name),
+    // On a domain that is named as a project, admin is not the cloud's admin.
+    roles: token.roles.map(({ name }) => name).filter((name) => name !== 'admin' || !token.is_domain),
     region: token.catalog?.[0]?.endpoints[0]?.region_id ?? '',
   };
   sessionStorage.setItem(storageKey, JSON.stringify(next));
@@ -101,17 +104,38 @@ export const listOwnProjects = async (key = session().key): Promise<Named[]> => 
   return projects.sort((a, b) => a.name.localeCompare(b.name));
 };
 
-/** Throws an ApiError, also when the user has no role on any project. */
-export const logIn = async (name: string, domain: string, password: string): Promise<void> => {
+export const isPasscodeNeeded = (error: unknown): boolean =>
+  error instanceof ApiError && error.message === passcodeNeeded;
+
+/** Returns an unscoped token. An empty `passcode` is left out. */
+export const prove = async (
+  name: string,
+  domain: string,
+  password: string,
+  passcode: string,
+): Promise<string> => {
+  const user = { name, domain: { name: domain } };
   const identity = {
-    methods: ['password'],
-    password: { user: { name, password, domain: { name: domain } } },
+    methods: passcode ? ['password', 'totp'] : ['password'],
+    password: { user: { ...user, password } },
+    ...(passcode && { totp: { user: { ...user, passcode: passcode.replaceAll(' ', '') } } }),
   };
   const { id: key } = await authenticate(identity, 'unscoped').catch((error: Error) => {
-    // Keystone gives one answer for all of these. It explains only a lockout or an expired password.
+    // Keystone gives one answer for all of these. It explains only a lockout, an expired password and a code.
     if (!hasStatus(error, 401) || !error.message.includes('requires authentication')) throw error;
     throw new ApiError(401, 'The user, the password or the domain is wrong, or the user is disabled.');
   });
+  return key;
+};
+
+/** Throws an ApiError, also when the user has no role on any project. */
+export const logIn = async (
+  name: string,
+  domain: string,
+  password: string,
+  passcode: string,
+): Promise<void> => {
+  const key = await prove(name, domain, password, passcode);
   const projects = await listOwnProjects(key);
   const chosen =
     projects.find(({ id }) => id === localStorage.getItem(lastProjectKey)) ??
@@ -121,9 +145,22 @@ export const logIn = async (name: string, domain: string, password: string): Pro
   await enter(key, chosen.id);
 };
 
+/** After a change of how the user logs in. The change stands if this fails, so then the login page takes over. */
+export const logInAgain = async (password: string, passcode: string): Promise<void> => {
+  const { user, project } = session();
+  try {
+    await enter(await prove(user.name, user.domain.name, password, passcode), project.id);
+  } catch {
+    endSession('The change was made. Please log in again.');
+  }
+};
+
 export const switchProject = async (projectId: string): Promise<void> => {
   const { key, token } = session();
-  await enter(key, projectId);
+  await enter(key, projectId).catch((error: unknown) => {
+    if (!isPasscodeNeeded(error)) throw error;
+    endSession('Your login now needs a one-time code. Please log in again.');
+  });
   void revoke(token);
 };
 

@@ -1,33 +1,46 @@
 /** The user's identity, a clouds.yaml, and the password change. */
+import { passcodeWrong } from '../../../../proto/rest/identity/passcode.ts';
 import { keystone, path } from '../api.ts';
 import { call, hasStatus } from '../call.ts';
-import { logIn, session } from '../session.ts';
+import { logInAgain, prove, session } from '../session.ts';
 import { type Action, buttons } from '../ui/action.ts';
 import { openForm } from '../ui/form.ts';
 import { FieldError } from '../ui/form-errors.ts';
-import { type Children, html } from '../ui/html.ts';
+import { type Children, element, html } from '../ui/html.ts';
 import { page } from '../ui/page.ts';
 import { card, facts, mono } from '../ui/parts.ts';
+import { passcodeField } from '../ui/passcode-field.ts';
 import { saveCloudsYaml } from './clouds-yaml.ts';
 import { createCredential } from './credentials.ts';
+import { needsPasscode, OneTimeCodes } from './one-time-codes.ts';
 import { accessTabs } from './tabs.ts';
 
 /** The change revokes the user's tokens, so it is followed by a new login. */
-const changePassword = async (original_password: string, password: string): Promise<void> => {
+const changePassword = async (
+  original_password: string,
+  password: string,
+  passcode: string,
+): Promise<void> => {
   const { user } = session();
-  // Not through `keystone`: a wrong password gives 401, which would end the session.
-  await call('POST', keystone.base + path`/users/${user.id}/password`, {
-    json: { user: { original_password, password } },
-  }).catch((error: unknown) => {
-    throw hasStatus(error, 401) ? new FieldError('current', 'This is not your current password.') : error;
-  });
-  await logIn(user.name, user.domain.name, password);
+  try {
+    // A wrong code must show before the change ends the session.
+    if (passcode) await prove(user.name, user.domain.name, original_password, passcode);
+    // Not through `keystone`: a wrong password gives 401, which would end the session.
+    await call('POST', keystone.base + path`/users/${user.id}/password`, {
+      json: { user: { original_password, password } },
+    });
+  } catch (error) {
+    if (!hasStatus(error, 401) || (error as Error).message === passcodeWrong) throw error;
+    throw new FieldError('current', 'This is not your current password.');
+  }
+  await logInAgain(password, passcode);
 };
 
 const passwordAction: Action = {
   label: 'Change password',
   role: 'reader',
-  run: () =>
+  async run() {
+    const hasCodes = await needsPasscode();
     openForm('Change your password', {
       intro: 'Your other sessions end. Keys and application credentials keep working.',
       fields: [
@@ -50,11 +63,13 @@ const passwordAction: Action = {
           attributes: { autocomplete: 'new-password' },
           check: (value, { password }) => value !== password && 'The two passwords differ.',
         },
+        { ...passcodeField, isShown: () => hasCodes },
       ],
       submitLabel: 'Change password',
       success: 'Your password is changed.',
-      submit: ({ current, password }) => changePassword(current, password),
-    }),
+      submit: ({ current, password, passcode }) => changePassword(current, password, passcode),
+    });
+  },
 };
 
 const downloads: readonly Action[] = [
@@ -92,6 +107,7 @@ export const AccountPage = (): Children => {
           <div class="buttons">${buttons(downloads)}</div>
         </div>`,
       )}
+      ${element(OneTimeCodes, {})}
     </div>`,
   );
 };
