@@ -84,7 +84,7 @@ const openCluster = async (cleanUp: AsyncDisposableStack) => {
     prefixes.set(index, place.prefix);
     return place;
   };
-  const settings = { directory, hosts: 3, capacityBytes: 4 * GiB, diskBytes: 2 * GiB };
+  const settings = { directory, hosts: 3, capacityBytes: 4 * GiB, diskBytes: 3 * GiB };
   const town = await openTown({ ...network, addHost }, settings, (host, how) => {
     throw new Error(`${host.name} ended by itself: ${how}`);
   });
