@@ -189,4 +189,6 @@ test('slots: the names in an old machine follow from what its guest found at boo
   t.is(namesOf({ hotPlugged: ['device4', 'device7'] }), 'abec');
   t.is(namesOf({ hotPlugged: [] }), 'abcd', 'the guest has rebooted by itself');
   t.is(namesOf({ hotPlugged: [], args: [...args, '-incoming'] }), undefined);
+  const restored = [...args, 'driver=virtio-blk-pci,id=device7,serial=b', '-incoming'];
+  t.is(namesOf({ hotPlugged: ['device7'], args: restored }), 'abec');
 });

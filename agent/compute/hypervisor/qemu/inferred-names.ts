@@ -42,7 +42,9 @@ export const namesFrom = (machine: SlottedMachine, { args, hotPlugged }: Evidenc
     return undefined;
   // Unless the guest has rebooted by itself, it also found the disks of the command line that are gone now.
   const hasRebooted = places.some(({ isCold, wasEmpty }) => isCold && wasEmpty);
-  const atBoot = places.filter(({ isCold, hadDisk }) => isCold || (hadDisk && !hasRebooted));
+  const atBoot = places.filter(
+    ({ isCold, hadDisk }, index) => isCold || (hadDisk && !hasRebooted && (!isRestored || index < lastCold)),
+  );
   const bootNames = nameDisks(
     machine,
     atBoot.map(({ key, isCold }) => (isCold ? key : `was-${key}`)),
