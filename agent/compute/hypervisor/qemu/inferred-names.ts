@@ -34,11 +34,10 @@ export const namesFrom = (machine: SlottedMachine, { args, hotPlugged }: Evidenc
       hadDisk: option?.startsWith('driver=virtio-blk-pci,') ?? false,
     };
   });
+  // After a migration or a suspension, the command line also has disks that were hot-plugged before it.
+  const isRestored = args.includes('-incoming');
   const lastCold = places.slice(0, -1).findLastIndex(({ isCold }) => isCold);
-  if (
-    args.includes('-incoming') &&
-    places.slice(0, lastCold).some(({ isGap, wasEmpty }) => isGap && wasEmpty)
-  )
+  if (isRestored && places.slice(0, lastCold).some(({ isGap, wasEmpty }) => isGap && wasEmpty))
     return undefined;
   // Unless the guest has rebooted by itself, it also found the disks of the command line that are gone now.
   const hasRebooted = places.some(({ isCold, wasEmpty }) => isCold && wasEmpty);
