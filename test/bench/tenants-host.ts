@@ -1,6 +1,6 @@
 /**
  * `tenants-host.ts DIRECTORY PASSWORD`: a real agent that can copy resources. It notes the rows that some requests write, and
- * writes them again under new ids, which is a hundred times faster than more requests. It offers no room, so no server runs.
+ * writes them again under new ids, which is a hundred times faster than more requests. It offers no hypervisor, so no server runs.
  */
 import { mapLimit } from '../../agent/base/map-limit.ts';
 import { openContext } from '../../agent/compose/context.ts';
@@ -104,6 +104,8 @@ await retryUntilDone({ runtime, what: 'the first start', signal }, async () => {
   await identity.bootstrap({ adminPassword });
   await compute.bootstrap();
 });
+const storage = { storageUsedBytes: 0, storageFreeBytes: core.chunks.status().freeBytes };
+core.members.setVitals({ ...compute.vitals(), ...storage, hypervisors: [], atMs: Date.now() });
 await core.sagas.resume();
 for (const service of [network, volumes, compute]) service.start();
 

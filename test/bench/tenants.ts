@@ -13,9 +13,11 @@ export const benchTenants = async (): Promise<void> => {
   await using parts = new AsyncDisposableStack();
   const [alone, crowded] = [await openCloud(parts), await openCloud(parts)];
   const startMs = performance.now();
-  let rows = 0;
-  for (let count = 0; count < otherProjects; count++) rows += await addOthers(crowded, eachPerProject);
-  console.log(`${rows} rows copied in ${round((performance.now() - startMs) / 1_000)} s`);
+  for (let count = 1; count <= otherProjects; count++) {
+    const rows = await addOthers(crowded, eachPerProject);
+    const seconds = round((performance.now() - startMs) / 1_000);
+    console.log(`project ${count} of ${otherProjects}: ${rows} rows copied, ${seconds} s so far`);
+  }
 
   const results = [];
   for (const title of alone.lists.keys()) {

@@ -48,7 +48,12 @@ test('an admin creates a project and its users, and the events name them', async
   t.is(await page.locator(':focus').getAttribute('name'), 'name');
   await finishDialog(page, { Name: 'reef' });
   await see(page, 'Kept');
-  await submit(page, 'Edit quotas', { Servers: '7' });
+  await submit(page, 'Edit quotas', {
+    Servers: '7',
+    Images: '30',
+    'Image storage in MiB': '2048',
+  });
+  for (const text of ['0 of 30', 'of 2 GiB', '0 of 100']) await see(page, text);
   await visit(page, 'users');
   await submit(page, 'Create user', { Name: 'nemo', Password: password, Project: 'reef' });
   await submit(page, 'Create user', { Name: 'dory', Password: password, Project: 'reef', Role: 'reader' });
