@@ -267,6 +267,7 @@ test('results: a task is not tried for ever, and a source that cannot stop ends 
 test('live migration: a target that takes minutes to get ready, and times out once, still gets the server', async (t) => {
   const { cloud, hosts, own, id, api, waitFor } = await setUp(t);
   const ready = Promise.withResolvers();
+  t.teardown(ready.resolve);
   const timeouts = [new ShoalError('TIMEOUT', 'QEMU is slow')];
   for (const { hypervisor } of Object.values(hosts))
     hypervisor.onStep = async (step) => {

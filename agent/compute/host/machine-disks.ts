@@ -227,11 +227,14 @@ const hotDetach = async (
   disk: ServerDisk,
   signal: AbortSignal,
 ): Promise<void> => {
+  // An earlier attempt may have unplugged it, and then there is no way back.
+  const isPlugged = async (): Promise<boolean> =>
+    (await parts.hypervisor.definition(server.id))?.disks.some(({ id }) => id === disk.id) ?? false;
   try {
-    await parts.hypervisor.detach(server.id, disk.id, signal);
+    if (await isPlugged()) await parts.hypervisor.detach(server.id, disk.id, signal);
   } catch (error) {
     if (signal.aborted || disk.storage !== 'volume') throw error;
-    if (!(await shouldGiveUpDetach(parts, server, disk.id, error))) throw error;
+    if (!(await isPlugged()) || !(await shouldGiveUpDetach(parts, server, disk.id, error))) throw error;
     await parts.attachments.complete(server, disk);
     await changeDisks(
       parts,

@@ -108,7 +108,7 @@ export const requests = {
 };
 
 /** Default: 1. */
-export const weights = {
+const weights = {
   delete: 0.15,
   update: 0.3,
   metadata: 0.3,
@@ -118,3 +118,9 @@ export const weights = {
   evacuate: 3,
   attachVolume: 2,
 };
+
+/** Up to 3. A resize that waits for its user is left waiting for a while, and mostly reverted. */
+export const weightOf = (name, record) =>
+  (record?.vmState === 'resized' &&
+    { confirmResize: 0.4, revertResize: 1.5, detachVolume: 2, updateVolume: 3 }[name]) ||
+  (weights[name] ?? 1);

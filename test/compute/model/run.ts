@@ -8,7 +8,7 @@ import { drawUuid } from '../../../agent/base/uuid.ts';
 import { refusalOf, rules } from '../../../agent/compute/server/state-table.ts';
 import { prng } from '../../sim/prng.ts';
 import { checkFacts, checkImages, checkMachine, checkNothingLeft, readOutcomes } from './checks.ts';
-import { flavorIds, requests, serverPath, weights } from './requests.ts';
+import { flavorIds, requests, serverPath, weightOf } from './requests.ts';
 import { openTime } from './time.ts';
 import { startWorld } from './world.ts';
 
@@ -99,7 +99,7 @@ const drawName = async (run, server) => {
   );
   for (;;) {
     const name = random.pick(names);
-    if (random.chance((name === 'delete' && isCareful ? 0.02 : (weights[name] ?? 1)) / 3)) return name;
+    if (random.chance((name === 'delete' && isCareful ? 0.02 : weightOf(name, record)) / 3)) return name;
   }
 };
 
@@ -204,6 +204,7 @@ const play = async (run) => {
   const { world, random } = run;
   await setUp(run);
   await comeToRest(run);
+  for (const server of run.servers) await send(run, server, 'attachVolume');
   for (let round = 0; round < rounds; round += 1) {
     world.faultRate = random.pick([0, 0.03, 0.15]);
     if (random.chance(0.2))
