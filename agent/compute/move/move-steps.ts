@@ -28,12 +28,12 @@ const migrationMsPerGiB = 800 * secondMs;
 const migrationGiBMin = 2;
 /** The source aborts a move after this long without a sign of its target. A cold target of format 4 gives none while it fetches an image. */
 const silentMsMax = { live: 2 * minuteMs, cold: 30 * minuteMs };
-/** The same if gossip says that the target is down, as it may for a moment of one that is overloaded. */
-const downMsMax = 10 * secondMs;
+/** The same if gossip says that the target is down, as it does of one that is overloaded. A paused guest waits less. */
+const downMsMax = { running: minuteMs, paused: 10 * secondMs };
 /** How long the guest stays paused for a target that has all its memory. */
 const handOverMsMax = minuteMs;
 /** Tries of a target at one part of a move, when the cause of a failure may pass. */
-const attemptsMax = 4;
+const attemptsMax = 6;
 const retryAfterMs = secondMs;
 
 export type MoveParts = MachineParts &
@@ -70,13 +70,14 @@ export const openMoveSteps = (parts: MoveParts, machines: Machines, self: string
 
   const watch = async (server: Server): Promise<boolean> => {
     const { kind, target } = server.move ?? {};
-    const { silentMs, sentMs = 0 } = parts.departures.waited(server);
+    const { silentMs, sentMs } = parts.departures.waited(server);
     parts.lookSoon(server.id);
-    if (silentMs > downMsMax && !parts.members.isReachable(target as HostId))
+    const isPaused = kind === 'live' && sentMs !== undefined;
+    if (silentMs > downMsMax[isPaused ? 'paused' : 'running'] && !parts.members.isReachable(target as HostId))
       return abort(parts, server, 'error', 'The target host is down.');
     if (silentMs > silentMsMax[kind === 'live' ? kind : 'cold'])
       return abort(parts, server, 'error', 'The target host does not respond.');
-    if (kind === 'live' && sentMs > handOverMsMax)
+    if (isPaused && sentMs > handOverMsMax)
       return abort(parts, server, 'error', 'The target host took too long to take over the paused guest.');
     // The target may have missed the first notice.
     if (target) parts.hosts.poke(target, server.id);
@@ -91,7 +92,7 @@ export const openMoveSteps = (parts: MoveParts, machines: Machines, self: string
       } catch (thrown) {
         const { retryable, code } = asShoalError(thrown);
         if (!retryable || code === 'NO_CAPACITY' || attempt === attemptsMax) throw thrown;
-        await runtime.timers.sleep(retryAfterMs, signal);
+        await runtime.timers.sleep(attempt * retryAfterMs, signal);
       }
   };
 
@@ -149,6 +150,7 @@ export const openMoveSteps = (parts: MoveParts, machines: Machines, self: string
       else await retrying(signal, () => pullDisks(server, signal));
     } catch (error) {
       if (signal.aborted) throw error;
+      runtime.log.warn('cannot take a server over', { server: server.id, error });
       await abort(parts, server, 'error', asShoalError(error).message);
     }
   };

@@ -86,7 +86,9 @@ export const checkMachine = async (run, shown) => {
   }
   if (!powers[status]) return;
   const machine = holders.find(({ name }) => name === hostName)?.machines.get(id);
-  assert.equal(machine?.power ?? 'stopped', powers[status], `the power of ${id} in ${status}`);
+  // A paused guest whose migration was aborted after its memory was sent stays as it is.
+  const power = machine?.power === 'migrated' ? 'paused' : machine?.power;
+  assert.equal(power ?? 'stopped', powers[status], `the power of ${id} in ${status}`);
   if (powers[status] === 'stopped') return;
   const idsOf = (devices) => sorted(devices.map((each) => each.id));
   assert.deepEqual(idsOf(machine.definition.disks), idsOf(pluggedDisksOf(record)), `the disks of ${id}`);

@@ -55,7 +55,9 @@ export const requests = {
   confirmResize: () => action({ confirmResize: null }),
   revertResize: () => action({ revertResize: null }),
   liveMigrate: () => action({ 'os-migrateLive': { host: null, block_migration: 'auto' } }),
-  evacuate: () => action({ evacuate: {} }),
+  // It leads out of ERROR, to the power that was last asked for.
+  evacuate: (_run, { vmState }) =>
+    action({ evacuate: {} }, vmState === 'error' ? { maySet: { status: ['ACTIVE', 'SHUTOFF'] } } : {}),
   convert: () => action({ 'shoal-convertDisks': null }),
   createImage: () => action({ createImage: { name: 'copy' } }),
   metadata({ random }) {
