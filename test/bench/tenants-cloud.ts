@@ -172,10 +172,31 @@ const listsOf = (host, { call, project, user }, { name, key }) => {
   ]);
 };
 
+/** By title. Each makes a resource and deletes it again. */
+const changesOf = (host, { call, make }) => {
+  const cycle = (path, key, fields) => [
+    `create and delete ${path}`,
+    async () => call('DELETE', `${path}/${await make(path, key, fields)}`),
+  ];
+  const images = '/image/v2/images';
+  return new Map([
+    [
+      `create and delete ${images}`,
+      async () => call('DELETE', `${images}/${(await call('POST', images, {})).body.id}`),
+    ],
+    cycle(`${nova}/os-server-groups`, 'server_group', { name: 'new', policy: 'affinity' }),
+    cycle(`${neutron}/networks`, 'network', {}),
+    cycle(`${neutron}/routers`, 'router', { external_gateway_info: { network_id: host.external } }),
+    cycle(`${neutron}/floatingips`, 'floatingip', { floating_network_id: host.external }),
+    cycle(`${neutron}/security-groups`, 'security_group', { name: 'new' }),
+  ]);
+};
+
 export const openCloud = async (parts) => {
   const host = await startHost(parts);
   const viewer = await host.addProject();
-  return { host, viewer, lists: listsOf(host, viewer, await addResources(host, viewer)) };
+  const lists = listsOf(host, viewer, await addResources(host, viewer));
+  return { host, viewer, lists, changes: changesOf(host, viewer) };
 };
 
 /** Adds a project with so many resources of each kind, and as many users and empty projects. Resolves with the rows copied. */

@@ -9,6 +9,9 @@ import { openNode } from '../../agent/compose/node.ts';
 import { retryUntilDone } from '../../agent/compose/retry.ts';
 import { openServices } from '../../agent/compose/services.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
+import { sub } from '../../agent/store/namespace.ts';
+import { encodeSortKey, placeFinder, wideName } from '../../agent/table/storage/keys.ts';
+import { readRow, writeRow } from '../../agent/table/storage/row-store.ts';
 
 const [directory, adminPassword] = process.argv.slice(2);
 const runtime = systemRuntime({ level: 'error' });
@@ -17,6 +20,8 @@ const parts = new AsyncDisposableStack();
 const core = await openCore(await openNode(openContext({ runtime, directory, stopping: signal }, parts)));
 
 const idPattern = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{32}/g;
+const store = sub(core.keyValue, 'tables');
+const findPlace = placeFinder(core.ring);
 const written = new Map();
 const knownIds = new Set();
 let rowsRead = 0;
@@ -29,7 +34,8 @@ const noting = (kind) => (schema) => {
   const noted = writes.map((name) => [
     name,
     (partitionKey, sortKey, ...rest) => {
-      written.set(JSON.stringify([schema.name, partitionKey, sortKey]), { table, partitionKey, sortKey });
+      const key = { name: schema.wide ? wideName(schema.name) : schema.name, partitionKey, sortKey };
+      written.set(JSON.stringify(key), { table, ...key });
       return table[name](partitionKey, sortKey, ...rest);
     },
   ]);
@@ -44,15 +50,6 @@ const noting = (kind) => (schema) => {
   return { ...table, ...Object.fromEntries([...noted, ...counted]) };
 };
 
-const mapTexts = (value, change) => {
-  if (typeof value === 'string') return change(value);
-  if (Array.isArray(value)) return value.map((item) => mapTexts(item, change));
-  if (value?.constructor !== Object) return value;
-  return Object.fromEntries(
-    Object.entries(value).map(([key, item]) => [change(key), mapTexts(item, change)]),
-  );
-};
-
 /** Keeps the first digits, a UUID's version and the sum of all digits, so that the copy belongs in the same shard. */
 const shuffled = (id) => {
   const chars = [...id];
@@ -64,35 +61,49 @@ const shuffled = (id) => {
   return chars.join('');
 };
 
-/** Copies the rows about ids that have appeared since the last call. Resolves with the number of rows written. */
+/** Ids are stored as text of a fixed length, so they can be exchanged in the encoded row. */
+const renamedState = (state, renamed) => {
+  const bytes = (value) => Buffer.from(renamed(Buffer.from(value).toString('latin1')), 'latin1');
+  return state.kind === 'lww'
+    ? { ...state, value: bytes(state.value) }
+    : { ...state, accepted: { ...state.accepted, value: bytes(state.accepted.value) } };
+};
+
+/**
+ * Copies the rows about ids that have appeared since the last call. Resolves with the number of rows written. They go straight
+ * into the store, in one transaction: rows with random keys cost a page each when they come a few at a time.
+ */
 const copy = async (times) => {
   const keys = [...written.values()];
   written.clear();
-  const rows = await mapLimit(keys, 64, async (key) => ({
+  const rows = await mapLimit(keys, 64, async ({ table, ...key }) => ({
     ...key,
-    row: await key.table.get(key.partitionKey, key.sortKey),
+    row: await table.get(key.partitionKey, key.sortKey),
   }));
   const newIds = new Set(
-    JSON.stringify(rows.map(({ table, ...texts }) => texts))
+    JSON.stringify(rows)
       .match(idPattern)
       ?.filter((id) => !knownIds.has(id)),
   );
   for (const id of newIds) knownIds.add(id);
-  const originals = rows.filter(
-    ({ partitionKey, sortKey, row }) =>
-      row !== undefined && `${partitionKey} ${sortKey}`.match(idPattern)?.some((id) => newIds.has(id)),
-  );
-  function* copies() {
+  const originals = rows
+    .filter(
+      ({ partitionKey, sortKey, row }) =>
+        row !== undefined && `${partitionKey} ${sortKey}`.match(idPattern)?.some((id) => newIds.has(id)),
+    )
+    .map((key) => ({
+      ...key,
+      state: readRow(store, findPlace(key.name, key.partitionKey), encodeSortKey(key.sortKey)).state,
+    }));
+  await store.transact((writer) => {
     for (let count = 0; count < times; count++) {
       const ids = new Map([...newIds].map((id) => [id, shuffled(id)]));
       const renamed = (text) => text.replace(idPattern, (id) => ids.get(id) ?? id);
-      for (const { table, ...texts } of originals) yield { table, ...mapTexts(texts, renamed) };
+      for (const { name, partitionKey, sortKey, state } of originals) {
+        const [place, key] = [findPlace(name, renamed(partitionKey)), encodeSortKey(renamed(sortKey))];
+        writeRow(writer, place, key, readRow(writer, place, key), renamedState(state, renamed));
+      }
     }
-  }
-  await mapLimit(copies(), 256, async ({ table, partitionKey, sortKey, row }) => {
-    await (table.change
-      ? table.change(partitionKey, sortKey, () => row)
-      : table.put(partitionKey, sortKey, row));
   });
   return times * originals.length;
 };

@@ -1,4 +1,4 @@
-/** What a project's lists cost on a cloud of its own, and on one where other projects have many resources of each kind. */
+/** What a project's lists and changes cost on a cloud of its own, and on one where other projects have many resources of each kind. */
 import { sized } from './size.ts';
 import { printTable, round } from './table.ts';
 import { addOthers, openCloud } from './tenants-cloud.ts';
@@ -6,7 +6,7 @@ import { quantile } from './times.ts';
 
 const otherProjects = sized(10, 1);
 const eachPerProject = sized(1_000, 3);
-const samples = sized(100, 2);
+const samples = sized(50, 2);
 const ratioMax = 1.5;
 
 export const benchTenants = async (): Promise<void> => {
@@ -20,12 +20,13 @@ export const benchTenants = async (): Promise<void> => {
   }
 
   const results = [];
-  for (const title of alone.lists.keys()) {
+  const requests = [alone, crowded].map(({ lists, changes }) => new Map([...lists, ...changes]));
+  for (const title of requests[0].keys()) {
     const times = [[], []];
     // In turns, so that both see the same machine.
     for (let sample = 0; sample < 2 * samples; sample++) {
       const sentMs = performance.now();
-      await [alone, crowded][sample % 2].lists.get(title)();
+      await requests[sample % 2].get(title)();
       times[sample % 2].push(performance.now() - sentMs);
     }
     const [own, shared] = times.map((each) => quantile(each, 0.5));
@@ -38,5 +39,5 @@ export const benchTenants = async (): Promise<void> => {
     ]);
   }
   const others = `beside ${otherProjects * eachPerProject} of each, ms`;
-  printTable(['list (median)', 'alone, ms', others, 'ratio', `at most ${ratioMax}`], results);
+  printTable(['request (median)', 'alone, ms', others, 'ratio', `at most ${ratioMax}`], results);
 };
