@@ -22,9 +22,13 @@ const listsFor = (principal: Principal, query: URLSearchParams): string[] => {
     exact(query, 'owner'),
     query.get('visibility'),
   ];
+  const name = exact(query, 'name');
+  const narrowed = (list: 'all' | 'community'): string =>
+    name === undefined ? lists[list] : lists.named(list, name);
   if (owner !== undefined && (isAdmin(principal) || owner === project)) return [lists.ownedBy(owner)];
-  if (visibility === 'public' || visibility === 'community') return [lists[visibility]];
-  if (isAdmin(principal)) return [lists.all];
+  if (visibility === 'public') return [lists.public];
+  if (visibility === 'community') return [narrowed('community')];
+  if (isAdmin(principal)) return [narrowed('all')];
   const status = query.get('member_status') ?? 'accepted';
   const statuses = (['pending', 'accepted', 'rejected'] as const).filter(
     (known) => visibility !== 'private' && (status === 'all' || status === known),
@@ -34,7 +38,7 @@ const listsFor = (principal: Principal, query: URLSearchParams): string[] => {
       ? []
       : [lists.ownedBy(project), ...statuses.map((one) => lists.sharedWith(project, one))]),
     ...(visibility === null || visibility === 'all' ? [lists.public] : []),
-    ...(visibility === 'all' ? [lists.community] : []),
+    ...(visibility === 'all' ? [narrowed('community')] : []),
   ];
 };
 

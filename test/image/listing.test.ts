@@ -90,7 +90,9 @@ test('a page reads the rows that it shows, not all that it could', async (t) => 
   for (let count = 0; count < 12; count++)
     await create({ name: `n${count}`, visibility: 'community' }, 'member:p2');
   t.is(await rowsRead(() => list('?visibility=community&limit=2')), 12 + 3);
-  t.is(await rowsRead(() => list('?visibility=all&name=n7')), 12 + 1);
+  t.is(await rowsRead(() => list('?visibility=all&name=n7')), 1 + 1);
+  t.is(await rowsRead(() => list('?visibility=community&name=n7')), 1 + 1);
+  t.is(await rowsRead(() => list('?name=n7', 'admin')), 1 + 1);
 });
 
 test('after any changes, racing ones too, every list shows what a scan of all rows shows', async (t) => {

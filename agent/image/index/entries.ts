@@ -15,8 +15,8 @@ export interface IndexEntry {
   readonly taskIds?: readonly string[];
 }
 
-/** Owners and members are free text. */
-const keyOf = (project: string): string => hash('sha256', project, 'base64url');
+/** Owners, members and names are free text. */
+const keyOf = (text: string): string => hash('sha256', text, 'base64url');
 
 export const lists = {
   all: 'all',
@@ -27,6 +27,8 @@ export const lists = {
   unfinished: 'unfinished',
   ownedBy: (project: string): string => `owner/${keyOf(project)}`,
   sharedWith: (project: string, status: Member['status']): string => `${status}/${keyOf(project)}`,
+  /** The part of a list that every project can make longer. */
+  named: (list: 'all' | 'community', name: string): string => `${list}/${keyOf(name)}`,
 } as const;
 
 export const bytesOf = ({ data, staged }: ImageRow): number => data?.bytes ?? staged?.bytes ?? 0;
@@ -44,6 +46,8 @@ export const entriesOf = (row: ImageRow | undefined): ReadonlyMap<string, IndexE
   if (row.status === 'deleted') return entries;
   entries.set(lists.all, entry).set(lists.ownedBy(owner), { ...entry, bytes: bytesOf(row) });
   if (visibility === 'public' || visibility === 'community') entries.set(lists[visibility], entry);
+  if (name !== null) entries.set(lists.named('all', name), entry);
+  if (name !== null && visibility === 'community') entries.set(lists.named('community', name), entry);
   if (visibility === 'shared')
     for (const { project, status } of members) entries.set(lists.sharedWith(project, status), entry);
   if (tasks.length > 0) entries.set(lists.withTasks, { ...entry, taskIds: tasks.map(({ id }) => id) });

@@ -1,12 +1,12 @@
 /** What can be done to an image. */
 import { glance } from '../api.ts';
 import { urlOf } from '../call.ts';
-import { mayChange } from '../session.ts';
+import { mayChange, session } from '../session.ts';
 import { type Action, destructive } from '../ui/action.ts';
 import { nameOf } from '../ui/format.ts';
 import { currentLocation, href, navigate } from '../ui/router.ts';
 import { download } from '../ui/transfer.ts';
-import { type Image, imagePath, isBootable } from './image.ts';
+import { type Image, imagePath, isBootable, showsCommunity } from './image.ts';
 import { openEdit } from './image-forms.ts';
 import { shareAction } from './sharing.ts';
 
@@ -14,7 +14,10 @@ export const launchFromAction = (image: Image): Action => ({
   label: 'Launch server',
   isPrimary: true,
   when: isBootable(image),
-  run: () => navigate(`${href('launch')}?source=${image.id}`),
+  run() {
+    if (image.visibility === 'community' && image.owner !== session().project.id) showsCommunity.set(true);
+    navigate(`${href('launch')}?source=${image.id}`);
+  },
 });
 
 export const deleteImageAction = (image: Image): Action => {

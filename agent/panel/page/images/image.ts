@@ -1,6 +1,7 @@
 /** Images, as the Image API describes them. */
 import { glance, path } from '../api.ts';
 import type { Query } from '../call.ts';
+import { createStore } from '../ui/store.ts';
 
 export interface Image {
   readonly id: string;
@@ -33,9 +34,15 @@ export const listImages = (query?: Query): Promise<Image[]> => glance.list('/ima
 export const isBootable = ({ status, disk_format }: Image): boolean =>
   status === 'active' && disk_format !== 'aki' && disk_format !== 'ari';
 
+/** Any project can publish community images, as many and as large as it likes, so they are loaded only on request. */
+export const showsCommunity = createStore(false);
+
 /** The default listing leaves out the community images of other projects. */
 export const listVisibleImages = async (): Promise<Image[]> => {
-  const lists = await Promise.all([listImages(), listImages({ visibility: 'community' })]);
+  const lists = await Promise.all([
+    listImages(),
+    showsCommunity.get() ? listImages({ visibility: 'community' }) : [],
+  ]);
   return [...new Map(lists.flat().map((image) => [image.id, image])).values()];
 };
 

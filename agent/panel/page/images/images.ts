@@ -1,6 +1,7 @@
 /** The images that the project can use, and the page of one. */
 import { glance } from '../api.ts';
 import { session } from '../session.ts';
+import type { Action } from '../ui/action.ts';
 import { bytes, dateTime, gibibytes, mebibytes, nameOf, none, words } from '../ui/format.ts';
 import { type Children, element } from '../ui/html.ts';
 import { byId, list } from '../ui/list.ts';
@@ -8,8 +9,9 @@ import { useLive } from '../ui/live.ts';
 import { detailPage, page } from '../ui/page.ts';
 import { banner, card, facts, link, mono, status, twoLines } from '../ui/parts.ts';
 import { href, type PageProps } from '../ui/router.ts';
+import { useStore } from '../ui/store.ts';
 import { numberColumn, timeColumn } from '../ui/table.ts';
-import { type Image, imagePath, listVisibleImages } from './image.ts';
+import { type Image, imagePath, listVisibleImages, showsCommunity } from './image.ts';
 import { imageActions } from './image-actions.ts';
 import { importAction, uploadAction } from './image-forms.ts';
 import { Members, Offers } from './sharing.ts';
@@ -20,12 +22,18 @@ const statusOf = (image: Image): string =>
 const ownerOf = ({ owner }: Image): string =>
   owner === session().project.id ? 'This project' : 'Another project';
 
+const communityAction = (isShown: boolean): Action => ({
+  label: `${isShown ? 'Hide' : 'Show'} community images`,
+  role: 'reader',
+  run: () => showsCommunity.set(!isShown),
+});
+
 const ImageList = (): Children =>
   page(
-    { title: 'Images', actions: [importAction, uploadAction] },
+    { title: 'Images', actions: [communityAction(useStore(showsCommunity)), importAction, uploadAction] },
     element(Offers, {}),
     list<Image>({
-      live: useLive(listVisibleImages),
+      live: useLive(listVisibleImages, { inputs: [showsCommunity.get()] }),
       noun: 'images',
       keyOf: byId,
       columns: [

@@ -10,7 +10,7 @@ import { list } from '../ui/list.ts';
 import { select, useLive } from '../ui/live.ts';
 import { section } from '../ui/page.ts';
 import { banner, status } from '../ui/parts.ts';
-import { type Image, imagePath, listImages, updateImage } from './image.ts';
+import { type Image, imagePath, updateImage } from './image.ts';
 
 interface Member {
   readonly member_id: string;
@@ -78,14 +78,16 @@ export const Members = ({ image }: { readonly image: Image }): Children => {
   );
 };
 
+/** Anybody can make offers. The next ones appear as these are answered. */
+const offersShownMax = 5;
+
 /** Images that other projects have offered to this one. */
 export const Offers = (): Children => {
   const { id: projectId } = session().project;
   const offered = useLive(async () => {
+    const query = { visibility: 'shared', member_status: 'pending', limit: offersShownMax };
     // An admin's listing has every image, and so says nothing about offers.
-    const images = hasRole('admin')
-      ? []
-      : await listImages({ visibility: 'shared', member_status: 'pending' });
+    const images = hasRole('admin') ? [] : await glance.get<Image[]>('/images', 'images', query);
     return images.filter(({ owner }) => owner !== projectId);
   });
   const answer = (image: Image, label: string, word: string): Action => ({
