@@ -88,7 +88,7 @@ interface ServerPorts {
   /** The ports of all the project's servers, oldest first. Makes no read per port. */
   ofProject(projectId: string): Promise<PortDetails[]>;
   /** This host's share of the ports that servers have. The live hosts together cover all of them. */
-  walk(): AsyncIterable<PortRecord>;
+  walk(signal?: AbortSignal): AsyncIterable<PortRecord>;
   /** Which hosts can carry all these networks, and the external networks of their routers. */
   hostFilter(networkIds: readonly string[]): Promise<(hostId: HostId) => boolean>;
 }

@@ -100,7 +100,7 @@ interface Attachments {
   /** Oldest first. */
   ofServer(serverId: string): Promise<ServerAttachment[]>;
   /** This host's share of all servers' attachments, to find those of lost servers. The live hosts cover all. */
-  walk(): AsyncIterable<ServerAttachment>;
+  walk(signal?: AbortSignal): AsyncIterable<ServerAttachment>;
 }
 
 export interface Proxied {

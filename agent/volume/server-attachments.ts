@@ -94,9 +94,10 @@ export const openAttachments = ({ store, disks, members }: Context): Volumes['at
       return volume !== undefined && heldBy(volume, serverId) !== undefined;
     },
     ofServer: async (serverId) => serverAttachments(await volumes.find(store.reader(), 'server', serverId)),
-    async *walk() {
+    async *walk(signal) {
       for (const shard of ownShards(members))
-        yield* serverAttachments(await volumes.all(store.reader(), [shard]));
+        for await (const volume of store.walk<VolumeRecord>('volume', shard, signal))
+          yield* serverAttachments([volume]);
     },
   };
 };

@@ -7,7 +7,7 @@ import { createNetwork, deleteNetwork } from '../../agent/network/resources/netw
 import { createPort } from '../../agent/network/resources/ports.ts';
 import { createSubnet } from '../../agent/network/resources/subnets.ts';
 import { openStore } from '../../agent/network/store/open-store.ts';
-import { shards } from '../../agent/table/transaction/keys.ts';
+import { shardOf, shards } from '../../agent/table/transaction/keys.ts';
 import { fakeRuntime } from '../fake/http.ts';
 import { fakeTables } from '../fake/tables.ts';
 import { brokenInvariants } from './invariants.ts';
@@ -118,4 +118,25 @@ test('transactions: creating a port takes the same operations among 300 ports as
   const few = await operationsAfter(1);
   t.deepEqual(await operationsAfter(300), few);
   t.false(few.includes('range'));
+});
+
+test('transactions: a walk reads a little at a time, pauses, and stops when asked to', async (t) => {
+  const { host, addHost } = await openCluster();
+  const shard = shardOf('any');
+  await host.run(async (tx) => times(250, (index) => tx.set(['mac', shard, `row-${index}`], index)));
+  const steps = [];
+  const runtime = fakeRuntime();
+  const sleep = async (_ms, signal) => {
+    signal?.throwIfAborted();
+    steps.push('pause');
+  };
+  const { walk } = addHost((method) => steps.push(method), {
+    ...runtime,
+    timers: { ...runtime.timers, sleep },
+  });
+  t.is(new Set(await Array.fromAsync(walk('mac', shard))).size, 250);
+  t.deepEqual(steps, ['range', 'pause', 'range', 'pause', 'range']);
+  await t.throwsAsync(Array.fromAsync(walk('mac', shard, AbortSignal.abort(new Error('stopped')))), {
+    message: 'stopped',
+  });
 });

@@ -130,7 +130,7 @@ export const startSweeper = (parts: SweeperParts): Reconciler => {
   };
 
   const sweepAttachments = async (stalled: Map<string, number>, signal: AbortSignal): Promise<void> => {
-    for await (const attachment of parts.volumes.attachments.walk()) {
+    for await (const attachment of parts.volumes.attachments.walk(signal)) {
       signal.throwIfAborted();
       await sweepAttachment(attachment, stalled).catch(skip);
     }
@@ -144,7 +144,7 @@ export const startSweeper = (parts: SweeperParts): Reconciler => {
     }
     await sweepAttachments(stalled, signal).catch(skip);
     stalledSince = stalled;
-    for await (const port of ports.walk()) {
+    for await (const port of ports.walk(signal)) {
       await pace.take(1, signal);
       await sweepPort(port.id, port.deviceId).catch(skip);
     }

@@ -134,8 +134,10 @@ export const openServerPorts = (store: Store, ownShards: () => readonly string[]
     ofDevice: (id) => detailed((reader) => ports.find(reader, 'server', id)),
     ofProject: (id) =>
       detailed(async (reader) => (await ports.find(reader, 'project', id)).filter(isServerPort)),
-    async *walk() {
-      for (const shard of ownShards()) yield* (await ports.all(store.reader(), [shard])).filter(isServerPort);
+    async *walk(signal) {
+      for (const shard of ownShards())
+        for await (const port of store.walk<PortRecord>(ports.kind, shard, signal))
+          if (isServerPort(port)) yield port;
     },
     hostFilter: (networkIds) => hostFilter(store.reader(), networkIds),
   };

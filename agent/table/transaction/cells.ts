@@ -12,6 +12,7 @@ import assert from 'node:assert/strict';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { Entry, Registers, Tables } from '../port.ts';
+import { batchRecords, paced } from '../rows/paced.ts';
 import { walkRows } from '../rows/walk-rows.ts';
 import { shardOf } from './keys.ts';
 import type { Key, StoreSchema } from './port.ts';
@@ -68,6 +69,14 @@ export class Cells {
 
   list(table: string, partitionKey: string): Promise<Entry<Cell>[]> {
     return Array.fromAsync(walkRows(this.table(table), partitionKey, { limit: pageRows }));
+  }
+
+  async *walk(table: string, partitionKey: string, signal?: AbortSignal): AsyncGenerator<unknown, void> {
+    const entries = walkRows(this.table(table), partitionKey, { limit: batchRecords });
+    for await (const { sortKey, row } of paced(this.runtime.timers, entries, signal)) {
+      const version = await this.visible([table, partitionKey, sortKey], row);
+      if (version) yield version.value;
+    }
   }
 
   change(key: Key, next: (cell: Cell | undefined) => Cell | undefined): Promise<Cell | undefined> {

@@ -81,6 +81,8 @@ export const openTransactions = <Table extends string>(
   return {
     reader: () => openReader(cells),
     transact: (queue, work) => queues.run(queue, () => retry(work)),
+    walk: <Value>(table: Table, partitionKey: string, signal?: AbortSignal) =>
+      cells.walk(table, partitionKey, signal) as AsyncIterable<Value>,
     sweep: (shard) => cells.sweep(shard),
   };
 };

@@ -32,6 +32,8 @@ export interface Store<Table extends string = string> {
    * After QUORUM_MISSED the outcome is unknown; after CONTENDED or an error of `work` nothing has changed.
    */
   transact<Result>(queue: string, work: (tx: Transaction<Table>) => Promise<Result>): Promise<Result>;
+  /** The committed values of a partition, for background work: a few at a time, with pauses. Not a snapshot. */
+  walk<Value>(table: Table, partitionKey: string, signal?: AbortSignal): AsyncIterable<Value>;
   /** Finishes or undoes the transactions of a shard that their hosts abandoned. */
   sweep(shard: string): Promise<void>;
 }

@@ -113,7 +113,8 @@ export const openDisks = async (
         ),
       ...janitor.problems(),
     ],
-    storedBytes: (signal) => storedBytesByProject(records, parts.store.inventory, signal),
+    storedBytes: (signal) =>
+      storedBytesByProject(parts.runtime.timers, records, parts.store.inventory, signal),
     async moveLogsFrom(matches, signal) {
       const mustMove = (diskId: string, { copies, quorum }: Segment): boolean =>
         quorum < parts.hosts.placement(diskId).quorum ||

@@ -41,6 +41,9 @@ export const openStore = (
       formats.require(formatLevel, 'change volumes');
       return store.transact(queue, work);
     },
+    async *walk<Value>(table: string, partitionKey: string, signal?: AbortSignal) {
+      if (isEnabled()) yield* store.walk<Value>(table, partitionKey, signal);
+    },
     sweep: async (shard) => (isEnabled() ? store.sweep(shard) : undefined),
   };
 };

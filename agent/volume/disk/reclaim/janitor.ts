@@ -5,6 +5,7 @@
 import { asShoalError, hasCode } from '../../../../proto/error.ts';
 import { gate } from '../../../chunk/pacing/gate.ts';
 import { startLoop } from '../../../chunk/pacing/loop.ts';
+import { paced } from '../../../table/rows/paced.ts';
 import type { LiveLog } from '../log/live-log.ts';
 import { recoverLog } from '../log/recover.ts';
 import type { Parts } from '../parts.ts';
@@ -113,7 +114,8 @@ export const startJanitor = (parts: Parts, logs: () => readonly LiveLog[]): Jani
   const sweepShards = async (): Promise<void> => {
     const stillSilent = new Map<string, number>();
     const sweepShard = async (shard: string): Promise<void> => {
-      for await (const record of records.list(shard)) await inspect(record, stillSilent);
+      for await (const record of paced(runtime.timers, records.list(shard), stopping))
+        await inspect(record, stillSilent);
     };
     const later = (error: unknown): void => runtime.log.debug('disks are looked at later', { error });
     for (const shard of shards)
