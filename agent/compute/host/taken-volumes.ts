@@ -2,9 +2,11 @@
  * Volumes that a forced detach has taken from a server. Block Storage alone says who has a volume, and the server's record
  * may lag behind. So the host asks around each opening of a volume, and at each look at the server.
  */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { volumesOf } from '../disk/volume-disks.ts';
 import type { Server } from '../records.ts';
+import { failRequest } from '../server/outcomes.ts';
 import type { ServerDisk, VolumeAttachments, VolumeDisk } from './description.ts';
 
 interface Parts {
@@ -35,8 +37,13 @@ export const takenVolumesOf = async ({ attachments }: Parts, server: Server): Pr
 export const withoutTaken = (server: Server, attachmentId: string): Server => {
   const isTaken = (disk: ServerDisk): boolean =>
     disk.storage === 'volume' && disk.role !== 'root' && disk.attachmentId === attachmentId;
-  if (!server.disks?.some(isTaken)) return server;
+  const taken = server.disks?.find(isTaken);
+  if (!server.disks || !taken) return server;
+  const why = 'The volume is no longer reserved for the server.';
   const left = (disk: ServerDisk): ServerDisk[] =>
     server.host === null ? [] : [{ ...disk, state: 'detaching' }];
-  return { ...server, disks: server.disks.flatMap((disk) => (isTaken(disk) ? left(disk) : [disk])) };
+  return {
+    ...failRequest(server, `attach:${taken.id}`, why),
+    disks: server.disks.flatMap((disk) => (isTaken(disk) ? left(disk) : [disk])),
+  };
 };
