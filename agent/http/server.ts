@@ -40,13 +40,17 @@ interface Place {
 
 const isKnown = (method: string | undefined): boolean => methods.includes(method as Method);
 
+/** A client sends this when its URL comes from an openrc file with Windows line ends. */
+const crlfHint =
+  '. It has a carriage return: if it comes from an openrc file, save that with LF line ends instead of CRLF';
+
 const notFound =
   (api: ApiName | null): Work =>
   async ({ raw, path }) => {
     throw isKnown(raw.method)
       ? new ShoalError(
           'NOT_FOUND',
-          `Cannot ${raw.method} ${path}: ${api ? `the API ${api} has` : 'there is'} no such path`,
+          `Cannot ${raw.method} ${path}: ${api ? `the API ${api} has` : 'there is'} no such path${/%0d/i.test(path) ? crlfHint : ''}`,
         )
       : new ShoalError('METHOD_NOT_ALLOWED', `Cannot ${raw.method} ${path}: no path takes this method`, {
           details: { allow: methods },

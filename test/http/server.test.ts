@@ -288,6 +288,7 @@ test('http: an unknown path is 404 and a wrong method 405 with Allow, each in th
   t.is(unknown.status, 404);
   t.like(await unknown.json(), { error: { code: 404, title: 'Not Found' } });
   t.like(await (await fetch(`${url}/compute/nothing`)).json(), { itemNotFound: { code: 404 } });
+  t.regex(await (await fetch(`${url}/identity/v3%0D`)).text(), /openrc file.*CRLF/);
   t.like(await (await fetch(`${url}/cluster/`)).json(), { error: { code: 'NOT_FOUND' } });
   t.regex(await (await fetch(`${url}/object-store/v1`)).text(), /^<html><h1>Not Found<\/h1>/);
   const wrong = await fetch(`${url}/identity/v3/things`, { method: 'DELETE' });
