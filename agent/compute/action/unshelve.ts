@@ -4,12 +4,16 @@ import type { HostCalls } from '../host/host-calls.ts';
 import { roomOf } from '../host/server-room.ts';
 import { findTarget, type TargetParts } from '../move/targets.ts';
 import { nextEpoch } from '../move/transitions.ts';
+import type { FleetStore } from '../place/fleet.ts';
+import { zoneToReturnTo } from '../place/server-zone.ts';
 import type { Server } from '../records.ts';
 import { endTask } from '../server/outcomes.ts';
 import { type Asker, requireAllowed, type SubmitParts, submit } from '../server/submit.ts';
 import { cleanUpJob, type JobFileParts } from './job-files.ts';
 
-type UnshelveParts = TargetParts & JobFileParts & SubmitParts & { readonly hosts: HostCalls };
+type UnshelveParts = TargetParts &
+  JobFileParts &
+  SubmitParts & { readonly hosts: HostCalls; readonly fleet: FleetStore };
 
 export interface Destination {
   readonly hostId?: string | undefined;
@@ -42,9 +46,11 @@ export const unshelve = async (
     await records.byHost.put(host, id, { projectId });
   };
   const search = { room: roomOf(seen), only: hostId ?? null };
+  const availabilityZone =
+    zone === undefined ? zoneToReturnTo(await parts.fleet.zones(), seen.availabilityZone) : zone;
   const host =
     seen.host ??
-    (await findTarget(parts, begin(seen), search, claim).catch((thrown: unknown) => {
+    (await findTarget(parts, { ...begin(seen), availabilityZone }, search, claim).catch((thrown: unknown) => {
       throw hasCode(thrown, 'NO_CAPACITY') ? new ShoalError('CONFLICT', thrown.message) : thrown;
     }));
   try {

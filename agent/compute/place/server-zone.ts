@@ -5,15 +5,23 @@ import type { HostRule } from './place.ts';
 
 type Placed = Pick<Server, 'availabilityZone' | 'host'>;
 
+/** Also true if the name has no hosts. */
+const isHostName = (zones: Zones, asked: string): boolean =>
+  zones.hostsIn(asked).every(({ name, hostId }) => name === asked && zones.ofHost(hostId) !== asked);
+
+/** Where a shelved server may return: the name of one host stands for that host's availability zone, as in a move. */
+export const zoneToReturnTo = (zones: Zones, asked: string | null): string | null => {
+  const [host] = asked !== null && isHostName(zones, asked) ? zones.hostsIn(asked) : [];
+  return (host && zones.ofHost(host.hostId)) ?? asked;
+};
+
 /**
  * The hosts that the zone of the request allows. A server that runs already may move within its host's zone if that
  * name no longer has hosts, or is the name of one host, which is a host's failure zone by default.
  */
 const allowedHosts = (zones: Zones, asked: string, host: string | null): Set<string> => {
-  const named = zones.hostsIn(asked);
-  const isHostName = named.every(({ name, hostId }) => name === asked && zones.ofHost(hostId) !== asked);
-  const current = host !== null && isHostName ? zones.ofHost(host) : undefined;
-  return new Set((current === undefined ? named : zones.hostsIn(current)).map(({ hostId }) => hostId));
+  const current = host !== null && isHostName(zones, asked) ? zones.ofHost(host) : undefined;
+  return new Set(zones.hostsIn(current ?? asked).map(({ hostId }) => hostId));
 };
 
 export const zoneRuleOf = (zones: Zones, { availabilityZone, host }: Placed): HostRule => {

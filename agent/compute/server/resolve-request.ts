@@ -133,8 +133,12 @@ export const openResolveRequest = (parts: ResolveParts) => {
       );
     const host = members.list().find(({ name }) => named.length > 0 && named.every((one) => one === name));
     if (named.length > 0 && !host) throw bad(`Compute host ${named.join(' ')} could not be found.`);
-    if (!zone || forced.some(Boolean)) return { zone: null, hostId: host?.hostId };
-    if ((await parts.fleet.zones()).hostsIn(zone).length > 0) return { zone, hostId: host?.hostId };
+    if (!zone) return { zone: null, hostId: host?.hostId };
+    const zones = await parts.fleet.zones();
+    // A forced host wins over its zone, which binds the server only if the two agree.
+    if (forced.some(Boolean))
+      return { zone: host && zones.ofHost(host.hostId) === zone ? zone : null, hostId: host?.hostId };
+    if (zones.hostsIn(zone).length > 0) return { zone, hostId: host?.hostId };
     throw bad('The requested availability zone is not available');
   };
 

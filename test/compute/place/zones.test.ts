@@ -88,6 +88,28 @@ test('zones: a server that names a host does not fail over into another availabi
   t.regex(fault.message, /2 of 2 hosts lie in another zone/);
 });
 
+test('zones: ZONE:HOST keeps the server in that zone', async (t) => {
+  const { cloud, host, assign, failOver } = await withHosts(t, ownZones);
+  await assign('one', 'east');
+  const bootIn = (availability_zone) => boot(host, cloud, { availability_zone }, { token: 'admin' });
+  t.is(hostOf(await bootIn('east:two')), 'two');
+  t.regex((await failOver(await bootIn('east:one'))).fault.message, /2 of 2 hosts lie in another zone/);
+});
+
+test('zones: a shelved server that names a host returns within its availability zone', async (t) => {
+  const { cloud, host, admin, assign } = await withHosts(t, ownZones);
+  await assign('three', 'east');
+  const { id } = await boot(host, cloud, { availability_zone: 'one' });
+  await admin.act(id, { shelve: null });
+  await untilStatus(host, id, 'SHELVED_OFFLOADED');
+  const [service] = (await admin.get('/os-services?host=one')).services;
+  await admin.ok('PUT', `/os-services/${service.id}`, { status: 'disabled' });
+  t.is(await admin.act(id, { unshelve: { availability_zone: 'one' } }), 409);
+  t.is(await admin.act(id, { unshelve: null }), 202);
+  const server = await untilStatus(host, id, 'ACTIVE', 'admin');
+  t.deepEqual([hostOf(server), zoneOf(server)], ['two', 'one']);
+});
+
 test('zones: a failure zone is accepted by its name and in the form that Kubernetes sends', async (t) => {
   const { cloud, host, admin, volumeZone } = await withHosts(t, racks);
   for (const zone of ['dc1/rack2', 'dc1-rack2']) {
