@@ -7,6 +7,8 @@
  * A volume has at most one attachment, so the volume's and the server's ids name it.
  */
 
+import type { SnapshotRef } from './disk/port.ts';
+
 export interface Caller {
   readonly projectId: string;
   readonly userId: string;
@@ -36,6 +38,8 @@ export interface Snapshot {
   readonly volumeId: string;
   readonly status: string;
   readonly sizeGib: number;
+  /** Its data. Null until it is available. */
+  readonly ref: SnapshotRef | null;
   readonly isBootable: boolean;
   readonly imageMetadata: Metadata;
 }

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { blockBytes } from '../../agent/volume/disk/port.ts';
 import { until } from '../until.ts';
 import { boot, clientOf, serverBody } from './calls.ts';
 import { callApi, startCloud, untilStatus } from './cloud.ts';
@@ -99,6 +100,44 @@ test('snapshots: those of volume-backed servers inherit too, whatever the root v
   // As an earlier release stored it.
   await cloud.records.boots.put(server.id, 'boot', { userData: null, adminPassword: '' });
   inherits(await snapshot(server));
+});
+
+test('snapshots: that of a volume-backed server restores a root volume, and replaces no other disk', async (t) => {
+  const { cloud, host, image, cinder, snapshot, newVolume } = await withImage(t);
+  const rootOf = async ({ id }) => (await cloud.records.servers.get('p1', id)).disks[0];
+  const dataOf = async (diskId) => {
+    const ref = { diskId, snapshotId: 'look' };
+    await cloud.disks.snapshot(ref);
+    const extents = await Array.fromAsync(cloud.disks.read(ref));
+    await cloud.disks.deleteSnapshot(ref);
+    return extents.map(({ bytes }) => bytes[0]);
+  };
+  const diskOf = async (volume) => (await host.volumes.get({ projectId: 'p1' }, volume.id)).diskId;
+  const volume = await newVolume({ size: 2, imageRef: image.id });
+  await cloud.disks.write(await diskOf(volume), [{ offset: 0, bytes: Buffer.alloc(blockBytes, 7) }]);
+  const { id: imageRef } = await snapshot(await boot(host, cloud, rootFrom('volume', volume.id)));
+  const user = clientOf(host);
+
+  const large = await boot(host, cloud, rootFrom('image', image.id, { volume_size: 3 }));
+  t.is(await user.act(large.id, { rebuild: { imageRef } }), 202);
+  await untilStatus(host, large.id, 'ACTIVE');
+  t.deepEqual(await dataOf((await rootOf(large)).id), [7]);
+
+  const reimage = async ({ id }) =>
+    (await cinder('POST', `/volumes/${id}/action`, { 'os-reimage': { image_id: imageRef } }, 68)).status;
+  const blank = await newVolume({ size: 2 });
+  t.deepEqual([await reimage(await newVolume({ size: 1 })), await reimage(blank)], [400, 202]);
+  await until(
+    'the data',
+    async () => (await cinder('GET', `/volumes/${blank.id}`)).body.volume.bootable === 'true',
+  );
+  t.deepEqual(await dataOf(await diskOf(blank)), [7]);
+
+  const small = await boot(host, cloud, rootFrom('image', image.id, { volume_size: 1 }));
+  const plain = await boot(host, cloud);
+  t.is(await user.act(small.id, { rebuild: { imageRef } }), 400);
+  t.is(await user.act(plain.id, { rebuild: { imageRef } }), 400);
+  t.is(await user.act(plain.id, { rescue: { rescue_image_ref: imageRef } }), 400);
 });
 
 test('snapshots: that of a volume-backed server lists its ephemeral and swap disks', async (t) => {

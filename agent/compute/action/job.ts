@@ -1,3 +1,5 @@
+import type { SnapshotRef } from '../../volume/disk/port.ts';
+
 /**
  * Work that a server's host does once, on request. The record holds the job until it is done, so a restarted agent or
  * the server's next host does it again from the start.
@@ -5,8 +7,13 @@
 export type Job =
   /** Copies the root disk into the queued image, and then deletes the backups that it replaces. */
   | { readonly kind: 'snapshot'; readonly imageId: string; readonly expiredImageIds: readonly string[] }
-  /** Overwrites the root volume with an image, by way of a scratch disk. */
-  | { readonly kind: 'reimage'; readonly imageId: string; readonly scratchId: string }
+  /** Overwrites the root volume with an image, or the volume snapshot that it names, by way of a scratch disk. */
+  | {
+      readonly kind: 'reimage';
+      readonly imageId: string;
+      readonly snapshot?: SnapshotRef | undefined;
+      readonly scratchId: string;
+    }
   /** `offload` gives up the host of a shelved server, once the server's task has ended. */
   | { readonly kind: 'suspend' | 'resume' | 'offload' };
 

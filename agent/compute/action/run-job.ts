@@ -1,7 +1,7 @@
 /** Does a server's job on its host, as a step of the reconciler. */
 import { ShoalError } from '../../../proto/error.ts';
 import type { Images } from '../../image/port.ts';
-import type { Extent } from '../../volume/disk/port.ts';
+import type { Extent, ImageSource } from '../../volume/disk/port.ts';
 import { qcow2Stream } from '../../volume/image/qcow2-stream.ts';
 import type { Volumes } from '../../volume/port.ts';
 import { trustedCaller } from '../disk/volume-disks.ts';
@@ -70,15 +70,18 @@ const snapshot: Run<'snapshot'> = async (parts, server, { imageId, expiredImageI
   return { taskState: null };
 };
 
-const reimage: Run<'reimage'> = async (parts, server, { imageId, scratchId }, signal) => {
+const reimage: Run<'reimage'> = async (parts, server, { imageId, snapshot, scratchId }, signal) => {
   const { disks, hypervisor, images } = parts;
   const [root, ref] = [rootOf(server), snapshotOf(scratchId)];
-  const { format, content } = await images.openDisk(imageId, signal, root.sizeBytes);
+  const openImage = async (): Promise<ImageSource> => {
+    const { format, content } = await images.openDisk(imageId, signal, root.sizeBytes);
+    return { format, content };
+  };
   await disks.create({
     id: scratchId,
     projectId: server.projectId,
     sizeBytes: root.sizeBytes,
-    source: { image: { format, content } },
+    source: snapshot ? { snapshot } : { image: await openImage() },
   });
   await disks.snapshot(ref);
   // Without a definition, the machine gets a new config drive.

@@ -3,7 +3,9 @@
 import { ShoalError } from '../../../proto/error.ts';
 import { Rebuild } from '../../../proto/rest/compute/action.ts';
 import { GiB } from '../../../proto/units.ts';
-import { principalOf } from '../../http/port.ts';
+import { type ApiRequest, principalOf } from '../../http/port.ts';
+import type { SnapshotRef } from '../../volume/disk/port.ts';
+import { sourceOfImage } from '../../volume/resources/create-volume.ts';
 import { rootOf } from '../action/job-files.ts';
 import { beginRebuild, type NewId } from '../action/transitions.ts';
 import { originOf, resolveHardware } from '../hardware.ts';
@@ -15,7 +17,14 @@ import { drawPassword } from '../server/create-server.ts';
 import { factsOfImage } from '../server/image-facts.ts';
 import { checkPersonality } from '../server/personality.ts';
 import { badRequestOn } from '../server/server-ports.ts';
-import { checkImageFits, checkRequest, isTrue, needsConfigDrive } from '../server/server-request.ts';
+import {
+  checkImageFits,
+  checkMemoryFits,
+  checkRequest,
+  isTrue,
+  needsConfigDrive,
+} from '../server/server-request.ts';
+import { callerFrom } from '../server/servers.ts';
 import { refuseReplacement, sourceImageOf } from '../server/source-image.ts';
 import { type Act, type Action, type Context, viewOfServer } from './context.ts';
 import { beginTask, serverIn } from './host-actions.ts';
@@ -45,6 +54,27 @@ const changesOf = async (context: Context, server: Server, asked: Rebuild): Prom
   return Object.fromEntries(Object.entries(changes).filter(([, value]) => value !== undefined));
 };
 
+/** The snapshot of a volume-backed server is an empty image. The data is in the volume snapshot that it names. */
+const rootSnapshotOf = async (
+  context: Context,
+  request: ApiRequest,
+  server: Server,
+  id: string,
+): Promise<SnapshotRef> => {
+  context.formats.require(5, 'rebuild a server from the snapshot of a volume-backed server');
+  const { status, ref, sizeGib } = await context.volumes
+    .getSnapshot(callerFrom(principalOf(request)), id)
+    .catch(badRequestOn('NOT_FOUND'));
+  if (status !== 'available' || !ref)
+    throw new ShoalError('BAD_REQUEST', `Invalid snapshot: ${id} must be available, but it is ${status}.`);
+  if (sizeGib * GiB > rootOf(server).sizeBytes)
+    throw new ShoalError(
+      'BAD_REQUEST',
+      `Snapshot ${id} has ${sizeGib} GiB and does not fit the root volume.`,
+    );
+  return ref;
+};
+
 const rebuild: Act<Rebuild> = async (context, request, asked, version) => {
   checkRequest(asked);
   const server = await serverIn(context, request);
@@ -52,11 +82,17 @@ const rebuild: Act<Rebuild> = async (context, request, asked, version) => {
   const image = await context.images.get(principalOf(request), imageId).catch(badRequestOn('NOT_FOUND'));
   await refuseReplacement(context, server, image);
   const isVolumeBacked = server.image.id === '';
-  checkImageFits(
-    image,
-    isVolumeBacked ? { ...server.flavor, diskGiB: rootOf(server).sizeBytes / GiB } : server.flavor,
-  );
   const reimages = isVolumeBacked && version.minor >= 93;
+  const source = sourceOfImage(image);
+  const snapshotId = isVolumeBacked && source.kind === 'snapshot' ? source.id : undefined;
+  if (snapshotId) checkMemoryFits(image.minRamMiB, server.flavor);
+  else
+    checkImageFits(
+      image,
+      isVolumeBacked ? { ...server.flavor, diskGiB: rootOf(server).sizeBytes / GiB } : server.flavor,
+    );
+  const snapshot =
+    reimages && snapshotId ? await rootSnapshotOf(context, request, server, snapshotId) : undefined;
   if (isVolumeBacked && !reimages && imageId !== (await sourceImageOf(context, server)).id)
     throw new ShoalError(
       'BAD_REQUEST',
@@ -82,7 +118,7 @@ const rebuild: Act<Rebuild> = async (context, request, asked, version) => {
   const next = (current: Server, newId: NewId): Server => ({
     ...beginRebuild(current, originOf(imageId, changes.hardware), isTrue(asked.preserve_ephemeral), newId),
     ...changes,
-    ...(reimages && { job: { kind: 'reimage', imageId, scratchId: newId(rootOf(current)) } }),
+    ...(reimages && { job: { kind: 'reimage', imageId, snapshot, scratchId: newId(rootOf(current)) } }),
   });
   const adminPass = asked.adminPass ?? drawPassword(context.runtime.chance);
   const { boots } = context.records;

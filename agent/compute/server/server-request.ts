@@ -96,6 +96,10 @@ export const checkMemoryFits = (minRamMiB: number, flavor: Flavor): void => {
 
 export const checkImageFits = (image: Image, flavor: Flavor, bound: Bound = rootBound(flavor)): void => {
   if (image.status !== 'active' || !image.data) throw bad(`Image ${image.id} is not active.`);
+  if (image.data.bytes === 0 && image.properties.block_device_mapping)
+    throw bad(
+      `Image ${image.id} is the snapshot of a volume-backed server, and can only fill a root volume.`,
+    );
   if (image.diskFormat === 'aki' || image.diskFormat === 'ari')
     throw bad(`Image ${image.id} has the format ${image.diskFormat}, which is not a disk.`);
   if (isContainerRoot(image) && image.diskFormat !== 'raw')

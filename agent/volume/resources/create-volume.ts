@@ -78,7 +78,7 @@ export const sourceOfImage = (image: Image): Source => {
   return typeof id === 'string' ? { kind: 'snapshot', id } : { kind: 'image', image };
 };
 
-export const checkImageFits = ({ id, minDiskGiB, data }: Image, sizeGib: number): void => {
+const checkImageFits = ({ id, minDiskGiB, data }: Image, sizeGib: number): void => {
   const imageGib = Math.ceil((data?.virtualBytes ?? 0) / gibBytes);
   if (sizeGib < minDiskGiB)
     throw invalidInput(
@@ -113,7 +113,7 @@ export const checkSize = async (tx: Transaction, projectId: string, sizeGib: num
   await checkVolumeSize(tx, projectId, sizeGib);
 };
 
-const openSource = async (tx: Transaction, actor: Actor, source: Source): Promise<Origin> => {
+export const openSource = async (tx: Transaction, actor: Actor, source: Source): Promise<Origin> => {
   switch (source.kind) {
     case 'blank':
       return { fill: source, isBootable: false, imageMetadata: {} };
@@ -135,7 +135,11 @@ const openSource = async (tx: Transaction, actor: Actor, source: Source): Promis
   }
 };
 
-const sizeFor = ({ source, sizeGib: wanted }: NewVolume, origin: Origin): number => {
+/** Throws BAD_REQUEST if the source does not fit. */
+export const sizeFor = (
+  { source, sizeGib: wanted }: Pick<NewVolume, 'source' | 'sizeGib'>,
+  origin: Origin,
+): number => {
   const sizeGib = wanted ?? origin.sizeGib;
   if (sizeGib === undefined) throw invalidInput('A volume needs a size.');
   if (origin.sizeGib && sizeGib < origin.sizeGib)

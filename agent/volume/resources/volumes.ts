@@ -9,7 +9,7 @@ import { requireDisk, requireSnapshotRef, requireStatus, statusOf } from '../mod
 import type { Task, VolumeRecord } from '../records.ts';
 import { type Actor, originOf } from './actor.ts';
 import { beginReading } from './backups.ts';
-import { bootFactsOf, checkImageFits, checkSize } from './create-volume.ts';
+import { bootFactsOf, checkSize, openSource, sizeFor, sourceOfImage } from './create-volume.ts';
 import { deleteSnapshot, ownSnapshotsOf } from './snapshots.ts';
 import { requireType, unmetSpec } from './types.ts';
 
@@ -104,13 +104,14 @@ export const reimageVolume = async (
 ): Promise<void> => {
   requireStatus(volume, ['available', 'error'], 'reimage');
   requireUnattached(volume, 'reimage');
-  checkImageFits(image, volume.sizeGib);
-  const source = { kind: 'image', imageId: image.id } as const;
+  const source = sourceOfImage(image);
+  const origin = await openSource(tx, actor, source);
+  sizeFor({ source, sizeGib: volume.sizeGib }, origin);
   await begin(
     tx,
     actor,
     { ...volume, state: 'downloading' },
-    { kind: 'fill', source, changes: bootFactsOf(image), failedState: 'error' },
+    { kind: 'fill', source: origin.fill, changes: bootFactsOf(image), failedState: 'error' },
   );
 };
 
