@@ -66,7 +66,7 @@ export const openImageRows = ({
       if (wanted !== undefined && (typeof wanted !== 'string' || !idPattern.test(wanted)))
         throw new ShoalError(
           'BAD_REQUEST',
-          `Cannot use ${JSON.stringify(wanted)} as an image id: it is a UUID`,
+          `Cannot use ${JSON.stringify(wanted)} as an image id: it must be a UUID`,
         );
       const id = (wanted === undefined ? newUuid() : wanted.toLowerCase()) as Uuid;
       const atMs = clock.wallMs();

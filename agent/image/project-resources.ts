@@ -25,9 +25,12 @@ export const imageResources = (
       kind: 'image membership',
       isSetting: true,
       list: (projectId) =>
-        index.read(
-          (['pending', 'accepted', 'rejected'] as const).map((status) => lists.sharedWith(projectId, status)),
-        ),
+        index.read([
+          lists.dormantFor(projectId),
+          ...(['pending', 'accepted', 'rejected'] as const).map((status) =>
+            lists.sharedWith(projectId, status),
+          ),
+        ]),
       remove: async (id, { projectId }) =>
         update((await rows.get(id)).id, (row) => ({
           ...row,

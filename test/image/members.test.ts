@@ -39,3 +39,24 @@ test('a member can use a shared image at once, and lists it after accepting', as
   t.is(await status('p1', 'DELETE', '/members/p2'), 204);
   t.is(await status('p2', 'GET', ''), 404);
 });
+
+test("a purge ends a project's memberships, also of images that are not shared now", async (t) => {
+  const { create, call, patch, images } = await serveImages(t);
+  const setVisibility = (id, value) => patch(id, [{ op: 'replace', path: '/visibility', value }]);
+  const ids = [(await create()).id, (await create()).id];
+  for (const id of ids)
+    for (const member of ['p2', 'p3']) await call('POST', `/v2/images/${id}/members`, { json: { member } });
+  await setVisibility(ids[0], 'private');
+
+  const { list, remove } = images.projectResources.kinds.find(({ kind }) => kind === 'image membership');
+  for (const { id } of await list('p2')) await remove(id, { projectId: 'p2' });
+  t.deepEqual(await list('p2'), []);
+  await setVisibility(ids[0], 'shared');
+  for (const id of ids) {
+    const { members } = await (await call('GET', `/v2/images/${id}/members`)).json();
+    t.deepEqual(
+      members.map(({ member_id }) => member_id),
+      ['p3'],
+    );
+  }
+});

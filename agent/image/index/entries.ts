@@ -27,6 +27,8 @@ export const lists = {
   unfinished: 'unfinished',
   ownedBy: (project: string): string => `owner/${keyOf(project)}`,
   sharedWith: (project: string, status: Member['status']): string => `${status}/${keyOf(project)}`,
+  /** Images that are not shared now, but keep the project as a member for when they are again. */
+  dormantFor: (project: string): string => `dormant/${keyOf(project)}`,
   /** The part of a list that every project can make longer. */
   named: (list: 'all' | 'community', name: string): string => `${list}/${keyOf(name)}`,
 } as const;
@@ -48,8 +50,11 @@ export const entriesOf = (row: ImageRow | undefined): ReadonlyMap<string, IndexE
   if (visibility === 'public' || visibility === 'community') entries.set(lists[visibility], entry);
   if (name !== null) entries.set(lists.named('all', name), entry);
   if (name !== null && visibility === 'community') entries.set(lists.named('community', name), entry);
-  if (visibility === 'shared')
-    for (const { project, status } of members) entries.set(lists.sharedWith(project, status), entry);
+  for (const { project, status } of members)
+    entries.set(
+      visibility === 'shared' ? lists.sharedWith(project, status) : lists.dormantFor(project),
+      entry,
+    );
   if (tasks.length > 0) entries.set(lists.withTasks, { ...entry, taskIds: tasks.map(({ id }) => id) });
   return entries;
 };
