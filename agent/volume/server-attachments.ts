@@ -7,7 +7,12 @@ import { oldestFirst, volumes } from './model/collections.ts';
 import type { ServerAttachment, Volumes } from './port.ts';
 import type { Attachment, VolumeRecord } from './records.ts';
 import { actorOf } from './resources/actor.ts';
-import { addAttachment, changeAttachment, dropAttachment } from './resources/attachments.ts';
+import {
+  addAttachment,
+  changeAttachment,
+  dropAttachment,
+  evictFormerWriter,
+} from './resources/attachments.ts';
 import { ownSnapshotsOf } from './resources/snapshots.ts';
 import { removeVolume } from './resources/volumes.ts';
 
@@ -53,15 +58,20 @@ export const openAttachments = ({ store, disks, members }: Context): Volumes['at
   };
 
   return {
-    reserve: (caller, volumeId, { serverId, deleteOnTermination }) =>
-      store.transact(volumeId, async (tx) => {
+    async reserve(caller, volumeId, { serverId, deleteOnTermination }) {
+      const seen = await volumes.require(store.reader(), caller, volumeId);
+      // A forced detach frees the volume seconds before it evicts the writer, and its host may die in between.
+      if (seen.diskId && !seen.attachment && !seen.state)
+        await evictFormerWriter({ store, disks }, volumeId, seen.diskId);
+      return store.transact(volumeId, async (tx) => {
         const volume = await volumes.require(tx, caller, volumeId);
         const held = heldBy(volume, serverId);
         const attachment = held
           ? changeAttachment(tx, volume, held, { deleteOnTermination })
           : addAttachment(tx, volume, { owner: 'compute', serverId, deleteOnTermination });
         return asServerAttachment(volumeId, await attachment);
-      }),
+      });
+    },
     async attach(volumeId, serverId, { device, hostName }) {
       const attach: Change = (tx, volume, held) =>
         changeAttachment(tx, volume, held, { status: 'attached', device, hostName });

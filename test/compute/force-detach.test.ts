@@ -150,6 +150,20 @@ test('forced detach: a server that an earlier release left with the disk loses i
   await cloud.fastForwardUntil('the disk is closed', async () => !(await writer()) && !(await entry()));
 });
 
+test('forced detach: another server can attach the volume while the old one still has it open', async (t) => {
+  const { cloud, host, user, entry, writer } = await setUp(t);
+  const { volumeId } = await entry();
+  const { id } = await boot(host, cloud);
+  const writers = [];
+  host.volumes.onTaken(async () => {
+    await user.ok('POST', `/servers/${id}/os-volume_attachments`, { volumeAttachment: { volumeId } });
+    writers.push((await writer())?.id);
+  });
+  const body = { 'os-force_detach': {} };
+  await callApi(`${host.url}/volume/v3/volumes/${volumeId}/action`, 'POST', { body, token: 'admin' });
+  t.deepEqual([...writers, (await writer())?.id], [id, id]);
+});
+
 test('forced detach: without its root volume a server fails, and neither rebuild nor deletion touches the data', async (t) => {
   const { cloud, host, user, id, diskId, takeAway, opened, act, remove, statusOf } = await setUp(t, {
     isRoot: true,
