@@ -16,18 +16,26 @@ interface Project {
   readonly isDeleted?: true;
 }
 
-/** A project that exists goes before a deleted one of the same name. */
+/**
+ * A purge that is run again must not hit a new project with the old one's name, so a deleted project
+ * keeps its name while it owns something.
+ */
 const findProject = async (api: Client, wanted: string, mayBeDeleted: boolean): Promise<Project> => {
   const { projects } = await api.json<{ projects: Project[] }>('identity', 'GET', '/v3/projects');
-  if (!mayBeDeleted || projects.some(({ id, name }) => id === wanted || name === wanted))
+  if (!mayBeDeleted || projects.some(({ id }) => id === wanted))
     return findByNameOrId('project', projects, wanted);
-  const noted = (await api.call(projectRoutes.listDeletedProjects)).projects;
-  const isUnnoted =
-    /^[\da-f]{32}$/.test(wanted) && !noted.some(({ id, name }) => id === wanted || name === wanted);
-  return {
-    ...(isUnnoted ? { id: wanted, name: null } : findByNameOrId('project', noted, wanted)),
-    isDeleted: true,
-  };
+  const hasName = ({ name }: Project): boolean => name === wanted;
+  const noted = (await api.call(projectRoutes.listDeletedProjects)).projects.map(
+    ({ id, name }): Project => ({ id, name, isDeleted: true }),
+  );
+  const [candidates, deleted] = [projects.filter(hasName), noted.filter(hasName)];
+  const isUnnoted = /^[\da-f]{32}$/.test(wanted) && candidates.length + deleted.length === 0;
+  if (isUnnoted || noted.some(({ id }) => id === wanted)) return { id: wanted, name: null, isDeleted: true };
+  for (const one of deleted) {
+    const { resources } = await api.call(projectRoutes.listProjectResources, { params: { project: one.id } });
+    if (resources.length > 0) candidates.push(one);
+  }
+  return findByNameOrId('project', candidates.length > 0 ? candidates : deleted.slice(0, 1), wanted);
 };
 
 const describe = (group: ResourceGroup): string => {

@@ -99,6 +99,11 @@ test("a deleted project's URLs end on every host, and its purge survives a host 
     /"reef" .* left 1 server, .*2 backups, 1 volume, 1 image, 2 containers\. Run/,
   );
 
+  await cloud.shoalOk('project', 'create', 'reef');
+  await cloud.shoalOk('project', 'create', reef.id);
+  t.regex((await cloud.shoal('project', 'delete', 'reef', '--purge')).err, /2 have that name/);
+  await cloud.shoalOk('project', 'delete', 'reef');
+
   const purging = spawn(process.execPath, [
     shoalBin,
     'project',
@@ -114,6 +119,7 @@ test("a deleted project's URLs end on every host, and its purge survives a host 
   const resumed = await inTerminal(`project delete ${reef.id} --purge`, 'y');
   t.is(resumed.status, 0, resumed.out);
   await untilLeftovers(0);
+  await cloud.shoalOk('project', 'show', reef.id);
   t.deepEqual((await neighbour.call('GET', `/image/v2/images/${theirImage}/members`)).members, []);
   await neighbour.reach(`/compute/v2.1/servers/${theirServer}`, 'server', 'ACTIVE');
   await neighbour.create('/volume/v3/backups', 'backup', { volume_id: theirVolume }, 'available');
