@@ -6,6 +6,7 @@ import type { Rpc } from '../../peer/port.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
 import { walkPageRows } from '../limits.ts';
 import { findUnplaceable, type Unplaceable } from '../place/dry-run.ts';
+import type { ServerGroup } from '../place/group-policy.ts';
 import type { Maintenance } from '../place/maintenance.ts';
 import type { Placer } from '../place/placer.ts';
 import type { Server } from '../records.ts';
@@ -17,13 +18,13 @@ const reportMethod = 'compute.hostMoves';
 const reportTimeoutMs = 15 * secondMs;
 
 export interface HostUpkeep extends Pick<Maintenance, 'current' | 'refresh' | 'begin' | 'end'> {
-  /** The running servers that could move, but find no host. Server groups are left to the moves themselves. */
+  /** The running servers that could move, but find no host. */
   unplaceableOn(hostId: HostId): Promise<Unplaceable[]>;
   /** Throws UNREACHABLE or TIMEOUT if the host seems to be up and does not answer. */
   movesOf(hostId: HostId): Promise<HostMoves>;
 }
 
-interface UpkeepParts extends Pick<ReturnParts, 'members' | 'records' | 'displaced'> {
+interface UpkeepParts extends Pick<ReturnParts, 'members' | 'records' | 'groups' | 'displaced'> {
   readonly rpc: Rpc;
   readonly placer: Pick<Placer, 'rulesFor'>;
   readonly maintenance: Maintenance;
@@ -69,10 +70,14 @@ export const openHostUpkeep = (parts: UpkeepParts): HostUpkeep => {
       );
       const rules = new Map();
       for (const server of servers) rules.set(server.id, await placer.rulesFor({ ...server, groupId: null }));
+      const groups = new Map<string, ServerGroup | undefined>();
+      for (const { projectId, groupId: id } of servers)
+        if (id && !groups.has(id)) groups.set(id, await parts.groups.get({ projectId, id }));
       return findUnplaceable(
         members.list().filter((member) => member.hostId !== hostId),
         servers,
         rules,
+        [...groups.values()].filter((group) => group !== undefined),
       );
     },
     movesOf: async (hostId) =>

@@ -3,8 +3,9 @@ import type { Member } from '../../membership/port.ts';
 import type { Room } from '../host/claims.ts';
 import { roomOf } from '../host/server-room.ts';
 import type { Server } from '../records.ts';
+import { hostsForMember, type ServerGroup } from './group-policy.ts';
 import { rankHosts } from './place.ts';
-import type { Placer } from './placer.ts';
+import { groupRuleOf, type Placer } from './placer.ts';
 
 /** By server id. */
 export type RulesByServer = ReadonlyMap<string, Awaited<ReturnType<Placer['rulesFor']>>>;
@@ -14,21 +15,35 @@ export interface Unplaceable {
   readonly reasons: string;
 }
 
-/** Places the largest first, as failover and drain do. */
+/**
+ * Places the largest first, as failover and drain do. A member of one of `groups` limits where the next can go, and the
+ * members that are still on the servers' host do not.
+ */
 export const findUnplaceable = (
   hosts: readonly Member[],
   servers: readonly Server[],
   rules: RulesByServer,
+  groups: readonly ServerGroup[] = [],
 ): Unplaceable[] => {
+  const groupsById = new Map(groups.map((group) => [group.id, group]));
   const placed = new Map<string, Room>();
   const largestFirst = servers.toSorted((a, b) => b.flavor.memoryMiB - a.flavor.memoryMiB);
   return largestFirst.flatMap((server) => {
     const room = roomOf(server);
-    const { candidates, reasons } = rankHosts(hosts, { ...room, ...rules.get(server.id) }, placed, () => 0);
-    const [best] = candidates;
-    if (!best) return [{ server, reasons }];
-    const { vcpus = 0, memoryMiB = 0 } = placed.get(best.hostId) ?? {};
-    placed.set(best.hostId, { vcpus: vcpus + room.vcpus, memoryMiB: memoryMiB + room.memoryMiB, diskGiB: 0 });
+    const group = groupsById.get(server.groupId ?? '');
+    const leaving = server.host ?? undefined;
+    const { rules: own = [], ...ofPorts } = rules.get(server.id) ?? {};
+    const all = group ? [...own, groupRuleOf(group, server.id, leaving)] : own;
+    const { candidates, reasons } = rankHosts(hosts, { ...room, ...ofPorts, rules: all }, placed, () => 0);
+    const fitting = candidates.map(({ hostId }) => hostId);
+    const [host] = group ? hostsForMember(group, server.id, fitting, leaving) : fitting;
+    if (!host) return [{ server, reasons }];
+    if (group) {
+      const reservation = { serverId: server.id, host, generation: 0, attemptId: '', atMs: 0 };
+      groupsById.set(group.id, { ...group, reservations: [...group.reservations, reservation] });
+    }
+    const { vcpus = 0, memoryMiB = 0 } = placed.get(host) ?? {};
+    placed.set(host, { vcpus: vcpus + room.vcpus, memoryMiB: memoryMiB + room.memoryMiB, diskGiB: 0 });
     return [];
   });
 };

@@ -5,7 +5,7 @@ import type { DriverName } from '../hypervisor/port.ts';
 import type { Server } from '../records.ts';
 import type { Ports } from '../server/server-ports.ts';
 import type { FleetStore } from './fleet.ts';
-import { hostsForMember } from './group-policy.ts';
+import { hostsForMember, type ServerGroup } from './group-policy.ts';
 import type { Attempt, Groups } from './groups.ts';
 import { hostRulesOf } from './host-rules.ts';
 import { machineNeedsOf, networkNeedOf, offerOf } from './offers.ts';
@@ -27,6 +27,11 @@ const driverRules = (driver: DriverName, needs: readonly string[]): HostRule[] =
     allows: (member) => offerOf(member, driver)?.features.includes(need) ?? true,
   }));
 
+export const groupRuleOf = (group: ServerGroup, serverId: string, leaving?: string): HostRule => ({
+  why: `would break the ${group.policy} of server group ${group.name}`,
+  allows: ({ hostId }) => hostsForMember(group, serverId, [hostId], leaving).length > 0,
+});
+
 export const openPlacer = (parts: {
   readonly fleet: FleetStore;
   readonly groups: Groups;
@@ -36,13 +41,7 @@ export const openPlacer = (parts: {
 
   const groupRules = async ({ id, projectId, groupId }: Server, leaving?: string): Promise<HostRule[]> => {
     const group = groupId && (await groups.get({ projectId, id: groupId }));
-    if (!group) return [];
-    return [
-      {
-        why: `would break the ${group.policy} of server group ${group.name}`,
-        allows: ({ hostId }) => hostsForMember(group, id, [hostId], leaving).length > 0,
-      },
-    ];
+    return group ? [groupRuleOf(group, id, leaving)] : [];
   };
 
   /** A remote hypervisor has networks of its own, whatever its agent's host is connected to. */

@@ -173,3 +173,20 @@ test('maintenance: a blocked server that the operator migrates by hand is not fe
   await untilStatus(api, ids[0], 'ACTIVE');
   t.deepEqual([await end(), await hostsOf()], [[], [c.id]]);
 });
+
+test('maintenance: the room check keeps an affinity group together', async (t) => {
+  const { addHost, a, upkeep } = await setUp(t, { count: 2, policy: 'affinity', spare: roomFor(1) });
+  await addHost('c', { capacity: roomFor(1) });
+  const found = await upkeep.unplaceableOn(a.id);
+  t.is(found.length, 1);
+  t.regex(found[0].reasons, /would break the affinity of server group g/);
+});
+
+test('maintenance: the room check finds the member of an anti-affinity group that has no other host', async (t) => {
+  const { addHost, a, create, upkeep } = await setUp(t, { policy: 'anti-affinity' });
+  t.deepEqual(await upkeep.unplaceableOn(a.id), []);
+  await create('second');
+  t.regex((await upkeep.unplaceableOn(a.id))[0].reasons, /would break the anti-affinity/);
+  await addHost('c');
+  t.deepEqual(await upkeep.unplaceableOn(a.id), []);
+});
