@@ -41,8 +41,8 @@ export interface Report {
 }
 
 const GiB = 1_024 ** 3;
-/** Chunks leave 1 GiB free (agent/chunk/limits.ts); this is what is theirs beyond it. */
-const diskBytes = GiB + 700 * 1_024 ** 2;
+/** Chunks leave 1 GiB free (agent/chunk/limits.ts), and health warns 1 GiB before that. The run may store the rest. */
+const diskBytes = 2 * GiB + 700 * 1_024 ** 2;
 const capacityBytes = 20 * GiB;
 const healedMsMax = 240_000;
 const timelinesMax = 5;
