@@ -173,6 +173,11 @@ test('slots: a full machine in the old layout refuses another device', (t) => {
   t.throws(() => assignSlots(machineWith(27)), { code: 'CONFLICT', message: /hard reboot/ });
 });
 
+test('slots: a machine whose names are unknown fills its first free slot', (t) => {
+  const machine = { format: 2, slots: ['root', null, 'b'], nics: [], disks: ['root', 'b', 'c'].map(diskOf) };
+  t.deepEqual(assignSlots(machine).slots.slice(0, 3), ['root', 'c', 'b']);
+});
+
 test('slots: the names in an old machine follow from what its guest found at boot', (t) => {
   const args = [
     'driver=virtio-blk-pci,id=device3,serial=root',

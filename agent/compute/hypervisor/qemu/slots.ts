@@ -67,9 +67,14 @@ export const assignSlots = <Machine extends SlottedMachine>(machine: Machine): M
   };
   for (const { id, slot = 0 } of machine.nics)
     if (mainSlots.includes(slot) && isFree(slot)) slotFor(id, [slot], 0);
+  // Without names, a disk takes the first free slot, from which its name is inferred later.
   let previous = 0;
   for (const id of diskIds)
-    previous = slotFor(id, isBridged && id !== machine.disks[0]?.id ? bridgeSlots : mainSlots, previous);
+    previous = slotFor(
+      id,
+      isBridged && id !== machine.disks[0]?.id ? bridgeSlots : mainSlots,
+      machine.diskNames ? previous : 0,
+    );
   // No NIC goes before the first, which would then no longer be eth0 after a reboot.
   const firstNic = machine.nics[0] ? slotFor(machine.nics[0].id, mainSlots, 0) : 0;
   const nics = machine.nics.map((nic) => ({ ...nic, slot: slotFor(nic.id, mainSlots, firstNic) }));
