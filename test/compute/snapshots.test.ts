@@ -88,6 +88,7 @@ test('snapshots: those of volume-backed servers inherit too, whatever the root v
     rootFrom('snapshot', root.snapshot_id),
     rootFrom('image', image.id, { volume_size: 1 }),
     rootFrom('image', first.id, { volume_size: 1 }),
+    { ...rootFrom('image', first.id, { volume_size: 2 }), imageRef: first.id },
     { ...rootFrom('volume', (await newVolume({ size: 1 })).id), imageRef: image.id },
   ])
     inherits(await snapshot(await boot(host, cloud, fields)));

@@ -113,9 +113,13 @@ export const imageIdOf = (imageRef: string | undefined, devices: readonly BlockD
   return ref.slice(ref.lastIndexOf('/') + 1);
 };
 
+/** Clients that boot from a new volume often name the image twice: as `imageRef`, and as that volume's source. */
+const isVolumeOfImage = ({ source_type, destination_type }: BlockDevice): boolean =>
+  source_type === 'image' && destination_type === 'volume';
+
 /** A root disk is `vda` or `sda`, depending on its bus, and clients send either. */
 const replaces = (asked: BlockDevice, listed: BlockDevice): boolean =>
-  Number(asked.boot_index ?? -1) === 0 && isRootName(asked)
+  Number(asked.boot_index ?? -1) === 0 && (isRootName(asked) || isVolumeOfImage(asked))
     ? Number(listed.boot_index ?? -1) === 0
     : nameOf(asked) !== '' && nameOf(asked) === nameOf(listed);
 
