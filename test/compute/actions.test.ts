@@ -123,6 +123,20 @@ test('rescue and suspend: the server gets back its disk and its memory', async (
   t.like(machine(), { memory, power: 'running' });
 });
 
+test('resume: without its saved memory the guest boots, and the action is listed as failed', async (t) => {
+  const { user, id, act, machine } = await withServer(t);
+  for (const isLost of [false, true]) {
+    await act({ suspend: null }, 'SUSPENDED');
+    if (isLost) machine().isSuspended = false;
+    await act({ resume: null }, 'ACTIVE');
+  }
+  const { instanceActions } = await user.ok('GET', `/servers/${id}/os-instance-actions`);
+  t.deepEqual(
+    instanceActions.filter(({ action }) => action === 'resume').map(({ message }) => message),
+    ['Error', null],
+  );
+});
+
 test('shelve: if the image outgrows its quota, the server keeps its host and disk and can be unshelved', async (t) => {
   const { cloud, host, user, id, act } = await withServer(t, ['one', 'two', 'three']);
   const stored = cloud.disks.stored();

@@ -106,7 +106,7 @@ const suspend: Run<'suspend'> = async ({ hypervisor }, { id }, _job, signal) => 
   return { wanted: 'stopped', vmState: 'stopped', mode: 'suspended', taskState: null };
 };
 
-/** If the memory is lost or no longer fits the machine, the guest boots afresh. */
+/** If the memory is lost or no longer fits the machine, the guest boots afresh, and the action ends as a failure. */
 const resume: Run<'resume'> = async (parts, server, _job, signal) => {
   const { hypervisor } = parts;
   if ((await hypervisor.definition(server.id))?.epoch === server.epoch) {
@@ -117,7 +117,10 @@ const resume: Run<'resume'> = async (parts, server, _job, signal) => {
       await hypervisor.setPower(server.id, 'stopped', { isForced: true });
     });
   }
-  return { wanted: 'running', mode: undefined, taskState: 'resuming' };
+  const next = { wanted: 'running', mode: undefined, taskState: 'resuming' } as const;
+  if (((await hypervisor.power(server.id)) ?? 'stopped') !== 'stopped') return next;
+  const { failures = [] } = failTask(server, 'The saved memory is lost, so the guest boots afresh.');
+  return { ...next, failures };
 };
 
 /** A server whose local disks could not be converted stays shelved on its host. */
