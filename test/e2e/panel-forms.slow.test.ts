@@ -215,6 +215,30 @@ test('images are imported, edited, shared and accepted', async (t) => {
   await see(row(admin, 'lagoon'), 'Accepted');
 });
 
+test("others' community images are loaded on request, and their offers five at a time", async (t) => {
+  const [page, admin] = [await panels.as('marlin'), await panels.as('admin')];
+  const path = '/image/v2/images';
+  const { id: member } = await page.evaluate(
+    () => JSON.parse(sessionStorage.getItem('shoal.session')).project,
+  );
+  const made = [await request(admin, 'POST', path, { name: 'commons', visibility: 'community' })];
+  while (made.length <= 6) {
+    made.push(await request(admin, 'POST', path, { name: 'offer' }));
+    await request(admin, 'POST', `${path}/${made.at(-1).id}/members`, { member });
+  }
+  const asked = [];
+  page.on('request', (sent) => asked.push(sent.url()));
+  for (const name of ['overview', 'launch', 'images']) await visit(page, name);
+  await see(page, 'offers you');
+  t.is(await page.getByText('offers you').count(), 5);
+  t.false(asked.some((url) => url.includes('community')));
+  await page.getByLabel('Show community images').check();
+  await see(row(page, 'commons'), 'Another project');
+  await page.getByLabel('Show community images').uncheck();
+  await gone(row(page, 'commons'));
+  for (const { id } of made) await request(admin, 'DELETE', `${path}/${id}`);
+});
+
 test('networks, routers and security groups are built, with errors at their fields', async (t) => {
   const page = await panels.as('marlin');
   await visit(page, 'routers');

@@ -1,9 +1,8 @@
 /** The images that the project can use, and the page of one. */
 import { glance } from '../api.ts';
 import { session } from '../session.ts';
-import type { Action } from '../ui/action.ts';
 import { bytes, dateTime, gibibytes, mebibytes, nameOf, none, words } from '../ui/format.ts';
-import { type Children, element } from '../ui/html.ts';
+import { type Children, element, html } from '../ui/html.ts';
 import { byId, list } from '../ui/list.ts';
 import { useLive } from '../ui/live.ts';
 import { detailPage, page } from '../ui/page.ts';
@@ -22,16 +21,15 @@ const statusOf = (image: Image): string =>
 const ownerOf = ({ owner }: Image): string =>
   owner === session().project.id ? 'This project' : 'Another project';
 
-const communityAction = (isShown: boolean): Action => ({
-  label: `${isShown ? 'Hide' : 'Show'} community images`,
-  role: 'reader',
-  run: () => showsCommunity.set(!isShown),
-});
+const communitySwitch = (isShown: boolean): Children => html`<label class="check">
+  <input type="checkbox" checked=${isShown} onChange=${() => showsCommunity.set(!isShown)} />Show community images
+</label>`;
 
 const ImageList = (): Children =>
   page(
-    { title: 'Images', actions: [communityAction(useStore(showsCommunity)), importAction, uploadAction] },
+    { title: 'Images', actions: [importAction, uploadAction] },
     element(Offers, {}),
+    communitySwitch(useStore(showsCommunity)),
     list<Image>({
       live: useLive(listVisibleImages, { inputs: [showsCommunity.get()] }),
       noun: 'images',
