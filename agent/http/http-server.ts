@@ -2,11 +2,12 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { createServer, STATUS_CODES } from '../base/node-http.ts';
-import { turn } from '../base/turn.ts';
 import type { Timers } from '../runtime/ports.ts';
+import { acceptFirst } from './accept-first.ts';
 import { arrivalOf } from './arrival.ts';
 import { type Frontend, plainFrontend } from './frontend.ts';
 import {
+  connectionBacklog,
   connectionsMax,
   headerBytesMax,
   headersTimeoutMs,
@@ -80,6 +81,7 @@ export const httpServer = (
   refuse: RefuseUnreadable,
 ): HttpServer => {
   const pending: Pending = new WeakMap();
+  const requests = acceptFirst(timers);
   let isUnixSocket = false;
   const take = (raw: IncomingMessage, reply: ServerResponse): void => {
     // A connection that was reset tells no address, and a policy that denies by address would let it in. Node keeps one that was read.
@@ -89,7 +91,7 @@ export const httpServer = (
     }
     pending.set(raw.socket, reply);
     // Side by side they pass each step while the processor has its code in the cache.
-    turn.requests(() => serve(raw, reply));
+    requests.begin(() => serve(raw, reply));
   };
   const upgrades = openUpgrades();
   const mayUpgrade = (raw: IncomingMessage): boolean => {
@@ -111,6 +113,7 @@ export const httpServer = (
     take,
   );
   const closeOpening = frontend.certificates && acceptTls(server, frontend.certificates);
+  server.on('connection', requests.accepted);
   server.maxConnections = connectionsMax;
   server.setTimeout(socketIdleMs);
   server.on('clientError', (error, socket) => refuseUnreadable(pending, refuse, error, socket));
@@ -128,7 +131,7 @@ export const httpServer = (
       new Promise((resolve, reject) => {
         server.once('error', reject);
         isUnixSocket = 'path' in address;
-        server.listen(address, () => {
+        server.listen({ ...address, backlog: connectionBacklog }, () => {
           server.off('error', reject);
           resolve(boundUrl(address, server.address()));
         });

@@ -43,6 +43,13 @@ export const arrivalsPerRequest = 4;
 /** Open connections: ten times `requestsMax`, as most idle between requests. */
 export const connectionsMax = 10 * requestsMax;
 
+/** Connections that the kernel holds until they are accepted. A client that finds no room retries after 1 s, then 2 s, and so on. */
+export const connectionBacklog = 4 * requestsMax;
+/** So many turns in a row with a new connection mean that more are queued. */
+export const queueingTurns = 16;
+/** The longest that a request then waits for them to be accepted: enough for a few thousand. */
+export const acceptFirstMs = 500;
+
 /**
  * How long the rest of a refused body is read and thrown away. Many clients read no answer until they have sent all,
  * and would see a reset in place of the reason. At 1 Gbit/s this is enough for 100 GiB.

@@ -87,18 +87,18 @@ skipIf(test, lacking('qemu-system-x86'))(
 
     const login = JSON.stringify(passwordAuth('quiet', 'secret'));
     const statuses = new Set();
-    let slowestMs = 0;
+    const slowestMs = {};
     const neighbour = (async () => {
       for (; !isOver; await sleep(200))
-        for (const request of [
-          ['GET', `/compute/v2.1/servers/${server}`, quiet.token],
-          ['PUT', `${quietPage}-new`, quiet.token, bytes],
-          ['GET', quietPage],
-          ['POST', '/identity/v3/auth/tokens', null, login],
-        ]) {
+        for (const [what, request] of Object.entries({
+          server: ['GET', `/compute/v2.1/servers/${server}`, quiet.token],
+          upload: ['PUT', `${quietPage}-new`, quiet.token, bytes],
+          page: ['GET', quietPage],
+          login: ['POST', '/identity/v3/auth/tokens', null, login],
+        })) {
           const startMs = performance.now();
           statuses.add((await send(...request)).statusCode);
-          slowestMs = Math.max(slowestMs, performance.now() - startMs);
+          slowestMs[what] = Math.max(slowestMs[what] ?? 0, Math.round(performance.now() - startMs));
         }
     })();
 

@@ -4,6 +4,7 @@ import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
 import { httpServer } from '../../agent/http/http-server.ts';
+import { queueingTurns } from '../../agent/http/limits.ts';
 import { refuseInJson } from '../../agent/http/shape.ts';
 import { fakeRuntime } from '../fake/http.ts';
 
@@ -47,4 +48,43 @@ test('a client cannot hide its address by a reset behind its request', async (t)
   await once(socket.resetAndDestroy(), 'close');
   await fetch(url);
   t.deepEqual([...addresses], ['127.0.0.1']);
+});
+
+/** Opens many connections at once, each with a request. Resolves with the number of turns in which requests began. */
+const turnsOfBurst = async (t, count, after) => {
+  const runtime = fakeRuntime();
+  const turns = new Set();
+  let turnCount = 0;
+  let ticker = setImmediate(function tick() {
+    turnCount++;
+    ticker = setImmediate(tick);
+  });
+  const serve = (_raw, reply) => {
+    turns.add(turnCount);
+    reply.end();
+  };
+  const server = httpServer({ timers: { ...runtime.timers, after } }, serve, refuseInJson);
+  const { port } = await server.start({ host: '127.0.0.1', port: 0 });
+  t.teardown(server.stop);
+  const asking = Array.from({ length: count }, () => {
+    const socket = connect(port, '127.0.0.1');
+    socket.write('GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n');
+    return text(socket);
+  });
+  t.true((await Promise.all(asking)).every((answer) => answer.startsWith('HTTP/1.1 200')));
+  clearImmediate(ticker);
+  return turns.size;
+};
+
+test('queued connections are accepted before their requests make the turns long', async (t) => {
+  const neverFires = () => () => {};
+  t.true((await turnsOfBurst(t, 100, neverFires)) <= 2 * queueingTurns);
+});
+
+test('requests wait for queued connections only until the time is up', async (t) => {
+  const firesAtOnce = (_ms, work) => {
+    const immediate = setImmediate(work);
+    return () => clearImmediate(immediate);
+  };
+  t.true((await turnsOfBurst(t, 200, firesAtOnce)) > 2 * queueingTurns);
 });
