@@ -17,6 +17,7 @@ import { roomAfterMove } from '../host/server-room.ts';
 import type { LeaseHolder } from '../lease/holder.ts';
 import { shutdownGraceMs } from '../limits.ts';
 import type { Server } from '../records.ts';
+import { failTask } from '../server/outcomes.ts';
 import { saveUefiVariables } from '../server/uefi-variables.ts';
 import type { Departures, SourceCalls } from './departures.ts';
 import type { MoveStep } from './move-plan.ts';
@@ -155,7 +156,7 @@ export const openMoveSteps = (parts: MoveParts, machines: Machines, self: string
     }
   };
 
-  /** If a migrated process is gone by now, the guest boots from its disks. */
+  /** If a migrated process is gone by now, the guest boots from its disks, and the action ends as a failure. */
   const arrive = async (server: Server, signal: AbortSignal): Promise<void> => {
     const { id, move, wanted } = server;
     const power = await hypervisor.power(id);
@@ -166,7 +167,12 @@ export const openMoveSteps = (parts: MoveParts, machines: Machines, self: string
       await bindPorts(parts, server);
     } else if (wanted === 'running' && server.vmState !== 'error') await machines.start(server, signal);
     else await machines.prepare(server, signal);
-    const after = await advanceOrThrow(server, arrived);
+    const isLost = move?.kind === 'live' && (power ?? 'stopped') === 'stopped';
+    const after = await advanceOrThrow(server, (current) =>
+      arrived(
+        isLost ? failTask(current, 'The machine ended on its new host, so its memory is lost.') : current,
+      ),
+    );
     pokeBoth(parts, server);
     if (!move) return;
     if (!after.move) await parts.migrations.end(move, move.outcome ?? 'completed');

@@ -85,6 +85,20 @@ test('live migration: a target that cannot take the machine leaves it running wh
   await until('the record', async () => String(await history()) === 'live-migration a to b: error');
 });
 
+test('live migration: if the machine ends on its target, the guest boots there and the action is listed as failed', async (t) => {
+  const { b, id, call, actUntil, guestOn } = await setUp(t);
+  b.hypervisor.onStep = (step) => {
+    if (step !== 'running') return;
+    b.hypervisor.onStep = () => undefined;
+    guestOn(b).power = 'stopped';
+    throw new ShoalError('INTERNAL', 'QEMU has crashed');
+  };
+  await actUntil(liveMigration, 'ACTIVE');
+  t.like(guestOn(b), { power: 'running', starts: 1 });
+  const { instanceActions } = (await call('GET', `/servers/${id}/os-instance-actions`)).body;
+  t.like(instanceActions[0], { action: 'live-migration', message: 'Error' });
+});
+
 test('a hard reboot starts a server whose host has lost the machine, from its replicated disk', async (t) => {
   const { a, id, actUntil, guestOn } = await setUp(t);
   a.hypervisor.disk.delete(id);
