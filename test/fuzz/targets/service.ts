@@ -364,8 +364,8 @@ export const serviceTargets = (): readonly Target[] => [
   ),
   textTarget({ name: 'ssh key', refusals: ['BAD_REQUEST'], run: parsePublicKey }, [
     `ssh-ed25519 ${Buffer.concat([Buffer.from([0, 0, 0, 11]), Buffer.from('ssh-ed25519'), Buffer.from([0, 0, 0, 32]), own.publicKey]).toString('base64')} ann@reef`,
-    '---- BEGIN SSH2 PUBLIC KEY ----\r\nComment: "a"\r\nAAAAC3NzaC1lZDI1NTE5AAAAIA==\r\n---- END SSH2 PUBLIC KEY ----',
-    'PuTTY-User-Key-File-3: ssh-ed25519\nPublic-Lines: 1\nAAAAC3NzaC1lZDI1NTE5AAAAIA==\nPrivate-Lines: 0\n',
+    '---- BEGIN SSH2 PUBLIC KEY ----\r\nComment: "a"\r\nAAAAC3NzaC1lZDI1NTE5AAAAIAcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcH\r\n---- END SSH2 PUBLIC KEY ----',
+    'PuTTY-User-Key-File-3: ssh-ed25519\nPublic-Lines: 1\nAAAAC3NzaC1lZDI1NTE5AAAAIAcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcH\nPrivate-Lines: 0\n',
   ]),
   textTarget(
     { name: 'text file', refusals: [], run: (text) => decodeText(Buffer.from(text), { isLenient: true }) },
