@@ -264,6 +264,24 @@ test('results: a task is not tried for ever, and a source that cannot stop ends 
   t.regex(await waitFor(copying), /ACTIVE. No export today/);
 });
 
+test('results: a detach ends even if the stopped machine can never be defined', async (t) => {
+  const { cloud, host, id, act, waitFor, failAt, statusOf, newVolume, attach, detach, record } = await setUp(
+    t,
+    ['a'],
+  );
+  const volumeId = await newVolume();
+  await attach(volumeId);
+  t.is(await act({ 'os-stop': null }), 'done');
+  failAt('define', 'TIMEOUT');
+  const detaching = await detach(volumeId);
+  await cloud.fastForwardUntil('it gives up', async () => (await record()).disks.length === 1);
+  t.is(await waitFor(detaching), 'done');
+  t.is(await statusOf(volumeId), 'available');
+  t.like(await showServer(host, id), { status: 'ERROR', fault: { message: 'No define today' } });
+  failAt(undefined);
+  t.is(await act({ reboot: { type: 'HARD' } }), 'done');
+});
+
 test('live migration: a target that takes minutes to get ready, and times out once, still gets the server', async (t) => {
   const { cloud, hosts, own, id, api, waitFor } = await setUp(t);
   const ready = Promise.withResolvers();

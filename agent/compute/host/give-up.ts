@@ -4,7 +4,7 @@ import type { Clock, Runtime } from '../../runtime/ports.ts';
 import type { Hypervisor } from '../hypervisor/port.ts';
 import { deviceGiveUpMs, taskGiveUpMs } from '../limits.ts';
 import type { Server } from '../records.ts';
-import { isBusy, openRequestFor, type Subject, taskNumberOf } from '../server/outcomes.ts';
+import { openRequestFor, openWorkOf, type Subject, type Work } from '../server/outcomes.ts';
 
 interface Parts {
   readonly runtime: Runtime;
@@ -36,20 +36,21 @@ export const shouldGiveUpDetach = async (
 };
 
 export interface TaskFailures {
-  /** Notes a failed step. True once steps of the same task have been failing for too long. */
+  /** Notes a failed step. True once the same task, or without one the same change of devices, has failed for too long. */
   isHopeless(server: Server): boolean;
   delete(serverId: string): void;
 }
 
 /** An evacuation is never given up, because nobody may be there to ask again. */
 export const openTaskFailures = (clock: Clock): TaskFailures => {
-  const first = new Map<string, { readonly task: number; readonly atMs: number }>();
+  const first = new Map<string, { readonly work: Work; readonly atMs: number }>();
   return {
     isHopeless(server) {
-      if (!isBusy(server) || server.move?.kind === 'evacuation') return false;
-      const [known, task] = [first.get(server.id), taskNumberOf(server)];
-      if (known?.task === task) return clock.monotonicMs() - known.atMs > taskGiveUpMs;
-      first.set(server.id, { task, atMs: clock.monotonicMs() });
+      const [work] = openWorkOf(server);
+      if (work === undefined || server.move?.kind === 'evacuation') return false;
+      const known = first.get(server.id);
+      if (known?.work === work) return clock.monotonicMs() - known.atMs > taskGiveUpMs;
+      first.set(server.id, { work, atMs: clock.monotonicMs() });
       return false;
     },
     delete: (serverId) => void first.delete(serverId),
