@@ -1,6 +1,7 @@
 /** How actions end, as the API and the command line report it, and what a failure or a revert leaves. */
 
 import test from 'ava';
+import { rootOf, snapshotOf } from '../../agent/compute/action/job-files.ts';
 import { fixedFormats } from '../../agent/membership/formats.ts';
 import { act as command, historyOf, requestOn } from '../../cli/server/instance-actions.ts';
 import { ShoalError } from '../../proto/error.ts';
@@ -155,6 +156,21 @@ test('delete: a volume whose detach was accepted is kept, whatever it was marked
   await user.ok('DELETE', `/servers/${id}`);
   await untilGone(host, id);
   t.is(await statusOf(volumeId), 'available');
+});
+
+test('delete: a snapshot that an interrupted job left goes with its root disk', async (t) => {
+  const { cloud, host, id, user, act, record } = await setUp(t, ['a']);
+  const leaveSnapshot = async () =>
+    cloud.disks.onHost(host.id).snapshot(snapshotOf(rootOf(await record()).id));
+  t.is(await act({ shelve: null }), 'done');
+  t.is(await act({ unshelve: null }), 'done');
+  await leaveSnapshot();
+  t.is(await act({ rebuild: { imageRef: cloud.image.id } }), 'done');
+  t.deepEqual(cloud.disks.stored(), [rootOf(await record()).id]);
+  await leaveSnapshot();
+  await user.ok('DELETE', `/servers/${id}`);
+  await untilGone(host, id);
+  t.deepEqual(cloud.disks.stored(), []);
 });
 
 test('upgrade: while an old host could revert a resize, the volumes cannot be changed', async (t) => {

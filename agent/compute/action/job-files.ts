@@ -19,6 +19,15 @@ export const rootOf = (server: Server): ServerDisk => {
 /** A server has one job at a time, so one name is enough. */
 export const snapshotOf = (diskId: string): SnapshotRef => ({ diskId, snapshotId: 'server-job' });
 
+/** Also deletes the snapshot of a job whose cleanup was lost, as after an unshelve that interrupted it. Idempotent. */
+export const deleteOwnDisk = async (
+  disks: JobFileParts['disks'],
+  { id, role }: ServerDisk,
+): Promise<void> => {
+  await disks.delete(id);
+  if (role === 'root') await disks.deleteSnapshot(snapshotOf(id));
+};
+
 /** Removes the job's scratch data, and its image if that never got its bytes. Idempotent. */
 export const cleanUpJob = async ({ disks, images }: JobFileParts, server: Server): Promise<void> => {
   const { job } = server;

@@ -1,12 +1,13 @@
 /** Gives back the storage of a deleted server. Any host may do it, any number of times. */
 import type { DiskCatalog } from '../../volume/disk/port.ts';
 import type { Volumes } from '../../volume/port.ts';
+import { deleteOwnDisk } from '../action/job-files.ts';
 import type { Server } from '../records.ts';
 import { findVolume, volumesOf } from './volume-disks.ts';
 
 export interface StorageParts {
   readonly volumes: Volumes;
-  readonly disks: Pick<DiskCatalog, 'delete' | 'detach'>;
+  readonly disks: Pick<DiskCatalog, 'delete' | 'deleteSnapshot' | 'detach'>;
 }
 
 export const releaseDisks = async ({ volumes, disks }: StorageParts, server: Server): Promise<void> => {
@@ -20,5 +21,5 @@ export const releaseDisks = async ({ volumes, disks }: StorageParts, server: Ser
     ({ id, projectId }, isMarked) =>
       projectId === server.projectId && (findVolume(server, id)?.deleteOnTermination ?? isMarked),
   );
-  for (const { id, storage } of server.disks) if (storage === 'replicated') await disks.delete(id);
+  for (const disk of server.disks) if (disk.storage === 'replicated') await deleteOwnDisk(disks, disk);
 };

@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { ExportStatus } from '../../volume/disk/port.ts';
+import { deleteOwnDisk } from '../action/job-files.ts';
 import { diskOrderOf, withDiskNames } from '../disk/device-names.ts';
 import { volumesOf } from '../disk/volume-disks.ts';
 import type { Hypervisor, MachineDefinition } from '../hypervisor/port.ts';
@@ -149,7 +150,7 @@ export const finishDetaching = async (
   let current = server;
   for (const disk of detached) {
     if (disk.storage !== 'local') await parts.disks.release(disk.id);
-    if (disk.storage === 'replicated') await parts.disks.delete(disk.id);
+    if (disk.storage === 'replicated') await deleteOwnDisk(parts.disks, disk);
     if (disk.storage === 'volume') {
       // An earlier host of the server may still be its writer.
       await parts.disks.detach(disk.id, server.id);
