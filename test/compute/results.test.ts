@@ -270,6 +270,20 @@ test('results: a failover completes a hard reboot from ERROR', async (t) => {
   t.is((await showServer(host, id)).status, 'ACTIVE');
 });
 
+test('results: a server stays in ERROR if its host comes back before its evacuation', async (t) => {
+  const { cloud, hosts, host, own, id, api, act, waitFor, failAt } = await setUp(t, ['a', 'b']);
+  failAt('stopped');
+  t.regex(await act({ rebuild: { imageRef: cloud.image.id } }), /ERROR. No stopped today/);
+  await own.kill();
+  const evacuating = await command(api, id, { evacuate: {} });
+  const { keyValue, directory, hypervisor } = own;
+  await cloud.addHost(hosts.a === own ? 'a' : 'b', { keyValue, directory, hypervisor });
+  t.regex(await waitFor(evacuating), /ERROR. The host came back/);
+  t.like(await showServer(host, id), { status: 'ERROR', fault: { message: 'No stopped today' } });
+  failAt(undefined);
+  t.is(await act({ reboot: { type: 'HARD' } }), 'done');
+});
+
 test('results: a task is not tried for ever, and a source that cannot stop ends the resize', async (t) => {
   const { cloud, id, api, act, waitFor, failAt, record } = await setUp(t, ['a']);
   failAt('stopped');

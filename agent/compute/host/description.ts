@@ -99,6 +99,8 @@ export interface Move<Flavor = unknown, Task = unknown> {
   readonly problem?: string | undefined;
   /** The task that the server had when an evacuation began. */
   readonly interruptedTask?: Task | undefined;
+  /** The evacuation leads out of ERROR. Until its hand-over the server keeps its fault, to which an abort returns it. */
+  readonly wasInError?: true;
 }
 
 export interface MachineDescription<Flavor = unknown, Task = unknown> {

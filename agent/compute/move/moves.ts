@@ -172,11 +172,10 @@ export const openMoves = (parts: MovesParts): Moves => {
       const id = migrations.newId();
       const submission = { ...submissionOf('evacuate', request.asker), awaits: 'evacuation' } as const;
       const after = await change(seen, submission, (server) => {
-        const recovered: Server =
-          server.vmState === 'error' && !server.taskState
-            ? { ...withoutMode(server), vmState: 'active', fault: null }
-            : server;
-        return beginEvacuation(recovered, id, request.host ?? null);
+        const target = request.host ?? null;
+        return server.vmState === 'error' && !server.taskState
+          ? beginEvacuation({ ...withoutMode(server), vmState: 'active' }, id, target, true)
+          : beginEvacuation(server, id, target);
       });
       if (seen.move) await migrations.end(seen.move, isLeaving(seen) ? 'error' : 'completed');
       await started(after, request);

@@ -66,12 +66,16 @@ export const endMove = (server: Server): Server => {
 
 /**
  * Ends a move before its hand-over. A revert that fails leaves the server waiting for another decision, and an
- * evacuation gives it back the task that it had.
+ * evacuation gives it back the task or the ERROR that it had.
  */
 export const abortMove = (seen: Server, reason: string): Server => {
   const { move } = seen;
   if (move?.kind === 'evacuation')
-    return { ...endMove(failRequest(seen, 'evacuation', reason)), taskState: move.interruptedTask ?? null };
+    return {
+      ...endMove(failRequest(seen, 'evacuation', reason)),
+      ...(move.wasInError && { vmState: 'error' }),
+      taskState: move.interruptedTask ?? null,
+    };
   const server = failTask(seen, reason);
   if (move?.outcome !== 'reverted' || server.wanted === 'deleted') return endMove(server);
   const { outcome: _, ...rest } = reversed(server, move);
@@ -159,7 +163,12 @@ export const arrived = (server: Server): Server => {
 };
 
 /** Ends any other move. One that had not left the host has failed. A task that was leading out of ERROR still does. */
-export const beginEvacuation = (seen: Server, id: number, target: string | null): Server => {
+export const beginEvacuation = (
+  seen: Server,
+  id: number,
+  target: string | null,
+  wasInError = isEvacuating(seen) && seen.move?.wasInError,
+): Server => {
   const { move } = seen;
   const isRecovering = seen.vmState === 'error' && seen.taskState !== null && !move;
   const server: Server = isRecovering ? { ...seen, vmState: vmStateFor(seen), fault: null } : seen;
@@ -172,6 +181,7 @@ export const beginEvacuation = (seen: Server, id: number, target: string | null)
     kind: 'evacuation',
     target,
     ...(interruptedTask && { interruptedTask }),
+    ...(wasInError && { wasInError }),
   });
 };
 
@@ -211,5 +221,10 @@ export const evacuated = (server: Server, target: string, newId: () => string): 
       ? failTask(server, "The server's host went down.")
       : server;
   const move = server.move && { ...server.move, target, problem: undefined };
-  return { ...handOver({ ...outcome, move }, undefined), disks, wanted };
+  return {
+    ...handOver({ ...outcome, move }, undefined),
+    disks,
+    wanted,
+    ...(move?.wasInError && { fault: null }),
+  };
 };
