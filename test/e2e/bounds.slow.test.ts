@@ -48,14 +48,17 @@ skipIf(test, lacking('qemu-system-x86'))(
     await cloud.shoalOk('config', 'set', 'lockoutFailures', '0');
     const hosts = await cloud.hosts();
     const { host, read } = findLease(hosts);
-    const pool = new Pool(host.apiUrl);
-    t.teardown(() => pool.destroy());
-    const send = async (method, path, token?, body?) => {
-      const headers = { 'content-type': 'application/json', ...(token && { 'x-auth-token': token }) };
-      const answer = await pool.request({ method, path, headers, body });
-      await answer.body.dump();
-      return answer;
+    const openClient = () => {
+      const pool = new Pool(host.apiUrl);
+      t.teardown(() => pool.destroy());
+      return async (method, path, token?, body?) => {
+        const headers = { 'content-type': 'application/json', ...(token && { 'x-auth-token': token }) };
+        const answer = await pool.request({ method, path, headers, body });
+        await answer.body.dump();
+        return answer;
+      };
     };
+    const [send, sendQuietly] = [openClient(), openClient()];
 
     let isOver = false;
     const refused = { requests: 0, guesses: 0 };
@@ -97,7 +100,7 @@ skipIf(test, lacking('qemu-system-x86'))(
           login: ['POST', '/identity/v3/auth/tokens', null, login],
         })) {
           const startMs = performance.now();
-          statuses.add((await send(...request)).statusCode);
+          statuses.add((await sendQuietly(...request)).statusCode);
           slowestMs[what] = Math.max(slowestMs[what] ?? 0, Math.round(performance.now() - startMs));
         }
     })();
