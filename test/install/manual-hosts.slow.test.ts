@@ -38,10 +38,11 @@ asRoot('manual: install, add, restart, drain, replace, change of address, move t
   await manual.follow('data-directory', 'Move it to another disk');
 
   await manual.follow('monitoring', 'Prometheus');
+  // node2 has just restarted, and may get the secret only with the next exchange of settings.
   t.regex(
     await manual.on(
       'node1',
-      'curl -sSf --noproxy "*" -H "Authorization: Bearer $(cat shoal-secret)" 192.0.2.102:9700/metrics',
+      'curl -sSf --retry 30 --retry-delay 2 --retry-all-errors --noproxy "*" -H "Authorization: Bearer $(cat shoal-secret)" 192.0.2.102:9700/metrics',
     ),
     /^shoal_hosts\{state="alive"\} 3$/m,
   );
