@@ -70,6 +70,7 @@ const openAlone = async () => {
       route: identityRoutes.token.issue,
       requestId: 'req-bench',
       origin: 'http://127.0.0.1',
+      remoteAddress: '127.0.0.1',
       query: new URLSearchParams(),
       headers: {},
       body,
