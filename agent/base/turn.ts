@@ -5,7 +5,7 @@
  *
  * Work that a stage asks of a later one, at once or some awaits later, is done in the same turn. With a `setImmediate` of its own it would
  * wait for the next, and so for all requests that came meanwhile, while the other host has nothing to do. One for the process, as the loop is.
- * docs/design/0018-turn.md.
+ * docs/design/batching.md.
  */
 
 interface Stage {

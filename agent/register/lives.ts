@@ -7,7 +7,7 @@
  *          <── what any quorum with its old self was told or took is with one of these, or can no longer count
  *
  * Every reply tells which lives its sender has noted. Replies count together only when none of them knows a newer life of
- * another's sender than the one that replied. The proof, for any number of deaths at once: design note 0007.
+ * another's sender than the one that replied. The proof, for any number of deaths at once: docs/design/registers.md.
  */
 import type { HostId } from '../../proto/ids.ts';
 

@@ -5,7 +5,7 @@
  *
  * Promises: owners in different zones, racks, hosts where there are enough; whoever comes moves only what it wins,
  * whoever goes only what it held; the order of the members means nothing. That no host has too much is the business
- * of the weights: `balance.ts`. Sums and alternatives: docs/design/0004-layout.md.
+ * of the weights: `balance.ts`. Sums and alternatives: docs/design/layout.md.
  */
 import type { HostId } from '../../proto/ids.ts';
 import type { Growth } from '../../proto/message/layout.ts';

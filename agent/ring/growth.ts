@@ -1,5 +1,5 @@
 /**
- * When and how the partition count grows (docs/design/0004-layout.md). Pure.
+ * When and how the partition count grows (docs/design/layout.md). Pure.
  *
  * A new partition starts on the owners of the partition that it was split from. Each layout version then gives some of
  * the new partitions owners of their own. All at once would move half of the data, and since old owners keep their

@@ -1,6 +1,6 @@
 /**
  * Wide partitions hold the small records that every request needs. They are numbered after the ordinary partitions
- * and have five owners, so a quorum survives the loss of any two hosts (docs/design/0020-wide-tables.md).
+ * and have five owners, so a quorum survives the loss of any two hosts (docs/design/wide-tables.md).
  * Every host must compute the same owners: changing anything here needs a new format level.
  */
 import type { Layout } from '../../proto/message/layout.ts';

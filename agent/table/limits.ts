@@ -174,7 +174,7 @@ export const censusAgeMs = 10 * secondMs;
 export const censusPartitionsMax = 16;
 export const censusRowsMax = 2_000;
 
-/** A range with more rows is split: 120 MB of objects, copied in some ten minutes beside other work (docs/design/0016-split.md). */
+/** A range with more rows is split: 120 MB of objects, copied in some ten minutes beside other work (docs/design/range-splits.md). */
 export const rangeRowsMax = 200_000;
 /** A map is one row; one as long as this has some 10,000 ranges, and none of them splits any more. */
 export const mapBytesMax = 512 * KiB;

@@ -44,7 +44,7 @@ export interface Tally {
 
 interface TableSchema extends RecordSchema {
   /**
-   * Five replicas, for small records that most requests need (docs/design/0020-wide-tables.md). Existing rows move once, at
+   * Five replicas, for small records that most requests need (docs/design/wide-tables.md). Existing rows move once, at
    * format 2: making a table wide after that needs a move of its own.
    */
   readonly wide?: boolean;
@@ -54,7 +54,7 @@ export interface RowSchema<Row> extends TableSchema {
   /** What a row adds to `Tally.weight`, e.g. an object's bytes. Default 0. */
   weight?(row: Row): number;
   /**
-   * Where a partition key has many rows, they get owners of their own range by range (docs/design/0016-split.md). Rows whose
+   * Where a partition key has many rows, they get owners of their own range by range (docs/design/range-splits.md). Rows whose
    * sort keys agree up to their first NUL stay together, and with those of sub-tables that split too. No NUL is in the partition key.
    */
   readonly splits?: boolean;

@@ -1,5 +1,5 @@
 /**
- * A page of a listing out of a thousand rows, and out of a million in many ranges (docs/design/0016-split.md): quorum range reads over
+ * A page of a listing out of a thousand rows, and out of a million in many ranges (docs/design/range-splits.md): quorum range reads over
  * three hosts with TLS between them. And what it costs a put that its table may split. Each number stands beside that of the other in
  * the same run.
  *

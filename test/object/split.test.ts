@@ -1,4 +1,4 @@
-/** Containers whose rows are split over owners of their own while clients use them; docs/design/0016-split.md. */
+/** Containers whose rows are split over owners of their own while clients use them; docs/design/range-splits.md. */
 import test, { type ExecutionContext } from 'ava';
 import { mapLimit } from '../../agent/base/map-limit.ts';
 import { sub } from '../../agent/store/namespace.ts';

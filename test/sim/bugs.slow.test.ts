@@ -1,6 +1,6 @@
 /**
  * Are the checkers any good? Each planted bug must be caught within 200 seeds, and the agent itself must pass the seed
- * that caught it. Which checker catches which: docs/design/0006-simulator.md.
+ * that caught it. Which checker catches which: docs/design/simulator.md.
  */
 
 import test from 'ava';

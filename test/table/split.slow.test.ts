@@ -1,4 +1,4 @@
-/** Ranges that split on real hosts; docs/design/0016-split.md. What crashes and races do to it is the simulator's scenario `split`. */
+/** Ranges that split on real hosts; docs/design/range-splits.md. What crashes and races do to it is the simulator's scenario `split`. */
 import test from 'ava';
 import { mapLimit } from '../../agent/base/map-limit.ts';
 import { sub } from '../../agent/store/namespace.ts';

@@ -6,7 +6,7 @@
  *                       grace later: still no reference --> lock: still a candidate? --> delete
  *
  * An owner acknowledges an upload's bytes after their reference stands: either the last question sees the reference, or
- * the put (or keep) comes after the question and ends the candidacy. No clock is needed for that (design note 0008). The grace, on this process's
+ * the put (or keep) comes after the question and ends the candidacy. No clock is needed for that (docs/design/chunks.md). The grace, on this process's
  * monotonic clock, is thrift: what is deleted and uploaded again soon need not be stored again.
  */
 import type { ChunkId } from '../../../proto/ids.ts';

@@ -1,5 +1,5 @@
 /**
- * Chunks and disks: HTTP/1.1 over mutual TLS, for libp2p's streams carry a sixth of it (docs/design/0002-peer.md).
+ * Chunks and disks: HTTP/1.1 over mutual TLS, for libp2p's streams carry a sixth of it (docs/design/peers.md).
  * Each side's certificate holds its host key, so the handshake proves both HostIds and the roster decides.
  */
 import type { HostId } from '../../../proto/ids.ts';

@@ -1,6 +1,6 @@
 /**
  * TLS connections of their own to hosts that are asked for rows all the time. On libp2p each message passes three layers of
- * JavaScript at either end, and gets a cipher of its own; here it is one write (docs/design/0017-direct-links.md).
+ * JavaScript at either end, and gets a cipher of its own; here it is one write (docs/design/direct-links.md).
  *
  *   counted ── asked often in one period ── dialled ── carries ── retired ── closed, once nobody waits on it
  *      ^                                       │ fails              │ seldom asked, or an answer did not come

@@ -1,5 +1,5 @@
 /**
- * How a host that lost its disk becomes an owner again: the rebirth of an acceptor (design note 0007), for all rows of a
+ * How a host that lost its disk becomes an owner again: the rebirth of an acceptor (docs/design/registers.md), for all rows of a
  * partition at once.
  *
  *   floor and life noted at owners - quorum + 1 others of each set ── their rows copied ── still in the same life?

@@ -7,7 +7,7 @@
  * So a deleted register needs no row for ever. They are cleared away by one round of CASPaxos
  * for a whole partition, and what that round wrote is the same for all of them. Whatever is older loses against it, wherever it
  * comes from, by the rules that registers have anyway; and each clearing has a "nothing" of its own, so a change that was begun
- * before it finds another value than it expects. Why that is safe: docs/design/0007-register.md.
+ * before it finds another value than it expects. Why that is safe: docs/design/registers.md.
  */
 import type { RowState } from '../../../proto/message/row.ts';
 import { type AcceptorState, emptyState } from '../../register/acceptor.ts';

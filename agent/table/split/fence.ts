@@ -1,6 +1,6 @@
 /**
  * What an owner knows of a range of rows that moves: rows of the table `FAMILY/fence` under the range's own partition key, so
- * they are placed, healed and taken over as its rows are. docs/design/0016-split.md.
+ * they are placed, healed and taken over as its rows are. docs/design/range-splits.md.
  *
  *     a range     open ── closed: copied by those who know that ── gone: all is with the heirs, and dropped here
  *     each heir   copiers alone put here ── born: all is here, no copier is let in ── grown: collected as any group (`heirs.ts`)

@@ -5,7 +5,7 @@
  *     plan ── hold ── copy ── closing ── fence `closed` ── copy the rest ── heirs born ── heirs in the map ── let go ── fence `gone`
  *                     all calls go on    callers wait ..................................  they go to the heirs
  *
- * docs/design/0016-split.md says why nothing is lost, and why nothing comes back.
+ * docs/design/range-splits.md says why nothing is lost, and why nothing comes back.
  */
 import type { Log } from '../../runtime/ports.ts';
 import type { Holds } from '../gc/holds.ts';

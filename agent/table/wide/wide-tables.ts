@@ -1,5 +1,5 @@
 /**
- * Tables whose schema says `wide` (docs/design/0020-wide-tables.md). Each is two plain tables: the one of format 1 and
+ * Tables whose schema says `wide` (docs/design/wide-tables.md). Each is two plain tables: the one of format 1 and
  * one in the wide partitions. `stage.ts` chooses between them.
  */
 import { ShoalError } from '../../../proto/error.ts';

@@ -1,5 +1,5 @@
 /**
- * Replicated block devices (docs/design/volumes.md). This layer knows nothing of the Block Storage or Compute APIs.
+ * Replicated block devices (docs/design/disks.md). This layer knows nothing of the Block Storage or Compute APIs.
  *
  * The caller chooses every id (letters, digits, `-`, `_`, `.`, at most 128), and every call may be repeated, from any
  * host. Any call may throw a retryable error such as QUORUM_MISSED; the change may or may not have happened then.
