@@ -4,7 +4,7 @@ import { getServers } from 'node:dns';
 import { isIP } from 'node:net';
 import { checkOf } from '../../proto/finding.ts';
 import { defaultPortConnections } from '../cluster/settings/network-schema.ts';
-import { outsideNetworksOf } from '../compute/hypervisor/settings.ts';
+import { outsideNetworksOf } from '../hypervisor/settings.ts';
 import { openFabric } from '../network/fabric/open-fabric.ts';
 import type { Tunnel } from '../network/fabric/plan/host-view.ts';
 import type { Fabric } from '../network/fabric/port.ts';

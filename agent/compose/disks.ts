@@ -3,13 +3,13 @@
 import { join } from 'node:path';
 import { checkOf } from '../../proto/finding.ts';
 import { fromBase64Url } from '../base/bytes.ts';
+import { openCipher } from '../disk/cipher.ts';
+import { openHosts } from '../disk/hosts.ts';
+import { openChunkCache } from '../disk/image/chunk-cache.ts';
+import { openLogFiles } from '../disk/log/files.ts';
+import { listenOnSocket } from '../disk/nbd/listen.ts';
+import { type OpenDisks, openDisks } from '../disk/open-disks.ts';
 import { sub } from '../store/namespace.ts';
-import { openCipher } from '../volume/disk/cipher.ts';
-import { openHosts } from '../volume/disk/hosts.ts';
-import { openChunkCache } from '../volume/disk/image/chunk-cache.ts';
-import { openLogFiles } from '../volume/disk/log/files.ts';
-import { listenOnSocket } from '../volume/disk/nbd/listen.ts';
-import { type OpenDisks, openDisks } from '../volume/disk/open-disks.ts';
 import type { Core } from './core.ts';
 
 export const openVolumeDisks = async (core: Core): Promise<OpenDisks> => {

@@ -3,6 +3,7 @@
 import { fromBase64Url } from '../base/bytes.ts';
 import { startStorageFindings } from '../cluster/storage-findings.ts';
 import { type Compute, openCompute } from '../compute/open-compute.ts';
+import type { Disks } from '../disk/port.ts';
 import type { ProjectResources } from '../flow/project-resources.ts';
 import type { Listener } from '../http/listener.ts';
 import type { Http } from '../http/port.ts';
@@ -21,7 +22,6 @@ import { objectResources } from '../object/project-resources.ts';
 import { quotaSums } from '../object/write/room.ts';
 import { verifySignature } from '../peer/host-key.ts';
 import { sub } from '../store/namespace.ts';
-import type { Disks } from '../volume/disk/port.ts';
 import { openVolumes, type VolumeService } from '../volume/open-volumes.ts';
 import type { Core } from './core.ts';
 import { openDataPlane } from './data-plane.ts';

@@ -1,10 +1,10 @@
 /** The image properties that decide what machine a server gets. A value that cannot take effect is refused. */
 import { ShoalError } from '../../proto/error.ts';
 import type { Principal } from '../http/port.ts';
+import type { Hardware } from '../hypervisor/port.ts';
 import { directBootOf } from '../image/disk/kind.ts';
 import type { Image, Images } from '../image/port.ts';
 import type { DiskOrigin } from './host/description.ts';
-import type { Hardware } from './hypervisor/port.ts';
 import { badRequestOn } from './server/server-ports.ts';
 import { isReplacement, replacedImage } from './server/source-image.ts';
 

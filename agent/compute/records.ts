@@ -16,12 +16,12 @@
  */
 
 import type { Personality } from '../../proto/rest/compute/server.ts';
+import type { Hardware } from '../hypervisor/port.ts';
 import type { Registers, Rows, Tables } from '../table/port.ts';
 import { walkRows } from '../table/rows/walk-rows.ts';
 import type { Job, Mode } from './action/job.ts';
 import type { MachineDescription } from './host/description.ts';
 import type { StoredImage } from './host/image-files.ts';
-import type { Hardware } from './hypervisor/port.ts';
 import { walkPageRows } from './limits.ts';
 import type { ImageFacts } from './server/image-facts.ts';
 

@@ -10,10 +10,10 @@ import {
   type UsageReading,
   usagePeriodMs,
 } from '../flow/usage-history.ts';
+import type { Diagnostics, Hypervisor, Refusal } from '../hypervisor/port.ts';
 import type { Rpc } from '../peer/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { Claims } from './host/claims.ts';
-import type { Diagnostics, Hypervisor, Refusal } from './hypervisor/port.ts';
 import { consoleTimeoutMs } from './limits.ts';
 
 export interface ServerUsage {

@@ -7,7 +7,7 @@
  * A volume has at most one attachment, so the volume's and the server's ids name it.
  */
 
-import type { SnapshotRef } from './disk/port.ts';
+import type { SnapshotRef } from '../disk/port.ts';
 
 export interface Caller {
   readonly projectId: string;

@@ -1,6 +1,6 @@
 /** What the Block Storage service stores. See docs/design/block-storage.md. */
 import type { HostId } from '../../proto/ids.ts';
-import type { SnapshotRef } from './disk/port.ts';
+import type { SnapshotRef } from '../disk/port.ts';
 import type { Metadata } from './port.ts';
 
 export interface Owned {

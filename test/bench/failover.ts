@@ -5,7 +5,7 @@ import { globSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { findMachineProcess } from '../../agent/compute/hypervisor/machine-process.ts';
+import { findMachineProcess } from '../../agent/hypervisor/machine-process.ts';
 import { probeKernel } from '../../agent/network/fabric/system/probe.ts';
 import { MiB } from '../../proto/units.ts';
 import { qemuMissing } from '../e2e/cloud.ts';

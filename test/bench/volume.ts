@@ -3,9 +3,9 @@ import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { GiB, MiB } from '../../proto/units.ts';
+import { startAgents } from '../disk/agents.ts';
+import { nbdUri, runProgram } from '../disk/rig.ts';
 import { until } from '../until.ts';
-import { startAgents } from '../volume/disk/agents.ts';
-import { nbdUri, runProgram } from '../volume/disk/rig.ts';
 import { sized } from './size.ts';
 import { printTable, round } from './table.ts';
 

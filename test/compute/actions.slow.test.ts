@@ -8,10 +8,10 @@ import { guestImage } from '../guest/guest.ts';
 import { kernelPackage, unpacked } from '../guest/packages.ts';
 import { run } from '../guest/run.ts';
 import { buildInitrd, findKernel } from '../guest/tree.ts';
+import { machinesDirectory, openDriver, runInGuest, withQemu } from '../hypervisors/real-qemu.ts';
 import { until } from '../until.ts';
 import { boot, clientOf } from './calls.ts';
 import { startCloud, untilStatus } from './cloud.ts';
-import { machinesDirectory, openDriver, runInGuest, withQemu } from './hypervisor/real-qemu.ts';
 import { bootSector } from './samples.ts';
 
 const withDriver = async (t) => {

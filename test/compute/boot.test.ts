@@ -1,9 +1,9 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { guestImage } from '../guest/guest.ts';
+import { openDriver, withQemu } from '../hypervisors/real-qemu.ts';
 import { until } from '../until.ts';
 import { createServer, startCloud, untilGone, untilStatus } from './cloud.ts';
-import { openDriver, withQemu } from './hypervisor/real-qemu.ts';
 
 withQemu(
   'boot: a real guest on a host of the cloud: image, key, name, console, stop, restart of the agent, deletion',

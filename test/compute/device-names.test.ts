@@ -1,6 +1,6 @@
 import test from 'ava';
-import { namesFrom } from '../../agent/compute/hypervisor/qemu/inferred-names.ts';
-import { assignSlots } from '../../agent/compute/hypervisor/qemu/slots.ts';
+import { namesFrom } from '../../agent/hypervisor/qemu/inferred-names.ts';
+import { assignSlots } from '../../agent/hypervisor/qemu/slots.ts';
 import { fixedFormats } from '../../agent/membership/formats.ts';
 import { until } from '../until.ts';
 import { boot, clientOf, hostOf, serverBody } from './calls.ts';

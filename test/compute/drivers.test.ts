@@ -207,7 +207,7 @@ test('drivers: a host loads only those that it finds or that are configured', as
   const script = `
     import { registerHooks } from 'node:module';
     registerHooks({ load: (url, context, next) => (console.log(url), next(url, context)) });
-    const { openDrivers } = await import('./agent/compute/hypervisor/registry.ts');
+    const { openDrivers } = await import('./agent/hypervisor/registry.ts');
     await openDrivers({}, { directory: '/nonexistent', hypervisors: { disabled: ['qemu', 'lxc', 'uml', 'xen'] } });`;
   const loaded = await run(process.execPath, ['--input-type=module', '--eval', script]);
   t.regex(loaded, /registry\.ts/);

@@ -3,7 +3,7 @@ import { createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { openQmp, type QmpEvent } from '../../agent/compute/hypervisor/qemu/qmp.ts';
+import { openQmp, type QmpEvent } from '../../agent/hypervisor/qemu/qmp.ts';
 import { hasCode } from '../../proto/error.ts';
 
 /** A monitor that plays QEMU: `answer` gets each command. */

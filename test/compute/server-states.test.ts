@@ -1,9 +1,9 @@
 import test from 'ava';
 import { planServer } from '../../agent/compute/host/server-plan.ts';
-import type { Power } from '../../agent/compute/hypervisor/port.ts';
 import type { Server } from '../../agent/compute/records.ts';
 import { hostNameOf } from '../../agent/compute/server/server-request.ts';
 import { statusOf } from '../../agent/compute/server/server-state.ts';
+import type { Power } from '../../agent/hypervisor/port.ts';
 import { aServer } from './samples.ts';
 
 const active: Partial<Server> = { host: 'me', vmState: 'active', taskState: null };

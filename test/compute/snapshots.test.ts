@@ -1,5 +1,5 @@
 import test from 'ava';
-import { blockBytes } from '../../agent/volume/disk/port.ts';
+import { blockBytes } from '../../agent/disk/port.ts';
 import { until } from '../until.ts';
 import { boot, clientOf, serverBody } from './calls.ts';
 import { callApi, startCloud, untilStatus } from './cloud.ts';

@@ -7,7 +7,7 @@ import {
   type ExportStatus,
   type SnapshotRef,
   type Writer,
-} from '../../agent/volume/disk/port.ts';
+} from '../../agent/disk/port.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 

@@ -12,16 +12,16 @@ import {
   isLocal,
   withDevice,
   withoutDevice,
-} from '../../agent/compute/hypervisor/devices.ts';
-import { diskIdsOf, nameDisks, namesAtStart } from '../../agent/compute/hypervisor/disk-names.ts';
-import { isMachineId } from '../../agent/compute/hypervisor/machine-folder.ts';
+} from '../../agent/hypervisor/devices.ts';
+import { diskIdsOf, nameDisks, namesAtStart } from '../../agent/hypervisor/disk-names.ts';
+import { isMachineId } from '../../agent/hypervisor/machine-folder.ts';
 import type {
   DriverParts,
   Hypervisor,
   MachineDefinition,
   Permits,
   Power,
-} from '../../agent/compute/hypervisor/port.ts';
+} from '../../agent/hypervisor/port.ts';
 import { ShoalError } from '../../proto/error.ts';
 
 export interface FakeMachine {

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { openEsx } from '../../agent/compute/hypervisor/esx/driver.ts';
+import { openEsx } from '../../agent/hypervisor/esx/driver.ts';
 import { MiB } from '../../proto/units.ts';
 import { specOf as guestSpecOf } from '../conform/hypervisor.ts';
 import { run } from '../guest/run.ts';

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { openHyperV } from '../../agent/compute/hypervisor/hyperv/driver.ts';
-import { commandOf } from '../../agent/compute/hypervisor/hyperv/powershell.ts';
+import { openHyperV } from '../../agent/hypervisor/hyperv/driver.ts';
+import { commandOf } from '../../agent/hypervisor/hyperv/powershell.ts';
 import { run } from '../guest/run.ts';
 import { makeKey, startHyperV } from './hyperv/test-host.ts';
 import { pwshProgram } from './hyperv-setup.ts';
@@ -21,7 +21,7 @@ withTestHost(
   async (t) => {
     const check = (path: string) =>
       run(pwshProgram, ['-NoProfile', '-File', join(import.meta.dirname, 'hyperv/check-version.ps1'), path]);
-    t.is(await check(join(import.meta.dirname, '../../agent/compute/hypervisor/hyperv/scripts')), '');
+    t.is(await check(join(import.meta.dirname, '../../agent/hypervisor/hyperv/scripts')), '');
     t.regex(await check(join(import.meta.dirname, 'hyperv/cmdlets.psm1')), /-AsHashtable/);
   },
 );

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { openLxc } from '../../agent/compute/hypervisor/lxc/driver.ts';
+import { openLxc } from '../../agent/hypervisor/lxc/driver.ts';
 import { proveHypervisor } from '../conform/hypervisor.ts';
 import { guestFor } from './guests.ts';
 import { localSubject } from './local-subject.ts';

@@ -1,7 +1,7 @@
 /** The feature matrix of the manual, from the results that `npm run hypervisors -- --save` has stored. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { driverNames, kinds } from '../../agent/compute/hypervisor/kinds.ts';
+import { driverNames, kinds } from '../../agent/hypervisor/kinds.ts';
 import { type Outcome, summaryOf, type TestResult } from './tap.ts';
 
 export interface DriverResult {

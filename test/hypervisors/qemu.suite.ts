@@ -1,8 +1,8 @@
 import test from 'ava';
-import { machinesDirectory, openDriver } from '../compute/hypervisor/real-qemu.ts';
 import { proveHypervisor } from '../conform/hypervisor.ts';
 import { guestImage } from '../guest/guest.ts';
 import { untilSshGreets } from './local-subject.ts';
+import { machinesDirectory, openDriver } from './real-qemu.ts';
 
 proveHypervisor(test.serial, 'qemu', async () => ({
   open: openDriver,

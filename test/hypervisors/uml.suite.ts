@@ -1,5 +1,5 @@
 import test from 'ava';
-import { openUml } from '../../agent/compute/hypervisor/uml/driver.ts';
+import { openUml } from '../../agent/hypervisor/uml/driver.ts';
 import { proveHypervisor } from '../conform/hypervisor.ts';
 import { guestFor } from './guests.ts';
 import { localSubject } from './local-subject.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { openXen } from '../../agent/compute/hypervisor/xen/driver.ts';
+import { openXen } from '../../agent/hypervisor/xen/driver.ts';
 import { proveHypervisor } from '../conform/hypervisor.ts';
 import { guestFor } from './guests.ts';
 import { localSubject } from './local-subject.ts';

@@ -1,4 +1,4 @@
-import { openXenServer } from '../../agent/compute/hypervisor/xenserver/driver.ts';
+import { openXenServer } from '../../agent/hypervisor/xenserver/driver.ts';
 import { proveRemote } from './remote/prove-remote.ts';
 import { startXenServer } from './xenserver/test-host.ts';
 

@@ -15,8 +15,10 @@ const floors: readonly (readonly string[])[] = [
   ['agent/identity'],
   ['agent/object'],
   ['agent/image'],
+  ['agent/disk'],
   ['agent/volume'],
   ['agent/network'],
+  ['agent/hypervisor'],
   ['agent/compute'],
   ['agent/cluster'],
 ];

@@ -6,7 +6,7 @@
  */
 
 import { Type } from 'typebox';
-import { HypervisorSettings } from '../../compute/hypervisor/settings.ts';
+import { HypervisorSettings } from '../../hypervisor/settings.ts';
 import { isHostAddress } from './address.ts';
 import { NetworkSettings } from './network-schema.ts';
 import { Size } from './size.ts';

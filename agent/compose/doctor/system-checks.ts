@@ -4,8 +4,8 @@ import { bytes } from '../../../cli/output.ts';
 import { missingPackages, systemPackages } from '../../../cli/system-packages.ts';
 import { GiB } from '../../../proto/units.ts';
 import { reserveBytesDefault } from '../../chunk/limits.ts';
-import { runProgram } from '../../compute/hypervisor/program.ts';
-import { probeQemu } from '../../compute/hypervisor/qemu/probe.ts';
+import { runProgram } from '../../hypervisor/program.ts';
+import { probeQemu } from '../../hypervisor/qemu/probe.ts';
 import { type Check, checkTimeoutMs, fail, ok, warn } from './check.ts';
 
 /** Room for an image and a small server. */

@@ -1,7 +1,7 @@
 /** What a job works on, and what it may leave behind. */
 import { ShoalError } from '../../../proto/error.ts';
+import type { DiskCatalog, SnapshotRef } from '../../disk/port.ts';
 import type { Images } from '../../image/port.ts';
-import type { DiskCatalog, SnapshotRef } from '../../volume/disk/port.ts';
 import { pluggedDisksOf, type ServerDisk } from '../host/description.ts';
 import type { Server } from '../records.ts';
 

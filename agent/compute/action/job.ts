@@ -1,4 +1,4 @@
-import type { SnapshotRef } from '../../volume/disk/port.ts';
+import type { SnapshotRef } from '../../disk/port.ts';
 
 /**
  * Work that a server's host does once, on request. The record holds the job until it is done, so a restarted agent or

@@ -2,8 +2,8 @@
 import { loadavg, uptime } from 'node:os';
 import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
+import type { Diagnostics, Hypervisor, Refusal } from '../../hypervisor/port.ts';
 import type { Rpc } from '../../peer/port.ts';
-import type { Diagnostics, Hypervisor, Refusal } from '../hypervisor/port.ts';
 import { claimTimeoutMs, consoleTimeoutMs } from '../limits.ts';
 
 export interface Probes {

@@ -1,7 +1,7 @@
 /** Does a server's job on its host, as a step of the reconciler. */
 import { ShoalError } from '../../../proto/error.ts';
+import type { Extent, ImageSource } from '../../disk/port.ts';
 import type { Images } from '../../image/port.ts';
-import type { Extent, ImageSource } from '../../volume/disk/port.ts';
 import { qcow2Stream } from '../../volume/image/qcow2-stream.ts';
 import type { Volumes } from '../../volume/port.ts';
 import { trustedCaller } from '../disk/volume-disks.ts';

@@ -4,6 +4,7 @@
  */
 
 import { MiB } from '../../../proto/units.ts';
+import type { Hardware } from '../../hypervisor/port.ts';
 import { originOf } from '../hardware.ts';
 import {
   type DiskOrigin,
@@ -12,7 +13,6 @@ import {
   type OwnDisk,
   type ServerDisk,
 } from '../host/description.ts';
-import type { Hardware } from '../hypervisor/port.ts';
 import type { Server } from '../records.ts';
 import { endTask, failTask, failUnlessDetaching, openRequestFor } from '../server/outcomes.ts';
 import { rootOf } from './job-files.ts';

@@ -3,13 +3,13 @@
 import { ShoalError } from '../../../proto/error.ts';
 import { Rebuild } from '../../../proto/rest/compute/action.ts';
 import { GiB } from '../../../proto/units.ts';
+import type { SnapshotRef } from '../../disk/port.ts';
 import { type ApiRequest, principalOf } from '../../http/port.ts';
-import type { SnapshotRef } from '../../volume/disk/port.ts';
+import { hardwareFeaturesOf } from '../../hypervisor/features.ts';
 import { sourceOfImage } from '../../volume/resources/create-volume.ts';
 import { rootOf } from '../action/job-files.ts';
 import { beginRebuild, type NewId } from '../action/transitions.ts';
 import { originOf, resolveHardware } from '../hardware.ts';
-import { hardwareFeaturesOf } from '../hypervisor/features.ts';
 import { requireBootable, requireFeatures } from '../place/offers.ts';
 import { checkLimit } from '../quota/quotas.ts';
 import { bootKey, type Server } from '../records.ts';

@@ -3,7 +3,7 @@
 import { ShoalError } from '../../../proto/error.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { type ApiRequest, principalOf } from '../../http/port.ts';
-import type { ConsoleKind } from '../hypervisor/port.ts';
+import type { ConsoleKind } from '../../hypervisor/port.ts';
 import { requireFeatures } from '../place/offers.ts';
 import { requireAllowed } from '../server/submit.ts';
 import { type Act, type Context, param, record, type Serve, textArgument } from './context.ts';

@@ -1,8 +1,8 @@
 /** `GET /servers/ID/diagnostics`. Before 2.48 each of Nova's drivers had its own form; this is libvirt's. */
 
 import { KiB } from '../../../proto/units.ts';
+import type { Diagnostics, Traffic } from '../../hypervisor/port.ts';
 import { tapName } from '../../network/fabric/plan/host-view.ts';
-import type { Diagnostics, Traffic } from '../hypervisor/port.ts';
 import { requireFeatures } from '../place/offers.ts';
 import { requireHost } from '../server/host-status.ts';
 import type { ServerWithPorts } from './addresses.ts';

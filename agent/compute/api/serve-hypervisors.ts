@@ -3,7 +3,7 @@
 import { ShoalError } from '../../../proto/error.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { ApiAnswer, ApiRequest } from '../../http/port.ts';
-import { driverNameOf, kinds } from '../hypervisor/kinds.ts';
+import { driverNameOf, kinds } from '../../hypervisor/kinds.ts';
 import { readsParallelMax } from '../limits.ts';
 import type { Server } from '../records.ts';
 import { type Context, param, type Serve } from './context.ts';

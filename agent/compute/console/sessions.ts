@@ -2,9 +2,9 @@
 import { randomUUID } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import { hasCode, ShoalError } from '../../../proto/error.ts';
+import type { Hypervisor } from '../../hypervisor/port.ts';
 import type { Rpc } from '../../peer/port.ts';
 import type { Runtime, Timers } from '../../runtime/ports.ts';
-import type { Hypervisor } from '../hypervisor/port.ts';
 import { type AccessParts, checkAccess } from './access.ts';
 import {
   accessCheckPeriodMs,

@@ -4,8 +4,8 @@
  */
 import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
+import type { ConsoleKind } from '../../hypervisor/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
-import type { ConsoleKind } from '../hypervisor/port.ts';
 import { tokenLifetimeMs, tokensPerServerMax } from './limits.ts';
 
 /** Who asked for a URL, and for what. */

@@ -2,7 +2,7 @@
  * The device names of a server's disks, as its record has them. Pure. The API predicts the name of a new volume, and the
  * server's host records the names that the guest really gets. Their order decides the order at the next start.
  */
-import { disksOf, pluggedDisksOf, type ServerDisk } from '../host/description.ts';
+
 import {
   bootPrefixOf,
   configDriveId,
@@ -10,8 +10,9 @@ import {
   idsByName,
   nextVirtioName,
   virtioPrefix,
-} from '../hypervisor/disk-names.ts';
-import type { DiskNames } from '../hypervisor/port.ts';
+} from '../../hypervisor/disk-names.ts';
+import type { DiskNames } from '../../hypervisor/port.ts';
+import { disksOf, pluggedDisksOf, type ServerDisk } from '../host/description.ts';
 import type { Server } from '../records.ts';
 
 /** `root`, `rescue`, `swap`, `ephemeral0` and so on. It stays when a rebuild or a resize replaces the disk. */

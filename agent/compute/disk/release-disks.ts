@@ -1,5 +1,5 @@
 /** Gives back the storage of a deleted server. Any host may do it, any number of times. */
-import type { DiskCatalog } from '../../volume/disk/port.ts';
+import type { DiskCatalog } from '../../disk/port.ts';
 import type { Volumes } from '../../volume/port.ts';
 import { deleteOwnDisk } from '../action/job-files.ts';
 import type { Server } from '../records.ts';

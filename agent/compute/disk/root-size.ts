@@ -1,6 +1,6 @@
 /** The real size of a root disk, which is its image's if the flavor has no disk. */
 import { ShoalError } from '../../../proto/error.ts';
-import type { DiskCatalog } from '../../volume/disk/port.ts';
+import type { DiskCatalog } from '../../disk/port.ts';
 import { rootOf } from '../action/job-files.ts';
 import type { OwnDisk } from '../host/description.ts';
 import type { Flavor, Records, Server } from '../records.ts';

@@ -1,6 +1,7 @@
 /** Gives a machine the images that it uses as files: a CD, a kernel and a ramdisk. */
+
+import type { Hardware, Hypervisor } from '../../hypervisor/port.ts';
 import { mediumBound, memoryBound, rootBoundOf } from '../disk/image-bounds.ts';
-import type { Hardware, Hypervisor } from '../hypervisor/port.ts';
 import type { Server } from '../records.ts';
 import { pluggedDisksOf } from './description.ts';
 import type { SpecParts } from './disk-specs.ts';

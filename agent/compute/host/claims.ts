@@ -5,9 +5,9 @@
 
 import { codec } from '../../../proto/codec.ts';
 import { ShoalError } from '../../../proto/error.ts';
+import { hasOwnRoom } from '../../hypervisor/kinds.ts';
+import type { DriverName } from '../../hypervisor/port.ts';
 import type { KeyValue, KeyValueReader } from '../../store/key-value.ts';
-import { hasOwnRoom } from '../hypervisor/kinds.ts';
-import type { DriverName } from '../hypervisor/port.ts';
 
 export interface Room {
   readonly vcpus: number;

@@ -13,7 +13,7 @@
  */
 
 import { GiB } from '../../../proto/units.ts';
-import type { DiskNames, DriverName } from '../hypervisor/port.ts';
+import type { DiskNames, DriverName } from '../../hypervisor/port.ts';
 
 /** What a disk holds when the host creates it. */
 export type DiskOrigin =

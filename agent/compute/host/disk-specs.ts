@@ -1,11 +1,11 @@
 /** Turns a server's list of disks into the hypervisor's, and provides what is behind each: a base file or a replicated disk. */
 import { ShoalError } from '../../../proto/error.ts';
-import { blockBytes, type Disks, type NewDisk } from '../../volume/disk/port.ts';
+import { blockBytes, type Disks, type NewDisk } from '../../disk/port.ts';
+import { allDisksOf } from '../../hypervisor/devices.ts';
+import { containerRootBytes } from '../../hypervisor/lxc/root-disk.ts';
+import type { Disk, FileSystem, MachineDefinition } from '../../hypervisor/port.ts';
 import { labelOf } from '../disk/device-names.ts';
 import { type Bound, checkBound, mediumBound, rootBoundOf } from '../disk/image-bounds.ts';
-import { allDisksOf } from '../hypervisor/devices.ts';
-import { containerRootBytes } from '../hypervisor/lxc/root-disk.ts';
-import type { Disk, FileSystem, MachineDefinition } from '../hypervisor/port.ts';
 import type { Server } from '../records.ts';
 import type { BaseImages } from '../server/base-images.ts';
 import { disksOf, type OwnDisk, pluggedDisksOf, type ServerDisk } from './description.ts';

@@ -1,7 +1,7 @@
 /** When a host stops trying. A failure that may pass is tried again, but not for ever: its request must get an end. */
 import { asShoalError } from '../../../proto/error.ts';
+import type { Hypervisor } from '../../hypervisor/port.ts';
 import type { Clock, Runtime } from '../../runtime/ports.ts';
-import type { Hypervisor } from '../hypervisor/port.ts';
 import { deviceGiveUpMs, taskGiveUpMs } from '../limits.ts';
 import type { Server } from '../records.ts';
 import { openRequestFor, openWorkOf, type Subject, type Work } from '../server/outcomes.ts';

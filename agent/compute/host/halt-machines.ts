@@ -1,8 +1,8 @@
 /** Stops all machines of a host whose reconciler is not running. Their records stay as they are, so they start again. */
 
-import { isLocal } from '../hypervisor/devices.ts';
-import { isRemote } from '../hypervisor/kinds.ts';
-import type { Hypervisor, PowerOptions } from '../hypervisor/port.ts';
+import { isLocal } from '../../hypervisor/devices.ts';
+import { isRemote } from '../../hypervisor/kinds.ts';
+import type { Hypervisor, PowerOptions } from '../../hypervisor/port.ts';
 
 export const hasNbdDisks = async (hypervisor: Hypervisor, id: string): Promise<boolean> =>
   !((await hypervisor.definition(id))?.disks.every(isLocal) ?? true);

@@ -2,10 +2,10 @@
 
 import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
+import { driverNames } from '../../hypervisor/kinds.ts';
+import type { Hypervisor } from '../../hypervisor/port.ts';
 import type { Rpc } from '../../peer/port.ts';
 import type { Clock } from '../../runtime/ports.ts';
-import { driverNames } from '../hypervisor/kinds.ts';
-import type { Hypervisor } from '../hypervisor/port.ts';
 import { claimTimeoutMs, consoleAnswerBytesMax, consoleTimeoutMs, reconcileTimeoutMs } from '../limits.ts';
 import type { Claims, Room } from './claims.ts';
 import type { Keeper } from './keeper.ts';

@@ -2,10 +2,10 @@
 
 import { availableParallelism, loadavg, totalmem } from 'node:os';
 import { MiB } from '../../../proto/units.ts';
+import { featuresOf } from '../../hypervisor/features.ts';
+import { driverNameOf, hasOwnRoom, kinds } from '../../hypervisor/kinds.ts';
+import type { DriverName, Hypervisor, MachineDriver, Refusal } from '../../hypervisor/port.ts';
 import type { DriverOffer, Vitals } from '../../membership/port.ts';
-import { featuresOf } from '../hypervisor/features.ts';
-import { driverNameOf, hasOwnRoom, kinds } from '../hypervisor/kinds.ts';
-import type { DriverName, Hypervisor, MachineDriver, Refusal } from '../hypervisor/port.ts';
 import type { Claims, Room } from './claims.ts';
 import type { DiskSpace } from './disk-space.ts';
 

@@ -1,12 +1,12 @@
 /** Keeps the disks of a machine in step with its server's list, and exports those that are replicated. */
 import { isDeepStrictEqual } from 'node:util';
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
+import type { ExportStatus } from '../../disk/port.ts';
+import type { Hypervisor, MachineDefinition } from '../../hypervisor/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
-import type { ExportStatus } from '../../volume/disk/port.ts';
 import { deleteOwnDisk } from '../action/job-files.ts';
 import { diskOrderOf, withDiskNames } from '../disk/device-names.ts';
 import { volumesOf } from '../disk/volume-disks.ts';
-import type { Hypervisor, MachineDefinition } from '../hypervisor/port.ts';
 import type { Records, Server } from '../records.ts';
 import { changeServer, isStillHere } from '../server/change-server.ts';
 import { failRequest, failTask, openRequestFor } from '../server/outcomes.ts';

@@ -2,11 +2,11 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
+import { driverOf } from '../../hypervisor/host-drivers.ts';
+import { isRemote } from '../../hypervisor/kinds.ts';
+import type { Hypervisor, Nic, NicLink, UserLink } from '../../hypervisor/port.ts';
 import type { PortDetails } from '../../network/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
-import { driverOf } from '../hypervisor/host-drivers.ts';
-import { isRemote } from '../hypervisor/kinds.ts';
-import type { Hypervisor, Nic, NicLink, UserLink } from '../hypervisor/port.ts';
 import type { FleetStore } from '../place/fleet.ts';
 import type { Records, Server } from '../records.ts';
 import { changeServer, isStillHere } from '../server/change-server.ts';

@@ -2,13 +2,13 @@
 
 import { existsSync } from 'node:fs';
 import { hasCode } from '../../../proto/error.ts';
+import { allDisksOf, defaultUserNic } from '../../hypervisor/devices.ts';
+import { namesAtStart } from '../../hypervisor/disk-names.ts';
+import { driverOf } from '../../hypervisor/host-drivers.ts';
+import type { MachineDefinition, MachineSpec } from '../../hypervisor/port.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { PortDetails } from '../../network/port.ts';
 import { diskOrderOf, withDiskNames } from '../disk/device-names.ts';
-import { allDisksOf, defaultUserNic } from '../hypervisor/devices.ts';
-import { namesAtStart } from '../hypervisor/disk-names.ts';
-import { driverOf } from '../hypervisor/host-drivers.ts';
-import type { MachineDefinition, MachineSpec } from '../hypervisor/port.ts';
 import { buildConfigDrive, configFilesOf } from '../metadata/config-drive.ts';
 import { type InstanceParts, loadInstance } from '../metadata/instance.ts';
 import type { Server } from '../records.ts';

@@ -2,8 +2,9 @@
  * What a keeper does next for one server: wanted and actual in, one step out. Pure. After the step it looks again,
  * so a step needs only to lead nearer.
  */
+
+import type { Power } from '../../hypervisor/port.ts';
 import type { Job } from '../action/job.ts';
-import type { Power } from '../hypervisor/port.ts';
 import { type MoveStep, planMove } from '../move/move-plan.ts';
 import type { Server, VmState } from '../records.ts';
 import { disksOf, hasPendingDisks } from './description.ts';

@@ -1,5 +1,5 @@
 /** The config drive: a read-only disk labelled `config-2` that holds the metadata as it was when the drive was made. */
-import { buildIso } from '../hypervisor/iso9660.ts';
+import { buildIso } from '../../hypervisor/iso9660.ts';
 import { ec2MetaData } from './ec2.ts';
 import { type Documents, type Instance, userDataOf } from './instance.ts';
 import { openStackDocuments, openStackVersions } from './openstack.ts';

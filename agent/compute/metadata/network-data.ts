@@ -1,8 +1,8 @@
 /** `network_data.json`, from which cloud-init configures the guest's interfaces. */
 
 import ipaddr from 'ipaddr.js';
+import { isRemote } from '../../hypervisor/kinds.ts';
 import type { StaticRoute, SubnetSpec } from '../../network/topology.ts';
-import { isRemote } from '../hypervisor/kinds.ts';
 import { subnetAddressesOf } from '../server/server-ports.ts';
 import type { Instance } from './instance.ts';
 

@@ -2,9 +2,9 @@
 import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { secondMs } from '../../../proto/units.ts';
+import type { Hypervisor, MigrationProgress } from '../../hypervisor/port.ts';
 import type { Bulk, Rpc } from '../../peer/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
-import type { Hypervisor, MigrationProgress } from '../hypervisor/port.ts';
 import type { Records, Server } from '../records.ts';
 
 /** The source may have to wait for a step of its reconciler first. */

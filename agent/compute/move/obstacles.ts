@@ -1,6 +1,7 @@
 /** What keeps a drain or a maintenance from moving a server. Pure. */
+
+import { isRemote } from '../../hypervisor/kinds.ts';
 import { hasLocalDisks } from '../host/description.ts';
-import { isRemote } from '../hypervisor/kinds.ts';
 import type { Server } from '../records.ts';
 import { refusalOf } from '../server/state-table.ts';
 

@@ -1,10 +1,10 @@
 /** Chooses the driver of a new server, which it then keeps for life, and refuses what that driver cannot do. */
 import { ShoalError } from '../../../proto/error.ts';
+import { driverNames, isRemote, kinds } from '../../hypervisor/kinds.ts';
+import type { DriverName } from '../../hypervisor/port.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Caller, Network, NicRequest } from '../../network/port.ts';
 import type { NetworkRecord } from '../../network/records.ts';
-import { driverNames, isRemote, kinds } from '../hypervisor/kinds.ts';
-import type { DriverName } from '../hypervisor/port.ts';
 import { driversForImage, hasDriver, networkNeedOf, offersOf, unmetNeed, unsupported } from './offers.ts';
 
 interface DriverRequest {

@@ -1,10 +1,10 @@
 /** Which drivers the hosts offer, by their vitals, and what a server needs of its driver. QEMU has every feature. */
 import { ShoalError } from '../../../proto/error.ts';
+import { describeFeature, hardwareFeaturesOf, outsideFeature } from '../../hypervisor/features.ts';
+import { driverNameOf, driverNames, isRemote, kinds } from '../../hypervisor/kinds.ts';
+import type { DriverName } from '../../hypervisor/port.ts';
 import type { DriverOffer, Member, Members } from '../../membership/port.ts';
 import type { NetworkRecord } from '../../network/records.ts';
-import { describeFeature, hardwareFeaturesOf, outsideFeature } from '../hypervisor/features.ts';
-import { driverNameOf, driverNames, isRemote, kinds } from '../hypervisor/kinds.ts';
-import type { DriverName } from '../hypervisor/port.ts';
 import type { Server } from '../records.ts';
 
 type Properties = Readonly<Record<string, string>>;

@@ -1,7 +1,7 @@
 /** Gathers all that limits where a server may run. Creation, failover and migration rank their hosts with it. */
-import { describeFeature } from '../hypervisor/features.ts';
-import { isRemote, kinds } from '../hypervisor/kinds.ts';
-import type { DriverName } from '../hypervisor/port.ts';
+import { describeFeature } from '../../hypervisor/features.ts';
+import { isRemote, kinds } from '../../hypervisor/kinds.ts';
+import type { DriverName } from '../../hypervisor/port.ts';
 import type { Server } from '../records.ts';
 import type { Ports } from '../server/server-ports.ts';
 import type { FleetStore } from './fleet.ts';

@@ -1,9 +1,9 @@
 /** Room that this agent has just placed servers in, kept until the host's own vitals tell of it. */
 
+import { hasOwnRoom } from '../../hypervisor/kinds.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import type { Room } from '../host/claims.ts';
-import { hasOwnRoom } from '../hypervisor/kinds.ts';
 import type { Promised } from './place.ts';
 
 /** Up to 300 hosts, vitals have told of a claim by then. Beyond that, a promise that ends early costs one refused claim at most. */

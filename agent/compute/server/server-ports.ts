@@ -2,9 +2,9 @@
 
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
+import { isRemote } from '../../hypervisor/kinds.ts';
 import { defaultZone } from '../../membership/availability-zones.ts';
 import type { Binding, Network, PortDetails } from '../../network/port.ts';
-import { isRemote } from '../hypervisor/kinds.ts';
 import type { FleetStore } from '../place/fleet.ts';
 import { zoneOfServer } from '../place/server-zone.ts';
 import type { Server } from '../records.ts';

@@ -1,9 +1,9 @@
 /** The record of a server's snapshot in the Image service, as Nova fills it in. Pure. */
 import { GiB, MiB } from '../../../proto/units.ts';
+import { kinds } from '../../hypervisor/kinds.ts';
 import { labelOf, ownDevicesOf, rootDeviceOf } from '../disk/device-names.ts';
 import { propertiesOf } from '../hardware.ts';
 import { pluggedDisksOf } from '../host/description.ts';
-import { kinds } from '../hypervisor/kinds.ts';
 import { driversForImage } from '../place/offers.ts';
 import type { Server } from '../records.ts';
 import type { ImageFacts } from './image-facts.ts';

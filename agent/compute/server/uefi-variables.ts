@@ -1,7 +1,7 @@
 /** Keeps a copy of a server's UEFI variables in the cluster, so that its boot entries follow it to another host. */
 import { promisify } from 'node:util';
 import { deflate, inflate } from 'node:zlib';
-import type { Hypervisor } from '../hypervisor/port.ts';
+import type { Hypervisor } from '../../hypervisor/port.ts';
 import { bootKey, type Records, type Server } from '../records.ts';
 
 interface VariableParts {

@@ -9,7 +9,7 @@
 import { hash } from 'node:crypto';
 import { ShoalError } from '../../../proto/error.ts';
 import { mapLimit } from '../../base/map-limit.ts';
-import type { Extent } from '../disk/port.ts';
+import type { Extent } from '../../disk/port.ts';
 import { type Block, blocksOf } from '../image/blocks.ts';
 import type { Archive, Folder } from '../records.ts';
 import type { Folders } from './folders.ts';

@@ -1,4 +1,4 @@
-import type { Extent } from '../disk/port.ts';
+import type { Extent } from '../../disk/port.ts';
 
 export interface Block {
   /** Its offset divided by the block size. */

@@ -4,7 +4,7 @@
  *
  *   header | refcount table | refcount blocks | L1 table | L2 tables | data
  */
-import type { Extent } from '../disk/port.ts';
+import type { Extent } from '../../disk/port.ts';
 import { blocksOf } from './blocks.ts';
 
 const clusterBits = 16;

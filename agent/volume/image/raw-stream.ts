@@ -1,4 +1,4 @@
-import type { Extent } from '../disk/port.ts';
+import type { Extent } from '../../disk/port.ts';
 
 const zeroRunBytes = 2 ** 20;
 

@@ -1,11 +1,11 @@
 /** The work of each kind of job, outside any transaction. */
 import { ShoalError } from '../../../proto/error.ts';
 import { keyedSerial } from '../../base/serial.ts';
+import type { Disks, NewDisk, SnapshotRef } from '../../disk/port.ts';
 import type { Images } from '../../image/port.ts';
 import type { Store } from '../../table/transaction/port.ts';
 import { readArchive, writeArchive } from '../backup/archive.ts';
 import type { Folders } from '../backup/folders.ts';
-import type { Disks, NewDisk, SnapshotRef } from '../disk/port.ts';
 import { notFound } from '../errors.ts';
 import { qcow2Stream } from '../image/qcow2-stream.ts';
 import { rawStream } from '../image/raw-stream.ts';

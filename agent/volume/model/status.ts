@@ -1,6 +1,6 @@
 /** The status of a volume as Cinder shows it, and the checks on it. */
 
-import type { SnapshotRef } from '../disk/port.ts';
+import type { SnapshotRef } from '../../disk/port.ts';
 import { invalidSnapshot, invalidVolume } from '../errors.ts';
 import type { SnapshotRecord, VolumeRecord } from '../records.ts';
 

@@ -7,11 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import {
-  findMachineProcess,
-  isSuspended,
-  killMachine,
-} from '../../../agent/compute/hypervisor/machine-process.ts';
+import { findMachineProcess, isSuspended, killMachine } from '../../../agent/hypervisor/machine-process.ts';
 import { agentMain } from '../../../cli/command/agent.ts';
 import { GiB, minuteMs } from '../../../proto/units.ts';
 import { namespacesMissing, openNamespaces } from '../../chaos/network.ts';

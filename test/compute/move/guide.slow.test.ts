@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import ava from 'ava';
 import { lockHolder } from '../../../agent/compose/data-lock.ts';
-import { findMachineProcess } from '../../../agent/compute/hypervisor/machine-process.ts';
+import { findMachineProcess } from '../../../agent/hypervisor/machine-process.ts';
 import { MiB } from '../../../proto/units.ts';
 import { qemuMissing, run, shoalBin } from '../../e2e/cloud.ts';
 import { guestImage } from '../../guest/guest.ts';

@@ -1,7 +1,7 @@
 /** The answers of ESX, XenServer and Hyper-V hosts. */
-import { parseAnswer as parseSoap } from '../../../agent/compute/hypervisor/esx/soap.ts';
-import { parseAnswer as parseScript } from '../../../agent/compute/hypervisor/hyperv/powershell.ts';
-import { parseAnswer as parseXenApi } from '../../../agent/compute/hypervisor/xenserver/xen-api.ts';
+import { parseAnswer as parseSoap } from '../../../agent/hypervisor/esx/soap.ts';
+import { parseAnswer as parseScript } from '../../../agent/hypervisor/hyperv/powershell.ts';
+import { parseAnswer as parseXenApi } from '../../../agent/hypervisor/xenserver/xen-api.ts';
 import { jsonTarget, type Target, textTarget, withoutValid } from '../target.ts';
 
 const refusals = ['UNREACHABLE', 'CONFLICT', 'BUSY', 'NO_CAPACITY', 'NOT_FOUND', 'TIMEOUT'] as const;

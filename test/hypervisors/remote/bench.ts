@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import type { ExecutionContext } from 'ava';
-import type { Driver, MachineDriver, MachineSpec, Nic } from '../../../agent/compute/hypervisor/port.ts';
+import type { Driver, MachineDriver, MachineSpec, Nic } from '../../../agent/hypervisor/port.ts';
 import { MiB } from '../../../proto/units.ts';
 import { fakeRuntime } from '../../fake/http.ts';
 import { until } from '../../until.ts';

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import ava from 'ava';
-import { userComponents } from '../../../agent/compute/hypervisor/qemu/components.ts';
+import { userComponents } from '../../../agent/hypervisor/qemu/components.ts';
 import { formatDhcpOption } from '../../../agent/network/fabric/dhcp-option.ts';
 import { openFabric } from '../../../agent/network/fabric/open-fabric.ts';
 import { run } from '../../../agent/network/fabric/system/command.ts';

@@ -1,5 +1,5 @@
 /** Planted bugs of replicated disks. */
-import { openRecords } from '../../../agent/volume/disk/record.ts';
+import { openRecords } from '../../../agent/disk/record.ts';
 import { instead } from '../instead.ts';
 import { type DiskBug, logFolder } from '../program/disk-host.ts';
 

@@ -2,8 +2,8 @@
  * Guests on one disk, each with an epoch of its own. Nothing stops the old one when the next boots, as after a false
  * alarm. A guest outlives its agent and resends what was not answered, as QEMU does, but dies with its host's power.
  */
-import type { Device } from '../../../agent/volume/disk/nbd/port.ts';
-import { blockBytes } from '../../../agent/volume/disk/port.ts';
+import type { Device } from '../../../agent/disk/nbd/port.ts';
+import { blockBytes } from '../../../agent/disk/port.ts';
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { Boot, Frozen } from '../check/disk-history.ts';
 import type { Node, Program } from '../node.ts';

@@ -1,10 +1,11 @@
 /** The agent's replicated disks on a simulated host. Only their log files and sockets are replaced. */
+
+import { openCipher } from '../../../agent/disk/cipher.ts';
+import { openHosts } from '../../../agent/disk/hosts.ts';
+import type { LogFile, LogFiles } from '../../../agent/disk/log/files.ts';
+import type { Device } from '../../../agent/disk/nbd/port.ts';
+import { type DiskWorld, type OpenDisks, openDisks } from '../../../agent/disk/open-disks.ts';
 import { sub } from '../../../agent/store/namespace.ts';
-import { openCipher } from '../../../agent/volume/disk/cipher.ts';
-import { openHosts } from '../../../agent/volume/disk/hosts.ts';
-import type { LogFile, LogFiles } from '../../../agent/volume/disk/log/files.ts';
-import type { Device } from '../../../agent/volume/disk/nbd/port.ts';
-import { type DiskWorld, type OpenDisks, openDisks } from '../../../agent/volume/disk/open-disks.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import { KiB, secondMs } from '../../../proto/units.ts';
 import { flush } from '../key-value.ts';

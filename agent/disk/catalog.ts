@@ -1,0 +1,188 @@
+/** The calls on disks and snapshots that work from any host. */
+import { ShoalError } from '../../proto/error.ts';
+import { blocksOf, extendRuns, isZeroBlock, type Run } from './blocks.ts';
+import { checkId, checkSize, createDisk } from './create-disk.ts';
+import { callWaitMs, leafBlocks, snapshotsMax } from './limits.ts';
+import { dropCopies } from './log/placement.ts';
+import { recoverLog } from './log/recover.ts';
+import type { Parts } from './parts.ts';
+import { blockBytes, type DiskCatalog, type Extent, type SnapshotRef } from './port.ts';
+import {
+  type DiskRecord,
+  emptyRoot,
+  findSnapshot,
+  nextEpoch,
+  nextVersion,
+  requireReady,
+  requireVersion,
+} from './record.ts';
+import { retry } from './retry.ts';
+import { evict } from './takeover.ts';
+
+const extentBlocks = 1024;
+
+const requireIdle = (id: string, record: DiskRecord | undefined): DiskRecord => {
+  const ready = requireReady(id, record);
+  if (ready.holder)
+    throw new ShoalError('CONFLICT', `Cannot change disk ${id}: ${ready.holder.id} is using it`);
+  return ready;
+};
+
+async function* readSnapshot(
+  parts: Parts,
+  ref: SnapshotRef,
+  signal = parts.stopping,
+): AsyncGenerator<Extent, void> {
+  const { runtime, store } = parts;
+  const { root, sizeBytes } = findSnapshot(ref, await parts.records.get(ref.diskId));
+  const patiently = <T>(work: () => Promise<T>): Promise<T> =>
+    retry(runtime, { signal, forMs: callWaitMs }, work);
+  const end = sizeBytes / blockBytes;
+  for (let leaf = 0; leaf * leafBlocks < end; leaf++) {
+    if (!(await patiently(() => store.hasData(root, leaf)))) continue;
+    for (
+      let first = leaf * leafBlocks;
+      first < Math.min(end, (leaf + 1) * leafBlocks);
+      first += extentBlocks
+    ) {
+      const bytes = Buffer.allocUnsafe(Math.min(extentBlocks, end - first) * blockBytes);
+      await patiently(() => store.read(root, first, bytes));
+      const runs: Run[] = [];
+      for (let index = 0; index * blockBytes < bytes.length; index++)
+        if (!isZeroBlock(blocksOf(bytes, index))) extendRuns(runs, index);
+      for (const { block, count } of runs)
+        yield { offset: (first + block) * blockBytes, bytes: blocksOf(bytes, block, count) };
+    }
+  }
+}
+
+const writeExtents = async (
+  parts: Parts,
+  id: string,
+  extents: AsyncIterable<Extent>,
+  signal = parts.stopping,
+): Promise<void> => {
+  const { records, store } = parts;
+  await settle(parts, requireIdle(id, await records.get(id)));
+  const begun = await records.change(id, (record) => {
+    const idle = requireIdle(id, record);
+    return nextVersion(idle, { loadingVersion: idle.version + 1 });
+  });
+  const root = await store.edit({ ...begun, root: emptyRoot }, signal, async (editor) => {
+    let end = 0;
+    for await (const { offset, bytes } of extents) {
+      signal.throwIfAborted();
+      const isAligned = offset % blockBytes === 0 && bytes.length % blockBytes === 0;
+      if (!isAligned || offset < end || offset + bytes.length > begun.sizeBytes)
+        throw new ShoalError(
+          'BAD_REQUEST',
+          `Cannot write ${bytes.length} bytes at ${offset} of disk ${id}: extents must be whole blocks, ascend, and end within ${begun.sizeBytes} bytes`,
+        );
+      await editor.write(offset / blockBytes, bytes);
+      end = offset + bytes.length;
+    }
+  });
+  await records.change(id, (record) =>
+    nextVersion(requireVersion(begun, requireIdle(id, record)), { root, segments: [] }),
+  );
+};
+
+/** Resolves when the root holds every write that was acknowledged before. */
+const settle = async (parts: Parts, record: DiskRecord): Promise<void> => {
+  if (record.holder)
+    await parts.calls.ask(record.holder.hostId, 'checkpoint', { diskId: record.id }, callWaitMs);
+  else await recoverLog(parts, record);
+};
+
+const takeSnapshot = async (
+  parts: Parts,
+  { diskId, snapshotId }: SnapshotRef,
+): Promise<DiskRecord | undefined> => {
+  const has = (record: DiskRecord | undefined): boolean =>
+    record?.snapshots.some(({ id }) => id === snapshotId) ?? false;
+  const before = await parts.records.get(diskId);
+  if (has(before)) return before;
+  await settle(parts, requireReady(diskId, before));
+  return parts.records.change(diskId, (current) => {
+    if (has(current)) return current;
+    const record = requireReady(diskId, current);
+    const { snapshots, sizeBytes, root } = record;
+    if (snapshots.length >= snapshotsMax)
+      throw new ShoalError(
+        'CONFLICT',
+        `Cannot take a snapshot of disk ${diskId}: it has ${snapshotsMax}, the limit`,
+      );
+    return { ...record, snapshots: [...snapshots, { id: snapshotId, sizeBytes, root }] };
+  });
+};
+
+/** `poke` tells the janitor that a disk may have garbage, or borrowed chunks. */
+export const openCatalog = (parts: Parts, poke: (diskId: string) => void): DiskCatalog => {
+  const { records, runtime, stopping } = parts;
+  const patiently = <T>(work: () => Promise<T>): Promise<T> =>
+    retry(runtime, { signal: stopping, forMs: callWaitMs }, work);
+  const poking = (id: string, work: Promise<unknown>): Promise<void> =>
+    work.then(() => {}).finally(() => poke(id));
+  return {
+    create: (disk) => poking(disk.id, createDisk(parts, disk)),
+    async get(id) {
+      const record = await records.get(id);
+      if (record?.state !== 'ready') return undefined;
+      const { projectId, sizeBytes, holder, snapshots } = record;
+      const writer = holder && { id: holder.id, epoch: holder.epoch, hostId: holder.hostId };
+      return { id, projectId, sizeBytes, writer, snapshotIds: snapshots.map((snapshot) => snapshot.id) };
+    },
+    async grow(id, sizeBytes) {
+      await records.change(id, (current) => {
+        const record = requireReady(id, current);
+        checkSize(id, sizeBytes, record.sizeBytes);
+        return { ...record, sizeBytes };
+      });
+    },
+    async delete(id) {
+      let segments: DiskRecord['segments'] = [];
+      const next = (record: DiskRecord | undefined): DiskRecord | undefined => {
+        segments = record?.segments ?? [];
+        if (!record || record.state === 'deleted') return record;
+        return nextEpoch(record, { state: 'deleted', holder: null, root: emptyRoot, segments: [] });
+      };
+      await poking(id, records.change(id, next));
+      dropCopies(
+        parts,
+        segments.flatMap(({ copies }) => copies),
+      );
+    },
+    async snapshot(ref) {
+      checkId(ref.snapshotId);
+      return { sizeBytes: findSnapshot(ref, await patiently(() => takeSnapshot(parts, ref))).sizeBytes };
+    },
+    deleteSnapshot: ({ diskId, snapshotId }) =>
+      poking(
+        diskId,
+        records.change(diskId, (record) => {
+          if (!record?.snapshots.some(({ id }) => id === snapshotId)) return record;
+          return {
+            ...record,
+            snapshots: record.snapshots.filter(({ id }) => id !== snapshotId),
+            changes: record.changes + 1,
+          };
+        }),
+      ),
+    async revert(ref) {
+      const { diskId } = ref;
+      // A log that is left is sealed first, so that its old writer cannot acknowledge a flush afterwards.
+      await patiently(async () => settle(parts, requireIdle(diskId, await records.get(diskId))));
+      const next = (record: DiskRecord | undefined): DiskRecord =>
+        nextVersion(requireIdle(diskId, record), { root: findSnapshot(ref, record).root, segments: [] });
+      await poking(diskId, records.change(diskId, next));
+    },
+    read: (ref, signal) => readSnapshot(parts, ref, signal),
+    write: (id, extents, signal) => poking(id, writeExtents(parts, id, extents, signal)),
+    async detach(id, writerId) {
+      const record = await evict(parts, id, (holder) => holder.id === writerId);
+      // If this fails, the next writer or the janitor does it.
+      if (record && !record.holder) await recoverLog(parts, record).catch(() => {});
+      poke(id);
+    },
+  };
+};

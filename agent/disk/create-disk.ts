@@ -1,0 +1,152 @@
+/**
+ * Creating a disk. Its record is written first, as `creating`, so that whatever the later steps pin or refer to has an
+ * owner that can release it.
+ */
+import { hasCode, ShoalError } from '../../proto/error.ts';
+import { diskIdPattern } from '../../proto/message/disk.ts';
+import { toHex } from '../base/bytes.ts';
+import { mapLimit } from '../base/map-limit.ts';
+import { chunksOfImage, manifestCodec, withOneFormPerId } from './image/base-images.ts';
+import { diskBytesMax, pinsMax, referencesInFlightMax } from './limits.ts';
+import { writePacks } from './pack/pack-writer.ts';
+import type { Parts } from './parts.ts';
+import { blockBytes, type ImageSource, type NewDisk, type SnapshotRef } from './port.ts';
+import {
+  type DiskRecord,
+  emptyRoot,
+  findSnapshot,
+  nextEpoch,
+  nextVersion,
+  type Root,
+  requireVersion,
+} from './record.ts';
+
+export const checkId = (id: string): void => {
+  if (!diskIdPattern.test(id))
+    throw new ShoalError('BAD_REQUEST', `Cannot use ${JSON.stringify(id)} as an id`);
+};
+
+export const checkSize = (id: string, sizeBytes: number, atLeast: number): void => {
+  const refuse = (why: string): never => {
+    throw new ShoalError('BAD_REQUEST', `Cannot give disk ${id} a size of ${sizeBytes} bytes: ${why}`);
+  };
+  if (!(sizeBytes > 0) || sizeBytes % blockBytes !== 0)
+    refuse(`it must be a positive multiple of ${blockBytes}`);
+  if (sizeBytes > diskBytesMax) refuse(`the limit is ${diskBytesMax}`);
+  if (sizeBytes < atLeast) refuse(`its content needs ${atLeast}`);
+};
+
+const sourceBytes = async ({ records, store }: Parts, { source }: NewDisk): Promise<number> => {
+  if (!source) return 0;
+  if ('snapshot' in source)
+    return findSnapshot(source.snapshot, await records.get(source.snapshot.diskId)).sizeBytes;
+  try {
+    return (await store.images.inspect(source.image)).sizeBytes;
+  } catch (cause) {
+    throw hasCode(cause, 'DAMAGED') ? new ShoalError('BAD_REQUEST', cause.message, { cause }) : cause;
+  }
+};
+
+const pinSnapshot = async (
+  { records }: Parts,
+  snapshot: SnapshotRef,
+  diskId: string,
+  pinId: string,
+): Promise<Root> => {
+  const parent = await records.change(snapshot.diskId, (record) => {
+    const { root } = findSnapshot(snapshot, record);
+    const { pins } = record as DiskRecord;
+    if (pins.length >= pinsMax)
+      throw new ShoalError('BUSY', `Cannot clone disk ${snapshot.diskId}: ${pinsMax} clones are being made`);
+    return { ...(record as DiskRecord), pins: [...pins, { pinId, diskId, root }] };
+  });
+  return findSnapshot(snapshot, parent).root;
+};
+
+const shareImage = async (
+  parts: Parts,
+  disk: DiskRecord,
+  image: ImageSource,
+  sizeBytes: number,
+): Promise<Root> => {
+  const { inventory } = parts.store;
+  const content = withOneFormPerId(image.content);
+  const manifest = await writePacks(
+    { inventory, cipher: parts.cipher },
+    disk,
+    parts.stopping,
+    async (writer) => writer.addBlob(() => manifestCodec.encode(content)),
+  );
+  const chunks = new Map(chunksOfImage(content).map((chunk) => [chunk.id, chunk]));
+  await mapLimit(chunks.values(), referencesInFlightMax, (chunk) =>
+    inventory.share(disk, { ...chunk, version: disk.version }),
+  );
+  return { map: null, base: { format: image.format, manifest, sizeBytes } };
+};
+
+const blankRecord = ({ id, projectId, sizeBytes }: NewDisk, uid: string): DiskRecord => ({
+  id,
+  uid,
+  projectId,
+  sizeBytes,
+  state: 'creating',
+  epoch: 0,
+  version: 0,
+  createdVersion: 0,
+  loadingVersion: 0,
+  holder: null,
+  lastWriter: null,
+  root: emptyRoot,
+  segments: [],
+  snapshots: [],
+  pins: [],
+  parents: [],
+  changes: 0,
+  swept: 0,
+});
+
+export const createDisk = async (parts: Parts, wanted: NewDisk): Promise<void> => {
+  const { records, runtime } = parts;
+  const { id, projectId, sizeBytes, source } = wanted;
+  const exists = (record: DiskRecord | undefined): record is DiskRecord & { state: 'ready' } => {
+    if (record?.state === 'ready' && record.projectId !== projectId)
+      throw new ShoalError('CONFLICT', `Cannot create disk ${id}: another project has one with this id`);
+    return record?.state === 'ready';
+  };
+  checkId(id);
+  if (exists(await records.get(id))) return;
+  const neededBytes = await sourceBytes(parts, wanted);
+  checkSize(id, sizeBytes, neededBytes);
+
+  const token = toHex(runtime.chance.bytes(12));
+  const loans = source && 'snapshot' in source ? [{ pinId: token, diskId: source.snapshot.diskId }] : [];
+  const begun = await records.change(id, (current) => {
+    if (exists(current)) return current;
+    const record: DiskRecord = current ?? blankRecord(wanted, token);
+    const parents = [...record.parents, ...loans];
+    const state = source ? 'creating' : 'ready';
+    return nextEpoch(record, {
+      state,
+      projectId,
+      sizeBytes,
+      parents,
+      lastWriter: null,
+      createdVersion: record.version + 1,
+    });
+  });
+  if (!source || begun.state === 'ready') return;
+  try {
+    const root =
+      'snapshot' in source
+        ? await pinSnapshot(parts, source.snapshot, id, token)
+        : await shareImage(parts, begun, source.image, neededBytes);
+    await records.change(id, (record) =>
+      exists(record) ? record : nextVersion(requireVersion(begun, record), { state: 'ready', root }),
+    );
+  } catch (error) {
+    await records
+      .change(id, (record) => nextVersion(requireVersion(begun, record), { state: 'deleted' }))
+      .catch(() => {});
+    throw error;
+  }
+};

@@ -1,0 +1,55 @@
+/** Where logs go: to reachable hosts of the newest layout, in different zones where possible. */
+import type { HostId } from '../../proto/ids.ts';
+import type { Members } from '../membership/port.ts';
+import type { OwnRing } from '../ring/open-ring.ts';
+import type { Hosts } from './parts.ts';
+
+/** Hosts that are considered for one log. */
+const candidatesMax = 12;
+
+export const openHosts = ({
+  ring,
+  members,
+  isOnRoster,
+}: {
+  readonly ring: OwnRing;
+  readonly members: Members;
+  isOnRoster(host: HostId): boolean;
+}): Hosts & { isInLayout(host: HostId): boolean } => {
+  const { self } = ring;
+  let layout = { version: -1, hosts: new Set<string>() };
+  const isInLayout = (host: HostId): boolean => {
+    if (layout.version !== ring.newest)
+      layout = { version: ring.newest, hosts: new Set(ring.describe().members.map(({ hostId }) => hostId)) };
+    return layout.hosts.has(host);
+  };
+  const isLeaving = (host: HostId): boolean => !isInLayout(host);
+  const zoneOf = (host: HostId): string | undefined => members.get(host)?.card?.zone;
+  const newZonesFirst = (hosts: readonly HostId[]): HostId[] => {
+    const zones = new Set([zoneOf(self)]);
+    const first = hosts.filter((host) => !zones.has(zoneOf(host)) && zones.add(zoneOf(host)));
+    return [...first, ...hosts.filter((host) => !first.includes(host))];
+  };
+  return {
+    self,
+    isLeaving,
+    isInLayout,
+    isReachable: (host) => host === self || members.isReachable(host),
+    isRemoved: (host) => !isOnRoster(host),
+    placement(diskId) {
+      const partition = ring.partitionOf(diskId);
+      const set = ring.ownerSets(partition).at(-1);
+      const wide = ring.wideOwners(partition, candidatesMax).at(-1)?.owners ?? [];
+      const usable = [...new Set([...wide, ...(set?.owners ?? [])])].filter(
+        (host) => host !== self && members.isReachable(host),
+      );
+      return {
+        others: [...newZonesFirst(usable.filter((host) => !isLeaving(host))), ...usable.filter(isLeaving)],
+        copies: set?.owners.length ?? 1,
+        quorum: set?.quorum ?? 1,
+      };
+    },
+    leads: (key) =>
+      ring.owners(ring.partitionOf(key)).find((host) => host === self || members.isReachable(host)) === self,
+  };
+};

@@ -1,0 +1,128 @@
+/**
+ * The copies of log segments that this host keeps, for its own disks and for others.
+ *
+ * Sealing is the fence against an old writer. It needs no disk write, because a copy only takes appends during the run
+ * of the agent that created it. That also keeps a writer from appending behind a tail that a power cut has torn.
+ */
+import { hasCode, ShoalError } from '../../../proto/error.ts';
+import { toHex } from '../../base/bytes.ts';
+import { coalesce } from '../../base/coalesce.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import type { Calls } from '../calls.ts';
+import type { Records } from '../record.ts';
+import type { LogFile, LogFiles } from './files.ts';
+
+export interface LogCopies {
+  create(diskId: string): Promise<string>;
+  /** Bytes before the copy's end are skipped. Throws GONE for a copy that is sealed, missing or broken, and DISK_FULL. */
+  append(name: string, at: number, parts: readonly Uint8Array[]): void;
+  /** Throws GONE. */
+  sync(name: string): Promise<void>;
+  read(name: string, at: number, into: Uint8Array): boolean;
+  /** The copy's final length, or null if this host does not have it. */
+  seal(name: string): number | null;
+  drop(name: string): void;
+  hasRoom(): boolean;
+  /** Drops the copies that no register names any more. */
+  sweep(records: Records): Promise<void>;
+}
+
+interface Kept {
+  readonly file: LogFile;
+  isSealed: boolean;
+  /** The last sweep found it empty and unnamed. */
+  wasUnnamed?: boolean;
+}
+
+const gone = (name: string, why: string, cause?: unknown): ShoalError =>
+  new ShoalError('GONE', `Cannot use log ${name}: ${why}`, { cause });
+const diskOf = (name: string): string => name.split('.').slice(2).join('.');
+
+/** `storeId` changes when the host's store is lost or set aside. Files from before may be outdated, and do not count. */
+export const openLogCopies = ({ chance, log }: Runtime, files: LogFiles, storeId: string): LogCopies => {
+  const copies = new Map<string, Kept>();
+  for (const [name, file] of files.found)
+    if (name.startsWith(`${storeId}.`)) copies.set(name, { file, isSealed: true });
+    else file.remove();
+
+  const find = (name: string): Kept => {
+    const copy = copies.get(name);
+    if (!copy) throw gone(name, 'this host does not have it');
+    return copy;
+  };
+  const drop = (name: string): void => {
+    copies.get(name)?.file.remove();
+    copies.delete(name);
+  };
+  const broken = (name: string, copy: Kept, error: unknown): ShoalError => {
+    log.error('a log file cannot be written', { name, error });
+    copy.isSealed = true;
+    return gone(name, 'it cannot be written', error);
+  };
+  /** After a failed sync the kernel may report success for data that it has thrown away. */
+  const unsyncable = new WeakSet<Kept>();
+
+  return {
+    drop,
+    hasRoom: files.hasRoom,
+    async create(diskId) {
+      const name = `${storeId}.${toHex(chance.bytes(12))}.${diskId}`;
+      copies.set(name, { file: await files.create(name), isSealed: false });
+      return name;
+    },
+    append(name, at, parts) {
+      const copy = find(name);
+      if (copy.isSealed) throw gone(name, 'it is sealed');
+      let known = copy.file.length() - at;
+      if (known < 0) throw gone(name, `it ends before byte ${at}`);
+      const fresh = parts.map((part) => {
+        const rest = part.subarray(Math.max(0, known));
+        known -= part.length;
+        return rest;
+      });
+      try {
+        if (known < 0) copy.file.append(fresh);
+      } catch (error) {
+        throw hasCode(error, 'DISK_FULL') ? error : broken(name, copy, error);
+      }
+    },
+    sync: coalesce(async (name: string) => {
+      const copy = find(name);
+      if (unsyncable.has(copy)) throw gone(name, 'it cannot be written');
+      await copy.file.sync().catch((error: unknown) => {
+        unsyncable.add(copy);
+        throw broken(name, copy, error);
+      });
+    }),
+    read: (name, at, into) => copies.get(name)?.file.read(at, into) ?? false,
+    seal(name) {
+      const copy = copies.get(name);
+      if (copy) copy.isSealed = true;
+      return copy?.file.length() ?? null;
+    },
+    async sweep(records) {
+      for (const [name, copy] of [...copies]) {
+        // Writers append only to copies that the register names, so one with data that is unnamed later is trimmed.
+        const wasUsed = copy.file.length() > 0;
+        const segments = (await records.get(diskOf(name)))?.segments ?? [];
+        if (segments.some((segment) => segment.copies.some((each) => each.name === name))) continue;
+        if (wasUsed || (copy.wasUnnamed && copy.file.length() === 0)) drop(name);
+        copy.wasUnnamed = true;
+      }
+    },
+  };
+};
+
+export const serveLogCopies = (calls: Calls, copies: LogCopies): void => {
+  calls.answer('create', async ({ diskId }) => ({ name: await copies.create(diskId) }));
+  calls.answer('seal', ({ name }) => ({ length: copies.seal(name) }));
+  calls.answer('fetch', ({ name, at, length }) => {
+    const bytes = Buffer.allocUnsafe(length);
+    if (!copies.read(name, at, bytes)) throw gone(name, `it lacks ${length} bytes at ${at}`);
+    return { bytes };
+  });
+  calls.answer('drop', ({ name }) => {
+    copies.drop(name);
+    return null;
+  });
+};

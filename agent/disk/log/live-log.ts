@@ -1,0 +1,210 @@
+/**
+ * The log of a disk while this host writes it. Two loops run behind the writes: one starts the next segment, and one
+ * compacts the oldest into packs. That is also how a log leaves a dead or draining host, so logs need no repair.
+ *
+ *     root  <-  closed segment  <-  closed segment  <-  active segment
+ */
+import assert from 'node:assert/strict';
+import { asShoalError, hasCode, ShoalError } from '../../../proto/error.ts';
+import { openNap } from '../../base/nap.ts';
+import { serial } from '../../base/serial.ts';
+import { segmentsMax } from '../limits.ts';
+import type { MapEditor } from '../map/map-editor.ts';
+import type { Parts } from '../parts.ts';
+import { type DiskRecord, nextVersion, segmentName } from '../record.ts';
+import { isTransient, retry } from '../retry.ts';
+import { fenced } from '../takeover.ts';
+import { createSegment, dropCopies, isMisplaced } from './placement.ts';
+import { openSegmentWriter, type SegmentWriter } from './segment-writer.ts';
+
+export interface LiveLog {
+  /** Oldest first. */
+  readonly segments: readonly SegmentWriter[];
+  active(): SegmentWriter;
+  /** The record whose root lies under the segments. */
+  committed(): DiskRecord;
+  /** The record as it was last read. */
+  latest(): DiskRecord;
+  /** Rereads the record, and ends the log if the disk has another writer. */
+  refresh(): Promise<DiskRecord>;
+  /** Writes must wait for compaction. */
+  isBacklogged(): boolean;
+  /** Call it after each append. */
+  appended(): void;
+  /** Resolves when a segment has come or gone or the problem has changed. Rejects when the log ends. */
+  progress(): Promise<void>;
+  /** Why compaction does not advance. */
+  problem(): ShoalError | undefined;
+  /** Resolves when the root holds all writes so far. `always` also replaces an empty segment. */
+  checkpoint(always?: boolean): Promise<void>;
+  /** Changes the root without changing what the disk holds. */
+  rewrite(work: (editor: MapEditor) => Promise<void>): Promise<void>;
+}
+
+const tickMs = 1_000;
+
+/** `life` ends the log. The log aborts it with GONE when it is fenced or cannot go on. */
+export const openLiveLog = (
+  parts: Parts,
+  taken: DiskRecord,
+  life: AbortController,
+  changed: () => void,
+): LiveLog => {
+  const { runtime, records, settings } = parts;
+  const { id } = taken;
+  const { signal } = life;
+  const nowMs = (): number => runtime.clock.monotonicMs();
+  const segments = taken.segments.map((segment) => openSegmentWriter(parts, segment));
+  const commits = serial(`the root of disk ${id}`, 16);
+  const naps = { roll: openNap(runtime.timers), compact: openNap(runtime.timers) };
+  const problems: { roll?: ShoalError | undefined; compact?: ShoalError | undefined } = {};
+  let [committed, latest] = [taken, taken];
+  let [rolledMs, refreshedMs] = [nowMs(), nowMs()];
+  let firstWriteMs: number | undefined;
+  let toClose: SegmentWriter | undefined;
+  let waiting: PromiseWithResolvers<void> | undefined;
+
+  const active = (): SegmentWriter => segments.at(-1) ?? assert.fail('a log has a segment');
+  const notify = (): void => {
+    waiting?.resolve();
+    waiting = undefined;
+    changed();
+  };
+  const progress = async (): Promise<void> => {
+    signal.throwIfAborted();
+    waiting ??= Promise.withResolvers();
+    await waiting.promise;
+    signal.throwIfAborted();
+  };
+  const requireOwn = (record: DiskRecord | undefined): DiskRecord => {
+    if (record?.uid === taken.uid && record.epoch === taken.epoch) return record;
+    life.abort(fenced(id, record));
+    throw signal.reason;
+  };
+  const refresh = async (): Promise<DiskRecord> => {
+    refreshedMs = nowMs();
+    latest = requireOwn(await records.get(id));
+    return latest;
+  };
+
+  const isRollDue = (): boolean => {
+    const { segment, replicator, weight } = active();
+    if (segments.length >= segmentsMax) return false;
+    if (toClose === active() || weight() >= settings.segmentBytes) return true;
+    if (firstWriteMs !== undefined && nowMs() - firstWriteMs >= settings.segmentAgeMs) return true;
+    const failing = replicator.failing().length;
+    if (segment.copies.length - failing < segment.quorum) return nowMs() - rolledMs >= tickMs;
+    return nowMs() - rolledMs >= settings.refreshEveryMs && (failing > 0 || isMisplaced(parts, id, segment));
+  };
+  const roll = async (): Promise<void> => {
+    const segment = await createSegment(parts, taken, active().replicator.failing());
+    // An earlier attempt may have added a segment that was never used.
+    const used = new Set(segments.map((each) => segmentName(each.segment)));
+    await records.change(id, (record) => {
+      const own = requireOwn(record);
+      return { ...own, segments: [...own.segments.filter((each) => used.has(segmentName(each))), segment] };
+    });
+    signal.throwIfAborted();
+    active().end();
+    segments.push(openSegmentWriter(parts, segment));
+    [rolledMs, firstWriteMs] = [nowMs(), undefined];
+    naps.compact.wake();
+  };
+
+  const commit = (work: (editor: MapEditor) => Promise<void>, drained?: SegmentWriter): Promise<void> =>
+    commits.run(async () => {
+      const base = committed;
+      const root = await parts.compactions.run(() => parts.store.edit(base, signal, work), signal);
+      const name = drained && segmentName(drained.segment);
+      const next = (record: DiskRecord | undefined): DiskRecord => {
+        const own = requireOwn(record);
+        if (own.version > base.version) return own;
+        return nextVersion(own, {
+          root,
+          segments: own.segments.filter((each) => segmentName(each) !== name),
+        });
+      };
+      // A change that failed may still have happened, so no other root may be built on this version.
+      committed = await retry(runtime, { signal, shouldRetry: () => true }, () => records.change(id, next));
+      latest = committed;
+      if (!drained) return;
+      segments.shift();
+      drained.replicator.close();
+      dropCopies(parts, drained.segment.copies);
+    }, signal);
+  const compact = (): Promise<void> => {
+    const oldest = segments[0] ?? assert.fail('a log has a segment');
+    const read: SegmentWriter['read'] = async (run) => {
+      try {
+        return await oldest.read(run);
+      } catch (cause) {
+        if (hasCode(cause, 'DAMAGED')) life.abort(new ShoalError('GONE', cause.message, { cause }));
+        throw cause;
+      }
+    };
+    return commit((editor) => oldest.overlay.applyTo(editor, read), oldest);
+  };
+
+  const loop = async (
+    name: 'roll' | 'compact',
+    isDue: () => boolean,
+    work: () => Promise<void>,
+  ): Promise<void> => {
+    while (!signal.aborted) {
+      if (!isDue()) {
+        problems[name] = undefined;
+        await naps[name].rest(tickMs);
+        continue;
+      }
+      const error = await work().then(() => undefined, asShoalError);
+      if (hasCode(error, 'GONE')) life.abort(error);
+      if (error && !signal.aborted && error.code !== problems[name]?.code)
+        runtime.log[isTransient(error) ? 'info' : 'warn'](`a disk cannot ${name} its log yet`, {
+          disk: id,
+          error,
+        });
+      problems[name] = error;
+      notify();
+      if (error) await runtime.timers.sleep(tickMs, signal).catch(() => {});
+    }
+  };
+  const watch = async (): Promise<void> => {
+    while (!signal.aborted) {
+      await runtime.timers.sleep(settings.refreshEveryMs, signal).catch(() => {});
+      if (!signal.aborted && nowMs() - refreshedMs >= settings.refreshEveryMs / 2)
+        await refresh().catch(() => {});
+    }
+  };
+  signal.addEventListener('abort', () => {
+    for (const { replicator } of segments) replicator.close(signal.reason);
+    for (const nap of Object.values(naps)) nap.wake();
+    notify();
+  });
+  void loop('roll', isRollDue, roll);
+  void loop('compact', () => segments.length > 1, compact);
+  void watch();
+
+  return {
+    segments,
+    active,
+    refresh,
+    progress,
+    committed: () => committed,
+    latest: () => latest,
+    problem: () => problems.compact ?? problems.roll,
+    rewrite: (work) => commit(work),
+    isBacklogged: () =>
+      active().weight() >= 2 * settings.segmentBytes ||
+      segments.reduce((sum, { weight }) => sum + weight(), 0) >= 4 * settings.segmentBytes,
+    appended() {
+      firstWriteMs ??= nowMs();
+      if (active().weight() >= settings.segmentBytes) naps.roll.wake();
+    },
+    async checkpoint(always = false) {
+      const last = always || active().weight() > 0 ? active() : segments.at(-2);
+      if (last === active()) toClose = last;
+      naps.roll.wake();
+      while (last && segments.includes(last)) await progress();
+    },
+  };
+};

@@ -1,0 +1,118 @@
+/**
+ * Keeps the other copies of a segment up with the writer's own, and tells when a quorum has synced.
+ * Each copy has one request in flight, read from the local file, so a slow host costs no memory and gets larger batches.
+ */
+
+import { hasCode } from '../../../proto/error.ts';
+import type { HostId } from '../../../proto/ids.ts';
+import { giveBuffer, takeBuffer } from '../buffers.ts';
+import {
+  logMessageBytesMax,
+  sendAheadBytesMax,
+  sendDelayMs,
+  sendSoonBytes,
+  streamDelayMs,
+} from '../limits.ts';
+import type { Parts } from '../parts.ts';
+import { type Copy, type Segment, segmentName } from '../record.ts';
+
+export interface Replicator {
+  /** The local copy has grown to this length. */
+  grew(length: number): void;
+  /** Resolves when a quorum has synced everything so far. Undefined if it has already. */
+  flush(): Promise<void> | undefined;
+  /** Hosts whose last request failed. */
+  failing(): HostId[];
+  /** Waiting flushes resolve, because the data is in packs now, or reject with `error`. */
+  close(error?: unknown): void;
+}
+
+interface Follower extends Copy {
+  sent: number;
+  synced: number;
+  isBusy: boolean;
+  isFailing: boolean;
+}
+
+const retryMs = 250;
+
+export const openReplicator = ({ runtime, append, copies }: Parts, segment: Segment): Replicator => {
+  const own = segmentName(segment);
+  const followers = segment.copies.map(
+    (copy): Follower => ({ ...copy, sent: 0, synced: 0, isBusy: false, isFailing: false }),
+  );
+  const waiters: (PromiseWithResolvers<void> & { readonly position: number })[] = [];
+  let [length, wanted, durable, announced] = [0, 0, 0, 0];
+  let cancelDelay: (() => void) | undefined;
+  let isClosed = false;
+
+  const noteSynced = (follower: Follower, position: number): void => {
+    follower.synced = position;
+    durable = followers.map(({ synced }) => synced).sort((a, b) => b - a)[segment.quorum - 1] ?? 0;
+    while (waiters[0] && waiters[0].position <= durable) waiters.shift()?.resolve();
+  };
+  const syncOwn = async (follower: Follower): Promise<void> => {
+    const position = length;
+    await copies.sync(own);
+    noteSynced(follower, position);
+  };
+  const send = async (follower: Follower): Promise<void> => {
+    const at = follower.sent;
+    const bytes = takeBuffer(Math.min(length - at, logMessageBytesMax));
+    if (!copies.read(own, at, bytes)) throw new Error(`Cannot read log ${own}`);
+    const nextFlush = waiters.find(({ position }) => position > follower.synced)?.position ?? wanted;
+    const sync = follower.synced < nextFlush && at + bytes.length >= nextFlush;
+    await append(follower, at, bytes, sync);
+    follower.sent += bytes.length;
+    giveBuffer(bytes);
+    if (sync) noteSynced(follower, follower.sent);
+  };
+  const isBehind = ({ name, sent, synced }: Follower): boolean =>
+    synced < wanted || (name !== own && sent < announced);
+
+  const run = async (follower: Follower): Promise<void> => {
+    follower.isBusy = true;
+    while (!isClosed && isBehind(follower))
+      try {
+        await (follower.name === own ? syncOwn(follower) : send(follower));
+        follower.isFailing = false;
+      } catch (error) {
+        follower.isFailing = true;
+        // Sealed or lost for good. It stays busy, so it is never asked again.
+        if (hasCode(error, 'GONE')) return;
+        await runtime.timers.sleep(retryMs);
+      }
+    follower.isBusy = false;
+  };
+  const announce = (): void => {
+    cancelDelay?.();
+    cancelDelay = undefined;
+    announced = length;
+    for (const follower of followers) if (!follower.isBusy && isBehind(follower)) void run(follower);
+  };
+
+  return {
+    grew(to) {
+      length = to;
+      const isStream = length - wanted > sendAheadBytesMax;
+      if (!isStream && length - announced >= sendSoonBytes) announce();
+      else cancelDelay ??= runtime.timers.after(isStream ? streamDelayMs : sendDelayMs, announce);
+    },
+    flush() {
+      if (durable >= length) return undefined;
+      const waiter = { ...Promise.withResolvers<void>(), position: length };
+      waiters.push(waiter);
+      wanted = length;
+      announce();
+      return waiter.promise;
+    },
+    failing: () => followers.filter(({ isFailing }) => isFailing).map(({ hostId }) => hostId),
+    close(error) {
+      isClosed = true;
+      cancelDelay?.();
+      for (const { resolve, reject } of waiters.splice(0))
+        if (error === undefined) resolve();
+        else reject(error);
+    },
+  };
+};

@@ -1,0 +1,86 @@
+/**
+ * A node of the block map: sorted entries that point into packs. In a leaf an entry is a run of blocks. In an inner
+ * node it is one child, and `count` is the child's length in slots.
+ */
+import { codec } from '../../../proto/codec.ts';
+import type { ChunkId } from '../../../proto/ids.ts';
+import { toHex } from '../../base/bytes.ts';
+import { asBuffer } from '../blocks.ts';
+import { openPackId } from '../pack/pack-writer.ts';
+import type { PackRef } from '../record.ts';
+
+export interface Entry {
+  /** The first block, or the child's number, within the node. */
+  readonly start: number;
+  readonly count: number;
+  /** Null: zeros that hide the base image. */
+  readonly pack: PackRef | null;
+  readonly slot: number;
+}
+
+export interface MapNode {
+  readonly packs: readonly PackRef[];
+  /** Four 16-bit numbers per entry: start, count, index into `packs`, slot. */
+  readonly entries: Buffer;
+}
+
+const entryBytes = 8;
+const noPack = 0xffff;
+
+/** Null stands for the pack that holds the node, whose id cannot be known while it is written. */
+type StoredPack = readonly [id: Uint8Array, salt: Uint8Array, slots: number, key: string | null] | null;
+const stored = codec<readonly [readonly StoredPack[], Uint8Array]>('block map node');
+
+export const encodeNode = (entries: readonly Entry[]): Uint8Array => {
+  const indexes = new Map<ChunkId, number>();
+  const packs: StoredPack[] = [];
+  const indexOf = ({ id, salt, slots, key }: PackRef): number => {
+    if (!indexes.has(id))
+      indexes.set(id, packs.push(id === openPackId ? null : [Buffer.from(id, 'hex'), salt, slots, key]) - 1);
+    return indexes.get(id) ?? noPack;
+  };
+  const bytes = Buffer.allocUnsafe(entries.length * entryBytes);
+  let at = 0;
+  for (const { start, count, pack, slot } of entries) {
+    at = bytes.writeUInt16LE(start, at);
+    at = bytes.writeUInt16LE(count, at);
+    at = bytes.writeUInt16LE(pack ? indexOf(pack) : noPack, at);
+    at = bytes.writeUInt16LE(slot, at);
+  }
+  return stored.encode([packs, bytes]);
+};
+
+export const decodeNode = (bytes: Uint8Array, own: PackRef): MapNode => {
+  const [packs, entries] = stored.decode(bytes);
+  return {
+    packs: packs.map((pack) =>
+      pack
+        ? { id: toHex(pack[0]) as ChunkId, salt: Uint8Array.from(pack[1]), slots: pack[2], key: pack[3] }
+        : own,
+    ),
+    entries: asBuffer(new Uint8Array(entries)),
+  };
+};
+
+export const entryCount = (node: MapNode): number => node.entries.length / entryBytes;
+
+export const entryAt = ({ packs, entries }: MapNode, index: number): Entry => ({
+  start: entries.readUInt16LE(index * entryBytes),
+  count: entries.readUInt16LE(index * entryBytes + 2),
+  pack: packs[entries.readUInt16LE(index * entryBytes + 4)] ?? null,
+  slot: entries.readUInt16LE(index * entryBytes + 6),
+});
+
+export const entriesOf = (node: MapNode): Entry[] =>
+  Array.from({ length: entryCount(node) }, (_, index) => entryAt(node, index));
+
+/** The last entry that starts at or before `start`, or else the first. */
+export const indexNear = (node: MapNode, start: number): number => {
+  let [low, high] = [0, entryCount(node) - 1];
+  while (low < high) {
+    const middle = (low + high + 1) >> 1;
+    if (node.entries.readUInt16LE(middle * entryBytes) <= start) low = middle;
+    else high = middle - 1;
+  }
+  return low;
+};

@@ -1,0 +1,110 @@
+/** Fills packs for one new root of a disk, and stores each as it becomes full. */
+
+import { ShoalError } from '../../../proto/error.ts';
+import type { ChunkId } from '../../../proto/ids.ts';
+import { chunkIdOf } from '../../chunk/chunk-name.ts';
+import { blocksOf } from '../blocks.ts';
+import { giveBuffer, takeBuffer } from '../buffers.ts';
+import { type Cipher, checksum, checksumSeed, type Salted } from '../cipher.ts';
+import { packSlotsMax, packsInFlightMax } from '../limits.ts';
+import { blockBytes } from '../port.ts';
+import type { BlobRef, DiskRecord, PackRef } from '../record.ts';
+import type { Inventory, Item } from './inventory.ts';
+import { blobHeadBytes, packBytes, slotBytes, slotPosition } from './pack-reader.ts';
+
+/** The id of the pack that is being filled. It gets its real id, the hash of its bytes, when it is closed. */
+export const openPackId = '' as ChunkId;
+
+interface OpenPack {
+  readonly ref: Salted & { id: ChunkId; slots: number };
+  readonly seed: number;
+  readonly bytes: Buffer;
+}
+
+export interface PackWriter {
+  /** Copies the block. Call `drain` between blocks, or memory is not bounded. */
+  addBlock(block: Uint8Array): { readonly pack: PackRef; readonly slot: number };
+  /** `encode` is called again if the blob needs a new pack, because it may name the old one. */
+  addBlob(encode: () => Uint8Array): BlobRef;
+  /** Undefined if there is no need to wait. */
+  drain(): Promise<void> | undefined;
+}
+
+const slotsFor = (blob: Uint8Array): number => Math.ceil((blobHeadBytes + blob.length) / blockBytes);
+
+/** Resolves when all that `fill` added is durable. If anything fails, the packs are released as far as possible. */
+export const writePacks = async <T>(
+  { inventory, cipher }: { readonly inventory: Inventory; readonly cipher: Cipher },
+  disk: Pick<DiskRecord, 'id' | 'uid' | 'projectId' | 'version'>,
+  signal: AbortSignal,
+  fill: (writer: PackWriter) => Promise<T>,
+): Promise<T> => {
+  const items: Item[] = [];
+  const storing: Promise<void>[] = [];
+  let open: OpenPack | undefined;
+
+  const close = (): void => {
+    if (!open) return;
+    const { ref } = open;
+    open.bytes.set(ref.salt, ref.slots * slotBytes);
+    const bytes = open.bytes.subarray(0, packBytes(ref.slots));
+    open = undefined;
+    ref.id = chunkIdOf(bytes);
+    const item = { id: ref.id, length: bytes.length, version: disk.version };
+    items.push(item);
+    const stored = inventory.store(disk, item, { bytes, signal, released: () => giveBuffer(bytes) });
+    // The failure is reported when its turn comes.
+    stored.catch(() => {});
+    storing.push(stored);
+  };
+  const begin = (): OpenPack => {
+    const ref = { ...cipher.salted(disk.projectId), id: openPackId, slots: 0 };
+    return {
+      ref,
+      seed: checksumSeed(ref),
+      bytes: takeBuffer(packBytes(packSlotsMax)),
+    };
+  };
+  const addBlock: PackWriter['addBlock'] = (block) => {
+    if (open?.ref.slots === packSlotsMax) close();
+    open ??= begin();
+    const slot = open.ref.slots++;
+    const stored = cipher.apply(open.ref, slotPosition(slot), block);
+    open.bytes.set(stored, slot * slotBytes);
+    open.bytes.writeUInt32LE(checksum(stored, open.seed + slot), slot * slotBytes + blockBytes);
+    return { pack: open.ref, slot };
+  };
+  const addBlob: PackWriter['addBlob'] = (encode) => {
+    let blob = encode();
+    if ((open?.ref.slots ?? 0) + slotsFor(blob) > packSlotsMax) {
+      close();
+      blob = encode();
+    }
+    const count = slotsFor(blob);
+    if (count > packSlotsMax)
+      throw new ShoalError('TOO_LARGE', `Cannot store ${blob.length} bytes of metadata for disk ${disk.id}`);
+    const padded = Buffer.alloc(count * blockBytes);
+    padded.writeUInt32LE(blob.length);
+    padded.set(blob, blobHeadBytes);
+    const first = addBlock(blocksOf(padded, 0));
+    for (let index = 1; index < count; index++) addBlock(blocksOf(padded, index));
+    return { ...first, count };
+  };
+  const drain = (): Promise<void> | undefined =>
+    storing.length >= packsInFlightMax ? storing.shift() : undefined;
+
+  try {
+    const result = await fill({ addBlock, addBlob, drain });
+    close();
+    await Promise.all(storing);
+    return result;
+  } catch (error) {
+    await Promise.allSettled(storing);
+    try {
+      for (const item of items) await inventory.release(disk, item);
+    } catch {
+      // The sweep after the disk's next version releases the rest.
+    }
+    throw error;
+  }
+};

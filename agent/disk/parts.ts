@@ -1,0 +1,47 @@
+/** What the modules of a disk work with. */
+
+import type { HostId } from '../../proto/ids.ts';
+import type { Gate } from '../chunk/pacing/gate.ts';
+import type { Runtime } from '../runtime/ports.ts';
+import type { Calls } from './calls.ts';
+import type { Cipher } from './cipher.ts';
+import type { DiskSettings } from './limits.ts';
+import type { Append } from './log/append.ts';
+import type { LogCopies } from './log/copies.ts';
+import type { Records } from './record.ts';
+import type { Store } from './store.ts';
+
+/** The cluster's hosts, as this one sees them now. */
+export interface Hosts {
+  readonly self: HostId;
+  /** The other hosts that could keep a log of this disk, best first, and how many copies it needs. */
+  placement(diskId: string): {
+    readonly others: readonly HostId[];
+    readonly copies: number;
+    readonly quorum: number;
+  };
+  isReachable(host: HostId): boolean;
+  /** Out of the newest layout. A drained host that keeps its replica is not. */
+  isLeaving(host: HostId): boolean;
+  /** Off the roster, so it will never answer again. */
+  isRemoved(host: HostId): boolean;
+  /** Whether this host does the periodic work for that key. For a moment two hosts may, or none. */
+  leads(key: string): boolean;
+}
+
+export interface Parts {
+  readonly runtime: Runtime;
+  readonly settings: DiskSettings;
+  readonly hosts: Hosts;
+  readonly calls: Calls;
+  readonly records: Records;
+  readonly store: Store;
+  readonly cipher: Cipher;
+  readonly copies: LogCopies;
+  readonly append: Append;
+  /** These two bound the memory of all disks together. */
+  readonly compactions: Gate;
+  readonly recoveries: Gate;
+  /** Aborts when the agent stops. */
+  readonly stopping: AbortSignal;
+}

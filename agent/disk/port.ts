@@ -1,0 +1,139 @@
+/**
+ * Replicated block devices (docs/design/disks.md). This layer knows nothing of the Block Storage or Compute APIs.
+ *
+ * The caller chooses every id (letters, digits, `-`, `_`, `.`, at most 128), and every call may be repeated, from any
+ * host. Any call may throw a retryable error such as QUORUM_MISSED; the change may or may not have happened then.
+ * Sizes and offsets are bytes. Disk sizes are multiples of `blockBytes`.
+ */
+import type { HostId } from '../../proto/ids.ts';
+import type { Content } from '../chunk/port.ts';
+
+export const blockBytes = 4096;
+
+export interface SnapshotRef {
+  readonly diskId: string;
+  readonly snapshotId: string;
+}
+
+/** The bytes of an image. The disk keeps them alive, so the image may be deleted afterwards. */
+export interface ImageSource {
+  readonly format: 'raw' | 'qcow2';
+  readonly content: Content;
+}
+
+export interface NewDisk {
+  readonly id: string;
+  readonly projectId: string;
+  /** At least the size of the source. */
+  readonly sizeBytes: number;
+  /** Absent: blank. To clone a disk, take a snapshot, create from it, and delete the snapshot. */
+  readonly source?: { readonly snapshot: SnapshotRef } | { readonly image: ImageSource } | undefined;
+}
+
+/** Who may write to a disk. */
+export interface Writer {
+  /** Such as a server's id. */
+  readonly id: string;
+  /** Rises each time the writer moves to another host. Epochs of different ids are not compared. */
+  readonly epoch: number;
+}
+
+export interface DiskInfo {
+  readonly id: string;
+  readonly projectId: string;
+  readonly sizeBytes: number;
+  /** Null while nobody has it exported for writing. */
+  readonly writer: (Writer & { readonly hostId: HostId }) | null;
+  readonly snapshotIds: readonly string[];
+}
+
+/** Offset and length are multiples of `blockBytes`. */
+export interface Extent {
+  readonly offset: number;
+  readonly bytes: Uint8Array;
+}
+
+export interface ExportRequest {
+  readonly diskId: string;
+  readonly writer: Writer;
+  /** A Unix socket in an existing directory, with a file name of at most 80 bytes. The NBD export name is ignored. */
+  readonly socketPath: string;
+  /** The socket gets mode 0600 and this owner. Default: the agent's user. */
+  readonly owner?: { readonly uid: number; readonly gid: number } | undefined;
+  /**
+   * For a migration target: takes nothing from the current writer, and reads what that writer has written. Clients see
+   * a writable device, but their writes wait. The same request without `follow` promotes it on the same connections.
+   */
+  readonly follow?: boolean | undefined;
+}
+
+/**
+ * - `opening`: listening, with requests held until the disk is taken over, as after an agent restart.
+ * - `stalled`: too few hosts answer. Requests wait, and none fails.
+ * - `full`: the cluster has no room. Writes fail with ENOSPC. It returns to `serving` when there is room.
+ * - `lost`: final. Another writer took the disk, or writes that were acknowledged but not flushed are gone. Kill the
+ *   guest, then `release`, and `export` again to boot it afresh.
+ */
+export type ExportState = 'opening' | 'serving' | 'following' | 'stalled' | 'full' | 'lost';
+
+export interface ExportStatus {
+  readonly diskId: string;
+  readonly writer: Writer;
+  readonly socketPath: string;
+  readonly state: ExportState;
+  /** One sentence for `stalled`, `full` and `lost`. */
+  readonly reason?: string | undefined;
+}
+
+/** Calls that work from any host. */
+export interface DiskCatalog {
+  /**
+   * Copies no data. Throws CONFLICT if the id belongs to another project, NOT_FOUND for a missing snapshot, and
+   * BAD_REQUEST for a size below the source's or an image that cannot be used.
+   */
+  create(disk: NewDisk): Promise<void>;
+  get(diskId: string): Promise<DiskInfo | undefined>;
+  /**
+   * Also while in use. Clients learn the new size when they connect; existing connections may use it at once.
+   * Throws BAD_REQUEST for a smaller size.
+   */
+  grow(diskId: string, sizeBytes: number): Promise<void>;
+  /** Its snapshots and clones stay. A writer is fenced and its export becomes `lost`. A missing disk is no error. */
+  delete(diskId: string): Promise<void>;
+  /** Also while in use: it holds every write that was acknowledged before the call. Resolves with its size. */
+  snapshot(snapshot: SnapshotRef): Promise<{ readonly sizeBytes: number }>;
+  /** Its clones stay. A missing snapshot is no error. */
+  deleteSnapshot(snapshot: SnapshotRef): Promise<void>;
+  /** To any of the disk's own snapshots; the disk keeps its size. Throws CONFLICT while the disk has a writer. */
+  revert(snapshot: SnapshotRef): Promise<void>;
+  /** In ascending order, at most 4 MiB each. What lies between them is zeros. */
+  read(snapshot: SnapshotRef, signal?: AbortSignal): AsyncIterable<Extent>;
+  /**
+   * Replaces the disk's whole content, or nothing if it throws. Extents ascend, and gaps become zeros. An extent's
+   * memory may be reused once the next is asked for. Throws CONFLICT while the disk has a writer, and DISK_FULL.
+   */
+  write(diskId: string, extents: AsyncIterable<Extent>, signal?: AbortSignal): Promise<void>;
+  /**
+   * Ends the claim of this writer id wherever it is, also on a dead host. Flushed writes are kept. An export that is
+   * still there becomes `lost`. Does nothing if another id, or none, is the writer.
+   */
+  detach(diskId: string, writerId: string): Promise<void>;
+}
+
+/** This host's exports: at most one per disk. */
+export interface DiskExports {
+  /**
+   * Resolves once the disk is served. The same writer id with a higher epoch takes the disk over and fences the old
+   * host: with every acknowledged write if that host answers, else with every flushed one. Throws CONFLICT for a lower
+   * epoch, for the same epoch on another host, and while another writer id has the disk; NOT_FOUND for a missing disk.
+   * The export lasts until `release`, and listens again by itself when the agent restarts.
+   */
+  export(request: ExportRequest): Promise<void>;
+  /** Flushes, gives up the writer's claim if it still has it, and removes the socket. No export is no error. */
+  release(diskId: string): Promise<void>;
+  exports(): readonly ExportStatus[];
+  /** Called after each change of an export's state. Returns its own cancellation. */
+  onChange(listener: (status: ExportStatus) => void): () => void;
+}
+
+export type Disks = DiskCatalog & DiskExports;

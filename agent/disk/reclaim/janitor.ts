@@ -1,0 +1,140 @@
+/**
+ * Background work on disks. A writer's host looks after the disks that it writes, and the host that deleted something
+ * starts on it at once. Whatever they miss, the leader of the disk's shard finds in the registers.
+ */
+import { asShoalError, hasCode } from '../../../proto/error.ts';
+import { gate } from '../../chunk/pacing/gate.ts';
+import { startLoop } from '../../chunk/pacing/loop.ts';
+import { paced } from '../../table/rows/paced.ts';
+import type { LiveLog } from '../log/live-log.ts';
+import { recoverLog } from '../log/recover.ts';
+import type { Parts } from '../parts.ts';
+import { type DiskRecord, shards } from '../record.ts';
+import { evict } from '../takeover.ts';
+import { needsReclaim, type Reclaimed, reclaim } from './reclaim.ts';
+
+export interface Janitor {
+  poke(diskId: string): void;
+  /** One sentence for each disk whose block map cannot be read, or whose log cannot be recovered. */
+  problems(): string[];
+  stop(): Promise<void>;
+}
+
+/** Disks that are worked on at once. */
+const disksMax = 4;
+/** Between two surveys a disk in use rests this many times as long as the last one took, so large maps stay cheap. */
+const restFactors = { busy: 20, quiet: 500 };
+/** A disk is busy after one checkpoint for this many of its chunks. Full checkpoints then rewrite 5 % of it. */
+const chunksPerCheckpoint = 160;
+/** Sweeps for which a writer's host may be silent while another copy of its log is being drained. */
+const silentSweepsMax = 10;
+
+export const startJanitor = (parts: Parts, logs: () => readonly LiveLog[]): Janitor => {
+  const { runtime, records, hosts, settings, stopping } = parts;
+  const { refreshEveryMs, sweepEveryMs } = settings;
+  const places = gate(disksMax);
+  const wanted = new Set<string>();
+  const running = new Map<string, Promise<void>>();
+  const lastRuns = new WeakMap<LiveLog, Reclaimed & { readonly atMs: number }>();
+  /** One failure may be a race with another host, so only repeated ones are reported. */
+  const failures = new Map<string, { readonly count: number; readonly problem: string }>();
+  let silent = new Map<string, number>();
+
+  const noteFailure = (id: string, problem: string): void =>
+    void failures.set(id, { problem, count: (failures.get(id)?.count ?? 0) + 1 });
+  const tend = async (id: string): Promise<void> => {
+    const record = await records.get(id);
+    // A log that cannot be recovered yet must not keep space from being freed.
+    const recovery = record && !record.holder ? recoverLog(parts, record) : undefined;
+    const stuck = await recovery?.then(() => undefined, asShoalError);
+    const log = logs().find((each) => each.committed().id === id);
+    const reclaimed = await reclaim(parts, id, log);
+    for (const other of reclaimed.next) wanted.add(other);
+    if (log && reclaimed.chunkCount > 0)
+      lastRuns.set(log, { ...reclaimed, atMs: runtime.clock.monotonicMs() });
+    await log?.refresh();
+    if (!stuck) return void failures.delete(id);
+    noteFailure(id, `the last writes to disk ${id} are still in its log. ${stuck.message}`);
+    throw stuck;
+  };
+  const run = async (id: string): Promise<void> => {
+    try {
+      await places.run(() => tend(id), stopping);
+    } catch (thrown) {
+      if (stopping.aborted) return;
+      const error = asShoalError(thrown);
+      if (hasCode(error, 'DAMAGED'))
+        noteFailure(id, `the block map of disk ${id} cannot be read. ${error.message}`);
+      runtime.log[error.code === 'INTERNAL' ? 'error' : 'info']('a disk is tidied later', {
+        disk: id,
+        error,
+      });
+      const restMs = (failures.get(id)?.count ?? 0) > 1 ? sweepEveryMs : refreshEveryMs;
+      await runtime.timers.sleep(restMs, stopping).catch(() => {});
+      wanted.add(id);
+    }
+    running.delete(id);
+    if (wanted.size > 0) worker.poke();
+  };
+  const startWanted = async (): Promise<void> => {
+    for (const id of wanted) if (!running.has(id) && wanted.delete(id)) running.set(id, run(id));
+  };
+  const every = (everyMs: number, name: string, work: () => Promise<void>) =>
+    startLoop(parts, { name, everyMs, firstAfterMs: everyMs, work });
+  const worker = every(sweepEveryMs, 'tidying disks', startWanted);
+  const poke = (id: string): void => {
+    wanted.add(id);
+    worker.poke();
+  };
+
+  const isDue = (log: LiveLog): boolean => {
+    const record = log.latest();
+    const last = lastRuns.get(log);
+    if (!last || !needsReclaim(record)) return needsReclaim(record);
+    const isBusy = (record.changes - record.swept) * chunksPerCheckpoint >= last.chunkCount || log.problem();
+    return runtime.clock.monotonicMs() - last.atMs >= last.surveyMs * restFactors[isBusy ? 'busy' : 'quiet'];
+  };
+  const pokeWriters = async (): Promise<void> => {
+    for (const log of logs()) if (!running.has(log.latest().id) && isDue(log)) poke(log.latest().id);
+  };
+
+  const inspect = async (record: DiskRecord, stillSilent: Map<string, number>): Promise<void> => {
+    const { id, holder, segments } = record;
+    if (holder && hosts.isReachable(holder.hostId)) return;
+    if (
+      holder &&
+      segments.some(({ copies }) => copies.slice(1).some(({ hostId }) => hosts.isLeaving(hostId)))
+    )
+      stillSilent.set(id, (silent.get(id) ?? 0) + 1);
+    const isAbandoned =
+      holder && (hosts.isRemoved(holder.hostId) || (stillSilent.get(id) ?? 0) > silentSweepsMax);
+    if (isAbandoned) await evict(parts, id, ({ exportId }) => exportId === holder.exportId);
+    if (isAbandoned || needsReclaim(record) || (!holder && segments.length > 0)) poke(id);
+  };
+  const sweepShards = async (): Promise<void> => {
+    const stillSilent = new Map<string, number>();
+    const sweepShard = async (shard: string): Promise<void> => {
+      for await (const record of paced(runtime.timers, records.list(shard), stopping))
+        await inspect(record, stillSilent);
+    };
+    const later = (error: unknown): void => runtime.log.debug('disks are looked at later', { error });
+    for (const shard of shards)
+      if (!stopping.aborted && hosts.leads(shard)) await sweepShard(shard).catch(later);
+    silent = stillSilent;
+    await parts.copies.sweep(records).catch(later);
+  };
+  const loops = [
+    worker,
+    every(sweepEveryMs, 'sweeping disks', sweepShards),
+    every(refreshEveryMs, 'watching writers', pokeWriters),
+  ];
+
+  return {
+    poke,
+    problems: () => [...failures.values()].flatMap(({ count, problem }) => (count > 1 ? problem : [])),
+    async stop() {
+      await Promise.all(loops.map((loop) => loop.stop()));
+      await Promise.all(running.values());
+    },
+  };
+};

@@ -1,0 +1,139 @@
+/**
+ * Gives one disk's unused space back: mark and sweep over its own inventory.
+ *
+ * Any host may sweep at any time. A new root only ever holds chunks of a root in the register, or packs written for the
+ * register's current version. So a chunk of an older version that no root reaches can never be needed again.
+ */
+import { mapLimit } from '../../base/map-limit.ts';
+import { referencesInFlightMax } from '../limits.ts';
+import type { LiveLog } from '../log/live-log.ts';
+import type { MapEditor } from '../map/map-editor.ts';
+import type { Item } from '../pack/inventory.ts';
+import type { Parts } from '../parts.ts';
+import { type DiskRecord, type Loan, nextVersion, requireVersion } from '../record.ts';
+import { type Cleaning, planCleaning, type Survey, surveyDisk } from './survey.ts';
+
+/** Rounds of cleaning before the freed packs are swept. */
+const roundsMax = 8;
+
+const lists = (loans: readonly Loan[], { pinId }: Loan): boolean =>
+  loans.some((loan) => loan.pinId === pinId);
+
+export const needsReclaim = ({ state, changes, swept, pins, parents, snapshots }: DiskRecord): boolean =>
+  state !== 'creating' &&
+  (changes > swept || pins.length + parents.length > 0 || (state === 'deleted' && snapshots.length === 0));
+
+const unpin = ({ records }: Parts, id: string, loan: Loan): Promise<unknown> =>
+  records.change(id, (record) =>
+    record && lists(record.pins, loan)
+      ? {
+          ...record,
+          pins: record.pins.filter((pin) => pin.pinId !== loan.pinId),
+          changes: record.changes + 1,
+        }
+      : record,
+  );
+
+/** A clone takes references to all that it uses, and then needs its parents no longer. */
+const adopt = async (parts: Parts, record: DiskRecord, { chunks }: Survey): Promise<void> => {
+  const { parents, createdVersion: version } = record;
+  await mapLimit(
+    chunks.values(),
+    referencesInFlightMax,
+    (chunk) => parts.store.inventory.share(record, { ...chunk, version }),
+    parts.stopping,
+  );
+  await parts.records.change(record.id, (now) =>
+    now?.uid === record.uid
+      ? { ...now, parents: now.parents.filter((loan) => !lists(parents, loan)), changes: now.changes + 1 }
+      : now,
+  );
+  for (const loan of parents) await unpin(parts, loan.diskId, loan);
+};
+
+const findGarbage = async ({ store }: Parts, record: DiskRecord, { chunks }: Survey): Promise<Item[]> => {
+  const garbage: Item[] = [];
+  for await (const item of store.inventory.list(record))
+    if (item.version < record.version && !chunks.has(item.id)) garbage.push(item);
+  return garbage;
+};
+
+const relocate =
+  ({ leaves, packIds }: Cleaning) =>
+  async (editor: MapEditor): Promise<void> => {
+    for (const leaf of Float64Array.from(leaves).sort()) await editor.relocate(leaf, packIds);
+  };
+
+/** Cleans a disk that has no writer. */
+const cleanIdle = async (parts: Parts, seen: DiskRecord, rounds: readonly Cleaning[]): Promise<void> => {
+  const { store, records, stopping } = parts;
+  let record = seen;
+  for (const round of rounds) {
+    const base = record;
+    const root = await parts.compactions.run(() => store.edit(base, stopping, relocate(round)), stopping);
+    record = await records.change(base.id, (now) => nextVersion(requireVersion(base, now), { root }));
+  }
+};
+
+const finish = ({ records }: Parts, seen: DiskRecord): Promise<unknown> =>
+  records.change(seen.id, (record) => {
+    if (record?.uid !== seen.uid) return record;
+    const isUnused = record.state === 'deleted' && record.snapshots.length + record.pins.length === 0;
+    if (isUnused && record.changes === seen.changes && record.parents.length === 0) return undefined;
+    return record.swept < seen.changes ? { ...record, swept: seen.changes } : record;
+  });
+
+export interface Reclaimed {
+  /** Disks that may have new garbage, this one included if it is not done. */
+  readonly next: readonly string[];
+  /** What it took to find the garbage, and how many chunks are in use. */
+  readonly surveyMs: number;
+  readonly chunkCount: number;
+}
+
+/** `log` is the disk's, if this host writes it. */
+export const reclaim = async (parts: Parts, id: string, log: LiveLog | undefined): Promise<Reclaimed> => {
+  const { records, runtime } = parts;
+  const next: string[] = [];
+  const result = { next, surveyMs: 0, chunkCount: 0 };
+  const markAndSweep = async (): Promise<{ record: DiskRecord; rounds: Cleaning[] } | undefined> => {
+    const record = await records.get(id);
+    if (!record || !needsReclaim(record)) return undefined;
+    const startMs = runtime.clock.monotonicMs();
+    const survey = await surveyDisk(parts.store, record, parts.stopping);
+    const garbage = await findGarbage(parts, record, survey);
+    result.surveyMs = runtime.clock.monotonicMs() - startMs;
+    result.chunkCount = survey.chunks.size;
+    if (record.parents.length > 0) {
+      await adopt(parts, record, survey);
+      next.push(id, ...record.parents.map(({ diskId }) => diskId));
+    }
+    await mapLimit(
+      garbage,
+      referencesInFlightMax,
+      (item) => parts.store.inventory.release(record, item),
+      parts.stopping,
+    );
+    return { record, rounds: planCleaning(survey) };
+  };
+
+  for (const pin of (await records.get(id))?.pins ?? [])
+    if (!lists((await records.get(pin.diskId))?.parents ?? [], pin)) await unpin(parts, id, pin);
+  const first = await markAndSweep();
+  if (!first) return result;
+  const { record, rounds } = first;
+  const isIdle = !record.holder && record.segments.length === 0 && record.loadingVersion !== record.version;
+  // The writer's host cleans, and marks the disk as swept when it has.
+  if (rounds.length > 0 && record.holder && !log) return result;
+  if (rounds.length === 0 || !(log || isIdle)) {
+    await finish(parts, record);
+    return result;
+  }
+  if (log) for (const round of rounds.slice(0, roundsMax)) await log.rewrite(relocate(round));
+  else await cleanIdle(parts, record, rounds.slice(0, roundsMax));
+  // What cleaning itself leaves behind waits for the next change, or two small packs could take turns for ever.
+  const second = await markAndSweep();
+  if (rounds.length > roundsMax) next.push(id);
+  else if (second) await finish(parts, second.record);
+  return result;
+};

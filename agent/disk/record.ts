@@ -1,0 +1,146 @@
+/** The register of a disk: the one place that decides who writes, and what the disk and its snapshots hold. */
+import { crc32 } from 'node:zlib';
+import { ShoalError } from '../../proto/error.ts';
+import type { ChunkId, HostId } from '../../proto/ids.ts';
+import type { Tables } from '../table/port.ts';
+import { walkRows } from '../table/rows/walk-rows.ts';
+import type { Salted } from './cipher.ts';
+import type { ImageSource, SnapshotRef, Writer } from './port.ts';
+
+export interface PackRef extends Salted {
+  readonly id: ChunkId;
+  readonly slots: number;
+}
+
+/** Consecutive slots of a pack that hold a node of the block map, or an image's list of chunks. */
+export interface BlobRef {
+  readonly pack: PackRef;
+  readonly slot: number;
+  readonly count: number;
+}
+
+export interface BaseImage {
+  readonly format: ImageSource['format'];
+  readonly manifest: BlobRef;
+  /** Of the disk that the image describes. */
+  readonly sizeBytes: number;
+}
+
+/** An immutable state of a disk. Blocks that the map lacks come from the image, or are zeros. */
+export interface Root {
+  readonly map: BlobRef | null;
+  readonly base: BaseImage | null;
+}
+export const emptyRoot: Root = { map: null, base: null };
+
+export interface Copy {
+  readonly hostId: HostId;
+  /** Chosen by that host and never used again, so a host that lost its disk cannot pass off a new file as the old. */
+  readonly name: string;
+}
+
+export interface Segment extends Salted {
+  /** The writer's own comes first. Its name identifies the segment. */
+  readonly copies: readonly [Copy, ...Copy[]];
+  /** Copies that a flush waits for. */
+  readonly quorum: number;
+}
+export const segmentName = (segment: Segment): string => segment.copies[0].name;
+
+export interface Holder extends Writer {
+  readonly hostId: HostId;
+  /** Names the export, across restarts of its agent. */
+  readonly exportId: string;
+}
+
+/** A clone borrows its parent's chunks under a pin, until it has references of its own. */
+export interface Loan {
+  readonly pinId: string;
+  /** The other disk. */
+  readonly diskId: string;
+}
+
+export interface DiskRecord {
+  readonly id: string;
+  /** Random, so that a later disk with the same id is never taken for this one. */
+  readonly uid: string;
+  readonly projectId: string;
+  readonly sizeBytes: number;
+  /** A deleted disk keeps its record while snapshots or pins need it. */
+  readonly state: 'creating' | 'ready' | 'deleted';
+  /** Rises whenever the right to write passes on. */
+  readonly epoch: number;
+  /** Rises with the epoch and with each new root. Packs written for an older version can never be committed. */
+  readonly version: number;
+  /** The version during `create`. */
+  readonly createdVersion: number;
+  /** The version on which `write` last began. Cleaning must not take it away. */
+  readonly loadingVersion: number;
+  readonly holder: Holder | null;
+  /** The last writer, which stays here so that its lower epochs are refused. */
+  readonly lastWriter: Writer | null;
+  readonly root: Root;
+  /** What was written after `root`, oldest first. */
+  readonly segments: readonly Segment[];
+  readonly snapshots: readonly { readonly id: string; readonly sizeBytes: number; readonly root: Root }[];
+  readonly pins: readonly (Loan & { readonly root: Root })[];
+  readonly parents: readonly Loan[];
+  /** Counts the changes that may have left garbage, and how many of them were swept. */
+  readonly changes: number;
+  readonly swept: number;
+}
+
+export const nextVersion = (record: DiskRecord, change: Partial<DiskRecord>): DiskRecord => ({
+  ...record,
+  version: record.version + 1,
+  changes: record.changes + 1,
+  ...change,
+});
+
+export const nextEpoch = (record: DiskRecord, change: Partial<DiskRecord>): DiskRecord =>
+  nextVersion(record, { epoch: record.epoch + 1, ...change });
+
+export const requireReady = (id: string, record: DiskRecord | undefined): DiskRecord => {
+  if (record?.state !== 'ready') throw new ShoalError('NOT_FOUND', `Cannot find disk ${id}`);
+  return record;
+};
+
+/** Throws CONTENDED if the disk has moved on from `seen`. */
+export const requireVersion = (seen: DiskRecord, record: DiskRecord | undefined): DiskRecord => {
+  if (record?.uid === seen.uid && record.version === seen.version) return record;
+  throw new ShoalError('CONTENDED', `Cannot change disk ${seen.id}: it was changed meanwhile`);
+};
+
+/** Disks are spread over this many partition keys, so that they can be listed. */
+export const shards = Array.from({ length: 64 }, (_, index) => `disks-${index}`);
+const shardOf = (id: string): string => `disks-${crc32(id) % shards.length}`;
+
+export interface Records {
+  get(id: string): Promise<DiskRecord | undefined>;
+  /** As `Registers.change`. */
+  change<Next extends DiskRecord | undefined>(
+    id: string,
+    next: (record: DiskRecord | undefined) => Next,
+  ): Promise<Next>;
+  list(shard: string): AsyncIterable<DiskRecord>;
+}
+
+export const openRecords = (tables: Pick<Tables, 'registers'>): Records => {
+  const table = tables.registers<DiskRecord>({ name: 'disk' });
+  return {
+    get: (id) => table.get(shardOf(id), id),
+    change: (id, next) => table.change(shardOf(id), id, next) as Promise<ReturnType<typeof next>>,
+    async *list(shard) {
+      for await (const { row } of walkRows(table, shard, { limit: 100 })) yield row;
+    },
+  };
+};
+
+export const findSnapshot = (
+  { diskId, snapshotId }: SnapshotRef,
+  record: DiskRecord | undefined,
+): DiskRecord['snapshots'][number] => {
+  const snapshot = record?.snapshots.find(({ id }) => id === snapshotId);
+  if (!snapshot) throw new ShoalError('NOT_FOUND', `Cannot find snapshot ${snapshotId} of disk ${diskId}`);
+  return snapshot;
+};

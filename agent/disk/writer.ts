@@ -1,0 +1,151 @@
+/** Block I/O on a disk that this host has taken over. Without a quorum, requests wait and none fails. */
+
+import { hasCode, ShoalError } from '../../proto/error.ts';
+import { blocksOf, extendRuns, type Run } from './blocks.ts';
+import { giveBuffer } from './buffers.ts';
+import { recordBlocksMax, stalledAfterMs } from './limits.ts';
+import type { Logged } from './log/format.ts';
+import { type LiveLog, openLiveLog } from './log/live-log.ts';
+import type { SegmentWriter } from './log/segment-writer.ts';
+import type { Parts } from './parts.ts';
+import { blockBytes } from './port.ts';
+import type { DiskRecord } from './record.ts';
+import { isTransient, retry, within } from './retry.ts';
+import { allEnded } from './store.ts';
+
+export interface DiskWriter {
+  readonly log: LiveLog;
+  /** Throws DAMAGED if no good copy of a block is left. */
+  read(block: number, into: Uint8Array): Promise<void>;
+  /** Undefined if `write` and `zero` may be called now. Otherwise ask again when it resolves. Throws DISK_FULL. */
+  room(): Promise<void> | undefined;
+  write(block: number, bytes: Uint8Array): void;
+  zero(block: number, count: number): void;
+  /** Throws DISK_FULL. */
+  flush(): Promise<void>;
+  /** False only if that leaf's whole range is zeros. */
+  hasData(leaf: number): Promise<boolean>;
+  /** Why writes are refused, if they are. */
+  whyFull(): string | undefined;
+}
+
+interface LoggedRun {
+  readonly segment: SegmentWriter;
+  readonly block: number;
+  readonly blocks: Logged[];
+}
+
+/** Which blocks of a range come from the log, and which from the root. Those that the log zeroes are in neither. */
+const planRead = (segments: readonly SegmentWriter[], first: number, into: Uint8Array) => {
+  const logged: LoggedRun[] = [];
+  const stored: Run[] = [];
+  for (let block = first; block < first + into.length / blockBytes; block++) {
+    const segment = segments.findLast(({ overlay }) => overlay.find(block) !== undefined);
+    const found = segment?.overlay.find(block);
+    const last = logged.at(-1);
+    if (!segment) extendRuns(stored, block);
+    else if (!found) blocksOf(into, block - first).fill(0);
+    else if (
+      last?.segment === segment &&
+      last.block + last.blocks.length === block &&
+      last.blocks.at(-1)?.position === found.position - blockBytes
+    )
+      last.blocks.push(found);
+    else logged.push({ segment, block, blocks: [found] });
+  }
+  return { logged, stored };
+};
+
+export const openWriter = (
+  parts: Parts,
+  taken: DiskRecord,
+  life: AbortController,
+  changed: () => void,
+): DiskWriter => {
+  const { runtime, store, copies } = parts;
+  const { signal } = life;
+  const log = openLiveLog(parts, taken, life, changed);
+  let wasRefused = false;
+
+  const whyFull = (): string | undefined => {
+    wasRefused &&= !copies.hasRoom();
+    if (wasRefused) return 'this host has no room for its log';
+    return hasCode(log.problem(), 'DISK_FULL') ? 'the cluster has no room for its data' : undefined;
+  };
+  const refuseIfFull = (): void => {
+    const why = whyFull();
+    if (!why) return;
+    changed();
+    throw new ShoalError('DISK_FULL', `Cannot write to disk ${taken.id}: ${why}`);
+  };
+  const append = (work: (segment: SegmentWriter) => void): void => {
+    signal.throwIfAborted();
+    try {
+      work(log.active());
+    } catch (error) {
+      if (hasCode(error, 'GONE'))
+        life.abort(new ShoalError('GONE', `Disk ${taken.id} is fenced: ${error.message}`));
+      throw error;
+    }
+    log.appended();
+  };
+
+  const readOnce = async (first: number, into: Uint8Array): Promise<void> => {
+    const { logged, stored } = planRead(log.segments, first, into);
+    const { root } = log.committed();
+    const reads = stored.map(({ block, count }) =>
+      store.read(root, block, blocksOf(into, block - first, count)),
+    );
+    for (const { segment, block, blocks } of logged) {
+      const fill = (bytes: Uint8Array): void => {
+        into.set(bytes, (block - first) * blockBytes);
+        giveBuffer(bytes);
+      };
+      const bytes = segment.read(blocks);
+      if (bytes instanceof Promise) reads.push(bytes.then(fill));
+      else fill(bytes);
+    }
+    await allEnded(reads);
+  };
+  /** Data that seems lost may have been moved by a newer root, and collected since. */
+  const persistently = <T>(work: () => Promise<T>): Promise<T> =>
+    retry(runtime, { signal }, async () => {
+      const { version } = log.committed();
+      try {
+        return await work();
+      } catch (error) {
+        if (isTransient(error) || (await log.refresh()).version === version) throw error;
+        throw new ShoalError('BUSY', `Disk ${taken.id} has a new root`);
+      }
+    });
+
+  return {
+    log,
+    whyFull,
+    read: (block, into) => persistently(() => readOnce(block, into)),
+    room() {
+      signal.throwIfAborted();
+      wasRefused = !copies.hasRoom();
+      refuseIfFull();
+      return log.isBacklogged() ? log.progress() : undefined;
+    },
+    write(block, bytes) {
+      for (let done = 0; done * blockBytes < bytes.length; done += recordBlocksMax)
+        append((segment) => segment.write(block + done, blocksOf(bytes, done, recordBlocksMax)));
+    },
+    zero: (block, count) => append((segment) => segment.zero(block, count)),
+    async flush() {
+      signal.throwIfAborted();
+      const flushes = log.segments.flatMap(({ replicator }) => replicator.flush() ?? []);
+      if (flushes.length === 0) return;
+      const flushed = Promise.all(flushes).then(() => true);
+      while (!(await within(runtime, stalledAfterMs, flushed, () => false))) refuseIfFull();
+    },
+    hasData: (leaf) =>
+      persistently(
+        async () =>
+          log.segments.some(({ overlay }) => overlay.hasData(leaf)) ||
+          store.hasData(log.committed().root, leaf),
+      ),
+  };
+};

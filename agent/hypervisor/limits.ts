@@ -1,0 +1,33 @@
+import { MiB, minuteMs, secondMs } from '../../proto/units.ts';
+
+/** One line from a QEMU monitor. The longest reply that QEMU has, query-qmp-schema, is 200 KiB. */
+export const qmpLineBytesMax = MiB;
+/** Commands in flight on one monitor. The reconciler sends one at a time; status requests may come in between. */
+export const qmpPendingMax = 16;
+/** A slow disk can hold up QEMU's main loop, but not this long on a healthy host. */
+export const qmpTimeoutMs = 10 * secondMs;
+/** Until QEMU's monitor answers. Allocating memory and locking disks are the slow parts. */
+export const machineStartTimeoutMs = 30 * secondMs;
+/** The same for LXC, UML and Xen. Xen runs a script for each device. */
+export const supervisedStartTimeoutMs = 3 * minuteMs;
+/** After `quit` or SIGKILL, for the process to flush its disks and exit. */
+export const machineEndTimeoutMs = 30 * secondMs;
+/** A guest that is still booting misses the power button, so it is pressed again. */
+export const powerButtonRepeatMs = 10 * secondMs;
+/** For a guest to release a device: Nova's `device_detach_timeout`. */
+export const detachTimeoutMs = 20 * secondMs;
+export const processPollMs = 50;
+/** For short helper programs: probes, and qemu-img writing a few hundred KiB. */
+export const programTimeoutMs = 30 * secondMs;
+/** A log file is trimmed beyond this size, which holds dozens of ordinary boots. */
+export const consoleBytesMax = MiB;
+/** How often logs are trimmed. A serial port writes well under 1 MiB a second. */
+export const maintenancePeriodMs = 5 * secondMs;
+/** Making a file system on a sparse file, and copying its metadata. */
+export const formatTimeoutMs = 10 * minuteMs;
+/** QEMU holds a guest's requests this long while an NBD server is away. After that it pauses the guest. */
+export const nbdReconnectSeconds = 24 * 60 * 60;
+/** A migration pauses the guest when the memory that is left can be sent in this time. */
+export const migrationDowntimeMs = 50;
+/** The guest is paused while the agent waits for the end of a migration. */
+export const migrationPollMs = 2;

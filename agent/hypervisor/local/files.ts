@@ -1,0 +1,29 @@
+/** The definition and the config drive in a machine's folder. */
+import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { readFileIfExists, writeFileAtomic } from '../../base/atomic-file.ts';
+import { machineFiles } from '../machine-folder.ts';
+import type { MachineDefinition, MachineSpec } from '../port.ts';
+import { localFiles, type Machine } from './backend.ts';
+
+export const loadDefinition = async (folder: string): Promise<MachineDefinition | undefined> => {
+  const bytes = await readFileIfExists(join(folder, machineFiles.definition));
+  return bytes && JSON.parse(Buffer.from(bytes).toString());
+};
+
+export const saveDefinition = (folder: string, definition: MachineDefinition): Promise<void> =>
+  writeFileAtomic(join(folder, machineFiles.definition), JSON.stringify(definition), { mode: 0o600 });
+
+/** Only the guest's root can read the folder, because it holds the admin password. */
+export const writeConfigFolder = async (
+  { folder }: Machine,
+  { configFiles = {} }: MachineSpec,
+): Promise<void> => {
+  const root = join(folder, localFiles.configFolder);
+  await rm(root, { recursive: true, force: true });
+  await mkdir(root, { mode: 0o700 });
+  for (const [path, content] of Object.entries(configFiles)) {
+    await mkdir(dirname(join(root, path)), { recursive: true });
+    await writeFile(join(root, path), content);
+  }
+};

@@ -1,0 +1,69 @@
+/** A container's LXC configuration. Pure. It holds no path or text that comes from a user or from the settings. */
+import { MiB } from '../../../proto/units.ts';
+import type { Wiring } from '../local/backend.ts';
+import { machineFiles } from '../machine-folder.ts';
+import type { MachineDefinition } from '../port.ts';
+import { idsPerContainer, mountPoint } from './root-disk.ts';
+
+const cpuPeriodUs = 100_000;
+/** Keeps a fork bomb from using up the host's process ids. */
+const processesPerVcpu = 2_048;
+
+export interface HostFacts {
+  readonly rootId: number;
+  readonly hasCgroupV1: boolean;
+  /** With cgroup v1 this takes swap accounting in the kernel. */
+  readonly canLimitSwap: boolean;
+}
+
+const limitsOf = ({ vcpus, memoryMiB }: MachineDefinition, host: HostFacts): string[] => {
+  const [bytes, quotaUs, processes] = [memoryMiB * MiB, vcpus * cpuPeriodUs, vcpus * processesPerVcpu];
+  return host.hasCgroupV1
+    ? [
+        // As with QEMU, the groups are children of the agent's own.
+        'cgroup.relative = 1',
+        `cgroup.memory.limit_in_bytes = ${bytes}`,
+        ...(host.canLimitSwap ? [`cgroup.memory.memsw.limit_in_bytes = ${bytes}`] : []),
+        `cgroup.cpu.cfs_quota_us = ${quotaUs}`,
+        `cgroup.pids.max = ${processes}`,
+      ]
+    : [
+        `cgroup2.memory.max = ${bytes}`,
+        ...(host.canLimitSwap ? ['cgroup2.memory.swap.max = 0'] : []),
+        `cgroup2.cpu.max = ${quotaUs} ${cpuPeriodUs}`,
+        `cgroup2.pids.max = ${processes}`,
+      ];
+};
+
+export const lxcConfig = (machine: MachineDefinition, { nics }: Wiring, host: HostFacts): string =>
+  [
+    `rootfs.path = dir:${mountPoint}/root`,
+    `idmap = u 0 ${host.rootId} ${idsPerContainer}`,
+    `idmap = g 0 ${host.rootId} ${idsPerContainer}`,
+    'seccomp.profile = /usr/share/lxc/config/common.seccomp',
+    // The container manages a child of the group that has the limits, and so cannot raise them.
+    `cgroup.dir.monitor = shoal-${machine.id}-monitor`,
+    `cgroup.dir.container = shoal-${machine.id}`,
+    'cgroup.dir.container.inner = guest',
+    ...limitsOf(machine, host),
+    'mount.auto = proc:mixed sys:mixed cgroup:mixed',
+    // cloud-init looks here for a config drive that is mounted already.
+    ...(machine.hasConfigDrive
+      ? [`mount.entry = ${mountPoint}/config config-drive none bind,ro,create=dir 0 0`]
+      : []),
+    'pty.max = 1024',
+    `console.logfile = ${mountPoint}/${machineFiles.console}`,
+    ...(nics.length === 0 ? ['net.0.type = empty'] : []),
+    ...nics.flatMap(({ linkName, macAddress, mtu }, index) =>
+      [
+        'type = phys',
+        `link = ${linkName}`,
+        `name = eth${index}`,
+        `hwaddr = ${macAddress}`,
+        `mtu = ${mtu}`,
+        'flags = up',
+      ].map((line) => `net.${index}.${line}`),
+    ),
+  ]
+    .map((line) => `lxc.${line}\n`)
+    .join('');

@@ -1,0 +1,83 @@
+/**
+ * A container's root: an ext4 file system that this host formats, which holds the container to its flavor's size.
+ * The tenant supplies only files. They are unpacked and packed by the container's own, unprivileged root user, and no
+ * tenant ever reaches the file system's blocks. It is mounted only in private mount namespaces.
+ */
+import { randomInt } from 'node:crypto';
+import { open, readdir, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { ShoalError } from '../../../proto/error.ts';
+import { GiB } from '../../../proto/units.ts';
+import { localFiles, type Machine, runFor, shell } from '../local/backend.ts';
+import { writeConfigFolder } from '../local/files.ts';
+import type { MachineSpec } from '../port.ts';
+
+export const idsPerContainer = 65_536;
+/** In blocks of `idsPerContainer`. They lie above the subordinate ids of accounts, and below those of QEMU's users. */
+const idBlocks = { first: 0x4000, last: 0x6fff };
+/** Covered with a tmpfs in each private namespace. Unlike the data directory, a container's root user can reach it. */
+export const mountPoint = '/run/shoal-lxc';
+const diskFile = 'root.ext4';
+
+/** The host's id for the container's root. The owner of its config folder records it. */
+export const rootIdOf = async (folder: string): Promise<number> =>
+  (await stat(join(folder, localFiles.configFolder))).uid;
+
+const drawRootId = async ({ folder }: Machine): Promise<number> => {
+  const others = await readdir(dirname(folder));
+  const taken = await Promise.all(others.map((name) => rootIdOf(join(dirname(folder), name)).catch(() => 0)));
+  for (;;) {
+    const id = randomInt(idBlocks.first, idBlocks.last + 1) * idsPerContainer;
+    if (!taken.includes(id)) return id;
+  }
+};
+
+/** LXC insists on an entry in /etc/subuid, even for root, if it finds `newuidmap` on the PATH. */
+export const withoutSubuid = (program: string): string => `PATH=/nonexistent "$(type -P ${program})"`;
+
+/** A second mount finds the loop device of the first, so both see one file system. */
+const mountScript = `
+mkdir -p ${mountPoint}
+mount -n -t tmpfs -o mode=755,size=64k shoal ${mountPoint}
+mkdir -m 755 ${mountPoint}/root
+mount -n -t ext4 -o loop,nodev,discard,noinit_itable ${diskFile} ${mountPoint}/root`;
+
+/** A command that runs the script in a mount namespace of its own, with the root mounted at `mountPoint`/root. */
+export const withRoot = (script: string, ...values: string[]): string[] => [
+  ...['unshare', '--mount', '--propagation=slave'],
+  ...shell(`${mountScript}\n${script}`, ...values),
+];
+
+/** Runs bsdtar as the container's root ($1), without a network, and with the container's files as its whole world. */
+const tar = `cd ${mountPoint}/root
+LC_ALL=C.UTF-8 PATH=/nonexistent exec "$(type -P unshare)" --net "$(type -P lxc-usernsexec)" -m "b:0:$1:${idsPerContainer}" -- "$(type -P bsdtar)" --numeric-owner`;
+
+/** A flavor without a disk asks for the size of the image, which is compressed. */
+export const containerRootBytes = (wantedBytes: number, archiveBytes: number): number =>
+  wantedBytes > archiveBytes ? wantedBytes : Math.max(GiB, 8 * archiveBytes);
+
+export const createRoot = async (machine: Machine, spec: MachineSpec, signal: AbortSignal): Promise<void> => {
+  const source = spec.disks[0]?.source;
+  if (source?.kind !== 'image' || source.baseFormat !== 'raw' || spec.disks.length > 1)
+    throw new ShoalError(
+      'BAD_REQUEST',
+      `Cannot make the disk of machine ${machine.id}: a container needs a tar archive of its root file system`,
+    );
+  const run = (action: string, command: string[]): Promise<string> =>
+    runFor(machine, action, command, { signal });
+  const archiveBytes = Number(await run('make the disk', ['stat', '-Lc%s', '--', source.baseFile]));
+  const rootId = await drawRootId(machine);
+  await writeConfigFolder(machine, spec);
+  await run('make the config drive', ['chown', '-R', `${rootId}:${rootId}`, localFiles.configFolder]);
+  await using file = await open(join(machine.folder, diskFile), 'w', 0o600);
+  await file.truncate(containerRootBytes(source.sizeBytes, archiveBytes));
+  const options = `lazy_itable_init,lazy_journal_init,root_owner=${rootId}:${rootId}`;
+  await run('make the disk', ['mke2fs', '-qF', '-t', 'ext4', '-m', '0', '-E', options, diskFile]);
+  const unpack = `exec < "$2"; rmdir ${mountPoint}/root/lost+found\n${tar} --chroot --exclude '^dev/*' -xpf -`;
+  await run('unpack the root archive', withRoot(unpack, String(rootId), source.baseFile));
+};
+
+export const packRoot = async (machine: Machine, signal: AbortSignal): Promise<void> => {
+  const pack = withRoot(`exec > ${localFiles.copy}\n${tar} -cf - .`, String(await rootIdOf(machine.folder)));
+  await runFor(machine, 'pack the files', pack, { signal });
+};

@@ -1,0 +1,279 @@
+/**
+ * A hypervisor driver runs machines for this host. A machine has a stored definition, with lists of disks and NICs,
+ * and a power state. It outlives the agent. Every driver has `DriverCore`, and leaves out the optional parts that its
+ * hypervisor lacks. Conformance suite: `test/conform/hypervisor.ts`.
+ *
+ *             define            setPower            guest powers off
+ *   (nothing) ───────> stopped <────────> running ──────────────────> off
+ *       ^                                    ^
+ *       └── destroy, from any state          └── setPower ──> paused
+ */
+import type { Duplex } from 'node:stream';
+import type { Fabric } from '../network/fabric/port.ts';
+import type { UserFirewall } from '../network/user-firewall.ts';
+import type { Runtime } from '../runtime/ports.ts';
+import type {
+  BootFile,
+  Device,
+  DiskSource,
+  DriverName,
+  FileSystem,
+  MachineDefinition,
+  MachineSpec,
+  NicLink,
+} from './machine-definition.ts';
+
+export type * from './machine-definition.ts';
+
+/**
+ * - `off`: the guest powered itself off.
+ * - `stopped`: there is no process, for whatever reason.
+ * - `frozen`: the guard has suspended the process.
+ * - `incoming`: it waits for the memory of a machine on another host. It is `paused` once it has all of it.
+ * - `migrated`: it is paused, and has sent all its memory to another host.
+ */
+export type Power = 'running' | 'paused' | 'off' | 'stopped' | 'frozen' | 'incoming' | 'migrated';
+
+export type ConsoleKind = 'serial' | 'vnc';
+
+/** What a driver can do on this host. Callers check it before they change anything. */
+export interface Capabilities {
+  readonly diskSources: readonly DiskSource['kind'][];
+  readonly nicLinks: readonly NicLink['kind'][];
+  /** The kinds that can be attached to a running machine. */
+  readonly hotPlug: readonly (DiskSource['kind'] | NicLink['kind'])[];
+  /** Disks and NICs of one machine, together. */
+  readonly devicesMax: number;
+  readonly consoles: readonly ConsoleKind[];
+  readonly canPause: boolean;
+  /** The fields of `Hardware` that take effect, as `firmware=uefi` or, for any value, `kernelId`. QEMU takes all. */
+  readonly hardware?: readonly string[];
+  /** The physical networks that `outside` links can name. */
+  readonly outsideNetworks?: readonly string[];
+  /** Its guests cannot mount a config drive. */
+  readonly takesConfigFiles?: boolean;
+  readonly hasOneCpu?: boolean;
+}
+
+export interface PowerOptions {
+  /** Time for the guest to shut down before the power is cut. Default 0. */
+  readonly graceMs?: number;
+  /** Ends the wait for the guest and leaves it as it is. */
+  readonly signal?: AbortSignal;
+  /** Kills the process without flushing its disks. */
+  readonly isForced?: boolean;
+}
+
+/** The capacity of a remote host, or of the Xen host around this dom0, as the driver last read it. */
+export interface RemoteStatus {
+  /** Real CPUs, and the memory and disk (by default this host's) that machines may take. Undefined until it is known. */
+  readonly room:
+    | { readonly vcpus: number; readonly memoryMiB: number; readonly diskGiB?: number }
+    | undefined;
+  /** Why the host takes no new machines now. */
+  readonly problem?: string | undefined;
+}
+
+/** `list`, `definition` and `remoteStatus` use local state only. Other calls throw UNREACHABLE while a remote host is away. */
+interface DriverCore {
+  /** As vitals show it: `qemu-kvm`, `qemu-tcg`, or the driver's name. */
+  readonly name: string;
+  readonly capabilities: Capabilities;
+  /** Absent: its machines run on this host, and share its capacity. */
+  remoteStatus?(): RemoteStatus;
+  /** The ids of all machines here, including partly created ones. */
+  list(): Promise<readonly string[]>;
+  /**
+   * Durable when it resolves. A machine with a process stays as it is. Otherwise, local disks that it has keep their
+   * source and data, and those that the spec lacks are deleted. A driver without `MachineDisks` is never given other
+   * disks or another size for a machine that it has, but it may be given other NICs.
+   */
+  define(spec: MachineSpec, signal: AbortSignal): Promise<MachineDefinition>;
+  definition(id: string): Promise<MachineDefinition | undefined>;
+  /** Undefined if the machine is not defined here. */
+  power(id: string): Promise<Power | undefined>;
+  /** Idempotent. Throws NOT_FOUND, or CONFLICT when asked to pause a machine that is not running. */
+  setPower(id: string, power: 'running' | 'paused' | 'stopped', options?: PowerOptions): Promise<void>;
+  /** Stops the machine and removes everything it has. Idempotent. */
+  destroy(id: string): Promise<void>;
+  /** Called when a machine's power or disk names may have changed by itself. Returns its own cancellation. */
+  onChange(listener: (id: string) => void): () => void;
+  /** Machines keep running. */
+  close(): Promise<void>;
+}
+
+/** Both calls are idempotent and update the definition last, so after a crash the caller sees what to repeat. */
+interface MachineDevices {
+  /** Hot-plugs the device if the machine runs. Throws NOT_FOUND, or CONFLICT if the machine cannot take it. */
+  attach(id: string, device: Device): Promise<void>;
+  /**
+   * Deletes a disk's local data. A running guest must release the device: throws TIMEOUT if it does not, and
+   * CONFLICT for the boot disk.
+   */
+  detach(id: string, deviceId: string, signal?: AbortSignal): Promise<void>;
+}
+
+/** What volumes, rescue, resize, shelving and cold migration need. */
+interface MachineDisks {
+  /** Where the NBD server of a disk must listen, and who must own the socket. The machine must be defined. */
+  diskSocket(
+    id: string,
+    diskId: string,
+  ): Promise<{
+    readonly socketPath: string;
+    readonly owner?: { readonly uid: number; readonly gid: number };
+  }>;
+  /** Tells a running guest. An NBD server must offer the size already. A stopped machine stays as it is. */
+  growDisk(id: string, diskId: string, sizeBytes: number): Promise<void>;
+  /** Writes a local disk of the stopped machine, or an empty file system, to the blank disk at `diskSocket`. */
+  fillDisk(
+    id: string,
+    diskId: string,
+    content: { readonly diskId: string } | (FileSystem & { readonly sizeBytes: number }),
+    signal: AbortSignal,
+  ): Promise<void>;
+  /** A stopped machine's local disk, in a form that only `writeDiskFile` understands. */
+  readDiskFile(id: string, diskId: string): AsyncIterable<Uint8Array>;
+  /** Replaces the content of a stopped machine's local disk. Durable when it resolves. */
+  writeDiskFile(id: string, diskId: string, bytes: AsyncIterable<Uint8Array>): Promise<void>;
+}
+
+export type Traffic = Readonly<Record<'bytes' | 'packets' | 'errors' | 'dropped', number>>;
+
+export interface Diagnostics {
+  readonly uptimeSeconds: number;
+  readonly residentMiB: number;
+  /** For each vCPU. */
+  readonly cpuSeconds: readonly number[];
+  readonly disks: readonly Readonly<
+    Record<'readBytes' | 'reads' | 'writtenBytes' | 'writes' | 'errors', number>
+  >[];
+  /** By NIC id, as the guest sees the directions. A NIC that the driver cannot count is absent. */
+  readonly nics?: Readonly<Record<string, Readonly<Record<'received' | 'sent', Traffic>>>>;
+}
+
+interface MachineBootFiles {
+  /** `path` is a verified image file, which is never written. */
+  setBootFile(id: string, kind: BootFile, path: string): Promise<void>;
+  /** The machine's UEFI variable store. Undefined until it has started with UEFI here. */
+  readFirmware(id: string): Promise<Uint8Array | undefined>;
+  /** Gives a stopped machine the variables that it had on another host. */
+  writeFirmware(id: string, bytes: Uint8Array): Promise<void>;
+}
+
+interface MachineSnapshots {
+  /**
+   * A local disk at one moment, as a qcow2 file that needs no other, or as a tar archive for a container. The guest may
+   * run meanwhile.
+   */
+  exportDisk(id: string, diskId: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
+}
+
+interface MachineSuspension {
+  /** Saves the guest's memory and stops the machine. Idempotent. Starting the machine discards that memory. */
+  suspend(id: string, signal: AbortSignal): Promise<void>;
+  /** Loads the saved memory, and leaves the machine `paused`. Does nothing if there is none. */
+  restore(id: string, signal: AbortSignal): Promise<void>;
+}
+
+/** Both throw unless the machine has a process. */
+interface MachineDiagnostics {
+  diagnose(id: string): Promise<Diagnostics>;
+  interrupt(id: string): Promise<void>;
+}
+
+export interface MigrationProgress {
+  readonly totalBytes: number;
+  readonly processedBytes: number;
+  readonly remainingBytes: number;
+}
+
+/** Live migration of machines without local disks. */
+interface MachineMigration {
+  /** The exact hardware of a running machine, as plain data for `defineTwin`. */
+  describe(id: string): Promise<unknown>;
+  /** Replaces the machine, if it is here. Throws CONFLICT if this host cannot offer that hardware. */
+  defineTwin(description: unknown, epoch: number): Promise<void>;
+  /** Starts the process of a twin, as `incoming`. */
+  awaitMemory(id: string): Promise<void>;
+  /** The guest runs until nearly all is sent, and is then `migrated`. If the stream ends early, it runs on. */
+  sendMemory(id: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>>;
+  /** Resolves when the machine has loaded it. */
+  receiveMemory(id: string, bytes: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void>;
+  /** Undefined unless memory is being sent. */
+  migrationProgress(id: string): Promise<MigrationProgress | undefined>;
+}
+
+/** A listed machine runs only while its term is `term` and the time is before `untilMs`. Others always run. */
+export interface Permits {
+  readonly term: number;
+  readonly untilMs: number;
+  readonly machines: Readonly<Record<string, number>>;
+}
+
+/** Freezes and thaws machines by their permits, also while the agent is dead or stalled. */
+export interface Guard {
+  /** A clock that does not jump, and goes on across agent restarts and while the host sleeps. */
+  nowMs(): number;
+  /** They last until the host reboots. */
+  permits(): Permits;
+  setPermits(permits: Permits): Promise<void>;
+}
+
+/** A driver may have each of these without the others. */
+interface MachineAccess {
+  /** The last `bytesMax` bytes of serial output, across restarts. */
+  readConsole(id: string, bytesMax: number): Promise<Uint8Array>;
+  /** Raw serial bytes or the RFB protocol. A new serial session ends the previous one. CONFLICT if stopped. */
+  openConsole(id: string, kind: ConsoleKind): Promise<Duplex>;
+  /** The port on this host's 127.0.0.1 that leads to port 22 of a user-mode NIC. It changes with each start. */
+  sshPort(id: string): Promise<number | undefined>;
+}
+
+export interface OptionalParts
+  extends MachineDevices,
+    MachineDisks,
+    MachineBootFiles,
+    MachineSnapshots,
+    MachineSuspension,
+    MachineDiagnostics,
+    MachineMigration,
+    MachineAccess {}
+
+export interface MachineDriver extends DriverCore, Partial<OptionalParts> {
+  readonly guard?: Guard;
+}
+
+/** A driver with every part, as QEMU's is. The drivers of a host together look like one to its reconciler. */
+export interface Hypervisor extends DriverCore, OptionalParts {
+  readonly guard: Guard;
+  /** The drivers that it combines. */
+  readonly drivers?: ReadonlyMap<DriverName, MachineDriver>;
+}
+
+/** Why a driver cannot run here. Shown to users and operators. */
+export interface Refusal {
+  readonly refusal: string;
+}
+
+export interface DriverParts {
+  readonly runtime: Runtime;
+  /** Undefined on a host without root. */
+  readonly fabric?: Pick<Fabric, 'namespace' | 'plug' | 'unplug'> | undefined;
+  /** The security groups of user-mode NICs. */
+  readonly userFirewall?: UserFirewall;
+}
+
+export interface QemuSettings {
+  /** `auto`, the default, falls back to emulation (TCG) where KVM does not work. `kvm` forbids that. */
+  readonly accel?: 'auto' | 'kvm' | 'tcg' | undefined;
+}
+
+/**
+ * Probes the host and opens the driver if it can run here. It does not wait for a remote host. `directory` is the
+ * driver's own, and each machine gets a folder in it.
+ */
+export type Driver<Settings = unknown, Opened = MachineDriver> = (
+  parts: DriverParts,
+  settings: Settings & { readonly directory: string },
+) => Promise<Opened | Refusal>;

@@ -1,0 +1,194 @@
+/**
+ * The QEMU driver. Each machine has a folder and one confined process, which a restarted agent finds again through
+ * that folder. Changes to a machine run one at a time. Design: docs/design/hypervisors.md.
+ */
+
+import { open, readdir, rm } from 'node:fs/promises';
+import type { Socket } from 'node:net';
+import { join } from 'node:path';
+import { ShoalError } from '../../../proto/error.ts';
+import { MiB } from '../../../proto/units.ts';
+import { keyedSerial } from '../../base/serial.ts';
+import { startReconciler } from '../../flow/reconciler.ts';
+import { openLauncher } from '../confine/launcher.ts';
+import { readConsoleLog, trimLogs } from '../console-log.ts';
+import { openGuard } from '../guard.ts';
+import { maintenancePeriodMs, qmpPendingMax } from '../limits.ts';
+import { diskSocketFile, isMachineId, machineFolder } from '../machine-folder.ts';
+import { findMachineProcess, isSuspended } from '../machine-process.ts';
+import type { Capabilities, ConsoleKind, Driver, DriverParts, Hypervisor, QemuSettings } from '../port.ts';
+import { readFirmware, setBootFile, writeFirmware } from './boot.ts';
+import { isLegacyProcess, openConnections } from './connections.ts';
+import { define, destroy, recordInferredNames, recordReset } from './define.ts';
+import { loadDefinition } from './definition.ts';
+import { diagnose } from './diagnostics.ts';
+import { attach, detach, growDisk, hasLiveGuest } from './hot-plug.ts';
+import { fillDisk, readDiskFile, writeDiskFile } from './local-disks.ts';
+import { grant, type Machine, requireDefinition } from './machine.ts';
+import {
+  awaitMemory,
+  defineTwin,
+  describe,
+  migrationProgress,
+  receiveMemory,
+  sendMemory,
+  type Twin,
+} from './migration.ts';
+import { powerOf, setPower } from './power.ts';
+import { probeQemu } from './probe.ts';
+import { copyDisk, restore, suspend } from './saved-state.ts';
+import { devicesMax } from './slots.ts';
+
+const capabilitiesOf = ({ fabric }: DriverParts): Capabilities => ({
+  diskSources: ['image', 'blank', 'nbd'],
+  nicLinks: fabric ? ['fabric', 'user'] : ['user'],
+  // A running process can neither be given another image file nor change its network namespace.
+  hotPlug: ['blank', 'nbd', fabric ? 'fabric' : 'user'],
+  devicesMax,
+  consoles: ['serial', 'vnc'],
+  canPause: true,
+});
+
+const openConsole = async (machine: Machine, kind: ConsoleKind): Promise<Socket> => {
+  if (await hasLiveGuest(machine)) return machine.qemu.openConsole(kind);
+  throw new ShoalError('CONFLICT', `Cannot open the console of server ${machine.id}: it is not running`);
+};
+
+const diskSocket = async (machine: Machine, diskId: string): ReturnType<Hypervisor['diskSocket']> => {
+  await requireDefinition(machine);
+  const uid = await grant(machine, []);
+  const socketPath = join(machine.folder, diskSocketFile(diskId));
+  return uid === undefined ? { socketPath } : { socketPath, owner: { uid, gid: uid } };
+};
+
+/** The kernel chose the port, and only the human monitor reports it. */
+const sshPort = async ({ id, folder, qemu }: Machine): Promise<number | undefined> => {
+  if (!(await findMachineProcess(folder, id))) return undefined;
+  const table = await qemu.execute('human-monitor-command', { 'command-line': 'info usernet' });
+  const port = /HOST_FORWARD\]\s+\d+\s+127\.0\.0\.1\s+(\d+)/.exec(String(table))?.[1];
+  return port ? Number(port) : undefined;
+};
+
+/** Uses local state only, so it goes on while the host is cut off from the cluster. */
+const maintain = async ({ id, folder, qemu }: Machine, inferNames: () => void): Promise<void> => {
+  await trimLogs(folder);
+  const definition = await loadDefinition(folder);
+  const found = await findMachineProcess(folder, id);
+  if (!definition || !found || (await isSuspended(found))) return;
+  await qemu.relayFrames(definition);
+  if (!definition.diskNames && !isLegacyProcess(folder)) inferNames();
+};
+
+export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { directory, accel = 'auto' }) => {
+  const { runtime } = parts;
+  const programs = await probeQemu(accel);
+  if ('refusal' in programs) return programs;
+  const launcher = await openLauncher(runtime);
+  const capabilities = capabilitiesOf(parts);
+  const listeners = new Set<(id: string) => void>();
+  const machines = new Map<string, Machine>();
+  const queuedRenames = new Set<string>();
+  const locks = keyedSerial('machine', qmpPendingMax);
+
+  const folderOf = (id: string): string => machineFolder(directory, id);
+  const tell = (id: string): void => {
+    for (const listener of listeners) listener(id);
+  };
+  /** Queues each kind of `record` only once: a guest can reset without end, and must not fill the queue of its lock. */
+  const renameSoon = (id: string, record: (machine: Machine) => Promise<boolean>): void => {
+    const key = `${id} ${record.name}`;
+    if (queuedRenames.has(key)) return;
+    queuedRenames.add(key);
+    const rename = async (): Promise<void> => {
+      queuedRenames.delete(key);
+      const machine = machines.get(id);
+      if (machine && (await record(machine))) tell(id);
+    };
+    locks.run(id, rename).catch((error: unknown) => {
+      queuedRenames.delete(key);
+      runtime.log.warn('cannot record disk names', { machine: id, error });
+    });
+  };
+  const machineOf = (id: string): Machine => {
+    const known = machines.get(id);
+    if (known) return known;
+    const folder = folderOf(id);
+    const qemu = openConnections(
+      parts,
+      folder,
+      () => tell(id),
+      () => renameSoon(id, recordReset),
+    );
+    const machine = { ...parts, id, folder, qemu, programs, launcher, capabilities };
+    machines.set(id, machine);
+    return machine;
+  };
+  const list = async (): Promise<string[]> => (await readdir(directory).catch(() => [])).filter(isMachineId);
+  const maintainAll = async (): Promise<void> => {
+    for (const id of await list())
+      await maintain(machineOf(id), () => renameSoon(id, recordInferredNames)).catch((error: unknown) =>
+        runtime.log.warn('machine maintenance failed', { machine: id, error: String(error) }),
+      );
+  };
+  const maintenance = startReconciler(
+    { runtime, reconcile: maintainAll },
+    { name: 'qemu', periodMs: maintenancePeriodMs },
+  );
+
+  return {
+    name: `qemu-${programs.accel}`,
+    capabilities,
+    guard: openGuard(runtime, directory),
+    list,
+    define: (spec, signal) => locks.run(spec.id, () => define(machineOf(spec.id), spec, signal)),
+    definition: async (id) => loadDefinition(folderOf(id)),
+    power: async (id) => (await loadDefinition(folderOf(id))) && powerOf(machineOf(id)),
+    setPower: (id, power, options = {}) => locks.run(id, () => setPower(machineOf(id), power, options)),
+    destroy: (id) =>
+      locks.run(id, async () => {
+        await destroy(machineOf(id));
+        machines.delete(id);
+      }),
+    attach: (id, device) => locks.run(id, () => attach(machineOf(id), device)),
+    detach: (id, deviceId, signal) => locks.run(id, () => detach(machineOf(id), deviceId, signal)),
+    diskSocket: async (id, diskId) => diskSocket(machineOf(id), diskId),
+    growDisk: (id, diskId, sizeBytes) => locks.run(id, () => growDisk(machineOf(id), diskId, sizeBytes)),
+    fillDisk: (id, diskId, content, signal) =>
+      locks.run(id, () => fillDisk(machineOf(id), diskId, content, signal)),
+    readDiskFile: (id, diskId) => readDiskFile(machineOf(id), diskId),
+    writeDiskFile: (id, diskId, bytes) => locks.run(id, () => writeDiskFile(machineOf(id), diskId, bytes)),
+    setBootFile: (id, kind, path) => locks.run(id, () => setBootFile(machineOf(id), kind, path)),
+    readFirmware: async (id) => readFirmware(folderOf(id)),
+    writeFirmware: (id, bytes) => locks.run(id, () => writeFirmware(machineOf(id), bytes)),
+    async *exportDisk(id, diskId, signal) {
+      const path = await locks.run(id, () => copyDisk(machineOf(id), diskId, signal));
+      await using file = await open(path).finally(() => rm(path));
+      yield* file.createReadStream({ autoClose: false, highWaterMark: MiB });
+    },
+    suspend: (id, signal) => locks.run(id, () => suspend(machineOf(id), signal)),
+    restore: (id, signal) => locks.run(id, () => restore(machineOf(id), signal)),
+    diagnose: async (id) => diagnose(machineOf(id)),
+    interrupt: async (id) => void (await machineOf(id).qemu.execute('inject-nmi')),
+    describe: async (id) => describe(machineOf(id)),
+    defineTwin(description, epoch) {
+      const twin = description as Twin;
+      return locks.run(twin.definition.id, () => defineTwin(machineOf(twin.definition.id), twin, epoch));
+    },
+    awaitMemory: (id) => locks.run(id, () => awaitMemory(machineOf(id))),
+    sendMemory: (id, signal) => locks.run(id, () => sendMemory(machineOf(id), signal)),
+    receiveMemory: (id, bytes, signal) => locks.run(id, () => receiveMemory(machineOf(id), bytes, signal)),
+    migrationProgress: async (id) => migrationProgress(machineOf(id)),
+    readConsole: async (id, bytesMax) => readConsoleLog(folderOf(id), bytesMax),
+    openConsole: async (id, kind) => openConsole(machineOf(id), kind),
+    sshPort: async (id) => sshPort(machineOf(id)),
+    onChange(listener) {
+      listeners.add(listener);
+      return () => void listeners.delete(listener);
+    },
+    async close() {
+      listeners.clear();
+      await maintenance.stop();
+      for (const { qemu } of machines.values()) await qemu.close();
+    },
+  };
+};

@@ -1,0 +1,70 @@
+/** One machine of the QEMU driver, and the host resources behind its devices: disk files and taps. */
+import { mkdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { ShoalError } from '../../../proto/error.ts';
+import type { Launcher } from '../confine/launcher.ts';
+import { machineUid } from '../confine/machine-user.ts';
+import { isLocal, isNic } from '../devices.ts';
+import { machineFiles } from '../machine-folder.ts';
+import type { Capabilities, Device, DriverParts } from '../port.ts';
+import { type Component, diskComponents, tapComponents, userComponents } from './components.ts';
+import type { Connections } from './connections.ts';
+import { diskFile, loadDefinition, type QemuDefinition } from './definition.ts';
+import type { QemuPrograms } from './probe.ts';
+import { slotOf } from './slots.ts';
+
+export interface Machine extends DriverParts {
+  readonly id: string;
+  readonly folder: string;
+  readonly qemu: Connections;
+  readonly programs: QemuPrograms;
+  readonly launcher: Launcher;
+  readonly capabilities: Capabilities;
+}
+
+export const requireDefinition = async ({ id, folder }: Machine): Promise<QemuDefinition> => {
+  const definition = await loadDefinition(folder);
+  if (definition) return definition;
+  throw new ShoalError('NOT_FOUND', `Machine ${id} is not defined on this host`);
+};
+
+/** Gives the machine its user, if it has none yet, and these files to that user. Resolves with the user's id. */
+export const grant = async (
+  { folder, launcher }: Machine,
+  names: readonly string[],
+): Promise<number | undefined> => {
+  await mkdir(join(folder, machineFiles.run), { recursive: true, mode: 0o700 });
+  await launcher.grant(folder, names);
+  return machineUid(folder);
+};
+
+/** Makes the device's file or tap available to the machine's process, and says how QEMU is to use it. */
+export const prepareDevice = async (
+  machine: Machine,
+  definition: QemuDefinition,
+  device: Device,
+): Promise<Component[]> => {
+  const { id, folder, fabric } = machine;
+  const slot = slotOf(definition, device);
+  if (!isNic(device)) {
+    if (isLocal(device)) await grant(machine, [diskFile(definition, device)]);
+    return diskComponents(definition, device);
+  }
+  const { link } = device;
+  if (link.kind === 'user') return userComponents(slot, device, link, definition.hardware?.nicModel);
+  if (!fabric || link.kind !== 'fabric')
+    throw new ShoalError('CONFLICT', `Cannot connect machine ${id}: this host has no data plane`);
+  const uid = (await machineUid(folder)) ?? 0;
+  const { linkName } = await fabric.plug({ id: device.id, networkId: link.networkId }, { kind: 'tap', uid });
+  return tapComponents(slot, device, linkName, definition.hardware?.nicModel);
+};
+
+export const releaseDevice = async (
+  machine: Machine,
+  definition: QemuDefinition,
+  device: Device,
+): Promise<void> => {
+  if (isNic(device)) {
+    if (device.link.kind === 'fabric') await machine.fabric?.unplug(device.id);
+  } else if (isLocal(device)) await rm(join(machine.folder, diskFile(definition, device)), { force: true });
+};

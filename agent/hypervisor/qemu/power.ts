@@ -1,0 +1,158 @@
+/** Starts, pauses and stops a machine's QEMU process. */
+
+import type { ChildProcess } from 'node:child_process';
+import { appendFile, rm, symlink } from 'node:fs/promises';
+import { join } from 'node:path';
+import { ShoalError } from '../../../proto/error.ts';
+import { removeCgroups } from '../confine/cgroup.ts';
+import { lastOutput } from '../console-log.ts';
+import { devicesOf } from '../devices.ts';
+import { machineEndTimeoutMs, machineStartTimeoutMs, powerButtonRepeatMs, processPollMs } from '../limits.ts';
+import { machineFiles } from '../machine-folder.ts';
+import { findMachineProcess, isSuspended, killMachine, waitGone } from '../machine-process.ts';
+import type { Power, PowerOptions } from '../port.ts';
+import { qemuArguments } from './arguments.ts';
+import { prepareFirmware } from './boot.ts';
+import { baseFilesOf, type Component } from './components.ts';
+import type { QemuDefinition } from './definition.ts';
+import { grant, type Machine, prepareDevice, requireDefinition } from './machine.ts';
+
+/** QEMU's run states (qapi/run-state.json). In any other state the machine runs or is about to. */
+const powerOfState: ReadonlyMap<string, Power> = new Map([
+  ['paused', 'paused'],
+  ['io-error', 'paused'],
+  ['inmigrate', 'incoming'],
+  ['finish-migrate', 'migrated'],
+  ['postmigrate', 'migrated'],
+  ['shutdown', 'off'],
+  ['guest-panicked', 'off'],
+  ['internal-error', 'off'],
+]);
+
+/** A process whose monitor is silent counts as running: it may be, and a second one must never start. */
+export const powerOf = async ({ id, folder, qemu, runtime }: Machine): Promise<Power> => {
+  const found = await findMachineProcess(folder, id);
+  if (!found) return 'stopped';
+  if (await isSuspended(found)) return 'frozen';
+  try {
+    const { status } = (await qemu.execute('query-status')) as { readonly status: string };
+    return powerOfState.get(status) ?? 'running';
+  } catch (error) {
+    if (!(await findMachineProcess(folder, id))) return 'stopped';
+    runtime.log.warn('machine does not answer its monitor', { machine: id, error: String(error) });
+    return 'running';
+  }
+};
+
+/** Ends the process, if there is one, and cleans up after it. `quit` lets QEMU flush its disks first. */
+export const endProcess = async ({ id, folder, qemu, runtime }: Machine, isForced = false): Promise<void> => {
+  const found = await findMachineProcess(folder, id);
+  if (found) {
+    if (isForced || (await isSuspended(found))) await killMachine(found);
+    // QEMU may close the monitor before it replies.
+    else await qemu.execute('quit').catch(() => undefined);
+    await waitGone(runtime, found, machineEndTimeoutMs).catch(async () => {
+      runtime.log.warn('machine does not quit, killing it', { machine: id });
+      await killMachine(found);
+      await waitGone(runtime, found, machineEndTimeoutMs);
+    });
+    await rm(join(folder, machineFiles.pid), { force: true });
+  }
+  await removeCgroups(runtime, folder);
+};
+
+const launch = async (
+  machine: Machine,
+  definition: QemuDefinition,
+  extra: readonly string[],
+): Promise<ChildProcess> => {
+  const { folder, launcher, programs } = machine;
+  await rm(join(folder, machineFiles.legacyMonitor), { force: true });
+  await symlink(machineFiles.monitor, join(folder, machineFiles.legacyMonitor));
+  await appendFile(join(folder, machineFiles.console), '');
+  await grant(machine, [
+    machineFiles.console,
+    ...(definition.hasConfigDrive ? [machineFiles.configDrive] : []),
+  ]);
+  await prepareFirmware(machine, definition.hardware);
+  const devices: Component[] = [];
+  for (const device of devicesOf(definition))
+    devices.push(...(await prepareDevice(machine, definition, device)));
+  // User-mode NICs need the host's network, which the data plane's namespace cannot reach.
+  const isUserMode = definition.nics.some(({ link }) => link.kind === 'user');
+  const networkNamespace = isUserMode ? undefined : await machine.fabric?.namespace();
+  return launcher.launch({
+    folder,
+    command: [programs.system, ...qemuArguments(programs, definition, devices), ...extra],
+    size: definition,
+    sharedFiles: baseFilesOf(definition),
+    deviceNodes: [
+      ...(programs.accel === 'kvm' ? ['/dev/kvm'] : []),
+      ...(networkNamespace ? ['/dev/net/tun'] : []),
+    ],
+    networkNamespace,
+  });
+};
+
+/** `extra` is added to QEMU's command line. */
+export const start = async (
+  machine: Machine,
+  definition: QemuDefinition,
+  extra: readonly string[] = [],
+): Promise<void> => {
+  const { id, folder, qemu } = machine;
+  const { clock, timers } = machine.runtime;
+  await endProcess(machine);
+  if (!extra.includes('-incoming')) await rm(join(folder, machineFiles.memory), { force: true });
+  const child = await launch(machine, definition, extra);
+  const endMs = clock.monotonicMs() + machineStartTimeoutMs;
+  while (clock.monotonicMs() < endMs) {
+    // The process found may be one that an earlier agent launched just before it died. Ours then exits.
+    const found = await findMachineProcess(folder, id);
+    if (found && (await qemu.execute('query-status').catch(() => false))) return qemu.relayFrames(definition);
+    if (!found && (child.exitCode !== null || child.signalCode !== null)) break;
+    await timers.sleep(processPollMs);
+  }
+  child.kill('SIGKILL');
+  await endProcess(machine, true);
+  throw new ShoalError(
+    // An overloaded host, a stalled disk or the guard may have held it up.
+    clock.monotonicMs() < endMs ? 'INTERNAL' : 'TIMEOUT',
+    `Cannot start machine ${id}: ${(await lastOutput(folder)) || 'QEMU gave no reason'}`,
+  );
+};
+
+/** Presses the power button. Resolves when the guest is off or the time is up. */
+const shutDownGuest = async (machine: Machine, { graceMs = 0, signal }: PowerOptions): Promise<void> => {
+  const { clock, timers } = machine.runtime;
+  const endMs = clock.monotonicMs() + graceMs;
+  let pressAtMs = 0;
+  while (clock.monotonicMs() < endMs && (await powerOf(machine)) === 'running') {
+    if (clock.monotonicMs() >= pressAtMs) {
+      await machine.qemu.execute('system_powerdown').catch(() => undefined);
+      pressAtMs = clock.monotonicMs() + powerButtonRepeatMs;
+    }
+    await timers.sleep(4 * processPollMs, signal);
+  }
+};
+
+export const setPower = async (
+  machine: Machine,
+  wanted: 'running' | 'paused' | 'stopped',
+  options: PowerOptions,
+): Promise<void> => {
+  const definition = await requireDefinition(machine);
+  if (wanted === 'stopped') {
+    await shutDownGuest(machine, options);
+    return endProcess(machine, options.isForced);
+  }
+  const power = await powerOf(machine);
+  if (power === wanted) return;
+  if (power === 'frozen' || power === 'incoming')
+    throw new ShoalError('BUSY', `Cannot change the power of machine ${machine.id}: it is ${power}`);
+  if (power === 'running') await machine.qemu.execute('stop');
+  else if (wanted === 'running' && (power === 'paused' || power === 'migrated'))
+    await machine.qemu.execute('cont');
+  else if (wanted === 'running') await start(machine, definition);
+  else throw new ShoalError('CONFLICT', `Cannot pause machine ${machine.id}: it is ${power}`);
+};

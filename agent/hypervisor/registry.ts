@@ -1,0 +1,92 @@
+/** Opens the drivers that this host can offer. A driver's code is loaded only if its program or its settings are there. */
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { asShoalError } from '../../proto/error.ts';
+import { openGuard } from './guard.ts';
+import { combineDrivers } from './host-drivers.ts';
+import type { DriverName, DriverParts, Hypervisor, MachineDriver, QemuSettings, Refusal } from './port.ts';
+import type { HypervisorSettings } from './settings.ts';
+
+export interface RegistrySettings extends QemuSettings {
+  /** The host's data directory. */
+  readonly directory: string;
+  readonly hypervisors?: HypervisorSettings | undefined;
+  /** Opened already, in place of all others: tests bring their own. */
+  readonly drivers?: Partial<Record<DriverName, MachineDriver | Refusal>> | undefined;
+}
+
+type Settings = HypervisorSettings & QemuSettings & { readonly directory: string };
+
+/** Resolves with undefined if the driver is neither found nor configured. */
+type Probe = (parts: DriverParts, settings: Settings) => Promise<MachineDriver | Refusal | undefined>;
+
+/** Containers, UML and Xen need root, for their namespaces and for tenant networks. */
+const isFound = (path: string): boolean => process.getuid?.() === 0 && existsSync(path);
+
+export const isDom0 = (): boolean =>
+  isFound('/proc/xen/capabilities') && readFileSync('/proc/xen/capabilities', 'utf8').includes('control_d');
+
+const probes: Partial<Record<DriverName, Probe>> = {
+  qemu: async (parts, settings) => (await import('./qemu/driver.ts')).openQemu(parts, settings),
+  lxc: async (parts, settings) =>
+    isFound('/usr/bin/lxc-start') ? (await import('./lxc/driver.ts')).openLxc(parts, settings) : undefined,
+  uml: async (parts, settings) =>
+    isFound('/usr/bin/linux.uml') ? (await import('./uml/driver.ts')).openUml(parts, settings) : undefined,
+  xen: async (parts, settings) =>
+    isDom0() ? (await import('./xen/driver.ts')).openXen(parts, settings) : undefined,
+  xenserver: async (parts, { xenserver, directory }) =>
+    xenserver && (await import('./xenserver/driver.ts')).openXenServer(parts, { ...xenserver, directory }),
+  esx: async (parts, { esx, directory }) =>
+    esx && (await import('./esx/driver.ts')).openEsx(parts, { ...esx, directory }),
+  hyperv: async (parts, { hyperv, directory }) =>
+    hyperv && (await import('./hyperv/driver.ts')).openHyperV(parts, { ...hyperv, directory }),
+};
+
+const machinesDirectory = (directory: string, name: DriverName): string =>
+  join(directory, name === 'qemu' ? 'machines' : `machines-${name}`);
+
+const probeAll = async (
+  parts: DriverParts,
+  { directory, accel, hypervisors = {} }: RegistrySettings,
+): Promise<NonNullable<RegistrySettings['drivers']>> => {
+  const found: RegistrySettings['drivers'] = {};
+  for (const [name, probe] of Object.entries(probes) as [DriverName, Probe][]) {
+    if (hypervisors.disabled?.includes(name)) continue;
+    const result = await probe(parts, {
+      ...hypervisors,
+      accel,
+      directory: machinesDirectory(directory, name),
+    }).catch((thrown: unknown): Refusal => ({ refusal: asShoalError(thrown).message }));
+    if (result)
+      found[name] = { ...result, ...('refusal' in result && { refusal: `${name}: ${result.refusal}` }) };
+  }
+  return found;
+};
+
+export interface OpenedDrivers {
+  /** A refusal if no driver can run here. */
+  readonly hypervisor: Hypervisor | Refusal;
+  /** Why drivers that the settings ask for cannot run. */
+  readonly problems: readonly string[];
+}
+
+export const openDrivers = async (parts: DriverParts, settings: RegistrySettings): Promise<OpenedDrivers> => {
+  const drivers = new Map<DriverName, MachineDriver>();
+  const [reasons, problems]: [string[], string[]] = [[], []];
+  for (const [name, result] of Object.entries(settings.drivers ?? (await probeAll(parts, settings)))) {
+    if ('refusal' in result) {
+      reasons.push(result.refusal);
+      if (name in (settings.hypervisors ?? {}))
+        problems.push(`It cannot use a configured hypervisor. ${result.refusal}`);
+    } else drivers.set(name as DriverName, result);
+  }
+  if (drivers.size === 0)
+    return {
+      hypervisor: { refusal: reasons.join('; ').slice(0, 1_000) || 'all hypervisors are disabled' },
+      problems,
+    };
+  if (reasons.length > 0) parts.runtime.log.info('some hypervisors cannot run here', { why: reasons });
+  const guard =
+    drivers.get('qemu')?.guard ?? openGuard(parts.runtime, machinesDirectory(settings.directory, 'qemu'));
+  return { hypervisor: await combineDrivers(drivers, guard), problems };
+};

@@ -1,0 +1,110 @@
+/** Reads the power of all machines in one request, and the host's capacity, in the background and on demand. */
+import { GiB, MiB } from '../../../proto/units.ts';
+import { coalesce } from '../../base/coalesce.ts';
+import { startReconciler } from '../../flow/reconciler.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import type { RemoteStatus } from '../port.ts';
+import { capacityPeriodMs, memoryReserveMiB, powerFreshMs, powerPeriodMs } from './limits.ts';
+import type { CompleteRecord, MachineRecords } from './machine-records.ts';
+import type { RemoteHost, RemotePower, Usage } from './remote-host.ts';
+
+export interface Monitor {
+  /** Undefined if the host has no such VM. Throws if the host cannot be asked. */
+  power(id: string, ageMsMax?: number): Promise<RemotePower | undefined>;
+  /** After anything that may have changed a machine's power: no reading that began earlier is used for it. */
+  invalidate(id: string): void;
+  status(): RemoteStatus;
+  stop(): Promise<void>;
+}
+
+interface MonitorParts {
+  readonly runtime: Runtime;
+  readonly host: RemoteHost;
+  readonly records: MachineRecords;
+  readonly closing: AbortSignal;
+  onChange(id: string): void;
+}
+
+interface Reading {
+  readonly power: RemotePower | undefined;
+  /** When the request began. */
+  readonly atMs: number;
+}
+
+/** What is free, and what shoal's own machines hold. The rest belongs to the hypervisor and to other VMs. */
+export const roomOf = (
+  { cpus, memoryBytes, diskBytes }: Usage,
+  own: readonly CompleteRecord[],
+): NonNullable<RemoteStatus['room']> => {
+  let [memory, disk] = [memoryBytes.free, diskBytes.free];
+  for (const { definition, isStarted } of own) {
+    if (isStarted) memory += definition.memoryMiB * MiB;
+    for (const { source } of definition.disks) disk += source.sizeBytes;
+  }
+  return {
+    vcpus: cpus,
+    memoryMiB: Math.max(0, Math.floor(Math.min(memory, memoryBytes.total) / MiB) - memoryReserveMiB),
+    diskGiB: Math.floor(Math.min(disk, diskBytes.total) / GiB),
+  };
+};
+
+export const startMonitor = (parts: MonitorParts, name: string): Monitor => {
+  const { runtime, host, records, closing } = parts;
+  const nowMs = (): number => runtime.clock.monotonicMs();
+  let readings = new Map<string, Reading>();
+  /** Machines that were changed since the latest request began. */
+  const outdated = new Set<string>();
+  let status: RemoteStatus = { room: undefined, problem: 'The host has not answered yet' };
+  let capacityAtMs = 0;
+  /** Repeated to callers until a reading succeeds. Waiting for a silent host would hold up the agent's other machines. */
+  let slowFailure: unknown;
+
+  const readPowers = coalesce(async (): Promise<Map<string, Reading>> => {
+    const [machines, atMs, before] = [records.allComplete(), nowMs(), readings];
+    outdated.clear();
+    const powers = await host.powers(machines, closing).catch((thrown: unknown) => {
+      slowFailure = nowMs() - atMs >= powerPeriodMs ? thrown : undefined;
+      throw thrown;
+    });
+    slowFailure = undefined;
+    const read = new Map(machines.map(({ id }, index) => [id, { power: powers[index], atMs }]));
+    readings = new Map([...read].filter(([id]) => !outdated.has(id)));
+    for (const [id, { power }] of readings) if (before.get(id)?.power !== power) parts.onChange(id);
+    return read;
+  });
+
+  const readRoom = async (): Promise<RemoteStatus['room']> => {
+    if (status.room && !status.problem && nowMs() - capacityAtMs < capacityPeriodMs) return status.room;
+    capacityAtMs = nowMs();
+    return roomOf(await host.usage(closing), records.allComplete());
+  };
+
+  /** A host that takes no new machines, as in maintenance, may still tell the power of those it has. */
+  const reconcile = async (): Promise<void> => {
+    const powers = records.allComplete().length > 0 ? readPowers(undefined) : undefined;
+    const [room, power] = await Promise.allSettled([readRoom(), powers]);
+    const failed = [power, room].find((outcome) => outcome.status === 'rejected');
+    const problem = failed && String(failed.reason?.message);
+    if (closing.aborted) return;
+    if (problem && problem !== status.problem)
+      runtime.log.warn('cannot use the remote host', { driver: name, problem });
+    if (!problem && status.problem) runtime.log.info('the remote host is ready', { driver: name });
+    status = { room: room.status === 'fulfilled' ? room.value : status.room, problem };
+  };
+  const reconciler = startReconciler({ runtime, reconcile }, { name, periodMs: powerPeriodMs });
+
+  return {
+    async power(id, ageMsMax = powerFreshMs) {
+      const known = readings.get(id);
+      if (known && nowMs() - known.atMs < ageMsMax) return known.power;
+      if (slowFailure && ageMsMax > 0) throw slowFailure;
+      return (await readPowers(undefined)).get(id)?.power;
+    },
+    invalidate(id) {
+      readings.delete(id);
+      outdated.add(id);
+    },
+    status: () => status,
+    stop: () => reconciler.stop(),
+  };
+};

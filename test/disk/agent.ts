@@ -1,0 +1,47 @@
+/** `agent.ts DIRECTORY`: an agent with its disks but no APIs, which takes calls from its parent process. */
+import { openContext } from '../../agent/compose/context.ts';
+import { openCore } from '../../agent/compose/core.ts';
+import { openVolumeDisks } from '../../agent/compose/disks.ts';
+import { openNode } from '../../agent/compose/node.ts';
+import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
+
+const runtime = systemRuntime({ level: process.env.SHOAL_LOG ?? 'error' });
+const context = openContext(
+  { runtime, directory: process.argv[2], stopping: new AbortController().signal },
+  new AsyncDisposableStack(),
+);
+const core = await openCore(await openNode(context));
+const disks = await openVolumeDisks(core);
+const { ring, tables, chunks, peer, formats } = core;
+for (const part of [ring, tables, chunks]) part.start();
+peer.invites.serve({ consume: async () => ({ expiresAtMs: null }), welcome: async () => null });
+
+const calls = {
+  ...disks,
+  invite: () => peer.invites.issue().token,
+  drain: (host) => ring.drain(host, true, 'test'),
+  findings: () => core.findings().map(({ text }) => text),
+  usedBytes: () => chunks.status().usedBytes,
+  usage: () => ({
+    cpuMs: (process.cpuUsage().user + process.cpuUsage().system) / 1000,
+    residentBytes: process.memoryUsage.rss(),
+  }),
+  isSettled(size) {
+    const { settled, members } = ring.describe();
+    return (
+      settled &&
+      members.length === size &&
+      formats.level() >= 2 &&
+      !tables.isMoving() &&
+      tables.status().whole
+    );
+  },
+};
+process.on('message', ({ id, name, args }) =>
+  Promise.try(calls[name], ...args).then(
+    (value) => process.send({ id, value }),
+    ({ code, message }) => process.send({ id, error: { code, message } }),
+  ),
+);
+process.once('disconnect', () => process.exit());
+process.send({ id: 0 });

@@ -1,0 +1,197 @@
+/** Seeded property tests of what takes bytes apart: log records, NBD, and qcow2. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { mkdtempDisposable } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Duplex } from 'node:stream';
+import test from 'ava';
+import { openQcow2 } from '../../agent/disk/image/qcow2.ts';
+import { encodeHead, encodeWriteHead, scanLog } from '../../agent/disk/log/format.ts';
+import { serveConnection } from '../../agent/disk/nbd/connection.ts';
+import { hasCode, ShoalError } from '../../proto/error.ts';
+import { prng } from '../sim/prng.ts';
+import { lacking, skipIf } from '../skip.ts';
+import { runProgram } from './rig.ts';
+
+const seeds = (count) => Array.from({ length: count }, (_, index) => prng(index + 1));
+
+test('log: a cut or a flipped bit yields whole records before it, and never a wrong one', (t) => {
+  for (const random of seeds(300)) {
+    const seed = random.int(2 ** 32);
+    const records = [];
+    let log = Buffer.alloc(0);
+    for (let left = 1 + random.int(5); left > 0; left--) {
+      const [block, count] = [random.int(2 ** 34), 1 + random.int(5)];
+      const data = Buffer.alloc(random.chance(0.3) ? 0 : count * 4096, random.int(256));
+      const head = data.length
+        ? encodeWriteHead(seed, log.length, block, data)
+        : encodeHead(seed, log.length, 'zero', block, count);
+      const seen = data.length
+        ? Array.from({ length: count }, (_, index) => `write ${block + index}`)
+        : [`zero ${block} ${count}`];
+      const padding = data.length ? [log.length + 16 + 4 * count, log.length + head.length] : [0, 0];
+      log = Buffer.concat([log, head, data]);
+      records.push({ end: log.length, seen, padding });
+    }
+    const scan = (bytes, withSeed = seed) => {
+      const seen = [];
+      const visitor = {
+        write: (block) => seen.push(`write ${block}`),
+        zero: (block, count) => seen.push(`zero ${block} ${count}`),
+      };
+      return { ...scanLog(withSeed, bytes, 0, visitor), seen };
+    };
+    const before = (at, stop) => {
+      const whole = records.filter(({ end }) => end <= at);
+      return { end: whole.at(-1)?.end ?? 0, stop, seen: whole.flatMap(({ seen }) => seen) };
+    };
+    const at = random.chance(0.5) ? random.int(log.length) : (records.at(-2)?.end ?? 0) + random.int(16);
+    t.deepEqual(scan(log.subarray(0, at)), before(at, 'short'));
+    t.deepEqual(scan(log, seed + 1), before(0, 'damaged'));
+    t.like(scan(Buffer.concat([log, encodeHead(seed, log.length, 'end')])), { stop: 'closed' });
+    log[at] ^= 1 << random.int(8);
+    const isPadding = records.some(({ padding: [from, to] }) => at >= from && at < to);
+    t.deepEqual(scan(log), isPadding ? before(log.length, 'short') : before(at, 'damaged'));
+  }
+});
+
+const number = (value, bytes) => Buffer.from(value.toString(16).padStart(2 * bytes, '0'), 'hex');
+const option = (kind, ...data) =>
+  Buffer.concat([Buffer.from('IHAVEOPT'), number(kind, 4), number(Buffer.concat(data).length, 4), ...data]);
+const request = (command, cookie, offset, length, flags = 0) =>
+  Buffer.concat([
+    number(0x25609513, 4),
+    number(flags, 2),
+    number(command, 2),
+    number(cookie, 8),
+    number(offset, 8),
+    number(length, 4),
+  ]);
+const diskBytes = 8192;
+
+/** Sends the bytes in random pieces, and resolves when the server has closed the connection. */
+const converse = async (random, input) => {
+  const [disk, output, calls, bugs] = [Buffer.alloc(diskBytes), [], [], []];
+  const range = (offset, length) => {
+    if (offset + length > diskBytes) throw new ShoalError('RANGE_NOT_SATISFIABLE', 'past the end');
+    return disk.subarray(offset, offset + length);
+  };
+  const device = {
+    sizeBytes: async () => diskBytes,
+    read: async (offset, length) => Buffer.from(range(offset, length)),
+    write: async (offset, bytes) => range(offset, bytes.length).set(bytes),
+    zero: async (offset, length) => void range(offset, length).fill(0),
+    flush: async () => void calls.push('flush'),
+    allocation: async (offset, length) => [{ length: range(offset, length).length, isHole: false }],
+  };
+  const socket = new Duplex({
+    read() {},
+    write(piece, _encoding, done) {
+      output.push(piece);
+      done();
+    },
+  });
+  const served = serveConnection(socket, device, {
+    info() {},
+    error: (_message, { error }) => bugs.push(error),
+  });
+  for (let at = 0; at < input.length; ) {
+    const end = at + 1 + random.int(random.pick([4, 500]));
+    socket.push(input.subarray(at, end));
+    at = end;
+  }
+  socket.push(null);
+  await served;
+  return { disk, output: Buffer.concat(output), calls, bugs };
+};
+
+test('nbd: requests take effect however they are cut, and each gets its own reply', async (t) => {
+  for (const random of seeds(50)) {
+    const [offset, length] = [random.int(4096), 1 + random.int(4096)];
+    const payload = Buffer.alloc(length, 1 + random.int(255));
+    const input = Buffer.concat([
+      ...[number(3, 4), option(1, Buffer.from('any name'))],
+      ...[request(1, 1, offset, length, 1), payload],
+      ...[request(1, 2, diskBytes, length), payload],
+      ...[
+        request(0, 3, offset, length),
+        request(99, 4, 0, 0),
+        request(2, 5, 0, 0),
+        request(4, 6, 0, diskBytes),
+      ],
+    ]);
+    const { disk, output, calls } = await converse(random, input);
+    t.true(disk.subarray(offset, offset + length).equals(payload));
+    t.deepEqual(calls, ['flush']);
+    const reply = (cookie, error, data = Buffer.alloc(0)) =>
+      Buffer.concat([number(0x67446698, 4), number(error, 4), number(cookie, 8), data]);
+    const replies = [reply(1, 0), reply(2, 22), reply(3, 0, payload), reply(4, 22)];
+    t.true(replies.every((each) => output.includes(each)));
+    t.is(output.length, 18 + 10 + Buffer.concat(replies).length);
+  }
+});
+
+test('nbd: a damaged conversation ends without an internal error', async (t) => {
+  const context = [number(0, 4), number(1, 4), number(15, 4), Buffer.from('base:allocation')];
+  const sound = Buffer.concat([
+    ...[
+      number(3, 4),
+      option(3),
+      option(8),
+      option(9, ...context),
+      option(10, ...context),
+      option(7, number(0, 6)),
+    ],
+    ...[
+      request(1, 1, 0, 4),
+      Buffer.alloc(4),
+      request(0, 2, 0, 512),
+      request(7, 3, 0, 512),
+      request(6, 4, 0, 9),
+      request(3, 5, 0, 0),
+    ],
+  ]);
+  t.deepEqual((await converse(prng(0), sound)).calls, ['flush']);
+  for (const random of seeds(500)) {
+    const input = Buffer.from(sound);
+    for (let left = 1 + random.int(3); left > 0; left--)
+      input[random.int(input.length)] = random.pick([0, 1, 255, random.int(256)]);
+    t.deepEqual((await converse(random, input)).bugs, []);
+  }
+});
+
+skipIf(test, lacking('qemu-utils'))(
+  'qcow2: a damaged image reads as something or is called damaged',
+  async (t) => {
+    await using folder = await mkdtempDisposable(join(tmpdir(), 'shoal-qcow2-'));
+    const [raw, path] = [join(folder.path, 'raw'), join(folder.path, 'qcow2')];
+    writeFileSync(raw, Buffer.alloc(8192, 'text'));
+    let refusals = 0;
+    for (const compression of ['zlib', 'zstd']) {
+      await runProgram(
+        'qemu-img',
+        'convert',
+        '-c',
+        '-f',
+        'raw',
+        '-O',
+        'qcow2',
+        '-o',
+        `cluster_size=1024,compression_type=${compression}`,
+        raw,
+        path,
+      );
+      const sound = readFileSync(path);
+      const used = [...sound.keys()].filter((at) => at < 112 || sound[at] !== 0);
+      for (const random of seeds(300)) {
+        const bytes = Buffer.from(sound);
+        for (let left = 1 + random.int(3); left > 0; left--) bytes[random.pick(used)] = random.int(256);
+        const read = async (offset, into) => into.fill(0).set(bytes.subarray(offset, offset + into.length));
+        await openQcow2({ sizeBytes: bytes.length, read })
+          .then((image) => Promise.all([image.read(0, Buffer.alloc(8192)), image.hasData(0, 8192)]))
+          .catch((error) => (hasCode(error, 'DAMAGED') ? refusals++ : t.fail(error.stack)));
+      }
+    }
+    t.true(refusals > 100);
+  },
+);

@@ -1,0 +1,83 @@
+import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test from 'ava';
+import { planCgroups, removeCgroups } from '../../agent/hypervisor/confine/cgroup.ts';
+import { grantFiles, machineUid } from '../../agent/hypervisor/confine/machine-user.ts';
+import { connectIn } from '../../agent/hypervisor/machine-folder.ts';
+import { MiB } from '../../proto/units.ts';
+import { fakeRuntime } from '../fake/http.ts';
+import { skipIf } from '../skip.ts';
+
+const size = { vcpus: 2, memoryMiB: 1024 };
+const bytes = String(1552 * MiB);
+
+test("cgroups: in v1 a machine is under the agent's groups", (t) => {
+  t.deepEqual(planCgroups('4:memory:/a.service\n3:cpuset:/\n2:cpu,cpuacct:/\n0::/\n', 'm', size), [
+    { path: 'memory/a.service/m', settings: { 'memory.limit_in_bytes': bytes } },
+    { path: 'cpu,cpuacct/m', settings: { 'cpu.cfs_quota_us': '225000' } },
+  ]);
+});
+
+test("cgroups: in v2 a machine is outside the agent's service", (t) => {
+  t.like(planCgroups('0::/system.slice/shoal.service\n', 'm', size), [
+    { path: 'shoal.machines/m', settings: { 'memory.max': bytes, 'cpu.max': '225000 100000' } },
+  ]);
+});
+
+const asRoot = skipIf(test, process.getuid?.() !== 0 && 'it needs root');
+
+asRoot('cgroups: an agent without /sys/fs/cgroup creates groups, and one with it removes them', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'shoal-cgroup-'));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  const script = `
+    import { createCgroups } from './agent/hypervisor/confine/cgroup.ts';
+    await createCgroups({ log: console }, process.argv[1], { vcpus: 1, memoryMiB: 64 });`;
+  const withFreshSys = ['--mount', '--net', 'sh', '-ec', 'mount -t sysfs sysfs /sys; exec "$@"', 'sh'];
+  execFileSync('unshare', [...withFreshSys, process.execPath, '-e', script, folder], { timeout: 120_000 });
+  const groups = readFileSync(join(folder, 'cgroups'), 'utf8')
+    .split('\n')
+    .map((path) => join('/sys/fs/cgroup', path));
+  t.true(groups.every(existsSync));
+  await removeCgroups(fakeRuntime(), folder);
+  t.false(groups.some(existsSync));
+});
+
+asRoot('users: callers that ask at once for the user of a new machine all get the same', async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'shoal-user-'));
+  t.teardown(() => rmSync(directory, { recursive: true }));
+  const folder = join(directory, 'machine');
+  mkdirSync(join(folder, 'run'), { recursive: true });
+  const ask = async (name) => {
+    writeFileSync(join(folder, name), '');
+    await grantFiles({ first: 10_000, last: 60_000 }, folder, [name]);
+    return statSync(join(folder, name)).uid;
+  };
+  const uids = await Promise.all(['a', 'b', 'c'].map(ask));
+  t.deepEqual([...new Set(uids)], [await machineUid(folder)]);
+});
+
+test('sockets: the agent does not follow a link in place of a socket', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'shoal-link-'));
+  const server = createServer().listen(join(folder, 'real.sock'));
+  t.teardown(() => {
+    server.close();
+    rmSync(folder, { recursive: true });
+  });
+  await once(server, 'listening');
+  symlinkSync('real.sock', join(folder, 'link.sock'));
+  (await connectIn(folder, 'real.sock')).destroy();
+  await t.throwsAsync(connectIn(folder, 'link.sock'), { message: /not a socket/ });
+});

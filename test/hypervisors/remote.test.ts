@@ -1,0 +1,74 @@
+/** What can be checked of the remote drivers without a host. The rest is in `test/hypervisors/`. */
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { registerHooks } from 'node:module';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test from 'ava';
+import { Value } from 'typebox/value';
+import { openDrivers } from '../../agent/hypervisor/registry.ts';
+import { HypervisorSettings } from '../../agent/hypervisor/settings.ts';
+import { GiB, MiB } from '../../proto/units.ts';
+import { fakeRuntime } from '../fake/http.ts';
+import { takePorts } from '../ports.ts';
+
+const names = ['esx', 'xenserver', 'hyperv'];
+const exampleOf = (name: string) => {
+  const page = readFileSync(join(import.meta.dirname, `../../docs/operate/hypervisors/${name}.md`), 'utf8');
+  return JSON.parse(`{${/```json(.*?)```/s.exec(page)[1]}}`).hypervisors[name];
+};
+
+test.serial(
+  "remote drivers: a driver's code loads only when it is configured, and opens without its host",
+  async (t) => {
+    const loaded = new Set();
+    registerHooks({
+      load(url, context, next) {
+        loaded.add(/hypervisor\/(esx|xenserver|hyperv)\//.exec(url)?.[1]);
+        return next(url, context);
+      },
+    });
+    const directory = mkdtempSync(join(tmpdir(), 'shoal-remote-'));
+    t.teardown(() => rmSync(directory, { recursive: true }));
+    const nowhere = { address: '127.0.0.1', port: await takePorts() };
+    const disabled = ['qemu', 'lxc', 'uml', 'xen'];
+    for (const [index, name] of names.entries()) {
+      const hypervisors = { disabled, [name]: { ...exampleOf(name), ...nowhere } };
+      const { hypervisor } = await openDrivers({ runtime: fakeRuntime() }, { directory, hypervisors });
+      t.deepEqual([...hypervisor.drivers.keys()], [name]);
+      await hypervisor.close();
+      t.deepEqual([...loaded].filter(Boolean), names.slice(0, index + 1));
+    }
+  },
+);
+
+test("remote drivers: the manual's settings are valid, and values that could be more than data are not", (t) => {
+  const isValid = (name: string, more: object = {}) =>
+    Value.Check(HypervisorSettings, { [name]: { ...exampleOf(name), ...more } });
+  for (const name of names) {
+    t.true(isValid(name));
+    t.true(isValid(name, { address: '2001:db8::1' }));
+    for (const address of ['-oProxyCommand=x', 'root:secret@host', 'https://host', 'a b', ''])
+      t.false(isValid(name, { address }), address);
+  }
+  for (const folder of ['D:\\a"b', 'D:\\*', 'D:\\..', 'D:\\a\nrm x', '\\\\server\\share', 'D:\\vms\\'])
+    t.false(isValid('hyperv', { folder }), folder);
+  for (const hostKey of [undefined, '', 'ssh-ed25519 AAAA\n* ssh-ed25519 BBBB'])
+    t.false(isValid('hyperv', { hostKey }));
+  t.false(isValid('esx', { datastore: 'a] ../b' }));
+  t.false(isValid('esx', { fingerprint: '' }));
+});
+
+test("remote drivers: the room is what is free and what shoal's machines hold, up to the total", async (t) => {
+  const { roomOf } = await import('../../agent/hypervisor/remote/monitor.ts');
+  const usage = {
+    cpus: 8,
+    memoryBytes: { total: 8192 * MiB, free: 2048 * MiB },
+    diskBytes: { total: 100 * GiB, free: 50 * GiB },
+  };
+  const machine = (isStarted: boolean) => ({
+    isStarted,
+    definition: { memoryMiB: 1024, disks: [{ source: { sizeBytes: 30 * GiB } }] },
+  });
+  t.deepEqual(roomOf(usage, []), { vcpus: 8, memoryMiB: 1536, diskGiB: 50 });
+  t.deepEqual(roomOf(usage, [machine(true), machine(false)]), { vcpus: 8, memoryMiB: 2560, diskGiB: 100 });
+});
