@@ -26,6 +26,11 @@ const releases = [
     commit: 'e8f4945',
     refusal: /its data has format \d+, and this release reads formats up to 4/,
   },
+  {
+    format: 5,
+    commit: '3990000',
+    refusal: /its data has format \d+, and this release reads formats up to 5/,
+  },
 ];
 
 const uploadImage = async (host, token, bytes) => {
