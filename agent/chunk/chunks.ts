@@ -156,7 +156,7 @@ export const openChunks = async (
       codes: () => wideEnough(ring),
       rekeep: rekeep({ copies, stripes, buffers, throttle: rekeeping }),
     }),
-    single: singleChunks({ rpc, ring, copies, stripes }),
+    single: singleChunks({ rpc, ring, members, copies, stripes }),
     status() {
       const look = async (): Promise<void> => {
         space.copies = await files.space();

@@ -52,6 +52,8 @@ export const stragglersPerHostMax = 4;
 export const stragglerPatienceMs = 500;
 /** ... and without any where nothing has come from the host for this long. */
 export const stragglerSilentMs = 2 * secondMs;
+/** Partitions with more owners up are preferred only if they are this share of all, which takes 32 draws on average. */
+export const wellPlacedShareMin = 1 / 32;
 /** How often a put or a read starts over because an owner told it that its layout is old. */
 export const staleLayoutRetriesMax = 5;
 /** Wait for the newer layout to arrive by gossip before such a retry. */

@@ -139,6 +139,8 @@ export interface ChunkBody {
 
 /** Chunks that the caller cuts and names itself, kept as they are. The caller also remembers which it has to release. */
 export interface SingleChunks {
+  /** False if other ids have more owners that are up now. Only advice: any id may be put. */
+  isWellPlaced(id: ChunkId): boolean;
   /** Durable when it resolves. `id` is the hash of the bytes. Throws as `ContentStore.write`. */
   put(id: ChunkId, body: ChunkBody, user: string, claim: Claim): Promise<void>;
   /** Verified. Throws DAMAGED when no good copy is left. */

@@ -1,18 +1,22 @@
 /** Direct access to chunks, for callers with their own layout and checksums, such as disks. */
+import type { Members } from '../membership/port.ts';
 import type { Rpc } from '../peer/port.ts';
 import type { Ring } from '../ring/port.ts';
 import type { Keepers } from './keepers.ts';
 import type { SingleChunks } from './port.ts';
 import { answerOver, askOver } from './replica/ask.ts';
+import { openPlacement } from './replica/placement.ts';
 
 export const singleChunks = ({
   rpc,
   ring,
+  members,
   copies,
   stripes,
 }: {
   readonly rpc: Rpc;
-  readonly ring: Pick<Ring, 'owners' | 'partitionOf'>;
+  readonly ring: Ring;
+  readonly members: Members;
   readonly copies: Keepers;
   readonly stripes: Keepers;
 }): SingleChunks => {
@@ -22,6 +26,7 @@ export const singleChunks = ({
     return null;
   });
   return {
+    isWellPlaced: openPlacement(ring, members),
     async put(id, { bytes, signal, released }, user, claim) {
       const referred = copies.references.add([{ id, length: bytes.length }], user, claim);
       const sent = Promise.withResolvers<void>();

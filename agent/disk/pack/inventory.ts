@@ -24,6 +24,7 @@ export interface Item extends UsedChunk {
 type Owner = Pick<DiskRecord, 'id' | 'uid'>;
 
 export interface Inventory {
+  readonly isWellPlaced: SingleChunks['isWellPlaced'];
   store(disk: Owner, item: Item, body: ChunkBody): Promise<void>;
   /** Takes a reference to a chunk that somebody else keeps alive meanwhile. */
   share(disk: Owner, item: Item): Promise<void>;
@@ -53,6 +54,7 @@ export const openInventory = (
 ): Inventory => {
   const rows = tables.rows<Item>({ name: 'disk.chunk' });
   return {
+    isWellPlaced: chunks.isWellPlaced,
     async store(disk, item, body) {
       await rows.put(disk.uid, keyOf(item), item);
       await chunks.put(item.id, body, userOf(disk, item), claimOf(disk, item));

@@ -2,13 +2,13 @@
 
 import { ShoalError } from '../../../proto/error.ts';
 import type { ChunkId } from '../../../proto/ids.ts';
-import { chunkIdOf } from '../../chunk/chunk-name.ts';
 import { blocksOf } from '../blocks.ts';
 import { giveBuffer, takeBuffer } from '../buffers.ts';
 import { type Cipher, checksum, checksumSeed, type Salted } from '../cipher.ts';
 import { packSlotsMax, packsInFlightMax } from '../limits.ts';
 import { blockBytes } from '../port.ts';
 import type { BlobRef, DiskRecord, PackRef } from '../record.ts';
+import { drawPackId } from './draw-id.ts';
 import type { Inventory, Item } from './inventory.ts';
 import { blobHeadBytes, packBytes, slotBytes, slotPosition } from './pack-reader.ts';
 
@@ -49,7 +49,7 @@ export const writePacks = async <T>(
     open.bytes.set(ref.salt, ref.slots * slotBytes);
     const bytes = open.bytes.subarray(0, packBytes(ref.slots));
     open = undefined;
-    ref.id = chunkIdOf(bytes);
+    ref.id = drawPackId(bytes, inventory.isWellPlaced);
     const item = { id: ref.id, length: bytes.length, version: disk.version };
     items.push(item);
     const stored = inventory.store(disk, item, { bytes, signal, released: () => giveBuffer(bytes) });

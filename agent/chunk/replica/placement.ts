@@ -1,0 +1,53 @@
+/**
+ * Which chunk ids are worth writing now. A caller that can vary its bytes, such as a disk with its packs, draws ids until
+ * one is well placed. It then needs no host that is down, and gets all its copies at once.
+ */
+import type { ChunkId, HostId } from '../../../proto/ids.ts';
+import type { Members } from '../../membership/port.ts';
+import type { OwnerSet, Ring } from '../../ring/port.ts';
+import { wellPlacedShareMin } from '../limits.ts';
+
+/** Worse than any number of absent owners. */
+const noQuorum = Number.MAX_SAFE_INTEGER;
+
+/** The most owners that are down in any live layout version. */
+const shortfallOf = (sets: readonly OwnerSet[], isUp: (host: HostId) => boolean): number =>
+  Math.max(
+    0,
+    ...sets.map(({ owners, quorum }) => {
+      const up = owners.filter(isUp).length;
+      return up < quorum ? noQuorum : owners.length - up;
+    }),
+  );
+
+/** The smallest shortfall that a few draws reach. A quorum is worth more draws, as long as any partition has one. */
+const acceptedOf = (shortfalls: readonly number[]): number => {
+  const usable = shortfalls.filter((shortfall) => shortfall !== noQuorum).sort((a, b) => a - b);
+  return usable[Math.ceil(shortfalls.length * wellPlacedShareMin) - 1] ?? usable.at(-1) ?? noQuorum;
+};
+
+/** Unlike `isReachable`, this avoids a host as soon as it is suspected. */
+export const isUp = (members: Members, host: HostId): boolean =>
+  host === members.self || (members.isReachable(host) && members.get(host)?.state !== 'suspect');
+
+/** Returns `SingleChunks.isWellPlaced`. */
+export const openPlacement = (ring: Ring, members: Members): ((id: ChunkId) => boolean) => {
+  const shortfallAt = (partition: number): number =>
+    shortfallOf(ring.ownerSets(partition), (host) => isUp(members, host));
+  let cached = { state: '', accepted: 0 };
+  const accepted = (): number => {
+    const up = members.list().flatMap(({ hostId }) => (isUp(members, hostId) ? hostId : []));
+    const state = [ring.oldest, ring.newest, ...up].join();
+    if (cached.state !== state) {
+      const shortfalls = Array.from({ length: ring.partitionCount }, (_, partition) =>
+        shortfallAt(partition),
+      );
+      cached = { state, accepted: acceptedOf(shortfalls) };
+    }
+    return cached.accepted;
+  };
+  return (id) => {
+    const shortfall = shortfallAt(ring.partitionOf(id));
+    return shortfall === 0 || shortfall <= accepted();
+  };
+};

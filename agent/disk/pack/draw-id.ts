@@ -1,0 +1,18 @@
+/**
+ * Chooses where a pack is stored. A pack ends with a copy of its salt, which only makes its hash unique: readers take the
+ * salt from the block map. So the last byte is free to change, and each value gives another id with other owners.
+ */
+import type { ChunkId } from '../../../proto/ids.ts';
+import { chunkIdOf } from '../../chunk/chunk-name.ts';
+
+/** The values of a byte. If none is well placed, the put may fail, and is repeated with a new salt. */
+const drawsMax = 256;
+
+/** Changes the last byte of `pack`, and returns its hash. */
+export const drawPackId = (pack: Uint8Array, isWellPlaced: (id: ChunkId) => boolean): ChunkId => {
+  for (let draws = 1; ; draws++) {
+    const id = chunkIdOf(pack);
+    if (isWellPlaced(id) || draws === drawsMax) return id;
+    pack[pack.length - 1] = (pack.at(-1) ?? 0) + 1;
+  }
+};
