@@ -95,7 +95,7 @@ export const startAgent = async (
       leftovers.start();
     },
   );
-  void identity.tend(stopping.signal);
+  identity.tend(stopping.signal);
 
   const running = parts.move();
   return {

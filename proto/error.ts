@@ -97,3 +97,12 @@ export const asShoalError = (thrown: unknown): ShoalError =>
 
 export const hasCode = (thrown: unknown, ...codes: ErrorCode[]): thrown is ShoalError =>
   thrown instanceof ShoalError && codes.includes(thrown.code);
+
+/** May the same call succeed later? The table above decides. A caller that knows better names the codes where it differs. */
+export const isTransient = (
+  thrown: unknown,
+  { also = [], except = [] }: { readonly also?: ErrorCode[]; readonly except?: ErrorCode[] } = {},
+): boolean =>
+  thrown instanceof ShoalError &&
+  (thrown.retryable || also.includes(thrown.code)) &&
+  !except.includes(thrown.code);

@@ -2,12 +2,14 @@
  * All that keeps one kind of things, copies or stripes: puts and gets them, mends, compares, collects and scrubs. What a
  * stripe does otherwise than a copy is in its `Kind`; everything else is written once, here and below.
  */
+
 import type { ChunkId, HostId } from '../../proto/ids.ts';
 import { mapLimit } from '../base/map-limit.ts';
 import type { Members } from '../membership/port.ts';
 import type { Rpc } from '../peer/port.ts';
 import type { Ring } from '../ring/port.ts';
 import type { Log, Runtime } from '../runtime/ports.ts';
+import { type Reconciler, startReconciler } from '../runtime/reconciler.ts';
 import type { KeyValue } from '../store/key-value.ts';
 import { sub } from '../store/namespace.ts';
 import { census } from './disk/census.ts';
@@ -17,7 +19,6 @@ import { type Debts, debts as openDebts } from './gc/debt.ts';
 import { orphans } from './gc/orphans.ts';
 import type { References } from './gc/reference.ts';
 import * as limits from './limits.ts';
-import { type Loop, startLoop } from './pacing/loop.ts';
 import type { Throttle } from './pacing/throttle.ts';
 import type { Judges } from './port.ts';
 import { compareWith } from './repair/compare.ts';
@@ -114,7 +115,7 @@ export const openKeepers = (
   const { name, ring, files, references } = kind;
   const parts = { runtime: { ...runtime, log }, log, ring, members, clock: runtime.clock, files, references };
   const storeOf = (what: string): KeyValue => sub(world.keyValue, `${name}-${what}`);
-  const loops: Record<string, Loop> = {};
+  const loops: Record<string, Reconciler> = {};
   const later = (what: string, work: Promise<unknown>): void =>
     void work.catch((thrown: unknown) => log.warn(`${what} failed`, { thrown }));
 
@@ -238,11 +239,16 @@ export const openKeepers = (
   };
   const keep = (
     what: string,
-    everyMs: number,
+    periodMs: number,
     firstAfterMs: number,
-    work: Parameters<typeof startLoop>[1]['work'],
+    reconcile: (signal: AbortSignal) => Promise<unknown>,
   ): void => {
-    loops[what] = startLoop(parts, { name: `${name} ${what}`, everyMs, firstAfterMs, work });
+    // Most of these periods are long already, and repair must not fall behind.
+    const pace = { periodMs, firstAfterMs, backoffPeriodsMax: 1 };
+    loops[what] = startReconciler(
+      { runtime: parts.runtime, reconcile },
+      { name: `${name} ${what}`, ...pace },
+    );
   };
 
   return {

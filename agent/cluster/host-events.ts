@@ -6,13 +6,12 @@
 import type { HostId } from '../../proto/ids.ts';
 import { secondMs } from '../../proto/units.ts';
 import { drawUuid } from '../base/uuid.ts';
-import type { Reconciler } from '../flow/port.ts';
-import { startReconciler } from '../flow/reconciler.ts';
 import type { Journal } from '../journal/port.ts';
 import type { Formats } from '../membership/formats.ts';
 import type { Member, Members } from '../membership/port.ts';
 import type { Rpc } from '../peer/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
+import { type Reconciler, startReconciler } from '../runtime/reconciler.ts';
 import type { Tables } from '../table/port.ts';
 
 const eventsFormat = 5;

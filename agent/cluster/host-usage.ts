@@ -3,13 +3,12 @@ import { readdir, readFile } from 'node:fs/promises';
 import { cpus, freemem, totalmem } from 'node:os';
 import { usageRoutes } from '../../proto/rest/cluster/usage.ts';
 import { secondMs } from '../../proto/units.ts';
-import type { Reconciler } from '../flow/port.ts';
-import { startReconciler } from '../flow/reconciler.ts';
 import { openUsageHistory, total, type UsageReading, usagePeriodMs } from '../flow/usage-history.ts';
 import type { ApiServer } from '../http/port.ts';
 import type { Members } from '../membership/port.ts';
 import type { Rpc } from '../peer/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
+import { type Reconciler, startReconciler } from '../runtime/reconciler.ts';
 import { findHost } from './serve-hosts.ts';
 
 const askTimeoutMs = 5 * secondMs;

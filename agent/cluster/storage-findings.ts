@@ -4,10 +4,10 @@
  */
 import { type CheckResult, clusterFinding } from '../../proto/finding.ts';
 import { GiB, MiB, minuteMs, secondMs } from '../../proto/units.ts';
-import { startReconciler } from '../flow/reconciler.ts';
 import type { Member, Members } from '../membership/port.ts';
 import { hostsAt, isClusterFull } from '../membership/storage-room.ts';
 import type { Runtime } from '../runtime/ports.ts';
+import { startReconciler } from '../runtime/reconciler.ts';
 import { nameList } from './wording.ts';
 
 const projectsNamedMax = 5;

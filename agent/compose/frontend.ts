@@ -3,12 +3,12 @@
 import { ShoalError } from '../../proto/error.ts';
 import { checkOf } from '../../proto/finding.ts';
 import { endpointRoutes } from '../../proto/rest/cluster/endpoint.ts';
-import { startReconciler } from '../flow/reconciler.ts';
 import type { Frontend } from '../http/frontend.ts';
 import { certificateCheckMs, endpointsMax } from '../http/limits.ts';
 import type { Http } from '../http/port.ts';
 import { openCertificates } from '../http/tls/certificates.ts';
 import { openPanel } from '../panel/serve.ts';
+import { startReconciler } from '../runtime/reconciler.ts';
 import { certificateNames } from './certificate-names.ts';
 import type { Core } from './core.ts';
 import { portsOf } from './host-config.ts';

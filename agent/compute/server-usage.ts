@@ -2,7 +2,6 @@
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { MiB } from '../../proto/units.ts';
-import { startReconciler } from '../flow/reconciler.ts';
 import {
   openUsageHistory,
   total,
@@ -13,6 +12,7 @@ import {
 import type { Diagnostics, Hypervisor, Refusal } from '../hypervisor/port.ts';
 import type { Rpc } from '../peer/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
+import { startReconciler } from '../runtime/reconciler.ts';
 import type { Claims } from './host/claims.ts';
 import { consoleTimeoutMs } from './limits.ts';
 

@@ -1,24 +1,23 @@
 /** Waiting out hosts that do not answer. */
-import { hasCode, ShoalError } from '../../proto/error.ts';
+import { isTransient } from '../../proto/error.ts';
 import { backoffMs } from '../base/backoff.ts';
 import type { Runtime } from '../runtime/ports.ts';
 
 /** A host that is still starting answers NOT_IMPLEMENTED. DAMAGED is final, because every owner has answered. */
-export const isTransient = (error: unknown): boolean =>
-  hasCode(error, 'NOT_ON_ROSTER', 'NOT_IMPLEMENTED') ||
-  (error instanceof ShoalError && error.retryable && error.code !== 'DAMAGED');
+export const canWaitOut = (error: unknown): boolean =>
+  isTransient(error, { also: ['NOT_ON_ROSTER', 'NOT_IMPLEMENTED'], except: ['DAMAGED'] });
 
 export interface RetryOptions {
   readonly signal?: AbortSignal;
   /** After this long the last error is thrown. Default: never. */
   readonly forMs?: number;
-  /** Default `isTransient`. */
+  /** Default `canWaitOut`. */
   shouldRetry?(error: unknown): boolean;
 }
 
 export const retry = async <T>(
   { clock, timers, chance }: Runtime,
-  { signal, forMs = Number.POSITIVE_INFINITY, shouldRetry = isTransient }: RetryOptions,
+  { signal, forMs = Number.POSITIVE_INFINITY, shouldRetry = canWaitOut }: RetryOptions,
   work: () => Promise<T>,
 ): Promise<T> => {
   const endMs = clock.monotonicMs() + forMs;

@@ -10,7 +10,7 @@ import type { SegmentWriter } from './log/segment-writer.ts';
 import type { Parts } from './parts.ts';
 import { blockBytes } from './port.ts';
 import type { DiskRecord } from './record.ts';
-import { isTransient, retry, within } from './retry.ts';
+import { canWaitOut, retry, within } from './retry.ts';
 import { allEnded } from './store.ts';
 
 export interface DiskWriter {
@@ -114,7 +114,7 @@ export const openWriter = (
       try {
         return await work();
       } catch (error) {
-        if (isTransient(error) || (await log.refresh()).version === version) throw error;
+        if (canWaitOut(error) || (await log.refresh()).version === version) throw error;
         throw new ShoalError('BUSY', `Disk ${taken.id} has a new root`);
       }
     });

@@ -13,5 +13,3 @@ export const retryMostMs = 10 * secondMs;
 export const finishedKeptMs = hourMs;
 /** Outcomes kept at most: finishing ever more sagas within the hour must not grow the store. */
 export const finishedKeptMax = 4096;
-/** Errors in a row double a reconciler's own wait up to this many periods. */
-export const reconcileBackoffPeriodsMax = 8;

@@ -33,10 +33,3 @@ export interface Sagas {
   /** Carry on with what a killed agent left. */
   resume(): Promise<void>;
 }
-
-export interface Reconciler {
-  readonly name: string;
-  /** Look now. Pokes while it runs lead to one more run. */
-  poke(): void;
-  stop(): Promise<void>;
-}

@@ -3,7 +3,9 @@
  * and the roles still stand is looked up in copies that are seconds old at most, and never older than the token
  * itself: whoever got a role and then a token can use both at once on any host.
  */
+
 import { hasCode } from '../../proto/error.ts';
+import { boundedMap } from '../base/bounded-map.ts';
 import type { DomainRef, Principal, Scope } from '../http/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { type Delegation, delegationOf } from './delegation.ts';
@@ -94,7 +96,7 @@ export const openAuthenticator = ({
   readonly directory: Directory;
   readonly signer: Signer;
 }): Authenticator => {
-  const verified = new Map<string, SignedToken>();
+  const verified = boundedMap<string, SignedToken>(tokensCachedMax);
 
   const read = async (token: string): Promise<TokenPayload> => {
     const known = verified.get(token);
@@ -105,8 +107,6 @@ export const openAuthenticator = ({
     }
     const signed = await readToken(signer, token);
     verified.set(token, signed);
-    const oldest = verified.keys().next();
-    if (verified.size > tokensCachedMax && !oldest.done) verified.delete(oldest.value);
     return signed.payload;
   };
 

@@ -5,7 +5,9 @@
  * A load that was under way when its key was dropped may have read the old row, so its result is handed to those
  * who wait but not kept.
  */
+
 import { asShoalError } from '../../proto/error.ts';
+import { boundedMap } from '../base/bounded-map.ts';
 import type { Clock } from '../runtime/ports.ts';
 import { cacheEntriesMax, freshMs, staleMs } from './limits.ts';
 
@@ -30,7 +32,7 @@ export const openCache = <Value>(
   { clock }: { readonly clock: Clock },
   load: (key: string) => Promise<Value | undefined>,
 ): FreshCache<Value> => {
-  const entries = new Map<string, Entry<Value>>();
+  const entries = boundedMap<string, Entry<Value>>(cacheEntriesMax);
   const loads = new Map<string, Load<Value>>();
 
   const keep = (
@@ -39,11 +41,8 @@ export const openCache = <Value>(
     startedAtMs: number,
     startedAtWallMs: number,
   ): void => {
-    entries.delete(key);
-    if (value === undefined) return;
-    entries.set(key, { value, loadedAtMs: startedAtMs, loadedAtWallMs: startedAtWallMs });
-    const oldest = entries.keys().next();
-    if (entries.size > cacheEntriesMax && !oldest.done) entries.delete(oldest.value);
+    if (value === undefined) entries.delete(key);
+    else entries.set(key, { value, loadedAtMs: startedAtMs, loadedAtWallMs: startedAtWallMs });
   };
 
   const start = (key: string): Load<Value> => {

@@ -2,7 +2,9 @@
  * All records of identity, the seconds-old copies that tokens are checked with, and the word to the other hosts
  * when one changes.
  */
+
 import type { ShoalError } from '../../proto/error.ts';
+import { boundedMap } from '../base/bounded-map.ts';
 import type { Gossip } from '../peer/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { Registers, Tables } from '../table/port.ts';
@@ -102,11 +104,10 @@ const duplicate =
 
 /** Finds a record by id alone. A place never changes, so it is remembered. */
 const byId = <Row extends { readonly id: string; readonly name: string }>(records: NamedRecords<Row>) => {
-  const places = new Map<string, string>();
+  const places = boundedMap<string, string>(cacheEntriesMax);
   return async (id: string): Promise<Row | undefined> => {
     const place = places.get(id) ?? (await records.scopeOf(id));
     if (place === undefined) return undefined;
-    if (places.size >= cacheEntriesMax) places.clear();
     places.set(id, place);
     return records.get(place, id);
   };

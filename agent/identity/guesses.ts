@@ -8,8 +8,10 @@
  *
  * So no guesser can keep a user out at another address. A refused attempt is neither checked nor counted.
  */
+
 import { hash } from 'node:crypto';
 import { minuteMs, secondMs } from '../../proto/units.ts';
+import { boundedMap } from '../base/bounded-map.ts';
 import { networkOf } from '../http/arrival.ts';
 import { tooManyRequests } from '../http/request-shares.ts';
 import type { Clock } from '../runtime/ports.ts';
@@ -35,16 +37,9 @@ interface Window {
   readonly endsAtMs: number;
 }
 
-/** Forgets the entry that was set longest ago. */
-const remember = <Value>(entries: Map<string, Value>, key: string, value: Value): void => {
-  entries.delete(key);
-  entries.set(key, value);
-  if (entries.size > guessKeysMax) entries.delete(entries.keys().next().value ?? key);
-};
-
 export const openGuesses = (clock: Clock, currentBound: () => number): Guess => {
-  const windows = new Map<string, Window>();
-  const loggedIn = new Map<string, true>();
+  const windows = boundedMap<string, Window>(guessKeysMax);
+  const loggedIn = boundedMap<string, true>(guessKeysMax);
   // Attempts that are sent all at once wait here, and so meet the failures of those before them.
   const inTurn = openTurns({
     runningMax: Number.POSITIVE_INFINITY,
@@ -53,7 +48,7 @@ export const openGuesses = (clock: Clock, currentBound: () => number): Guess => 
   });
 
   const windowOf = (key: string): Window => {
-    const [window, nowMs] = [windows.get(key), clock.monotonicMs()];
+    const [window, nowMs] = [windows.peek(key), clock.monotonicMs()];
     return window && nowMs < window.endsAtMs ? window : { failures: 0, endsAtMs: nowMs + minuteMs };
   };
 
@@ -77,7 +72,7 @@ export const openGuesses = (clock: Clock, currentBound: () => number): Guess => 
     const fail = (): void => {
       for (const key of [pair, from, target]) {
         const { failures, endsAtMs } = windowOf(key);
-        remember(windows, key, { failures: failures + weight, endsAtMs });
+        windows.set(key, { failures: failures + weight, endsAtMs });
       }
     };
     admit();
@@ -88,7 +83,7 @@ export const openGuesses = (clock: Clock, currentBound: () => number): Guess => 
         fail();
         throw thrown;
       });
-      if (proof) remember(loggedIn, pair, true);
+      if (proof) loggedIn.set(pair, true);
       else fail();
       return proof;
     };

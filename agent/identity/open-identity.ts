@@ -4,6 +4,7 @@
  *     http routes -> use cases -> directory (registers, grants, copies) -> tables
  *                        \-> tokens signed by this host's key
  */
+
 import { hourMs } from '../../proto/units.ts';
 import { mapLimit } from '../base/map-limit.ts';
 import type { ProjectResources } from '../flow/project-resources.ts';
@@ -12,6 +13,7 @@ import { keystoneShape } from '../http/shape.ts';
 import type { Journal } from '../journal/port.ts';
 import type { Gossip } from '../peer/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
+import { startReconciler } from '../runtime/reconciler.ts';
 import type { Tables } from '../table/port.ts';
 import { type AdminAccess, openAdminAccess } from './admin-access.ts';
 import { serveApplicationCredential } from './api/application-credential.ts';
@@ -100,7 +102,7 @@ export interface Identity {
   /** For the S3 door: the secret of an access key and who calls with it. */
   readonly ec2Secret: Ec2['secretOf'];
   /** Sweeps what expired, about every hour, until the signal aborts. Never throws. */
-  tend(signal: AbortSignal): Promise<void>;
+  tend(signal: AbortSignal): void;
 }
 
 /** Keystone answers 400 where others answer 415. */
@@ -222,17 +224,14 @@ export const openIdentity = async (
     signIn: openSignIn(issue),
     ec2Secret: ec2.secretOf,
     domainOf: async (project) => (await directory.recent.project.get(project))?.domainId,
-    async tend(signal) {
-      const log = runtime.log.with({ part: 'identity' });
-      while (!signal.aborted) {
-        try {
-          // All hosts sweep; chance keeps them from doing it in the same minute.
-          await runtime.timers.sleep(hourMs * (0.5 + runtime.chance.random()), signal);
-          await directory.revocations.sweep();
-        } catch (error) {
-          if (!signal.aborted) log.warn('sweep failed', { error: String(error) });
-        }
-      }
+    tend(signal) {
+      // All hosts sweep; chance keeps them from doing it in the same minute.
+      const waitMs = (): number => hourMs * (0.5 + runtime.chance.random());
+      const sweeps = startReconciler(
+        { runtime, reconcile: () => directory.revocations.sweep().then(waitMs) },
+        { name: 'identity', periodMs: hourMs, firstAfterMs: waitMs(), backoffPeriodsMax: 1 },
+      );
+      signal.addEventListener('abort', sweeps.stop);
     },
   };
 };

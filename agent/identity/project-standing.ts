@@ -3,6 +3,7 @@
  * wait while identity's records have no quorum. So one failed read makes the last known answer count, and further
  * reads run in the background until one succeeds.
  */
+import { boundedMap } from '../base/bounded-map.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { Directory } from './directory.ts';
 import { cacheEntriesMax, freshMs, standingWaitMs } from './limits.ts';
@@ -35,7 +36,7 @@ export const openProjectStanding = (
   { clock, timers }: Pick<Runtime, 'clock' | 'timers'>,
   { recent, changes }: Pick<Directory, 'recent' | 'changes'>,
 ): StandingOf => {
-  const entries = new Map<string, Entry>();
+  const entries = boundedMap<string, Entry>(cacheEntriesMax);
 
   const read = async (id: string): Promise<ProjectStanding> => {
     const project = await recent.project.get(id);
@@ -68,9 +69,7 @@ export const openProjectStanding = (
   return async (id) => {
     if (!isProjectId(id)) return 'none';
     const entry = entries.get(id) ?? { standing: 'active', askedAtMs: 0, changes: -1, isUnsure: false };
-    entries.delete(id);
     entries.set(id, entry);
-    if (entries.size > cacheEntriesMax) entries.delete(entries.keys().next().value ?? id);
     const isOutdated = entry.changes !== changes() || clock.monotonicMs() - entry.askedAtMs >= freshMs;
     if (isOutdated && !entry.reading) refresh(id, entry);
     if (!entry.isUnsure) await entry.reading;

@@ -2,6 +2,7 @@
  * Who a caller is, put together from a dozen copies of records (`cache.ts`): asked for with every request, and the same for
  * all that a busy client sends within a moment. It is kept for that moment, and not beyond the first word that anything changed.
  */
+import { boundedMap } from '../base/bounded-map.ts';
 import type { Clock } from '../runtime/ports.ts';
 import { standingMs, standingsKeptMax } from './limits.ts';
 
@@ -16,7 +17,7 @@ export const openStandings = <Value>(
   { clock, changes }: { readonly clock: Pick<Clock, 'monotonicMs'>; readonly changes: () => number },
   load: (key: string) => Promise<Value | undefined>,
 ): ((key: string) => Promise<Value | undefined>) => {
-  const kept = new Map<string, Standing<Value>>();
+  const kept = boundedMap<string, Standing<Value>>(standingsKeptMax);
   return async (key) => {
     const found = kept.get(key);
     const beganMs = clock.monotonicMs();
@@ -27,8 +28,6 @@ export const openStandings = <Value>(
     // What was read before the change may be what it was before.
     if (value === undefined || changes() !== seen) return value;
     kept.set(key, { value, beganMs, changes: seen });
-    const [oldest] = kept.keys();
-    if (kept.size > standingsKeptMax && oldest !== undefined) kept.delete(oldest);
     return value;
   };
 };

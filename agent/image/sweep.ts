@@ -1,5 +1,5 @@
 /** Cleans up after hosts that died: ends their leases, runs their imports again, and deletes what they wrote. */
-import { startReconciler } from '../flow/reconciler.ts';
+import { startReconciler } from '../runtime/reconciler.ts';
 import type { LedKeys } from '../table/port.ts';
 import { withoutLease } from './blobs.ts';
 import type { Context } from './context.ts';

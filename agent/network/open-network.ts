@@ -1,9 +1,10 @@
 /** The Network service: one store of records, used by the API, by Compute and by this host's data plane. */
-import type { Reconciler } from '../flow/port.ts';
+
 import type { Formats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
 import type { Gossip } from '../peer/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
+import type { Reconciler } from '../runtime/reconciler.ts';
 import type { Tables } from '../table/port.ts';
 import { ownShards } from '../table/transaction/own-shards.ts';
 import { visibleNetworks } from './model/access.ts';

@@ -2,13 +2,13 @@
 import { objectRoutes } from '../../proto/rest/object.ts';
 import type { Route } from '../../proto/rest/route.ts';
 import type { ContentStore } from '../chunk/port.ts';
-import { startReconciler } from '../flow/reconciler.ts';
 import { openReservations } from '../flow/reservations.ts';
 import type { ApiServer } from '../http/port.ts';
 import type { StandingOf } from '../identity/project-standing.ts';
 import type { SignIn } from '../identity/sign-in.ts';
 import type { Journal } from '../journal/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
+import { startReconciler } from '../runtime/reconciler.ts';
 import type { Tables } from '../table/port.ts';
 import { openRates, type RateLimits } from './access/rates.ts';
 import { openContainers } from './container/containers.ts';

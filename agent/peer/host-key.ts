@@ -12,6 +12,7 @@
  * hyperswarm also uses the key for Diffie-Hellman, which is safe beside signing (Thormarker, "On using the same
  * key pair for Ed25519 and an X25519 based KEM", 2021).
  */
+
 import {
   createPrivateKey,
   createPublicKey,
@@ -28,6 +29,7 @@ import { peerIdFromPublicKey, peerIdFromString } from '@libp2p/peer-id';
 import { ShoalError } from '../../proto/error.ts';
 import { type HostId, parseHostId } from '../../proto/ids.ts';
 import { readFileIfExists, writeFileAtomic } from '../base/atomic-file.ts';
+import { boundedMap } from '../base/bounded-map.ts';
 
 export interface HostKey {
   readonly hostId: HostId;
@@ -44,9 +46,9 @@ export interface HostKey {
 /** Fixed DER heads of RFC 8410 before the 32 key bytes. */
 const publicKeyHead = Buffer.from('302a300506032b6570032100', 'hex');
 
-const keyObjects = new Map<HostId, KeyObject>();
 /** Keys are parsed once; a peer that invents host ids must not grow the memory. */
 const keyObjectsMax = 4_096;
+const keyObjects = boundedMap<HostId, KeyObject>(keyObjectsMax);
 
 export const hostIdOfPublicKey = (publicKey: Uint8Array): HostId =>
   parseHostId(peerIdFromPublicKey(publicKeyFromRaw(publicKey)).toString());
@@ -70,7 +72,6 @@ const keyObjectOf = (hostId: HostId): KeyObject => {
   if (known) return known;
   const der = Buffer.concat([publicKeyHead, publicKeyOf(hostId)]);
   const key = createPublicKey({ key: der, format: 'der', type: 'spki' });
-  if (keyObjects.size >= keyObjectsMax) keyObjects.clear();
   keyObjects.set(hostId, key);
   return key;
 };

@@ -1,4 +1,5 @@
 /** Files that are written whole and durable, and read whole. Large ones bypass the page cache until they are read twice. */
+
 import {
   close as closeFile,
   closeSync,
@@ -16,6 +17,7 @@ import {
 } from 'node:fs';
 import { promisify } from 'node:util';
 import { crc32 } from 'node:zlib';
+import { boundedMap } from '../../base/bounded-map.ts';
 import { directBytesMin, recentReadsMax } from '../limits.ts';
 import { type BufferPool, wholeBlocks } from '../pacing/buffer-pool.ts';
 
@@ -90,13 +92,12 @@ export const wholeFileReader = (): ((
   path: string,
   buffers: BufferPool,
 ) => Promise<Uint8Array | undefined>) => {
-  const recent = new Set<number>();
+  const recent = boundedMap<number, true>(recentReadsMax);
   /** Most large chunks are read once. Filling the page cache with them costs more CPU than all the rest of a download. */
   const wasReadRecently = (path: string): boolean => {
     const key = crc32(path);
-    const wasRead = recent.delete(key);
-    recent.add(key);
-    if (recent.size > recentReadsMax) recent.delete(recent.values().next().value ?? key);
+    const wasRead = recent.has(key);
+    recent.set(key, true);
     return wasRead;
   };
   return async (path, buffers) => {

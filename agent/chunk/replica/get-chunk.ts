@@ -5,8 +5,10 @@
  * Where no owner has a good copy, others are asked, one after the other: an owner of before keeps its copy until the owners
  * of now have read theirs (`stray.ts`), and one of these may have rotted before it became the only one.
  */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
+import { boundedMap } from '../../base/bounded-map.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Ring } from '../../ring/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
@@ -55,7 +57,7 @@ export const getChunk = ({
   bad(host: HostId, id: ChunkId): void;
 }): GetChunk => {
   const speeds = latency(runtime.clock);
-  const hints = new Map<ChunkId, HostId>();
+  const hints = boundedMap<ChunkId, HostId>(hintsMax);
 
   const candidates = (id: ChunkId): HostId[] => {
     const others = ring.owners(ring.partitionOf(id)).filter((host) => host !== ring.self);
@@ -173,10 +175,7 @@ export const getChunk = ({
       return bytes.length;
     },
     hint(id, host) {
-      hints.delete(id);
       hints.set(id, host);
-      const [oldest] = hints.keys();
-      if (hints.size > hintsMax && oldest) hints.delete(oldest);
     },
     async part(id, at, into, signal) {
       if (await files.readPart(id, at, into)) return true;

@@ -7,8 +7,10 @@
  * Where too few of those who should have one have a good one, all others are asked for any, as for whole chunks (`get-chunk.ts`):
  * who held it before keeps its fragments until the holders of now have read theirs.
  */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
+import { boundedMap } from '../../base/bounded-map.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { abortReason } from '../content/cut.ts';
@@ -59,7 +61,7 @@ export const getStripe = ({
   bad(host: HostId, stripe: ChunkId): void;
 }): GetChunk => {
   const speeds = latency(runtime.clock);
-  const hints = new Map<ChunkId, HostId>();
+  const hints = boundedMap<ChunkId, HostId>(hintsMax);
 
   const indexesOf = (stripe: ChunkId): number[] => {
     const { data, parity } = knownCode(stripe);
@@ -274,10 +276,7 @@ export const getStripe = ({
       return fetched + bytes.length;
     },
     hint(stripe, host) {
-      hints.delete(stripe);
       hints.set(stripe, host);
-      const [oldest] = hints.keys();
-      if (hints.size > hintsMax && oldest) hints.delete(oldest);
     },
     async anywhere(stripe, signal, callersBuffers) {
       const bytes = await elsewhere(stripe, signal, 'read');

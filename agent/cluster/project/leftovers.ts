@@ -8,10 +8,10 @@ import { isDeepStrictEqual } from 'node:util';
 import { type CheckResult, clusterFinding } from '../../../proto/finding.ts';
 import { countsText } from '../../../proto/project-purge.ts';
 import type { ProjectResources } from '../../flow/project-resources.ts';
-import { startReconciler } from '../../flow/reconciler.ts';
 import type { DeletedProjectRow, DeletedProjects } from '../../identity/deleted-projects.ts';
 import type { StandingOf } from '../../identity/project-standing.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { startReconciler } from '../../runtime/reconciler.ts';
 import { countPeriodMs, countsMax, itemsShownMax, noteKeptMs, searchPeriodMs } from './limits.ts';
 import { listResources } from './purge-pass.ts';
 

@@ -11,10 +11,10 @@ import { SettingEntries, type SettingEntry } from '../../../proto/message/settin
 import { readFileIfExists, writeFileAtomic } from '../../base/atomic-file.ts';
 import { ceiling } from '../../base/ceiling.ts';
 import { serial } from '../../base/serial.ts';
-import { startReconciler } from '../../flow/reconciler.ts';
 import { checker } from '../../peer/check.ts';
 import type { Rpc } from '../../peer/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { startReconciler } from '../../runtime/reconciler.ts';
 
 const method = 'settings.exchange';
 const exchangePeriodMs = 5_000;

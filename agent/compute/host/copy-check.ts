@@ -4,6 +4,7 @@
  */
 
 import type { ShoalError } from '../../../proto/error.ts';
+import { isTransient } from '../../../proto/error.ts';
 import { deadline } from '../../base/deadline.ts';
 import { orAbort } from '../../base/or-abort.ts';
 import type { LeaseHolder } from '../lease/holder.ts';
@@ -91,7 +92,6 @@ export const checkCopy = async (
  * Whether a failed step is tried again, instead of putting the server in ERROR. A start fails in many ways while a disk
  * is not served, as when the host finds after a power cut that its export is lost.
  */
-export const isTransient = (parts: DiskParts, server: Server, error: ShoalError): boolean =>
-  error.retryable ||
-  (error.code === 'DISK_FULL' && !hasLocalDisks(server)) ||
+export const shouldRetryStep = (parts: DiskParts, server: Server, error: ShoalError): boolean =>
+  isTransient(error, { also: hasLocalDisks(server) ? [] : ['DISK_FULL'] }) ||
   machineExports(parts, server.id).some(({ state }) => state !== 'serving');

@@ -1,10 +1,9 @@
 /** What this host reports to `shoal health` about its servers. */
 import { type CheckResult, hostFinding } from '../../../proto/finding.ts';
 import { minuteMs } from '../../../proto/units.ts';
-import type { Reconciler } from '../../flow/port.ts';
-import { startReconciler } from '../../flow/reconciler.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
 import { findUnplaceable, type RulesByServer } from '../place/dry-run.ts';
 import type { Placer } from '../place/placer.ts';
 import type { Server } from '../records.ts';

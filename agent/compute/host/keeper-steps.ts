@@ -24,7 +24,7 @@ import { type PurgeParts, purgeServer } from '../server/purge-server.ts';
 import { releasePorts } from '../server/server-ports.ts';
 import { failed } from '../server/server-state.ts';
 import { isSameRoom } from './claims.ts';
-import { isTransient } from './copy-check.ts';
+import { shouldRetryStep } from './copy-check.ts';
 import { openTaskFailures } from './give-up.ts';
 import { machineExports, releaseExports } from './machine-disks.ts';
 import { bindPorts } from './machine-nics.ts';
@@ -271,7 +271,7 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
       if (step.do === 'nothing') return;
       // The other parts end the move themselves.
       if (step.do === 'move' && step.part !== 'arrive' && step.part !== 'leave') return;
-      const mayPass = isTransient(parts, server, error) && !taskFailures.isHopeless(server);
+      const mayPass = shouldRetryStep(parts, server, error) && !taskFailures.isHopeless(server);
       // A server that has just lost its host must not wait for the next pass.
       if (mayPass && server.move) parts.lookSoon(server.id);
       if (step.do === 'build') {

@@ -12,8 +12,8 @@
 import { ShoalError } from '../../../proto/error.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import { keyedSerial } from '../../base/serial.ts';
-import { startReconciler } from '../../flow/reconciler.ts';
 import { driverOf } from '../../hypervisor/host-drivers.ts';
+import { startReconciler } from '../../runtime/reconciler.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
 import { keeperParallelMax, keeperPeriodMs, looksInARowMax, walkPageRows } from '../limits.ts';
 import { indexPartition, type Server } from '../records.ts';

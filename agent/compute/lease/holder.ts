@@ -4,10 +4,10 @@ import { coalesce } from '../../base/coalesce.ts';
 import { deadline } from '../../base/deadline.ts';
 import { orAbort } from '../../base/or-abort.ts';
 import { serial } from '../../base/serial.ts';
-import { startReconciler } from '../../flow/reconciler.ts';
 import type { Hypervisor, Permits } from '../../hypervisor/port.ts';
 import type { Fabric } from '../../network/fabric/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { startReconciler } from '../../runtime/reconciler.ts';
 import { type Leases, leaseMs, parkedLeaseMs, renewed, renewPeriodMs } from './lease.ts';
 
 /** Without a quorum, a stopping agent gives up parking after this. */

@@ -3,10 +3,9 @@
  * time waited and on compare-and-set. Gossip chooses who watches, and makes a watcher wait longer.
  */
 import { minuteMs, secondMs } from '../../../proto/units.ts';
-import type { Reconciler } from '../../flow/port.ts';
-import { startReconciler } from '../../flow/reconciler.ts';
 import type { Member, Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
 import { expiryOf, type Lease, type Leases } from './lease.ts';
 
 const watchPeriodMs = secondMs;

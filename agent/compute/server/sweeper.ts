@@ -13,10 +13,9 @@
 
 import { hourMs } from '../../../proto/units.ts';
 import { throttle } from '../../chunk/pacing/throttle.ts';
-import type { Reconciler } from '../../flow/port.ts';
-import { startReconciler } from '../../flow/reconciler.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
 import type { LedKeys } from '../../table/port.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
 import type { ServerAttachment } from '../../volume/port.ts';

@@ -11,7 +11,7 @@ import type { Device } from '../nbd/port.ts';
 import type { Parts } from '../parts.ts';
 import type { ExportRequest, ExportStatus } from '../port.ts';
 import type { Holder } from '../record.ts';
-import { isTransient, retry, within } from '../retry.ts';
+import { canWaitOut, retry, within } from '../retry.ts';
 import { takeOver } from '../takeover.ts';
 import { type DiskWriter, openWriter } from '../writer.ts';
 import { openDevice } from './device.ts';
@@ -110,7 +110,7 @@ export const openExport = (
   const shouldRetry = (error: unknown): boolean => {
     obstacle = asShoalError(error);
     tell();
-    return isTransient(error) || hasCode(error, 'DISK_FULL', 'DAMAGED');
+    return canWaitOut(error) || hasCode(error, 'DISK_FULL', 'DAMAGED');
   };
   const take = async (): Promise<void> => {
     const record = await retry(runtime, { signal, shouldRetry }, async () => {

@@ -75,7 +75,7 @@ const openRaw = (content: Content, readChunk: ReadImageChunk): ImageBytes => {
 };
 
 export const openBaseImages = (packs: PackReader, readChunk: ReadImageChunk): BaseImages => {
-  const opened = openLru<ImageBytes>(openImagesMax, () => 1);
+  const opened = openLru<ImageBytes>(openImagesMax);
   const content: BaseImages['content'] = async (base) =>
     manifestCodec.decode(await packs.blob(base.manifest));
   const inspect: BaseImages['inspect'] = async (image) => {

@@ -39,7 +39,7 @@ export const openChunkCache = async (
   const fetches = gate(imageFetchesMax);
   const remove = (path: string): void => void rm(path, { force: true }).catch(() => {});
   for (const name of await readdir(directory)) remove(join(directory, name));
-  const recent = openLru<Buffer>(imageFetchesMax, () => 1);
+  const recent = openLru<Buffer>(imageFetchesMax);
   const files = openLru<Cached>(
     imageCacheChunksMax,
     () => 1,

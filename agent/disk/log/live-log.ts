@@ -12,7 +12,7 @@ import { segmentsMax } from '../limits.ts';
 import type { MapEditor } from '../map/map-editor.ts';
 import type { Parts } from '../parts.ts';
 import { type DiskRecord, nextVersion, segmentName } from '../record.ts';
-import { isTransient, retry } from '../retry.ts';
+import { canWaitOut, retry } from '../retry.ts';
 import { fenced } from '../takeover.ts';
 import { createSegment, dropCopies, isMisplaced } from './placement.ts';
 import { openSegmentWriter, type SegmentWriter } from './segment-writer.ts';
@@ -159,7 +159,7 @@ export const openLiveLog = (
       const error = await work().then(() => undefined, asShoalError);
       if (hasCode(error, 'GONE')) life.abort(error);
       if (error && !signal.aborted && error.code !== problems[name]?.code)
-        runtime.log[isTransient(error) ? 'info' : 'warn'](`a disk cannot ${name} its log yet`, {
+        runtime.log[canWaitOut(error) ? 'info' : 'warn'](`a disk cannot ${name} its log yet`, {
           disk: id,
           error,
         });

@@ -36,7 +36,7 @@ export interface PackReader {
 
 export const openPackReader = (chunks: SingleChunks, cipher: Cipher, signal: AbortSignal): PackReader => {
   // Reads that meet the same bad copy share one fetch.
-  const wholes = openLru<Uint8Array>(1, () => 1);
+  const wholes = openLru<Uint8Array>(1);
 
   const unpack = (pack: PackRef, slot: number, stored: Buffer, into: Uint8Array): boolean => {
     const seed = checksumSeed(pack) + slot;

@@ -2,9 +2,10 @@
  * Background work on disks. A writer's host looks after the disks that it writes, and the host that deleted something
  * starts on it at once. Whatever they miss, the leader of the disk's shard finds in the registers.
  */
+
 import { asShoalError, hasCode } from '../../../proto/error.ts';
 import { gate } from '../../chunk/pacing/gate.ts';
-import { startLoop } from '../../chunk/pacing/loop.ts';
+import { startReconciler } from '../../runtime/reconciler.ts';
 import { paced } from '../../table/rows/paced.ts';
 import type { LiveLog } from '../log/live-log.ts';
 import { recoverLog } from '../log/recover.ts';
@@ -79,8 +80,8 @@ export const startJanitor = (parts: Parts, logs: () => readonly LiveLog[]): Jani
   const startWanted = async (): Promise<void> => {
     for (const id of wanted) if (!running.has(id) && wanted.delete(id)) running.set(id, run(id));
   };
-  const every = (everyMs: number, name: string, work: () => Promise<void>) =>
-    startLoop(parts, { name, everyMs, firstAfterMs: everyMs, work });
+  const every = (periodMs: number, name: string, reconcile: () => Promise<void>) =>
+    startReconciler({ runtime, reconcile }, { name, periodMs, firstAfterMs: periodMs, backoffPeriodsMax: 1 });
   const worker = every(sweepEveryMs, 'tidying disks', startWanted);
   const poke = (id: string): void => {
     wanted.add(id);

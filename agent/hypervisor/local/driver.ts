@@ -8,7 +8,7 @@ import type { Duplex } from 'node:stream';
 import { ShoalError } from '../../../proto/error.ts';
 import { MiB } from '../../../proto/units.ts';
 import { keyedSerial } from '../../base/serial.ts';
-import { startReconciler } from '../../flow/reconciler.ts';
+import { startReconciler } from '../../runtime/reconciler.ts';
 import { type Launcher, openLauncher } from '../confine/launcher.ts';
 import { readConsoleLog, trimLogs } from '../console-log.ts';
 import { checkDevices } from '../devices.ts';

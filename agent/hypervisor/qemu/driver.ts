@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
 import { MiB } from '../../../proto/units.ts';
 import { keyedSerial } from '../../base/serial.ts';
-import { startReconciler } from '../../flow/reconciler.ts';
+import { startReconciler } from '../../runtime/reconciler.ts';
 import { openLauncher } from '../confine/launcher.ts';
 import { readConsoleLog, trimLogs } from '../console-log.ts';
 import { openGuard } from '../guard.ts';

@@ -1,8 +1,8 @@
 /** Reads the power of all machines in one request, and the host's capacity, in the background and on demand. */
 import { GiB, MiB } from '../../../proto/units.ts';
 import { coalesce } from '../../base/coalesce.ts';
-import { startReconciler } from '../../flow/reconciler.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { startReconciler } from '../../runtime/reconciler.ts';
 import type { RemoteStatus } from '../port.ts';
 import { capacityPeriodMs, memoryReserveMiB, powerFreshMs, powerPeriodMs } from './limits.ts';
 import type { CompleteRecord, MachineRecords } from './machine-records.ts';

@@ -2,7 +2,7 @@
  * Runs an image's import task. Its input is in the cluster or at a URL, so any host can run it, and run it again from the
  * start after another host died. The image changes in one step at the end.
  */
-import { asShoalError, hasCode, ShoalError } from '../../../proto/error.ts';
+import { asShoalError, type ErrorCode, isTransient, ShoalError } from '../../../proto/error.ts';
 import type { Uuid } from '../../../proto/ids.ts';
 import { gate } from '../../chunk/pacing/gate.ts';
 import { inCluster, locationsOf, splitKey } from '../blobs.ts';
@@ -23,8 +23,8 @@ interface Parts extends Pick<Context, 'runtime' | 'settings' | 'rows' | 'quotas'
   readonly stopping: AbortSignal;
 }
 
-const isTransient = (thrown: unknown): boolean =>
-  hasCode(thrown, 'QUORUM_MISSED', 'CONTENDED', 'TIMEOUT', 'BUSY');
+/** A source that cannot be read, or a limit that is reached, fails the import instead of delaying it. */
+const finalCodes: ErrorCode[] = ['UNREACHABLE', 'CLIENT_TIMEOUT', 'DAMAGED', 'NO_CAPACITY', 'RATE_LIMITED'];
 
 const failed = (row: ImageRow, task: Task, { code, message }: ShoalError, atMs: number): ImageRow => ({
   ...changeTask(row, {
@@ -116,7 +116,7 @@ export const openImports = (parts: Parts): Imports => {
     const targets = [...new Set([clusterStoreName, ...task.stores])];
     await withLease({ id, name: 'importing', stores: targets, begin, signal: stopping }, (held) =>
       work(held, task).catch(async (thrown) => {
-        if (held.signal.aborted || isTransient(thrown)) throw thrown;
+        if (held.signal.aborted || isTransient(thrown, { except: finalCodes })) throw thrown;
         log.warn('import failed', { id, thrown });
         const atMs = clock.wallMs();
         return held.commit((old) => failed(old, task, asShoalError(thrown), atMs));

@@ -3,11 +3,10 @@
  * After an upgrade it also rebuilds the index that older hosts did not keep.
  */
 import type { HostId } from '../../../proto/ids.ts';
-import type { Reconciler } from '../../flow/port.ts';
-import { startReconciler } from '../../flow/reconciler.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
 import { shardOf } from '../../table/transaction/keys.ts';
 import { ownShards } from '../../table/transaction/own-shards.ts';
 import { rebuildBoundIndex } from '../model/bound-ports.ts';

@@ -8,7 +8,7 @@
  * A death between the object and the end of its lines delivers them twice. No request waits for its line.
  */
 import { asShoalError } from '../../../proto/error.ts';
-import { startReconciler } from '../../flow/reconciler.ts';
+import { startReconciler } from '../../runtime/reconciler.ts';
 import type { KeyValue } from '../../store/key-value.ts';
 import type { Context } from '../context.ts';
 import {

@@ -5,7 +5,9 @@
  *
  * https://docs.openstack.org/swift/latest/ratelimit.html
  */
+
 import { ShoalError } from '../../../proto/error.ts';
+import { boundedMap } from '../../base/bounded-map.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { rateBufferMs, ratedMax, rateWaitMs } from '../limits.ts';
 import type { Target, Use } from './access.ts';
@@ -28,8 +30,8 @@ export const openRates = (
   { clock, timers }: Pick<Runtime, 'clock' | 'timers'>,
   currentLimits: () => RateLimits,
 ): Rates => {
-  /** When the next write of each may begin, longest unused first. */
-  const turns = new Map<string, number>();
+  /** When the next write of each may begin. */
+  const turns = boundedMap<string, number>(ratedMax);
 
   const book = (key: string, perSecond: number): number => {
     const nowMs = clock.monotonicMs();
@@ -37,10 +39,7 @@ export const openRates = (
     const waitMs = Math.max(0, turnMs - nowMs);
     if (waitMs > rateWaitMs)
       throw new ShoalError('RATE_LIMITED', `Too many writes: the limit is ${perSecond} a second`);
-    turns.delete(key);
     turns.set(key, turnMs + 1000 / perSecond);
-    const [oldest] = turns.keys();
-    if (turns.size > ratedMax && oldest !== undefined) turns.delete(oldest);
     return waitMs;
   };
 

@@ -2,6 +2,7 @@
  * What a policy says about a request. One statement that denies is enough; else one that allows; else nothing, and
  * access lists have the word.
  */
+import { boundedMap } from '../../base/bounded-map.ts';
 import type { Principal } from '../../http/port.ts';
 import { policiesKeptMax } from '../limits.ts';
 import { conditionHolds } from './condition.ts';
@@ -75,15 +76,12 @@ export const decidePolicy = (
   return verdict;
 };
 
-const kept = new Map<string, readonly Statement[]>();
+const kept = boundedMap<string, readonly Statement[]>(policiesKeptMax);
 
 /** A stored policy, parsed once while it is in use. */
 export const statementsOf = (text: string, bucket?: string): readonly Statement[] => {
   const name = `${bucket ?? ''}\0${text}`;
   const found = kept.get(name) ?? parsePolicy(text, bucket);
-  kept.delete(name);
   kept.set(name, found);
-  const oldest = kept.keys().next();
-  if (kept.size > policiesKeptMax && !oldest.done) kept.delete(oldest.value);
   return found;
 };

@@ -8,8 +8,10 @@
  * Whoever reads second sees what the other wrote first, so an object that was acknowledged is never swallowed by
  * a deletion that found the container empty. A mark left by a killed agent hinders nobody.
  */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { newUuid, type Uuid } from '../../../proto/ids.ts';
+import { boundedMap } from '../../base/bounded-map.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import type { Tally } from '../../table/port.ts';
@@ -37,18 +39,14 @@ export const openContainers = (
   const { containers, objects, versions } = records;
 
   /** Incarnations as they were last looked up here. */
-  const incarnations = new Map<string, Uuid>();
+  const incarnations = boundedMap<string, Uuid>(incarnationsKeptMax);
   const nameOf = (project: string, name: string): string => `${project}/${name}`;
 
   const find = async (project: string, name: string): Promise<ContainerRow | undefined> => {
     const row = await containers.get(project, name);
     const key = nameOf(project, name);
     if (!row) incarnations.delete(key);
-    else if (incarnations.get(key) !== row.id) {
-      if (incarnations.size >= incarnationsKeptMax)
-        incarnations.delete(incarnations.keys().next().value ?? key);
-      incarnations.set(key, row.id);
-    }
+    else incarnations.set(key, row.id);
     return row;
   };
 

@@ -6,7 +6,9 @@
  * A queue is bounded. What a queue holds is asked beside the uploads, at most once a second; while it is full nothing is
  * added to it, which is logged and stands in the journal.
  */
+
 import type { Stamp } from '../../../proto/stamp.ts';
+import { boundedMap } from '../../base/bounded-map.ts';
 import type { Journal } from '../../journal/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { eventDropsToldMs, eventQueuesKnownMax, eventsQueuedMax, eventsWeighedMs } from '../limits.ts';
@@ -58,12 +60,11 @@ export const openTell = (
   },
   wake: (queue: string) => void,
 ): Tell => {
-  const backlogs = new Map<string, Backlog>();
+  const backlogs = boundedMap<string, Backlog>(eventQueuesKnownMax);
 
   const backlogOf = (queue: string): Backlog => {
     const known = backlogs.get(queue);
     if (known) return known;
-    if (backlogs.size >= eventQueuesKnownMax) backlogs.delete(backlogs.keys().next().value ?? '');
     const fresh = { rows: 0, askedAtMs: 0, dropped: 0, toldAtMs: 0 };
     backlogs.set(queue, fresh);
     return fresh;

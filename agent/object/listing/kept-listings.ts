@@ -10,6 +10,7 @@
  * who ask at once one is served, and all others by the next that is made.
  */
 
+import { boundedMap } from '../../base/bounded-map.ts';
 import { coalesce } from '../../base/coalesce.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import { keptListingBytesMax, keptListingsBytesMax, seenListingsMax } from '../limits.ts';
@@ -51,20 +52,11 @@ export const openKeptListings = ({
   readonly records: Pick<Records, 'objects' | 'posts'>;
   readonly clock: Pick<Clock, 'wallMs'>;
 }): KeptListings => {
-  /** In the order in which they were last asked for; undefined: once. */
-  const kept = new Map<string, Kept | undefined>();
-  let keptBytes = 0;
+  /** 'seen': asked for, with no answer kept. The least weight bounds the number of entries. */
+  const kept = boundedMap<string, Kept | 'seen'>(keptListingsBytesMax, (one) =>
+    Math.max(keptListingsBytesMax / seenListingsMax, one === 'seen' ? 0 : one.body.length),
+  );
 
-  const put = (key: string, one: Kept | undefined): void => {
-    keptBytes += (one?.body.length ?? 0) - (kept.get(key)?.body.length ?? 0);
-    kept.delete(key);
-    kept.set(key, one);
-    for (const [oldest, old] of kept) {
-      if (keptBytes <= keptListingsBytesMax && kept.size <= seenListingsMax) return;
-      keptBytes -= old?.body.length ?? 0;
-      kept.delete(oldest);
-    }
-  };
   const digestOf = async ({
     id,
     isUnposted,
@@ -88,18 +80,15 @@ export const openKeptListings = ({
     async listing(container, query, make) {
       // Who read that there are posts must not be served by one who read that there are none.
       const key = `${container.id} ${container.isUnposted ? 'unposted' : 'posted'} ${query}`;
-      if (!kept.has(key)) {
-        put(key, undefined);
+      const last = kept.get(key);
+      if (!last) {
+        kept.set(key, 'seen');
         return makeOnce(key, make);
       }
-      const last = kept.get(key);
       const digest = await digestOf(container);
-      if (last && last.digest === digest && clock.wallMs() < last.untilMs) {
-        put(key, last);
-        return last;
-      }
+      if (last !== 'seen' && last.digest === digest && clock.wallMs() < last.untilMs) return last;
       const made = await makeOnce(key, make);
-      put(key, digest && made.body.length <= keptListingBytesMax ? { ...made, digest } : undefined);
+      kept.set(key, digest && made.body.length <= keptListingBytesMax ? { ...made, digest } : 'seen');
       return made;
     },
   };

@@ -24,11 +24,11 @@
 
 import type { HostId } from '../../../proto/ids.ts';
 import type { NamedGroup } from '../../../proto/message/row.ts';
-import { openNap } from '../../base/nap.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Ballot } from '../../register/ballot.ts';
 import type { Partition } from '../../ring/port.ts';
 import type { Clock, Log, Timers } from '../../runtime/ports.ts';
+import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
 import type { KeyValue } from '../../store/key-value.ts';
 import type { Reindexer } from '../growth/reindexer.ts';
 import type { RowRing } from '../growth/row-ring.ts';
@@ -86,10 +86,9 @@ export const collector = (world: CollectorWorld, settings: CollectSettings = {})
   const stopping = new AbortController();
   const doubted = new Set<Partition>();
   const risen = new Set<Partition>();
-  const nap = openNap(timers);
   const oldDeleted = emptiesByAge(world, 'deleted', ageMs);
   const oldPromises = emptiesByAge(world, 'promise', ageMs);
-  let running: Promise<void> | undefined;
+  let loop: Reconciler | undefined;
 
   /** Ends what is on in the partition, and begins the next epoch. */
   const nextEpoch = (partition: Partition): Promise<CollectState> =>
@@ -238,37 +237,35 @@ export const collector = (world: CollectorWorld, settings: CollectSettings = {})
         doubted.delete(partition);
   };
 
-  const run = async (): Promise<void> => {
-    const nowMs = (): number => world.clock.monotonicMs();
-    for (let lookAtMs = nowMs() + everyMs; !stopping.signal.aborted; ) {
-      await serve();
-      if (nowMs() >= lookAtMs) {
-        await look();
-        lookAtMs = nowMs() + everyMs;
-      }
-      const waitMs = Math.max(0, lookAtMs - nowMs());
-      if (!stopping.signal.aborted && risen.size === 0)
-        await nap.rest(doubted.size === 0 ? waitMs : Math.min(waitMs, doubtRetryMs));
+  const nowMs = (): number => world.clock.monotonicMs();
+  let lookAtMs = 0;
+  const reconcile = async (): Promise<number> => {
+    await serve();
+    if (nowMs() >= lookAtMs) {
+      await look();
+      lookAtMs = nowMs() + everyMs;
     }
+    const waitMs = Math.max(0, lookAtMs - nowMs());
+    return doubted.size === 0 ? waitMs : Math.min(waitMs, doubtRetryMs);
   };
 
   return {
     start() {
-      running = run();
+      lookAtMs = nowMs() + everyMs;
+      loop = startReconciler({ runtime: world, reconcile }, { name: 'row collection', periodMs: everyMs });
     },
     doubt(partition) {
       if (doubted.has(partition)) return;
       doubted.add(partition);
-      nap.wake();
+      loop?.poke();
     },
     drop(partition) {
       risen.add(partition);
-      nap.wake();
+      loop?.poke();
     },
     async stop() {
       stopping.abort();
-      nap.wake();
-      await running;
+      await loop?.stop();
     },
   };
 };

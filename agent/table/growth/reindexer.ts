@@ -6,10 +6,12 @@
  * Until a partition has all its rows it is not ready, and nothing may compare, copy, recover or collect it. No progress
  * is stored: whatever is still indexed under an old number is left to do, also after a restart.
  */
+
 import { ShoalError } from '../../../proto/error.ts';
-import { openNap } from '../../base/nap.ts';
+import { hourMs } from '../../../proto/units.ts';
 import type { Partition } from '../../ring/port.ts';
 import type { Log, Timers } from '../../runtime/ports.ts';
+import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
 import type { KeyValue, KeyValueReader, KeyValueWriter } from '../../store/key-value.ts';
 import { reindexRowsMax, syncBackoffCapMs } from '../limits.ts';
 import { digestBytes, type FindPlace, indexOfPartition, partitionOfKey } from '../storage/keys.ts';
@@ -74,13 +76,12 @@ export const openReindexer = (
   { ring, keyValue, findPlace, timers, log }: ReindexerWorld,
   { reindexRows = reindexRowsMax, reindexPauseMs = 1 }: ReindexSettings = {},
 ): Reindexer => {
-  const nap = openNap(timers);
   /** Old partitions that still had index entries when the partitions had been split `depth` times. */
   let known = { depth: 0, left: new Set<Partition>() };
   /** Somebody waits for it, so it is next. */
   let urgent: Partition | undefined;
   let isStopped = false;
-  let running = Promise.resolve();
+  let loop: Reconciler | undefined;
   let unwatch = (): void => {};
 
   const depthNow = (): number => depthOf(ring.partitions[0] ?? 0);
@@ -124,12 +125,10 @@ export const openReindexer = (
     return isWell;
   };
 
-  const run = async (): Promise<void> => {
+  const reconcile = async (): Promise<number | undefined> => {
     while (!isStopped && (known.depth !== depthNow() || known.left.size > 0))
-      if (!(await reindexAll()) && !isStopped) await nap.rest(syncBackoffCapMs);
-  };
-  const look = (): void => {
-    if (known.depth !== depthNow()) running = running.then(run);
+      if (!(await reindexAll())) return syncBackoffCapMs;
+    return undefined;
   };
 
   return {
@@ -140,14 +139,16 @@ export const openReindexer = (
       throw partitionSplit(partition);
     },
     start() {
-      unwatch = ring.onChange(look);
-      look();
+      unwatch = ring.onChange(() => known.depth !== depthNow() && loop?.poke());
+      loop = startReconciler(
+        { runtime: { timers, log }, reconcile },
+        { name: 'reindexer', periodMs: hourMs },
+      );
     },
     async stop() {
       isStopped = true;
       unwatch();
-      nap.wake();
-      await running;
+      await loop?.stop();
     },
   };
 };

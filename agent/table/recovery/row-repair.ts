@@ -3,15 +3,14 @@
  * all partitions are looked through in turn, for most rows are read rarely.
  */
 
-import { hasCode, ShoalError } from '../../../proto/error.ts';
+import { hasCode, isTransient, ShoalError } from '../../../proto/error.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { coalesce } from '../../base/coalesce.ts';
-import { openNap } from '../../base/nap.ts';
 import type { Partition } from '../../ring/port.ts';
 import type { Timers } from '../../runtime/ports.ts';
+import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
 import type { RowRing } from '../growth/row-ring.ts';
 import { mendTriesMax, scrubRowsEveryMs, syncBackoffCapMs } from '../limits.ts';
-import { isWeather } from '../split/ranges.ts';
 import type { RowName } from '../storage/keys.ts';
 import { isWithin } from '../storage/row-partition.ts';
 import { findDamaged } from './damaged-rows.ts';
@@ -44,13 +43,12 @@ export const openRowRepair = (
   const { self, ring, keyValue, log, timers } = world;
   const recall = rowRecall(world);
   const stopping = new AbortController();
-  const nap = openNap(timers);
   const random = (): number => world.chance.random();
   const patience = { baseMs: syncBackoffCapMs, capMs: scrubEveryMs };
   const suspects = new Set<Partition>();
   /** Rows known to be damaged, by partition. */
   const damaged = new Map<Partition, number>();
-  let running: Promise<void> | undefined;
+  let loop: Reconciler | undefined;
 
   const look = async (partition: Partition): Promise<readonly RowName[]> => {
     const all: RowName[] = [];
@@ -91,40 +89,37 @@ export const openRowRepair = (
     return partitions.slice(partitions.indexOf(after) + 1).find(isOwned) ?? partitions.find(isOwned);
   };
 
-  const run = async (): Promise<void> => {
-    let [at, failures]: [Partition, number] = [-1, 0];
-    /** Looked at in vain: others are away. */
-    const stuck = new Set<Partition>();
-    while (!stopping.signal.aborted) {
-      const waitMs = stuck.size > 0 ? backoffMs(failures, { ...patience, random }) : scrubEveryMs;
-      if (suspects.size === 0) await nap.rest(waitMs);
-      at = nextOwned(at) ?? at;
-      const due = new Set([...suspects, ...stuck, ...(at < 0 ? [] : [at])]);
-      suspects.clear();
-      stuck.clear();
-      for (const partition of due) {
-        if (stopping.signal.aborted) return;
-        const isWell = await treat(partition).catch((thrown: unknown) => {
-          if (!stopping.signal.aborted) log.warn('cannot repair rows yet', { partition, error: thrown });
-          return false;
-        });
-        if (!isWell) stuck.add(partition);
-      }
-      failures = stuck.size > 0 ? failures + 1 : 0;
+  let [at, failures]: [Partition, number] = [-1, 0];
+  /** Looked at in vain: others are away. */
+  const stuck = new Set<Partition>();
+  const reconcile = async (signal: AbortSignal): Promise<number> => {
+    at = nextOwned(at) ?? at;
+    const due = new Set([...suspects, ...stuck, ...(at < 0 ? [] : [at])]);
+    suspects.clear();
+    stuck.clear();
+    for (const partition of due) {
+      signal.throwIfAborted();
+      const isWell = await treat(partition).catch((thrown: unknown) => {
+        if (!signal.aborted) log.warn('cannot repair rows yet', { partition, error: thrown });
+        return false;
+      });
+      if (!isWell) stuck.add(partition);
     }
+    failures = stuck.size > 0 ? failures + 1 : 0;
+    return stuck.size > 0 ? backoffMs(failures, { ...patience, random }) : scrubEveryMs;
   };
 
   const suspect = (partition: Partition): void => {
     if (damaged.has(partition)) return;
     suspects.add(partition);
-    nap.wake();
+    loop?.poke();
   };
 
   return {
     async mend(partition, signal) {
       for (let failures = 0; failures < mendTriesMax; failures++) {
         const isWell = await treat(partition).catch((thrown: unknown) => {
-          if (!isWeather(thrown)) throw thrown;
+          if (!isTransient(thrown, { also: ['DISK_FULL'] })) throw thrown;
           return false;
         });
         if (isWell) return;
@@ -136,7 +131,8 @@ export const openRowRepair = (
       return [...damaged.values()].reduce((sum, rows) => sum + rows, 0);
     },
     start() {
-      running = run();
+      const pace = { periodMs: scrubEveryMs, firstAfterMs: suspects.size > 0 ? 0 : scrubEveryMs };
+      loop = startReconciler({ runtime: world, reconcile }, { name: 'row repair', ...pace });
     },
     watch<T>(partition: () => Partition, work: () => T): T {
       const report = (thrown: unknown): never => {
@@ -152,8 +148,7 @@ export const openRowRepair = (
     },
     async stop() {
       stopping.abort(new ShoalError('ABORTED', 'The agent is stopping'));
-      nap.wake();
-      await running;
+      await loop?.stop();
     },
   };
 };

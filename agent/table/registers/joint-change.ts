@@ -13,7 +13,9 @@
  * It has stood once, though. A change must not be built on what one owner alone has: that may be "stale" now and stand
  * later, and a run of the change that hung until then would make it after its callers have gone on to another.
  */
+
 import { ShoalError } from '../../../proto/error.ts';
+import { boundedMap } from '../../base/bounded-map.ts';
 import type { ChangeId, Lineage } from '../../register/lineage.ts';
 import type { Accepted } from '../../register/message.ts';
 import type { Chance } from '../../runtime/ports.ts';
@@ -58,12 +60,7 @@ export const openJointChanges = <Row>(
   rows: { decode(bytes: Uint8Array): Row; encode(row: Row): Uint8Array },
 ) => {
   /** The last change by this host, of the registers that it changed last. */
-  const ownChanges = new Map<string, ChangeId>();
-  const noteOwn = (text: string, id: ChangeId): void => {
-    ownChanges.delete(text);
-    if (ownChanges.size >= ownChangesKeptMax) ownChanges.delete(ownChanges.keys().next().value ?? text);
-    ownChanges.set(text, id);
-  };
+  const ownChanges = boundedMap<string, ChangeId>(ownChangesKeptMax);
 
   /** What the callers make of it, one after the other, and what each of them is to hear once that stands. */
   const plan = (value: Uint8Array | null, callers: readonly Caller<Row>[]) => {
@@ -109,7 +106,7 @@ export const openJointChanges = <Row>(
             losses++;
             continue;
           }
-          noteOwn(text, changeIdOf(value));
+          ownChanges.set(text, changeIdOf(value));
         } else if (!seen.isChosen) {
           seen = await world.read(place, sortKey);
           continue;

@@ -3,8 +3,10 @@
  * turns here (`turns.ts`), and the first live owner keeps the promise that came with its last change, so that its next
  * one takes a single round trip.
  */
+
 import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
+import { boundedMap } from '../../base/bounded-map.ts';
 import { compareBytes } from '../../base/bytes.ts';
 import { type Ballot, ballotSource } from '../../register/ballot.ts';
 import { changeRegister, readRegister, type SharedChange } from '../../register/change.ts';
@@ -84,12 +86,11 @@ const outcomeOf = (set: Setting | null, accepted: Accepted | null): Outcome => {
 export const rowRegisters = (world: RowRegistersWorld): RowRegisters => {
   const ballots = ballotSource(world.self, () => world.chance.random());
   const turns = heldTurns(world);
-  const promises = new Map<string, Promised>();
+  const promises = boundedMap<string, Promised>(promisesKeptMax);
 
   const keep = (key: string, promised: Promised | null): void => {
     promises.delete(key);
     if (!promised) return;
-    if (promises.size >= promisesKeptMax) promises.delete(promises.keys().next().value ?? key);
     // A copy: it may be a small part of a message, or of node's pool of buffers, and would keep all of that.
     const { accepted } = promised;
     const value = accepted.value && new Uint8Array(accepted.value);

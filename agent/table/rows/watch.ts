@@ -12,7 +12,9 @@
  * The row of a group that nobody watches any more is deleted. Its tombstone counts as well, and goes when owners take no more
  * stamps from before it: so a put that was under way all the time is refused by one or the other.
  */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
+import { boundedMap } from '../../base/bounded-map.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import { watchedKeptMax, watchedKeptMs } from '../limits.ts';
 import type { Rows } from '../port.ts';
@@ -25,10 +27,8 @@ export const openWatch = (
   clock: Pick<Clock, 'monotonicMs'>,
 ) => {
   /** Groups that were watched when this host last asked, and until when it believes so. */
-  const known = new Map<string, number>();
+  const known = boundedMap<string, number>(watchedKeptMax);
   const note = (partitionKey: string): void => {
-    known.delete(partitionKey);
-    if (known.size >= watchedKeptMax) known.delete(known.keys().next().value ?? partitionKey);
     known.set(partitionKey, clock.monotonicMs() + watchedKeptMs);
   };
   const fencesHere = (): Pick<Rows<true>, 'put' | 'delete'> => {

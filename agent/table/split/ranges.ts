@@ -3,8 +3,10 @@
  * or by none. That is enough: what a map says is true until an owner says RANGE_MOVED, and then the register tells
  * what became of that range. A range that is being closed is waited for, and after a while split from here.
  */
-import { hasCode, ShoalError } from '../../../proto/error.ts';
+
+import { hasCode, isTransient, ShoalError } from '../../../proto/error.ts';
 import { backoffMs } from '../../base/backoff.ts';
+import { boundedMap } from '../../base/bounded-map.ts';
 import { coalesce } from '../../base/coalesce.ts';
 import type { Chance } from '../../runtime/ports.ts';
 import {
@@ -43,10 +45,6 @@ export const fixedRouter = ({ findPlace }: Pick<Coordinator, 'findPlace'>, table
   spans: () => [everything],
 });
 
-/** It may go better the next time, for somebody else or when there is room. */
-export const isWeather = (thrown: unknown): boolean =>
-  thrown instanceof ShoalError && (thrown.retryable || thrown.code === 'DISK_FULL');
-
 export const mapKey = (table: string, partitionKey: string): string => `${familyOf(table)}\0${partitionKey}`;
 
 export const openRanges = (
@@ -58,14 +56,12 @@ export const openRanges = (
   help: (table: string, rangeKey: string) => Promise<void>,
 ) => {
   const { clock, timers, chance, maps } = world;
-  const known = new Map<string, RangeFinder>();
+  const known = boundedMap<string, RangeFinder>(mapsKeptMax);
 
   const learn = coalesce(async (name: string): Promise<RangeFinder | undefined> => {
     const map = await maps.get(name, '');
     if (!map) return undefined;
     const finder = rangeFinder(map);
-    known.delete(name);
-    if (known.size >= mapsKeptMax) known.delete(known.keys().next().value ?? name);
     known.set(name, finder);
     return finder;
   });
@@ -88,7 +84,7 @@ export const openRanges = (
         );
       if (waitedMs > movedHelpMs)
         await helpOnce(`${familyOf(table)}\0${rangeKey}`).catch((thrown: unknown) => {
-          if (!isWeather(thrown)) throw thrown;
+          if (!isTransient(thrown, { also: ['DISK_FULL'] })) throw thrown;
         });
       const wait = { baseMs: movedPollMs, capMs: movedPollMsMax, random: () => chance.random() };
       await timers.sleep(backoffMs(attempt, wait) + 1);

@@ -8,11 +8,13 @@
  * It keeps no list and takes no hints: what is lost with a host is seen by the next that looks. While nothing is written, and
  * nothing of this was left to do for anybody, most looks are spared.
  */
+import { isTransient } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { compareBytes } from '../../base/bytes.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Ring } from '../../ring/port.ts';
 import type { Log, Timers } from '../../runtime/ports.ts';
+import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
 import type { CountedKeyValue } from '../../store/count-writes.ts';
 import { dropRowsMax, groupsLookedMax, rangeRowsMax, splitLookMs, splitLooksSpared } from '../limits.ts';
 import { isOneVersion } from '../quorum/one-version.ts';
@@ -21,7 +23,6 @@ import { type FindPlace, familyOf, groupKey, justAfter, type Place } from '../st
 import { dropRows, type GroupRecord, listGroups, scanGroup } from '../storage/row-store.ts';
 import { fenceOf, isFenceTable } from './fence.ts';
 import { stemOf } from './range-map.ts';
-import { isWeather } from './ranges.ts';
 import type { Splitter, SplitterSettings } from './splitter.ts';
 
 export interface SplitSettings extends SplitterSettings {
@@ -50,7 +51,7 @@ export const splitWatch = (world: SplitWatchWorld, settings: SplitSettings = {})
   const { keyValue, findPlace, splitter, timers, log } = world;
   const stopping = new AbortController();
   const { signal } = stopping;
-  let running: Promise<void> | undefined;
+  let loop: Reconciler | undefined;
 
   /** What stands in the middle of the rows, as this host has them; undefined where they are all of one stem. */
   const middleOf = async (place: Place, rows: number): Promise<string | undefined> => {
@@ -106,45 +107,38 @@ export const splitWatch = (world: SplitWatchWorld, settings: SplitSettings = {})
     return false;
   };
 
-  /** Until there may be something new; `writes` are those before the last look, if that found nothing to do. */
-  const rest = async (writes?: number): Promise<void> => {
-    for (let spared = 0; spared <= splitLooksSpared; spared++) {
-      await timers.sleep(settings.lookMs ?? splitLookMs, signal);
-      if (keyValue.writes !== writes) return;
+  let from: Uint8Array | undefined;
+  /** Whether this pass found nothing to do, the count of writes when it began, and the looks left out since it ended. */
+  let [isCalm, writes, spared] = [false, 0, 0];
+  const reconcile = async (): Promise<void> => {
+    if (!from) {
+      if (isCalm && keyValue.writes === writes && spared++ < splitLooksSpared) return;
+      [isCalm, writes, spared] = [world.families.size > 0, keyValue.writes, 0];
     }
-  };
-
-  const lookThrough = async (): Promise<void> => {
-    let isCalm = false;
-    let writes = 0;
-    for (let from: Uint8Array | undefined; ; ) {
-      if (!from) [isCalm, writes] = [world.families.size > 0, keyValue.writes];
-      const groups = world.families.size > 0 ? listGroups(keyValue, from) : [];
-      for (const { record } of groups) {
-        if (!world.families.has(familyOf(record.table))) continue;
-        const isDone = await look(record).catch((thrown: unknown) => {
-          if (signal.aborted) return false;
-          if (isWeather(thrown)) log.debug('a range is split later', { error: thrown });
-          else log.error('cannot split a range', { error: thrown });
-          return false;
-        });
-        isCalm &&= isDone;
-      }
-      const last = groups.at(-1);
-      from = groups.length < groupsLookedMax || !last ? undefined : justAfter(last.key);
-      await rest(isCalm && !from ? writes : undefined);
+    const groups = world.families.size > 0 ? listGroups(keyValue, from) : [];
+    for (const { record } of groups) {
+      if (!world.families.has(familyOf(record.table))) continue;
+      const isDone = await look(record).catch((thrown: unknown) => {
+        if (signal.aborted) return false;
+        if (isTransient(thrown, { also: ['DISK_FULL'] }))
+          log.debug('a range is split later', { error: thrown });
+        else log.error('cannot split a range', { error: thrown });
+        return false;
+      });
+      isCalm &&= isDone;
     }
+    const last = groups.at(-1);
+    from = groups.length < groupsLookedMax || !last ? undefined : justAfter(last.key);
   };
 
   return {
     start(): void {
-      running = lookThrough().catch((thrown: unknown) => {
-        if (!signal.aborted) log.error('no range is split any more', { error: thrown });
-      });
+      const periodMs = settings.lookMs ?? splitLookMs;
+      loop = startReconciler({ runtime: world, reconcile }, { name: 'range splits', periodMs });
     },
     async stop(): Promise<void> {
       stopping.abort();
-      await running;
+      await loop?.stop();
     },
   };
 };

@@ -17,8 +17,10 @@
  * A group is all rows of one table and partition key. It is named by 16 bytes of BLAKE3, so a partition key of
  * any length leaves the sort key its room; the group's record holds the full names and unmasks a collision.
  */
+
 import { blake3UrlSafeBase64 } from '@napi-rs/blake-hash';
 import { ShoalError } from '../../../proto/error.ts';
+import { boundedMap } from '../../base/bounded-map.ts';
 import type { Partition, Ring } from '../../ring/port.ts';
 import {
   partitionKeyBytesMax,
@@ -100,8 +102,7 @@ export const wideName = (table: string): string => widePrefix + table;
 /** Throws BAD_REQUEST for names that cannot be kept. Remembers the newest. */
 export const placeFinder = (ring: Counts & Pick<Ring, 'partitionOf'>) => {
   /** By partition key, then by table: one text of both would have to be made, and hashed, for each look. */
-  const known = new Map<string, Place[]>();
-  let kept = 0;
+  const known = boundedMap<string, Place[]>(placesKeptMax, (places) => places.length);
   const partitionIn = (table: string, partitionKey: string): Partition => {
     const roots = rootCountOf(ring);
     const wideCount = ring.rowPartitionCount - ring.partitionCount;
@@ -122,17 +123,13 @@ export const placeFinder = (ring: Counts & Pick<Ring, 'partitionOf'>) => {
     };
   };
   return (table: string, partitionKey: string): Place => {
-    const sharing = known.get(partitionKey) ?? [];
+    const sharing = known.peek(partitionKey) ?? [];
     for (const found of sharing) if (found.table === table) return found;
     if (table.length === 0 || table.length > tableNameCharsMax || table.includes('\0'))
       throw new ShoalError('BAD_REQUEST', `Cannot use ${table.length} characters as a table's name`);
     checkKey('partition key', partitionKey, partitionKeyBytesMax);
     const group = Uint8Array.from(digest(Buffer.from(`${table}\0${partitionKey}`)));
     const place = new Place({ table, partitionKey, group, locate: locator(table, partitionKey) });
-    if (++kept > placesKeptMax) {
-      known.clear();
-      kept = 0;
-    }
     known.set(partitionKey, [place, ...sharing.slice(0, placesOfKeyMax - 1)]);
     return place;
   };

@@ -7,10 +7,10 @@
  */
 
 import type { HostId } from '../../../proto/ids.ts';
-import { openNap } from '../../base/nap.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Partition } from '../../ring/port.ts';
 import type { Clock, Log, Timers } from '../../runtime/ports.ts';
+import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
 import type { CountedKeyValue } from '../../store/count-writes.ts';
 import type { RowRing } from '../growth/row-ring.ts';
 import { compareEveryMs, compareQuietHostsMax, compareQuietMs } from '../limits.ts';
@@ -70,9 +70,8 @@ export const antiEntropy = (
   world: AntiEntropyWorld,
   settings: { readonly compareEveryMs?: number } = {},
 ): AntiEntropy => {
-  const { ring, members, keyValue, clock, timers, log } = world;
+  const { ring, members, keyValue, clock, log } = world;
   const pauseMs = settings.compareEveryMs ?? compareEveryMs;
-  const stopping = new AbortController();
   const listeners: (() => void)[] = [];
   /** Compared since the last reason to hurry. */
   const compared = new Set<HostId>();
@@ -81,8 +80,7 @@ export const antiEntropy = (
   const even = new Map<HostId, { readonly atMs: number; readonly writes: number }>();
   let shared = new Map<HostId, readonly Partition[]>() as ReadonlyMap<HostId, readonly Partition[]>;
   let [found, done, pulled, pushed] = [0, 0, 0, 0];
-  const nap = openNap(timers);
-  let running: Promise<void> | undefined;
+  let loop: Reconciler | undefined;
 
   const due = (): HostId[] =>
     [...shared.keys()].filter((host) => members.isReachable(host) && !compared.has(host));
@@ -93,7 +91,7 @@ export const antiEntropy = (
     return last?.writes !== keyValue.writes || clock.monotonicMs() - last.atMs >= quietMs;
   };
 
-  const compareWith = async (host: HostId): Promise<void> => {
+  const compareWith = async (host: HostId, signal: AbortSignal): Promise<void> => {
     compared.add(host);
     even.delete(host);
     const stand = { atMs: clock.monotonicMs(), writes: keyValue.writes };
@@ -106,7 +104,7 @@ export const antiEntropy = (
         done: (rows) => {
           done += rows;
         },
-        signal: stopping.signal,
+        signal,
       });
       [found, done] = [0, 0];
       pulled += healed.pulled;
@@ -115,22 +113,19 @@ export const antiEntropy = (
       if (healed.pulled + healed.pushed > 0) log.debug('healed rows', { host, ...healed });
     } catch (thrown) {
       compared.delete(host);
-      if (!stopping.signal.aborted) log.debug('could not compare rows', { host, error: thrown });
+      if (!signal.aborted) log.debug('could not compare rows', { host, error: thrown });
     }
   };
 
-  const run = async (): Promise<void> => {
-    let turn = 0;
-    while (!stopping.signal.aborted) {
-      const hurried = due();
-      for (const host of hurried) if (!stopping.signal.aborted) await compareWith(host);
-      if (hurried.length === 0) {
-        const hosts = [...shared.keys()].filter((host) => members.isReachable(host) && mayDiffer(host));
-        const host = hosts[turn++ % Math.max(1, hosts.length)];
-        if (host) await compareWith(host);
-      }
-      if (!stopping.signal.aborted && (hurried.length === 0 || due().length > 0)) await nap.rest(pauseMs);
-    }
+  let turn = 0;
+  const reconcile = async (signal: AbortSignal): Promise<void> => {
+    const hurried = due();
+    for (const host of hurried) if (!signal.aborted) await compareWith(host, signal);
+    if (hurried.length === 0) {
+      const hosts = [...shared.keys()].filter((host) => members.isReachable(host) && mayDiffer(host));
+      const host = hosts[turn++ % Math.max(1, hosts.length)];
+      if (host) await compareWith(host, signal);
+    } else if (due().length === 0) loop?.poke();
   };
 
   return {
@@ -138,7 +133,7 @@ export const antiEntropy = (
       const look = (): void => {
         shared = sharedPartitions(world);
         compared.clear();
-        nap.wake();
+        loop?.poke();
       };
       look();
       listeners.push(
@@ -147,21 +142,19 @@ export const antiEntropy = (
           if (state === 'dead' || state === 'left') away.add(hostId);
           else if (away.delete(hostId)) {
             compared.delete(hostId);
-            nap.wake();
+            loop?.poke();
           }
         }),
       );
-      running = run();
+      loop = startReconciler({ runtime: world, reconcile }, { name: 'anti-entropy', periodMs: pauseMs });
     },
     hurry() {
       compared.clear();
-      nap.wake();
+      loop?.poke();
     },
     async stop() {
-      stopping.abort();
       for (const cancel of listeners) cancel();
-      nap.wake();
-      await running;
+      await loop?.stop();
     },
     status: () => ({
       rowsToHeal: found - done,

@@ -4,10 +4,9 @@
  */
 import { asShoalError, hasCode, type ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
-import type { Reconciler } from '../../flow/port.ts';
-import { startReconciler } from '../../flow/reconciler.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
 import { ownShards } from '../../table/transaction/own-shards.ts';
 import type { Store, Transaction } from '../../table/transaction/port.ts';
 import { closeJob, recordFailure } from '../model/job-outcomes.ts';

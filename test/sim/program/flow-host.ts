@@ -1,7 +1,7 @@
 /** A host with sagas on its disk and a reconciler; each life takes up what the one before it left. */
-import type { Reconciler } from '../../../agent/flow/port.ts';
-import { startReconciler } from '../../../agent/flow/reconciler.ts';
+
 import { openSagas, type RunningSagas } from '../../../agent/flow/sagas.ts';
+import { type Reconciler, startReconciler } from '../../../agent/runtime/reconciler.ts';
 import type { KeyValue } from '../../../agent/store/key-value.ts';
 import { hasCode } from '../../../proto/error.ts';
 import { secondMs } from '../../../proto/units.ts';

@@ -8,7 +8,9 @@
  * Unlike other services S3 neither encodes the path twice nor folds `..` and `//` in it: they are parts of a key.
  * https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-header-based-auth.html
  */
+
 import { hash, timingSafeEqual } from 'node:crypto';
+import { boundedMap } from '../../../base/bounded-map.ts';
 import type { ClaimV4 } from './claim.ts';
 import { hmacSha256 } from './hmac.ts';
 import { signingKeyCharsMax, signingKeysKeptMax } from './limits.ts';
@@ -69,8 +71,8 @@ type KeyScope = Pick<ClaimV4, 'day' | 'region'> & Partial<Pick<ClaimV4, 'service
 export const scopeOf = ({ day, region, service = 's3' }: KeyScope): string =>
   `${day}/${region}/${service}/aws4_request`;
 
-/** By secret and scope, in the order in which they were made. */
-const signingKeys = new Map<string, Buffer>();
+/** By secret and scope. */
+const signingKeys = boundedMap<string, Buffer>(signingKeysKeptMax);
 
 /** The same for all that is signed with a key on one day: four of the five hashes of a signature. */
 export const signingKey = (secret: string, claim: KeyScope): Buffer => {
@@ -80,8 +82,6 @@ export const signingKey = (secret: string, claim: KeyScope): Buffer => {
   if (known) return known;
   const key = scope.split('/').reduce<Buffer>(hmacSha256, Buffer.from(`AWS4${secret}`));
   if (name.length > signingKeyCharsMax) return key;
-  const [oldest] = signingKeys.keys();
-  if (signingKeys.size >= signingKeysKeptMax && oldest !== undefined) signingKeys.delete(oldest);
   signingKeys.set(name, key);
   return key;
 };

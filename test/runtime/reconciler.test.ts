@@ -1,6 +1,6 @@
 import test from 'ava';
-import { startReconciler } from '../../agent/flow/reconciler.ts';
-import { impatient } from './saga-proof.ts';
+import { startReconciler } from '../../agent/runtime/reconciler.ts';
+import { impatient } from '../flow/saga-proof.ts';
 
 const runtime = impatient;
 
@@ -65,4 +65,30 @@ test('reconciler: stop waits for the run and ends it', async (t) => {
   await started.promise;
   await reconciler.stop();
   t.true(ended);
+});
+
+test('reconciler: it waits as long as a run asks, and errors double the period up to a bound', async (t) => {
+  const waits = [];
+  const outcomes = [undefined, 7, 'fail', 'fail', 'fail', undefined];
+  const done = Promise.withResolvers<void>();
+  const after = (ms, work) => {
+    waits.push(ms);
+    if (outcomes.length > 0) queueMicrotask(work);
+    else done.resolve();
+    return () => {};
+  };
+  const reconciler = startReconciler(
+    {
+      runtime: { ...runtime, timers: { after } },
+      async reconcile() {
+        const outcome = outcomes.shift();
+        if (outcome === 'fail') throw new Error('no quorum');
+        return outcome;
+      },
+    },
+    { name: 'test', periodMs: 100, firstAfterMs: 3, backoffPeriodsMax: 4 },
+  );
+  await done.promise;
+  await reconciler.stop();
+  t.deepEqual(waits, [3, 100, 7, 200, 400, 400, 100]);
 });
