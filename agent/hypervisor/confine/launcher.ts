@@ -83,7 +83,7 @@ export const openLauncher = async (runtime: Runtime): Promise<Launcher> => {
   const dropPrivileges = async ({ folder, deviceNodes, staysRoot }: Launch): Promise<string[]> => {
     const uid = uids && (await machineUid(folder));
     if (!uid || staysRoot) return [];
-    const dataDirectory = resolve(folder, '../../compute');
+    const dataDirectory = resolve(folder, '../..');
     const mounts = [
       ...unshareMounts,
       ...step(mountScript, dataDirectory, String(uid), deviceNodes.join(' ')),
