@@ -8,6 +8,9 @@ import type { World } from './world.ts';
 export interface Disk {
   /** Cached. undefined removes. */
   write(name: string, bytes: Uint8Array | undefined): void;
+  /** For a file that is synced on its own: `sync` covers the write only after `writeBack` of that file. */
+  cache(name: string, bytes: Uint8Array): void;
+  writeBack(name: string): void;
   /** Takes the place of what was there, at once or not at all: never torn. */
   rename(from: string, to: string): void;
   /** What the host sees: cached writes included. */
@@ -16,8 +19,8 @@ export interface Disk {
   names(): readonly string[];
   /** All that was written before the call is durable when `done` is called. */
   sync(done: () => void): void;
-  /** The power goes. */
-  crash(): void;
+  /** The power goes. With `losesAll`, nothing survives that was not synced. */
+  crash(losesAll?: boolean): void;
   /** The host comes back with an empty disk. */
   wipe(): void;
   /** What is durable and whole whatever happens next. */
@@ -44,6 +47,7 @@ export const disk = (world: World, random: Prng, syncMs: SyncMs): Disk => {
   let cached = new Map<string, Uint8Array>();
   let durable = new Map<string, Uint8Array>();
   let pending: Write[] = [];
+  const dirty = new Set<string>();
   let waiting: (() => void)[] = [];
   let syncing = false;
   let life = 0;
@@ -86,6 +90,7 @@ export const disk = (world: World, random: Prng, syncMs: SyncMs): Disk => {
   const die = (): void => {
     life++;
     pending = [];
+    dirty.clear();
     waiting = [];
     syncing = false;
     cached = new Map(durable);
@@ -95,10 +100,18 @@ export const disk = (world: World, random: Prng, syncMs: SyncMs): Disk => {
     pending.push(write);
     put(cached, write);
   };
+  const writeBack = (name: string): void => {
+    if (dirty.delete(name)) pending.push({ name, bytes: cached.get(name) });
+  };
 
   return {
     full: false,
     write: (name, bytes) => add({ name, bytes: bytes && Uint8Array.from(bytes) }),
+    cache(name, bytes) {
+      cached.set(name, Uint8Array.from(bytes));
+      dirty.add(name);
+    },
+    writeBack,
     rename: (from, to) => add({ name: to, from }),
     durable: (name) => durable.get(name),
     read: (name) => cached.get(name),
@@ -107,8 +120,9 @@ export const disk = (world: World, random: Prng, syncMs: SyncMs): Disk => {
       waiting.push(done);
       if (!syncing) startSync();
     },
-    crash() {
-      for (const write of pending) {
+    crash(losesAll = false) {
+      for (const name of dirty) writeBack(name);
+      for (const write of losesAll ? [] : pending) {
         const fate = random.int(3);
         if (fate === 0) put(durable, write);
         else if (fate === 1 && 'bytes' in write && write.bytes) {

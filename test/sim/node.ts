@@ -107,6 +107,9 @@ export const node = <P extends Program>(
         write: (name, bytes) => {
           if (at === life) files.write(name, bytes);
         },
+        cache: (name, bytes) => {
+          if (at === life) files.cache(name, bytes);
+        },
         rename: (from, to) => {
           if (at === life) files.rename(from, to);
         },

@@ -24,19 +24,24 @@ const eagerSettings = {
 const simLogFiles = (host: Host): LogFiles => {
   const { disk } = host;
   const bytesOf = (path: string): Uint8Array => disk.read(path) ?? new Uint8Array();
-  const write = (path: string, bytes: Uint8Array): void => {
+  const requireRoom = (path: string): void => {
     if (disk.full) throw new ShoalError('DISK_FULL', `Cannot write ${path}: the disk is full`);
-    disk.write(path, bytes);
   };
   const fileAt = (path: string): LogFile => ({
     length: () => bytesOf(path).length,
-    append: (parts) => write(path, Buffer.concat([bytesOf(path), ...parts])),
+    append(parts) {
+      requireRoom(path);
+      disk.cache(path, Buffer.concat([bytesOf(path), ...parts]));
+    },
     read(at, into) {
       const bytes = bytesOf(path).subarray(at, at + into.length);
       into.set(bytes);
       return bytes.length === into.length;
     },
-    sync: () => flush(host),
+    sync() {
+      disk.writeBack(path);
+      return flush(host);
+    },
     remove: () => disk.write(path, undefined),
   });
   const paths = disk.names().filter((name) => name.startsWith(logFolder));
@@ -44,7 +49,8 @@ const simLogFiles = (host: Host): LogFiles => {
     found: new Map(paths.map((path) => [path.slice(logFolder.length), fileAt(path)])),
     hasRoom: () => !disk.full,
     async create(name) {
-      write(logFolder + name, new Uint8Array());
+      requireRoom(logFolder + name);
+      disk.write(logFolder + name, new Uint8Array());
       await flush(host);
       return fileAt(logFolder + name);
     },

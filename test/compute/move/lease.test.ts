@@ -1,0 +1,192 @@
+/** A machine's permit ends before its host's lease can be revoked. The holder and the watcher run in virtual time. */
+import test from 'ava';
+import { startLeaseHolder } from '../../../agent/compute/lease/holder.ts';
+import { noLease, renewed } from '../../../agent/compute/lease/lease.ts';
+import { startLeaseWatcher } from '../../../agent/compute/lease/watcher.ts';
+import { isFenced } from '../../../agent/compute/move/transitions.ts';
+import { ShoalError } from '../../../proto/error.ts';
+import { secondMs } from '../../../proto/units.ts';
+import { fairWeather, network } from '../../sim/network.ts';
+import { node } from '../../sim/node.ts';
+import { shellRuntime } from '../../sim/shell-runtime.ts';
+import { world as openWorld } from '../../sim/world.ts';
+
+const noQuorum = () => Promise.reject(new ShoalError('QUORUM_MISSED', 'No quorum'));
+
+/** `scene.before` and `scene.after` run around each use of the register. */
+const openScene = (lease = noLease) => {
+  const world = openWorld(1);
+  const scene = { lease, before() {}, after() {}, state: 'dead', rescues: [], fences: [], regained: 0 };
+  const host = node({ world, network: network(world, fairWeather) }, 'a', (own) => {
+    scene.runtime = shellRuntime(own);
+    return {};
+  });
+  host.start();
+  const use = async (kind, next) => {
+    await scene.before(kind);
+    scene.lease = next(scene.lease);
+    const answer = scene.lease;
+    await scene.after(kind);
+    return answer;
+  };
+  return Object.assign(scene, {
+    host,
+    nowMs: world.nowMs,
+    leases: { get: () => use('get', (same) => same), change: (_, next) => use('change', next) },
+    pass: (seconds) => world.run(world.nowMs() + seconds * secondMs),
+    sleep: (seconds) => scene.runtime.timers.sleep(seconds * secondMs),
+  });
+};
+
+const watch = (durationMs = 15 * secondMs) => {
+  const scene = openScene(renewed(noLease, durationMs));
+  const list = () => [
+    { hostId: 'a', state: 'alive' },
+    { hostId: 'b', state: scene.state, vitals: { machines: 1 } },
+  ];
+  startLeaseWatcher({
+    ...scene,
+    members: { self: 'a', list },
+    isEnabled: () => true,
+    removedHosts: async () => [],
+    strandedOn: async () => ['server'],
+    rescue: async (_, term) => void scene.rescues.push(term),
+  });
+  return scene;
+};
+
+const hold = async () => {
+  const scene = openScene();
+  scene.permits = { term: 0, untilMs: 0, machines: {} };
+  const guard = {
+    nowMs: scene.nowMs,
+    permits: () => scene.permits,
+    setPermits: async (permits) => void (scene.permits = permits),
+  };
+  const hypervisor = { guard, definition: async () => ({ nics: [{ id: 'port' }] }) };
+  const fabric = { fence: async (ports, forMs) => void scene.fences.push([ports, scene.nowMs() + forMs]) };
+  scene.start = () => startLeaseHolder({ ...scene, hypervisor, fabric }, 'a', () => scene.regained++);
+  scene.holder = scene.start();
+  await scene.holder.guard('machine', await scene.holder.hold());
+  return scene;
+};
+
+for (const [what, durationMs, state, seconds] of [
+  ['a third longer than the lease', 15 * secondMs, 'dead', 20],
+  ['a third longer than a parked lease', 240 * secondMs, 'dead', 320],
+  ['a minute for a host that gossip hears from', 15 * secondMs, 'alive', 60],
+])
+  test(`lease watcher: it waits ${what}`, async (t) => {
+    const scene = Object.assign(watch(durationMs), { state });
+    await scene.pass(seconds - 0.1);
+    t.false(scene.lease.isRevoked);
+    t.deepEqual(scene.rescues, []);
+    await scene.pass(3);
+    t.true(scene.lease.isRevoked);
+    t.deepEqual(scene.rescues, [1]);
+  });
+
+test('lease watcher: a renewal starts the wait again, from when it was read', async (t) => {
+  const scene = watch();
+  await scene.pass(15);
+  scene.before = async () => {
+    scene.before = () => {};
+    await scene.sleep(2.5);
+    scene.lease = renewed(scene.lease, 15 * secondMs);
+    scene.renewedMs = scene.nowMs();
+  };
+  while (!scene.lease.isRevoked && scene.nowMs() < 60 * secondMs) await scene.pass(0.1);
+  t.true(scene.lease.isRevoked);
+  t.true(scene.nowMs() - scene.renewedMs >= 20 * secondMs);
+});
+
+test('lease watcher: a lease that is renewed between the last read and the revocation stays', async (t) => {
+  const scene = watch();
+  scene.before = (kind) => {
+    if (kind === 'change') scene.lease = renewed(scene.lease, 15 * secondMs);
+  };
+  await scene.pass(30);
+  t.like(scene.lease, { term: 1, renewals: 2, isRevoked: false });
+  t.deepEqual(scene.rescues, []);
+});
+
+test('lease watcher: nothing is rescued while the revocation fails', async (t) => {
+  const scene = watch();
+  scene.before = (kind) => kind === 'change' && noQuorum();
+  await scene.pass(40);
+  t.deepEqual(scene.rescues, []);
+});
+
+test('lease watcher: a failed read starts the wait again', async (t) => {
+  const scene = watch();
+  await scene.pass(15);
+  scene.before = noQuorum;
+  await scene.pass(2);
+  scene.before = () => {};
+  await scene.pass(19);
+  t.false(scene.lease.isRevoked);
+  await scene.pass(4);
+  t.true(scene.lease.isRevoked);
+});
+
+test('lease watcher: its own stall does not count as waiting', async (t) => {
+  const scene = watch();
+  await scene.pass(5);
+  scene.host.pause();
+  await scene.pass(60);
+  scene.host.resume();
+  await scene.pass(5);
+  t.false(scene.lease.isRevoked);
+});
+
+test('lease holder: permits and ports last 15 s from when the renewal was sent', async (t) => {
+  const scene = await hold();
+  let sentMs = 0;
+  scene.before = () => {
+    sentMs = scene.nowMs();
+    scene.before = noQuorum;
+  };
+  scene.after = () => scene.sleep(5);
+  await scene.pass(12);
+  t.is(scene.permits.untilMs, sentMs + 15 * secondMs);
+  t.deepEqual(scene.fences.at(-1), [['port'], scene.permits.untilMs]);
+});
+
+test('lease holder: without a quorum machines freeze and none may start, until a renewal succeeds', async (t) => {
+  const scene = await hold();
+  scene.before = noQuorum;
+  await scene.pass(16);
+  t.is(scene.holder.frozenCount(), 1);
+  await t.throwsAsync(scene.holder.hold(), { code: 'QUORUM_MISSED' });
+  scene.before = () => {};
+  await scene.pass(3);
+  t.is(scene.holder.frozenCount(), 0);
+  t.like(scene, { regained: 1, permits: { term: 1, machines: { machine: 1 } } });
+});
+
+test('lease holder: after a revocation machines stay in the old term, which a failover may take', async (t) => {
+  const scene = await hold();
+  scene.lease = { ...scene.lease, isRevoked: true };
+  await scene.pass(3);
+  t.like(scene, { regained: 1, permits: { term: 2, machines: { machine: 1 } } });
+  t.true(isFenced({ leaseTerm: 1 }, 1));
+  t.false(isFenced({ leaseTerm: await scene.holder.hold() }, 1));
+});
+
+test('lease holder: a stopping agent gets long permits only if the register says so', async (t) => {
+  const [parked, cutOff] = [await hold(), await hold()];
+  cutOff.before = noQuorum;
+  for (const scene of [parked, cutOff]) await Promise.all([scene.holder.stop(), scene.pass(10)]);
+  t.like(parked, { lease: { durationMs: 240 * secondMs }, permits: { untilMs: 240 * secondMs } });
+  t.is(cutOff.permits.untilMs, 15 * secondMs);
+});
+
+test('lease holder: parked permits are shortened before a watcher can see the short lease', async (t) => {
+  const scene = await hold();
+  await Promise.all([scene.holder.stop(), scene.pass(10)]);
+  scene.after = noQuorum;
+  scene.start();
+  await scene.pass(3);
+  t.is(scene.lease.durationMs, 15 * secondMs);
+  t.true(scene.permits.untilMs <= scene.nowMs() + 15 * secondMs);
+});
