@@ -6,6 +6,7 @@ import { openClaims } from '../../../agent/compute/host/claims.ts';
 import { openHostCalls } from '../../../agent/compute/host/host-calls.ts';
 import { vitalsOf } from '../../../agent/compute/host/host-room.ts';
 import { openHost } from '../../../agent/compute/host/open-host.ts';
+import { openDisplaced } from '../../../agent/compute/move/returns.ts';
 import { openFleet } from '../../../agent/compute/place/fleet.ts';
 import { openPromises } from '../../../agent/compute/place/promises.ts';
 import { openRecords } from '../../../agent/compute/records.ts';
@@ -74,6 +75,7 @@ export const openComputeService = async (host: Host, core, { guests, ports, capa
     ...{ runtime, tables, records, members, claims, disks, hypervisor, rpc, bulk },
     ports: slowed(ports, ['rebind', 'prepareMove'], wait),
     hosts: openHostCalls(rpc),
+    displaced: openDisplaced(tables),
     promises: openPromises({ clock: runtime.clock, members }),
     placer: {
       rulesFor: async () => ({ zone: null }),
