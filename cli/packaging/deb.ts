@@ -1,18 +1,22 @@
 /** Builds the Debian package for this machine's architecture. `DPKG_DEB_COMPRESSOR_TYPE` and `_LEVEL` choose the compression. */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import {
+  chmodSync,
   cpSync,
   mkdirSync,
   mkdtempDisposableSync,
-  renameSync,
+  readdirSync,
+  readFileSync,
   rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { hostname, tmpdir, userInfo } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import manifest from '../../package.json' with { type: 'json' };
-import { systemPackages } from '../system-packages.ts';
+import { installPackages, systemPackages } from '../system-packages.ts';
+import { sourceRoot } from './build.ts';
+import { addDocuments, type Signature } from './deb-docs.ts';
 import { stage } from './stage.ts';
 
 /** What Node and the native modules link against. */
@@ -21,10 +25,46 @@ const libraries = ['libc6 (>= 2.35)', 'libstdc++6', 'libatomic1'];
 const output = (program: string, ...args: string[]): string =>
   execFileSync(program, args, { encoding: 'utf8' }).trim();
 
-const controlFile = (architecture: string, sizeKiB: number): string => `Package: shoal
+/** As Debian's tools do, it takes the maintainer from DEBFULLNAME and DEBEMAIL. Otherwise it is the last commit's author. */
+const signatureOf = ({ DEBFULLNAME, DEBEMAIL }: NodeJS.ProcessEnv): Signature => {
+  const { stdout } = spawnSync('git', ['-C', sourceRoot, 'log', '-1', '--format=%an%n%ae%n%cI'], {
+    encoding: 'utf8',
+  });
+  const [name, address, date] = (stdout ?? '').split('\n');
+  const { username } = userInfo();
+  return {
+    maintainer: `${DEBFULLNAME || name || username} <${DEBEMAIL || address || `${username}@${hostname()}`}>`,
+    date: date ? new Date(date) : new Date(),
+  };
+};
+
+/** Libraries bring their own commands, which shoal does not run, and binaries with symbols or for another C library. */
+const tidyInstallation = (home: string): void => {
+  for (const entry of readdirSync(home, { recursive: true, withFileTypes: true })) {
+    const path = join(entry.parentPath, entry.name);
+    if (!entry.isFile()) continue;
+    if (/^\.(eslintrc|npmignore|git)|\.musl\.node$/.test(entry.name)) {
+      rmSync(path);
+      continue;
+    }
+    const bytes = readFileSync(path);
+    const firstLine = bytes.toString('latin1', 0, 64).split('\n')[0] ?? '';
+    const isNode = path === join(home, 'node_modules/node/bin/node');
+    const isForNode = /^#!.*\bnode\b/.test(firstLine);
+    if (isForNode) writeFileSync(path, bytes.fill('/', 0, 2));
+    if (isNode || entry.name.endsWith('.node')) output('strip', '--strip-unneeded', path);
+    chmodSync(path, isNode || (firstLine.startsWith('#!') && !isForNode) ? 0o755 : 0o644);
+  }
+};
+
+const lintianOverrides = `# Node's own build, which includes zlib. Debian's Node is too old.
+shoal: embedded-library zlib [usr/lib/shoal/node_modules/node/bin/node]
+`;
+
+const controlFile = (maintainer: string, architecture: string, sizeKiB: number): string => `Package: shoal
 Version: ${manifest.version}
 Architecture: ${architecture}
-Maintainer: The shoal project
+Maintainer: ${maintainer}
 Section: admin
 Priority: optional
 Installed-Size: ${sizeKiB}
@@ -41,14 +81,20 @@ const completionFiles = {
 
 /** Returns the path of the package. */
 export const buildDeb = (file?: string): string => {
+  if (installPackages({ binutils: 'strip' }, console.error).length > 0)
+    throw new Error('Cannot build the package without strip. As root, run: apt-get install binutils');
   process.umask(0o022);
+  const signature = signatureOf(process.env);
   using work = mkdtempDisposableSync(join(tmpdir(), 'shoal-deb-'));
   const root = join(work.path, 'root');
   const home = join(root, 'usr/lib/shoal');
   stage(home);
-  rmSync(join(home, 'install.sh'));
-  for (const folder of ['usr/bin', 'usr/share/doc/shoal']) mkdirSync(join(root, folder), { recursive: true });
-  renameSync(join(home, 'LICENSE'), join(root, 'usr/share/doc/shoal/copyright'));
+  for (const name of ['install.sh', 'LICENSE']) rmSync(join(home, name));
+  tidyInstallation(home);
+  addDocuments(root, signature);
+  for (const folder of ['usr/bin', 'usr/share/lintian/overrides'])
+    mkdirSync(join(root, folder), { recursive: true });
+  writeFileSync(join(root, 'usr/share/lintian/overrides/shoal'), lintianOverrides);
   symlinkSync('../lib/shoal/dist/cli/packaging/shoal', join(root, 'usr/bin/shoal'));
   cpSync(join(import.meta.dirname, 'systemd'), join(root, 'lib/systemd/system'), { recursive: true });
   cpSync(join(import.meta.dirname, 'prometheus'), join(root, 'usr/share/shoal'), { recursive: true });
@@ -63,7 +109,7 @@ export const buildDeb = (file?: string): string => {
 
   const architecture = output('dpkg', '--print-architecture');
   const sizeKiB = Number.parseInt(output('du', '-sk', root), 10);
-  writeFileSync(join(root, 'DEBIAN/control'), controlFile(architecture, sizeKiB));
+  writeFileSync(join(root, 'DEBIAN/control'), controlFile(signature.maintainer, architecture, sizeKiB));
   output('chmod', '-R', 'go=rX', root);
   const path = resolve(file ?? `shoal_${manifest.version}_${architecture}.deb`);
   output('dpkg-deb', '--root-owner-group', '--build', root, path);
