@@ -4,8 +4,11 @@ import { debianImage } from '../guest/debian.ts';
 import { guestImage } from '../guest/guest.ts';
 
 const { runtime, guest, test, slow } = systemPackages;
+/** CI runs these, and they need no package of the group `slow`. */
+const slowInCi = ['test/upgrade/upgrade.slow.test.ts', 'test/e2e/quick-start.slow.test.ts'];
 const runsSlow = process.argv
   .slice(2)
+  .filter((arg) => !slowInCi.includes(arg))
   .some((arg) => arg === '--full' || /^(\.\/)?test\b(?!.*(?<!\.slow)\.test\.ts$)/.test(arg));
 const missing = installPackages({ ...runtime, ...guest, ...test, ...(runsSlow && slow) }, console.log);
 

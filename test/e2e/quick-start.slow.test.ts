@@ -1,0 +1,48 @@
+/** Runs the README's quick start, in which a real guest fails over after its host's power is cut. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { guestImage } from '../guest/guest.ts';
+import { skipIf } from '../skip.ts';
+import { eventually, patienceMs, qemuMissing, run, shoalBin, startCloud } from './cloud.ts';
+
+const [, launch, killAgent, cutPower] = [
+  ...readFileSync('README.md', 'utf8').matchAll(/```sh\n(.*?)```/gs),
+].map(([, block]) => block);
+
+/** The README's commands find the dev cluster in the checkout. This one is elsewhere. */
+const prologue = `exec </dev/null
+shoal() { [ "$1" != dev ] || set -- "$@" --data "$data"; "$node" "$bin" "$@"; }`;
+
+skipIf(test, qemuMissing() || (process.getuid() !== 0 && 'it needs root'))(
+  'quick start: a server whose host loses power runs on another host, with the file that it had synced',
+  async (t) => {
+    const cloud = await startCloud(3);
+    t.teardown(cloud.stop);
+    const env = {
+      OS_CLIENT_CONFIG_FILE: join(cloud.directory, 'clouds.yaml'),
+      OS_CLOUD: 'shoal',
+      XDG_CONFIG_HOME: join(cloud.directory, 'config'),
+      data: cloud.directory,
+      disk: await guestImage(),
+      node: process.execPath,
+      bin: shoalBin,
+    };
+    const sh = async (commands) => {
+      const { status, out, err } = await run('bash', ['-ec', `${prologue}\n${commands}`], env);
+      if (status !== 0) throw new Error(`${commands} ended with ${status}: ${err}`);
+      return out;
+    };
+    const hostOfServer = async () => /shoal-\d/.exec(await sh('shoal server show dory --output json'))[0];
+    const untilGreen = () =>
+      eventually('green', patienceMs, async () => (await cloud.health()).status === 'green');
+
+    await sh(/^shoal launch .*/m.exec(launch)[0]);
+    t.regex(await sh(killAgent), /README\.md/);
+    await untilGreen();
+    const before = await hostOfServer();
+    t.regex(await sh(cutPower), /^just keep swimming$/m);
+    t.not(await hostOfServer(), before);
+    await untilGreen();
+  },
+);
