@@ -7,6 +7,8 @@ import { openManual } from './manual.ts';
 const oldCommit = '7f28024';
 const withHistory = skipIf(test, (process.getuid() !== 0 && 'it needs root') || lacksHistory(oldCommit));
 const three = ['node1', 'node2', 'node3'];
+/** These machines have no systemd, so the installer leaves the restart to the operator. */
+const withRestart = (commands) => commands.replace('./install.sh\n', '$&systemctl restart shoal\n');
 
 withHistory('manual: upgrade three hosts one at a time', async (t) => {
   const old = checkOutOldRelease(t, oldCommit);
@@ -24,7 +26,12 @@ withHistory('manual: upgrade three hosts one at a time', async (t) => {
   await manual.store('node1');
 
   for (const name of three) {
-    const printed = await manual.follow('upgrades', 'Procedure', { 'each host in turn': [name] });
+    const printed = await manual.follow(
+      'upgrades',
+      'Procedure',
+      { 'each host in turn': [name] },
+      withRestart,
+    );
     t.regex(printed, name === 'node3' ? /^green/m : /node3 is not upgraded yet/);
     await manual.store('node1');
   }

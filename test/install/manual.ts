@@ -61,10 +61,8 @@ export const openManual = async (t) => {
      * Runs a section, each part on the host that its comment names. `hosts` says who a comment such as "every other
      * host" means. Returns what the commands printed.
      */
-    async follow(page, heading, hosts = {}) {
-      const parts = proceduresOf(page)
-        .get(heading)
-        .split(/^(?=# On )/m);
+    async follow(page, heading, hosts = {}, adapt = (commands) => commands) {
+      const parts = adapt(proceduresOf(page).get(heading)).split(/^(?=# On )/m);
       const printed = [];
       for (const part of parts) {
         const who = /^# On (.*)/.exec(part)?.[1] ?? 'any host';

@@ -95,3 +95,8 @@ test('formats: any version text gives usable levels, and levels survive any rele
     t.deepEqual(parseHostVersion(formatHostVersion(version)), version);
   }
 });
+
+test('formats: the minor version of the package is the newest format level', async (t) => {
+  const { default: manifest } = await import('../../package.json', { with: { type: 'json' } });
+  t.is(manifest.version.split('.')[1], String(newestFormat));
+});
