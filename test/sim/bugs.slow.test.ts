@@ -82,7 +82,7 @@ const inDisks = (bug: keyof typeof diskBugs, seed: number): Planted => ({
   broken: disksScenario(diskBugs[bug]),
   sound: disksScenario(),
   seed,
-  seen: /a flushed write is lost|two histories|stale epoch/,
+  seen: /a flushed write is lost|two histories|stale epoch|reading clone.*no replica is intact/,
 });
 const inSplit = (bug: keyof typeof clusterBugs, seed: number): Planted => ({
   broken: splitScenario(clusterBugs[bug]),
@@ -130,9 +130,12 @@ const flow: Readonly<Record<keyof typeof flowBugs, number>> = {
 };
 const disks: Readonly<Record<keyof typeof diskBugs, number>> = {
   'a takeover that skips the seal': 6,
-  'a flush that waits for one copy only': 17,
+  'a flush that waits for one copy only': 6,
+  'other copies of a log that are never synced': 6,
+  'a replay that goes on after a segment that is not closed': 3,
+  'a sweep that ignores pins': 4,
   'a writer with a stale epoch that is accepted': 3,
-  'a log that is trimmed before its packs are committed': 8,
+  'a log that is trimmed before its packs are committed': 3,
 };
 const names: Readonly<Record<keyof typeof clearingBugs, number>> = {
   'registers cleared where an owner still lacks a value': 6,

@@ -10,11 +10,11 @@ export const watchPower = ({ nodes }: Cluster, onCut = (_id: HostId) => {}) => {
   let isAgentOnly = false;
   for (const { id, disk } of nodes) {
     const { crash } = disk;
-    disk.crash = () => {
+    disk.crash = (losesAll) => {
       if (isAgentOnly) return;
       cuts.set(id, (cuts.get(id) ?? 0) + 1);
       onCut(id);
-      crash();
+      crash(losesAll);
     };
   }
   const killAgent = (victim: Cluster['nodes'][number]): void => {

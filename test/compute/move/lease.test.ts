@@ -61,7 +61,7 @@ const hold = async () => {
   const guard = {
     nowMs: scene.nowMs,
     permits: () => scene.permits,
-    setPermits: async (permits) => void (scene.permits = permits),
+    setPermits: async (permits) => void Object.assign(scene, { permits }),
   };
   const hypervisor = { guard, definition: async () => ({ nics: [{ id: 'port' }] }) };
   const fabric = { fence: async (ports, forMs) => void scene.fences.push([ports, scene.nowMs() + forMs]) };

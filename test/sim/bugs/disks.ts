@@ -1,4 +1,6 @@
 /** Planted bugs of replicated disks. */
+import { checksumSeed } from '../../../agent/disk/cipher.ts';
+import { encodeHead, scanLog } from '../../../agent/disk/log/format.ts';
 import { openRecords } from '../../../agent/disk/record.ts';
 import { instead } from '../instead.ts';
 import { type DiskBug, logFolder } from '../program/disk-host.ts';
@@ -21,7 +23,52 @@ export const diskBugs = {
       world.bulk.request(to, method, path, { ...options, body: Buffer.from(options.body) }).catch(() => {});
       return { body: [] };
     };
-    return { ...world, rpc: instead(world.rpc, { request }), bulk: { ...world.bulk, request: put } };
+    return { ...world, rpc: instead(world.rpc, { request }), bulk: instead(world.bulk, { request: put }) };
+  },
+
+  'other copies of a log that are never synced': (world) => {
+    const request = (to, method, body, options) =>
+      world.rpc.request(to, method, method === 'disk.append' ? { ...body, sync: false } : body, options);
+    const put = (to, method, path, options) =>
+      world.bulk.request(to, method, path, {
+        ...options,
+        headers: { ...options.headers, 'x-shoal-sync': 'false' },
+      });
+    return { ...world, rpc: instead(world.rpc, { request }), bulk: instead(world.bulk, { request: put }) };
+  },
+
+  'a replay that goes on after a segment that is not closed': (world, { disk }) => {
+    let table: unknown;
+    const registers = (schema) => {
+      table = world.tables.registers(schema);
+      return table;
+    };
+    const closeFirst = (seal) => async (from, body) => {
+      const record = await openRecords({ registers: () => table }).get('disk');
+      const segment = record?.segments
+        .slice(0, -1)
+        .find(({ copies }) => copies.some(({ name }) => name === body.name));
+      const bytes = segment && disk.read(logFolder + body.name);
+      const scan = bytes && scanLog(checksumSeed(segment), Buffer.from(bytes), 0, { write() {}, zero() {} });
+      if (scan?.stop === 'short' && scan.end === bytes.length)
+        disk.cache(
+          logFolder + body.name,
+          Buffer.concat([bytes, encodeHead(checksumSeed(segment), scan.end, 'end')]),
+        );
+      return seal(from, body);
+    };
+    const handle = (method, handler) =>
+      world.rpc.handle(method, method === 'disk.seal' ? closeFirst(handler) : handler);
+    return { ...world, tables: instead(world.tables, { registers }), rpc: instead(world.rpc, { handle }) };
+  },
+
+  'a sweep that ignores pins': (world) => {
+    const registers = (schema) => {
+      const table = world.tables.registers(schema);
+      const forget = (record) => record && { ...record, pins: [] };
+      return instead(table, { get: async (...key) => forget(await table.get(...key)) });
+    };
+    return { ...world, tables: instead(world.tables, { registers }) };
   },
 
   'a writer with a stale epoch that is accepted': (world) => {

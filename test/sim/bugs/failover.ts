@@ -1,4 +1,5 @@
 /** Planted bugs for the `failover` scenario. Each replaces parts of a host, and names a seed that catches it. */
+import { instead } from '../instead.ts';
 
 const withPermits = (change) => (parts) => {
   const { guard } = parts.hypervisor;
@@ -22,8 +23,21 @@ const resumeSource = (parts) => {
   return { ...parts, hypervisor: { ...hypervisor, power } };
 };
 
+const revokeBlindly = (parts) => {
+  const registers = (schema) => {
+    const table = parts.tables.registers(schema);
+    const change = (host, key, next) =>
+      table.change(host, key, (lease) =>
+        host === parts.rpc.self ? next(lease) : { ...next(lease), isRevoked: true },
+      );
+    return schema.name === 'host-lease' ? instead(table, { change }) : table;
+  };
+  return { ...parts, tables: instead(parts.tables, { registers }) };
+};
+
 export const failoverBugs = {
   'a stale epoch accepted by a host that returns': { plant: thawOldTerms, seed: 81 },
   'a guard that freezes 15 s late': { plant: freezeLate, seed: 13 },
+  'a lease that is revoked although it was just renewed': { plant: revokeBlindly, seed: 6 },
   'both sides resumed after a live migration': { plant: resumeSource, seed: 1 },
 };

@@ -6,6 +6,7 @@ import type { Device } from '../../../agent/disk/nbd/port.ts';
 import { blockBytes } from '../../../agent/disk/port.ts';
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { Boot, Frozen } from '../check/disk-history.ts';
+import type { Moments } from '../disk-ambushes.ts';
 import type { Node, Program } from '../node.ts';
 import type { DiskService } from '../program/disk-host.ts';
 import type { World } from '../world.ts';
@@ -13,8 +14,10 @@ import type { World } from '../world.ts';
 const blocks = 8;
 export const diskBytes = blocks * blockBytes;
 const lookMs = 100;
+/** They fill one segment and begin the next. */
+const streamWrites = 9;
 
-export interface Machines {
+export interface Machines extends Moments {
   /** Undefined while the agent is not running. */
   serviceOf(node: Node<Program>): DiskService | undefined;
   /** Changes when the host loses its power. */
@@ -168,7 +171,12 @@ export const openGuests = (world: World, machines: Machines, diskId: string) => 
       const done = await io((device) => device.flush());
       if (done) boot.flushed = boot.states.length - 1;
       if (done) world.tell('epoch', epoch, 'flushed', boot.states.at(-1) ?? '');
+      if (done) machines.flushed(node);
       return done;
+    };
+    const stream = async (ended: () => void) => {
+      for (let left = streamWrites; left > 0 && (await write()); left--) await sleep(20);
+      ended();
     };
     const read = async () => {
       const done = await io((device) => device.read(0, diskBytes));
@@ -179,7 +187,10 @@ export const openGuests = (world: World, machines: Machines, diskId: string) => 
     for (; !isDone(requests); requests++) {
       const act = random.pick([write, write, write, flush, flush, read]);
       if (world.allows('operation') && !(await act())) return requests;
-      if (others.length > 0 && random.chance(0.01)) cloning.push(cloneNow(random.pick(others), boot));
+      const streamEnded = machines.streaming(node);
+      if (streamEnded) await stream(streamEnded);
+      if (others.length > 0 && (random.chance(0.01) || machines.wantsClone()))
+        cloning.push(cloneNow(random.pick(others), boot));
       await sleep(random.exponential(80));
     }
     return (await flush()) ? requests : 0;

@@ -10,9 +10,12 @@ import { historyFaults, snapshotFaults } from '../check/disk-history.ts';
 import { contentOf, diskBytes, type Machines, openGuests } from '../client/guests.ts';
 import { buildCluster, joinAll, unsettled, until } from '../cluster.ts';
 import { chunksOn } from '../data-directory.ts';
+import { openAmbushes } from '../disk-ambushes.ts';
 import { diskHarms, watchPower } from '../disk-faults.ts';
+import { openDiskSteps } from '../disk-steps.ts';
 import { faultKinds, nemesis } from '../nemesis.ts';
 import { fairWeather } from '../network.ts';
+import { prng } from '../prng.ts';
 import { soundParts } from '../program/cluster-host.ts';
 import { type DiskBug, type DiskService, openDiskService } from '../program/disk-host.ts';
 import type { Outcome, Scenario } from '../scenario.ts';
@@ -22,11 +25,14 @@ const busyMs = 15 * secondMs;
 const settleMs = 5 * minuteMs;
 const storm = { ...fairWeather, lossRate: 0.2, duplicateRate: 0.1, delayMaxMs: 100 };
 const diskId = 'disk';
+const ambushSalt = 0xa3b054;
 
 const run = async (world: World, plantBug: DiskBug): Promise<Outcome> => {
   const { random } = world;
   const ids = Array.from({ length: random.pick([1, 2, 3, 3, 3, 3, 4, 4, 5]) }, (_, index) => hostId(index));
   const services = new Map<HostId, DiskService>();
+  const steps = openDiskSteps();
+  const wrap: DiskBug = (sound, host) => plantBug(steps.wrap(sound, host), host);
   const cluster = buildCluster(world, ids, {
     ...soundParts,
     // The defaults: these have scenarios of their own, and would take most of this one's time.
@@ -38,7 +44,7 @@ const run = async (world: World, plantBug: DiskBug): Promise<Outcome> => {
     },
     async openService(host, core) {
       services.delete(host.id);
-      services.set(host.id, await openDiskService(host, core, plantBug));
+      services.set(host.id, await openDiskService(host, core, wrap));
     },
   });
   const { nodes } = cluster;
@@ -46,7 +52,9 @@ const run = async (world: World, plantBug: DiskBug): Promise<Outcome> => {
 
   const power = watchPower(cluster);
   const loss = { isSpent: false };
+  const ambushes = openAmbushes(cluster, power, steps, loss);
   const machines: Machines = {
+    ...ambushes.moments,
     serviceOf: (node) =>
       nodes.find((each) => each === node)?.program?.calls ? services.get(node.id) : undefined,
     powerOf: (node) => (nodes.some((each) => each === node) ? (power.cuts.get(node.id) ?? 0) : -1),
@@ -87,6 +95,15 @@ const run = async (world: World, plantBug: DiskBug): Promise<Outcome> => {
       storm,
     },
   );
+  const aside = prng(world.seed ^ ambushSalt);
+  const lurking = nemesis(
+    { world, network: cluster.network, nodes },
+    {
+      kinds: [],
+      harms: Object.fromEntries(aside.sample(Object.entries(ambushes.harms), 1 + aside.int(2))),
+      ...{ everyMs: aside.pick([2, 4, 30]) * secondMs, lastMs: [0], storm, random: aside },
+    },
+  );
   const endMs = world.nowMs() + busyMs;
   const isOver = (): boolean => world.nowMs() > endMs;
   const meanLifeMs = random.pick([1, 3, 8]) * secondMs;
@@ -101,7 +118,7 @@ const run = async (world: World, plantBug: DiskBug): Promise<Outcome> => {
   };
   bootAnother().catch(world.fail);
   await world.run(endMs + 1);
-  faults.heal();
+  for (const each of [ambushes, lurking, faults]) each.heal();
 
   const last = await finish(
     'the last boot',

@@ -14,6 +14,7 @@ import { client } from '../client/driver.ts';
 import { buildCloud, type Cloud, serverIds } from '../cloud.ts';
 import { unsettled, until } from '../cluster.ts';
 import { diskHarms } from '../disk-faults.ts';
+import { openLateRenewals } from '../late-renewal.ts';
 import { faultKinds, nemesis } from '../nemesis.ts';
 import { fairWeather } from '../network.ts';
 import type { Scenario } from '../scenario.ts';
@@ -176,11 +177,14 @@ export const failoverScenario = (plantBug = (parts) => parts): Scenario => ({
   name: 'failover',
   async run(world) {
     const { random } = world;
-    const cloud = await buildCloud(world, plantBug);
+    const lateRenewals = openLateRenewals();
+    const cloud = await buildCloud(world, (parts) => plantBug(lateRenewals.wrap(parts)));
     const { nodes, network } = cloud.cluster;
     await createServers(cloud);
     await until(world, minuteMs, () => notRunning(cloud));
 
+    const [first] = cloud.runningOn(serverIds[0]);
+    const reconnect = first && world.seed % 3 === 0 ? lateRenewals.cut(cloud.cluster, first.id) : undefined;
     const special = hostHarms(cloud);
     const chosen = [
       ...random.sample(faultKinds, 1 + random.int(3)),
@@ -210,6 +214,7 @@ export const failoverScenario = (plantBug = (parts) => parts): Scenario => ({
         ),
     });
     await world.run(endMs);
+    reconnect?.();
     faults.heal();
     await world.run(endMs + 15 * secondMs);
 
