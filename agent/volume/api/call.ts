@@ -1,25 +1,23 @@
 /** What the handlers of the Block Storage API share. */
+
 import type { Static, TSchema } from 'typebox';
 import type { BodyOf } from '../../../proto/rest/route.ts';
 import type { VolumeRoute } from '../../../proto/rest/volume.ts';
-import type { ApiAnswer, ApiRequest } from '../../http/port.ts';
+import { parseBoolean } from '../../base/boolean.ts';
+import type { Answer, Call as FrameCall } from '../../http/frame.ts';
+import type { ApiAnswer } from '../../http/port.ts';
 import { compileCheck } from '../../http/validate.ts';
 import type { Reader, Transaction } from '../../table/transaction/port.ts';
 import type { Context } from '../context.ts';
 import { adminOnly, invalidInput } from '../errors.ts';
 import { isPossibleId } from '../model/collections.ts';
-import type { Actor, Labels } from '../resources/actor.ts';
+import type { Labels } from '../resources/actor.ts';
 
-export interface Call<Body = unknown> extends Context {
-  readonly request: ApiRequest;
-  readonly actor: Actor;
-  /** The microversion: 27 for 3.27. */
-  readonly version: number;
+export interface Call<Body = unknown> extends Context, Omit<FrameCall, 'body'> {
   /** The `:id` and `:key` of the path. */
   readonly id: string;
   readonly key: string;
   readonly body: Body;
-  readonly query: URLSearchParams;
   readonly reader: Reader;
   /** Runs a transaction, adds it to the journal, and waits a moment for the job of `target` if it starts one. */
   change<Result>(action: string, target: string, work: (tx: Transaction) => Promise<Result>): Promise<Result>;
@@ -27,11 +25,11 @@ export interface Call<Body = unknown> extends Context {
 
 export type Serve = <R extends VolumeRoute>(
   route: R,
-  handler: (call: Call<BodyOf<R>>) => Promise<ApiAnswer>,
+  handler: (call: Call<BodyOf<R>>) => Promise<Answer<R>>,
 ) => void;
 
-export const requireAdmin = ({ actor }: Call, action: string): void => {
-  if (!actor.isAdmin) throw adminOnly(action);
+export const requireAdmin = ({ caller }: Call, action: string): void => {
+  if (!caller.isAdmin) throw adminOnly(action);
 };
 
 /** Throws BAD_REQUEST if a field is used before the microversion that added it. */
@@ -41,9 +39,8 @@ export const requireVersion = ({ version }: Call, since: number, field: string):
 
 /** A boolean as clients write it. Throws BAD_REQUEST. */
 export const flagOf = (value: string | boolean | null | undefined, fallback = false): boolean => {
-  if (value == null) return fallback;
-  if (/^(true|t|1|yes|y|on)$/i.test(String(value))) return true;
-  if (/^(false|f|0|no|n|off)$/i.test(String(value))) return false;
+  const flag = value == null ? fallback : parseBoolean(String(value));
+  if (flag !== undefined) return flag;
   throw invalidInput(`'${value}' is not a boolean.`);
 };
 
@@ -91,7 +88,7 @@ export const dispatch =
 
 /** For paths whose `:id` is a project. Throws FORBIDDEN for another project, unless the caller is an administrator. */
 export const projectInPath = (call: Call): string => {
-  if (call.id !== call.actor.projectId) requireAdmin(call, 'do this for another project');
+  if (call.id !== call.caller.projectId) requireAdmin(call, 'do this for another project');
   if (!isPossibleId(call.id)) throw invalidInput(`'${call.id}' is not a project id.`);
   return call.id;
 };

@@ -44,9 +44,9 @@ export const inScope = async <R>(
   call: Call,
   collection: Pick<Resources<R>, 'find' | 'all'>,
 ): Promise<R[]> => {
-  const { actor, query, reader } = call;
-  const wantsAll = flagOf(query.get('all_tenants') === '' || query.get('all_tenants')) && actor.isAdmin;
-  const projectId = wantsAll ? query.get('project_id') : actor.projectId;
+  const { caller, query, reader } = call;
+  const wantsAll = flagOf(query.get('all_tenants') === '' || query.get('all_tenants')) && caller.isAdmin;
+  const projectId = wantsAll ? query.get('project_id') : caller.projectId;
   if (!projectId) return collection.all(reader);
   return isPossibleId(projectId) ? collection.find(reader, 'project', projectId) : [];
 };
@@ -130,7 +130,7 @@ export const listAnswer = (
   views: readonly Json[],
   { collection, fields, brief }: Listing,
 ): ApiAnswer => {
-  const { query, request } = call;
+  const { query, origin, path } = call;
   const filters = filtersOf(call, fields);
   const isWanted = (view: Json): boolean => filters.every((filter) => filter(view));
   const limit = Math.min(countIn(query, 'limit', pageItemsMax), pageItemsMax);
@@ -147,7 +147,7 @@ export const listAnswer = (
   const next = new URLSearchParams(query);
   next.set('marker', String(page.at(-1)?.id));
   next.delete('offset');
-  const links = [{ rel: 'next', href: `${request.origin}${request.path}?${next}` }];
+  const links = [{ rel: 'next', href: `${origin}${path}?${next}` }];
   return {
     body: {
       [collection]: brief ? page.map(brief) : page,

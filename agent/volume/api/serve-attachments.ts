@@ -31,9 +31,9 @@ const viewOf = (volumeId: string, attachment: Attachment): Json => ({
       : { driver_volume_type: 'shoal', volume_id: volumeId, access_mode: accessModeOf(attachment) },
 });
 
-const find = async (reader: Reader, { actor, id }: Call): Promise<[VolumeRecord, Attachment]> => {
+const find = async (reader: Reader, { caller, id }: Call): Promise<[VolumeRecord, Attachment]> => {
   const [volume] = isPossibleId(id) ? await volumes.find(reader, 'attachment', id) : [];
-  if (!volume?.attachment || !mayUse(actor, volume)) throw notFound('Volume attachment', id);
+  if (!volume?.attachment || !mayUse(caller, volume)) throw notFound('Volume attachment', id);
   return [volume, volume.attachment];
 };
 
@@ -71,7 +71,7 @@ export const serveAttachments = (serve: Serve): void => {
     return { body: { attachment: viewOf(volume.id, attachment) } };
   });
 
-  serve(routes.createAttachment, async ({ change, actor, body }) => {
+  serve(routes.createAttachment, async ({ change, caller, body }) => {
     const { volume_uuid: volumeId, instance_uuid: serverId = null, connector, mode } = body.attachment;
     const fields = {
       ...connectedBy(connector),
@@ -80,7 +80,7 @@ export const serveAttachments = (serve: Serve): void => {
       isReadOnly: mode === 'ro',
     } as const;
     const attachment = await change('volume_attachment.create', volumeId, async (tx) =>
-      addAttachment(tx, await volumes.require(tx, actor, volumeId), fields),
+      addAttachment(tx, await volumes.require(tx, caller, volumeId), fields),
     );
     return { body: { attachment: viewOf(volumeId, attachment) } };
   });

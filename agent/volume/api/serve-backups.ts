@@ -12,16 +12,16 @@ import { listFields } from './list-fields.ts';
 import { inScope, listAnswer } from './listing.ts';
 import { backupDetails, briefView } from './views.ts';
 
-const remove = async ({ change, actor, id }: Call, force: boolean) => {
+const remove = async ({ change, caller, id }: Call, force: boolean) => {
   await change('volume_backup.delete', id, async (tx) =>
-    deleteBackup(tx, actor, await backups.require(tx, actor, id), force),
+    deleteBackup(tx, caller, await backups.require(tx, caller, id), force),
   );
   return {};
 };
 
-const resetStatus = action(actionBodies.resetBackup, ({ change, actor, id, body: { status } }) =>
+const resetStatus = action(actionBodies.resetBackup, ({ change, caller, id, body: { status } }) =>
   change('volume_backup.reset_status', id, async (tx) => {
-    const backup = await backups.require(tx, actor, id);
+    const backup = await backups.require(tx, caller, id);
     await requireNoJob(tx, id);
     if (status === 'available' && !backup.archive) throw invalidBackup(`Backup ${id} has no data.`);
     await backups.save(tx, { ...backup, status });
@@ -54,13 +54,13 @@ export const serveBackups = (serve: Serve): void => {
       force: flagOf(body.force),
     };
     const backup = await call.change('volume_backup.create', request.id, (tx) =>
-      createBackup(tx, call.actor, request),
+      createBackup(tx, call.caller, request),
     );
     return { body: { backup: briefView(backupDetails(call, backup, false)) } };
   });
 
   serve(routes.showBackup, async (call) => {
-    const backup = await backups.require(call.reader, call.actor, call.id);
+    const backup = await backups.require(call.reader, call.caller, call.id);
     const dependents = await backups.find(call.reader, 'parent', call.id);
     return { body: { backup: backupDetails(call, backup, dependents.length > 0) } };
   });
@@ -68,35 +68,35 @@ export const serveBackups = (serve: Serve): void => {
   serve(routes.updateBackup, async (call) => {
     const backup = await call.change('volume_backup.update', call.id, async (tx) =>
       backups.save(tx, {
-        ...(await backups.require(tx, call.actor, call.id)),
+        ...(await backups.require(tx, call.caller, call.id)),
         ...labelsOf(call.body.backup),
       }),
     );
     return { body: { backup: briefView(backupDetails(call, backup, false)) } };
   });
 
-  serve(routes.restoreBackup, async ({ change, actor, zones, id, body: { restore } }) => {
+  serve(routes.restoreBackup, async ({ change, caller, zones, id, body: { restore } }) => {
     const volumeId = restore?.volume_id || newUuid();
     const { name } = await change('volume.restore', volumeId, async (tx) => {
       if (!restore?.volume_id) {
         const request = { id: volumeId, name: restore?.name, source: { kind: 'backup', id } } as const;
-        return createVolume(tx, actor, request, { zones, isRestore: true });
+        return createVolume(tx, caller, request, { zones, isRestore: true });
       }
-      const volume = await volumes.require(tx, actor, volumeId);
-      await restoreVolume(tx, actor, volume, id);
+      const volume = await volumes.require(tx, caller, volumeId);
+      await restoreVolume(tx, caller, volume, id);
       return volume;
     });
     return { body: { restore: { backup_id: id, volume_id: volumeId, volume_name: name ?? '' } } };
   });
 
-  serve(routes.exportBackupRecord, async ({ reader, actor, id }) => ({
-    body: { 'backup-record': exportRecord(await backups.require(reader, actor, id)) },
+  serve(routes.exportBackupRecord, async ({ reader, caller, id }) => ({
+    body: { 'backup-record': exportRecord(await backups.require(reader, caller, id)) },
   }));
 
   serve(routes.importBackupRecord, async (call) => {
     const portable = parseRecord(call.body['backup-record']);
     const backup = await call.change('volume_backup.import', portable.id, async (tx) =>
-      importRecord(tx, call.actor, portable, await zoneFor(call.zones)),
+      importRecord(tx, call.caller, portable, await zoneFor(call.zones)),
     );
     return { body: { backup: briefView(backupDetails(call, backup, false)) } };
   });

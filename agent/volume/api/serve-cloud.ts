@@ -54,9 +54,9 @@ const messageView = (call: Call, message: MessageRecord): Json => ({
   links: linksOf(call, 'messages', message.id),
 });
 
-const requireMessage = async (reader: Reader, { actor, id }: Call): Promise<MessageRecord> => {
+const requireMessage = async (reader: Reader, { caller, id }: Call): Promise<MessageRecord> => {
   const message = isPossibleId(id) ? await messages.get(reader, id) : undefined;
-  if (!message || !mayUse(actor, message)) throw notFound('Message', id);
+  if (!message || !mayUse(caller, message)) throw notFound('Message', id);
   return message;
 };
 

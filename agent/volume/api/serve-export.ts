@@ -1,5 +1,6 @@
 import { type ExportEvent, endExport, exportVolume } from '../../../proto/rest/volume/export.ts';
-import { type ApiServer, actorOf, principalOf } from '../../http/port.ts';
+import { frame } from '../../http/frame.ts';
+import type { ApiServer } from '../../http/port.ts';
 import type { Journal } from '../../journal/port.ts';
 import type { LocalExports } from '../local-exports.ts';
 
@@ -10,20 +11,14 @@ export const serveExport = (
   localExports: LocalExports,
   journal: Pick<Journal, 'append'>,
 ): void => {
-  socket.serve(endExport, async ({ params }) => {
+  const { serve } = frame(socket, journal);
+  serve(endExport, async ({ params }) => {
     localExports.end(params.volumeId ?? '');
     return {};
   });
-  socket.serve(exportVolume, async (request) => {
-    const { body, requestId, signal } = request;
+  serve(exportVolume, async ({ body, signal, record }) => {
     const { volume, ended } = await localExports.open(body.volume, body.socketPath, signal);
-    journal.append({
-      requestId,
-      actor: actorOf(principalOf(request)),
-      action: 'volume.serve',
-      target: volume.id,
-      outcome: 'done',
-    });
+    record('volume.serve', volume.id);
     async function* events(): AsyncGenerator<Uint8Array> {
       yield lineOf({ serving: volume });
       yield lineOf({ ended: await ended });

@@ -13,11 +13,11 @@ const serveFor = <R extends Resource>(
   collection: Pick<Resources<R>, 'require' | 'save'>,
 ): void => {
   const routes = metadataRoutes(title);
-  const read = async ({ reader, actor, id }: Call): Promise<Metadata> =>
-    (await collection.require(reader, actor, id)).metadata;
-  const write = ({ change, actor, id }: Call, next: (old: Metadata) => Metadata): Promise<Metadata> =>
+  const read = async ({ reader, caller, id }: Call): Promise<Metadata> =>
+    (await collection.require(reader, caller, id)).metadata;
+  const write = ({ change, caller, id }: Call, next: (old: Metadata) => Metadata): Promise<Metadata> =>
     change(event, id, async (tx) => {
-      const record = await collection.require(tx, actor, id);
+      const record = await collection.require(tx, caller, id);
       return (await collection.save(tx, { ...record, metadata: next(record.metadata) })).metadata;
     });
 

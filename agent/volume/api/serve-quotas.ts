@@ -80,10 +80,10 @@ const absoluteLimits = [
 
 export const serveQuotas = (serve: Serve): void => {
   serve(routes.showLimits, async (call) => {
-    const { actor, query, reader } = call;
+    const { caller, query, reader } = call;
     const projectId = projectInPath({
       ...call,
-      id: (actor.isAdmin && query.get('project_id')) || actor.projectId,
+      id: (caller.isAdmin && query.get('project_id')) || caller.projectId,
     });
     const limits = await limitsOf(reader, projectId);
     const pairs = absoluteLimits.map(async ([counter, limitName, usageName]) => [
@@ -99,12 +99,12 @@ export const serveQuotas = (serve: Serve): void => {
     body: {
       quota_set: {
         id: call.id,
-        ...(await quotaView(call.reader, projectInPath(call), call.actor, flagOf(call.query.get('usage')))),
+        ...(await quotaView(call.reader, projectInPath(call), call.caller, flagOf(call.query.get('usage')))),
       },
     },
   }));
-  serve(routes.showDefaultQuotas, async ({ id, reader, actor }) => ({
-    body: { quota_set: { id, ...(await quotaView(reader, null, actor)) } },
+  serve(routes.showDefaultQuotas, async ({ id, reader, caller }) => ({
+    body: { quota_set: { id, ...(await quotaView(reader, null, caller)) } },
   }));
   serve(routes.updateQuotas, async (call) => {
     const mustCoverUsage = !flagOf(call.query.get('skip_validation'), true);

@@ -13,16 +13,16 @@ import { snapshotDetails, snapshotView } from './views.ts';
 /** From this microversion on, a snapshot of an attached volume needs no `force`. */
 const alwaysForcedSince = 66;
 
-const remove = async ({ change, actor, id }: Call, force: boolean) => {
+const remove = async ({ change, caller, id }: Call, force: boolean) => {
   await change('volume_snapshot.delete', id, async (tx) =>
-    deleteSnapshot(tx, actor, await snapshots.require(tx, actor, id), force),
+    deleteSnapshot(tx, caller, await snapshots.require(tx, caller, id), force),
   );
   return {};
 };
 
-const resetStatus = action(actionBodies.resetSnapshot, ({ change, actor, id, body: { status } }) =>
+const resetStatus = action(actionBodies.resetSnapshot, ({ change, caller, id, body: { status } }) =>
   change('volume_snapshot.reset_status', id, async (tx) => {
-    const snapshot = await snapshots.require(tx, actor, id);
+    const snapshot = await snapshots.require(tx, caller, id);
     await requireNoJob(tx, id);
     if (status === 'available' && !snapshot.ref) throw invalidSnapshot(`Snapshot ${id} has no data.`);
     await snapshots.save(tx, { ...snapshot, status });
@@ -39,23 +39,23 @@ export const serveSnapshots = (serve: Serve): void => {
       return listAnswer(call, views, { collection: 'snapshots', fields: listFields.snapshot });
     });
 
-  serve(routes.createSnapshot, async ({ change, actor, version, body: { snapshot: body } }) => {
+  serve(routes.createSnapshot, async ({ change, caller, version, body: { snapshot: body } }) => {
     const force = flagOf(body.force) || version >= alwaysForcedSince;
 
     const request = { ...labelsOf(body), id: newUuid(), volumeId: String(body.volume_id), force };
     const snapshot = await change('volume_snapshot.create', request.id, (tx) =>
-      createSnapshot(tx, actor, request),
+      createSnapshot(tx, caller, request),
     );
     return { body: { snapshot: snapshotView(snapshot) } };
   });
 
   serve(routes.showSnapshot, async (call) => ({
-    body: { snapshot: snapshotDetails(call, await snapshots.require(call.reader, call.actor, call.id)) },
+    body: { snapshot: snapshotDetails(call, await snapshots.require(call.reader, call.caller, call.id)) },
   }));
 
-  serve(routes.updateSnapshot, async ({ change, actor, id, body }) => {
+  serve(routes.updateSnapshot, async ({ change, caller, id, body }) => {
     const snapshot = await change('volume_snapshot.update', id, async (tx) =>
-      snapshots.save(tx, { ...(await snapshots.require(tx, actor, id)), ...labelsOf(body.snapshot) }),
+      snapshots.save(tx, { ...(await snapshots.require(tx, caller, id)), ...labelsOf(body.snapshot) }),
     );
     return { body: { snapshot: snapshotView(snapshot) } };
   });

@@ -40,7 +40,7 @@ const serveAt = (serve: Serve, routes: ReturnType<typeof transferRoutes>): void 
     const { volume_id: volumeId, name = null, no_snapshots: noSnapshots } = call.body.transfer;
     const key = Buffer.from(call.runtime.chance.bytes(keyBytes)).toString('hex');
     const offered = await call.change('volume_transfer.create', volumeId, async (tx) =>
-      createTransfer(tx, await volumes.require(tx, call.actor, volumeId), {
+      createTransfer(tx, await volumes.require(tx, call.caller, volumeId), {
         name,
         key,
         withoutSnapshots: flagOf(noSnapshots),
@@ -50,19 +50,19 @@ const serveAt = (serve: Serve, routes: ReturnType<typeof transferRoutes>): void 
   });
 
   serve(routes.show, async (call) => ({
-    body: { transfer: viewOf(call, await findTransfer(call.reader, call.id, call.actor)) },
+    body: { transfer: viewOf(call, await findTransfer(call.reader, call.id, call.caller)) },
   }));
 
-  serve(routes.delete, async ({ change, actor, id }) => {
+  serve(routes.delete, async ({ change, caller, id }) => {
     await change('volume_transfer.delete', id, async (tx) =>
-      volumes.save(tx, { ...(await findTransfer(tx, id, actor)), transfer: null }),
+      volumes.save(tx, { ...(await findTransfer(tx, id, caller)), transfer: null }),
     );
     return {};
   });
 
   serve(routes.accept, async (call) => {
     const accepted = await call.change('volume_transfer.accept', call.id, (tx) =>
-      acceptTransfer(tx, call.actor, call.id, call.body.accept.auth_key),
+      acceptTransfer(tx, call.caller, call.id, call.body.accept.auth_key),
     );
     return { body: { transfer: summary(viewOf(call, accepted)) } };
   });

@@ -27,8 +27,8 @@ import { type Json, pick } from './views.ts';
 /** As in Cinder, the other extra specs are for administrators only. */
 const userVisibleSpecs = ['multiattach', 'replication_enabled'];
 
-const specsOf = ({ actor }: Call, { extraSpecs }: TypeRecord): Metadata =>
-  actor.isAdmin ? extraSpecs : (pick(extraSpecs, userVisibleSpecs) as Metadata);
+const specsOf = ({ caller }: Call, { extraSpecs }: TypeRecord): Metadata =>
+  caller.isAdmin ? extraSpecs : (pick(extraSpecs, userVisibleSpecs) as Metadata);
 
 const basicView = (call: Call, type: TypeRecord): Json => ({
   id: type.id,
@@ -45,18 +45,18 @@ const createdView = (call: Call, type: TypeRecord): Json => ({
 
 const fullView = (call: Call, type: TypeRecord): Json => ({
   ...createdView(call, type),
-  ...(call.actor.isAdmin && { qos_specs_id: null }),
+  ...(call.caller.isAdmin && { qos_specs_id: null }),
 });
 
-const typeOf = ({ reader, actor, id }: Call): Promise<TypeRecord> =>
-  id === 'default' ? defaultType(reader, actor) : requireType(reader, actor, id);
+const typeOf = ({ reader, caller, id }: Call): Promise<TypeRecord> =>
+  id === 'default' ? defaultType(reader, caller) : requireType(reader, caller, id);
 
 const changeType = (
-  { change, actor, id }: Call,
+  { change, caller, id }: Call,
   changesOf: (type: TypeRecord) => Partial<TypeRecord>,
 ): Promise<TypeRecord> =>
   change('volume_type.update', id, async (tx) => {
-    const type = await requireType(tx, actor, id);
+    const type = await requireType(tx, caller, id);
     return saveType(tx, { ...type, ...changesOf(type) });
   });
 
@@ -81,10 +81,10 @@ const changeAccess = (isAdded: boolean) =>
   });
 
 /** `is_public` is for administrators: true, false, or `None` for all. */
-const isListed = ({ actor, query }: Call, type: TypeRecord): boolean => {
-  const wanted = actor.isAdmin ? (query.get('is_public') ?? 'none') : 'true';
+const isListed = ({ caller, query }: Call, type: TypeRecord): boolean => {
+  const wanted = caller.isAdmin ? (query.get('is_public') ?? 'none') : 'true';
   if (wanted.toLowerCase() === 'none') return true;
-  return flagOf(wanted) ? isOpenTo(type, actor.projectId) : !type.isPublic;
+  return flagOf(wanted) ? isOpenTo(type, caller.projectId) : !type.isPublic;
 };
 
 const serveSpecs = (serve: Serve): void => {
@@ -126,7 +126,7 @@ const serveDefaults = (serve: Serve): void => {
   serve(routes.setDefaultType, (call) =>
     call.change('volume_type.set_default', call.id, async (tx) => {
       const projectId = projectInPath(call);
-      const type = await requireType(tx, call.actor, call.body.default_type.volume_type);
+      const type = await requireType(tx, call.caller, call.body.default_type.volume_type);
       if (!isOpenTo(type, projectId))
         throw invalidType(`Project ${projectId} has no access to volume type ${type.id}.`);
       setProjectDefault(tx, projectId, type.id);
@@ -182,8 +182,8 @@ export const serveTypes = (serve: Serve): void => {
     return { body: { volume_type: basicView(call, type) } };
   });
 
-  serve(routes.deleteType, async ({ change, actor, id }) => {
-    await change('volume_type.delete', id, async (tx) => deleteType(tx, await requireType(tx, actor, id)));
+  serve(routes.deleteType, async ({ change, caller, id }) => {
+    await change('volume_type.delete', id, async (tx) => deleteType(tx, await requireType(tx, caller, id)));
     return {};
   });
 

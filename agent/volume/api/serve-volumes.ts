@@ -25,10 +25,11 @@ const refuseUnsupported = ({ body: { volume, 'OS-SCH-HNT:scheduler_hints': hints
 };
 
 /** Cinder also takes an image's link or name. */
-const imageIdOf = async ({ images, request }: Call, nameOrId: string): Promise<string> => {
+const imageIdOf = async (call: Call, nameOrId: string): Promise<string> => {
+  const { images } = call;
   const id = /(?:^|\/)([\da-f-]{36})$/i.exec(nameOrId)?.[1];
   if (id) return id;
-  const named = await images.list(principalOf(request), new URLSearchParams({ name: nameOrId }));
+  const named = await images.list(principalOf(call), new URLSearchParams({ name: nameOrId }));
   if (named.length > 1)
     throw new ShoalError('CONFLICT', `${named.length} images are named '${nameOrId}'. Give an id.`);
   return named[0]?.id ?? nameOrId;
@@ -48,7 +49,7 @@ const sourceOf = async (call: Creation): Promise<Source> => {
   if (snapshotId) return { kind: 'snapshot', id: snapshotId };
   if (volumeId) return { kind: 'volume', id: volumeId };
   if (image) {
-    const found = await findImage(call.images, principalOf(call.request), await imageIdOf(call, image));
+    const found = await findImage(call.images, principalOf(call), await imageIdOf(call, image));
     return call.version >= 46 ? sourceOfImage(found) : { kind: 'image', image: found };
   }
   if (!backupId) return { kind: 'blank' };
@@ -94,14 +95,14 @@ export const serveVolumes = (serve: Serve): void => {
       zone: body.availability_zone || undefined,
     };
     const volume = await call.change('volume.create', request.id, (tx) =>
-      createVolume(tx, call.actor, request, { zones: call.zones }),
+      createVolume(tx, call.caller, request, { zones: call.zones }),
     );
     return { body: { volume: volumeView(call, volume, await allTypes(call.reader)) } };
   });
 
   serve(routes.showVolume, async (call) => {
     const [volume, types] = await Promise.all([
-      volumes.require(call.reader, call.actor, call.id),
+      volumes.require(call.reader, call.caller, call.id),
       allTypes(call.reader),
     ]);
     return { body: { volume: volumeDetails(call, volume, types) } };
@@ -110,7 +111,7 @@ export const serveVolumes = (serve: Serve): void => {
   serve(routes.updateVolume, async (call) => {
     const volume = await call.change('volume.update', call.id, async (tx) =>
       volumes.save(tx, {
-        ...(await volumes.require(tx, call.actor, call.id)),
+        ...(await volumes.require(tx, call.caller, call.id)),
         ...labelsOf(call.body.volume),
       }),
     );
@@ -118,14 +119,14 @@ export const serveVolumes = (serve: Serve): void => {
   });
 
   serve(routes.deleteVolume, async (call) => {
-    const { actor, id, query } = call;
+    const { caller, id, query } = call;
     const options = {
       cascade: flagOf(query.get('cascade')),
       force: call.version >= 23 && flagOf(query.get('force')),
     };
     if (options.force) requireAdmin(call, 'force a deletion');
     await call.change('volume.delete', id, async (tx) =>
-      deleteVolume(tx, actor, await volumes.require(tx, actor, id), options),
+      deleteVolume(tx, caller, await volumes.require(tx, caller, id), options),
     );
     return {};
   });

@@ -1,21 +1,16 @@
 /** Block Storage v3 (OpenStack Cinder). */
 import { ShoalError } from '../../../proto/error.ts';
-import { apiPrefix } from '../../../proto/rest/route.ts';
+import { apiPrefix, type BodyOf, type Route } from '../../../proto/rest/route.ts';
 import { type VolumeRoute, versionRoutes } from '../../../proto/rest/volume.ts';
-import {
-  type ApiAnswer,
-  type ApiRequest,
-  type ApiServer,
-  actorOf,
-  isAdmin,
-  principalOf,
-} from '../../http/port.ts';
+import { type Dialect, type Call as FrameCall, frame } from '../../http/frame.ts';
+import { microversionHeaders } from '../../http/microversion.ts';
+import type { ApiAnswer, ApiRequest, ApiServer } from '../../http/port.ts';
 import type { Journal } from '../../journal/port.ts';
 import { requireRoom } from '../../membership/storage-room.ts';
 import type { Context } from '../context.ts';
 import { quickJobMs } from '../limits.ts';
 import type { Call, Serve } from './call.ts';
-import { newestVersion, requestedVersion, versionHeaders } from './microversion.ts';
+import { microversions } from './microversion.ts';
 import { serveAttachments } from './serve-attachments.ts';
 import { serveBackups } from './serve-backups.ts';
 import { serveCloud } from './serve-cloud.ts';
@@ -39,14 +34,14 @@ const actionsThatNeedRoom: Readonly<Record<string, string>> = {
 type ApiParts = Context & { readonly journal: Pick<Journal, 'append'> };
 
 const versions = async ({ origin }: ApiRequest): Promise<ApiAnswer> => ({
-  headers: versionHeaders(0),
+  headers: microversionHeaders(microversions, 0),
   body: {
     versions: [
       {
         id: 'v3.0',
         status: 'CURRENT',
         min_version: '3.0',
-        version: `3.${newestVersion}`,
+        version: `3.${microversions.newest}`,
         updated: '2026-12-25T00:00:00Z',
         links: [{ rel: 'self', href: `${origin}${apiPrefix.volume}/v3/` }],
         'media-types': [
@@ -57,49 +52,39 @@ const versions = async ({ origin }: ApiRequest): Promise<ApiAnswer> => ({
   },
 });
 
-const callOf = ({ journal, ...context }: ApiParts, request: ApiRequest, version: number): Call => {
-  const { requestId, params, query, body } = request;
-  const principal = principalOf(request);
-  const projectId = principal.scope.kind === 'project' ? principal.scope.id : '';
-  if (params.project !== undefined && params.project !== projectId)
-    throw new ShoalError('BAD_REQUEST', "Malformed request url: the project in the path is not the token's.");
-  return {
-    ...context,
-    request,
-    version,
-    query,
-    body,
-    actor: { projectId, requestId, userId: principal.user.id, isAdmin: isAdmin(principal) },
-    id: params.id ?? '',
-    key: params.key ?? '',
-    reader: context.store.reader(),
-    async change(action, target, work) {
-      const needsRoom = actionsThatNeedRoom[action];
-      if (needsRoom) requireRoom(context.members, needsRoom);
-      const result = await context.store.transact(projectId, work);
-      const { id, name } = (result ?? {}) as { id?: string; name?: string | null };
-      const named = id === target && name ? { detail: { name } } : {};
-      journal.append({ requestId, actor: actorOf(principal), action, target, outcome: 'accepted', ...named });
-      await context.runner.idle(target, quickJobMs);
-      return result;
-    },
-  };
+const dialect: Dialect = {
+  microversions,
+  outcome: 'accepted',
+  paths: (path) => [path, path.replace('/v3', '/v3/:project')],
+  admit({ params, caller }) {
+    if (params.project !== undefined && params.project !== caller.projectId)
+      throw new ShoalError(
+        'BAD_REQUEST',
+        "Malformed request url: the project in the path is not the token's.",
+      );
+  },
 };
 
-export const serveVolumeApi = (http: ApiServer, parts: ApiParts): void => {
-  const serve: Serve = (route, handler) => {
-    for (const path of [route.path, route.path.replace('/v3', '/v3/:project')])
-      http.serve<VolumeRoute>({ ...route, path }, async (request) => {
-        const version = requestedVersion(request.headers);
-        if (version < route.since)
-          throw new ShoalError(
-            'NOT_FOUND',
-            `API version 3.${version} is not supported on this method. It needs 3.${route.since}.`,
-          );
-        const answer = await handler(callOf(parts, request, version) as Parameters<typeof handler>[0]);
-        return { ...answer, headers: versionHeaders(version) };
-      });
-  };
+const callOf = <R extends Route>(context: Context, call: FrameCall<R>): Call<BodyOf<R>> => ({
+  ...context,
+  ...call,
+  id: call.params.id ?? '',
+  key: call.params.key ?? '',
+  reader: context.store.reader(),
+  async change(action, target, work) {
+    const needsRoom = actionsThatNeedRoom[action];
+    if (needsRoom) requireRoom(context.members, needsRoom);
+    const result = await context.store.transact(call.caller.projectId, work);
+    const { id, name } = (result ?? {}) as { id?: string; name?: string | null };
+    call.record(action, target, id === target && name ? { name } : undefined);
+    await context.runner.idle(target, quickJobMs);
+    return result;
+  },
+});
+
+export const serveVolumeApi = (http: ApiServer, { journal, ...context }: ApiParts): void => {
+  const api = frame(http, journal, dialect);
+  const serve: Serve = (route, handler) => api.serve(route, (call) => handler(callOf(context, call)));
   for (const route of Object.values(versionRoutes)) http.serve<VolumeRoute>(route, versions);
   serveVolumes(serve);
   serveSnapshots(serve);

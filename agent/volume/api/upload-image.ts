@@ -24,20 +24,20 @@ const propertiesOf = (imageMetadata: Metadata): object => ({
 });
 
 export const uploadImage = async (call: Call<Static<typeof actionBodies.upload>>): Promise<ApiAnswer> => {
-  const { actor, body, id, images, reader, store } = call;
+  const { caller, body, id, images, reader, store } = call;
   const format = body.disk_format ?? 'raw';
   if (format !== 'raw' && format !== 'qcow2') throw unsupported('A disk_format other than raw or qcow2');
   if ((body.container_format ?? 'bare') !== 'bare') throw unsupported('A container_format other than bare');
   const upload = { imageId: newUuid(), format, force: flagOf(body.force) } as const;
-  const volume = await volumes.require(reader, actor, id);
+  const volume = await volumes.require(reader, caller, id);
   requireDisk(volume, upload.force, 'be uploaded');
   const access = { visibility: body.visibility ?? 'private', protected: flagOf(body.protected) };
   const formats = { disk_format: format, container_format: 'bare' };
 
-  const cleanupId = await store.transact(actor.projectId, (tx) =>
-    discard(tx, actor, [{ kind: 'image', imageId: upload.imageId }], abandonedImageMs),
+  const cleanupId = await store.transact(caller.projectId, (tx) =>
+    discard(tx, caller, [{ kind: 'image', imageId: upload.imageId }], abandonedImageMs),
   );
-  await images.create(principalOf(call.request), {
+  await images.create(principalOf(call), {
     ...propertiesOf(volume.imageMetadata),
     ...formats,
     ...access,
@@ -47,7 +47,7 @@ export const uploadImage = async (call: Call<Static<typeof actionBodies.upload>>
   await call
     .change('volume.upload', id, async (tx) => {
       await jobs.set(tx, cleanupId, undefined);
-      await uploadVolume(tx, actor, await volumes.require(tx, actor, id), upload);
+      await uploadVolume(tx, caller, await volumes.require(tx, caller, id), upload);
     })
     .catch(async (error: unknown) => {
       if (error instanceof ShoalError && !error.retryable) await images.discard(upload.imageId);

@@ -24,10 +24,10 @@ export const timeOf = (atMs: number): string => new Date(atMs).toISOString().rep
 export const pick = (view: Json, names: readonly string[]): Json =>
   Object.fromEntries(Object.entries(view).filter(([name]) => names.includes(name)));
 
-export const linksOf = ({ request, actor }: Call, collection: string, id: string): Json[] =>
+export const linksOf = ({ origin, caller }: Call, collection: string, id: string): Json[] =>
   Object.entries({ self: '/v3', bookmark: '' }).map(([rel, version]) => ({
     rel,
-    href: `${request.origin}${apiPrefix.volume}${version}/${actor.projectId}/${collection}/${id}`,
+    href: `${origin}${apiPrefix.volume}${version}/${caller.projectId}/${collection}/${id}`,
   }));
 
 const commonView = ({ id, name, description, sizeGib, createdAtMs, updatedAtMs }: Resource): Json => ({
@@ -41,7 +41,7 @@ const commonView = ({ id, name, description, sizeGib, createdAtMs, updatedAtMs }
 
 export const accessModeOf = ({ isReadOnly }: Attachment): string => (isReadOnly ? 'ro' : 'rw');
 
-const attachmentsOf = ({ actor }: Call, { id, attachment }: VolumeRecord): Json[] => {
+const attachmentsOf = ({ caller }: Call, { id, attachment }: VolumeRecord): Json[] => {
   if (!attachment?.attachedAtMs) return [];
   return [
     {
@@ -49,7 +49,7 @@ const attachmentsOf = ({ actor }: Call, { id, attachment }: VolumeRecord): Json[
       volume_id: id,
       attachment_id: attachment.id,
       server_id: attachment.serverId,
-      host_name: actor.isAdmin || attachment.owner === 'client' ? attachment.hostName : null,
+      host_name: caller.isAdmin || attachment.owner === 'client' ? attachment.hostName : null,
       device: attachment.device,
       attached_at: timeOf(attachment.attachedAtMs),
     },
@@ -62,7 +62,7 @@ const metadataOf = ({ metadata, isReadOnly }: VolumeRecord): Metadata =>
 
 /** The answer to a create or an update. */
 export const volumeView = (call: Call, volume: VolumeRecord, types: readonly TypeRecord[]): Json => {
-  const { version, actor } = call;
+  const { version, caller } = call;
   return {
     ...commonView(volume),
     status: statusOf(volume),
@@ -79,11 +79,11 @@ export const volumeView = (call: Call, volume: VolumeRecord, types: readonly Typ
     multiattach: false,
     replication_status: null,
     consistencygroup_id: null,
-    ...(actor.isAdmin && { migration_status: null }),
+    ...(caller.isAdmin && { migration_status: null }),
     ...(version >= 13 && { group_id: null }),
-    ...(version >= 21 && actor.isAdmin && { provider_id: null }),
+    ...(version >= 21 && caller.isAdmin && { provider_id: null }),
     ...(version >= 48 && { shared_targets: false, service_uuid: null }),
-    ...(version >= 61 && actor.isAdmin && { cluster_name: null }),
+    ...(version >= 61 && caller.isAdmin && { cluster_name: null }),
     ...(version >= 63 && { volume_type_id: volume.typeId }),
     ...(version >= 65 && { consumes_quota: true }),
   };
@@ -93,7 +93,7 @@ export const volumeDetails = (call: Call, volume: VolumeRecord, types: readonly 
   ...volumeView(call, volume, types),
   'os-vol-tenant-attr:tenant_id': volume.projectId,
   ...(Object.keys(volume.imageMetadata).length > 0 && { volume_image_metadata: volume.imageMetadata }),
-  ...(call.actor.isAdmin && {
+  ...(call.caller.isAdmin && {
     'os-vol-host-attr:host': poolName,
     'os-vol-mig-status-attr:migstat': null,
     'os-vol-mig-status-attr:name_id': null,
@@ -129,9 +129,9 @@ export const backupDetails = (call: Call, backup: BackupRecord, hasDependents: b
   has_dependent_backups: hasDependents,
   data_timestamp: timeOf(backup.dataAtMs),
   links: linksOf(call, 'backups', backup.id),
-  ...(call.version >= 18 && call.actor.isAdmin && { 'os-backup-project-attr:project_id': backup.projectId }),
+  ...(call.version >= 18 && call.caller.isAdmin && { 'os-backup-project-attr:project_id': backup.projectId }),
   ...(call.version >= 43 && { metadata: backup.metadata }),
-  ...(call.version >= 56 && call.actor.isAdmin && { user_id: backup.userId }),
+  ...(call.version >= 56 && call.caller.isAdmin && { user_id: backup.userId }),
 });
 
 /** What a list without details shows. */

@@ -31,7 +31,7 @@ type Work = (tx: Transaction, volume: VolumeRecord) => Promise<unknown>;
 
 const changeVolume = async (call: Call, verb: string, work: Work): Promise<undefined> => {
   await call.change(`volume.${verb}`, call.id, async (tx) =>
-    work(tx, await volumes.require(tx, call.actor, call.id)),
+    work(tx, await volumes.require(tx, call.caller, call.id)),
   );
 };
 
@@ -65,7 +65,7 @@ const forceDetach = async (
   attachmentId: string | null | undefined,
   then?: Work,
 ): Promise<undefined> => {
-  const seen = await volumes.require(call.reader, call.actor, call.id);
+  const seen = await volumes.require(call.reader, call.caller, call.id);
   checkAttachmentId(seen, attachmentId);
   await changeVolume(call, 'force_detach', async (tx, volume) => {
     if (volume.attachment && volume.attachment.id !== seen.attachment?.id)
@@ -83,7 +83,7 @@ const changeImageMetadata = async (
   next: (old: VolumeRecord['imageMetadata']) => VolumeRecord['imageMetadata'],
 ) => {
   const { imageMetadata } = await call.change('volume.set_image_metadata', call.id, async (tx) => {
-    const volume = await volumes.require(tx, call.actor, call.id);
+    const volume = await volumes.require(tx, call.caller, call.id);
     return volumes.save(tx, { ...volume, imageMetadata: next(volume.imageMetadata) });
   });
   return imageMetadata;
@@ -92,7 +92,7 @@ const changeImageMetadata = async (
 export const volumeActions = {
   'os-extend': action(bodies.extend, (call) =>
     changeVolume(call, 'extend', (tx, volume) =>
-      extendVolume(tx, call.actor, volume, {
+      extendVolume(tx, call.caller, volume, {
         sizeGib: Number(call.body.new_size),
         isInUseAllowed: call.version >= 42,
       }),
@@ -101,16 +101,16 @@ export const volumeActions = {
   revert: action(bodies.revert, (call) => {
     requireVersion(call, 40, 'revert');
     return changeVolume(call, 'revert', (tx, volume) =>
-      revertVolume(tx, call.actor, volume, call.body.snapshot_id),
+      revertVolume(tx, call.caller, volume, call.body.snapshot_id),
     );
   }),
   'os-reimage': action(bodies.reimage, async (call) => {
     requireVersion(call, 68, 'os-reimage');
-    const image = await findImage(call.images, principalOf(call.request), call.body.image_id);
-    return changeVolume(call, 'reimage', (tx, volume) => reimageVolume(tx, call.actor, volume, image));
+    const image = await findImage(call.images, principalOf(call), call.body.image_id);
+    return changeVolume(call, 'reimage', (tx, volume) => reimageVolume(tx, call.caller, volume, image));
   }),
   'os-retype': action(bodies.retype, (call) =>
-    changeVolume(call, 'retype', (tx, volume) => retypeVolume(tx, call.actor, volume, call.body.new_type)),
+    changeVolume(call, 'retype', (tx, volume) => retypeVolume(tx, call.caller, volume, call.body.new_type)),
   ),
   'os-volume_upload_image': action(bodies.upload, uploadImage),
   'os-set_bootable': action(bodies.bootable, async (call) => {
@@ -125,9 +125,9 @@ export const volumeActions = {
     }),
   ),
 
-  'os-show_image_metadata': action(bodies.none, async ({ reader, actor, id }) => ({
+  'os-show_image_metadata': action(bodies.none, async ({ reader, caller, id }) => ({
     status: 200,
-    body: { metadata: (await volumes.require(reader, actor, id)).imageMetadata },
+    body: { metadata: (await volumes.require(reader, caller, id)).imageMetadata },
   })),
   'os-set_image_metadata': action(bodies.setImageMetadata, async (call) => {
     const metadata = await changeImageMetadata(call, (old) =>
@@ -192,7 +192,7 @@ export const volumeActions = {
   'os-force_delete': action(bodies.none, (call) => {
     requireAdmin(call, 'force a deletion');
     return changeVolume(call, 'delete', (tx, volume) =>
-      deleteVolume(tx, call.actor, volume, { force: true }),
+      deleteVolume(tx, call.caller, volume, { force: true }),
     );
   }),
   'os-reset_status': action(bodies.resetVolume, (call) => {
