@@ -1,10 +1,11 @@
 /** The usage history of this host, from the kernel's counters, and the route that fetches any host's. */
+
 import { readdir, readFile } from 'node:fs/promises';
 import { cpus, freemem, totalmem } from 'node:os';
 import { usageRoutes } from '../../proto/rest/cluster/usage.ts';
 import { secondMs } from '../../proto/units.ts';
 import { openUsageHistory, total, type UsageReading, usagePeriodMs } from '../flow/usage-history.ts';
-import type { ApiServer } from '../http/port.ts';
+import type { Api } from '../http/frame.ts';
 import type { Members } from '../membership/port.ts';
 import type { Rpc } from '../peer/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
@@ -48,7 +49,7 @@ const measure = async (): Promise<UsageReading> => {
 interface HostUsageParts {
   readonly runtime: Runtime;
   readonly rpc: Rpc;
-  readonly http: ApiServer;
+  readonly http: Api;
   readonly members: Members;
 }
 

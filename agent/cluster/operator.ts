@@ -3,19 +3,16 @@
  * know; it keeps nothing of its own.
  */
 import { clusterRoutes } from '../../proto/rest/cluster.ts';
-import type { Journal } from '../journal/port.ts';
 import type { OwnRoster } from '../peer/roster/roster.ts';
 import { type EventsOf, listEvents } from './events.ts';
 import { type Facts, healthOf } from './health.ts';
 import type { StateOf } from './host-state.ts';
-import { recorder as openRecorder } from './recorder.ts';
 import { type HostParts, serveHosts, upkeepFacts } from './serve-hosts.ts';
 import { serveLayout } from './serve-layout.ts';
 import { serveUpkeep, type UpkeepOf } from './upkeep.ts';
 
 export interface OperatorParts extends Omit<HostParts, 'askHealth'> {
   readonly roster: HostParts['roster'] & Pick<OwnRoster, 'list' | 'isOver'>;
-  readonly journal: Journal;
   readonly events: EventsOf;
   readonly health: StateOf;
   readonly upkeep: UpkeepOf;
@@ -24,8 +21,7 @@ export interface OperatorParts extends Omit<HostParts, 'askHealth'> {
 }
 
 export const serveOperator = (parts: OperatorParts): void => {
-  const { http, members, layout, roster, journal } = parts;
-  const recorder = openRecorder(journal);
+  const { http, members, layout, roster } = parts;
   const facts = (): Facts => {
     const [newest] = layout.history();
     const rostered = roster.list().map(({ hostId }) => hostId);
@@ -41,9 +37,9 @@ export const serveOperator = (parts: OperatorParts): void => {
     };
   };
   const askHealth: HostParts['askHealth'] = () => healthOf(parts.health, members, layout.describe(), facts());
-  serveHosts({ ...parts, askHealth }, recorder);
-  serveLayout({ ...parts, recorder });
-  serveUpkeep({ ...parts, recorder });
+  serveHosts({ ...parts, askHealth });
+  serveLayout(parts);
+  serveUpkeep(parts);
   http.serve(clusterRoutes.ping, async () => ({ body: { ready: parts.isReady() } }));
 
   http.serve(clusterRoutes.showHealth, async () => ({

@@ -1,20 +1,21 @@
 /** Hosts in the operator API: list, show, drain, maintain, expire and remove. */
+
 import { asShoalError, hasCode, ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { Host, HostServer } from '../../proto/rest/cluster/host.ts';
 import { clusterRoutes } from '../../proto/rest/cluster.ts';
-import type { ApiServer } from '../http/port.ts';
+import type { Api } from '../http/frame.ts';
+import { actorOf, principalOf } from '../http/port.ts';
 import type { Member, Members } from '../membership/port.ts';
 import type { RosterChanges } from '../peer/roster/roster-changes.ts';
 import type { RingOperator } from '../ring/ring-operator.ts';
 import type { Clock } from '../runtime/ports.ts';
 import { beginMaintenance, type MaintenanceParts, movesOf } from './host-maintenance.ts';
 import { hostView, type UpkeepFacts } from './host-view.ts';
-import type { Recorder } from './recorder.ts';
 import { plural, shortList } from './wording.ts';
 
 export interface HostParts extends MaintenanceParts {
-  readonly http: ApiServer;
+  readonly http: Api;
   readonly layout: RingOperator;
   readonly roster: Pick<RosterChanges, 'remove' | 'expire'>;
   readonly clock: Pick<Clock, 'wallMs'>;
@@ -138,7 +139,7 @@ const forceHostOut = async (parts: HostParts, wanted: string): Promise<HostId> =
   return hostId;
 };
 
-export const serveHosts = (parts: HostParts, recorder: Recorder): void => {
+export const serveHosts = (parts: HostParts): void => {
   const { http, members, layout, roster, clock } = parts;
   const views = (some: readonly Member[]): Host[] => {
     const facts = { members, layout: layout.describe(), ...upkeepFacts(parts) };
@@ -170,9 +171,9 @@ export const serveHosts = (parts: HostParts, recorder: Recorder): void => {
           parts,
           host,
           request.query.get('abandonServers') === 'true',
-          recorder.actorOf(request).userName,
+          actorOf(principalOf(request)).userName,
         );
-    recorder.record(request, { action: 'host.remove', target, detail: { forced }, outcome: 'accepted' });
+    request.record('host.remove', target, { forced }, 'accepted');
     return {};
   });
 
@@ -181,23 +182,19 @@ export const serveHosts = (parts: HostParts, recorder: Recorder): void => {
     const { hostId, name } = member;
     const { drained, maintenance, expiresInSeconds: seconds } = request.body;
     if (maintenance !== undefined) {
-      if (maintenance) await beginMaintenance(parts, member, recorder.actorOf(request).userName);
+      if (maintenance) await beginMaintenance(parts, member, actorOf(principalOf(request)).userName);
       else await parts.maintenance.end(hostId);
       const action = maintenance ? 'host.maintain' : 'host.resume';
-      recorder.record(request, { action, target: hostId, detail: { name }, outcome: 'accepted' });
+      request.record(action, hostId, { name }, 'accepted');
     }
     if (drained !== undefined) {
-      await layout.drain(hostId, drained, recorder.actorOf(request).userName);
-      recorder.record(request, {
-        action: drained ? 'host.drain' : 'host.undrain',
-        target: hostId,
-        outcome: 'accepted',
-      });
+      await layout.drain(hostId, drained, actorOf(principalOf(request)).userName);
+      request.record(drained ? 'host.drain' : 'host.undrain', hostId, undefined, 'accepted');
     }
     if (seconds !== undefined) {
       const expiresAtMs = seconds === null ? null : Math.floor(clock.wallMs() + seconds * 1_000);
       await roster.expire(hostId, expiresAtMs);
-      recorder.record(request, { action: 'host.expire', target: hostId, detail: { expiresAtMs } });
+      request.record('host.expire', hostId, { expiresAtMs });
     }
     return {};
   });

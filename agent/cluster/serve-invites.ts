@@ -1,23 +1,20 @@
 /** The operator API for invites. */
+
 import { inviteRoutes, inviteSecondsDefault } from '../../proto/rest/cluster/invite.ts';
 import { secondMs } from '../../proto/units.ts';
-import type { ApiServer } from '../http/port.ts';
-import type { Journal } from '../journal/port.ts';
+import type { Api } from '../http/frame.ts';
 import type { Formats } from '../membership/formats.ts';
 import type { Invites } from '../peer/join/invites.ts';
 import type { InviteBook } from './invite-book.ts';
 import { explainQuorum } from './quorum-advice.ts';
-import { recorder } from './recorder.ts';
 
 export const serveInvites = (parts: {
-  readonly http: Pick<ApiServer, 'serve'>;
-  readonly journal: Journal;
+  readonly http: Api;
   readonly formats: Pick<Formats, 'require'>;
   readonly issuer: Pick<Invites, 'issue'>;
   readonly book: InviteBook;
 }): void => {
   const { http, formats, issuer, book } = parts;
-  const { record } = recorder(parts.journal);
 
   http.serve(inviteRoutes.createInvite, async (request) => {
     const { expiresInSeconds = inviteSecondsDefault, hostExpiresInSeconds, uses = 1 } = request.body;
@@ -26,7 +23,7 @@ export const serveInvites = (parts: {
     const hostLifeMs = hostExpiresInSeconds ? hostExpiresInSeconds * secondMs : null;
     const invite = await book.add(issued, { uses, hostLifeMs }).catch(explainQuorum('create an invite'));
     const target = new Date(invite.expiresAtMs).toISOString();
-    record(request, { action: 'invite.create', target, detail: { id: invite.id, uses } });
+    request.record('invite.create', target, { id: invite.id, uses });
     return { body: { invite: { token: issued.token, ...invite } } };
   });
 
@@ -37,7 +34,7 @@ export const serveInvites = (parts: {
   http.serve(inviteRoutes.revokeInvite, async (request) => {
     const id = request.params.invite ?? '';
     await book.revoke(id).catch(explainQuorum('revoke an invite'));
-    record(request, { action: 'invite.revoke', target: id });
+    request.record('invite.revoke', id);
     return {};
   });
 };

@@ -1,20 +1,20 @@
 /** The layout for operators: what it is, what comes next, what was, and how they hold and shape it. */
+
 import type { HostId } from '../../proto/ids.ts';
 import { clusterRoutes } from '../../proto/rest/cluster.ts';
-import type { ApiServer } from '../http/port.ts';
+import type { Api } from '../http/frame.ts';
+import { actorOf, principalOf } from '../http/port.ts';
 import type { Members } from '../membership/port.ts';
 import type { RingOperator } from '../ring/ring-operator.ts';
 import { askStates, known, movingOf, type StateOf } from './host-state.ts';
-import type { Recorder } from './recorder.ts';
 
 export const serveLayout = (parts: {
-  readonly http: ApiServer;
+  readonly http: Api;
   readonly members: Members;
   readonly layout: RingOperator;
   readonly health: StateOf;
-  readonly recorder: Recorder;
 }): void => {
-  const { http, members, layout, health, recorder } = parts;
+  const { http, members, layout, health } = parts;
   const named = <T extends { readonly hostId: HostId }>(entry: T): T & { readonly name: string } => ({
     ...entry,
     name: members.get(entry.hostId)?.name ?? entry.hostId,
@@ -53,19 +53,19 @@ export const serveLayout = (parts: {
 
   http.serve(clusterRoutes.changeLayout, async (request) => {
     const { paused, replicas, partitions } = request.body;
-    const by = recorder.actorOf(request).userName;
+    const by = actorOf(principalOf(request)).userName;
     // First, so that a count that is refused changes nothing.
     if (partitions !== undefined) {
       await layout.setPartitions(partitions, by);
-      recorder.record(request, { action: 'layout.partitions', target: 'layout', detail: { partitions } });
+      request.record('layout.partitions', 'layout', { partitions });
     }
     if (paused !== undefined) {
       await layout.pause(paused, by);
-      recorder.record(request, { action: paused ? 'layout.pause' : 'layout.resume', target: 'layout' });
+      request.record(paused ? 'layout.pause' : 'layout.resume', 'layout');
     }
     if (replicas !== undefined) {
       await layout.setReplicas(replicas, by);
-      recorder.record(request, { action: 'layout.replicas', target: 'layout', detail: { replicas } });
+      request.record('layout.replicas', 'layout', { replicas });
     }
     return {};
   });

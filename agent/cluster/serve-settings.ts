@@ -1,30 +1,27 @@
 /** Settings in the operator API. */
+
 import { clusterRoutes } from '../../proto/rest/cluster.ts';
-import type { ApiAnswer, ApiRequest, ApiServer } from '../http/port.ts';
+import type { Api, Call } from '../http/frame.ts';
+import type { ApiAnswer } from '../http/port.ts';
 import type { Formats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
-import type { Recorder } from './recorder.ts';
 import type { OwnSettings } from './settings/open-settings.ts';
 import { allKeys, findKey } from './settings/setting-key.ts';
 
 export const serveSettings = (parts: {
-  readonly http: ApiServer;
+  readonly http: Api;
   readonly members: Members;
   readonly formats: Formats;
   readonly settings: OwnSettings;
-  readonly recorder: Recorder;
 }): void => {
-  const { http, members, formats, settings, recorder } = parts;
+  const { http, members, formats, settings } = parts;
 
-  const change = async (request: ApiRequest, value: unknown): Promise<ApiAnswer> => {
+  const change = async (request: Call, value: unknown): Promise<ApiAnswer> => {
     const key = findKey(request.params.name ?? '');
     formats.require(2, 'change a cluster-wide setting');
     const pending = await settings.change(key, value);
     // The value stays out of the journal: it may hold a secret.
-    recorder.record(request, {
-      action: value === undefined ? 'config.unset' : 'config.set',
-      target: key.text,
-    });
+    request.record(value === undefined ? 'config.unset' : 'config.set', key.text);
     const pendingHosts = pending.map((hostId) => members.get(hostId)?.name ?? hostId);
     return { body: { setting: settings.describe(key), pendingHosts } };
   };

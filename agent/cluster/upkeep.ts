@@ -2,16 +2,16 @@
  * How far each host is with mending and reading over what it holds, and a push to begin now. Every host keeps itself;
  * whoever is asked asks all that can be reached.
  */
+
 import { type Static, Type } from 'typebox';
 import { Compile } from 'typebox/compile';
 import type { HostId } from '../../proto/ids.ts';
 import { RepairState, ScrubState } from '../../proto/rest/cluster/upkeep.ts';
 import { clusterRoutes } from '../../proto/rest/cluster.ts';
-import type { ApiServer } from '../http/port.ts';
+import type { Api, Call } from '../http/frame.ts';
 import type { Members } from '../membership/port.ts';
 import type { Rpc } from '../peer/port.ts';
 import { healthAskMs } from './limits.ts';
-import type { Recorder } from './recorder.ts';
 
 const HostUpkeep = Type.Object({ repair: RepairState, scrub: ScrubState });
 type HostUpkeep = Static<typeof HostUpkeep>;
@@ -32,12 +32,10 @@ export const serveUpkeep = ({
   http,
   members,
   upkeep,
-  recorder,
 }: {
-  readonly http: ApiServer;
+  readonly http: Api;
   readonly members: Members;
   readonly upkeep: UpkeepOf;
-  readonly recorder: Recorder;
 }): void => {
   const { rpc } = upkeep;
   rpc.handle(showMethod, () => upkeep.state());
@@ -62,10 +60,10 @@ export const serveUpkeep = ({
       }),
     ),
   });
-  const run = async (what: Kind, request: Parameters<Recorder['record']>[0]) => {
+  const run = async (what: Kind, request: Call) => {
     const answers = await Promise.all(members.list().map(({ hostId }) => askHost(hostId, runMethod(what))));
     const hosts = answers.filter((answer) => answer !== undefined).length;
-    recorder.record(request, { action: `${what}.run`, target: 'cluster', detail: { hosts } });
+    request.record(`${what}.run`, 'cluster', { hosts });
     return { body: { hosts } };
   };
 

@@ -1,24 +1,26 @@
 /** Connects the operator API to the modules that it reports on and controls. */
+
 import { startHostEvents } from '../cluster/host-events.ts';
 import { serveState } from '../cluster/host-state.ts';
 import { startHostUsage } from '../cluster/host-usage.ts';
 import { openInviteBook } from '../cluster/invite-book.ts';
 import { serveOperator } from '../cluster/operator.ts';
 import { serveProjects } from '../cluster/project/serve-projects.ts';
-import { recorder } from '../cluster/recorder.ts';
 import { serveInvites } from '../cluster/serve-invites.ts';
 import { serveSettings } from '../cluster/serve-settings.ts';
+import { frame } from '../http/frame.ts';
 import type { Core } from './core.ts';
 import type { Services } from './services.ts';
 import { stateOf } from './state.ts';
 
 export const openOperatorApi = (
   core: Core,
-  { http, compute, identity, projectResources }: Services,
+  { http: listener, compute, identity, projectResources }: Services,
   isReady: () => boolean,
 ): void => {
   const { runtime, directory, peer, members, ring, tables, chunks, chunkDirectories, journal } = core;
   const { rpc, roster } = peer;
+  const http = frame(listener, journal);
   const invites = openInviteBook({ tables, clock: runtime.clock });
   const directories = [directory, ...chunkDirectories];
   const state = stateOf({ ring, tables, chunks, clock: runtime.clock, directories, findings: core.findings });
@@ -27,9 +29,9 @@ export const openOperatorApi = (
   core.closing('host events', startHostEvents({ ...core, rpc, isReady }).stop);
   serveState(health);
   core.closing('host usage', startHostUsage({ runtime, rpc, http, members }).stop);
-  serveSettings({ ...core, http, recorder: recorder(journal) });
+  serveSettings({ ...core, http });
   serveOperator({
-    ...{ http, members, journal, health },
+    ...{ http, members, health },
     upkeep: {
       rpc,
       state() {
@@ -52,7 +54,7 @@ export const openOperatorApi = (
     isReady,
   });
   const kinds = projectResources.flatMap((service) => service.kinds);
-  serveProjects({ runtime, http, journal, deleted: identity.deletedProjects, kinds });
+  serveProjects({ runtime, http, deleted: identity.deletedProjects, kinds });
   serveInvites({ ...core, http, issuer: peer.invites, book: invites });
   peer.invites.serve({ consume: invites.consume, welcome: async () => null });
 };

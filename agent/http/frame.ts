@@ -9,7 +9,7 @@ import { type TSchema, Type } from 'typebox';
 import { asShoalError, ShoalError } from '../../proto/error.ts';
 import type { RequestId } from '../../proto/ids.ts';
 import { isServedAt, schemaAt, type VersionRange } from '../../proto/rest/compute/versions.ts';
-import type { Route } from '../../proto/rest/route.ts';
+import type { BodyOf, Route } from '../../proto/rest/route.ts';
 import type { Journal, JournalEvent } from '../journal/port.ts';
 import { type Microversions, microversionHeaders, readMicroversion } from './microversion.ts';
 import { type ApiAnswer, type ApiRequest, type ApiServer, actorOf, isAdmin } from './port.ts';
@@ -23,7 +23,7 @@ export interface Caller {
   readonly requestId: RequestId;
 }
 
-export interface Call<R extends Route = Route> extends ApiRequest<R> {
+export interface Call<Body = unknown> extends ApiRequest<Route, Body> {
   readonly caller: Caller;
   /** The microversion: 27 for 3.27. 0 in an API that has none. */
   readonly version: number;
@@ -42,10 +42,13 @@ export interface Call<R extends Route = Route> extends ApiRequest<R> {
   ): Promise<Result>;
 }
 
+/** With the body that its route's schema describes. */
+export type CallOf<R extends Route> = Call<ApiRequest<R>['body']>;
+
 export type Answer<_R extends Route> = ApiAnswer;
 
 export interface Api {
-  serve<R extends Route>(route: R, handler: (call: Call<R>) => Promise<Answer<R>>): void;
+  serve<R extends Route>(route: R, handler: (call: Call<BodyOf<R>>) => Promise<Answer<R>>): void;
 }
 
 /** How one API differs from the others. */

@@ -95,7 +95,7 @@ export interface RequestShare {
   countAddress(): void;
 }
 
-export interface ApiRequest<R extends Route = Route> {
+export interface ApiRequest<R extends Route = Route, Body = Route extends R ? unknown : BodyOf<R>> {
   readonly route: R;
   readonly requestId: RequestId;
   readonly method: string;
@@ -114,7 +114,7 @@ export interface ApiRequest<R extends Route = Route> {
   readonly query: URLSearchParams;
   readonly headers: IncomingHttpHeaders;
   /** Validated JSON where the route has a body schema. */
-  readonly body: BodyOf<R>;
+  readonly body: Body;
   /** The raw body otherwise. An early end of the client throws ABORTED out of the iterator. */
   readonly stream: AsyncIterable<Uint8Array>;
   /** Aborts when the client goes away. */
@@ -138,7 +138,7 @@ export interface ApiAnswer {
   readonly body?: unknown;
 }
 
-export type Handler<R extends Route> = (request: ApiRequest<R>) => Promise<ApiAnswer>;
+export type Handler<R extends Route> = (request: ApiRequest<R, BodyOf<R>>) => Promise<ApiAnswer>;
 
 /** How an API words its errors. */
 export type ErrorShape = (

@@ -1,7 +1,7 @@
 /** What is done for a request once it was admitted: on a route of an API, and outside of them. */
 import type { IncomingMessage } from 'node:http';
 import { hasCode } from '../../proto/error.ts';
-import type { Route } from '../../proto/rest/route.ts';
+import type { BodyOf, Route } from '../../proto/rest/route.ts';
 import { checkAccessRules } from './access-rule.ts';
 import { readJson } from './body.ts';
 import { type Desk, type Exchange, headerOf, type Work } from './exchange.ts';
@@ -30,7 +30,7 @@ const principalFrom = async (
 async function* nothing(): AsyncGenerator<Uint8Array> {}
 
 /** A class for the same reason as the exchange. Who spreads one has to name the signal. */
-class RouteRequest<R extends Route> implements ApiRequest<R> {
+class RouteRequest<R extends Route> implements ApiRequest<R, BodyOf<R>> {
   readonly route: R;
   readonly requestId: ApiRequest['requestId'];
   readonly method: string;
@@ -42,7 +42,7 @@ class RouteRequest<R extends Route> implements ApiRequest<R> {
   readonly params: ApiRequest['params'];
   readonly query: URLSearchParams;
   readonly headers: ApiRequest['headers'];
-  readonly body: ApiRequest<R>['body'];
+  readonly body: BodyOf<R>;
   readonly stream: ApiRequest['stream'];
   readonly share: ApiRequest['share'];
   readonly principal?: Principal;
@@ -52,7 +52,7 @@ class RouteRequest<R extends Route> implements ApiRequest<R> {
     exchange: Exchange,
     origin: string,
     route: R,
-    body: ApiRequest<R>['body'],
+    body: BodyOf<R>,
     stream: ApiRequest['stream'],
     principal: Principal | undefined,
   ) {
@@ -98,14 +98,7 @@ export const routeWork = <R extends Route>(desk: Desk, route: R, handler: Handle
     const json = checkBody && (await readJson(raw, body, bytesMax));
     checkBody?.(json ?? null);
     const stream = checkBody ? nothing() : body.read();
-    const request = new RouteRequest(
-      exchange,
-      origin,
-      route,
-      json as ApiRequest<R>['body'],
-      stream,
-      principal,
-    );
+    const request = new RouteRequest(exchange, origin, route, json as BodyOf<R>, stream, principal);
     return { answer: await handler(request), status: route.status };
   };
 };

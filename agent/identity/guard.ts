@@ -1,10 +1,8 @@
 /** Holds every route of identity to its row of the policy table, before its handler runs. */
-import type { Route } from '../../proto/rest/route.ts';
+import type { Api } from '../http/frame.ts';
 import { actionOf } from '../http/policy.ts';
 import {
   type ApiRequest,
-  type Handler,
-  type Http,
   hasCloudRole,
   hasRole,
   isAdmin,
@@ -100,20 +98,14 @@ export const isAllowed = async (
   return staysInDomain(directory, policy, caller, asked);
 };
 
-/** `http` as the routes of identity see it. A route without a row is a bug that stops the start. */
-export const guarded = ({
-  http,
-  directory,
-}: {
-  readonly http: Pick<Http, 'serve'>;
-  readonly directory: Directory;
-}): Pick<Http, 'serve'> => ({
-  serve<R extends Route>(route: R, handler: Handler<R>) {
+/** `api` as the routes of identity see it. A route without a row is a bug that stops the start. */
+export const guarded = (api: Api, directory: Directory): Api => ({
+  serve(route, handler) {
     const policy = policyOf(route);
     if (route.policy !== 'public' && !policy) throw new Error(`route ${route.name} has no policy`);
     // Whose token it is about is known only when it was read: serve-time rule of api/auth.ts.
     const isLate = !policy || route.name === 'validateToken' || route.name === 'revokeToken';
-    http.serve(route, async (request) => {
+    api.serve(route, async (request) => {
       if (!isLate && !(await isAllowed(directory, policy, principalOf(request), request)))
         throw forbidden(actionOf(route));
       return handler(request);

@@ -8,6 +8,7 @@
 import { hourMs } from '../../proto/units.ts';
 import { mapLimit } from '../base/map-limit.ts';
 import type { ProjectResources } from '../flow/project-resources.ts';
+import { frame } from '../http/frame.ts';
 import type { Authenticate, ErrorShape, Http } from '../http/port.ts';
 import { keystoneShape } from '../http/shape.ts';
 import type { Journal } from '../journal/port.ts';
@@ -167,8 +168,7 @@ export const openIdentity = async (
   const bootstrap = openBootstrap({ tables, directory, passwords });
   const context: IdentityContext = {
     runtime,
-    http: guarded({ http, directory }),
-    journal,
+    http: guarded(frame(http, journal), directory),
     directory,
     deletedProjects: openDeletedProjects(runtime.clock, allTables, directory),
     passwords,

@@ -2,9 +2,7 @@
 
 import type { Uuid } from '../../proto/ids.ts';
 import type { Route } from '../../proto/rest/route.ts';
-import type { ApiAnswer, ApiRequest } from '../http/port.ts';
-import { recordRequest } from '../http/record-request.ts';
-import type { Journal } from '../journal/port.ts';
+import type { Answer, Call, CallOf } from '../http/frame.ts';
 import type { Formats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
@@ -28,7 +26,6 @@ export interface Imports {
 
 export interface Context {
   readonly runtime: Runtime;
-  readonly journal: Journal;
   readonly formats: Formats;
   readonly members: Pick<Members, 'list'>;
   readonly settings: ImageSettings;
@@ -44,21 +41,11 @@ export interface Context {
   readonly openObject: OpenObject;
 }
 
-export type Serve<R extends Route = Route> = (context: Context, request: ApiRequest<R>) => Promise<ApiAnswer>;
+export type Serve<R extends Route = Route> = (context: Context, request: CallOf<R>) => Promise<Answer<R>>;
 
 /** A handler for each of the routes. */
 export type Handlers<Routes extends Record<string, Route>> = {
   readonly [Name in keyof Routes]: Serve<Routes[Name]>;
 };
 
-export const imageOf = (request: ApiRequest): string => request.params.image ?? '';
-
-/** Writes the change to the journal. */
-export const record = (
-  { journal }: Context,
-  request: ApiRequest,
-  action: string,
-  target: string,
-  outcome: 'done' | 'refused' = 'done',
-  detail?: Readonly<Record<string, unknown>>,
-): void => recordRequest(journal, request, { action, target, outcome, detail });
+export const imageOf = (request: Call): string => request.params.image ?? '';

@@ -1,10 +1,12 @@
 /** Image v2: joins records, stores, use cases and routes, and gives the other services their port. */
+
 import { join } from 'node:path';
 import { ShoalError } from '../../proto/error.ts';
 import { imageRoutes } from '../../proto/rest/image.ts';
 import type { Route } from '../../proto/rest/route.ts';
 import type { ContentStore } from '../chunk/port.ts';
 import type { ProjectResources } from '../flow/project-resources.ts';
+import { frame } from '../http/frame.ts';
 import type { ApiServer } from '../http/port.ts';
 import { glanceShape } from '../http/shape.ts';
 import type { Journal } from '../journal/port.ts';
@@ -89,7 +91,6 @@ export const openImages = (
   const rows = openImageRows({ clock, records, update, garbage });
   const base = {
     runtime,
-    journal,
     formats,
     members,
     settings,
@@ -117,8 +118,9 @@ export const openImages = (
   };
 
   http.shapeErrors('image', glanceShape);
+  const api = frame(http, journal);
   for (const route of Object.values(imageRoutes))
-    http.serve<Route>(route, (request) => (handlers[route.name] as Serve)(context, request));
+    api.serve<Route>(route, (request) => (handlers[route.name] as Serve)(context, request));
   const sweeper = startSweeper(context, { tables, records, index });
   return {
     ...imageService(context, openPreparer(writing, join(parts.directory, 'image-conversion'))),

@@ -1,14 +1,16 @@
 /** An image's bytes over HTTP. */
+
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { fileRoutes } from '../../proto/rest/image.ts';
-import { type ApiRequest, isAdmin, principalOf } from '../http/port.ts';
-import { type Context, type Handlers, imageOf, record } from './context.ts';
+import type { Call } from '../http/frame.ts';
+import { isAdmin, principalOf } from '../http/port.ts';
+import { type Handlers, imageOf } from './context.ts';
 import type { ImageUpload } from './port.ts';
 import { openData } from './read-data.ts';
 import { type ImageRow, statusOf } from './records.ts';
 import type { ByteRange } from './store/port.ts';
 
-const uploadOf = ({ headers, stream, signal }: ApiRequest): ImageUpload => {
+const uploadOf = ({ headers, stream, signal }: Call): ImageUpload => {
   const type = headers['content-type']?.split(';')[0]?.trim().toLowerCase();
   if (type !== 'application/octet-stream')
     throw new ShoalError(
@@ -32,14 +34,14 @@ const stagedPartOf = (header: string | undefined) => {
   return { start, totalBytes, bytes: last + 1 - start };
 };
 
-const recorded = async (context: Context, request: ApiRequest, action: string, work: Promise<ImageRow>) => {
+const recorded = async (request: Call, action: string, work: Promise<ImageRow>) => {
   try {
     const { id, data, staged } = await work;
-    record(context, request, action, id, 'done', { bytes: (data ?? staged)?.bytes ?? 0 });
+    request.record(action, id, { bytes: (data ?? staged)?.bytes ?? 0 });
     return {};
   } catch (thrown) {
     if (hasCode(thrown, 'UNSUPPORTED_MEDIA'))
-      record(context, request, action, imageOf(request), 'refused', { reason: thrown.message });
+      request.record(action, imageOf(request), { reason: thrown.message }, 'refused');
     throw thrown;
   }
 };
@@ -65,7 +67,6 @@ export const fileHandlers: Handlers<typeof fileRoutes> = {
   async uploadImage(context, request) {
     const upload = { ...uploadOf(request), store: request.headers['x-image-meta-store']?.toString() };
     return recorded(
-      context,
       request,
       'image.upload',
       context.uploads.upload(principalOf(request), imageOf(request), upload),
@@ -80,7 +81,6 @@ export const fileHandlers: Handlers<typeof fileRoutes> = {
         `Content-Length must be ${upload.part.bytes}, the length of the Content-Range`,
       );
     return recorded(
-      context,
       request,
       'image.stage',
       context.uploads.stage(principalOf(request), imageOf(request), upload),

@@ -1,9 +1,11 @@
 /** Image records over HTTP. */
+
 import { ShoalError } from '../../proto/error.ts';
 import type { recordRoutes } from '../../proto/rest/image.ts';
-import { type ApiRequest, isAdmin, principalOf } from '../http/port.ts';
+import type { Call } from '../http/frame.ts';
+import { isAdmin, principalOf } from '../http/port.ts';
 import { projectIdOf } from './access.ts';
-import { type Context, type Handlers, imageOf, record, type Serve } from './context.ts';
+import { type Context, type Handlers, imageOf, type Serve } from './context.ts';
 import { importMethods } from './import/task.ts';
 import { metadefSchemas } from './metadefs/schemas.ts';
 import { pageLinks } from './paging.ts';
@@ -31,7 +33,7 @@ const listVersions: Serve = async (_context, request) => ({
  * Like a Glance with one store, a cluster without outside stores does not name the store of an uploaded image. Older
  * Terraform providers take `stores` for a property, and plan to remove it on every run. Those who import wait for it.
  */
-const viewOf = (context: Context, request: ApiRequest, row: ImageRow): Record<string, unknown> => {
+const viewOf = (context: Context, request: Call, row: ImageRow): Record<string, unknown> => {
   const { stores, ...view } = imageView(row, context.runtime.clock.wallMs(), principalOf(request));
   const isImplied =
     stores === clusterStoreName && !row.tasks?.length && context.stores.writable().length === 1;
@@ -42,7 +44,7 @@ const setActive =
   (active: boolean): Serve =>
   async (context, request) => {
     const row = await context.rows.setActive(principalOf(request), imageOf(request), active);
-    record(context, request, active ? 'image.reactivate' : 'image.deactivate', row.id);
+    request.record(active ? 'image.reactivate' : 'image.deactivate', row.id);
     return {};
   };
 
@@ -50,7 +52,7 @@ const changeTag =
   (change: 'addTag' | 'removeTag'): Serve =>
   async (context, request) => {
     const row = await context.rows[change](principalOf(request), imageOf(request), request.params.tag ?? '');
-    record(context, request, 'image.update', row.id);
+    request.record('image.update', row.id);
     return {};
   };
 
@@ -68,7 +70,7 @@ export const recordHandlers: Handlers<typeof recordRoutes> = {
 
   async createImage(context, request) {
     const row = await context.rows.create(principalOf(request), request.body);
-    record(context, request, 'image.create', row.id, 'done', { name: row.name });
+    request.record('image.create', row.id, { name: row.name });
     const importHeaders = context.formats.level() >= 2 && {
       'OpenStack-image-import-methods': importMethods.join(),
       'OpenStack-image-store-ids': context.stores.writable().join(),
@@ -105,7 +107,7 @@ export const recordHandlers: Handlers<typeof recordRoutes> = {
     const changes = parsePatch(request.body, draft);
     const row = await updateImage(context, request, changes, draft);
     if (changes.length > 0)
-      record(context, request, 'image.update', row.id, 'done', {
+      request.record('image.update', row.id, {
         properties: changes.map(({ op, name }) => `${op} ${name}`),
       });
     return { body: viewOf(context, request, row) };
@@ -113,7 +115,7 @@ export const recordHandlers: Handlers<typeof recordRoutes> = {
 
   async deleteImage(context, request) {
     const row = await context.rows.delete(principalOf(request), imageOf(request));
-    record(context, request, 'image.delete', row.id, 'done', { name: row.name });
+    request.record('image.delete', row.id, { name: row.name });
     return {};
   },
 

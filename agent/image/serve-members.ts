@@ -1,9 +1,11 @@
 /** Sharing an image with other projects. The owner adds and removes members, and each member accepts or rejects. */
+
 import { ShoalError } from '../../proto/error.ts';
 import type { memberRoutes } from '../../proto/rest/image.ts';
-import { type ApiRequest, isAdmin, type Principal, principalOf } from '../http/port.ts';
+import type { Call } from '../http/frame.ts';
+import { isAdmin, type Principal, principalOf } from '../http/port.ts';
 import { mayManage, noImage, projectIdOf } from './access.ts';
-import { type Context, type Handlers, imageOf, record } from './context.ts';
+import { type Context, type Handlers, imageOf } from './context.ts';
 import { membersMax } from './limits.ts';
 import type { ImageRow, Member } from './records.ts';
 import { timeText } from './time-text.ts';
@@ -25,7 +27,7 @@ const membersSeen = (principal: Principal, row: ImageRow): readonly Member[] => 
   );
 };
 
-const memberOf = (request: ApiRequest, row: ImageRow): Member => {
+const memberOf = (request: Call, row: ImageRow): Member => {
   const wanted = request.params.member;
   const member = membersSeen(principalOf(request), row).find(({ project }) => project === wanted);
   if (!member)
@@ -33,7 +35,7 @@ const memberOf = (request: ApiRequest, row: ImageRow): Member => {
   return member;
 };
 
-const shown = ({ rows }: Context, request: ApiRequest): Promise<ImageRow> =>
+const shown = ({ rows }: Context, request: Call): Promise<ImageRow> =>
   rows.show(principalOf(request), imageOf(request));
 
 export const memberHandlers: Handlers<typeof memberRoutes> = {
@@ -69,7 +71,7 @@ export const memberHandlers: Handlers<typeof memberRoutes> = {
         throw new ShoalError('TOO_LARGE', `An image has at most ${membersMax} members`);
       return { ...old, members: [...members, added] };
     });
-    record(context, request, 'image.member.add', row.id, 'done', { member: added.project });
+    request.record('image.member.add', row.id, { member: added.project });
     return { body: memberView(row, added) };
   },
 
@@ -87,7 +89,7 @@ export const memberHandlers: Handlers<typeof memberRoutes> = {
       };
     });
     if (!row) throw noImage(imageOf(request));
-    record(context, request, 'image.member.update', row.id, 'done', {
+    request.record('image.member.update', row.id, {
       member: request.params.member,
       status,
     });
@@ -99,7 +101,7 @@ export const memberHandlers: Handlers<typeof memberRoutes> = {
       const member = memberOf(request, old);
       return { ...old, members: (old.members ?? []).filter((one) => one !== member) };
     });
-    record(context, request, 'image.member.remove', row.id, 'done', { member: request.params.member });
+    request.record('image.member.remove', row.id, { member: request.params.member });
     return {};
   },
 };

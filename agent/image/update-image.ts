@@ -1,6 +1,8 @@
 /** PATCH of an image. New locations are looked at first, and then all changes are made in one step. */
+
 import { hasCode, ShoalError } from '../../proto/error.ts';
-import { type ApiRequest, principalOf } from '../http/port.ts';
+import type { Call } from '../http/frame.ts';
+import { principalOf } from '../http/port.ts';
 import { checkMayChange, checkMaySay, projectIdOf } from './access.ts';
 import { type Context, imageOf } from './context.ts';
 import { checkImageSize } from './digests.ts';
@@ -25,7 +27,7 @@ const sizeAt = async ({ stores }: Context, url: string, signal: AbortSignal): Pr
 
 const newLocations = async (
   context: Context,
-  request: ApiRequest,
+  request: Call,
   changes: readonly Change[],
 ): Promise<readonly GivenLocation[]> => {
   if (!changes.some(({ location }) => location)) return [];
@@ -42,7 +44,7 @@ const newLocations = async (
 
 export const updateImage = async (
   context: Context,
-  request: ApiRequest,
+  request: Call,
   changes: readonly Change[],
   draft: PatchDraft,
 ): Promise<ImageRow> => {

@@ -1,7 +1,8 @@
 /** /v1/repair and /v1/scrub: whoever is asked asks every host, and says so of those that do not answer. */
+
 import test, { type ExecutionContext } from 'ava';
-import { recorder } from '../../agent/cluster/recorder.ts';
 import { serveUpkeep, type UpkeepOf } from '../../agent/cluster/upkeep.ts';
+import { frame } from '../../agent/http/frame.ts';
 import type { JournalEvent } from '../../agent/journal/port.ts';
 import type { Members } from '../../agent/membership/port.ts';
 import type { Rpc, RpcHandler } from '../../agent/peer/port.ts';
@@ -55,11 +56,8 @@ const open = async (t: ExecutionContext) => {
   } as unknown as Members;
   const api = await startApi((http) =>
     serveUpkeep({
-      ...{
-        http,
-        members,
-        recorder: recorder({ append: (event: JournalEvent) => void events.push(event) } as never),
-      },
+      http: frame(http, { append: (event) => void events.push(event as JournalEvent) }),
+      members,
       upkeep: { rpc, state: () => stateOf(0), run: (what) => void ran.push(what) },
     }),
   );

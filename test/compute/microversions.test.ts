@@ -1,10 +1,9 @@
 import test from 'ava';
 import { Type } from 'typebox';
-import { checkBody, downgrade } from '../../agent/compute/api/microversion.ts';
+import { downgrade } from '../../agent/compute/api/microversion.ts';
+import { checkBody } from '../../agent/http/frame.ts';
 import { Versioned } from '../../proto/rest/compute/versions.ts';
 import { startCloud } from './cloud.ts';
-
-const at = (minor) => ({ minor, text: `2.${minor}` });
 
 test('microversions: a field exists only in the versions that it is marked with', (t) => {
   const item = Type.Object(
@@ -20,7 +19,7 @@ test('microversions: a field exists only in the versions that it is marked with'
   );
   const accepts = (minor, body) => {
     try {
-      checkBody(schema, body, at(minor));
+      checkBody(schema, body, minor);
       return true;
     } catch (error) {
       t.is(error.code, 'BAD_REQUEST');
@@ -46,7 +45,7 @@ test('microversions: an answer is converted back one version at a time', (t) => 
     { since: 9, added: ['locked'] },
     { since: 47, before: (id) => ({ flavor: id, locked: 'old' }) },
   ];
-  const view = (minor) => JSON.stringify(downgrade({ flavor: {}, locked: true }, 'f1', changes, at(minor)));
+  const view = (minor) => JSON.stringify(downgrade({ flavor: {}, locked: true }, 'f1', changes, minor));
   t.deepEqual([8, 46, 47].map(view), [
     '{"flavor":"f1"}',
     '{"flavor":"f1","locked":"old"}',

@@ -1,14 +1,14 @@
 /** The operator API for what projects own and leave. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { projectRoutes } from '../../../proto/rest/cluster/project.ts';
 import { deadline } from '../../base/deadline.ts';
 import type { OwnedKind } from '../../flow/project-resources.ts';
-import { type ApiRequest, type ApiServer, principalOf } from '../../http/port.ts';
+import type { Api } from '../../http/frame.ts';
+import { type ApiRequest, principalOf } from '../../http/port.ts';
 import type { DeletedProjects } from '../../identity/deleted-projects.ts';
 import { isProjectId } from '../../identity/project-standing.ts';
-import type { Journal } from '../../journal/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
-import { recorder } from '../recorder.ts';
 import { passMs } from './limits.ts';
 import { listResources, runPurgePass } from './purge-pass.ts';
 
@@ -17,13 +17,11 @@ const noProject = (id: string): ShoalError =>
 
 export const serveProjects = (parts: {
   readonly runtime: Runtime;
-  readonly http: Pick<ApiServer, 'serve'>;
-  readonly journal: Journal;
+  readonly http: Api;
   readonly deleted: DeletedProjects;
   readonly kinds: readonly OwnedKind[];
 }): void => {
   const { runtime, http, deleted, kinds } = parts;
-  const { record } = recorder(parts.journal);
 
   /** Other owners, such as accounts that a reseller made up, are no projects and are never purged. */
   const projectOf = ({ params: { project = '' } }: ApiRequest): string => {
@@ -58,7 +56,7 @@ export const serveProjects = (parts: {
     const { isDone, hasProgressed, isWaiting, remaining } = pass;
     if (hasProgressed || !isWaiting) {
       const outcome = isDone || hasProgressed ? 'done' : 'failed';
-      record(request, { action: 'project.purge', target: projectId, outcome, detail: { remaining } });
+      request.record('project.purge', projectId, { remaining }, outcome);
       deleted.announce(projectId);
     }
     return { body: pass };

@@ -6,8 +6,8 @@ import type { CreateServer } from '../../../proto/rest/compute/server.ts';
 import type { VersionRange } from '../../../proto/rest/compute/versions.ts';
 import type { Route } from '../../../proto/rest/route.ts';
 import type { Disks } from '../../disk/port.ts';
-import { type ApiAnswer, type ApiRequest, isAdmin, type Principal, principalOf } from '../../http/port.ts';
-import { recordRequest } from '../../http/record-request.ts';
+import type { Answer, Call, CallOf } from '../../http/frame.ts';
+import { type ApiAnswer, isAdmin, type Principal, principalOf } from '../../http/port.ts';
 import type { Images } from '../../image/port.ts';
 import type { Journal } from '../../journal/port.ts';
 import type { Formats } from '../../membership/formats.ts';
@@ -36,7 +36,7 @@ import { portsOf } from '../server/server-ports.ts';
 import { projectOf, type Servers } from '../server/servers.ts';
 import type { ServerUsage } from '../server-usage.ts';
 import type { ServerWithPorts } from './addresses.ts';
-import type { Microversion, View } from './microversion.ts';
+import type { View } from './microversion.ts';
 import type { Viewer, viewUpdatedServer } from './server-view.ts';
 
 export interface Context {
@@ -64,24 +64,20 @@ export interface Context {
   readonly serverQuota: ServerQuota;
   readonly probes: Probes;
   readonly usage: ServerUsage;
-  unshelve(request: ApiRequest, server: Server, destination: Destination): Promise<void>;
+  unshelve(request: Call, server: Server, destination: Destination): Promise<void>;
   hasProject(projectId: string): Promise<boolean>;
   create(principal: Principal, body: CreateServer, signal: AbortSignal): Promise<Created>;
 }
 
 export type Serve<R extends Route = Route> = (
   context: Context,
-  request: ApiRequest<R>,
-  version: Microversion,
-) => Promise<ApiAnswer>;
+  request: CallOf<R>,
+  version: number,
+) => Promise<Answer<R>>;
 
-export const viewerOf = async (
-  context: Context,
-  request: ApiRequest,
-  version: Microversion,
-): Promise<Viewer> => ({
+export const viewerOf = async (context: Context, request: Call, version: number): Promise<Viewer> => ({
   origin: request.origin,
-  isAdmin: isAdmin(principalOf(request)),
+  isAdmin: request.caller.isAdmin,
   version,
   members: context.members,
   ...(await context.fleet.get().then(async (fleet) => ({ fleet, zones: await context.fleet.zones(fleet) }))),
@@ -93,19 +89,19 @@ export const userDataFor = async (
   server: Server,
   viewer: Viewer,
 ): Promise<string | null | undefined> => {
-  if (!viewer.isAdmin || viewer.version.minor < 3) return undefined;
+  if (!viewer.isAdmin || viewer.version < 3) return undefined;
   return (server.hasUserData !== false && (await records.boots.get(server.id, bootKey))?.userData) || null;
 };
 
 /** The router gives each name of a path a value. */
-export const param = (request: ApiRequest, name: string): string => request.params[name] ?? '';
+export const param = (request: Call, name: string): string => request.params[name] ?? '';
 
 /** One action on a server. `value` is what the body has under the action's name. */
 export type Act<Value = unknown> = (
   context: Context,
-  request: ApiRequest,
+  request: Call,
   value: Value,
-  version: Microversion,
+  version: number,
 ) => Promise<ApiAnswer>;
 
 /** An entry of the table in `serve-action.ts`. Outside its range of microversions the action answers 404. */
@@ -123,31 +119,22 @@ export const textArgument = (value: unknown, name: string): string => {
 };
 
 /** Who calls the Network service. An admin who works on another project's resource acts in that project. */
-export const callerOf = (request: ApiRequest, resource?: { readonly projectId: string }): Caller => ({
+export const callerOf = (request: Call, resource?: { readonly projectId: string }): Caller => ({
   projectId: resource?.projectId ?? projectOf(principalOf(request)),
-  isAdmin: isAdmin(principalOf(request)),
+  isAdmin: request.caller.isAdmin,
 });
 
 /** The server that the path names, as clients see it. */
-export const serverOf = async (context: Context, request: ApiRequest): Promise<ServerWithPorts> => {
+export const serverOf = async (context: Context, request: Call): Promise<ServerWithPorts> => {
   const server = await context.servers.show(principalOf(request), param(request, 'serverId'));
   return { ...asObserved(context.members, server), ports: await portsOf(context.network.ports, server) };
 };
 
-/** An accepted change, for the journal. */
-export const record = (
-  { journal }: Context,
-  request: ApiRequest,
-  action: string,
-  target: string,
-  detail?: Record<string, unknown>,
-): void => recordRequest(journal, request, { action, target, outcome: 'accepted', detail });
-
 /** The server that the path names, in one of the views of `server-view.ts`. */
 export const viewOfServer = async (
   context: Context,
-  request: ApiRequest,
-  version: Microversion,
+  request: Call,
+  version: number,
   view: typeof viewUpdatedServer,
 ): Promise<View> => {
   const [server, viewer] = await Promise.all([
@@ -157,16 +144,13 @@ export const viewOfServer = async (
   const { projectId, groupId } = server;
   const [userData, group] = await Promise.all([
     userDataFor(context, server, viewer),
-    groupId && version.minor >= 71 ? context.groups.get({ projectId, id: groupId }) : undefined,
+    groupId && version >= 71 ? context.groups.get({ projectId, id: groupId }) : undefined,
   ]);
   return view(server, viewer, { userData, groupIds: group ? [group.id] : [] });
 };
 
 /** Only admins may ask about another project than their own. */
-export const requireProjectAccess = (
-  request: ApiRequest,
-  projectId = param(request, 'projectId'),
-): string => {
+export const requireProjectAccess = (request: Call, projectId = param(request, 'projectId')): string => {
   const principal = principalOf(request);
   if (isAdmin(principal) || projectId === projectOf(principal)) return projectId;
   throw new ShoalError(

@@ -2,7 +2,6 @@
 import { ShoalError } from '../../../proto/error.ts';
 import { storageKey } from '../disk/own-disks.ts';
 import { failoverKey } from '../host/description.ts';
-import type { Microversion } from './microversion.ts';
 
 const [any, number, flag] = [/(?:)/, /^\d+$/, /^(true|false|yes|no|on|off|[01tfyn])$/i];
 
@@ -42,8 +41,8 @@ const novaNamespaces =
   /^(hw|hw_rng|hw_video|os|pci_passthrough|accel|vmware|quota|resources[\w-]*|trait[\w-]*):/;
 
 /** Throws BAD_REQUEST. */
-export const checkExtraSpec = (key: string, value: string, { minor }: Microversion): void => {
-  if (!key.startsWith('shoal:') && (minor < 86 || !novaNamespaces.test(key))) return;
+export const checkExtraSpec = (key: string, value: string, version: number): void => {
+  if (!key.startsWith('shoal:') && (version < 86 || !novaNamespaces.test(key))) return;
   const values = known.find(([keys]) => new RegExp(`^(${keys})$`).test(key))?.[1];
   if (!values) throw new ShoalError('BAD_REQUEST', `Validation failed; '${key}' is not a known extra spec.`);
   if (!values.test(value))

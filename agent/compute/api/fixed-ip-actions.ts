@@ -3,7 +3,7 @@
 import { ShoalError } from '../../../proto/error.ts';
 import { badRequestOn } from '../server/server-ports.ts';
 import { requireAllowed } from '../server/submit.ts';
-import { type Act, type Action, callerOf, record, serverOf, textArgument } from './context.ts';
+import { type Act, type Action, callerOf, serverOf, textArgument } from './context.ts';
 
 const addFixedIp: Act = async (context, request, value) => {
   const [networkId, server] = [textArgument(value, 'networkId'), await serverOf(context, request)];
@@ -15,7 +15,7 @@ const addFixedIp: Act = async (context, request, value) => {
   await context.network.ports
     .changeAddresses(callerOf(request, server), port.id, { addIn: subnetId })
     .catch(badRequestOn('CONFLICT'));
-  record(context, request, 'server.addFixedIp', server.id, { port: port.id });
+  request.record('server.addFixedIp', server.id, { port: port.id });
   return {};
 };
 
@@ -26,7 +26,7 @@ const removeFixedIp: Act = async (context, request, value) => {
   if (!port)
     throw new ShoalError('BAD_REQUEST', `Instance ${server.id} does not have the fixed IP ${address}`);
   await context.network.ports.changeAddresses(callerOf(request, server), port.id, { remove: address });
-  record(context, request, 'server.removeFixedIp', server.id, { address });
+  request.record('server.removeFixedIp', server.id, { address });
   return {};
 };
 

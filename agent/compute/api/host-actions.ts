@@ -4,7 +4,8 @@ import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import { type HostId, newUuid } from '../../../proto/ids.ts';
 import { Rescue, Resize, Unshelve } from '../../../proto/rest/compute/action.ts';
 import { textOf } from '../../base/text.ts';
-import { type ApiRequest, isAdmin, principalOf } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
+import { principalOf } from '../../http/port.ts';
 import {
   beginRescue,
   beginResume,
@@ -24,12 +25,12 @@ import { checkImageFits, checkMemoryFits } from '../server/server-request.ts';
 import { findSourceImage, refuseReplacement, sourceImageOf } from '../server/source-image.ts';
 import type { ActionName } from '../server/state-table.ts';
 import { listAction, requireAllowed } from '../server/submit.ts';
-import { type Act, type Action, type Context, param, record } from './context.ts';
+import { type Act, type Action, type Context, param } from './context.ts';
 import { hostsOf } from './hosts.ts';
 
 const bad = (message: string): ShoalError => new ShoalError('BAD_REQUEST', message);
 
-export const serverIn = ({ servers }: Context, request: ApiRequest): Promise<Server> =>
+export const serverIn = ({ servers }: Context, request: Call): Promise<Server> =>
   servers.show(principalOf(request), param(request, 'serverId'));
 
 /** The journal's names for the actions, where they differ from the table's. */
@@ -42,7 +43,7 @@ const eventNames: Partial<Record<ActionName, string>> = {
 /** Gives the server a task. `prepare` runs once that looks possible. */
 export const beginTask = async (
   context: Context,
-  request: ApiRequest,
+  request: Call,
   action: ActionName,
   next: (server: Server, newId: NewId) => Server,
   prepare?: () => Promise<void>,
@@ -58,7 +59,7 @@ export const beginTask = async (
   const { id } = await context.servers.submit(request, param(request, 'serverId'), action, (server) =>
     next(server, newId),
   );
-  record(context, request, `server.${name}`, id);
+  request.record(`server.${name}`, id);
 };
 
 const simple =
@@ -68,9 +69,9 @@ const simple =
     return {};
   };
 
-const rescue: Act<Rescue> = async (context, request, value, { minor }) => {
+const rescue: Act<Rescue> = async (context, request, value, version) => {
   const server = await serverIn(context, request);
-  if (server.image.id === '' && minor < 87)
+  if (server.image.id === '' && version < 87)
     throw bad(`Instance ${server.id} cannot be rescued: it is volume-backed`);
   const imageId = value?.rescue_image_ref ?? (await sourceImageOf(context, server)).id;
   const image = await context.images.get(principalOf(request), imageId).catch(badRequestOn('NOT_FOUND'));
@@ -103,7 +104,7 @@ const shelveOffload = simple('shelveOffload', (server, newId) =>
 
 const unshelve: Act<Unshelve> = async (context, request, value) => {
   const [hosts, name, zone] = [await hostsOf(context), value?.host, value?.availability_zone];
-  if (name && !isAdmin(principalOf(request)))
+  if (name && !request.caller.isAdmin)
     throw new ShoalError('FORBIDDEN', 'Only admins can unshelve to a named host.');
   const hostId = hosts.find((host) => host.name === name)?.hostId;
   if (name && !hostId) throw bad(`Compute host ${name} could not be found.`);
@@ -111,7 +112,7 @@ const unshelve: Act<Unshelve> = async (context, request, value) => {
     throw bad('The requested availability zone is not available');
   const server = await serverIn(context, request);
   await context.unshelve(request, server, { hostId, zone });
-  record(context, request, 'server.unshelve', server.id);
+  request.record('server.unshelve', server.id);
   return {};
 };
 
@@ -137,7 +138,7 @@ const resize: Act<Resize> = async (context, request, { flavorRef, 'OS-DCF:diskCo
   await serverQuota.resize(server, flavor).catch(async (thrown: unknown) => {
     if (await moves.cancel(await serverIn(context, request), asShoalError(thrown).message)) throw thrown;
   });
-  record(context, request, 'server.resize', server.id, { flavor: flavor.name });
+  request.record('server.resize', server.id, { flavor: flavor.name });
   return {};
 };
 
@@ -146,7 +147,7 @@ const triggerCrashDump: Act = async (context, request) => {
   requireAllowed(context.members, request, server, 'crashDump');
   await context.probes.interrupt(server.host as HostId, server.id);
   await listAction(context, request, server, 'trigger_crash_dump');
-  record(context, request, 'server.crashDump', server.id);
+  request.record('server.crashDump', server.id);
   return {};
 };
 

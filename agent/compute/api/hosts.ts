@@ -5,7 +5,6 @@ import type { Zones } from '../../membership/availability-zones.ts';
 import type { Member } from '../../membership/port.ts';
 import type { Fleet } from '../place/fleet.ts';
 import type { Context } from './context.ts';
-import type { Microversion } from './microversion.ts';
 import { longTimeText } from './server-view.ts';
 
 export interface Host extends Member {
@@ -54,14 +53,14 @@ export const hostNamed = async (context: Context, name: string): Promise<Host> =
 };
 
 /** Nova numbers hypervisors and services, and from 2.53 gives them UUIDs. Both follow from the host's id. */
-export const novaIdOf = ({ hostId }: Member, { minor }: Microversion): number | string => {
+export const novaIdOf = ({ hostId }: Member, version: number): number | string => {
   const digest = createHash('sha256').update(hostId).digest();
-  if (minor < 53) return digest.readUInt32BE(0) & 0x7fffffff;
+  if (version < 53) return digest.readUInt32BE(0) & 0x7fffffff;
   return digest.toString('hex').replace(/^(.{8})(.{4}).(.{3}).(.{3})(.{12}).*/, '$1-$2-4$3-8$4-$5');
 };
 
-export const hostWithId = async (context: Context, id: string, version: Microversion): Promise<Host> => {
-  if (version.minor >= 53 && !/^[0-9a-f-]{32,36}$/i.test(id))
+export const hostWithId = async (context: Context, id: string, version: number): Promise<Host> => {
+  if (version >= 53 && !/^[0-9a-f-]{32,36}$/i.test(id))
     throw new ShoalError('BAD_REQUEST', `Invalid uuid ${id}`);
   const host = (await hostsOf(context)).find((one) => String(novaIdOf(one, version)) === id);
   if (!host) throw new ShoalError('NOT_FOUND', `Compute host with ID '${id}' could not be found.`);

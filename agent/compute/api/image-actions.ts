@@ -1,8 +1,10 @@
 /** The actions that make an image of a server: `createImage`, `createBackup` and `shelve`. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import { CreateBackup, CreateImage } from '../../../proto/rest/compute/action.ts';
-import { type ApiAnswer, type ApiRequest, principalOf } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
+import { type ApiAnswer, principalOf } from '../../http/port.ts';
 import { rootOf } from '../action/job-files.ts';
 import { beginShelve, type NewId } from '../action/transitions.ts';
 import { asNovaQuotaError, trustedCaller, volumesOf } from '../disk/volume-disks.ts';
@@ -14,9 +16,8 @@ import { copyProperties, inheritedFields, mappingProperties } from '../server/sn
 import { findSourceImage } from '../server/source-image.ts';
 import type { ActionName } from '../server/state-table.ts';
 import { listAction, requireAllowed } from '../server/submit.ts';
-import { type Act, type Action, type Context, record } from './context.ts';
+import type { Act, Action, Context } from './context.ts';
 import { beginTask, serverIn } from './host-actions.ts';
-import type { Microversion } from './microversion.ts';
 
 type Properties = Readonly<Record<string, string>>;
 
@@ -35,7 +36,7 @@ const imageFactsOf = async (context: Context, server: Server): Promise<ImageFact
 /** Creates the image's record. Its bytes come later. An admin's image of another project's server is shared with it. */
 const queueImage = async (
   context: Context,
-  request: ApiRequest,
+  request: Call,
   server: Server,
   asked: CreateImage,
   own: Properties,
@@ -69,7 +70,7 @@ const queueImage = async (
 /** Gives the server the task that fills a new image from its root disk. If that is refused, there is no image. */
 const beginCopy = async (
   context: Context,
-  request: ApiRequest,
+  request: Call,
   server: Server,
   {
     action,
@@ -94,7 +95,7 @@ const beginCopy = async (
 
 const snapshotRoot = (
   context: Context,
-  request: ApiRequest,
+  request: Call,
   server: Server,
   asked: CreateImage,
   own: Properties,
@@ -114,7 +115,7 @@ const snapshotRoot = (
 /** As in Nova, the image is empty, and lists a snapshot of each volume. */
 const snapshotVolumes = async (
   context: Context,
-  request: ApiRequest,
+  request: Call,
   server: Server,
   asked: CreateImage,
 ): Promise<string> => {
@@ -143,13 +144,13 @@ const snapshotVolumes = async (
     for (const { snapshotId } of disks) await volumes.deleteSnapshot(trustedCaller(server), snapshotId);
     asNovaQuotaError(thrown);
   }
-  record(context, request, 'server.snapshot', server.id);
+  request.record('server.snapshot', server.id);
   await listAction(context, request, server, 'createImage');
   return id;
 };
 
-const answerWith = (imageId: string, { origin }: ApiRequest, { minor }: Microversion): ApiAnswer =>
-  minor >= 45
+const answerWith = (imageId: string, { origin }: Call, version: number): ApiAnswer =>
+  version >= 45
     ? { body: { image_id: imageId } }
     : { headers: { Location: `${origin}/compute/v2.1/images/${imageId}` } };
 

@@ -1,18 +1,19 @@
 /** The six calls on metadata, which are the same for servers and for images. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
-import type { ApiRequest } from '../../http/port.ts';
+import type { Call, CallOf } from '../../http/frame.ts';
 import type { Metadata } from '../server/servers.ts';
 import { type Context, param, type Serve } from './context.ts';
 
 type Routes = typeof computeRoutes;
 
 interface Owner {
-  read(context: Context, request: ApiRequest): Promise<Metadata>;
-  change(context: Context, request: ApiRequest, next: (current: Metadata) => Metadata): Promise<Metadata>;
+  read(context: Context, request: Call): Promise<Metadata>;
+  change(context: Context, request: Call, next: (current: Metadata) => Metadata): Promise<Metadata>;
 }
 
-const requireKey = (request: ApiRequest, metadata: Metadata): string => {
+const requireKey = (request: Call, metadata: Metadata): string => {
   const key = param(request, 'key');
   if (!Object.hasOwn(metadata, key)) throw new ShoalError('NOT_FOUND', 'Metadata item was not found');
   return key;
@@ -23,10 +24,7 @@ export const metadataHandlers = ({ read, change }: Owner) => {
     body: { metadata: await read(context, request) },
   });
 
-  const replaceMetadata: Serve<Pick<Routes['replaceMetadata'], 'body'> & ApiRequest['route']> = async (
-    context,
-    request,
-  ) => ({
+  const replaceMetadata = async (context: Context, request: CallOf<Routes['replaceMetadata']>) => ({
     body: { metadata: await change(context, request, () => request.body.metadata) },
   });
 
@@ -42,10 +40,7 @@ export const metadataHandlers = ({ read, change }: Owner) => {
     return { body: { meta: { [key]: metadata[key] } } };
   };
 
-  const setMetadataItem: Serve<Pick<Routes['setMetadataItem'], 'body'> & ApiRequest['route']> = async (
-    context,
-    request,
-  ) => {
+  const setMetadataItem = async (context: Context, request: CallOf<Routes['setMetadataItem']>) => {
     const { meta } = request.body;
     if (Object.keys(meta).length !== 1)
       throw new ShoalError('BAD_REQUEST', 'Request body contains too many items');

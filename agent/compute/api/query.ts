@@ -2,7 +2,6 @@
 import { ShoalError } from '../../../proto/error.ts';
 import type { ApiRequest } from '../../http/port.ts';
 import { listingMax } from '../limits.ts';
-import type { Microversion } from './microversion.ts';
 
 const invalid = (name: string, text: string): ShoalError =>
   new ShoalError('BAD_REQUEST', `Invalid input for query parameter ${name}. Value: ${text}`);
@@ -11,11 +10,11 @@ const invalid = (name: string, text: string): ShoalError =>
 export const checkParameters = (
   query: URLSearchParams,
   known: readonly string[],
-  { minor }: Microversion,
+  version: number,
   since = 75,
 ): void => {
   const unknown = [...query.keys()].find((name) => !known.includes(name));
-  if (unknown !== undefined && minor >= since)
+  if (unknown !== undefined && version >= since)
     throw new ShoalError('BAD_REQUEST', `Unknown query parameter ${unknown}`);
 };
 
@@ -51,11 +50,11 @@ export const timeOf = (query: URLSearchParams, name: string): number | undefined
 /** `changes-since`, and from 2.66 `changes-before`. Undefined if the query has neither. */
 export const changedFilter = (
   query: URLSearchParams,
-  { minor }: Microversion,
+  version: number,
 ): ((atMs: number) => boolean) | undefined => {
   const [sinceMs, beforeMs] = [
     timeOf(query, 'changes-since'),
-    minor >= 66 ? timeOf(query, 'changes-before') : undefined,
+    version >= 66 ? timeOf(query, 'changes-before') : undefined,
   ];
   if (sinceMs === undefined && beforeMs === undefined) return undefined;
   if ((sinceMs ?? -Infinity) > (beforeMs ?? Infinity))

@@ -4,7 +4,8 @@ import { ShoalError } from '../../../proto/error.ts';
 import { Rebuild } from '../../../proto/rest/compute/action.ts';
 import { GiB } from '../../../proto/units.ts';
 import type { SnapshotRef } from '../../disk/port.ts';
-import { type ApiRequest, principalOf } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
+import { principalOf } from '../../http/port.ts';
 import { hardwareFeaturesOf } from '../../hypervisor/features.ts';
 import { sourceOfImage } from '../../volume/resources/create-volume.ts';
 import { rootOf } from '../action/job-files.ts';
@@ -57,7 +58,7 @@ const changesOf = async (context: Context, server: Server, asked: Rebuild): Prom
 /** The snapshot of a volume-backed server is an empty image. The data is in the volume snapshot that it names. */
 const rootSnapshotOf = async (
   context: Context,
-  request: ApiRequest,
+  request: Call,
   server: Server,
   id: string,
 ): Promise<SnapshotRef> => {
@@ -82,7 +83,7 @@ const rebuild: Act<Rebuild> = async (context, request, asked, version) => {
   const image = await context.images.get(principalOf(request), imageId).catch(badRequestOn('NOT_FOUND'));
   await refuseReplacement(context, server, image);
   const isVolumeBacked = server.image.id === '';
-  const reimages = isVolumeBacked && version.minor >= 93;
+  const reimages = isVolumeBacked && version >= 93;
   const source = sourceOfImage(image);
   const snapshotId = isVolumeBacked && source.kind === 'snapshot' ? source.id : undefined;
   if (snapshotId) checkMemoryFits(image.minRamMiB, server.flavor);
@@ -135,10 +136,10 @@ const rebuild: Act<Rebuild> = async (context, request, asked, version) => {
   const view = await viewOfServer(context, request, version, viewUpdatedServer);
   const { userData = null } = (await boots.get(server.id, bootKey)) ?? {};
   const extras = {
-    ...(version.minor >= 54 && {
+    ...(version >= 54 && {
       key_name: (changes.key === undefined ? server.key : changes.key)?.name ?? null,
     }),
-    ...(version.minor >= 57 && { user_data: userData }),
+    ...(version >= 57 && { user_data: userData }),
   };
   return {
     headers: { Location: linksOf(request.origin, `servers/${server.id}`)[0]?.href ?? '' },

@@ -4,31 +4,32 @@ import { Type } from 'typebox';
 import { ShoalError } from '../../../proto/error.ts';
 import { Strict } from '../../../proto/rest/compute/schema.ts';
 import { Versioned } from '../../../proto/rest/compute/versions.ts';
-import { type ApiAnswer, type ApiRequest, principalOf } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
+import { type ApiAnswer, principalOf } from '../../http/port.ts';
 import type { Server } from '../records.ts';
 import { failTask } from '../server/outcomes.ts';
 import { failed } from '../server/server-state.ts';
 import { callerFrom } from '../server/servers.ts';
 import type { ActionName } from '../server/state-table.ts';
-import { type Act, type Action, type Context, param, record } from './context.ts';
+import { type Act, type Action, type Context, param } from './context.ts';
 import { serverIn } from './host-actions.ts';
 
 const change = async (
   context: Context,
-  request: ApiRequest,
+  request: Call,
   action: ActionName,
   next: (server: Server) => Server,
   name: string = action,
 ): Promise<ApiAnswer> => {
   const { id, host } = await context.servers.submit(request, param(request, 'serverId'), action, next);
-  record(context, request, `server.${name}`, id);
+  request.record(`server.${name}`, id);
   if (host !== null) context.hosts.poke(host, id);
   return {};
 };
 
-const lock: Act<{ readonly locked_reason?: string } | null> = (context, request, value, { minor }) => {
+const lock: Act<{ readonly locked_reason?: string } | null> = (context, request, value, version) => {
   context.formats.require(2, 'lock a server');
-  const reason = (minor >= 73 && value?.locked_reason) || null;
+  const reason = (version >= 73 && value?.locked_reason) || null;
   return change(context, request, 'lock', (server) => {
     const isOwner = callerFrom(principalOf(request)).projectId === server.projectId;
     return server.lock && isOwner ? server : { ...server, lock: { by: isOwner ? 'owner' : 'admin', reason } };
@@ -65,7 +66,7 @@ const resetState: Act<{ readonly state: 'active' | 'error' }> = (context, reques
 /** Deletion is never deferred, so there is nothing to force and nothing to restore. */
 const forceDelete: Act = async (context, request) => {
   const { id, name } = await context.servers.delete(request, await serverIn(context, request));
-  record(context, request, 'server.delete', id, { name });
+  request.record('server.delete', id, { name });
   return {};
 };
 

@@ -4,16 +4,16 @@ import { ShoalError } from '../../../proto/error.ts';
 import { isServedAt } from '../../../proto/rest/compute/versions.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { textOf } from '../../base/text.ts';
+import { checkBody } from '../../http/frame.ts';
 import { isAdmin, principalOf } from '../../http/port.ts';
 import { beginPower, type PowerRequest } from '../action/transitions.ts';
 import { hasChangingDevices } from '../host/description.ts';
 import { requireFeatures } from '../place/offers.ts';
 import { awaitDevices } from '../server/await-devices.ts';
-import { type Act, type Action, param, record, type Serve } from './context.ts';
+import { type Act, type Action, param, type Serve } from './context.ts';
 import { fixedIpActions } from './fixed-ip-actions.ts';
 import { hostActions } from './host-actions.ts';
 import { imageActions } from './image-actions.ts';
-import { checkBody } from './microversion.ts';
 import { rebuildActions } from './rebuild.ts';
 import { recordActions } from './record-actions.ts';
 import { getRemoteConsole } from './serve-consoles.ts';
@@ -26,7 +26,7 @@ const request =
   async (context, call) => {
     const id = param(call, 'serverId');
     await context.servers.submit(call, id, name, (server) => beginPower(server, name));
-    record(context, call, `server.${name}`, id);
+    call.record(`server.${name}`, id);
     return { status: 202 };
   };
 
@@ -113,8 +113,8 @@ export const actOnServer: Serve<(typeof computeRoutes)['actOnServer']> = async (
   const [name = '', value] = entry ?? [];
   const action = Object.hasOwn(actions, name) ? actions[name] : undefined;
   if (!action && !unserved.has(name)) throw new ShoalError('BAD_REQUEST', `There is no such action: ${name}`);
-  if (action && !isServedAt(action, version.minor))
-    throw new ShoalError('NOT_FOUND', `The action ${name} does not exist in API version ${version.text}`);
+  if (action && !isServedAt(action, version))
+    throw new ShoalError('NOT_FOUND', `The action ${name} does not exist in API version 2.${version}`);
   if (action?.body) checkBody(action.body, value, version, `the action ${name}`);
   const principal = principalOf(call);
   const server = await context.servers.show(principal, param(call, 'serverId'));

@@ -1,13 +1,15 @@
 /** `os-aggregates`. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
-import type { ApiAnswer, ApiRequest } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
+import type { ApiAnswer } from '../../http/port.ts';
 import { aggregatesMax, extraSpecsMax } from '../limits.ts';
 import type { Aggregate, Fleet } from '../place/fleet.ts';
-import { type Context, param, record, type Serve } from './context.ts';
+import { type Context, param, type Serve } from './context.ts';
 import { hostNamed } from './hosts.ts';
-import { downgrade, type Microversion, type View } from './microversion.ts';
+import { downgrade, type View } from './microversion.ts';
 import { longTimeText } from './server-view.ts';
 
 type Routes = typeof computeRoutes;
@@ -22,7 +24,7 @@ const hostNamesOf = ({ members }: Context, { hostIds }: Aggregate): string[] =>
     .map(({ name }) => name)
     .sort();
 
-const viewAggregate = (context: Context, aggregate: Aggregate, version: Microversion): View => {
+const viewAggregate = (context: Context, aggregate: Aggregate, version: number): View => {
   const view = {
     id: aggregate.id,
     uuid: aggregate.uuid,
@@ -67,8 +69,8 @@ const merged = (
 
 const change = async (
   context: Context,
-  request: ApiRequest,
-  version: Microversion,
+  request: Call,
+  version: number,
   next: (old: Aggregate) => Partial<Aggregate>,
 ): Promise<ApiAnswer> => {
   const [id, updatedAtMs] = [param(request, 'aggregateId'), context.runtime.clock.wallMs()];
@@ -78,7 +80,7 @@ const change = async (
     checkName(fleet, changed);
     return { ...fleet, aggregates: fleet.aggregates.map((one) => (one === old ? changed : one)) };
   });
-  record(context, request, 'aggregate.update', id, { change: request.body });
+  request.record('aggregate.update', id, { change: request.body });
   return { body: { aggregate: viewAggregate(context, find(after, id), version) } };
 };
 
@@ -117,7 +119,7 @@ const createAggregate: Serve<Routes['createAggregate']> = async (context, reques
     const id = fleet.lastAggregateId + 1;
     return { ...fleet, lastAggregateId: id, aggregates: [...fleet.aggregates, { ...fields, id }] };
   });
-  record(context, request, 'aggregate.create', uuid, { name });
+  request.record('aggregate.create', uuid, { name });
   const view = viewAggregate(context, find(after, uuid), version);
   return { body: { aggregate: { ...view, hosts: undefined, metadata: undefined } } };
 };
@@ -139,7 +141,7 @@ const deleteAggregate: Serve = async (context, request) => {
     if (hostNamesOf(context, old).length > 0) throw bad(`Cannot delete aggregate ${id}: it still has hosts.`);
     return { ...fleet, aggregates: fleet.aggregates.filter((one) => one !== old) };
   });
-  record(context, request, 'aggregate.delete', id);
+  request.record('aggregate.delete', id);
   return {};
 };
 

@@ -2,11 +2,12 @@
 
 import { ShoalError } from '../../../proto/error.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
-import { type ApiRequest, principalOf } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
+import { principalOf } from '../../http/port.ts';
 import type { ConsoleKind } from '../../hypervisor/port.ts';
 import { requireFeatures } from '../place/offers.ts';
 import { requireAllowed } from '../server/submit.ts';
-import { type Act, type Context, param, record, type Serve, textArgument } from './context.ts';
+import { type Act, type Context, param, type Serve, textArgument } from './context.ts';
 
 const kindOf = (protocol: string, type: string): ConsoleKind => {
   if (protocol === 'vnc' && type === 'novnc') return 'vnc';
@@ -17,12 +18,12 @@ const kindOf = (protocol: string, type: string): ConsoleKind => {
   );
 };
 
-const createUrl = async (context: Context, request: ApiRequest, kind: ConsoleKind): Promise<string> => {
+const createUrl = async (context: Context, request: Call, kind: ConsoleKind): Promise<string> => {
   const server = await context.servers.show(principalOf(request), param(request, 'serverId'));
   requireFeatures(context.members, server, kind);
   requireAllowed(context.members, request, server, 'console');
   const url = await context.consoles.createUrl(server, kind, request);
-  record(context, request, 'server.console', server.id, { kind });
+  request.record('server.console', server.id, { kind });
   return url;
 };
 

@@ -82,12 +82,12 @@ const viewOldDiagnostics = (
   ),
 });
 
-export const showDiagnostics: Serve = async (context, request, { minor }) => {
+export const showDiagnostics: Serve = async (context, request, version) => {
   const server = await serverOf(context, request);
   requireFeatures(context.members, server, 'diagnostics');
   const found = await context.probes.diagnose(
     requireHost(context.members, server, 'get the diagnostics of'),
     server.id,
   );
-  return { body: (minor >= 48 ? viewDiagnostics : viewOldDiagnostics)(server, found) };
+  return { body: (version >= 48 ? viewDiagnostics : viewOldDiagnostics)(server, found) };
 };

@@ -1,32 +1,33 @@
 /** A flavor's extra specs, and which projects may use a private one. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
-import { type ApiRequest, principalOf } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
+import { principalOf } from '../../http/port.ts';
 import { extraSpecsMax } from '../limits.ts';
 import type { Flavor } from '../records.ts';
-import { type Context, param, record, requireProject, type Serve } from './context.ts';
+import { type Context, param, requireProject, type Serve } from './context.ts';
 import { checkExtraSpec } from './extra-specs.ts';
-import type { Microversion } from './microversion.ts';
 
 type Routes = typeof computeRoutes;
 
-const flavorOf = ({ flavors }: Context, request: ApiRequest): Promise<Flavor> =>
+const flavorOf = ({ flavors }: Context, request: Call): Promise<Flavor> =>
   flavors.show(principalOf(request), param(request, 'flavorId'));
 
 const change = async (
   context: Context,
-  request: ApiRequest,
+  request: Call,
   next: (flavor: Flavor) => Partial<Flavor>,
 ): Promise<Flavor> => {
   const flavor = await context.flavors.update(param(request, 'flavorId'), next);
-  record(context, request, 'flavor.update', flavor.id, {
+  request.record('flavor.update', flavor.id, {
     extraSpecs: flavor.extraSpecs,
     projects: flavor.projectIds,
   });
   return flavor;
 };
 
-const requireKey = (request: ApiRequest, { id, extraSpecs }: Flavor): string => {
+const requireKey = (request: Call, { id, extraSpecs }: Flavor): string => {
   const key = param(request, 'key');
   if (!Object.hasOwn(extraSpecs, key))
     throw new ShoalError('NOT_FOUND', `Flavor ${id} has no extra specs with key ${key}.`);
@@ -35,8 +36,8 @@ const requireKey = (request: ApiRequest, { id, extraSpecs }: Flavor): string => 
 
 const addSpecs = async (
   context: Context,
-  request: ApiRequest,
-  version: Microversion,
+  request: Call,
+  version: number,
   given: Readonly<Record<string, string | number>>,
 ) => {
   const specs = Object.entries(given).map(([key, value]) => [key, String(value)] as const);
@@ -87,11 +88,11 @@ const listFlavorAccess: Serve = async (context, request) => {
   return { body: viewAccess(flavor) };
 };
 
-const changeFlavorAccess: Serve<Routes['changeFlavorAccess']> = async (context, request, { minor }) => {
+const changeFlavorAccess: Serve<Routes['changeFlavorAccess']> = async (context, request, version) => {
   const { addTenantAccess: added, removeTenantAccess: removed } = request.body;
   if (added) await requireProject(context, added.tenant);
   const flavor = await change(context, request, ({ id, isPublic, projectIds = [] }) => {
-    if (added && isPublic && minor >= 7)
+    if (added && isPublic && version >= 7)
       throw new ShoalError('CONFLICT', 'Can not add access to a public flavor.');
     if (added && projectIds.includes(added.tenant))
       throw new ShoalError('CONFLICT', `Project ${added.tenant} already has access to flavor ${id}.`);

@@ -1,18 +1,20 @@
 /** Flavors over HTTP. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { textOf } from '../../base/text.ts';
-import { type ApiRequest, isAdmin, principalOf } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
+import { isAdmin, principalOf } from '../../http/port.ts';
 import type { Flavor } from '../records.ts';
 import { isTrue } from '../server/server-request.ts';
-import { param, record, type Serve } from './context.ts';
-import { type Change, downgrade, type Microversion, type View } from './microversion.ts';
+import { param, type Serve } from './context.ts';
+import { type Change, downgrade, type View } from './microversion.ts';
 import { checkParameters, flagOf, lastOf, numberOf, pageOf } from './query.ts';
 import { linksOf } from './server-view.ts';
 
 type Routes = typeof computeRoutes;
-type Viewing = (flavor: Flavor, origin: string, version: Microversion) => View;
+type Viewing = (flavor: Flavor, origin: string, version: number) => View;
 
 const viewBrief: Viewing = ({ id, name, description }, origin, version) => {
   const view = { id, name, description, links: linksOf(origin, `flavors/${encodeURIComponent(id)}`) };
@@ -72,7 +74,7 @@ const sorted = (flavors: readonly Flavor[], query: URLSearchParams): Flavor[] =>
 };
 
 /** `is_public` is for admins: `true` gives what their project can use, `false` the private ones, `none` all. */
-const visibilityOf = (request: ApiRequest): ((flavor: Flavor) => boolean) => {
+const visibilityOf = (request: Call): ((flavor: Flavor) => boolean) => {
   const principal = principalOf(request);
   const wanted = lastOf(request.query, 'is_public');
   if (!isAdmin(principal) || wanted?.toLowerCase() === 'none') return () => true;
@@ -123,20 +125,20 @@ const createFlavor: Serve<Routes['createFlavor']> = async (context, request, ver
     description: asked.description ?? null,
     extraSpecs: {},
   });
-  record(context, request, 'flavor.create', id, { name: flavor.name });
+  request.record('flavor.create', id, { name: flavor.name });
   return { body: { flavor: viewDetail(flavor, request.origin, version) } };
 };
 
 const updateFlavor: Serve<Routes['updateFlavor']> = async (context, request, version) => {
   const flavor = await context.flavors.update(param(request, 'flavorId'), () => request.body.flavor);
-  record(context, request, 'flavor.update', flavor.id);
+  request.record('flavor.update', flavor.id);
   return { body: { flavor: viewDetail(flavor, request.origin, version) } };
 };
 
 const deleteFlavor: Serve = async (context, request) => {
   const id = param(request, 'flavorId');
   await context.flavors.delete(id);
-  record(context, request, 'flavor.delete', id);
+  request.record('flavor.delete', id);
   return {};
 };
 

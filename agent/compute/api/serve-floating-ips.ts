@@ -1,25 +1,17 @@
 /** Nova's proxy for Neutron's floating IPs. A pool is an external network. */
+
 import { isIPv4 } from 'node:net';
 import { ShoalError } from '../../../proto/error.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
-import type { ApiRequest } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
 import type { FloatingIpRecord } from '../../network/records.ts';
 import type { Server } from '../records.ts';
 import { badRequestOn } from '../server/server-ports.ts';
-import {
-  type Act,
-  type Context,
-  callerOf,
-  param,
-  record,
-  type Serve,
-  serverOf,
-  textArgument,
-} from './context.ts';
+import { type Act, type Context, callerOf, param, type Serve, serverOf, textArgument } from './context.ts';
 
 const viewFloatingIps = async (
   { network }: Context,
-  request: ApiRequest,
+  request: Call,
   floatingIps: readonly FloatingIpRecord[],
 ): Promise<object[]> => {
   const networks = await network.networks(callerOf(request));
@@ -47,14 +39,14 @@ export const showFloatingIp: Serve = async (context, request) => {
 
 export const createFloatingIp: Serve<typeof computeRoutes.createFloatingIp> = async (context, request) => {
   const created = await context.network.floatingIps.create(callerOf(request), request.body.pool || undefined);
-  record(context, request, 'floatingip.create', created.id, { address: created.address });
+  request.record('floatingip.create', created.id, { address: created.address });
   const [floating_ip] = await viewFloatingIps(context, request, [created]);
   return { body: { floating_ip } };
 };
 
 export const deleteFloatingIp: Serve = async (context, request) => {
   await context.network.floatingIps.delete(callerOf(request), param(request, 'id'));
-  record(context, request, 'floatingip.delete', param(request, 'id'));
+  request.record('floatingip.delete', param(request, 'id'));
   return {};
 };
 
@@ -65,7 +57,7 @@ export const listFloatingIpPools: Serve = async ({ network }, request) => {
 
 const findFloatingIp = async (
   { network }: Context,
-  request: ApiRequest,
+  request: Call,
   server: Server,
   value: unknown,
 ): Promise<FloatingIpRecord> => {
@@ -93,7 +85,7 @@ export const addFloatingIp: Act = async (context, request, value) => {
     .associate(callerOf(request, server), id, target.portId, target.address)
     .catch(badRequestOn('CONFLICT'))
     .catch(badRequestOn('NOT_FOUND'));
-  record(context, request, 'server.addFloatingIp', server.id, { address });
+  request.record('server.addFloatingIp', server.id, { address });
   return {};
 };
 
@@ -103,6 +95,6 @@ export const removeFloatingIp: Act = async (context, request, value) => {
   if (!server.ports.some((port) => port.id === association?.portId))
     throw new ShoalError('CONFLICT', `Floating IP ${address} is not associated with instance ${server.id}.`);
   await context.network.floatingIps.associate(callerOf(request, server), id, null);
-  record(context, request, 'server.removeFloatingIp', server.id, { address });
+  request.record('server.removeFloatingIp', server.id, { address });
   return {};
 };

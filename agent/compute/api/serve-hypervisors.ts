@@ -2,17 +2,18 @@
 
 import { ShoalError } from '../../../proto/error.ts';
 import { mapLimit } from '../../base/map-limit.ts';
-import type { ApiAnswer, ApiRequest } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
+import type { ApiAnswer } from '../../http/port.ts';
 import { driverNameOf, kinds } from '../../hypervisor/kinds.ts';
 import { readsParallelMax } from '../limits.ts';
 import type { Server } from '../records.ts';
 import { type Context, param, type Serve } from './context.ts';
 import { type Host, hostNamed, hostsOf, hostWithId, novaIdOf } from './hosts.ts';
-import { type Change, downgrade, type Microversion, type View } from './microversion.ts';
+import { type Change, downgrade, type View } from './microversion.ts';
 import { checkParameters, flagOf, lastOf, pageOf } from './query.ts';
 import { instanceNameOf } from './server-view.ts';
 
-type Viewing = (host: Host, version: Microversion) => View;
+type Viewing = (host: Host, version: number) => View;
 
 const viewBrief: Viewing = (host, version) => ({
   id: novaIdOf(host, version),
@@ -63,16 +64,16 @@ const viewDetail: Viewing = (host, version) => {
   return downgrade(view, host, changes, version);
 };
 
-const serversField = async ({ servers }: Context, host: Host, { minor }: Microversion): Promise<View> => {
+const serversField = async ({ servers }: Context, host: Host, version: number): Promise<View> => {
   const found = (await servers.listHost(host.hostId)).map((server) => ({
     name: instanceNameOf(server),
     uuid: server.id,
   }));
-  return found.length > 0 || minor >= 75 ? { servers: found } : {};
+  return found.length > 0 || version >= 75 ? { servers: found } : {};
 };
 
-const wantsServers = ({ query }: ApiRequest, { minor }: Microversion): boolean =>
-  minor >= 53 && flagOf(query, 'with_servers') === true;
+const wantsServers = ({ query }: Call, version: number): boolean =>
+  version >= 53 && flagOf(query, 'with_servers') === true;
 
 const matching = async (context: Context, pattern: string): Promise<Host[]> => {
   const hosts = (await hostsOf(context)).filter(({ name }) => name.includes(pattern));
@@ -85,13 +86,13 @@ const viewAll = (
   context: Context,
   hosts: readonly Host[],
   view: Viewing,
-  version: Microversion,
+  version: number,
   withServers: boolean,
 ) =>
   mapLimit(hosts, readsParallelMax, async (host) => ({
     ...view(host, version),
     ...(view === viewDetail &&
-      version.minor >= 88 &&
+      version >= 88 &&
       host.isUp && { uptime: await context.probes.uptime(host.hostId).catch(() => null) }),
     ...(withServers && (await serversField(context, host, version))),
   }));
@@ -101,7 +102,7 @@ const listing =
   async (context, request, version): Promise<ApiAnswer> => {
     const { query } = request;
     checkParameters(query, ['limit', 'marker', 'hypervisor_hostname_pattern', 'with_servers'], version, 53);
-    const pattern = version.minor >= 53 ? lastOf(query, 'hypervisor_hostname_pattern') : undefined;
+    const pattern = version >= 53 ? lastOf(query, 'hypervisor_hostname_pattern') : undefined;
     if (pattern !== undefined && (query.has('limit') || query.has('marker')))
       throw new ShoalError(
         'BAD_REQUEST',
@@ -109,7 +110,7 @@ const listing =
       );
     const hosts = await (pattern === undefined ? hostsOf(context) : matching(context, pattern));
     const page =
-      version.minor >= 33 ? pageOf(request, hosts, (host) => String(novaIdOf(host, version))) : undefined;
+      version >= 33 ? pageOf(request, hosts, (host) => String(novaIdOf(host, version))) : undefined;
     const hypervisors = await viewAll(
       context,
       page?.items ?? hosts,

@@ -1,10 +1,11 @@
 /** `/images`: the Image service in Nova's oldest words. */
-import { type ApiRequest, principalOf } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
+import { principalOf } from '../../http/port.ts';
 import type { Image } from '../../image/port.ts';
 import { checkLimit } from '../quota/quotas.ts';
 import { isTrue } from '../server/server-request.ts';
 import { callerFrom } from '../server/servers.ts';
-import { type Context, param, record, type Serve } from './context.ts';
+import { type Context, param, type Serve } from './context.ts';
 import { metadataHandlers } from './metadata-handlers.ts';
 import type { View } from './microversion.ts';
 import { lastOf, numberOf, pageOf, timeOf } from './query.ts';
@@ -68,7 +69,7 @@ const listing =
     return { body: { images: items.map((image) => view(image, request.origin)), images_links: links } };
   };
 
-const imageOf = ({ images }: Context, request: ApiRequest): Promise<Image> =>
+const imageOf = ({ images }: Context, request: Call): Promise<Image> =>
   images.get(principalOf(request), param(request, 'imageId'));
 
 const showImage: Serve = async (context, request) => ({
@@ -77,7 +78,7 @@ const showImage: Serve = async (context, request) => ({
 
 const deleteImage: Serve = async (context, request) => {
   await context.images.delete(principalOf(request), param(request, 'imageId'));
-  record(context, request, 'image.delete', param(request, 'imageId'));
+  request.record('image.delete', param(request, 'imageId'));
   return {};
 };
 
@@ -94,7 +95,7 @@ const metadata = metadataHandlers({
         return next(old);
       },
     );
-    record(context, request, 'image.update', id);
+    request.record('image.update', id);
     return properties;
   },
 });

@@ -1,7 +1,8 @@
 /** `os-instance-actions`: what was done to a server, and how it ended. */
 
 import { hasCode, ShoalError } from '../../../proto/error.ts';
-import { type ApiRequest, isAdmin, principalOf } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
+import { isAdmin, principalOf } from '../../http/port.ts';
 import { isStranded } from '../move/transitions.ts';
 import type { Server } from '../records.ts';
 import type { ActionEvent, TaskEnd } from '../server/history.ts';
@@ -9,7 +10,7 @@ import { type HostStatus, hostStatusOf } from '../server/host-status.ts';
 import { failureOf, openWorkOf } from '../server/outcomes.ts';
 import { projectOf } from '../server/servers.ts';
 import { type Context, param, type Serve } from './context.ts';
-import { type Change, downgrade, type Microversion, type View } from './microversion.ts';
+import { type Change, downgrade, type View } from './microversion.ts';
 import { changedFilter, checkParameters, pageOf } from './query.ts';
 import { hiddenHost, hostNameOf, longTimeText } from './server-view.ts';
 
@@ -18,12 +19,12 @@ interface Action extends ActionEvent {
   readonly end: Pick<TaskEnd, 'atMs' | 'host' | 'fault'> | undefined;
 }
 
-const serverOf = async (context: Context, request: ApiRequest, { minor }: Microversion): Promise<Server> => {
+const serverOf = async (context: Context, request: Call, version: number): Promise<Server> => {
   const [principal, id] = [principalOf(request), param(request, 'serverId')];
   try {
     return await context.servers.show(principal, id);
   } catch (thrown) {
-    const deleted = hasCode(thrown, 'NOT_FOUND') && minor >= 21 && (await context.history.findDeleted(id));
+    const deleted = hasCode(thrown, 'NOT_FOUND') && version >= 21 && (await context.history.findDeleted(id));
     if (deleted && (isAdmin(principal) || deleted.projectId === projectOf(principal))) return deleted;
     throw thrown;
   }
@@ -61,7 +62,7 @@ const actionsOf = async ({ history, members, records }: Context, seen: Server): 
 const hasFailed = ({ end }: Action): boolean => typeof end?.fault === 'string';
 const updatedAtMs = (action: Action): number => action.end?.atMs ?? action.atMs;
 
-const viewAction = (action: Action, server: Server, version: Microversion): View => {
+const viewAction = (action: Action, server: Server, version: number): View => {
   const view = {
     action: action.name,
     instance_uuid: server.id,
@@ -107,9 +108,9 @@ const viewEvent = (action: Action, server: Server, { members }: Context, isForAd
 
 const listInstanceActions: Serve = async (context, request, version) => {
   const server = await serverOf(context, request, version);
-  const known = ['limit', 'marker', 'changes-since', ...(version.minor >= 66 ? ['changes-before'] : [])];
+  const known = ['limit', 'marker', 'changes-since', ...(version >= 66 ? ['changes-before'] : [])];
   checkParameters(request.query, known, version, 58);
-  const query = version.minor >= 58 ? request.query : new URLSearchParams();
+  const query = version >= 58 ? request.query : new URLSearchParams();
   const isChanged = changedFilter(query, version) ?? (() => true);
   const actions = (await actionsOf(context, server)).filter((action) => isChanged(updatedAtMs(action)));
   const { items, links } = pageOf({ ...request, query }, actions, ({ requestId }) => requestId);
@@ -121,9 +122,9 @@ const showInstanceAction: Serve = async (context, request, version) => {
   const id = param(request, 'requestId');
   const action = (await actionsOf(context, server)).find(({ requestId }) => requestId === id);
   if (!action) throw new ShoalError('NOT_FOUND', `Action ${id} not found`);
-  const isForAdmin = isAdmin(principalOf(request));
+  const isForAdmin = request.caller.isAdmin;
   const event = downgrade(viewEvent(action, server, context, isForAdmin), undefined, eventChanges, version);
-  const events = isForAdmin || version.minor >= 51 ? [event] : undefined;
+  const events = isForAdmin || version >= 51 ? [event] : undefined;
   return { body: { instanceAction: { ...viewAction(action, server, version), events } } };
 };
 

@@ -4,11 +4,10 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { principalOf } from '../../http/port.ts';
 import type { PortDetails } from '../../network/port.ts';
-import { param, record, type Serve, serverOf } from './context.ts';
-import type { Microversion } from './microversion.ts';
+import { param, type Serve, serverOf } from './context.ts';
 
-const viewInterface = (port: PortDetails, tag: string | undefined, { minor }: Microversion): object => ({
-  tag: minor >= 70 ? (tag ?? null) : undefined,
+const viewInterface = (port: PortDetails, tag: string | undefined, version: number): object => ({
+  tag: version >= 70 ? (tag ?? null) : undefined,
   port_id: port.id,
   net_id: port.networkId,
   mac_addr: port.macAddress,
@@ -40,14 +39,14 @@ export const attachInterface: Serve<typeof computeRoutes.attachInterface> = asyn
   const nic = networkId || portId ? { networkId, portId, fixedIp: fixed_ips?.[0]?.ip_address } : 'default';
   const serverId = param(request, 'serverId');
   const port = await context.interfaces.attach(request, serverId, nic, tag);
-  record(context, request, 'server.attachInterface', serverId, { port: port.id });
+  request.record('server.attachInterface', serverId, { port: port.id });
   return { body: { interfaceAttachment: viewInterface(port, tag, version) } };
 };
 
 export const detachInterface: Serve = async (context, request) => {
   const [serverId, portId] = [param(request, 'serverId'), param(request, 'portId')];
   await context.interfaces.detach(request, serverId, portId);
-  record(context, request, 'server.detachInterface', serverId, { port: portId });
+  request.record('server.detachInterface', serverId, { port: portId });
   return {};
 };
 
@@ -66,6 +65,6 @@ export const clearPassword: Serve = async (context, request) => {
     ...server,
     guestPassword: '',
   }));
-  record(context, request, 'server.clearPassword', serverId);
+  request.record('server.clearPassword', serverId);
   return {};
 };

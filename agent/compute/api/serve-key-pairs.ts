@@ -1,15 +1,17 @@
 /** `os-keypairs`. */
+
 import { createHash } from 'node:crypto';
 import { ShoalError } from '../../../proto/error.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
-import { type ApiRequest, isAdmin, principalOf } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
+import { isAdmin, principalOf } from '../../http/port.ts';
 import type { KeyPair } from '../records.ts';
-import { param, record, type Serve } from './context.ts';
-import { downgrade, type Microversion, type View } from './microversion.ts';
+import { param, type Serve } from './context.ts';
+import { downgrade, type View } from './microversion.ts';
 import { checkParameters, lastOf, pageOf } from './query.ts';
 import { longTimeText } from './server-view.ts';
 
-const viewBrief = ({ name, publicKey, fingerprint, type }: KeyPair, version: Microversion): View =>
+const viewBrief = ({ name, publicKey, fingerprint, type }: KeyPair, version: number): View =>
   downgrade(
     { name, public_key: publicKey, fingerprint, type },
     undefined,
@@ -18,13 +20,9 @@ const viewBrief = ({ name, publicKey, fingerprint, type }: KeyPair, version: Mic
   );
 
 /** From 2.10 on, admins may name another user. */
-const ownerOf = (
-  request: ApiRequest,
-  { minor }: Microversion,
-  named = lastOf(request.query, 'user_id'),
-): string => {
+const ownerOf = (request: Call, version: number, named = lastOf(request.query, 'user_id')): string => {
   const principal = principalOf(request);
-  if (minor < 10 || !named || named === principal.user.id) return principal.user.id;
+  if (version < 10 || !named || named === principal.user.id) return principal.user.id;
   if (isAdmin(principal)) return named;
   throw new ShoalError(
     'FORBIDDEN',
@@ -35,7 +33,7 @@ const ownerOf = (
 const listKeyPairs: Serve = async ({ keyPairs }, request, version) => {
   checkParameters(request.query, ['user_id', 'limit', 'marker'], version);
   const found = await keyPairs.list(ownerOf(request, version));
-  const page = version.minor >= 35 ? pageOf(request, found, ({ name }) => name) : undefined;
+  const page = version >= 35 ? pageOf(request, found, ({ name }) => name) : undefined;
   const keypairs = (page?.items ?? found).map((pair) => ({ keypair: viewBrief(pair, version) }));
   return { body: { keypairs, keypairs_links: page?.links } };
 };
@@ -69,17 +67,17 @@ const createKeyPair: Serve<typeof computeRoutes.createKeyPair> = async (context,
     type,
     publicKey: public_key ?? undefined,
   });
-  record(context, request, 'keypair.create', name);
+  request.record('keypair.create', name);
   const keypair = { ...viewBrief(keyPair, version), user_id: owner.userId, private_key: privateKey };
-  return { status: version.minor >= 2 ? 201 : 200, body: { keypair } };
+  return { status: version >= 2 ? 201 : 200, body: { keypair } };
 };
 
 const deleteKeyPair: Serve = async (context, request, version) => {
   checkParameters(request.query, ['user_id'], version);
   const name = param(request, 'name');
   await context.keyPairs.delete(ownerOf(request, version), name);
-  record(context, request, 'keypair.delete', name);
-  return { status: version.minor >= 2 ? 204 : 202 };
+  request.record('keypair.delete', name);
+  return { status: version >= 2 ? 204 : 202 };
 };
 
 export const keyPairHandlers = { listKeyPairs, showKeyPair, createKeyPair, deleteKeyPair };

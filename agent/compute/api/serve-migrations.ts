@@ -1,13 +1,15 @@
 /** Migration records: `os-migrations` lists all, and a server's own route its live migration while that runs. */
+
 import { ShoalError } from '../../../proto/error.ts';
-import { type ApiRequest, principalOf } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
+import { principalOf } from '../../http/port.ts';
 import { disksOf, failsOver } from '../host/description.ts';
 import { listingMax } from '../limits.ts';
 import type { Migration } from '../move/migration-log.ts';
 import { isLeaving, type ServerMove } from '../move/transitions.ts';
 import type { Server } from '../records.ts';
-import { type Context, param, record, type Serve } from './context.ts';
-import { downgrade, type Microversion, type View } from './microversion.ts';
+import { type Context, param, type Serve } from './context.ts';
+import { downgrade, type View } from './microversion.ts';
 import { changedFilter, firstPage, lastOf, markerNotFound, numberOf } from './query.ts';
 import { hostNameOf, memberOf } from './server-view.ts';
 
@@ -62,18 +64,14 @@ const commonChanges = [
 const flavorKey = (id: string): number | null => (/^\d{1,9}$/.test(id) ? Number(id) : null);
 
 /** A deletion ends a move where it stands. */
-const serverBehind = async (
-  context: Context,
-  request: ApiRequest,
-  id: string,
-): Promise<Server | undefined> => {
+const serverBehind = async (context: Context, request: Call, id: string): Promise<Server | undefined> => {
   const server = await context.servers.show(principalOf(request), id).catch(() => undefined);
   if (server) return server;
   const deleted = await context.history.findDeleted(id);
   return deleted && { ...deleted, move: undefined };
 };
 
-const listedView = async (context: Context, request: ApiRequest, migration: Migration): Promise<View> => {
+const listedView = async (context: Context, request: Call, migration: Migration): Promise<View> => {
   const { id, serverId, kind, ending } = migration;
   const server = ending ? undefined : await serverBehind(context, request, serverId);
   const href = `${request.origin}/compute/v2.1/servers/${serverId}/migrations/${id}`;
@@ -100,12 +98,10 @@ const fieldFilters = {
 
 const filterOf = (
   query: URLSearchParams,
-  version: Microversion,
+  version: number,
 ): ((view: View, migration: Migration) => boolean) => {
-  const isChanged = version.minor >= 59 ? changedFilter(query, version) : undefined;
-  const fields = Object.entries(fieldFilters).filter(
-    ([name, since]) => version.minor >= since && query.has(name),
-  );
+  const isChanged = version >= 59 ? changedFilter(query, version) : undefined;
+  const fields = Object.entries(fieldFilters).filter(([name, since]) => version >= since && query.has(name));
   const host = lastOf(query, 'host');
   return (view, { updatedAtMs }) =>
     fields.every(([name]) => view[name] === lastOf(query, name)) &&
@@ -115,7 +111,7 @@ const filterOf = (
 
 const listMigrations: Serve = async (context, request, version) => {
   const { origin, path } = request;
-  const query = version.minor >= 59 ? request.query : new URLSearchParams();
+  const query = version >= 59 ? request.query : new URLSearchParams();
   const matches = filterOf(request.query, version);
   const limit = Math.min(numberOf(query, 'limit') ?? listingMax, listingMax);
   const views: View[] = [];
@@ -131,17 +127,13 @@ const listMigrations: Serve = async (context, request, version) => {
   const { items, links } = firstPage({ query, origin, path }, views, ({ uuid }) => String(uuid));
   const changes = [{ since: 23, added: ['migration_type', 'links'] }, ...commonChanges];
   const migrations = items.map((view) => downgrade(view, undefined, changes, version));
-  return { body: { migrations, migrations_links: version.minor >= 59 ? links : undefined } };
+  return { body: { migrations, migrations_links: version >= 59 ? links : undefined } };
 };
 
-const serverIn = ({ servers }: Context, request: ApiRequest): Promise<Server> =>
+const serverIn = ({ servers }: Context, request: Call): Promise<Server> =>
   servers.show(principalOf(request), param(request, 'serverId'));
 
-const liveView = async (
-  context: Context,
-  server: Server,
-  version: Microversion,
-): Promise<View | undefined> => {
+const liveView = async (context: Context, server: Server, version: number): Promise<View | undefined> => {
   const migration = server.move?.kind === 'live' && (await context.moves.history.get(server.move.id));
   if (!migration) return undefined;
   const progress = await context.moves.progress(server).catch(() => null);
@@ -158,14 +150,14 @@ const liveView = async (
   return downgrade(view, undefined, commonChanges, version);
 };
 
-const notFound = (request: ApiRequest): ShoalError =>
+const notFound = (request: Call): ShoalError =>
   new ShoalError(
     'NOT_FOUND',
     `In-progress live migration ${param(request, 'migrationId')} is not found for server ${param(request, 'serverId')}.`,
   );
 
 /** The server, if the path names its live migration and the source still has it. */
-const migratingServer = async (context: Context, request: ApiRequest): Promise<Server> => {
+const migratingServer = async (context: Context, request: Call): Promise<Server> => {
   const server = await serverIn(context, request);
   const id = param(request, 'migrationId');
   const migration = /^\d{1,16}$/.test(id) ? await context.moves.history.get(Number(id)) : undefined;
@@ -192,7 +184,7 @@ export const migrationHandlers = {
     const server = await migratingServer(context, request);
     if (!(await context.moves.cancel(server)))
       throw new ShoalError('BAD_REQUEST', `The live migration of instance ${server.id} has finished.`);
-    record(context, request, 'server.abortMigration', server.id);
+    request.record('server.abortMigration', server.id);
     return {};
   },
   async completeServerMigration(context, request) {
@@ -200,7 +192,7 @@ export const migrationHandlers = {
     if (server.move?.phase !== 'copying')
       throw new ShoalError('BAD_REQUEST', `The live migration of instance ${server.id} is still preparing.`);
     await context.moves.forceComplete(server);
-    record(context, request, 'server.completeMigration', server.id);
+    request.record('server.completeMigration', server.id);
     return {};
   },
   async showServerDisks(context, request) {

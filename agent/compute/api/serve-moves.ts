@@ -1,14 +1,16 @@
 /** The actions that move a server to another host. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { Evacuate, LiveMigrate, Migrate } from '../../../proto/rest/compute/migration.ts';
-import { type ApiRequest, principalOf } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
+import { principalOf } from '../../http/port.ts';
 import { hasLocalDisks } from '../host/description.ts';
 import type { MoveRequest } from '../move/moves.ts';
 import type { Server } from '../records.ts';
 import { isTrue } from '../server/server-request.ts';
-import { type Act, type Action, type Context, param, record } from './context.ts';
+import { type Act, type Action, type Context, param } from './context.ts';
 
-const requestOf = ({ members }: Context, call: ApiRequest, name?: string | null): MoveRequest => {
+const requestOf = ({ members }: Context, call: Call, name?: string | null): MoveRequest => {
   const host = members.list().find((member) => member.name === name || member.hostId === name)?.hostId;
   if (name && !host) throw new ShoalError('BAD_REQUEST', `Compute host ${name} could not be found.`);
   return { host, asker: call };
@@ -24,12 +26,12 @@ const accepted =
   <Value>(
     event: string,
     status: number,
-    work: (context: Context, server: Server, call: ApiRequest, value: Value) => Promise<void>,
+    work: (context: Context, server: Server, call: Call, value: Value) => Promise<void>,
   ): Act<Value> =>
   async (context, call, value) => {
     const server = await context.servers.show(principalOf(call), param(call, 'serverId'));
     await work(context, server, call, value);
-    record(context, call, event, server.id);
+    call.record(event, server.id);
     return { status };
   };
 
@@ -45,7 +47,7 @@ const liveMigrate = accepted<LiveMigrate>('server.liveMigrate', 202, (context, s
 
 const migrate: Act<{ readonly host?: string | null } | null> = (context, call, value, version) =>
   accepted('server.migrate', 202, (_, server) =>
-    context.moves.cold(server, requestOf(context, call, version.minor >= 56 ? value?.host : null)),
+    context.moves.cold(server, requestOf(context, call, version >= 56 ? value?.host : null)),
   )(context, call, value, version);
 
 const evacuate = accepted<Evacuate>('server.evacuate', 200, (context, server, call, value) => {

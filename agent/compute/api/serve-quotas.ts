@@ -1,13 +1,15 @@
 /** `os-quota-sets`, `os-quota-class-sets` and `limits`. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
-import { type ApiRequest, principalOf } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
+import { principalOf } from '../../http/port.ts';
 import { builtInLimits, type Limits, type Resource, type Scope } from '../quota/quotas.ts';
 import { itemOf, usageOf } from '../quota/server-quota.ts';
 import { isTrue } from '../server/server-request.ts';
 import { callerFrom } from '../server/servers.ts';
-import { type Context, param, record, requireProject, requireProjectAccess, type Serve } from './context.ts';
-import { type Change, downgrade, type Microversion, type View } from './microversion.ts';
+import { type Context, param, requireProject, requireProjectAccess, type Serve } from './context.ts';
+import { type Change, downgrade, type View } from './microversion.ts';
 import { checkParameters, lastOf } from './query.ts';
 
 type Routes = typeof computeRoutes;
@@ -25,7 +27,7 @@ const fileResources: readonly Resource[] = [
 /** `show` gives the value for one resource. */
 const viewQuotas = (
   limits: Limits,
-  version: Microversion,
+  version: number,
   networksUntil: number,
   show = (limit: number, _: string): unknown => limit,
 ): View => {
@@ -41,10 +43,10 @@ const viewQuotas = (
   return downgrade(shown(current), undefined, changes, version);
 };
 
-const viewQuotaSet = (limits: Limits, version: Microversion): View => viewQuotas(limits, version, 35);
+const viewQuotaSet = (limits: Limits, version: number): View => viewQuotas(limits, version, 35);
 
 /** As in Nova, a class gives back the network quotas that it was given, although they have no effect. */
-const viewClass = (limits: Limits, version: Microversion): View =>
+const viewClass = (limits: Limits, version: number): View =>
   downgrade(
     viewQuotas(limits, version, 49, (limit, name) => limits[name as Resource] ?? limit),
     undefined,
@@ -52,7 +54,7 @@ const viewClass = (limits: Limits, version: Microversion): View =>
     version,
   );
 
-const scopeOf = async (context: Context, request: ApiRequest, version: Microversion): Promise<Scope> => {
+const scopeOf = async (context: Context, request: Call, version: number): Promise<Scope> => {
   checkParameters(request.query, ['user_id'], version);
   const projectId = requireProjectAccess(request);
   await requireProject(context, projectId);
@@ -124,7 +126,7 @@ const updateQuotas: Serve<Routes['updateQuotas']> = async (context, request, ver
       scope.userId ? (await quotas.limitsOf(scope)).project : undefined,
     );
   await quotas.set(scope, limits);
-  record(context, request, 'quota.update', scope.projectId, { ...limits, user: scope.userId });
+  request.record('quota.update', scope.projectId, { ...limits, user: scope.userId });
   return { body: { quota_set: viewQuotaSet((await quotas.limitsOf(scope)).user, version) } };
 };
 
@@ -133,7 +135,7 @@ const resetQuotas: Serve = async (context, request, version) => {
   checkParameters(request.query, ['user_id'], version);
   const scope = { projectId: param(request, 'projectId'), userId: lastOf(request.query, 'user_id') };
   await context.quotas.reset(scope);
-  record(context, request, 'quota.reset', scope.projectId, { user: scope.userId });
+  request.record('quota.reset', scope.projectId, { user: scope.userId });
   return {};
 };
 
@@ -146,7 +148,7 @@ const updateQuotaClass: Serve<Routes['updateQuotaClass']> = async (context, requ
   const name = param(request, 'className');
   const limits = limitsIn(request.body.quota_class_set, [...resources, ...networkResources]);
   await context.quotas.setClass(name, limits);
-  record(context, request, 'quota.updateClass', name, limits);
+  request.record('quota.updateClass', name, limits);
   return { body: { quota_class_set: viewClass(await context.quotas.ofClass(name), version) } };
 };
 

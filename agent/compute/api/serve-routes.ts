@@ -1,16 +1,16 @@
 /** Registers Compute's routes, and does what all of them share: microversions, the URL forms and Nova's errors. */
-import { Type } from 'typebox';
+
 import { ShoalError } from '../../../proto/error.ts';
-import type { ComputeRoute } from '../../../proto/rest/compute/schema.ts';
-import { isServedAt } from '../../../proto/rest/compute/versions.ts';
 import { computeRoutes } from '../../../proto/rest/compute.ts';
 import type { Route } from '../../../proto/rest/route.ts';
-import type { ApiAnswer, ApiRequest, ApiServer, ErrorShape, Handler } from '../../http/port.ts';
+import { type Call, type Dialect, frame } from '../../http/frame.ts';
+import { microversionHeaders, readMicroversion } from '../../http/microversion.ts';
+import type { ApiAnswer, ApiServer, ErrorShape } from '../../http/port.ts';
 import { novaShape } from '../../http/shape.ts';
 import { asNovaError } from '../server/server-ports.ts';
 import type { Context, Serve } from './context.ts';
 import { handlers } from './handlers.ts';
-import { checkBody, type Microversion, microversionHeaders, readMicroversion } from './microversion.ts';
+import { microversions } from './microversion.ts';
 
 /** Nova also serves every call under /v2, and with the project's id after the version. */
 const pathsOf = (path: string): string[] => {
@@ -24,7 +24,7 @@ const pathsOf = (path: string): string[] => {
   return prefixes.flatMap((prefix) => [rest, ...aliases].map((name) => `${prefix}${name}`));
 };
 
-const checkUrlProject = ({ params: { urlProject }, principal, path }: ApiRequest): void => {
+const checkUrlProject = ({ params: { urlProject }, principal, path }: Call): void => {
   const own = principal?.scope.kind === 'project' ? principal.scope.id : undefined;
   if (urlProject === undefined || urlProject === own) return;
   if (!/^[0-9a-f-]+$/.test(urlProject)) throw new ShoalError('NOT_FOUND', `There is no such path: ${path}`);
@@ -34,49 +34,42 @@ const checkUrlProject = ({ params: { urlProject }, principal, path }: ApiRequest
   );
 };
 
-const withHeaders = (
-  answer: ApiAnswer,
-  { requestId }: Pick<ApiRequest, 'requestId'>,
-  { text }: Microversion,
-): ApiAnswer => ({
-  ...answer,
-  headers: { ...microversionHeaders(text), 'X-Compute-Request-Id': requestId, ...answer.headers },
-});
+const dialect: Dialect = {
+  microversions,
+  hasVersionedBodies: true,
+  outcome: 'accepted',
+  paths: pathsOf,
+  admit: checkUrlProject,
+};
 
-const handlerOf =
-  (context: Context, route: ComputeRoute, serve: Serve): Handler<Route> =>
-  async (request) => {
-    const version = readMicroversion(request.headers);
-    try {
-      if (!isServedAt(route, version.minor))
-        throw new ShoalError('NOT_FOUND', `This call does not exist in API version ${version.text}`);
-      checkUrlProject(request);
-      if (route.body) checkBody(route.body, request.body ?? null, version);
-      return withHeaders(await serve(context, request, version), request, version);
-    } catch (thrown) {
-      throw asNovaError(thrown);
-    }
-  };
+const withRequestId = (answer: ApiAnswer, requestId: string): ApiAnswer => ({
+  ...answer,
+  headers: { 'X-Compute-Request-Id': requestId, ...answer.headers },
+});
 
 /** An error names the microversion too, unless the request's own is what is wrong. */
 const errorShape: ErrorShape = (error, request) => {
   const answer = novaShape(error, request);
   try {
-    return withHeaders(answer, request, readMicroversion(request.headers ?? {}));
+    const headers = microversionHeaders(
+      microversions,
+      readMicroversion(microversions, request.headers ?? {}),
+    );
+    return withRequestId({ ...answer, headers: { ...headers, ...answer.headers } }, request.requestId);
   } catch {
     return answer;
   }
 };
 
-/** The schema of a body depends on the microversion, so the HTTP layer only parses it. */
-const anyJson = Type.Unknown();
-
 export const serveRoutes = (http: ApiServer, context: Context): void => {
   http.shapeErrors('compute', errorShape);
-  for (const name of Object.keys(computeRoutes) as (keyof typeof computeRoutes)[]) {
-    const route: ComputeRoute = computeRoutes[name];
-    const handler = handlerOf(context, route, handlers[name] as Serve);
-    for (const path of pathsOf(route.path))
-      http.serve<Route>({ ...route, path, ...(route.body && { body: anyJson }) }, handler);
-  }
+  const api = frame(http, context.journal, dialect);
+  for (const name of Object.keys(computeRoutes) as (keyof typeof computeRoutes)[])
+    api.serve<Route>(computeRoutes[name], async (call) => {
+      try {
+        return withRequestId(await (handlers[name] as Serve)(context, call, call.version), call.requestId);
+      } catch (thrown) {
+        throw asNovaError(thrown);
+      }
+    });
 };

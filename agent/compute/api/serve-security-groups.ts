@@ -5,7 +5,7 @@ import type { SecurityGroupDetails } from '../../network/port.ts';
 import type { RuleRecord, SecurityGroupRecord } from '../../network/records.ts';
 import { badRequestOn } from '../server/server-ports.ts';
 import { isUuid } from '../server/server-request.ts';
-import { type Act, callerOf, param, record, type Serve, serverOf, textArgument } from './context.ts';
+import { type Act, callerOf, param, type Serve, serverOf, textArgument } from './context.ts';
 
 type Routes = typeof computeRoutes;
 
@@ -67,7 +67,7 @@ export const createSecurityGroup: Serve<Routes['createSecurityGroup']> = async (
   const group = await context.network.securityGroups
     .create(callerOf(request), request.body.security_group)
     .catch(badRequestOn('CONFLICT'));
-  record(context, request, 'security_group.create', group.id, { name: group.name });
+  request.record('security_group.create', group.id, { name: group.name });
   return { body: { security_group: viewGroup(group, []) } };
 };
 
@@ -79,14 +79,14 @@ export const updateSecurityGroup: Serve<Routes['updateSecurityGroup']> = async (
   const { id } = await context.network.securityGroups
     .update(callerOf(request), checkId(param(request, 'id')), request.body.security_group)
     .catch(badRequestOn('CONFLICT'));
-  record(context, request, 'security_group.update', id);
+  request.record('security_group.update', id);
   return showSecurityGroup(context, { ...request, body: undefined }, version);
 };
 
 export const deleteSecurityGroup: Serve = async (context, request) => {
   const id = checkId(param(request, 'id'));
   await context.network.securityGroups.delete(callerOf(request), id).catch(badRequestOn('CONFLICT'));
-  record(context, request, 'security_group.delete', id);
+  request.record('security_group.delete', id);
   return {};
 };
 
@@ -107,14 +107,14 @@ export const createSecurityGroupRule: Serve<Routes['createSecurityGroupRule']> =
       remoteGroupId: remote?.id ?? null,
     })
     .catch(badRequestOn('CONFLICT'));
-  record(context, request, 'security_group_rule.create', rule.id);
+  request.record('security_group_rule.create', rule.id);
   return { body: { security_group_rule: viewRule(rule, remote ? [remote] : []) } };
 };
 
 export const deleteSecurityGroupRule: Serve = async (context, request) => {
   const id = checkId(param(request, 'id'));
   await context.network.securityGroups.deleteRule(callerOf(request), id);
-  record(context, request, 'security_group_rule.delete', id);
+  request.record('security_group_rule.delete', id);
   return {};
 };
 
@@ -125,7 +125,7 @@ const changeGroups =
     const server = await serverOf(context, request);
     if (server.ports.length === 0) throw new ShoalError('BAD_REQUEST', `Instance ${server.id} has no ports`);
     await context.network.securityGroups[change](callerOf(request, server), server.id, name);
-    record(context, request, `server.${action}`, server.id, { name });
+    request.record(`server.${action}`, server.id, { name });
     return {};
   };
 

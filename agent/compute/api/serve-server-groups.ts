@@ -1,13 +1,15 @@
 /** `os-server-groups`. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
-import { type ApiRequest, principalOf } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
+import { principalOf } from '../../http/port.ts';
 import type { Policy, ServerGroup } from '../place/group-policy.ts';
 import { isUuid } from '../server/server-request.ts';
 import { callerFrom } from '../server/servers.ts';
-import { type Context, param, record, type Serve } from './context.ts';
-import { type Change, downgrade, type Microversion, type View } from './microversion.ts';
+import { type Context, param, type Serve } from './context.ts';
+import { type Change, downgrade, type View } from './microversion.ts';
 import { checkParameters, sliceOf } from './query.ts';
 
 const changes: readonly Change<ServerGroup>[] = [
@@ -15,7 +17,7 @@ const changes: readonly Change<ServerGroup>[] = [
   { since: 64, added: ['policy', 'rules'], before: ({ policy }) => ({ policies: [policy], metadata: {} }) },
 ];
 
-const viewGroup = (group: ServerGroup, version: Microversion): View => {
+const viewGroup = (group: ServerGroup, version: number): View => {
   const view = {
     id: group.id,
     name: group.name,
@@ -28,7 +30,7 @@ const viewGroup = (group: ServerGroup, version: Microversion): View => {
   return downgrade(view, group, changes, version);
 };
 
-const groupOf = async ({ groups }: Context, request: ApiRequest): Promise<ServerGroup> => {
+const groupOf = async ({ groups }: Context, request: Call): Promise<ServerGroup> => {
   const [id, { projectId, isAdmin }] = [param(request, 'groupId'), callerFrom(principalOf(request))];
   const group = isUuid(id) && (await (isAdmin ? groups.find(id) : groups.get({ projectId, id })));
   if (!group) throw new ShoalError('NOT_FOUND', `Instance group ${id} could not be found.`);
@@ -64,14 +66,14 @@ const createServerGroup: Serve<typeof computeRoutes.createServerGroup> = async (
     serversPerHostMax: max === undefined ? null : Number(max),
     createdAtMs: context.runtime.clock.wallMs(),
   });
-  record(context, request, 'serverGroup.create', group.id, { name, policy });
+  request.record('serverGroup.create', group.id, { name, policy });
   return { body: { server_group: viewGroup(group, version) } };
 };
 
 const deleteServerGroup: Serve = async (context, request) => {
   const group = await groupOf(context, request);
   await context.groups.delete(group);
-  record(context, request, 'serverGroup.delete', group.id, { name: group.name });
+  request.record('serverGroup.delete', group.id, { name: group.name });
   return {};
 };
 

@@ -1,7 +1,9 @@
 /** `GET /servers` and `GET /servers/detail`. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { mapLimit } from '../../base/map-limit.ts';
-import { type ApiRequest, principalOf } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
+import { principalOf } from '../../http/port.ts';
 import { readsParallelMax } from '../limits.ts';
 import type { Server } from '../records.ts';
 import { asObserved } from '../server/host-status.ts';
@@ -27,7 +29,7 @@ const withoutPorts = (server: Server): ServerWithPorts => ({ ...server, ports: [
 
 const findPage = async (
   context: Context,
-  request: ApiRequest,
+  request: Call,
   viewer: Viewer,
   needsPorts: boolean,
 ): Promise<Page<ServerWithPorts>> => {

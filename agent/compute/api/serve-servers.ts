@@ -7,7 +7,7 @@ import { bindingOf } from '../server/server-ports.ts';
 import { isTrue, securityGroupsOf } from '../server/server-request.ts';
 import { listAction } from '../server/submit.ts';
 import { plainAddressesOf } from './addresses.ts';
-import { param, record, type Serve, serverOf, viewOfServer } from './context.ts';
+import { param, type Serve, serverOf, viewOfServer } from './context.ts';
 import { metadataHandlers } from './metadata-handlers.ts';
 import { linksOf, reservationOf, viewServerDetail, viewUpdatedServer } from './server-view.ts';
 
@@ -16,7 +16,7 @@ type Routes = typeof computeRoutes;
 const createServer: Serve<Routes['createServer']> = async (context, request) => {
   const { servers, adminPassword } = await context.create(principalOf(request), request.body, request.signal);
   for (const { id, name, flavor, image } of servers)
-    record(context, request, 'server.create', id, { name, flavor: flavor.name, image: image.id });
+    request.record('server.create', id, { name, flavor: flavor.name, image: image.id });
   await Promise.all(servers.map((server) => listAction(context, request, server, 'create', 0)));
   const [first] = servers;
   if (!first) throw new Error('a request for servers made none');
@@ -62,14 +62,14 @@ const updateServer: Serve<Routes['updateServer']> = async (context, request, ver
   }));
   if (hostname !== undefined && server.macAddress === null)
     await context.network.ports.rebind(await bindingOf(context.fleet, server));
-  record(context, request, 'server.update', server.id, request.body.server);
+  request.record('server.update', server.id, request.body.server);
   return { body: { server: await viewOfServer(context, request, version, viewUpdatedServer) } };
 };
 
 const deleteServer: Serve = async (context, request) => {
   const server = await context.servers.show(principalOf(request), param(request, 'serverId'));
   await context.servers.delete(request, server);
-  record(context, request, 'server.delete', server.id, { name: server.name });
+  request.record('server.delete', server.id, { name: server.name });
   return {};
 };
 
@@ -96,7 +96,7 @@ const metadata = metadataHandlers({
   async change(context, request, next) {
     const id = param(request, 'serverId');
     const changed = await context.servers.setMetadata(request, id, next);
-    record(context, request, 'server.metadata', id);
+    request.record('server.metadata', id);
     return changed;
   },
 });

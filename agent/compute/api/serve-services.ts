@@ -1,21 +1,22 @@
 /** `os-services` and `os-availability-zone`. Each host has one service, `nova-compute`. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
-import type { ApiRequest } from '../../http/port.ts';
+import type { Call, CallOf } from '../../http/frame.ts';
 import type { Service } from '../place/fleet.ts';
 import { isTrue } from '../server/server-request.ts';
-import { type Context, param, record, type Serve } from './context.ts';
+import { type Context, param, type Serve } from './context.ts';
 import { type Host, hostNamed, hostsOf, hostWithId, novaIdOf } from './hosts.ts';
-import { downgrade, type Microversion, type View } from './microversion.ts';
+import { downgrade, type View } from './microversion.ts';
 import { checkParameters, lastOf } from './query.ts';
 
 type Update = typeof computeRoutes.updateService;
-type Body = ApiRequest<Update>['body'];
+type Body = CallOf<Update>['body'];
 
 const binary = 'nova-compute';
 const bad = (message: string): ShoalError => new ShoalError('BAD_REQUEST', message);
 
-const viewService = (host: Host, version: Microversion): View => {
+const viewService = (host: Host, version: number): View => {
   const view = {
     id: novaIdOf(host, version),
     binary,
@@ -41,7 +42,7 @@ const listServices: Serve = async (context, { query }, version) => {
 
 const changeService = async (
   context: Context,
-  request: ApiRequest,
+  request: Call,
   { hostId, name }: Host,
   body: Body,
 ): Promise<void> => {
@@ -58,25 +59,21 @@ const changeService = async (
     ...fleet,
     services: { ...fleet.services, [hostId]: { ...fleet.services[hostId], ...change } },
   }));
-  record(context, request, 'service.update', name, { ...change });
+  request.record('service.update', name, { ...change });
 };
 
 /** Before 2.53 the path names the change. This gives the newer body, which is also the older answer. */
-const fromAction = (
-  action: string,
-  { disabled_reason, forced_down }: Body,
-  { minor }: Microversion,
-): Body => {
+const fromAction = (action: string, { disabled_reason, forced_down }: Body, version: number): Body => {
   if (action === 'enable' || action === 'disable') return { status: `${action}d` };
   if (action === 'disable-log-reason' && disabled_reason) return { status: 'disabled', disabled_reason };
   if (action === 'disable-log-reason') throw bad('Missing disabled reason field');
-  if (action !== 'force-down' || minor < 11) throw new ShoalError('NOT_FOUND', 'Unknown action');
+  if (action !== 'force-down' || version < 11) throw new ShoalError('NOT_FOUND', 'Unknown action');
   return forced_down === undefined ? {} : { forced_down: isTrue(forced_down) };
 };
 
 const updateService: Serve<Update> = async (context, request, version) => {
   const [id, { body }] = [param(request, 'serviceId'), request];
-  if (version.minor >= 53) {
+  if (version >= 53) {
     await changeService(context, request, await hostWithId(context, id, version), body);
     return { body: { service: viewService(await hostWithId(context, id, version), version) } };
   }

@@ -1,22 +1,19 @@
 /** A server's tags over HTTP. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { Tag } from '../../../proto/rest/compute/schema.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
-import { type ApiRequest, principalOf } from '../../http/port.ts';
+import { type Call, checkBody } from '../../http/frame.ts';
+import { principalOf } from '../../http/port.ts';
 import { tagsPerServerMax } from '../limits.ts';
-import { type Context, param, record, type Serve } from './context.ts';
-import { checkBody } from './microversion.ts';
+import { type Context, param, type Serve } from './context.ts';
 
 type Tags = readonly string[];
 
-const tagsOf = async ({ servers }: Context, request: ApiRequest): Promise<Tags> =>
+const tagsOf = async ({ servers }: Context, request: Call): Promise<Tags> =>
   (await servers.show(principalOf(request), param(request, 'serverId'))).tags ?? [];
 
-const changeTags = async (
-  context: Context,
-  request: ApiRequest,
-  next: (tags: Tags) => Tags,
-): Promise<Tags> => {
+const changeTags = async (context: Context, request: Call, next: (tags: Tags) => Tags): Promise<Tags> => {
   const { id, tags = [] } = await context.servers.submit(
     request,
     param(request, 'serverId'),
@@ -28,11 +25,11 @@ const changeTags = async (
       return { ...server, tags };
     },
   );
-  record(context, request, 'server.tags', id, { tags });
+  request.record('server.tags', id, { tags });
   return tags;
 };
 
-const requireTag = (request: ApiRequest, tags: Tags): string => {
+const requireTag = (request: Call, tags: Tags): string => {
   const tag = param(request, 'tag');
   if (tags.includes(tag)) return tag;
   throw new ShoalError('NOT_FOUND', `Server ${param(request, 'serverId')} has no tag '${tag}'`);

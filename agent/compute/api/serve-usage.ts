@@ -1,10 +1,10 @@
 /** `os-simple-tenant-usage`: the hours that servers existed within a period, at their current or last size. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { hourMs, secondMs } from '../../../proto/units.ts';
-import type { ApiRequest } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
 import type { Server } from '../records.ts';
 import { type Context, requireProjectAccess, type Serve } from './context.ts';
-import type { Microversion } from './microversion.ts';
 import { checkParameters, lastOf, pageOf, timeOf } from './query.ts';
 import { longTimeText } from './server-view.ts';
 
@@ -70,12 +70,7 @@ const viewProjectUsage = (
   };
 };
 
-const findUsage = async (
-  context: Context,
-  request: ApiRequest,
-  version: Microversion,
-  projectId?: string,
-) => {
+const findUsage = async (context: Context, request: Call, version: number, projectId?: string) => {
   checkParameters(request.query, ['start', 'end', 'detailed', 'limit', 'marker'], version);
   const period = periodOf(request.query, context.runtime.clock.wallMs());
   const live = await (projectId ? context.servers.listProject(projectId) : context.servers.listAll());
@@ -86,7 +81,7 @@ const findUsage = async (
     .filter((server) => existsIn(server, period))
     .sort((a, b) => (`${a.projectId}/${a.id}` < `${b.projectId}/${b.id}` ? -1 : 1));
   const { items, links } =
-    version.minor >= 40 ? pageOf(request, sorted, ({ id }) => id) : { items: sorted, links: undefined };
+    version >= 40 ? pageOf(request, sorted, ({ id }) => id) : { items: sorted, links: undefined };
   const isDetailed = projectId !== undefined || lastOf(request.query, 'detailed') === '1';
   const byProject = Map.groupBy(items, (server) => server.projectId);
   return {

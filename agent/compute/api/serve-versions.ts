@@ -1,7 +1,7 @@
 /** What this API is: versions, extensions. */
 import { ShoalError } from '../../../proto/error.ts';
 import { param, type Serve } from './context.ts';
-import { newest, oldest } from './microversion.ts';
+import { microversions } from './microversion.ts';
 
 const self = (origin: string, path: string) => ({ rel: 'self', href: `${origin}/compute/${path}/` });
 
@@ -17,8 +17,8 @@ const legacy = (origin: string) => ({
 const current = (origin: string) => ({
   id: 'v2.1',
   status: 'CURRENT',
-  version: newest,
-  min_version: oldest,
+  version: `2.${microversions.newest}`,
+  min_version: `2.${microversions.oldest}`,
   updated: '2013-07-23T11:33:21Z',
   links: [self(origin, 'v2.1')],
 });

@@ -1,14 +1,16 @@
 /** `os-volume_attachments`. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
-import { type ApiRequest, principalOf } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
+import { principalOf } from '../../http/port.ts';
 import { volumesOf } from '../disk/volume-disks.ts';
 import type { VolumeDisk } from '../host/description.ts';
 import { badRequestOn } from '../server/server-ports.ts';
 import { isTrue } from '../server/server-request.ts';
 import { callerFrom } from '../server/servers.ts';
-import { param, record, type Serve } from './context.ts';
-import { type Change, downgrade, type Microversion, type View } from './microversion.ts';
+import { param, type Serve } from './context.ts';
+import { type Change, downgrade, type View } from './microversion.ts';
 import { checkParameters, sliceOf } from './query.ts';
 
 type Routes = typeof computeRoutes;
@@ -19,7 +21,7 @@ const changes: readonly Change<VolumeDisk>[] = [
   { since: 89, added: ['attachment_id', 'bdm_uuid'], before: ({ volumeId }) => ({ id: volumeId }) },
 ];
 
-const viewAttachment = (disk: VolumeDisk, serverId: string, version: Microversion): View => {
+const viewAttachment = (disk: VolumeDisk, serverId: string, version: number): View => {
   const view = {
     volumeId: disk.volumeId,
     serverId,
@@ -32,7 +34,7 @@ const viewAttachment = (disk: VolumeDisk, serverId: string, version: Microversio
   return downgrade(view, disk, changes, version);
 };
 
-const pathOf = (request: ApiRequest) =>
+const pathOf = (request: Call) =>
   [principalOf(request), param(request, 'serverId'), param(request, 'volumeId')] as const;
 
 const listVolumeAttachments: Serve = async ({ servers }, request, version) => {
@@ -52,9 +54,9 @@ const attachVolume: Serve<Routes['attachVolume']> = async (context, request, ver
   const serverId = param(request, 'serverId');
   const options = { tag, deleteOnTermination: isTrue(delete_on_termination) };
   const disk = await context.attachments.attach(request, serverId, volumeId, options);
-  record(context, request, 'server.attachVolume', serverId, { volume: volumeId });
+  request.record('server.attachVolume', serverId, { volume: volumeId });
   // 2.89 did not change this answer.
-  const view = viewAttachment(disk, serverId, { ...version, minor: Math.min(version.minor, 88) });
+  const view = viewAttachment(disk, serverId, Math.min(version, 88));
   return { body: { volumeAttachment: view } };
 };
 
@@ -64,7 +66,7 @@ const updateVolumeAttachment: Serve<Routes['updateVolumeAttachment']> = async (c
   const disk = await context.attachments.show(...pathOf(request));
   if (volumeId !== disk.volumeId)
     await context.volumes.get(callerFrom(principalOf(request)), volumeId).catch(badRequestOn('NOT_FOUND'));
-  if (version.minor < 85 || volumeId !== disk.volumeId)
+  if (version < 85 || volumeId !== disk.volumeId)
     throw new ShoalError('NOT_IMPLEMENTED', 'Swapping an attached volume for another is not supported');
   const current: View = { id: volumeId, serverId, device: disk.device, tag: disk.tag };
   for (const [name, value] of Object.entries(fixed))
@@ -76,13 +78,13 @@ const updateVolumeAttachment: Serve<Routes['updateVolumeAttachment']> = async (c
       volumeId,
       isTrue(delete_on_termination),
     );
-  record(context, request, 'server.updateVolume', serverId, { volume: volumeId, delete_on_termination });
+  request.record('server.updateVolume', serverId, { volume: volumeId, delete_on_termination });
   return {};
 };
 
 const detachVolume: Serve = async (context, request) => {
   await context.attachments.detach(request, param(request, 'serverId'), param(request, 'volumeId'));
-  record(context, request, 'server.detachVolume', param(request, 'serverId'), {
+  request.record('server.detachVolume', param(request, 'serverId'), {
     volume: param(request, 'volumeId'),
   });
   return {};

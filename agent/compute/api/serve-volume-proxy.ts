@@ -5,7 +5,7 @@ import type { Proxied, ProxiedSnapshot, ProxiedVolume, ProxyCollection } from '.
 import { asNovaQuotaError } from '../disk/volume-disks.ts';
 import { isTrue } from '../server/server-request.ts';
 import { callerFrom } from '../server/servers.ts';
-import { type Context, param, record, type Serve } from './context.ts';
+import { type Context, param, type Serve } from './context.ts';
 import type { View } from './microversion.ts';
 import { sliceOf } from './query.ts';
 import { longTimeText } from './server-view.ts';
@@ -59,7 +59,7 @@ const handlersOf = <Item>(
     }),
     async delete(context, request) {
       await collectionOf(context).delete(callerFrom(principalOf(request)), param(request, 'id'));
-      record(context, request, `${name}.delete`, param(request, 'id'));
+      request.record(`${name}.delete`, param(request, 'id'));
       return {};
     },
   }) satisfies Record<string, Serve>;
@@ -83,7 +83,7 @@ const createVolume: Serve<Routes['createVolume']> = async (context, request) => 
   const volume = await context.volumes.proxy.volumes
     .create(callerFrom(principalOf(request)), { ...fields, sizeGib: Number(size) })
     .catch(asNovaQuotaError);
-  record(context, request, 'volume.create', volume.id);
+  request.record('volume.create', volume.id);
   return { body: { volume: viewVolume(volume) } };
 };
 
@@ -97,7 +97,7 @@ const createSnapshot: Serve<Routes['createSnapshot']> = async (context, request)
   const snapshot = await context.volumes.proxy.snapshots
     .create(callerFrom(principalOf(request)), { volumeId, name, description, force: isTrue(force) })
     .catch(asNovaQuotaError);
-  record(context, request, 'snapshot.create', snapshot.id);
+  request.record('snapshot.create', snapshot.id);
   return { body: { snapshot: viewSnapshot(snapshot) } };
 };
 

@@ -115,14 +115,14 @@ const tagTests: Readonly<Record<string, (wanted: string[], has: (tag: string) =>
 
 const parameterTest = (query: URLSearchParams, name: string, viewer: Viewer): Test | undefined => {
   const wanted = lastOf(query, name) ?? '';
-  const { minor } = viewer.version;
-  if (name === 'locked' && minor >= 73) {
+  const { version } = viewer;
+  if (name === 'locked' && version >= 73) {
     const isLocked = flagOf(query, name);
     return ({ lock }) => Boolean(lock) === isLocked;
   }
   if (wanted === '') return undefined;
   if (name === 'ip' || name === 'ip6') return addressTest(name === 'ip' ? 4 : 6, wanted);
-  const tagTest = minor >= 26 && Object.hasOwn(tagTests, name) ? tagTests[name] : undefined;
+  const tagTest = version >= 26 && Object.hasOwn(tagTests, name) ? tagTests[name] : undefined;
   if (tagTest) return ({ tags = [] }) => tagTest(wanted.split(','), (tag) => tags.includes(tag));
   return fieldTest(query, name, wanted, viewer);
 };
@@ -137,8 +137,7 @@ const statusesOf = (query: URLSearchParams): string[] =>
 const statusTest = (query: URLSearchParams, { version }: Viewer): Test | undefined => {
   const wanted = statusesOf(query);
   if (wanted.length === 0) return undefined;
-  if (version.minor >= 38 && !wanted.some((status) => statuses.includes(status)))
-    throw bad('Invalid status value');
+  if (version >= 38 && !wanted.some((status) => statuses.includes(status))) throw bad('Invalid status value');
   return (server) => wanted.includes(statusOf(server));
 };
 
@@ -170,7 +169,7 @@ const compareBy = (query: URLSearchParams, viewer: Viewer): ((a: Server, b: Serv
     throw bad(`Unknown sort direction, must be 'asc' or 'desc'`);
   const signAt = (place: number): number => ((directions[place] ?? directions[0]) === 'asc' ? 1 : -1);
   const orders = keys.flatMap((key, place) => {
-    if (ignoredSortKeys.includes(key) && viewer.version.minor < 75) return [];
+    if (ignoredSortKeys.includes(key) && viewer.version < 75) return [];
     if (!Object.hasOwn(fields, key)) throw bad(`Invalid input for query parameter sort_key. Value: ${key}`);
     if ((key === 'host' || key === 'node') && !viewer.isAdmin)
       throw new ShoalError('FORBIDDEN', `Only administrators can sort servers by ${key}`);

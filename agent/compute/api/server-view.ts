@@ -12,13 +12,13 @@ import type { Server } from '../records.ts';
 import { groupNamesOf } from '../server/server-ports.ts';
 import { powerStateOf, statusOf } from '../server/server-state.ts';
 import { addressesOf, plainAddressesOf, type ServerWithPorts } from './addresses.ts';
-import { type Change, downgrade, type Microversion, type View } from './microversion.ts';
+import { type Change, downgrade, type View } from './microversion.ts';
 
 export interface Viewer {
   /** E.g. `http://127.0.0.1:5001`. */
   readonly origin: string;
   readonly isAdmin: boolean;
-  readonly version: Microversion;
+  readonly version: number;
   readonly members: Pick<Members, 'get'>;
   readonly fleet: Fleet;
   readonly zones: Zones;

@@ -3,6 +3,7 @@
 import { ShoalError } from '../../../proto/error.ts';
 import type { CreateServer } from '../../../proto/rest/compute/server.ts';
 import { GiB } from '../../../proto/units.ts';
+import { parseBoolean } from '../../base/boolean.ts';
 import { textOf } from '../../base/text.ts';
 import { isContainerRoot } from '../../image/disk/kind.ts';
 import type { Image } from '../../image/port.ts';
@@ -31,8 +32,7 @@ export const countsOf = ({ min_count, max_count }: Asked): { readonly min: numbe
 export const isUuid = (text: string): boolean => /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(text);
 
 /** Nova's booleans in bodies and queries. */
-export const isTrue = (value: unknown): boolean =>
-  value === true || /^(1|t|true|y|yes|on)$/i.test(textOf(value));
+export const isTrue = (value: unknown): boolean => parseBoolean(textOf(value)) === true;
 
 export const checkNicCount = (count: number): void => {
   if (count > nicsPerServerMax) throw bad(`A server can have at most ${nicsPerServerMax} interfaces`);

@@ -1,14 +1,16 @@
 /** Application credentials: a secret for a program, bound to one project, some roles and, if wanted, some calls. */
+
 import { createHash } from 'node:crypto';
 import { ShoalError } from '../../../proto/error.ts';
 import { newHexId } from '../../../proto/ids.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
 import type { BodyOf } from '../../../proto/rest/route.ts';
 import { mapLimit } from '../../base/map-limit.ts';
-import { type ApiRequest, type Principal, principalOf } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
+import { type Principal, principalOf } from '../../http/port.ts';
 import { callerName } from '../../http/request-shares.ts';
 import type { Registers, Tables } from '../../table/port.ts';
-import { type IdentityContext, journaled } from '../context.ts';
+import type { IdentityContext } from '../context.ts';
 import { isDefined } from '../effective.ts';
 import { badRequest, forbidden, notFound } from '../error.ts';
 import { withImplied } from '../inference.ts';
@@ -178,7 +180,7 @@ export const serveApplicationCredential = (
       unrestricted: asked.unrestricted ?? false,
       ...(accessRules && { accessRules }),
     };
-    await journaled(context, request, 'application_credential.create', row, () =>
+    await request.journaled('application_credential.create', row, () =>
       directory.changing('application', `${user.id}/${row.id}`, () =>
         directory.applications.create(user.id, row),
       ),
@@ -196,7 +198,7 @@ export const serveApplicationCredential = (
     mustBeUnrestricted(principalOf(request), 'identity:delete_application_credential');
     const { userId = '', applicationCredentialId: id = '' } = request.params;
     await mustFind(userId, id);
-    await journaled(context, request, 'application_credential.delete', id, () =>
+    await request.journaled('application_credential.delete', id, () =>
       directory.changing('application', `${userId}/${id}`, () => directory.applications.delete(userId, id)),
     );
     return {};
@@ -206,7 +208,7 @@ export const serveApplicationCredential = (
     ...rule,
     ...selfOf(origin, `users/${userId}/access_rules/${rule.id}`),
   });
-  const findRule = async ({ params: { userId = '', accessRuleId: id = '' } }: Pick<ApiRequest, 'params'>) => {
+  const findRule = async ({ params: { userId = '', accessRuleId: id = '' } }: Pick<Call, 'params'>) => {
     const row = await rules.get(userId, id);
     if (!row) throw notFound('access rule', id);
     return row;

@@ -1,10 +1,12 @@
 /** Tokens: issue, look at, take back; and what one may do with them. */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
-import { type ApiAnswer, type ApiRequest, type Principal, principalOf } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
+import { type ApiAnswer, type Principal, principalOf } from '../../http/port.ts';
 import { revocationKey } from '../authenticate.ts';
 import { passwordEndMs } from '../compliance.ts';
-import { type IdentityContext, journaled } from '../context.ts';
+import type { IdentityContext } from '../context.ts';
 import { forbidden } from '../error.ts';
 import { isAllowed } from '../guard.ts';
 import { expiredWindowMs } from '../limits.ts';
@@ -18,7 +20,7 @@ import { signedRequestOf } from './signed.ts';
 /** The body of a token, and the token in its header. */
 export const answerToken = async (
   { directory, catalog, passwordCheck }: IdentityContext,
-  request: Pick<ApiRequest, 'origin' | 'query'>,
+  request: Pick<Call, 'origin' | 'query'>,
   { token, principal }: Pick<Issued, 'token' | 'principal'>,
 ): Promise<ApiAnswer> => {
   const [user, rules] = await Promise.all([
@@ -45,7 +47,7 @@ export const serveAuth = (context: IdentityContext): void => {
   );
 
   /** The token that the call is about: one's own, or anyone's for those whom the policy names. */
-  const subjectOf = async (request: ApiRequest, action: 'validateToken' | 'revokeToken', graceMs: number) => {
+  const subjectOf = async (request: Call, action: 'validateToken' | 'revokeToken', graceMs: number) => {
     const text = request.headers['x-subject-token'];
     if (typeof text !== 'string') throw new ShoalError('NOT_FOUND', 'No token in the request');
     const caller = principalOf(request);
@@ -68,7 +70,7 @@ export const serveAuth = (context: IdentityContext): void => {
 
   http.serve(token.revoke, async (request) => {
     const { payload } = await subjectOf(request, 'revokeToken', 0);
-    await journaled(context, request, 'token.revoke', payload.auditId, () =>
+    await request.journaled('token.revoke', payload.auditId, () =>
       directory.changing('token', revocationKey(payload), () =>
         directory.revocations.revoke(payload.auditId, payload.expiresAtMs),
       ),

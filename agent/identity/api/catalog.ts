@@ -1,11 +1,12 @@
 /** Regions, services and endpoints: shoal's own, which follow from what it is, and what operators add beside them. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { newHexId } from '../../../proto/ids.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
 import { mapLimit } from '../../base/map-limit.ts';
-import type { ApiRequest } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
 import type { EndpointRow, RegionRow, ServiceRow } from '../catalog-store.ts';
-import { type IdentityContext, journaled } from '../context.ts';
+import type { IdentityContext } from '../context.ts';
 import { badRequest, conflict, notFound } from '../error.ts';
 import { readsMax } from '../limits.ts';
 import { extraOf } from './extra.ts';
@@ -79,8 +80,8 @@ export const serveCatalog = (context: IdentityContext): void => {
   const mustBeAdded = (kind: string, ours: readonly { readonly id: string }[], id: string): void => {
     if (ours.some((one) => one.id === id)) throw byHand(kind, id);
   };
-  const change = <Result>(request: ApiRequest, action: string, id: string, work: () => Promise<Result>) =>
-    journaled(context, request, action, id, () => store.changing(work));
+  const change = <Result>(request: Call, action: string, id: string, work: () => Promise<Result>) =>
+    request.journaled(action, id, () => store.changing(work));
 
   http.serve(region.list, async (request) => {
     const { origin, query } = request;
@@ -99,7 +100,7 @@ export const serveCatalog = (context: IdentityContext): void => {
     id == null ? null : (await find('region', regions(origin), id)).id;
 
   const createRegion = async (
-    request: ApiRequest,
+    request: Call,
     id: string,
     asked: { readonly description?: string | null; readonly parent_region_id?: string | null },
   ): Promise<RegionRow> => {
@@ -231,7 +232,7 @@ export const serveCatalog = (context: IdentityContext): void => {
 
   /** `region_id` names one that there is; `region`, from old clients, makes it. Throws BAD_REQUEST. */
   const regionFor = async (
-    request: ApiRequest,
+    request: Call,
     asked: { readonly region?: string | null; readonly region_id?: string | null },
   ): Promise<string | null> => {
     const { origin } = request;

@@ -1,11 +1,13 @@
 /** `/v3/credentials` and the keys of S3 and EC2 among them. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { newHexId } from '../../../proto/ids.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
 import { toHex } from '../../base/bytes.ts';
 import { mapLimit } from '../../base/map-limit.ts';
-import { type ApiRequest, isAdmin, isSystemReader, type Principal, principalOf } from '../../http/port.ts';
-import { type IdentityContext, journaled } from '../context.ts';
+import type { Call } from '../../http/frame.ts';
+import { isAdmin, isSystemReader, type Principal, principalOf } from '../../http/port.ts';
+import type { IdentityContext } from '../context.ts';
 import { accessId, type KeyPair, keyPairOf } from '../credentials.ts';
 import { everywhere } from '../directory.ts';
 import { badRequest, forbidden, notFound } from '../error.ts';
@@ -29,7 +31,7 @@ const publicBlob = (row: CredentialRow): string => {
   return pair ? JSON.stringify({ ...pair, secret: '' }) : '';
 };
 
-const show = (request: ApiRequest, row: CredentialRow) => ({
+const show = (request: Call, row: CredentialRow) => ({
   ...row.extra,
   id: row.id,
   type: row.type,
@@ -76,7 +78,7 @@ export const serveCredential = (context: IdentityContext): void => {
   const { ec2 } = identityRoutes;
 
   /** One's own, or anyone's for those above. A stranger learns nothing of others' credentials, not even that they are. */
-  const find = async (request: ApiRequest, mayChange: boolean): Promise<CredentialRow> => {
+  const find = async (request: Call, mayChange: boolean): Promise<CredentialRow> => {
     const { credentialId = '' } = request.params;
     const caller = principalOf(request);
     const isAbove = isAdmin(caller) || (!mayChange && isSystemReader(caller));
@@ -92,12 +94,12 @@ export const serveCredential = (context: IdentityContext): void => {
     return (await mapLimit(users.flat(), readsMax, ({ id }) => directory.credentials.ofUser(id))).flat();
   };
 
-  const store = (request: ApiRequest, row: CredentialRow): Promise<void> =>
-    journaled(context, request, 'credential.create', row.id, () =>
+  const store = (request: Call, row: CredentialRow): Promise<void> =>
+    request.journaled('credential.create', row.id, () =>
       directory.changing('credential', row.id, () => directory.credentials.create(row)),
     );
-  const drop = (request: ApiRequest, row: CredentialRow): Promise<void> =>
-    journaled(context, request, 'credential.delete', row.id, () =>
+  const drop = (request: Call, row: CredentialRow): Promise<void> =>
+    request.journaled('credential.delete', row.id, () =>
       directory.changing('credential', row.id, () => directory.credentials.delete(row)),
     );
 
@@ -167,7 +169,7 @@ export const serveCredential = (context: IdentityContext): void => {
     };
     // As in Keystone the id stays, so a pair that got another access key is kept and opens nothing any more.
     const { id } = present;
-    const row = await journaled(context, request, 'credential.update', id, () =>
+    const row = await request.journaled('credential.update', id, () =>
       directory.changing('credential', id, () => directory.credentials.change(id, next)),
     );
     return { body: { credential: show(request, row) } };
@@ -191,7 +193,7 @@ export const serveCredential = (context: IdentityContext): void => {
     return {};
   });
 
-  const showKey = (request: ApiRequest, row: CredentialRow) => {
+  const showKey = (request: Call, row: CredentialRow) => {
     const { access = '', secret = '', trust_id: trustId = null } = keyPairOf(row) ?? {};
     return {
       access,
@@ -202,7 +204,7 @@ export const serveCredential = (context: IdentityContext): void => {
       ...selfOf(request.origin, `users/${row.userId}/credentials/OS-EC2/${access}`),
     };
   };
-  const findKey = async (request: ApiRequest): Promise<CredentialRow> => {
+  const findKey = async (request: Call): Promise<CredentialRow> => {
     const { userId = '', access = '' } = request.params;
     const row = await directory.credentials.get(accessId(access));
     if (row?.type !== 'ec2' || row.userId !== userId || !isWithin(principalOf(request), row))

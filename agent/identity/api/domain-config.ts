@@ -2,10 +2,12 @@
  * A domain's own settings. The group `security_compliance` holds for the domain's users at once (compliance.ts).
  * `identity` and `ldap` are kept and shown as Keystone does without domain-specific drivers: nothing reads them.
  */
+
 import { identityRoutes } from '../../../proto/rest/identity.ts';
-import { type ApiRequest, isAdmin, isSystemReader, principalOf } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
+import { isAdmin, isSystemReader, principalOf } from '../../http/port.ts';
 import { complianceGroup, parseCompliance } from '../compliance.ts';
-import { type IdentityContext, journaled } from '../context.ts';
+import type { IdentityContext } from '../context.ts';
 import type { DomainConfig } from '../directory.ts';
 import { badRequest, forbidden, notFound } from '../error.ts';
 
@@ -117,12 +119,12 @@ export const serveDomainConfig = (context: IdentityContext): void => {
   };
 
   const change = async (
-    request: ApiRequest,
+    request: Call,
     next: (present: DomainConfig) => DomainConfig,
   ): Promise<DomainConfig> => {
     const { domainId = '' } = request.params;
     await stored(domainId);
-    const row = await journaled(context, request, 'domain_config.update', domainId, () =>
+    const row = await request.journaled('domain_config.update', domainId, () =>
       directory.changing('config', domainId, () =>
         directory.configs.change(domainId, '', (present) => {
           const config = next(present ?? {});

@@ -1,9 +1,11 @@
 /** Domains: the names of everything else live in one. To Keystone each is a project, too. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { newHexId } from '../../../proto/ids.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
-import { type ApiRequest, principalOf } from '../../http/port.ts';
-import { type IdentityContext, journaled } from '../context.ts';
+import type { Call } from '../../http/frame.ts';
+import { principalOf } from '../../http/port.ts';
+import type { IdentityContext } from '../context.ts';
 import { everywhere } from '../directory.ts';
 import { notFound } from '../error.ts';
 import { mustBeMutable } from '../immutable.ts';
@@ -42,7 +44,7 @@ export const domainFilters = {
 /** By the domains API and, with `is_domain`, by that of projects. Throws CONFLICT. */
 export const createDomain = async (
   context: IdentityContext,
-  request: ApiRequest,
+  request: Call,
   asked: AskedDomain & { readonly name: string },
   id: string = newHexId(),
 ): Promise<DomainRow> => {
@@ -56,7 +58,7 @@ export const createDomain = async (
     extra: extraOf(asked, own),
   };
   const { directory } = context;
-  await journaled(context, request, 'domain.create', id, () =>
+  await request.journaled('domain.create', id, () =>
     directory.changing('domain', id, () => directory.domains.create(everywhere, row)),
   );
   return row;
@@ -65,7 +67,7 @@ export const createDomain = async (
 /** Throws NOT_FOUND, CONFLICT, FORBIDDEN. */
 export const updateDomain = (
   context: IdentityContext,
-  request: ApiRequest,
+  request: Call,
   id: string,
   asked: AskedDomain,
 ): Promise<DomainRow> => {
@@ -82,13 +84,13 @@ export const updateDomain = (
     };
   };
   const { directory } = context;
-  return journaled(context, request, 'domain.update', id, () =>
+  return request.journaled('domain.update', id, () =>
     directory.changing('domain', id, () => directory.domains.change(everywhere, id, next)),
   );
 };
 
-export const deleteDomain = (context: IdentityContext, request: ApiRequest, id: string): Promise<void> =>
-  journaled(context, request, 'domain.delete', id, () => removeDomain(context, id));
+export const deleteDomain = (context: IdentityContext, request: Call, id: string): Promise<void> =>
+  request.journaled('domain.delete', id, () => removeDomain(context, id));
 
 export const serveDomain = (context: IdentityContext): void => {
   const { http, directory } = context;

@@ -1,12 +1,13 @@
 /** OS-EP-FILTER: a project that was given endpoints, one by one or by a filter, sees no others in its catalog. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { newHexId } from '../../../proto/ids.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
 import { mapLimit } from '../../base/map-limit.ts';
-import type { ApiRequest } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
 import { fitsGroup } from '../catalog.ts';
 import type { EndpointGroupRow, EndpointRow, Share } from '../catalog-store.ts';
-import { type IdentityContext, journaled } from '../context.ts';
+import type { IdentityContext } from '../context.ts';
 import { isDefined } from '../effective.ts';
 import { notFound } from '../error.ts';
 import { readsMax } from '../limits.ts';
@@ -37,8 +38,8 @@ export const serveEndpointFilter = (context: IdentityContext): void => {
     ...catalog.builtIn(origin).endpoints,
     ...(await store.endpoints.list()),
   ];
-  const change = <Result>(request: ApiRequest, action: string, id: string, work: () => Promise<Result>) =>
-    journaled(context, request, action, id, () => store.changing(work));
+  const change = <Result>(request: Call, action: string, id: string, work: () => Promise<Result>) =>
+    request.journaled(action, id, () => store.changing(work));
 
   http.serve(endpointGroup.list, async (request) => {
     const { origin, query } = request;
@@ -112,7 +113,7 @@ export const serveEndpointFilter = (context: IdentityContext): void => {
   const shareOf = ({ endpointGroupId, endpointId = '' }: Readonly<Record<string, string>>): Share =>
     endpointGroupId === undefined ? `endpoint/${endpointId}` : `group/${endpointGroupId}`;
   /** What is shared and with whom must both be. Throws NOT_FOUND. */
-  const pair = async ({ origin, params }: Pick<ApiRequest, 'origin' | 'params'>) => {
+  const pair = async ({ origin, params }: Pick<Call, 'origin' | 'params'>) => {
     const { projectId = '', endpointGroupId, endpointId = '' } = params;
     if (endpointGroupId !== undefined) await groupAt(endpointGroupId);
     else if (!(await endpoints(origin)).some(({ id }) => id === endpointId))
@@ -128,7 +129,7 @@ export const serveEndpointFilter = (context: IdentityContext): void => {
   for (const route of [endpointGroup.add, projectEndpoint.add])
     http.serve(route, async (request) => {
       const { projectId, share } = await pair(request);
-      await journaled(context, request, 'endpoint.share', `${projectId} ${share}`, () =>
+      await request.journaled('endpoint.share', `${projectId} ${share}`, () =>
         store.shares.add(projectId, share),
       );
       return {};
@@ -138,7 +139,7 @@ export const serveEndpointFilter = (context: IdentityContext): void => {
       const { projectId = '' } = request.params;
       const share = shareOf(request.params);
       await mustBeShared(projectId, share);
-      await journaled(context, request, 'endpoint.unshare', `${projectId} ${share}`, () =>
+      await request.journaled('endpoint.unshare', `${projectId} ${share}`, () =>
         store.shares.remove(projectId, share),
       );
       return {};

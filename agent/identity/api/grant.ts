@@ -1,10 +1,12 @@
 /** Who has which role on which project, domain or the whole system, for itself or for all below it. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { grantFamilies, identityRoutes } from '../../../proto/rest/identity.ts';
 import { mapLimit } from '../../base/map-limit.ts';
-import { type ApiRequest, principalOf } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
+import { principalOf } from '../../http/port.ts';
 import { listAssignments } from '../assignments.ts';
-import { type IdentityContext, journaled } from '../context.ts';
+import type { IdentityContext } from '../context.ts';
 import { isDefined } from '../effective.ts';
 import { notFound } from '../error.ts';
 import { type Actor, actorKey, type Grant, type Target, targetKey } from '../grants.ts';
@@ -51,16 +53,14 @@ export const serveGrant = (context: IdentityContext): void => {
     );
   };
 
-  const change = (request: ApiRequest, action: string, grant: Grant, work: () => Promise<void>) => {
+  const change = (request: Call, action: string, grant: Grant, work: () => Promise<void>) => {
     const { actor, target, roleId, inherited } = grant;
     const what = `${actor.id} ${targetKey(target)} ${roleId}${inherited ? ' inherited' : ''}`;
-    return journaled(context, request, action, what, () =>
-      directory.changing('holdings', actorKey(actor), work),
-    );
+    return request.journaled(action, what, () => directory.changing('holdings', actorKey(actor), work));
   };
 
   for (const { actor: actorKind, target: kind, inherited, routes } of grantFamilies) {
-    const grantOf = ({ params }: Pick<ApiRequest, 'params'>): Grant => ({
+    const grantOf = ({ params }: Pick<Call, 'params'>): Grant => ({
       actor: { kind: actorKind, id: params[`${actorKind}Id`] ?? '' },
       target: kind === 'system' ? { kind } : { kind, id: params[`${kind}Id`] ?? '' },
       roleId: params.roleId ?? '',

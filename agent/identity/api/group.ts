@@ -5,7 +5,7 @@ import { identityRoutes } from '../../../proto/rest/identity.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import { principalOf } from '../../http/port.ts';
 import { passwordEndMs } from '../compliance.ts';
-import { type IdentityContext, journaled } from '../context.ts';
+import type { IdentityContext } from '../context.ts';
 import { isDefined } from '../effective.ts';
 import { notFound } from '../error.ts';
 import { readsMax } from '../limits.ts';
@@ -54,7 +54,7 @@ export const serveGroup = (context: IdentityContext): void => {
       description: asked.description ?? '',
       extra: extraOf(asked, own),
     };
-    await journaled(context, request, 'group.create', row.id, () =>
+    await request.journaled('group.create', row.id, () =>
       directory.changing('group', row.id, () => directory.groups.create(domainId, row)),
     );
     return { body: { group: showGroup(request.origin, row) } };
@@ -77,7 +77,7 @@ export const serveGroup = (context: IdentityContext): void => {
         extra: { ...row.extra, ...extraOf(asked, own) },
       };
     };
-    const row = await journaled(context, request, 'group.update', groupId, () =>
+    const row = await request.journaled('group.update', groupId, () =>
       directory.changing('group', groupId, () => directory.groups.change(present.domainId, groupId, next)),
     );
     return { body: { group: showGroup(request.origin, row) } };
@@ -85,7 +85,7 @@ export const serveGroup = (context: IdentityContext): void => {
 
   http.serve(remove, async (request) => {
     const { groupId = '' } = request.params;
-    await journaled(context, request, 'group.delete', groupId, () => removeGroup(context, groupId));
+    await request.journaled('group.delete', groupId, () => removeGroup(context, groupId));
     return {};
   });
 
@@ -126,7 +126,7 @@ export const serveGroup = (context: IdentityContext): void => {
   });
   http.serve(member.add, async (request) => {
     const { groupId, userId } = await pair(request.params);
-    await journaled(context, request, 'group.join', `${userId} ${groupId}`, () =>
+    await request.journaled('group.join', `${userId} ${groupId}`, () =>
       directory.changing('holdings', userId, () => directory.grants.join(userId, groupId)),
     );
     return {};
@@ -135,7 +135,7 @@ export const serveGroup = (context: IdentityContext): void => {
     const { groupId = '', userId = '' } = request.params;
     await mustExist(groupId);
     await mustBeMember(userId, groupId);
-    await journaled(context, request, 'group.leave', `${userId} ${groupId}`, () =>
+    await request.journaled('group.leave', `${userId} ${groupId}`, () =>
       directory.changing('holdings', userId, () => directory.grants.leave(userId, groupId)),
     );
     return {};

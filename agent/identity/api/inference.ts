@@ -2,7 +2,7 @@
 import { ShoalError } from '../../../proto/error.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
 import { mapLimit } from '../../base/map-limit.ts';
-import { type IdentityContext, journaled } from '../context.ts';
+import type { IdentityContext } from '../context.ts';
 import { everywhere } from '../directory.ts';
 import { isDefined } from '../effective.ts';
 import { notFound } from '../error.ts';
@@ -94,7 +94,7 @@ export const serveInference = (context: IdentityContext): void => {
     const known = [...(await directory.rules.all()).values()].flat().length;
     if (known >= inferencesMax)
       throw new ShoalError('FORBIDDEN', `Cannot keep more than ${inferencesMax} rules of implied roles`);
-    await journaled(context, request, 'role.imply', `${prior.id} ${implied.id}`, () =>
+    await request.journaled('role.imply', `${prior.id} ${implied.id}`, () =>
       directory.changing('inferences', everywhere, () => directory.rules.add(prior.id, implied.id)),
     );
     return { body: showOne(request.origin, prior, implied) };
@@ -103,7 +103,7 @@ export const serveInference = (context: IdentityContext): void => {
   http.serve(remove, async (request) => {
     const [prior, implied] = await pair(request.params);
     await mustStand(prior, implied);
-    await journaled(context, request, 'role.unimply', `${prior.id} ${implied.id}`, () =>
+    await request.journaled('role.unimply', `${prior.id} ${implied.id}`, () =>
       directory.changing('inferences', everywhere, () => directory.rules.remove(prior.id, implied.id)),
     );
     return {};

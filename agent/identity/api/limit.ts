@@ -2,7 +2,7 @@
 import { identityRoutes } from '../../../proto/rest/identity.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import { isAdmin, isSystemReader, type Principal, principalOf } from '../../http/port.ts';
-import { type IdentityContext, journaled } from '../context.ts';
+import type { IdentityContext } from '../context.ts';
 import { badRequest, forbidden, notFound } from '../error.ts';
 import { readsMax } from '../limits.ts';
 import { boundDomain } from '../policy.ts';
@@ -119,7 +119,7 @@ export const serveLimit = (context: IdentityContext): void => {
     for (const { owner } of rows)
       if ((await domainOf(owner)) === undefined)
         throw badRequest(`Could not find ${owner.kind}: ${owner.id}.`);
-    await journaled(context, request, 'limit.create', rows.map(({ id }) => id).join(), async () => {
+    await request.journaled('limit.create', rows.map(({ id }) => id).join(), async () => {
       const made: string[] = [];
       try {
         for (const row of rows) {
@@ -140,7 +140,7 @@ export const serveLimit = (context: IdentityContext): void => {
     const { limitId = '' } = request.params;
     const asked = request.body.limit;
     await limitAt(limitId);
-    const row = await journaled(context, request, 'limit.update', limitId, () =>
+    const row = await request.journaled('limit.update', limitId, () =>
       unified.limits.change(limitId, (present) => ({
         ...present,
         amount: asked.resource_limit ?? present.amount,
@@ -151,7 +151,7 @@ export const serveLimit = (context: IdentityContext): void => {
   });
   http.serve(limit.remove, async (request) => {
     const { limitId = '' } = request.params;
-    await journaled(context, request, 'limit.delete', limitId, () => unified.limits.delete(limitId));
+    await request.journaled('limit.delete', limitId, () => unified.limits.delete(limitId));
     return {};
   });
 };

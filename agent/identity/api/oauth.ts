@@ -1,10 +1,12 @@
 /** OAuth 1.0a: consumers, the three legs, and the access tokens that a user has given. */
+
 import { newHexId } from '../../../proto/ids.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
 import { toHex } from '../../base/bytes.ts';
 import { mapLimit } from '../../base/map-limit.ts';
-import { type ApiRequest, principalOf } from '../../http/port.ts';
-import { type IdentityContext, journaled } from '../context.ts';
+import type { Call } from '../../http/frame.ts';
+import { principalOf } from '../../http/port.ts';
+import type { IdentityContext } from '../context.ts';
 import { isDefined, rolesOn } from '../effective.ts';
 import { notFound, unauthorized } from '../error.ts';
 import { readsMax } from '../limits.ts';
@@ -46,7 +48,7 @@ export const serveOauth = (context: IdentityContext, oauth: Oauth): void => {
       secret: toHex(runtime.chance.bytes(secretBytes)),
       description: request.body.consumer.description ?? null,
     };
-    await journaled(context, request, 'consumer.create', row.id, () => oauth.consumers.create(row));
+    await request.journaled('consumer.create', row.id, () => oauth.consumers.create(row));
     // The only time that the secret is shown.
     return { body: { consumer: { ...showConsumer(request.origin, row), secret: row.secret } } };
   });
@@ -58,14 +60,14 @@ export const serveOauth = (context: IdentityContext, oauth: Oauth): void => {
   http.serve(consumer.update, async (request) => {
     const { consumerId = '' } = request.params;
     const { description = null } = request.body.consumer;
-    const row = await journaled(context, request, 'consumer.update', consumerId, () =>
+    const row = await request.journaled('consumer.update', consumerId, () =>
       oauth.consumers.change(consumerId, (present) => ({ ...present, description })),
     );
     return { body: { consumer: showConsumer(request.origin, row) } };
   });
   http.serve(consumer.remove, async (request) => {
     const { consumerId = '' } = request.params;
-    await journaled(context, request, 'consumer.delete', consumerId, () => oauth.deleteConsumer(consumerId));
+    await request.journaled('consumer.delete', consumerId, () => oauth.deleteConsumer(consumerId));
     return {};
   });
 
@@ -82,7 +84,7 @@ export const serveOauth = (context: IdentityContext, oauth: Oauth): void => {
     });
   });
   http.serve(routes.access, async (request) => {
-    const row = await journaled(context, request, 'access_token.create', 'oauth1', () =>
+    const row = await request.journaled('access_token.create', 'oauth1', () =>
       oauth.access(signedRequestOf(request)),
     );
     return form({
@@ -102,13 +104,13 @@ export const serveOauth = (context: IdentityContext, oauth: Oauth): void => {
     );
     if (!asked.every(isDefined)) throw unauthorized('authorizing user does not have role required');
     const roleIds = asked.filter(isDefined).map(({ id }) => id);
-    const verifier = await journaled(context, request, 'request_token.authorize', requestTokenId, () =>
+    const verifier = await request.journaled('request_token.authorize', requestTokenId, () =>
       oauth.authorize(requestTokenId, caller.user.id, roleIds),
     );
     return { body: { token: { oauth_verifier: verifier } } };
   });
 
-  const find = async ({ params }: Pick<ApiRequest, 'params'>): Promise<ApplicationCredentialRow> => {
+  const find = async ({ params }: Pick<Call, 'params'>): Promise<ApplicationCredentialRow> => {
     const { userId = '', accessTokenId = '' } = params;
     const row = await directory.applications.get(userId, accessTokenId);
     if (row?.consumerId === undefined) throw notFound('access token', accessTokenId);
@@ -146,7 +148,7 @@ export const serveOauth = (context: IdentityContext, oauth: Oauth): void => {
   }));
   http.serve(routes.remove, async (request) => {
     const { userId, id } = await find(request);
-    await journaled(context, request, 'access_token.delete', id, () =>
+    await request.journaled('access_token.delete', id, () =>
       directory.changing('application', `${userId}/${id}`, () => directory.applications.delete(userId, id)),
     );
     return {};

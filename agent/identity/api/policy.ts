@@ -2,7 +2,7 @@
 import { newHexId } from '../../../proto/ids.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
 import type { PolicyRow } from '../catalog-store.ts';
-import { type IdentityContext, journaled } from '../context.ts';
+import type { IdentityContext } from '../context.ts';
 import { notFound } from '../error.ts';
 import { extraOf } from './extra.ts';
 import { listed, matches } from './filter.ts';
@@ -41,7 +41,7 @@ export const servePolicy = (context: IdentityContext): void => {
       blob: asText(asked.blob),
       extra: extraOf(asked, own),
     };
-    await journaled(context, request, 'policy.create', row.id, () => store.policies.create(row));
+    await request.journaled('policy.create', row.id, () => store.policies.create(row));
     return { body: { policy: show(request.origin, row) } };
   });
   http.serve(showOne, async ({ origin, params: { policyId = '' } }) => {
@@ -52,7 +52,7 @@ export const servePolicy = (context: IdentityContext): void => {
   http.serve(update, async (request) => {
     const { policyId = '' } = request.params;
     const asked = request.body.policy;
-    const row = await journaled(context, request, 'policy.update', policyId, () =>
+    const row = await request.journaled('policy.update', policyId, () =>
       store.policies.change(policyId, (present) => ({
         ...present,
         type: asked.type ?? present.type,
@@ -64,7 +64,7 @@ export const servePolicy = (context: IdentityContext): void => {
   });
   http.serve(remove, async (request) => {
     const { policyId = '' } = request.params;
-    await journaled(context, request, 'policy.delete', policyId, () => store.policies.delete(policyId));
+    await request.journaled('policy.delete', policyId, () => store.policies.delete(policyId));
     return {};
   });
 };

@@ -1,9 +1,11 @@
 /** Projects: what servers, images and objects belong to. They stand below a domain or below each other. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { newHexId } from '../../../proto/ids.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
-import { type ApiRequest, type Principal, principalOf } from '../../http/port.ts';
-import { type IdentityContext, journaled } from '../context.ts';
+import type { Call } from '../../http/frame.ts';
+import { type Principal, principalOf } from '../../http/port.ts';
+import type { IdentityContext } from '../context.ts';
 import { asProject, type Directory, everywhere } from '../directory.ts';
 import { badRequest, notFound } from '../error.ts';
 import { mustBeMutable } from '../immutable.ts';
@@ -76,7 +78,7 @@ export const projectAt = async (directory: Directory, id: string): Promise<Proje
 /** Changes a project, or the domain that is one. Throws NOT_FOUND, and what `next` throws. */
 export const changeProject = async (
   context: IdentityContext,
-  request: ApiRequest,
+  request: Call,
   id: string,
   asked: {
     readonly name?: string;
@@ -94,7 +96,7 @@ export const changeProject = async (
     return asProject(await updateDomain(context, request, id, asked));
   }
   await mustFitBranch(directory, present, asked.enabled);
-  return journaled(context, request, 'project.update', id, () =>
+  return request.journaled('project.update', id, () =>
     directory.changing('project', id, () => directory.projects.change(present.domainId, id, next)),
   );
 };
@@ -141,7 +143,7 @@ export const serveProject = (context: IdentityContext): void => {
       options: withOptions({}, asked.options),
       extra: extraOf(asked, own),
     };
-    await journaled(context, request, 'project.create', row, async () => {
+    await request.journaled('project.create', row, async () => {
       await directory.tree.plant(row);
       await directory.changing('project', row.id, () => directory.projects.create(row.domainId, row));
     });
@@ -180,7 +182,7 @@ export const serveProject = (context: IdentityContext): void => {
     const { projectId = '' } = request.params;
     const row = await projectAt(directory, projectId);
     if (row.isDomain) await deleteDomain(context, request, projectId);
-    else await journaled(context, request, 'project.delete', row, () => removeProject(context, projectId));
+    else await request.journaled('project.delete', row, () => removeProject(context, projectId));
     return {};
   });
 };

@@ -2,7 +2,7 @@
 import { newHexId } from '../../../proto/ids.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
 import { imageLimitNames } from '../../../proto/rest/image-limits.ts';
-import { type IdentityContext, journaled } from '../context.ts';
+import type { IdentityContext } from '../context.ts';
 import { badRequest, conflict, forbidden, notFound } from '../error.ts';
 import { registeredLimitsMax } from '../limits.ts';
 import { imageServiceId, isSameResource, type RegisteredLimitRow, type Resource } from '../unified-limits.ts';
@@ -113,7 +113,7 @@ export const serveRegisteredLimit = (context: IdentityContext): void => {
       description: asked.description ?? null,
     }));
     for (const { resource } of rows) await mustBeLimitable(origin, resource);
-    await journaled(context, request, 'registered_limit.create', rows.map(({ id }) => id).join(), () =>
+    await request.journaled('registered_limit.create', rows.map(({ id }) => id).join(), () =>
       unified.register((present) => {
         const all = [...present];
         for (const row of rows) {
@@ -141,7 +141,7 @@ export const serveRegisteredLimit = (context: IdentityContext): void => {
     const isMoved = !isSameResource(row.resource, before.resource);
     if (isMoved) await mustBeLimitable(request.origin, row.resource);
     const change: typeof unified.register = isMoved ? (next) => vacate(before, next) : unified.register;
-    await journaled(context, request, 'registered_limit.update', id, () =>
+    await request.journaled('registered_limit.update', id, () =>
       change((present) => {
         const held = present.find((one) => one.id === id);
         if (!held) throw notFound('registered limit', id);
@@ -157,7 +157,7 @@ export const serveRegisteredLimit = (context: IdentityContext): void => {
   http.serve(registeredLimit.remove, async (request) => {
     const { registeredLimitId: id = '' } = request.params;
     const before = await registeredAt(id);
-    await journaled(context, request, 'registered_limit.delete', id, () =>
+    await request.journaled('registered_limit.delete', id, () =>
       vacate(before, (present) => present.filter((one) => one.id !== id)),
     );
     return {};

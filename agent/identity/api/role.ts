@@ -1,8 +1,9 @@
 /** Roles: names that policies ask for. A role of a domain is in no token; it stands for those that it implies. */
+
 import { newHexId } from '../../../proto/ids.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
-import type { ApiRequest } from '../../http/port.ts';
-import { type IdentityContext, journaled } from '../context.ts';
+import type { Call } from '../../http/frame.ts';
+import type { IdentityContext } from '../context.ts';
 import { everywhere } from '../directory.ts';
 import { notFound } from '../error.ts';
 import { mustBeMutable } from '../immutable.ts';
@@ -22,7 +23,7 @@ export const serveRole = (context: IdentityContext): void => {
   const { http, directory } = context;
   const { list, create, show, update, remove } = identityRoutes.role;
 
-  const find = async ({ params: { roleId = '' } }: Pick<ApiRequest, 'params'>): Promise<RoleRow> => {
+  const find = async ({ params: { roleId = '' } }: Pick<Call, 'params'>): Promise<RoleRow> => {
     const row = await directory.role(roleId);
     if (!row) throw notFound('role', roleId);
     return row;
@@ -50,7 +51,7 @@ export const serveRole = (context: IdentityContext): void => {
       options: withOptions({}, asked.options),
       extra: extraOf(asked, own),
     };
-    await journaled(context, request, 'role.create', row, () =>
+    await request.journaled('role.create', row, () =>
       directory.changing('role', row.id, () => directory.roles.create(roleScope(row), row)),
     );
     return { body: { role: showRole(request.origin, row) } };
@@ -75,7 +76,7 @@ export const serveRole = (context: IdentityContext): void => {
         extra: { ...row.extra, ...extraOf(asked, own) },
       };
     };
-    const row = await journaled(context, request, 'role.update', id, () =>
+    const row = await request.journaled('role.update', id, () =>
       directory.changing('role', id, () => directory.roles.change(roleScope(present), id, next)),
     );
     return { body: { role: showRole(request.origin, row) } };
@@ -83,7 +84,7 @@ export const serveRole = (context: IdentityContext): void => {
 
   http.serve(remove, async (request) => {
     const present = await find(request);
-    await journaled(context, request, 'role.delete', present, () =>
+    await request.journaled('role.delete', present, () =>
       removeRole(context, present, (row) => mustBeMutable('role', row)),
     );
     return {};

@@ -1,7 +1,8 @@
 /** Tags of projects. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
-import type { ApiRequest } from '../../http/port.ts';
+import type { Call } from '../../http/frame.ts';
 import type { IdentityContext } from '../context.ts';
 import { badRequest } from '../error.ts';
 import { mustBeMutable } from '../immutable.ts';
@@ -17,7 +18,7 @@ export const serveTag = (context: IdentityContext): void => {
   const { list, replace, clear, check, add, remove } = identityRoutes.tag;
 
   /** A change of the tags alone; `asked` is the same for a project that is a domain. */
-  const change = async (request: ApiRequest, next: (tags: readonly string[]) => readonly string[]) => {
+  const change = async (request: Call, next: (tags: readonly string[]) => readonly string[]) => {
     const { projectId = '' } = request.params;
     const tags = next((await projectAt(directory, projectId)).tags);
     return changeProject(context, request, projectId, { tags }, (row) => {
@@ -28,7 +29,7 @@ export const serveTag = (context: IdentityContext): void => {
   const mustHave = (tags: readonly string[], tag: string): void => {
     if (!tags.includes(tag)) throw new ShoalError('NOT_FOUND', `Could not find project tag: ${tag}.`);
   };
-  const show = (request: ApiRequest, { id, tags }: ProjectRow) => ({
+  const show = (request: Call, { id, tags }: ProjectRow) => ({
     body: { tags, links: { self: linkOf(request.origin, `projects/${id}/tags`) } },
   });
 

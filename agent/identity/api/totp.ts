@@ -1,10 +1,11 @@
 /** Users turn their own second factor on and off. Keystone leaves that to admins, so these two calls are shoal's. */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { newHexId } from '../../../proto/ids.ts';
 import { passcodeWrong } from '../../../proto/rest/identity/passcode.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
-import type { ApiRequest } from '../../http/port.ts';
-import { type IdentityContext, journaled } from '../context.ts';
+import type { Call } from '../../http/frame.ts';
+import type { IdentityContext } from '../context.ts';
 import { badRequest } from '../error.ts';
 import type { Guess } from '../guesses.ts';
 import type { CredentialRow, UserRow } from '../records.ts';
@@ -41,7 +42,7 @@ export const serveTotp = (context: IdentityContext, guess: Guess): void => {
   const { credentials, users } = directory;
 
   /** A stolen token must not be enough. The refusal is 400, because clients take 401 for the end of their token. */
-  const checkPassword = ({ params, remoteAddress }: ApiRequest, password: string): Promise<UserRow> =>
+  const checkPassword = ({ params, remoteAddress }: Call, password: string): Promise<UserRow> =>
     passwordCheck.check({ id: params.userId ?? '' }, password, remoteAddress).catch((error: unknown) => {
       throw hasCode(error, 'NOT_AUTHENTICATED')
         ? badRequest('The password is wrong, or the account is locked.')
@@ -62,7 +63,7 @@ export const serveTotp = (context: IdentityContext, guess: Guess): void => {
     if (!verifyTotp(bytes, passcode, runtime.clock.wallMs())) throw badRequest(passcodeWrong);
     const seed = { id: newHexId(), type: 'totp', blob: secret, userId: user.id, projectId: null, extra: {} };
     // The seed is stored before it is required, so that no failure in between locks the user out.
-    await journaled(context, request, 'user.totp_on', user, async () => {
+    await request.journaled('user.totp_on', user, async () => {
       const older = await seedsOf(credentials, user.id);
       await directory.changing('credential', seed.id, () => credentials.create(seed));
       await change(user, (row) => (row.ownSeedId === seed.id ? row : turnedOn(row, seed.id))).catch(
@@ -82,7 +83,7 @@ export const serveTotp = (context: IdentityContext, guess: Guess): void => {
     const attempt = { userId: user.id, passcode, address: request.remoteAddress };
     if (!(await isPasscodeRight({ clock: runtime.clock, credentials, guess }, attempt)))
       throw badRequest(passcodeWrong);
-    await journaled(context, request, 'user.totp_off', user, async () => {
+    await request.journaled('user.totp_off', user, async () => {
       const seeds = await seedsOf(credentials, user.id);
       await change(user, turnedOff);
       await drop(seeds);

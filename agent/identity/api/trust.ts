@@ -1,11 +1,13 @@
 /** OS-TRUST: to lend roles to another user, and to see what was lent. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { newHexId } from '../../../proto/ids.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
 import type { BodyOf } from '../../../proto/rest/route.ts';
 import { mapLimit } from '../../base/map-limit.ts';
-import { type ApiRequest, isAdmin, isSystemReader, type Principal, principalOf } from '../../http/port.ts';
-import { type IdentityContext, journaled } from '../context.ts';
+import type { Call } from '../../http/frame.ts';
+import { isAdmin, isSystemReader, type Principal, principalOf } from '../../http/port.ts';
+import type { IdentityContext } from '../context.ts';
 import { lineOf } from '../delegation.ts';
 import { everywhere } from '../directory.ts';
 import { grantedOn, isDefined } from '../effective.ts';
@@ -54,7 +56,7 @@ export const serveTrust = (context: IdentityContext): void => {
   });
 
   /** For whom it concerns and those above. One that has ended, or whose forerunner is gone, is none. */
-  const find = async (request: ApiRequest): Promise<TrustRow> => {
+  const find = async (request: Call): Promise<TrustRow> => {
     const { trustId = '' } = request.params;
     const caller = principalOf(request);
     const [row] = (await lineOf(source, trustId)) ?? [];
@@ -135,7 +137,7 @@ export const serveTrust = (context: IdentityContext): void => {
       ),
       ...(caller.trust && { parentId: caller.trust.id }),
     };
-    await journaled(context, request, 'trust.create', row.id, () =>
+    await request.journaled('trust.create', row.id, () =>
       directory.changing('trust', row.id, () => directory.trusts.create(row)),
     );
     return { body: { trust: await showWhole(request.origin, row) } };
@@ -149,7 +151,7 @@ export const serveTrust = (context: IdentityContext): void => {
     const row = await find(request);
     const caller = principalOf(request);
     if (row.trustorId !== caller.user.id && !isAdmin(caller)) throw forbidden('identity:delete_trust');
-    await journaled(context, request, 'trust.delete', row.id, () => removeTrust(context, row));
+    await request.journaled('trust.delete', row.id, () => removeTrust(context, row));
     return {};
   });
 

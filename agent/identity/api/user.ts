@@ -4,7 +4,7 @@ import { identityRoutes } from '../../../proto/rest/identity.ts';
 import { principalOf } from '../../http/port.ts';
 import { callerName } from '../../http/request-shares.ts';
 import { checkAge, checkPattern, passwordEndMs } from '../compliance.ts';
-import { type IdentityContext, journaled } from '../context.ts';
+import type { IdentityContext } from '../context.ts';
 import { badRequest, forbidden, notFound } from '../error.ts';
 import { nameKey } from '../named.ts';
 import { boundDomain } from '../policy.ts';
@@ -90,7 +90,7 @@ export const serveUser = (context: IdentityContext): void => {
       options,
       extra: extraOf(asked, own),
     };
-    await journaled(context, request, 'user.create', row, () =>
+    await request.journaled('user.create', row, () =>
       directory.changing('user', row.id, () => directory.users.create(domainId, row)),
     );
     return answer(request.origin, row);
@@ -131,7 +131,7 @@ export const serveUser = (context: IdentityContext): void => {
         extra: { ...row.extra, ...extraOf(asked, own) },
       };
     };
-    const row = await journaled(context, request, 'user.update', userId, () =>
+    const row = await request.journaled('user.update', userId, () =>
       directory.changing('user', userId, () => directory.users.change(present.domainId, userId, next)),
     );
     if (hash !== null) await lockout.forget(userId);
@@ -140,7 +140,7 @@ export const serveUser = (context: IdentityContext): void => {
 
   http.serve(remove, async (request) => {
     const { userId = '' } = request.params;
-    await journaled(context, request, 'user.delete', userId, () => removeUser(context, userId));
+    await request.journaled('user.delete', userId, () => removeUser(context, userId));
     return {};
   });
 
@@ -170,7 +170,7 @@ export const serveUser = (context: IdentityContext): void => {
       ...withPassword(row, hash, history, setAtMs),
       mustChangePassword: false,
     });
-    await journaled(context, request, 'user.password', userId, () =>
+    await request.journaled('user.password', userId, () =>
       directory.changing('user', userId, () => directory.users.change(checked.domainId, userId, next)),
     );
     return {};

@@ -4,7 +4,7 @@ import type { importRoutes } from '../../../proto/rest/image.ts';
 import { quoteUri } from '../../base/quote-uri.ts';
 import { principalOf } from '../../http/port.ts';
 import { mayManage, system } from '../access.ts';
-import { type Context, type Handlers, imageOf, record } from '../context.ts';
+import { type Context, type Handlers, imageOf } from '../context.ts';
 import { withoutStore } from '../locations.ts';
 import { pageByKey, pageLinks } from '../paging.ts';
 import { startImport } from './start-import.ts';
@@ -33,7 +33,7 @@ const uriOf = (from: string): string =>
 export const importHandlers: Handlers<typeof importRoutes> = {
   async importImage(context, request) {
     const task = await startImport(context, request, imageOf(request), request.body);
-    record(context, request, 'image.import', imageOf(request), 'done', { task: task.id });
+    request.record('image.import', imageOf(request), { task: task.id });
     return {};
   },
 
@@ -56,7 +56,7 @@ export const importHandlers: Handlers<typeof importRoutes> = {
       withoutStore(old, store),
     );
     await context.garbage.collect(row);
-    record(context, request, 'image.update', row.id, 'done', { removedStore: store });
+    request.record('image.update', row.id, { removedStore: store });
     return {};
   },
 
@@ -108,7 +108,7 @@ export const importHandlers: Handlers<typeof importRoutes> = {
         throw thrown;
       },
     );
-    record(context, request, 'image.import', id, 'done', { task: task.id });
+    request.record('image.import', id, { task: task.id });
     return { body: taskView(id, task) };
   },
 };

@@ -1,14 +1,17 @@
 /** Metadata definitions over HTTP. The four kinds of items in a namespace share their handlers. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import {
   type MetadefNamespace,
   metadefItems,
   type metadefRoutes,
 } from '../../../proto/rest/image-metadefs.ts';
-import { type ApiRequest, principalOf } from '../../http/port.ts';
+import { booleanWords, parseBoolean } from '../../base/boolean.ts';
+import type { Call } from '../../http/frame.ts';
+import { principalOf } from '../../http/port.ts';
 import { compileCheck } from '../../http/validate.ts';
 import { projectIdOf } from '../access.ts';
-import { type Context, type Handlers, record, type Serve } from '../context.ts';
+import type { Context, Handlers, Serve } from '../context.ts';
 import { listImagesMax } from '../limits.ts';
 import { pageByKey, pageLinks } from '../paging.ts';
 import { timeText } from '../time-text.ts';
@@ -51,36 +54,36 @@ const checkUnprotected = ({ name, fields }: Namespace): void => {
     throw new ShoalError('FORBIDDEN', `Metadata definition namespace ${name} is protected.`);
 };
 
-const namespaceOf = ({ namespaces }: Context, request: ApiRequest): Promise<Namespace> =>
+const namespaceOf = ({ namespaces }: Context, request: Call): Promise<Namespace> =>
   namespaces.get(principalOf(request), request.params.namespace ?? '');
 
 /** Replaces the request's namespace with what `next` returns: itself changed, or nothing. */
 const changeNamespace = async (
   context: Context,
-  request: ApiRequest,
+  request: Call,
   next: (old: Namespace) => readonly Namespace[],
 ) => {
   await context.namespaces.change((all) => {
     const old = named(all, request.params.namespace);
     return all.flatMap((one) => (one === old ? next(old) : one));
   });
-  record(context, request, 'image.metadefs.update', request.params.namespace ?? '');
+  request.record('image.metadefs.update', request.params.namespace ?? '');
 };
 
 const itemHandlers = (kind: ItemKind) => {
   const change = (
     context: Context,
-    request: ApiRequest,
+    request: Call,
     next: (items: readonly Item[], of: Namespace) => readonly Item[],
   ) =>
     changeNamespace(context, request, (old) => [
       { ...old, items: { ...old.items, [kind]: next(old.items[kind], old) } },
     ]);
-  const shown = async (context: Context, request: ApiRequest, name: string | undefined) => {
+  const shown = async (context: Context, request: Call, name: string | undefined) => {
     const namespace = await namespaceOf(context, request);
     return { body: itemView(namespace, kind, named(namespace.items[kind], name)) };
   };
-  const add = async (context: Context, request: ApiRequest, given: unknown) => {
+  const add = async (context: Context, request: Call, given: unknown) => {
     const item = newItem(context, kind, given);
     await change(context, request, (items) => [...items, item]);
     return shown(context, request, item.name);
@@ -110,7 +113,7 @@ const itemHandlers = (kind: ItemKind) => {
     },
   } satisfies Record<string, Serve>;
   const list =
-    (bodyOf: (items: readonly Item[], request: ApiRequest) => object): Serve =>
+    (bodyOf: (items: readonly Item[], request: Call) => object): Serve =>
     async (context, request) => {
       const namespace = await namespaceOf(context, request);
       return {
@@ -172,7 +175,7 @@ export const metadefHandlers: Handlers<typeof metadefRoutes> = {
       },
     };
     await context.namespaces.change((all) => [...all, namespace]);
-    record(context, request, 'image.metadefs.create', namespace.name);
+    request.record('image.metadefs.create', namespace.name);
     return { body: namespaceView(namespace) };
   },
 
@@ -230,7 +233,7 @@ export const metadefHandlers: Handlers<typeof metadefRoutes> = {
   })),
   async createTags(context, request) {
     const added = request.body.tags.map((tag) => newItem(context, 'tags', tag));
-    const appends = request.headers['x-openstack-append']?.toString().toLowerCase() === 'true';
+    const appends = parseBoolean(request.headers['x-openstack-append']?.toString(), booleanWords.strict);
     await tags.change(context, request, (items) => [...(appends ? items : []), ...added]);
     return { body: { tags: added } };
   },

@@ -54,9 +54,9 @@ export const serveProjects = (serve: Serve): void => {
     return {};
   });
 
-  serveOwn(routes.allocateTopology, async ({ store, id, request }) => {
+  serveOwn(routes.allocateTopology, async ({ store, id, query }) => {
     // A dry run asks whether the operator has set up what is needed, and here nothing is needed.
-    const isDryRun = request.query.getAll('fields').includes('dry-run');
+    const isDryRun = query.getAll('fields').includes('dry-run');
     const networkId = isDryRun
       ? 'dry-run=pass'
       : await store.transact(id, (tx) => ensureAutoTopology(tx, id));

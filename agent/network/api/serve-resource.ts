@@ -54,10 +54,10 @@ type Access<R extends Resource> = Pick<
 const find = <R extends Resource>(api: Access<R>, reader: Reader, { caller, id }: Call): Promise<R> =>
   api.get?.(reader, caller, id) ?? getOwned(reader, caller, api.collection, id);
 
-const checkRevision = ({ request }: Call, { revision }: Resource): void => {
-  const [expected, another] = [
-    ...(request.headers['if-match'] ?? '').matchAll(/revision_number=([^,"]*)/g),
-  ].map(([, text = '']) => text.trim());
+const checkRevision = ({ headers }: Call, { revision }: Resource): void => {
+  const [expected, another] = [...(headers['if-match'] ?? '').matchAll(/revision_number=([^,"]*)/g)].map(
+    ([, text = '']) => text.trim(),
+  );
   if (expected === undefined) return;
   if (another !== undefined || !/^-?\d+$/.test(expected))
     throw invalidInput('If-Match takes one revision_number=N, with a whole number');
@@ -67,7 +67,8 @@ const checkRevision = ({ request }: Call, { revision }: Resource): void => {
     });
 };
 
-const nameOf = (record: Resource & { readonly name?: string }): string | undefined => record.name;
+/** Lets a journal event name its target after that is deleted. */
+const detailOf = ({ name }: Resource & { readonly name?: string }) => (name ? { name } : undefined);
 
 /** Runs `work` in a transaction on the caller's resource that the path names, and adds it to the journal. */
 export const changeResource = async <R extends Resource, Result>(
@@ -76,14 +77,14 @@ export const changeResource = async <R extends Resource, Result>(
   verb: string,
   work: (tx: Transaction, record: R) => Promise<Result>,
 ): Promise<Result> => {
-  const { name, result } = await call.store.transact(call.caller.projectId, async (tx) => {
+  const { detail, result } = await call.store.transact(call.caller.projectId, async (tx) => {
     const record = await find(api, tx, call);
     if (!api.hasSeveralOwners && !owns(call.caller, record))
       throw forbidden(`Only its owner may change ${api.kind} ${record.id}.`);
     checkRevision(call, record);
-    return { name: nameOf(record), result: await work(tx, record) };
+    return { detail: detailOf(record), result: await work(tx, record) };
   });
-  call.record(`${api.kind}.${verb}`, call.id, name);
+  call.record(`${api.kind}.${verb}`, call.id, detail);
   return result;
 };
 
@@ -99,8 +100,8 @@ const serveTags = <R extends Resource>(serve: Serve, api: Access<R>): void => {
         tags: checkTags(next(record.tags)),
       } as Changes<Resource> as Changes<R>),
     );
-  const positionIn = (tags: readonly string[], { request }: Call): number => {
-    const { tag = '' } = request.params;
+  const positionIn = (tags: readonly string[], { params }: Call): number => {
+    const { tag = '' } = params;
     if (!tags.includes(tag)) throw notFound('TagNotFound', `Tag ${tag} could not be found.`);
     return tags.indexOf(tag);
   };
@@ -116,7 +117,7 @@ const serveTags = <R extends Resource>(serve: Serve, api: Access<R>): void => {
       .then(noBody),
   );
   serve(routes.addTag, (call) =>
-    setTags(call, (tags) => [...new Set([...tags, call.request.params.tag])]).then(noBody),
+    setTags(call, (tags) => [...new Set([...tags, call.params.tag])]).then(noBody),
   );
   serve(routes.deleteTag, (call) =>
     setTags(call, (tags) => tags.toSpliced(positionIn(tags, call), 1)).then(noBody),
@@ -138,7 +139,7 @@ export const serveResource = <Kind extends ResourceKind, R extends Resource>(
   };
   const showOne = async (call: Call, record: R): Promise<{ body: Json }> => {
     const [json = {}] = await show(call, [record]);
-    return { body: { [kind]: pickFields(json, call.request.query) } };
+    return { body: { [kind]: pickFields(json, call.query) } };
   };
 
   const ofProject: Lookup<R> = (reader, id) => collection.find(reader, 'project', id);
@@ -148,7 +149,7 @@ export const serveResource = <Kind extends ResourceKind, R extends Resource>(
     tenant_id: ofProject,
     ...api.lookups,
   });
-  const candidates = async ({ store, caller, request: { query } }: Call): Promise<R[]> => {
+  const candidates = async ({ store, caller, query }: Call): Promise<R[]> => {
     const reader = store.reader();
     if (!caller.isAdmin)
       return api.visible?.(reader, caller.projectId) ?? ofProject(reader, caller.projectId);
@@ -164,7 +165,7 @@ export const serveResource = <Kind extends ResourceKind, R extends Resource>(
   };
 
   serve(routes.list, async (call) => {
-    const { origin, path, query } = call.request;
+    const { origin, path, query } = call;
     await api.beforeList?.(call);
     const view = {
       ...api.view,
@@ -185,7 +186,7 @@ export const serveResource = <Kind extends ResourceKind, R extends Resource>(
     const records = await call.store.transact(caller.projectId, (tx) =>
       mapLimit(bodies, 1, (body) => api.create(tx, caller, body)),
     );
-    for (const record of records) call.record(`${kind}.create`, record.id, nameOf(record));
+    for (const record of records) call.record(`${kind}.create`, record.id, detailOf(record));
     const shown = await show(call, records);
     return { body: bulk ? { [plural]: shown } : { [kind]: shown[0] } };
   });

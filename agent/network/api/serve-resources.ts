@@ -53,7 +53,7 @@ import {
   subnetView,
 } from './views.ts';
 
-const withDefaultGroup = ({ store, caller, request: { query } }: Call): Promise<void> =>
+const withDefaultGroup = ({ store, caller, query }: Call): Promise<void> =>
   prepareGroupListing(
     store,
     (caller.isAdmin && (query.get('project_id') ?? query.get('tenant_id'))) || caller.projectId,

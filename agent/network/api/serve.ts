@@ -1,9 +1,11 @@
 /** Network v2.0 (OpenStack Neutron). */
+
 import { collectionPath, networkRoutes as routes } from '../../../proto/rest/network.ts';
 import { apiPrefix } from '../../../proto/rest/route.ts';
+import { frame } from '../../http/frame.ts';
 import type { ApiServer } from '../../http/port.ts';
 import { notFound } from '../errors.ts';
-import { type ApiParts, callOf, type Serve } from './context.ts';
+import type { ApiParts, Serve } from './context.ts';
 import { serveProjects } from './serve-projects.ts';
 import { serveResources } from './serve-resources.ts';
 
@@ -48,12 +50,14 @@ const selfLinks = (origin: string, path: string): object[] => [
 ];
 
 export const serveNetworkApi = (parts: ApiParts & { readonly http: ApiServer }): void => {
+  const { http, journal, store, members } = parts;
+  const api = frame(http, journal);
   const serve: Serve = (route, handler) =>
-    parts.http.serve(route, async (request) => handler(callOf(parts, request)));
-  parts.http.serve(routes.listVersions, async ({ origin }) => ({
+    api.serve(route, (call) => handler({ ...call, store, members, id: call.params.id ?? '' }));
+  serve(routes.listVersions, async ({ origin }) => ({
     body: { versions: [{ id: 'v2.0', status: 'CURRENT', links: selfLinks(origin, '/') }] },
   }));
-  serve(routes.showVersion, async ({ request: { origin } }) => ({
+  serve(routes.showVersion, async ({ origin }) => ({
     body: {
       resources: coreKinds.map((name) => ({
         name,

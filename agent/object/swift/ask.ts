@@ -1,5 +1,7 @@
 /** How a request becomes a caller and a path, and how its change gets into the journal. */
+
 import { ShoalError } from '../../../proto/error.ts';
+import { parseBoolean } from '../../base/boolean.ts';
 import { type ApiRequest, actorOf } from '../../http/port.ts';
 import type { Caller, Grant } from '../access/access-list.ts';
 import { factsOf } from '../bucket-policy/facts.ts';
@@ -90,4 +92,4 @@ export const readLimit = (query: URLSearchParams, max: number): number => {
 export const queryText = (query: URLSearchParams, name: string): string | undefined =>
   query.get(name) || undefined;
 
-export const isTrue = (text: string | null | undefined): boolean => /^(true|1|yes|on|t|y)$/i.test(text ?? '');
+export const isTrue = (text: string | null | undefined): boolean => parseBoolean(text) === true;

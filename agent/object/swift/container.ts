@@ -1,5 +1,7 @@
 /** Containers over HTTP. */
+
 import { ShoalError } from '../../../proto/error.ts';
+import { parseBoolean } from '../../base/boolean.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { parseAccessList } from '../access/access-list.ts';
 import type { Permission } from '../access/acl-grant.ts';
@@ -40,7 +42,7 @@ const oldVersionsAsked = (
 const versionsAsked = (headers: Ask['headers'], old: ContainerRow | undefined): ContainerRow['versions'] => {
   const text = headerText(headers, 'x-versions-enabled');
   if (text === undefined) return old?.versions;
-  if (!/^(true|1|yes|on|t|y|false|0|no|off|f|n)$/i.test(text))
+  if (parseBoolean(text) === undefined)
     throw new ShoalError(
       'BAD_REQUEST',
       `Cannot read X-Versions-Enabled ${JSON.stringify(text)}: expected true or false`,

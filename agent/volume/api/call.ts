@@ -13,11 +13,10 @@ import { adminOnly, invalidInput } from '../errors.ts';
 import { isPossibleId } from '../model/collections.ts';
 import type { Labels } from '../resources/actor.ts';
 
-export interface Call<Body = unknown> extends Context, Omit<FrameCall, 'body'> {
+export interface Call<Body = unknown> extends Context, FrameCall<Body> {
   /** The `:id` and `:key` of the path. */
   readonly id: string;
   readonly key: string;
-  readonly body: Body;
   readonly reader: Reader;
   /** Runs a transaction, adds it to the journal, and waits a moment for the job of `target` if it starts one. */
   change<Result>(action: string, target: string, work: (tx: Transaction) => Promise<Result>): Promise<Result>;

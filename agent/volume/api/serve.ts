@@ -1,6 +1,6 @@
 /** Block Storage v3 (OpenStack Cinder). */
 import { ShoalError } from '../../../proto/error.ts';
-import { apiPrefix, type BodyOf, type Route } from '../../../proto/rest/route.ts';
+import { apiPrefix } from '../../../proto/rest/route.ts';
 import { type VolumeRoute, versionRoutes } from '../../../proto/rest/volume.ts';
 import { type Dialect, type Call as FrameCall, frame } from '../../http/frame.ts';
 import { microversionHeaders } from '../../http/microversion.ts';
@@ -65,7 +65,7 @@ const dialect: Dialect = {
   },
 };
 
-const callOf = <R extends Route>(context: Context, call: FrameCall<R>): Call<BodyOf<R>> => ({
+const callOf = <Body>(context: Context, call: FrameCall<Body>): Call<Body> => ({
   ...context,
   ...call,
   id: call.params.id ?? '',

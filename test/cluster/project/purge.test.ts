@@ -1,9 +1,11 @@
 /** The purge over the real services on in-process rigs. `test/e2e/projects.slow.test.ts` has real agents, the command and the panel. */
+
 import { hash } from 'node:crypto';
 import test from 'ava';
 import { watchLeftovers } from '../../../agent/cluster/project/leftovers.ts';
 import { listResources, runPurgePass } from '../../../agent/cluster/project/purge-pass.ts';
 import { serveProjects } from '../../../agent/cluster/project/serve-projects.ts';
+import { frame } from '../../../agent/http/frame.ts';
 import { networkResources } from '../../../agent/network/project-resources.ts';
 import { objectResources } from '../../../agent/object/project-resources.ts';
 import { ShoalError } from '../../../proto/error.ts';
@@ -307,7 +309,7 @@ test('leftovers: health names them however the project went, and only a deleted 
   );
 
   const api = await startApi((http) =>
-    serveProjects({ runtime, http, journal: { append() {} }, deleted, kinds }),
+    serveProjects({ runtime, http: frame(http, { append() {} }), deleted, kinds }),
   );
   t.teardown(api.stop);
   const post = async (id, token = 'admin') =>

@@ -1,8 +1,9 @@
 /** What clients send: tokens, JSON bodies of all routes, headers, object paths, listings' queries, images, keys. */
 
-import { readMicroversion } from '../../../agent/compute/api/microversion.ts';
+import { microversions } from '../../../agent/compute/api/microversion.ts';
 import { compilePattern } from '../../../agent/compute/api/pattern.ts';
 import { parsePublicKey } from '../../../agent/compute/key-pair/ssh-key.ts';
+import { readMicroversion } from '../../../agent/http/microversion.ts';
 import { compileCheck } from '../../../agent/http/validate.ts';
 import { parseEnd } from '../../../agent/identity/api/end.ts';
 import { issueToken, readToken } from '../../../agent/identity/token.ts';
@@ -315,7 +316,7 @@ export const serviceTargets = (): readonly Target[] => [
         readKeptHeaders(given);
         readMetadata('object', given);
         mergeMetadata('container', { a: 'b' }, given);
-        readMicroversion(given);
+        readMicroversion(microversions, given);
       },
     },
     [headers],
