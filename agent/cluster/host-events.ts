@@ -66,7 +66,7 @@ const isRecorderOf = (members: Members, hostId: HostId): boolean => {
 export const startHostEvents = (parts: EventParts): Pick<Reconciler, 'stop'> => {
   const { runtime, rpc, members, journal } = parts;
   const { clock } = runtime;
-  const register = parts.tables.registers<Recorded>({ name: 'host-liveness' });
+  const register = parts.tables.registers<Recorded>({ name: 'host-liveness', wide: 6 });
   const startedMs = clock.monotonicMs();
   /** By host: its last death or return, after the one before it if that is not recorded yet. */
   const queues = new Map<HostId, Pending[]>();

@@ -81,14 +81,18 @@ export const openCore = async (node: Node): Promise<Core> => {
   );
   closing('ring', () => ring.stop());
   roster.setNeeded((host, isLeft) => ring.needOf(host, isLeft) !== undefined);
-  const tables = openTables({ runtime, rpc, ring, members, formats, keyValue: sub(keyValue, 'tables') });
+  const tables = openTables({
+    ...{ runtime, rpc, ring, members, formats },
+    foundedFormat: cluster.foundedFormat,
+    keyValue: sub(keyValue, 'tables'),
+  });
   closing('tables', () => tables.stop());
   node.addHealthCheck(() =>
     tables.isMoving()
       ? [
           hostFinding(
             'RECORDS_MIGRATING',
-            'changes to users, buckets and flavors wait while the upgrade moves their records',
+            'the upgrade is moving records to five replicas. Some requests are slower meanwhile',
           ),
         ]
       : [],

@@ -216,15 +216,15 @@ export const indexPartitions: readonly string[] = Array.from({ length: 256 }, (_
 );
 
 export const openRecords = (tables: Tables): Records => ({
-  servers: tables.registers({ name: 'server' }),
-  boots: tables.rows({ name: 'server-boot' }),
-  bases: tables.rows({ name: 'server-base' }),
-  uefiVariables: tables.rows({ name: 'server-uefi' }),
-  index: tables.rows({ name: indexTable }),
-  byHost: tables.rows({ name: 'server-by-host' }),
+  servers: tables.registers({ name: 'server', wide: 6 }),
+  boots: tables.rows({ name: 'server-boot', wide: 6 }),
+  bases: tables.rows({ name: 'server-base', wide: 6 }),
+  uefiVariables: tables.rows({ name: 'server-uefi', wide: 6 }),
+  index: tables.rows({ name: indexTable, wide: 6 }),
+  byHost: tables.rows({ name: 'server-by-host', wide: 6 }),
   flavors: tables.registers({ name: 'flavor', wide: true }),
   flavorNames: tables.registers({ name: 'flavor-name', wide: true }),
-  keyPairs: tables.registers({ name: 'key-pair' }),
+  keyPairs: tables.registers({ name: 'key-pair', wide: 6 }),
 });
 
 /** Looks a server up in any project. */

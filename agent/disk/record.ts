@@ -126,7 +126,7 @@ export interface Records {
 }
 
 export const openRecords = (tables: Pick<Tables, 'registers'>): Records => {
-  const table = tables.registers<DiskRecord>({ name: 'disk' });
+  const table = tables.registers<DiskRecord>({ name: 'disk', wide: 6 });
   return {
     get: (id) => table.get(shardOf(id), id),
     change: (id, next) => table.change(shardOf(id), id, next) as Promise<ReturnType<typeof next>>,

@@ -7,7 +7,7 @@ import { hasCode, type ShoalError } from '../../proto/error.ts';
 import { newUuid } from '../../proto/ids.ts';
 import { secondMs } from '../../proto/units.ts';
 import type { Runtime } from '../runtime/ports.ts';
-import type { Tables } from '../table/port.ts';
+import type { RegisterSchema, Tables } from '../table/port.ts';
 
 /** The reservation of a host that died ends after this time. A write that holds one takes a few round trips. */
 export const reservationMs = 60 * secondMs;
@@ -38,10 +38,10 @@ const plus = (a: Amounts, b: Amounts): Amounts => ({ count: a.count + b.count, b
 
 export const openReservations = (
   { runtime, tables }: { readonly runtime: Runtime; readonly tables: Tables },
-  table: string,
+  schema: RegisterSchema,
 ): Reserve => {
   const { clock, timers, log } = runtime;
-  const queues = tables.registers<readonly Reservation[]>({ name: table });
+  const queues = tables.registers<readonly Reservation[]>(schema);
   const key = 'queue';
 
   /** Also drops the expired ones. */

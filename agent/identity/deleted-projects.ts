@@ -31,9 +31,9 @@ export interface DeletedProjects {
 const partition = 'all';
 const changeKind = 'deleted-project';
 
-/** `tables` must not make it wide: older hosts would not know where it stands. */
+/** `tables` must not put it into the first move: older hosts would not know where it stands. */
 export const openDeletedProjects = (clock: Clock, tables: Tables, directory: Directory): DeletedProjects => {
-  const rows = tables.registers<DeletedProjectRow>({ name: 'identity.deleted-project' });
+  const rows = tables.registers<DeletedProjectRow>({ name: 'identity.deleted-project', wide: 6 });
   return {
     async note(id, name) {
       const atMs = clock.wallMs();

@@ -52,7 +52,7 @@ export const openImageQuotas = (parts: {
   limitsOf(project: string): Promise<ImageLimits>;
 }) => {
   const { index, limitsOf } = parts;
-  const reserve = openReservations(parts, 'image-reservation');
+  const reserve = openReservations(parts, { name: 'image-reservation', wide: 6 });
 
   return {
     /** Runs the change that makes a project's images grow. Racing changes cannot exceed a quota. Throws TOO_LARGE. */

@@ -134,8 +134,8 @@ export const imagePartition = 'image';
 export const chunkUser = (id: Uuid, upload: Uuid): string => `image:${id}:${upload}`;
 
 export const openRecords = (tables: Tables): Records => ({
-  images: tables.registers<ImageRow>({ name: imageTable }),
-  manifests: tables.rows<ManifestRow>({ name: 'image-manifest' }),
+  images: tables.registers<ImageRow>({ name: imageTable, wide: 6 }),
+  manifests: tables.rows<ManifestRow>({ name: 'image-manifest', wide: 6 }),
   usedIds: openUsedIds(tables),
 });
 

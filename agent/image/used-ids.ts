@@ -24,7 +24,7 @@ export const idTaken = (id: string): ShoalError =>
   new ShoalError('CONFLICT', `Image ID ${id} already exists!`);
 
 export const openUsedIds = (tables: Tables): UsedIds => {
-  const ids: Registers<UsedId> = tables.registers({ name: 'image-id' });
+  const ids: Registers<UsedId> = tables.registers({ name: 'image-id', wide: 6 });
   return {
     async reserve(id, owner) {
       await ids.change(id, 'id', (old) => {

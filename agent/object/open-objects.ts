@@ -99,7 +99,7 @@ export const openObjects = (
     journal,
     seals,
     rates: openRates(runtime, () => settings.rateLimits ?? {}),
-    reserve: openReservations({ runtime, tables }, 'object-reservation'),
+    reserve: openReservations({ runtime, tables }, { name: 'object-reservation' }),
     members: members ?? { list: () => [] },
     delivery,
     codes: content.codes,

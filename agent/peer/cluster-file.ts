@@ -91,6 +91,7 @@ export const createCluster = async (
     secret: toBase64Url(chance.bytes(32)),
     topic: toBase64Url(chance.bytes(32)),
     format: newestFormat,
+    foundedFormat: newestFormat,
   };
   const clusterId = cluster.clusterId as ClusterId;
   const first = signStep(key, clusterId, {

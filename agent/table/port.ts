@@ -44,10 +44,10 @@ export interface Tally {
 
 interface TableSchema extends RecordSchema {
   /**
-   * Five replicas, for small records that most requests need (docs/design/wide-tables.md). Existing rows move once, at
-   * format 2: making a table wide after that needs a move of its own.
+   * Five replicas, for records that must survive any two hosts (docs/design/wide-tables.md). The rows move when the cluster
+   * reaches a format level: `true` stands for level 2, which takes no more tables. A released table cannot change this.
    */
-  readonly wide?: boolean;
+  readonly wide?: boolean | 6;
 }
 
 export interface RowSchema<Row> extends TableSchema {

@@ -6,6 +6,7 @@
  *   healer, anti-entropy, syncer       owners among themselves
  */
 import { ShoalError } from '../../proto/error.ts';
+import { firstFormat, newestFormat } from '../../proto/format.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { NamedRow } from '../../proto/message/row.ts';
 import { turn } from '../base/turn.ts';
@@ -75,7 +76,7 @@ export interface OpenTables extends Tables, LedKeys {
   heal(): void;
   stop(): Promise<void>;
   status(): TablesStatus;
-  /** True while an upgrade moves the wide tables, whose writes then wait. */
+  /** True while an upgrade moves rows to the wide tables. */
   isMoving(): boolean;
 }
 
@@ -87,6 +88,8 @@ export const openTables = (
     readonly members: Members;
     /** Default: the newest level. */
     readonly formats?: Formats;
+    /** The level at which the cluster was created. Default: the first, or the newest without `formats`. */
+    readonly foundedFormat?: number | undefined;
     /** A namespace of its own. */
     readonly keyValue: KeyValue;
     /** Runs the work after the I/O of this turn. The simulator has turns of its own. */
@@ -270,7 +273,7 @@ export const openTables = (
     families.set(family, [...(families.get(family) ?? []), name]);
     return routerOf(name);
   };
-  const plain: Tables = {
+  const plain: Tables & LedKeys = {
     rows<Row>(schema: RowSchema<Row>): Rows<Row> {
       claim(schema.name);
       const { name } = schema;
@@ -278,14 +281,16 @@ export const openTables = (
       return openRows(coordinator, nextStampAt, schema, router, fences.get(familyOf(name)));
     },
     registers: register,
+    keysLed: (table) => keysLed({ self, leaders: first, index }, table),
   };
   const wideWorld = { ...coordinator, rpc, keyValue, chance, log, lead, leaders: first, isWhole };
-  const wide = openWideTables({ ...wideWorld, stopping: stopping.signal }, plain);
+  const { foundedFormat = world.formats ? firstFormat : newestFormat } = world;
+  const wide = openWideTables({ ...wideWorld, foundedFormat, stopping: stopping.signal }, plain);
   return {
     rows: (schema) => (schema.wide ? wide : plain).rows(schema),
     registers: (schema) => (schema.wide ? wide : plain).registers(schema),
     isMoving: wide.isMoving,
-    keysLed: (table) => keysLed({ self, leaders: first, index }, table),
+    keysLed: wide.keysLed,
     start() {
       reindexer.start();
       whole.restore(stopping.signal).catch((thrown: unknown) => {

@@ -91,6 +91,8 @@ export const ClusterFacts = Type.Object({
   topic: Bytes32,
   /** The level that the cluster writes. */
   format: FormatLevel,
+  /** The level at which it was created. Clusters from before level 6 do not say. */
+  foundedFormat: FormatLevel,
 });
 export type ClusterFacts = Static<typeof ClusterFacts>;
 

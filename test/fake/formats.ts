@@ -1,9 +1,9 @@
 import { type Formats, fixedFormats } from '../../agent/membership/formats.ts';
 
-/** Format 1 until the test says that every host is upgraded. */
-export const risingFormats = (): Formats & { rise(): void } => {
+/** Format `from` until the test says that every host is upgraded. */
+export const risingFormats = (from = 1, to = 2): Formats & { rise(): void } => {
   const listeners = new Set<(level: number) => void>();
-  let level = 1;
+  let level = from;
   return {
     level: () => level,
     require: (needed, what) => fixedFormats(level).require(needed, what),
@@ -12,7 +12,7 @@ export const risingFormats = (): Formats & { rise(): void } => {
       return () => listeners.delete(listener);
     },
     rise() {
-      level = 2;
+      level = to;
       for (const listener of listeners) listener(level);
     },
   };

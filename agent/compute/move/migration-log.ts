@@ -46,7 +46,7 @@ const prunedMax = 4;
 const keyOf = (id: number): string => String(id).padStart(16, '0');
 
 export const openMigrationLog = ({ tables, runtime }: { tables: Tables; runtime: Runtime }): MigrationLog => {
-  const rows = tables.registers<Migration>({ name: 'server-migration' });
+  const rows = tables.registers<Migration>({ name: 'server-migration', wide: 6 });
   const nowMs = (): number => runtime.clock.wallMs();
   const warn = (error: unknown): void => runtime.log.warn('cannot record a migration', { error });
 

@@ -21,7 +21,7 @@ interface Displaced {
 }
 
 export const openDisplaced = (tables: Tables): Rows<Displaced> =>
-  tables.rows<Displaced>({ name: 'server-displaced' });
+  tables.rows<Displaced>({ name: 'server-displaced', wide: 6 });
 
 export interface ReturnParts extends MoverParts {
   readonly members: Members;

@@ -55,8 +55,8 @@ export const openGroups = (parts: {
   readonly ledger: Ledger;
 }): Groups => {
   const { records, ledger, quotas, formats } = parts;
-  const groups = parts.tables.registers<ServerGroup>({ name: 'server-group' });
-  const index = parts.tables.rows<ServerRef>({ name: 'server-group-index' });
+  const groups = parts.tables.registers<ServerGroup>({ name: 'server-group', wide: 6 });
+  const index = parts.tables.rows<ServerRef>({ name: 'server-group-index', wide: 6 });
   const nowMs = (): number => parts.runtime.clock.wallMs();
 
   const change = ({ projectId, id }: GroupRef, next: (group: ServerGroup) => ServerGroup) =>

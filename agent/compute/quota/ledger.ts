@@ -77,7 +77,7 @@ const adding = (stored: Stored | undefined, added: readonly Item[]): Item[] => {
 };
 
 export const openLedger = (tables: Tables): Ledger => {
-  const registers = tables.registers<Stored>({ name: 'compute-ledger' });
+  const registers = tables.registers<Stored>({ name: 'compute-ledger', wide: 6 });
 
   const repair = async ({ owner, kind, recorded }: Account): Promise<void> => {
     const before = unpack(await registers.get(owner, kind));

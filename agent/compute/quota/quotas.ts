@@ -78,7 +78,7 @@ export const openQuotas = ({
   readonly tables: Tables;
   readonly formats: Formats;
 }): Quotas => {
-  const projects = tables.registers<Overrides>({ name: 'compute-quota' });
+  const projects = tables.registers<Overrides>({ name: 'compute-quota', wide: 6 });
   const classes = tables.registers<Partial<Limits>>({ name: 'compute-quota-class', wide: true });
 
   const ofClass = async (name: string): Promise<Limits> =>

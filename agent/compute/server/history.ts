@@ -60,10 +60,10 @@ export const openHistory = (parts: {
   readonly formats: Formats;
 }): History => {
   const { runtime, tables, formats } = parts;
-  const events = tables.rows<ActionEvent | TaskEnd>({ name: 'server-event' });
-  const deleted = tables.rows<Server>({ name: deletedTable });
+  const events = tables.rows<ActionEvent | TaskEnd>({ name: 'server-event', wide: 6 });
+  const deleted = tables.rows<Server>({ name: deletedTable, wide: 6 });
   /** Under a server's id, its project. Under `indexKey`, one row for each project that has deleted servers. */
-  const index = tables.rows<ServerRef>({ name: 'server-deleted-index' });
+  const index = tables.rows<ServerRef>({ name: 'server-deleted-index', wide: 6 });
   const isKept = (): boolean => formats.level() >= 2;
 
   const dropOldest = async (serverId: string, count: number): Promise<void> => {

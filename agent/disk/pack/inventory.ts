@@ -52,7 +52,7 @@ export const openInventory = (
   records: Records,
   chunks: SingleChunks,
 ): Inventory => {
-  const rows = tables.rows<Item>({ name: 'disk.chunk' });
+  const rows = tables.rows<Item>({ name: 'disk.chunk', wide: 6 });
   return {
     isWellPlaced: chunks.isWellPlaced,
     async store(disk, item, body) {

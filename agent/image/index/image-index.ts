@@ -57,9 +57,9 @@ export const openImageIndex = (parts: {
 }): ImageIndex => {
   const { tables, formats, images } = parts;
   const { clock, log } = parts.runtime;
-  const entries = tables.rows<IndexEntry>({ name: 'image-index', weight: ({ bytes = 0 }) => bytes });
-  const notes = tables.rows<ChangeNote>({ name: noteTable });
-  const builds = tables.registers<{ readonly atMs: number }>({ name: 'image-index-build' });
+  const entries = tables.rows<IndexEntry>({ name: 'image-index', wide: 6, weight: ({ bytes = 0 }) => bytes });
+  const notes = tables.rows<ChangeNote>({ name: noteTable, wide: 6 });
+  const builds = tables.registers<{ readonly atMs: number }>({ name: 'image-index-build', wide: 6 });
   const scan = () => walkRows(images, imagePartition, { limit: scanPageRows });
   let wasBuilt = false;
 

@@ -47,7 +47,10 @@ const checkUnique = (all: readonly { readonly name: string }[]): void => {
 };
 
 export const openNamespaces = (tables: Tables, formats: Formats): Namespaces => {
-  const catalog = tables.registers<{ readonly namespaces: readonly Namespace[] }>({ name: 'image-metadefs' });
+  const catalog = tables.registers<{ readonly namespaces: readonly Namespace[] }>({
+    name: 'image-metadefs',
+    wide: 6,
+  });
   const key = ['catalog', 'namespaces'] as const;
 
   const list: Namespaces['list'] = async (principal) => {

@@ -113,7 +113,8 @@ export const placeFinder = (ring: Counts & Pick<Ring, 'partitionOf'>) => {
       return root < roots ? atDepth(named, ring.splits) : root % (roots + wideCount);
     }
     const partition = ring.partitionOf(`${familyOf(table)}\0${partitionKey}`);
-    return table.startsWith(widePrefix) ? roots + (partition % wideCount) : fromRing(ring, partition);
+    const isWide = wideCount > 0 && table.startsWith(widePrefix);
+    return isWide ? roots + (partition % wideCount) : fromRing(ring, partition);
   };
   const locator = (table: string, partitionKey: string): (() => Partition) => {
     let [splits, partition] = [-1, 0];

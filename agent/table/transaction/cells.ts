@@ -59,8 +59,10 @@ export class Cells {
 
   constructor(runtime: Runtime, tables: Tables, { name, tableNames }: StoreSchema) {
     this.runtime = runtime;
-    this.tables = new Map(tableNames.map((table) => [table, tables.registers({ name: `${name}.${table}` })]));
-    this.records = tables.registers({ name: `${name}.transaction` });
+    this.tables = new Map(
+      tableNames.map((table) => [table, tables.registers({ name: `${name}.${table}`, wide: 6 })]),
+    );
+    this.records = tables.registers({ name: `${name}.transaction`, wide: 6 });
   }
 
   get([table, partitionKey, sortKey]: Key): Promise<Cell | undefined> {

@@ -12,7 +12,7 @@ import type { KeyValueReader } from '../../store/key-value.ts';
 import type { RowRing } from '../growth/row-ring.ts';
 import { groupsPrefix, justAfter } from '../storage/keys.ts';
 import { listGroups } from '../storage/row-store.ts';
-import { wideFormat } from './stage.ts';
+import { firstMove } from './moves.ts';
 
 const method = 'table.groups';
 const hostsAtOnce = 8;
@@ -49,7 +49,7 @@ export const openGroupList = (world: GroupListWorld): ListGroups => {
   const { rpc, ring, stopping } = world;
 
   const answer = (asker: HostId, { layout, tables, from }: Static<typeof Request>): Static<typeof Answer> => {
-    world.formats.require(wideFormat, 'list the records to move');
+    world.formats.require(firstMove.format, 'list the records to move');
     ring.checkVersion(asker, layout);
     if (stopping.aborted || !world.isWhole())
       throw new ShoalError('BUSY', 'Cannot list the records to move: this host is recovering or stopping');

@@ -1,32 +1,25 @@
 /**
- * Moves the rows of wide tables out of the ordinary partitions: freeze, copy, switch, delete the originals.
- * Every step can be repeated, and several hosts may run the steps at once.
+ * Runs one move to its end in the background. Every step can be repeated, and several hosts may run the steps at once.
+ *
+ *   first move    freeze, copy all rows, switch, delete the originals
+ *   online move   freeze, move the rows that nobody has used yet, switch
  */
+import { minuteMs, secondMs } from '../../../proto/units.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { Chance, Clock } from '../../runtime/ports.ts';
-import type { Entry, Registers } from '../port.ts';
 import type { Leaders } from '../registers/leaders.ts';
-import { type GroupListWorld, openGroupList } from './list-groups.ts';
-import { type Stage, wideFormat } from './stage.ts';
+import type { GroupListWorld, ListGroups } from './list-groups.ts';
+import type { Move } from './moves.ts';
+import type { MovingTable } from './moving-table.ts';
+import type { Stage, StageWorld } from './stage.ts';
 
-/** Time for the other hosts to learn the format level and finish their writes, which the freeze would fail. */
-const drainMs = 1_000;
-/** One host moves the rows. If it has not finished by then, a few others join in. */
-const helpAfterMs = 30_000;
+/** One host moves the rows. If it has not finished by then, a few others join in: soon, if writers are waiting. */
+const helpAfterMs = { first: 30 * secondMs, online: 10 * minuteMs };
 const retry = { baseMs: 50, capMs: 2_000 };
-/** 8 × 32 rows are in flight at most. */
 const groupsAtOnce = 8;
-const pageRows = 32;
 
-export interface MovingTable<Row = unknown> {
-  readonly old: Pick<Registers<Row>, 'range'>;
-  /** Must lose against any change made after the switch, however late it arrives. */
-  copy(partitionKey: string, entry: Entry<Row>): Promise<void>;
-  deleteOld(partitionKey: string, entry: Entry<Row>): Promise<unknown>;
-}
-
-export interface MoverWorld extends GroupListWorld {
+export interface MoverWorld extends GroupListWorld, Pick<StageWorld, 'foundedFormat'> {
   readonly leaders: Pick<Leaders, 'of'>;
   readonly clock: Clock;
   readonly chance: Chance;
@@ -35,55 +28,40 @@ export interface MoverWorld extends GroupListWorld {
 export interface Mover {
   start(): void;
   /** Resolves once `stopping` has ended the work. */
-  stopped(): Promise<void>;
-  /** True while writes to wide tables have to wait. */
+  stopped(): Promise<unknown>;
+  /** True from when the move is due until the switch. */
   isMoving(): boolean;
 }
 
 export const openMover = (
-  world: MoverWorld,
+  world: MoverWorld & { readonly listGroups: ListGroups },
+  { format, isOnline }: Move,
   stage: Stage,
   tables: ReadonlyMap<string, MovingTable>,
 ): Mover => {
   const { ring, formats, timers, clock, log, stopping } = world;
-  const listGroups = openGroupList(world);
   let running: Promise<void> | undefined;
   let isMoving = false;
 
-  const forEachRow = async (action: 'copy' | 'deleteOld'): Promise<void> => {
-    await mapLimit(
-      await listGroups([...tables.keys()]),
-      groupsAtOnce,
-      async ({ table: name, partitionKey }) => {
-        const table = tables.get(name);
-        if (!table) return;
-        let after: string | undefined;
-        do {
-          stopping.throwIfAborted();
-          const page = await table.old.range(partitionKey, {
-            limit: pageRows,
-            ...(after !== undefined && { after }),
-          });
-          await Promise.all(page.entries.map((entry) => table[action](partitionKey, entry)));
-          after = page.more ? page.entries.at(-1)?.sortKey : undefined;
-        } while (after !== undefined);
-      },
-    );
+  const forEachGroup = async (work: (table: MovingTable, key: string) => Promise<void>): Promise<void> => {
+    await mapLimit(await world.listGroups([...tables.keys()]), groupsAtOnce, async (group) => {
+      const table = tables.get(group.table);
+      if (table) await work(table, group.partitionKey);
+    });
   };
 
   const move = async (): Promise<void> => {
-    const isNewCluster = (await listGroups([...tables.keys()])).length === 0;
-    if (!isNewCluster) await timers.sleep(drainMs, stopping);
     await stage.freeze();
-    await forEachRow('copy');
-    await stage.advance('moved');
+    const isSwitched = async (): Promise<boolean> => (await stage.progress()) !== undefined;
+    await forEachGroup((table, key) => (isOnline ? table.moveGroup(key) : table.copyGroup(key, isSwitched)));
+    await stage.advance(isOnline ? 'cleaned' : 'moved');
     isMoving = false;
-    log.info('wide tables are in place');
+    log.info('wide tables are in place', { format });
   };
 
   const isMover = (waitedMs: number): boolean => {
     const [partition = 0] = ring.partitions;
-    return waitedMs < helpAfterMs
+    return waitedMs < helpAfterMs[isOnline ? 'online' : 'first']
       ? world.leaders.of({ partition }) === ring.self
       : ring.owners(partition).includes(ring.self);
   };
@@ -95,7 +73,8 @@ export const openMover = (
     if (progress === 'cleaned') return true;
     if (!isMover(waitedMs)) return false;
     if (isMoving) await move();
-    await forEachRow('deleteOld');
+    if (isOnline) return true;
+    await forEachGroup((table, key) => table.deleteGroup(key));
     await stage.advance('cleaned');
     return true;
   };
@@ -107,15 +86,16 @@ export const openMover = (
         await timers.sleep(backoffMs(attempts, { ...retry, random: world.chance.random }), stopping);
         if (await attempt(clock.monotonicMs() - startMs)) return;
       } catch (error) {
-        if (isMoving && !stopping.aborted) log.info('cannot move the wide tables yet', { error });
+        if (isMoving && !stopping.aborted) log.info('cannot move the wide tables yet', { format, error });
       }
   };
   const runIfDue = (): void => {
-    if (tables.size > 0 && formats.level() >= wideFormat) running ??= run();
+    if (tables.size > 0 && formats.level() >= format) running ??= run();
   };
 
   return {
     start() {
+      if (world.foundedFormat >= format) return;
       stopping.addEventListener('abort', formats.onChange(runIfDue));
       runIfDue();
     },

@@ -1,99 +1,126 @@
 /**
- * Tables whose schema says `wide` (docs/design/wide-tables.md). Each is two plain tables: the one of format 1 and
+ * Tables whose schema says `wide` (docs/design/wide-tables.md). Each is two plain tables: the one of older formats and
  * one in the wide partitions. `stage.ts` chooses between them.
  */
-import { ShoalError } from '../../../proto/error.ts';
 import { migratingCodec } from '../../membership/migrations.ts';
-import { changeRoundsMax } from '../limits.ts';
-import type { RegisterSchema, Registers, RowSchema, Rows, Tables } from '../port.ts';
-import { seenOf } from '../registers/joint-change.ts';
-import type { Lead } from '../registers/lead.ts';
-import { digest, type FindPlace, isSubTable, type Place, wideName } from '../storage/keys.ts';
-import { changeIdBytes, unwrapValue, wrapValue } from '../storage/row.ts';
-import { type Mover, type MoverWorld, type MovingTable, openMover } from './mover.ts';
-import { openStage } from './stage.ts';
+import type { LedKeys, RegisterSchema, Registers, RowSchema, Rows, Tables } from '../port.ts';
+import { isSubTable, wideName } from '../storage/keys.ts';
+import { type CopyWorld, lwwCopier, registerCopier } from './copy-row.ts';
+import { openGroupList } from './list-groups.ts';
+import { type Mover, type MoverWorld, openMover } from './mover.ts';
+import { firstMove, type Move, secondMove } from './moves.ts';
+import { type MovingTable, movingTable, type RowSteps } from './moving-table.ts';
+import { openStage, type Places, type Progress } from './stage.ts';
+
+const stageTable = 'table-move';
+
+/** An old register that is being moved. A change that began before the freeze can neither replace nor delete it. */
+interface Sealed<Row> {
+  readonly sealedForMove: Row;
+}
+const isSealed = (row: unknown): row is Sealed<unknown> =>
+  typeof row === 'object' && row !== null && 'sealedForMove' in row;
+
+const seal = async <Row>(old: Registers<unknown>, key: string, sortKey: string): Promise<Row | undefined> => {
+  const sealed = await old.change(key, sortKey, (row) =>
+    row === undefined || isSealed(row) ? row : { sealedForMove: row },
+  );
+  return (sealed as Sealed<Row> | undefined)?.sealedForMove;
+};
 
 export const openWideTables = (
-  world: MoverWorld & { readonly lead: Lead; readonly findPlace: FindPlace },
-  plain: Tables,
-): Tables & Mover => {
-  const stage = openStage({ ...world, registers: plain.registers });
-  const moving = new Map<string, MovingTable>();
-  const mover = openMover(world, stage, moving);
-  /** Below the stamp of any real write, so a late copy changes nothing. */
-  const oldestStamp = { wallMs: 1, count: 0, host: world.ring.self };
+  world: MoverWorld & CopyWorld,
+  plain: Tables & LedKeys,
+): Tables & LedKeys & Mover => {
+  const listGroups = openGroupList(world);
+  const registers = {
+    frozen: plain.registers<true>({ name: stageTable }),
+    moved: plain.registers<Progress>({ name: wideName(stageTable) }),
+  };
+  const openMove = (move: Move) => {
+    const stage = openStage(world, move, registers);
+    const tables = new Map<string, MovingTable>();
+    return { stage, tables, mover: openMover({ ...world, listGroups }, move, stage, tables) };
+  };
+  const moves = [openMove(firstMove), openMove(secondMove)] as const;
   let isStarted = false;
 
-  const add = <Row>(name: string, table: MovingTable<Row>): void => {
-    if (isStarted)
-      throw new Error(`wide table "${name}" is opened after the start, so the move would miss it`);
-    moving.set(name, table);
-  };
-
-  /**
-   * `Registers.change` cannot tell a deleted register from one that was never written, and would bring a deleted
-   * record back. This replaces only an empty value from before the switch, and no value ever recurs.
-   */
-  const copyRegister = async (place: Place, sortKey: string, bytes: Uint8Array): Promise<void> => {
-    let seen = seenOf(null, true);
-    for (let round = 0; round < changeRoundsMax; round++) {
-      const value = wrapValue(world.chance.bytes(changeIdBytes), bytes);
-      const set = { expected: seen.value && digest(seen.value), value, replaces: null, base: null };
-      const outcome = await world.lead({ place, sortKey, set, isLoser: false }, seen.lineage);
-      seen = seenOf(outcome, true);
-      if (outcome.kind !== 'stale' || unwrapValue(seen.value) || (await stage.progress())) return;
-    }
-    throw new ShoalError('CONTENDED', `Cannot copy a record of table "${place.table}": it keeps changing`);
+  /** Returns the ways to reach one row, and all rows of a partition key. */
+  const add = <Row, Table>(schema: RegisterSchema, places: Places<Table>, steps: RowSteps<Row>) => {
+    const { stage, tables } = moves[schema.wide === secondMove.format ? 1 : 0];
+    if (isStarted && !stage.isKnownMoved())
+      throw new Error(`wide table "${schema.name}" is opened after the start, so the move would miss it`);
+    const moving = movingTable(steps, world.stopping);
+    tables.set(schema.name, moving);
+    return {
+      read: <T>(key: string, sortKey: string, work: (table: Table) => Promise<T>) =>
+        stage.read(places, () => moving.moveRow(key, sortKey), work),
+      write: <T>(key: string, sortKey: string, work: (table: Table) => Promise<T>) =>
+        stage.write(places, () => moving.moveRow(key, sortKey), work),
+      readGroup: <T>(key: string, work: (table: Table) => Promise<T>) =>
+        stage.read(places, () => moving.moveGroup(key), work),
+    };
   };
 
   return {
-    ...mover,
     start() {
       isStarted = true;
-      mover.start();
+      for (const { mover } of moves) mover.start();
+    },
+    stopped: () => Promise.all(moves.map(({ mover }) => mover.stopped())),
+    isMoving: () => moves.some(({ mover }) => mover.isMoving()),
+
+    async *keysLed(name) {
+      const stage = moves.find(({ tables }) => tables.has(name))?.stage;
+      if (!stage) return yield* plain.keysLed(name);
+      if (stage.isKnownMoved()) return yield* plain.keysLed(wideName(name));
+      // The old place comes first, so that a key which moves meanwhile is not missed.
+      const oldKeys = new Set(await Array.fromAsync(plain.keysLed(name)));
+      yield* oldKeys;
+      for await (const key of plain.keysLed(wideName(name))) if (!oldKeys.has(key)) yield key;
     },
 
     registers<Row>(schema: RegisterSchema): Registers<Row> {
       const name = wideName(schema.name);
-      const places = { old: plain.registers<Row>(schema), wide: plain.registers<Row>({ ...schema, name }) };
-      const { encode } = migratingCodec<Row>(schema, world.formats);
-      add(schema.name, {
-        old: places.old,
-        copy: (key, { sortKey, row }) => copyRegister(world.findPlace(name, key), sortKey, encode(row)),
-        deleteOld: (key, { sortKey }) => places.old.change(key, sortKey, () => undefined),
+      const old = plain.registers<Row>(schema);
+      const places = { old, wide: plain.registers<Row>({ ...schema, name }) };
+      const { read, write, readGroup } = add(schema, places, {
+        old,
+        copy: registerCopier(world, name, migratingCodec<Row>(schema, world.formats).encode),
+        take: (key, sortKey) => seal<Row>(old as Registers<unknown>, key, sortKey),
+        deleteOld: (key, sortKey) => old.change(key, sortKey, () => undefined),
       });
       return {
-        get: (...args) => stage.read(places, (table) => table.get(...args)),
-        range: (...args) => stage.read(places, (table) => table.range(...args)),
-        change: (...args) => stage.write(places, (table) => table.change(...args)),
+        get: (key, sortKey) => read(key, sortKey, (table) => table.get(key, sortKey)),
+        range: (key, range) => readGroup(key, (table) => table.range(key, range)),
+        change: (key, sortKey, next) =>
+          write(key, sortKey, (table) =>
+            table.change(key, sortKey, table === old ? (row) => (isSealed(row) ? row : next(row)) : next),
+          ),
       };
     },
 
     rows<Row>(schema: RowSchema<Row>): Rows<Row> {
       if (schema.splits || isSubTable(schema.name))
         throw new Error(`wide table "${schema.name}" can neither split nor be a sub-table`);
-      const places = {
-        old: plain.rows(schema),
-        wide: plain.rows({ ...schema, name: wideName(schema.name) }),
-      };
-      add(schema.name, {
-        old: places.old,
-        copy: (key, { sortKey, row }) => places.wide.putAt(key, sortKey, row, oldestStamp),
-        deleteOld: (key, { sortKey }) => places.old.delete(key, sortKey),
-      });
-      const putAt: Rows<Row>['putAt'] = (...args) => stage.write(places, (table) => table.putAt(...args));
+      const name = wideName(schema.name);
+      const [old, wide] = [plain.rows(schema), plain.rows({ ...schema, name })];
+      const steps = { old, copy: lwwCopier(world, name, wide), take: old.get, deleteOld: old.delete };
+      const { read, write, readGroup } = add(schema, { old, wide }, steps);
+      const putAt: Rows<Row>['putAt'] = (key, sortKey, ...rest) =>
+        write(key, sortKey, (table) => table.putAt(key, sortKey, ...rest));
       return {
         // The methods that are not replaced below are for split tables and sub-tables.
-        ...places.wide,
-        get: (...args) => stage.read(places, (table) => table.get(...args)),
-        range: (...args) => stage.read(places, (table) => table.range(...args)),
-        tally: (...args) => stage.read(places, (table) => table.tally(...args)),
-        digest: (...args) => stage.read(places, (table) => table.digest(...args)),
-        put: (...args) => stage.write(places, (table) => table.put(...args)),
-        delete: (...args) => stage.write(places, (table) => table.delete(...args)),
+        ...wide,
+        get: (key, sortKey) => read(key, sortKey, (table) => table.get(key, sortKey)),
+        range: (key, range) => readGroup(key, (table) => table.range(key, range)),
+        tally: (key) => readGroup(key, (table) => table.tally(key)),
+        digest: (key) => readGroup(key, (table) => table.digest(key)),
+        put: (key, sortKey, row) => write(key, sortKey, (table) => table.put(key, sortKey, row)),
+        delete: (key, sortKey) => write(key, sortKey, (table) => table.delete(key, sortKey)),
         putAt,
         async getForPut(key, sortKey) {
-          const found = await stage.read(places, (table) => table.getForPut(key, sortKey));
+          const found = await read(key, sortKey, (table) => table.getForPut(key, sortKey));
           return { ...found, put: (row) => putAt(key, sortKey, row, found.stamp()) };
         },
       };

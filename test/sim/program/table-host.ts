@@ -38,21 +38,22 @@ export interface TableHostOptions {
   readonly partitionCount: number;
   /** So many disks of it were lost. */
   readonly life: number;
-  /** Makes the tables wide. At this time the host reaches format 2. */
+  /** Makes the tables wide. At this time the host reaches the format of their move. */
   readonly wideAtMs?: number;
+  readonly wideFormat?: 2 | 6;
   readonly parts: ClusterParts;
   readonly watch: LogWatch;
 }
 
 export const tableHost = (host: Host, options: TableHostOptions): TableHost => {
   const { everyone, parts, watch, wideAtMs } = options;
-  const wide = wideAtMs !== undefined;
+  const wide = wideAtMs !== undefined && (options.wideFormat === 6 ? 6 : true);
   const peer = simPeer(host, everyone);
   const runtime = shellRuntime(host, watch);
   const known = layouts(options.versions);
   const own = testRing(host.id, known, options.partitionCount, options.life, wide ? 2 : 0);
-  const formats = risingFormats();
-  if (wide && wideAtMs > host.world.nowMs())
+  const formats = risingFormats(1, options.wideFormat);
+  if (wideAtMs !== undefined && wideAtMs > host.world.nowMs())
     runtime.timers.after(wideAtMs - host.world.nowMs(), formats.rise);
   else formats.rise();
   const ring = instead<Ring>(own, {

@@ -121,6 +121,7 @@ export const runTables = async (world: World, given: ClusterParts, shape: Tables
   const owners = movingOwners(world, ids, () => nodes, shape.isWide ? 5 : 3);
   const slowDisks = random.chance(0.3);
   const upgradeMs = shape.isWide && new Map(ids.map((id) => [id, random.between(8, 10) * secondMs]));
+  const wideFormat = shape.isWide && random.pick([2, 6, 6] as const);
   for (const id of ids)
     nodes.push(
       node(
@@ -129,7 +130,7 @@ export const runTables = async (world: World, given: ClusterParts, shape: Tables
         (host) =>
           tableHost(host, {
             ...{ everyone: ids, versions: owners.versions, partitionCount, parts },
-            ...(upgradeMs && { wideAtMs: upgradeMs.get(id) }),
+            ...(upgradeMs && { wideAtMs: upgradeMs.get(id), wideFormat }),
             life: lives.get(id) ?? 0,
             watch(level, message, fields) {
               if (message === 'cleared deleted registers') world.fault('cleared registers');

@@ -1,6 +1,6 @@
 /**
- * Wide tables on 5 to 7 hosts, under the faults of `names.ts`. The run starts at format 1 and each host reaches format 2
- * at a moment of its own, so the rows move while clients use them.
+ * Wide tables on 5 to 7 hosts, under the faults of `names.ts`. The run starts at format 1 and each host reaches the
+ * format of the first or the second move at a moment of its own, so the rows move while clients use them.
  */
 import { fairWeather } from '../network.ts';
 import { soundParts } from '../program/cluster-host.ts';
