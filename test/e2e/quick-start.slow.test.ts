@@ -33,7 +33,8 @@ skipIf(test, qemuMissing() || (process.getuid() !== 0 && 'it needs root'))(
       if (status !== 0) throw new Error(`${commands} ended with ${status}: ${err}`);
       return out;
     };
-    const hostOfServer = async () => /shoal-\d/.exec(await sh('shoal server show dory --output json'))[0];
+    const hostOfServer = async () =>
+      JSON.parse(await sh('shoal server show dory --output json'))['OS-EXT-SRV-ATTR:host'];
     const untilGreen = () =>
       eventually('green', patienceMs, async () => (await cloud.health()).status === 'green');
 
