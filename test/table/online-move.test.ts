@@ -1,8 +1,10 @@
 /** The move of format 6. `wide.test.ts` has that of format 2. */
 import test from 'ava';
+import { migratingCodec } from '../../agent/membership/migrations.ts';
 import { systemChance } from '../../agent/runtime/system/chance.ts';
 import { sub } from '../../agent/store/namespace.ts';
 import { readCutoff } from '../../agent/table/gc/cutoff.ts';
+import { rowBytesMax } from '../../agent/table/limits.ts';
 import { placeFinder } from '../../agent/table/storage/keys.ts';
 import { listGroups } from '../../agent/table/storage/row-store.ts';
 import { openTransactions } from '../../agent/table/transaction/open-store.ts';
@@ -133,6 +135,15 @@ test('online move: nobody waits for the mover, and lists, tallies and sweepers s
   mover.release();
   await until(hasMoved);
   await check(hosts[0]);
+});
+
+test('online move: a register of the largest size moves too', async (t) => {
+  const { hosts, on, formats } = await movingCluster(t);
+  const { disks } = on.get(hosts[0]);
+  const overhead = migratingCodec({ name: 'disk' }).encode('x'.repeat(100_000)).length - 100_000;
+  await disks.change('key', '', () => 'x'.repeat(rowBytesMax - overhead));
+  formats.rise();
+  t.is(await disks.change('key', '', (row) => row.length), rowBytesMax - overhead);
 });
 
 test('online move: a host that lags in level follows the rows', async (t) => {

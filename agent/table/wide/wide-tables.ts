@@ -10,23 +10,10 @@ import { openGroupList } from './list-groups.ts';
 import { type Mover, type MoverWorld, openMover } from './mover.ts';
 import { firstMove, type Move, secondMove } from './moves.ts';
 import { type MovingTable, movingTable, type RowSteps } from './moving-table.ts';
+import { isSealed, seal } from './seal.ts';
 import { openStage, type Places, type Progress } from './stage.ts';
 
 const stageTable = 'table-move';
-
-/** An old register that is being moved. A change that began before the freeze can neither replace nor delete it. */
-interface Sealed<Row> {
-  readonly sealedForMove: Row;
-}
-const isSealed = (row: unknown): row is Sealed<unknown> =>
-  typeof row === 'object' && row !== null && 'sealedForMove' in row;
-
-const seal = async <Row>(old: Registers<unknown>, key: string, sortKey: string): Promise<Row | undefined> => {
-  const sealed = await old.change(key, sortKey, (row) =>
-    row === undefined || isSealed(row) ? row : { sealedForMove: row },
-  );
-  return (sealed as Sealed<Row> | undefined)?.sealedForMove;
-};
 
 export const openWideTables = (
   world: MoverWorld & CopyWorld,

@@ -1,0 +1,73 @@
+/** Which of the services' tables are wide (docs/design/wide-tables.md). */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test from 'ava';
+import { openContext } from '../../agent/compose/context.ts';
+import { openCore } from '../../agent/compose/core.ts';
+import { initHost } from '../../agent/compose/host.ts';
+import { openNode } from '../../agent/compose/node.ts';
+import { openOperatorListeners } from '../../agent/compose/operator-listeners.ts';
+import { openServices } from '../../agent/compose/services.ts';
+import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
+import { takePorts } from '../ports.ts';
+
+/** Hosts of formats 2 to 5 move exactly these, so the list can never change. */
+const firstMove = `compute-fleet, compute-quota-class, flavor, flavor-name, host-lease, identity.access-rule,
+  identity.application_credential, identity.application_credential-name,
+  identity.application_credential-place, identity.bootstrap, identity.catalog-share,
+  identity.catalog-share-on, identity.child, identity.consumer, identity.credential,
+  identity.credential-of, identity.domain, identity.domain-config, identity.domain-name,
+  identity.domain-place, identity.endpoint, identity.endpoint_group, identity.grant,
+  identity.grant-on, identity.group, identity.group-name, identity.group-place, identity.implied,
+  identity.limit, identity.lockout, identity.oauth-given, identity.policy, identity.project,
+  identity.project-name, identity.project-place, identity.region, identity.registered-limit,
+  identity.request token, identity.revoked, identity.role, identity.role-name,
+  identity.role-place, identity.service, identity.trust, identity.trust-on, identity.user,
+  identity.user-name, identity.user-place, invite, object-account, object-bucket, object-container`.split(
+  /,\s+/,
+);
+
+/** Two hosts down may stop these. Every other table must say `wide: 6`. */
+const ordinary = `object, object-event, object-event-queue, object-expiry, object-guard, object-lifecycle,
+  object-lock, object-multipart, object-part, object-post, object-reservation, object/version`.split(/,\s+/);
+
+test('tables: all are wide, except those of objects', async (t) => {
+  await using parts = new AsyncDisposableStack();
+  const directory = await mkdtemp(join(tmpdir(), 'shoal-tables-'));
+  parts.defer(() => rm(directory, { recursive: true }));
+  const runtime = systemRuntime({ level: 'error' });
+  await initHost(
+    { runtime },
+    { data: directory, address: '127.0.0.1', port: String(await takePorts(10)) },
+    'shoal',
+  );
+  const stopping = new AbortController();
+  const core = await openCore(
+    await openNode(openContext({ runtime, directory, stopping: stopping.signal }, parts)),
+  );
+  const declared = [];
+  for (const kind of ['rows', 'registers']) {
+    const open = core.tables[kind];
+    core.tables[kind] = (schema) => {
+      declared.push(schema);
+      return open(schema);
+    };
+  }
+  openOperatorListeners(core, await openServices(core), () => false);
+  stopping.abort();
+
+  const namesOf = (wanted) =>
+    declared.flatMap(({ name, wide = false }) => (wide === wanted ? name : [])).sort();
+  t.deepEqual(namesOf(false), ordinary);
+  t.deepEqual(namesOf(true), firstMove);
+  for (const name of [
+    'disk',
+    'disk.chunk',
+    'server',
+    'image',
+    'network.transaction',
+    'block-storage.transaction',
+  ])
+    t.true(namesOf(6).includes(name), name);
+});
