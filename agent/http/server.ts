@@ -14,6 +14,7 @@ import findMyWay from 'find-my-way';
 import { ShoalError } from '../../proto/error.ts';
 import { type ApiName, apiPrefix, type Method, prefixesOf, type Route } from '../../proto/rest/route.ts';
 import type { Runtime } from '../runtime/ports.ts';
+import { checkingAnswers } from './check-answer.ts';
 import { type Desk, exchanger, type Work } from './exchange.ts';
 import { type Frontend, plainFrontend } from './frontend.ts';
 import { httpServer } from './http-server.ts';
@@ -176,7 +177,7 @@ export const openHttp = (
   return {
     serve<R extends Route>(route: R, handler: Handler<R>) {
       served.push(route);
-      const work = routeWork(desk, route, handler);
+      const work = routeWork(desk, route, checkingAnswers(route, handler));
       for (const prefix of prefixesOf(route.api)) {
         const place = placeAt(route.api, `${prefix}${route.path}`);
         place.exact ||= route.exact === true;

@@ -119,8 +119,10 @@ export const openImages = (
 
   http.shapeErrors('image', glanceShape);
   const api = frame(http, journal);
-  for (const route of Object.values(imageRoutes))
-    api.serve<Route>(route, (request) => (handlers[route.name] as Serve)(context, request));
+  for (const [name, route] of Object.entries(imageRoutes))
+    api.serve<Route>(route, (request) =>
+      (handlers[name as keyof typeof imageRoutes] as Serve)(context, request),
+    );
   const sweeper = startSweeper(context, { tables, records, index });
   return {
     ...imageService(context, openPreparer(writing, join(parts.directory, 'image-conversion'))),

@@ -1,6 +1,9 @@
 /** Glance's metadata definitions: a catalog of the properties that images, flavors and other resources may have. */
-import { type Static, type TSchema, Type } from 'typebox';
-import { type Method, type Route, route } from './route.ts';
+
+import { type Static, type TObject, type TProperties, type TSchema, Type } from 'typebox';
+import { each, ListOf, Many, MapOf, One, open, optional, Str } from './answer.ts';
+import { Listing } from './image-answers.ts';
+import { type Method, route } from './route.ts';
 
 const Name = Type.String({ minLength: 1, maxLength: 80 });
 const Text = (maxLength: number) => Type.Optional(Type.Union([Type.String({ maxLength }), Type.Null()]));
@@ -14,7 +17,6 @@ const Definition = Type.Object({
 });
 const Definitions = Type.Optional(Type.Record(Type.String(), Definition, { propertyNames: Name }));
 
-const open = { additionalProperties: true };
 export const metadefItems = {
   property: Type.Object({ name: Name, ...Definition.properties }, open),
   object: Type.Object({
@@ -41,8 +43,17 @@ export const MetadefNamespace = Type.Object({
 });
 export type MetadefNamespace = Static<typeof MetadefNamespace>;
 
+const stamps = optional(each(Str, 'created_at', 'updated_at', 'self', 'schema'));
+const Shown = <Fields extends TProperties>({ properties }: TObject<Fields>) =>
+  Type.Object({ ...properties, ...stamps }, open);
+const Namespace = Shown(MetadefNamespace);
+const Association = Shown(metadefItems.resource_type);
+const Property = Shown(metadefItems.property);
+const ShownObject = Shown(metadefItems.object);
+const Tag = Shown(metadefItems.tag);
+
 /** Anyone in a project may read them, and only an admin may change them. */
-const plain = <const Name extends string>(name: Name, method: Method, path: string, status: number) =>
+const plain = <M extends Method, Path extends string>(name: string, method: M, path: Path, status: number) =>
   route({
     api: 'image',
     name,
@@ -50,61 +61,80 @@ const plain = <const Name extends string>(name: Name, method: Method, path: stri
     path: `/v2/metadefs/${path}`,
     policy: method === 'GET' ? 'project' : 'admin',
     status,
-  } satisfies Route);
-const withBody = <const Name extends string, Body extends TSchema>(
-  name: Name,
-  method: 'POST' | 'PUT',
-  path: string,
-  body: Body,
-) => ({
-  ...plain(name, method, path, method === 'POST' ? 201 : 200),
-  body,
+  });
+const get = <Path extends string, Answer extends TSchema>(name: string, path: Path, answer: Answer) => ({
+  ...plain(name, 'GET', path, 200),
+  answer,
 });
+const withBody = <
+  M extends 'POST' | 'PUT',
+  Path extends string,
+  Body extends TSchema,
+  Answer extends TSchema,
+>(
+  name: string,
+  method: M,
+  path: Path,
+  body: Body,
+  answer: Answer,
+) => ({ ...plain(name, method, path, method === 'POST' ? 201 : 200), body, answer });
 
 const one = 'namespaces/:namespace';
 
 export const metadefRoutes = {
-  listResourceTypes: plain('listResourceTypes', 'GET', 'resource_types', 200),
+  listResourceTypes: get('listResourceTypes', 'resource_types', One('resource_types', ListOf({ name: Str }))),
 
-  listNamespaces: plain('listNamespaces', 'GET', 'namespaces', 200),
-  createNamespace: withBody('createNamespace', 'POST', 'namespaces', MetadefNamespace),
-  showNamespace: plain('showNamespace', 'GET', one, 200),
-  updateNamespace: withBody('updateNamespace', 'PUT', one, MetadefNamespace),
+  listNamespaces: get('listNamespaces', 'namespaces', Listing('namespaces', Namespace)),
+  createNamespace: withBody('createNamespace', 'POST', 'namespaces', MetadefNamespace, Namespace),
+  showNamespace: get('showNamespace', one, Namespace),
+  updateNamespace: withBody('updateNamespace', 'PUT', one, MetadefNamespace, Namespace),
   deleteNamespace: plain('deleteNamespace', 'DELETE', one, 204),
 
-  listAssociations: plain('listAssociations', 'GET', `${one}/resource_types`, 200),
+  listAssociations: get(
+    'listAssociations',
+    `${one}/resource_types`,
+    Many('resource_type_associations', Association),
+  ),
   createAssociation: withBody(
     'createAssociation',
     'POST',
     `${one}/resource_types`,
     metadefItems.resource_type,
+    Association,
   ),
   deleteAssociation: plain('deleteAssociation', 'DELETE', `${one}/resource_types/:name`, 204),
 
-  listProperties: plain('listProperties', 'GET', `${one}/properties`, 200),
-  createProperty: withBody('createProperty', 'POST', `${one}/properties`, metadefItems.property),
+  listProperties: get('listProperties', `${one}/properties`, One('properties', MapOf(Shown(Definition)))),
+  createProperty: withBody('createProperty', 'POST', `${one}/properties`, metadefItems.property, Property),
   deleteProperties: plain('deleteProperties', 'DELETE', `${one}/properties`, 204),
-  showProperty: plain('showProperty', 'GET', `${one}/properties/:name`, 200),
-  updateProperty: withBody('updateProperty', 'PUT', `${one}/properties/:name`, metadefItems.property),
+  showProperty: get('showProperty', `${one}/properties/:name`, Property),
+  updateProperty: withBody(
+    'updateProperty',
+    'PUT',
+    `${one}/properties/:name`,
+    metadefItems.property,
+    Property,
+  ),
   deleteProperty: plain('deleteProperty', 'DELETE', `${one}/properties/:name`, 204),
 
-  listObjects: plain('listObjects', 'GET', `${one}/objects`, 200),
-  createObject: withBody('createObject', 'POST', `${one}/objects`, metadefItems.object),
+  listObjects: get('listObjects', `${one}/objects`, Listing('objects', ShownObject)),
+  createObject: withBody('createObject', 'POST', `${one}/objects`, metadefItems.object, ShownObject),
   deleteObjects: plain('deleteObjects', 'DELETE', `${one}/objects`, 204),
-  showObject: plain('showObject', 'GET', `${one}/objects/:name`, 200),
-  updateObject: withBody('updateObject', 'PUT', `${one}/objects/:name`, metadefItems.object),
+  showObject: get('showObject', `${one}/objects/:name`, ShownObject),
+  updateObject: withBody('updateObject', 'PUT', `${one}/objects/:name`, metadefItems.object, ShownObject),
   deleteObject: plain('deleteObject', 'DELETE', `${one}/objects/:name`, 204),
 
-  listTags: plain('listTags', 'GET', `${one}/tags`, 200),
+  listTags: get('listTags', `${one}/tags`, Many('tags', Tag)),
   createTags: withBody(
     'createTags',
     'POST',
     `${one}/tags`,
     Type.Object({ tags: Type.Array(metadefItems.tag) }),
+    Many('tags', Tag),
   ),
   deleteTags: plain('deleteTags', 'DELETE', `${one}/tags`, 204),
-  createTag: plain('createTag', 'POST', `${one}/tags/:name`, 201),
-  showTag: plain('showTag', 'GET', `${one}/tags/:name`, 200),
-  updateTag: withBody('updateTag', 'PUT', `${one}/tags/:name`, metadefItems.tag),
+  createTag: { ...plain('createTag', 'POST', `${one}/tags/:name`, 201), answer: Tag },
+  showTag: get('showTag', `${one}/tags/:name`, Tag),
+  updateTag: withBody('updateTag', 'PUT', `${one}/tags/:name`, metadefItems.tag, Tag),
   deleteTag: plain('deleteTag', 'DELETE', `${one}/tags/:name`, 204),
 } as const;

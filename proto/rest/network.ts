@@ -1,7 +1,31 @@
 /** Network v2.0 (OpenStack Neutron). */
-import { Type } from 'typebox';
-import { ExtraRoutes, type ResourceKind, RouterInterface, Tags } from './network/bodies.ts';
-import type { Method, PolicyName, Route } from './route.ts';
+
+import { type TSchema, Type } from 'typebox';
+import {
+  EmptyList,
+  Extension,
+  each,
+  Int,
+  Links,
+  ListOf,
+  Many,
+  One,
+  Page,
+  Str,
+  Strs,
+  Version,
+} from './answer.ts';
+import { InterfaceChange, quotasOf, resources, Topology } from './network/answers.ts';
+import {
+  createBodies,
+  ExtraRoutes,
+  Quota,
+  type ResourceKind,
+  RouterInterface,
+  Tags,
+  updateBodies,
+} from './network/bodies.ts';
+import type { Located, Method, Route } from './route.ts';
 
 /**
  * `{"port": {...}}` or `{"ports": [...]}`. Neutron also takes numbers and booleans as strings, so the handler converts
@@ -11,71 +35,112 @@ const Envelope = Type.Record(Type.String(), Type.Unknown());
 
 const statusOf: Partial<Record<Method, number>> = { POST: 201, DELETE: 204 };
 
-const v2 = (
+type Extras = Partial<Pick<Route, 'policy' | 'status' | 'body' | 'canonicalBody' | 'answer'>>;
+
+const v2 = <M extends Method, Path extends string, E extends Extras = Record<never, never>>(
   name: string,
-  method: Method,
-  path: string,
-  policy: PolicyName = method === 'GET' ? 'project' : 'member',
-): Route => ({
+  method: M,
+  path: Path,
+  extras?: E,
+): Located<Route, M, `/v2.0${Path}`> & NoInfer<E> => ({
   api: 'network',
   name,
   method,
   path: `/v2.0${path}`,
-  policy,
+  policy: method === 'GET' ? 'project' : 'member',
   status: statusOf[method] ?? 200,
+  ...(extras as E),
 });
 
-export const collectionPath = (kind: string): string => `/${kind.replaceAll('_', '-')}s`;
+type Dashed<Text> = Text extends `${infer First}_${infer Rest}` ? `${First}-${Dashed<Rest>}` : Text;
 
-/** The routes that every kind of resource has. */
-export const resourceRoutes = (kind: ResourceKind) => {
+export const collectionPath = <Kind extends string>(kind: Kind) =>
+  `/${kind.replaceAll('_', '-') as Dashed<Kind>}s` as const;
+
+const enveloped = <Key extends string, S extends TSchema>(key: Key, schema: S) => ({
+  body: Envelope,
+  canonicalBody: One(key, schema),
+});
+
+const tags = One('tags', Strs);
+
+/** The routes that every kind of resource has. A create also takes a list under the plural, and then answers with one. */
+export const resourceRoutes = <Kind extends ResourceKind>(kind: Kind) => {
   const title = kind.replaceAll(/(?:^|_)(.)/g, (_, letter: string) => letter.toUpperCase());
   const all = collectionPath(kind);
-  const one = `${all}/:id`;
+  const one = `${all}/:id` as const;
+  const answer = One(kind, resources[kind]);
+  const bulk = {
+    canonicalBody: Many(`${kind}s`, createBodies[kind]),
+    answer: Many(`${kind}s`, resources[kind]),
+  };
   return {
-    list: v2(`list${title}s`, 'GET', all),
-    create: { ...v2(`create${title}`, 'POST', all), body: Envelope },
-    show: v2(`show${title}`, 'GET', one),
-    update: { ...v2(`update${title}`, 'PUT', one), body: Envelope },
+    list: v2(`list${title}s`, 'GET', all, { answer: Page(`${kind}s`, resources[kind]) }),
+    create: {
+      ...v2(`create${title}`, 'POST', all, { ...enveloped(kind, createBodies[kind]), answer }),
+      bulk,
+    },
+    show: v2(`show${title}`, 'GET', one, { answer }),
+    update: v2(`update${title}`, 'PUT', one, { ...enveloped(kind, updateBodies[kind]), answer }),
     delete: v2(`delete${title}`, 'DELETE', one),
-    listTags: v2(`list${title}Tags`, 'GET', `${one}/tags`),
-    replaceTags: { ...v2(`replace${title}Tags`, 'PUT', `${one}/tags`), body: Type.Object({ tags: Tags }) },
+    listTags: v2(`list${title}Tags`, 'GET', `${one}/tags`, { answer: tags }),
+    replaceTags: v2(`replace${title}Tags`, 'PUT', `${one}/tags`, { body: One('tags', Tags), answer: tags }),
     deleteTags: v2(`delete${title}Tags`, 'DELETE', `${one}/tags`),
-    checkTag: { ...v2(`check${title}Tag`, 'GET', `${one}/tags/:tag`), status: 204 },
-    addTag: { ...v2(`add${title}Tag`, 'PUT', `${one}/tags/:tag`), status: 201 },
+    checkTag: v2(`check${title}Tag`, 'GET', `${one}/tags/:tag`, { status: 204 }),
+    addTag: v2(`add${title}Tag`, 'PUT', `${one}/tags/:tag`, { status: 201 }),
     deleteTag: v2(`delete${title}Tag`, 'DELETE', `${one}/tags/:tag`),
   };
 };
 
+const anyToken = <Answer extends TSchema>(answer: Answer) => ({ policy: 'token', answer }) as const;
+const interfaceChange = { body: RouterInterface, answer: InterfaceChange };
+const routesChange = { body: ExtraRoutes, answer: One('router', resources.router) };
+const quota = One('quota', Type.Object(quotasOf(Int)));
+const quotaDetails = One('quota', Type.Object(quotasOf(Type.Object(each(Int, 'limit', 'used', 'reserved')))));
+
 export const networkRoutes = {
-  listVersions: { ...v2('listVersions', 'GET', '', 'public'), path: '' },
-  showVersion: v2('showVersion', 'GET', '', 'token'),
-  listAgents: v2('listAgents', 'GET', '/agents', 'token'),
-  listExtensions: v2('listExtensions', 'GET', '/extensions', 'token'),
-  showExtension: v2('showExtension', 'GET', '/extensions/:id', 'token'),
-
-  addRouterInterface: {
-    ...v2('addRouterInterface', 'PUT', '/routers/:id/add_router_interface'),
-    body: RouterInterface,
+  listVersions: {
+    ...v2('listVersions', 'GET', '', { policy: 'public', answer: Many('versions', Version) }),
+    path: '',
   },
-  removeRouterInterface: {
-    ...v2('removeRouterInterface', 'PUT', '/routers/:id/remove_router_interface'),
-    body: RouterInterface,
-  },
-  addExtraRoutes: { ...v2('addExtraRoutes', 'PUT', '/routers/:id/add_extraroutes'), body: ExtraRoutes },
-  removeExtraRoutes: {
-    ...v2('removeExtraRoutes', 'PUT', '/routers/:id/remove_extraroutes'),
-    body: ExtraRoutes,
-  },
+  showVersion: v2(
+    'showVersion',
+    'GET',
+    '',
+    anyToken(One('resources', ListOf({ ...each(Str, 'name', 'collection'), links: Links }))),
+  ),
+  listAgents: v2('listAgents', 'GET', '/agents', anyToken(One('agents', EmptyList))),
+  listExtensions: v2('listExtensions', 'GET', '/extensions', anyToken(Many('extensions', Extension))),
+  showExtension: v2('showExtension', 'GET', '/extensions/:id', anyToken(One('extension', Extension))),
 
-  listQuotas: v2('listQuotas', 'GET', '/quotas', 'admin'),
-  showQuota: v2('showQuota', 'GET', '/quotas/:id', 'token'),
-  showDefaultQuota: v2('showDefaultQuota', 'GET', '/quotas/:id/default', 'token'),
-  showQuotaDetails: v2('showQuotaDetails', 'GET', '/quotas/:id/details', 'token'),
-  showQuotaDetailsJson: v2('showQuotaDetailsJson', 'GET', '/quotas/:id/details.json', 'token'),
-  updateQuota: { ...v2('updateQuota', 'PUT', '/quotas/:id', 'admin'), body: Envelope },
-  resetQuota: v2('resetQuota', 'DELETE', '/quotas/:id', 'admin'),
+  addRouterInterface: v2('addRouterInterface', 'PUT', '/routers/:id/add_router_interface', interfaceChange),
+  removeRouterInterface: v2(
+    'removeRouterInterface',
+    'PUT',
+    '/routers/:id/remove_router_interface',
+    interfaceChange,
+  ),
+  addExtraRoutes: v2('addExtraRoutes', 'PUT', '/routers/:id/add_extraroutes', routesChange),
+  removeExtraRoutes: v2('removeExtraRoutes', 'PUT', '/routers/:id/remove_extraroutes', routesChange),
 
-  allocateTopology: v2('allocateTopology', 'GET', '/auto-allocated-topology/:id', 'member'),
+  listQuotas: v2('listQuotas', 'GET', '/quotas', {
+    policy: 'admin',
+    answer: One('quotas', ListOf({ ...quotasOf(Int), ...each(Str, 'project_id', 'tenant_id') })),
+  }),
+  showQuota: v2('showQuota', 'GET', '/quotas/:id', anyToken(quota)),
+  showDefaultQuota: v2('showDefaultQuota', 'GET', '/quotas/:id/default', anyToken(quota)),
+  showQuotaDetails: v2('showQuotaDetails', 'GET', '/quotas/:id/details', anyToken(quotaDetails)),
+  showQuotaDetailsJson: v2('showQuotaDetailsJson', 'GET', '/quotas/:id/details.json', anyToken(quotaDetails)),
+  updateQuota: v2('updateQuota', 'PUT', '/quotas/:id', {
+    policy: 'admin',
+    ...enveloped('quota', Quota),
+    answer: quota,
+  }),
+  resetQuota: v2('resetQuota', 'DELETE', '/quotas/:id', { policy: 'admin' }),
+
+  allocateTopology: v2('allocateTopology', 'GET', '/auto-allocated-topology/:id', {
+    policy: 'member',
+    answer: One('auto_allocated_topology', Topology),
+  }),
   deleteTopology: v2('deleteTopology', 'DELETE', '/auto-allocated-topology/:id'),
 };

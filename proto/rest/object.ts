@@ -3,6 +3,9 @@
  * the path, slashes included. Every route is public to the HTTP layer: a container's access list may let in
  * callers without a token, so `agent/object/access/access.ts` decides each call.
  */
+
+import { type Static, Type } from 'typebox';
+import { Bool, each, Int, ListOf, One, optional, Str, Strs } from './answer.ts';
 import type { Method, Route } from './route.ts';
 import { route } from './route.ts';
 
@@ -10,16 +13,34 @@ const account = '/v1/:account';
 const container = '/v1/:account/:container';
 const object = '/v1/:account/:container/*';
 
-const objectRoute = <const Name extends string, const M extends Method>(
+const objectRoute = <Name extends string, const M extends Method, Path extends string>(
   name: Name,
   method: M,
-  path: string,
+  path: Path,
   status: number,
 ) => route({ api: 'object', name, method, path, policy: 'public', status } satisfies Route);
 
+/** Lists are JSON with `format=json`, and by default plain text. */
+const Container = Type.Object({ ...each(Str, 'name', 'last_modified'), ...each(Int, 'count', 'bytes') });
+export type Container = Static<typeof Container>;
+const StoredObject = Type.Object({
+  ...each(Str, 'name', 'hash', 'last_modified', 'content_type'),
+  bytes: Int,
+  // In a listing of versions.
+  ...optional({ version_id: Str, is_latest: Bool }),
+});
+export type StoredObject = Static<typeof StoredObject>;
+/** With a `delimiter`, it stands for all objects with this prefix. */
+const Folder = Type.Object({ subdir: Str });
+
+/** It has a further object for each feature. */
+const Info = One('swift', One('policies', ListOf({ name: Str })));
+/** With `bulk-delete`, if the request accepts JSON. Each error is a name and a status. */
+const BulkReport = Type.Object({ 'Response Status': Str, Errors: Type.Array(Strs) });
+
 export const objectRoutes = {
   /** What this store can do and where its limits are. */
-  showInfo: objectRoute('showInfo', 'GET', '/info', 200),
+  showInfo: { ...objectRoute('showInfo', 'GET', '/info', 200), answer: Info },
 
   askInfo: objectRoute('askInfo', 'OPTIONS', '/info', 200),
 
@@ -31,14 +52,17 @@ export const objectRoutes = {
   /** The policy file of old browser plug-ins. */
   showCrossDomain: objectRoute('showCrossDomain', 'GET', '/crossdomain.xml', 200),
 
-  listContainers: objectRoute('listContainers', 'GET', account, 200),
+  listContainers: { ...objectRoute('listContainers', 'GET', account, 200), answer: Type.Array(Container) },
   headAccount: objectRoute('headAccount', 'HEAD', account, 204),
-  updateAccount: objectRoute('updateAccount', 'POST', account, 204),
+  updateAccount: { ...objectRoute('updateAccount', 'POST', account, 204), answer: BulkReport },
   /** Accounts come with their project: both answer 405. */
   createAccount: objectRoute('createAccount', 'PUT', account, 405),
   deleteAccount: objectRoute('deleteAccount', 'DELETE', account, 405),
 
-  listObjects: objectRoute('listObjects', 'GET', container, 200),
+  listObjects: {
+    ...objectRoute('listObjects', 'GET', container, 200),
+    answer: Type.Array(Type.Union([StoredObject, Folder])),
+  },
   headContainer: objectRoute('headContainer', 'HEAD', container, 204),
   createContainer: objectRoute('createContainer', 'PUT', container, 201),
   updateContainer: objectRoute('updateContainer', 'POST', container, 204),

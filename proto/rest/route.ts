@@ -20,6 +20,17 @@ export const apiPrefix: Readonly<Record<ApiName, string>> = {
   cluster: '/cluster',
 };
 
+/** The current version of each API, below its prefix. The client's request lines start here. */
+export const apiRoot = {
+  identity: '/v3',
+  compute: '/v2.1',
+  image: '/v2',
+  network: '/v2.0',
+  volume: '/v3',
+  object: '/v1',
+  cluster: '/v1',
+} as const;
+
 /** Where an API stands: Swift's at the root too, for its clients, their scripts and signed links say `/v1/AUTH_x`. */
 export const prefixesOf = (api: ApiName): readonly string[] =>
   api === 'object' ? [apiPrefix.object, ''] : [apiPrefix[api]];
@@ -45,14 +56,24 @@ export interface Route {
   readonly policy: PolicyName;
   /** JSON body. Absent: the handler gets the raw stream. */
   readonly body?: TSchema;
+  /** The body that clients should send, where `body` lets more through for the handler to convert or check. */
+  readonly canonicalBody?: TSchema;
   readonly query?: TSchema;
   /** JSON answer, for docs, clients and tests. */
   readonly answer?: TSchema;
+  /** A second form of body and answer, for several resources at once. */
+  readonly bulk?: { readonly canonicalBody: TSchema; readonly answer: TSchema };
   /** Status of success. */
   readonly status: number;
   /** JSON body bound. Default `jsonBodyBytesMax`. */
   readonly bodyBytesMax?: number;
 }
+
+/** A route whose method and path are known to the type checker, which is how the client finds it. */
+export type Located<R extends Route, M extends Method, Path extends string> = R & {
+  readonly method: M;
+  readonly path: Path;
+};
 
 /** Keeps the literal types of a route so that handlers and clients infer body and answer. */
 export const route = <const R extends Route>(definition: R): R => definition;

@@ -1,7 +1,27 @@
 /** Block Storage v3 (OpenStack Cinder). Each route is also served with the project's id after `/v3`. */
-import type { TSchema } from 'typebox';
+
+import { type TSchema, Type } from 'typebox';
 import { KiB } from '../units.ts';
-import type { Method, PolicyName, Route } from './route.ts';
+import {
+  AnyObject,
+  Bool,
+  Dictionary,
+  EmptyList,
+  Extension,
+  each,
+  Int,
+  ListOf,
+  Many,
+  MapOf,
+  One,
+  Page,
+  QuotaUsage,
+  Str,
+  Strs,
+  Version,
+} from './answer.ts';
+import type { Located, Method, PolicyName, Route } from './route.ts';
+import * as shown from './volume/answers.ts';
 import * as bodies from './volume/bodies.ts';
 
 export interface VolumeRoute extends Route {
@@ -14,19 +34,21 @@ interface Options {
   readonly policy?: PolicyName;
   readonly since?: number;
   readonly exact?: boolean;
+  readonly answer?: TSchema;
 }
+type None = Record<never, never>;
 
 /** Cinder's own bound on a request. */
 const bodyBytesMax = 112 * KiB;
 const admin = { policy: 'admin' } as const;
 
-const call = (
+const call = <M extends Method, Path extends string, O extends Options = None>(
   name: string,
-  method: Method,
-  path: string,
+  method: M,
+  path: Path,
   status: number,
-  options: Options = {},
-): VolumeRoute => ({
+  options?: O,
+): Located<VolumeRoute, M, `/v3${Path}`> & NoInfer<O> => ({
   api: 'volume',
   name,
   method,
@@ -35,135 +57,228 @@ const call = (
   policy: method === 'GET' ? 'project' : 'member',
   since: 0,
   bodyBytesMax,
-  ...options,
+  ...(options as O),
 });
 
-const get = (name: string, path: string, options?: Options): VolumeRoute =>
-  call(name, 'GET', path, 200, options);
+const get = <Path extends string, Answer extends TSchema>(
+  name: string,
+  path: Path,
+  answer: Answer,
+  options?: Options,
+) => call(name, 'GET', path, 200, { ...options, answer });
 
 const withBody =
-  (method: Method) =>
-  <Body extends TSchema>(
+  <M extends Method>(method: M) =>
+  <Path extends string, Body extends TSchema, O extends Options = None>(
     name: string,
-    path: string,
+    path: Path,
     status: number,
     body: Body,
-    options?: Options,
-  ): VolumeRoute & { readonly body: Body } => ({
-    ...call(name, method, path, status, options),
-    body,
-  });
+    options?: O,
+  ) =>
+    call(name, method, path, status, { ...(options as O), body });
 const [post, put] = [withBody('POST'), withBody('PUT')];
 
+/** `count` comes with `with_count=true`. */
+const Listed = <const Key extends string, S extends TSchema>(key: Key, item: S) =>
+  Type.Object({ ...Page(key, item).properties, count: Type.Optional(Int) });
+
+const volume = One('volume', shown.Volume);
+const snapshot = One('snapshot', shown.Snapshot);
+const backupBrief = One('backup', shown.Brief);
+const attachment = One('attachment', shown.Attachment);
+const transfer = One('transfer', shown.Transfer);
+const volumeType = One('volume_type', shown.VolumeType);
+const defaultType = One('default_type', shown.TypeAccess);
+const quotaSet = One('quota_set', shown.Quotas(Int));
+const quotaClass = One('quota_class_set', shown.Quotas(Int));
+const [metadata, metadataItem] = [One('metadata', Dictionary), One('meta', Dictionary)];
+
 export const metadataRoutes = (title: 'Volume' | 'Snapshot') => {
-  const path = `/${title.toLowerCase()}s/:id/metadata`;
+  const path = `/${title.toLowerCase() as Lowercase<typeof title>}s/:id/metadata` as const;
   return {
-    show: get(`show${title}Metadata`, path),
-    merge: post(`merge${title}Metadata`, path, 200, bodies.MetadataBody),
-    replace: put(`replace${title}Metadata`, path, 200, bodies.MetadataBody),
-    showItem: get(`show${title}MetadataItem`, `${path}/:key`),
-    setItem: put(`set${title}MetadataItem`, `${path}/:key`, 200, bodies.MetadataItem),
+    show: get(`show${title}Metadata`, path, metadata),
+    merge: post(`merge${title}Metadata`, path, 200, bodies.MetadataBody, { answer: metadata }),
+    replace: put(`replace${title}Metadata`, path, 200, bodies.MetadataBody, { answer: metadata }),
+    showItem: get(`show${title}MetadataItem`, `${path}/:key`, metadataItem),
+    setItem: put(`set${title}MetadataItem`, `${path}/:key`, 200, bodies.MetadataItem, {
+      answer: metadataItem,
+    }),
     deleteItem: call(`delete${title}MetadataItem`, 'DELETE', `${path}/:key`, 200),
   };
 };
 
 /** Transfers have a second path from 3.55 on. */
-export const transferRoutes = (path: string, since: number) => ({
-  list: get('listTransfers', path, { since }),
-  listDetail: get('listTransfersDetail', `${path}/detail`, { since }),
-  create: post('createTransfer', path, 202, bodies.CreateTransfer, { since }),
-  show: get('showTransfer', `${path}/:id`, { since }),
+export const transferRoutes = (path: '/os-volume-transfer' | '/volume-transfers', since: number) => ({
+  list: get('listTransfers', path, Listed('transfers', shown.TransferBrief), { since }),
+  listDetail: get('listTransfersDetail', `${path}/detail`, Listed('transfers', shown.Transfer), { since }),
+  create: post('createTransfer', path, 202, bodies.CreateTransfer, { since, answer: transfer }),
+  show: get('showTransfer', `${path}/:id`, transfer, { since }),
   delete: call('deleteTransfer', 'DELETE', `${path}/:id`, 202, { since }),
-  accept: post('acceptTransfer', `${path}/:id/accept`, 202, bodies.AcceptTransfer, { since }),
+  accept: post('acceptTransfer', `${path}/:id/accept`, 202, bodies.AcceptTransfer, {
+    since,
+    answer: One('transfer', shown.TransferBrief),
+  }),
 });
 
 /** Features that shoal lacks. Dashboards list them on every page, so the list is empty and only creating is refused. */
 export const absentRoutes = (collection: string) => ({
-  lists: [get('listAbsent', `/${collection}`), get('listAbsentDetail', `/${collection}/detail`)],
+  lists: [
+    get('listAbsent', `/${collection}`, MapOf(EmptyList)),
+    get('listAbsentDetail', `/${collection}/detail`, MapOf(EmptyList)),
+  ],
   create: call('createAbsent', 'POST', `/${collection}`, 202),
 });
 
 export const versionRoutes = {
-  listVersions: { ...call('listVersions', 'GET', '', 300, { policy: 'public' }), path: '' },
-  showVersion: get('showVersion', '', { policy: 'public' }),
+  listVersions: {
+    ...call('listVersions', 'GET', '', 300, { policy: 'public', answer: Many('versions', Version) }),
+    path: '',
+  },
+  showVersion: get('showVersion', '', Many('versions', Version), { policy: 'public' }),
 };
 
 export const volumeRoutes = {
-  listVolumes: get('listVolumes', '/volumes', { exact: true }),
-  listVolumesDetail: get('listVolumesDetail', '/volumes/detail'),
-  summarizeVolumes: get('summarizeVolumes', '/volumes/summary', { since: 12 }),
-  createVolume: post('createVolume', '/volumes', 202, bodies.CreateVolume),
-  showVolume: get('showVolume', '/volumes/:id'),
-  updateVolume: put('updateVolume', '/volumes/:id', 200, bodies.UpdateVolume),
+  listVolumes: get('listVolumes', '/volumes', Listed('volumes', shown.Brief), { exact: true }),
+  listVolumesDetail: get('listVolumesDetail', '/volumes/detail', Listed('volumes', shown.Volume)),
+  summarizeVolumes: get('summarizeVolumes', '/volumes/summary', One('volume-summary', shown.Summary), {
+    since: 12,
+  }),
+  createVolume: post('createVolume', '/volumes', 202, bodies.CreateVolume, { answer: volume }),
+  showVolume: get('showVolume', '/volumes/:id', volume),
+  updateVolume: put('updateVolume', '/volumes/:id', 200, bodies.UpdateVolume, { answer: volume }),
   deleteVolume: call('deleteVolume', 'DELETE', '/volumes/:id', 202),
-  actOnVolume: post('actOnVolume', '/volumes/:id/action', 202, bodies.Action),
+  actOnVolume: post('actOnVolume', '/volumes/:id/action', 202, bodies.Action, { answer: shown.ActionResult }),
 
-  listSnapshots: get('listSnapshots', '/snapshots'),
-  listSnapshotsDetail: get('listSnapshotsDetail', '/snapshots/detail'),
-  createSnapshot: post('createSnapshot', '/snapshots', 202, bodies.CreateSnapshot),
-  showSnapshot: get('showSnapshot', '/snapshots/:id'),
-  updateSnapshot: put('updateSnapshot', '/snapshots/:id', 200, bodies.UpdateSnapshot),
+  listSnapshots: get('listSnapshots', '/snapshots', Listed('snapshots', shown.Snapshot)),
+  listSnapshotsDetail: get('listSnapshotsDetail', '/snapshots/detail', Listed('snapshots', shown.Snapshot)),
+  createSnapshot: post('createSnapshot', '/snapshots', 202, bodies.CreateSnapshot, { answer: snapshot }),
+  showSnapshot: get('showSnapshot', '/snapshots/:id', snapshot),
+  updateSnapshot: put('updateSnapshot', '/snapshots/:id', 200, bodies.UpdateSnapshot, { answer: snapshot }),
   deleteSnapshot: call('deleteSnapshot', 'DELETE', '/snapshots/:id', 202),
   actOnSnapshot: post('actOnSnapshot', '/snapshots/:id/action', 202, bodies.Action, admin),
 
-  listBackups: get('listBackups', '/backups'),
-  listBackupsDetail: get('listBackupsDetail', '/backups/detail'),
-  createBackup: post('createBackup', '/backups', 202, bodies.CreateBackup),
-  showBackup: get('showBackup', '/backups/:id'),
-  updateBackup: put('updateBackup', '/backups/:id', 200, bodies.UpdateBackup, { since: 9 }),
+  listBackups: get('listBackups', '/backups', Listed('backups', shown.Brief)),
+  listBackupsDetail: get('listBackupsDetail', '/backups/detail', Listed('backups', shown.Backup)),
+  createBackup: post('createBackup', '/backups', 202, bodies.CreateBackup, { answer: backupBrief }),
+  showBackup: get('showBackup', '/backups/:id', One('backup', shown.Backup)),
+  updateBackup: put('updateBackup', '/backups/:id', 200, bodies.UpdateBackup, {
+    since: 9,
+    answer: backupBrief,
+  }),
   deleteBackup: call('deleteBackup', 'DELETE', '/backups/:id', 202),
-  restoreBackup: post('restoreBackup', '/backups/:id/restore', 202, bodies.RestoreBackup),
-  exportBackupRecord: get('exportBackupRecord', '/backups/:id/export_record', admin),
-  importBackupRecord: post('importBackupRecord', '/backups/import_record', 201, bodies.ImportBackup, admin),
+  restoreBackup: post('restoreBackup', '/backups/:id/restore', 202, bodies.RestoreBackup, {
+    answer: One('restore', Type.Object(each(Str, 'backup_id', 'volume_id', 'volume_name'))),
+  }),
+  exportBackupRecord: get('exportBackupRecord', '/backups/:id/export_record', bodies.ImportBackup, admin),
+  importBackupRecord: post('importBackupRecord', '/backups/import_record', 201, bodies.ImportBackup, {
+    ...admin,
+    answer: backupBrief,
+  }),
   actOnBackup: post('actOnBackup', '/backups/:id/action', 202, bodies.Action, admin),
 
-  listAttachments: get('listAttachments', '/attachments', { since: 27 }),
-  listAttachmentsDetail: get('listAttachmentsDetail', '/attachments/detail', { since: 27 }),
-  createAttachment: post('createAttachment', '/attachments', 200, bodies.CreateAttachment, { since: 27 }),
-  showAttachment: get('showAttachment', '/attachments/:id', { since: 27 }),
-  updateAttachment: put('updateAttachment', '/attachments/:id', 200, bodies.UpdateAttachment, { since: 27 }),
-  deleteAttachment: call('deleteAttachment', 'DELETE', '/attachments/:id', 200, { since: 27 }),
+  listAttachments: get('listAttachments', '/attachments', Listed('attachments', shown.AttachmentBrief), {
+    since: 27,
+  }),
+  listAttachmentsDetail: get(
+    'listAttachmentsDetail',
+    '/attachments/detail',
+    Listed('attachments', shown.Attachment),
+    { since: 27 },
+  ),
+  createAttachment: post('createAttachment', '/attachments', 200, bodies.CreateAttachment, {
+    since: 27,
+    answer: attachment,
+  }),
+  showAttachment: get('showAttachment', '/attachments/:id', attachment, { since: 27 }),
+  updateAttachment: put('updateAttachment', '/attachments/:id', 200, bodies.UpdateAttachment, {
+    since: 27,
+    answer: attachment,
+  }),
+  deleteAttachment: call('deleteAttachment', 'DELETE', '/attachments/:id', 200, {
+    since: 27,
+    answer: One('attachments', EmptyList),
+  }),
   actOnAttachment: post('actOnAttachment', '/attachments/:id/action', 204, bodies.Action, { since: 44 }),
 
-  listTypes: get('listTypes', '/types'),
-  createType: post('createType', '/types', 200, bodies.CreateType, admin),
-  showType: get('showType', '/types/:id'),
-  updateType: put('updateType', '/types/:id', 200, bodies.UpdateType, admin),
+  listTypes: get('listTypes', '/types', Listed('volume_types', shown.VolumeType)),
+  createType: post('createType', '/types', 200, bodies.CreateType, { ...admin, answer: volumeType }),
+  showType: get('showType', '/types/:id', volumeType),
+  updateType: put('updateType', '/types/:id', 200, bodies.UpdateType, { ...admin, answer: volumeType }),
   deleteType: call('deleteType', 'DELETE', '/types/:id', 202, admin),
   actOnType: post('actOnType', '/types/:id/action', 202, bodies.Action, admin),
-  listTypeAccess: get('listTypeAccess', '/types/:id/os-volume-type-access', admin),
-  showTypeEncryption: get('showTypeEncryption', '/types/:id/encryption', admin),
+  listTypeAccess: get(
+    'listTypeAccess',
+    '/types/:id/os-volume-type-access',
+    Many('volume_type_access', shown.TypeAccess),
+    admin,
+  ),
+  showTypeEncryption: get('showTypeEncryption', '/types/:id/encryption', Type.Object({}), admin),
   createTypeEncryption: call('createTypeEncryption', 'POST', '/types/:id/encryption', 200, admin),
-  listExtraSpecs: get('listExtraSpecs', '/types/:id/extra_specs'),
-  mergeExtraSpecs: post('mergeExtraSpecs', '/types/:id/extra_specs', 200, bodies.ExtraSpecs, admin),
-  showExtraSpec: get('showExtraSpec', '/types/:id/extra_specs/:key'),
-  setExtraSpec: put('setExtraSpec', '/types/:id/extra_specs/:key', 200, bodies.ExtraSpecItem, admin),
+  listExtraSpecs: get('listExtraSpecs', '/types/:id/extra_specs', One('extra_specs', Dictionary)),
+  mergeExtraSpecs: post('mergeExtraSpecs', '/types/:id/extra_specs', 200, bodies.ExtraSpecs, {
+    ...admin,
+    answer: bodies.ExtraSpecs,
+  }),
+  showExtraSpec: get('showExtraSpec', '/types/:id/extra_specs/:key', Dictionary),
+  setExtraSpec: put('setExtraSpec', '/types/:id/extra_specs/:key', 200, bodies.ExtraSpecItem, {
+    ...admin,
+    answer: Dictionary,
+  }),
   deleteExtraSpec: call('deleteExtraSpec', 'DELETE', '/types/:id/extra_specs/:key', 202, admin),
-  listDefaultTypes: get('listDefaultTypes', '/default-types', { ...admin, since: 62 }),
-  showDefaultType: get('showDefaultType', '/default-types/:id', { ...admin, since: 62 }),
-  setDefaultType: put('setDefaultType', '/default-types/:id', 200, bodies.SetDefaultType, {
+  listDefaultTypes: get('listDefaultTypes', '/default-types', Many('default_types', shown.TypeAccess), {
     ...admin,
     since: 62,
   }),
+  showDefaultType: get('showDefaultType', '/default-types/:id', defaultType, { ...admin, since: 62 }),
+  setDefaultType: put('setDefaultType', '/default-types/:id', 200, bodies.SetDefaultType, {
+    ...admin,
+    since: 62,
+    answer: defaultType,
+  }),
   unsetDefaultType: call('unsetDefaultType', 'DELETE', '/default-types/:id', 204, { ...admin, since: 62 }),
 
-  showLimits: get('showLimits', '/limits'),
-  showQuotas: get('showQuotas', '/os-quota-sets/:id'),
-  showDefaultQuotas: get('showDefaultQuotas', '/os-quota-sets/:id/defaults'),
-  updateQuotas: put('updateQuotas', '/os-quota-sets/:id', 200, bodies.UpdateQuotas, admin),
+  showLimits: get('showLimits', '/limits', One('limits', shown.Limits)),
+  showQuotas: get(
+    'showQuotas',
+    '/os-quota-sets/:id',
+    One('quota_set', shown.Quotas(Type.Union([Int, QuotaUsage]))),
+  ),
+  showDefaultQuotas: get('showDefaultQuotas', '/os-quota-sets/:id/defaults', quotaSet),
+  updateQuotas: put('updateQuotas', '/os-quota-sets/:id', 200, bodies.UpdateQuotas, {
+    ...admin,
+    answer: quotaSet,
+  }),
   resetQuotas: call('resetQuotas', 'DELETE', '/os-quota-sets/:id', 200, admin),
-  showQuotaClass: get('showQuotaClass', '/os-quota-class-sets/:id', admin),
-  updateQuotaClass: put('updateQuotaClass', '/os-quota-class-sets/:id', 200, bodies.UpdateQuotaClass, admin),
+  showQuotaClass: get('showQuotaClass', '/os-quota-class-sets/:id', quotaClass, admin),
+  updateQuotaClass: put('updateQuotaClass', '/os-quota-class-sets/:id', 200, bodies.UpdateQuotaClass, {
+    ...admin,
+    answer: quotaClass,
+  }),
 
-  listMessages: get('listMessages', '/messages', { since: 3 }),
-  showMessage: get('showMessage', '/messages/:id', { since: 3 }),
+  listMessages: get('listMessages', '/messages', Listed('messages', shown.Message), { since: 3 }),
+  showMessage: get('showMessage', '/messages/:id', One('message', shown.Message), { since: 3 }),
   deleteMessage: call('deleteMessage', 'DELETE', '/messages/:id', 204, { since: 3 }),
 
-  listExtensions: get('listExtensions', '/extensions'),
-  listZones: get('listZones', '/os-availability-zone'),
-  listResourceFilters: get('listResourceFilters', '/resource_filters', { since: 33 }),
-  listServices: get('listServices', '/os-services', admin),
-  listHosts: get('listHosts', '/os-hosts', admin),
-  showCapabilities: get('showCapabilities', '/capabilities/:id', admin),
-  listPools: get('listPools', '/scheduler-stats/get_pools', admin),
+  listExtensions: get('listExtensions', '/extensions', Many('extensions', Extension)),
+  listZones: get(
+    'listZones',
+    '/os-availability-zone',
+    One('availabilityZoneInfo', ListOf({ zoneName: Str, zoneState: One('available', Bool) })),
+  ),
+  listResourceFilters: get(
+    'listResourceFilters',
+    '/resource_filters',
+    One('resource_filters', ListOf({ resource: Str, filters: Strs })),
+    { since: 33 },
+  ),
+  listServices: get('listServices', '/os-services', Many('services', shown.Service), admin),
+  listHosts: get('listHosts', '/os-hosts', Many('hosts', shown.Host), admin),
+  showCapabilities: get('showCapabilities', '/capabilities/:id', shown.Capabilities, admin),
+  listPools: get(
+    'listPools',
+    '/scheduler-stats/get_pools',
+    One('pools', ListOf({ name: Str, capabilities: Type.Optional(AnyObject) })),
+    admin,
+  ),
 };

@@ -236,6 +236,7 @@ test('an import that a dead host left is finished by another, or failed after th
     const source = { kind: 'url', url: `${web.url}/disk` };
     const task = {
       id: newUuid(),
+      ...{ type: 'api_image_import', project: 'p', user: 'u', requestId: 'req-1', input: {}, message: '' },
       status: 'processing',
       source,
       stores: ['a'],

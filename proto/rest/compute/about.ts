@@ -1,6 +1,6 @@
 /** What Compute says of itself: versions and extensions. */
-import { Type } from 'typebox';
-import { computeRoute } from './schema.ts';
+import { Extension, Many, One, Version } from '../answer.ts';
+import { call, computeRoute } from './schema.ts';
 
 export const aboutRoutes = {
   listVersions: computeRoute({
@@ -8,7 +8,7 @@ export const aboutRoutes = {
     method: 'GET',
     path: '',
     policy: 'public',
-    answer: Type.Object({ versions: Type.Array(Type.Record(Type.String(), Type.Unknown())) }),
+    answer: Many('versions', Version),
     status: 200,
   }),
   showVersion: computeRoute({
@@ -16,21 +16,13 @@ export const aboutRoutes = {
     method: 'GET',
     path: '/v2.1',
     policy: 'public',
-    answer: Type.Object({ version: Type.Record(Type.String(), Type.Unknown()) }),
+    answer: One('version', Version),
     status: 200,
   }),
-  listExtensions: computeRoute({
-    name: 'listExtensions',
-    method: 'GET',
-    path: '/v2.1/extensions',
-    policy: 'token',
-    status: 200,
+  listExtensions: call('listExtensions', 'GET /extensions', 'token', {
+    answer: Many('extensions', Extension),
   }),
-  showExtension: computeRoute({
-    name: 'showExtension',
-    method: 'GET',
-    path: '/v2.1/extensions/:alias',
-    policy: 'token',
-    status: 200,
+  showExtension: call('showExtension', 'GET /extensions/:alias', 'token', {
+    answer: One('extension', Extension),
   }),
 } as const;

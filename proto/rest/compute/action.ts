@@ -1,7 +1,9 @@
 /** The bodies of the server actions that change a server's disks or size. */
+
 import { type Static, Type } from 'typebox';
+import { Nullable } from '../answer.ts';
 import { Metadata } from './metadata.ts';
-import { Count, DiskConfig, Flag, Name, Nullable, Since, Strict, Text, Uuid } from './schema.ts';
+import { Count, DiskConfig, Flag, Name, Since, Strict, Text, Uuid } from './schema.ts';
 import { Personality, serverFields } from './server.ts';
 import { Versioned } from './versions.ts';
 

@@ -1,6 +1,20 @@
 /** Host aggregates: named sets of hosts with metadata, which can form an availability zone. */
+
 import { Type } from 'typebox';
-import { call, Name, Nullable, Strict, Text, Wrapped } from './schema.ts';
+import {
+  Bool,
+  Dictionary,
+  each,
+  Int,
+  Many,
+  Nullable,
+  One,
+  optional,
+  Str,
+  StrOrNull,
+  Strs,
+} from '../answer.ts';
+import { call, Name, Strict, Text, Wrapped } from './schema.ts';
 
 const Zone = Type.Optional(Nullable(Name));
 const Host = Type.Optional(Type.Object({ host: Name }, Strict));
@@ -14,18 +28,32 @@ const AggregateAction = Type.Object(
   { ...Strict, minProperties: 1, maxProperties: 1 },
 );
 
+const Aggregate = Type.Object({
+  id: Int,
+  ...each(Str, 'name', 'created_at'),
+  ...each(StrOrNull, 'availability_zone', 'updated_at', 'deleted_at'),
+  deleted: Bool,
+  ...optional({ uuid: Str, hosts: Strs, metadata: Dictionary }),
+});
+const answer = One('aggregate', Aggregate);
+
 export const aggregateRoutes = {
-  listAggregates: call('listAggregates', 'GET /os-aggregates', 'admin'),
+  listAggregates: call('listAggregates', 'GET /os-aggregates', 'admin', {
+    answer: Many('aggregates', Aggregate),
+  }),
   createAggregate: call('createAggregate', 'POST /os-aggregates', 'admin', {
     body: Wrapped('aggregate', { name: Name, availability_zone: Zone }),
+    answer,
   }),
-  showAggregate: call('showAggregate', 'GET /os-aggregates/:aggregateId', 'admin'),
+  showAggregate: call('showAggregate', 'GET /os-aggregates/:aggregateId', 'admin', { answer }),
   updateAggregate: call('updateAggregate', 'PUT /os-aggregates/:aggregateId', 'admin', {
     body: Wrapped('aggregate', { name: Type.Optional(Name), availability_zone: Zone }),
+    answer,
   }),
   deleteAggregate: call('deleteAggregate', 'DELETE /os-aggregates/:aggregateId', 'admin'),
   actOnAggregate: call('actOnAggregate', 'POST /os-aggregates/:aggregateId/action', 'admin', {
     body: AggregateAction,
+    answer,
   }),
   cacheImages: call('cacheImages', 'POST /os-aggregates/:aggregateId/images', 'admin', {
     since: 81,

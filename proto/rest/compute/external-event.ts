@@ -1,5 +1,7 @@
 /** Notices from other services about a server's ports and volumes. */
+
 import { Type } from 'typebox';
+import { Int, Many } from '../answer.ts';
 import { call, Strict, Text, Uuid } from './schema.ts';
 import { Versioned } from './versions.ts';
 
@@ -22,5 +24,6 @@ const Event = Type.Object(
 export const externalEventRoutes = {
   createExternalEvents: call('createExternalEvents', 'POST /os-server-external-events', 'admin', {
     body: Type.Object({ events: Type.Array(Event, { minItems: 1 }) }, Strict),
+    answer: Many('events', Type.Object({ ...Event.properties, code: Int })),
   }),
 } as const;

@@ -1,18 +1,21 @@
 /** Flavors: what a server may be as large as. */
+
 import { type Static, Type } from 'typebox';
 import {
-  Count,
-  call,
-  computeRoute,
-  Flag,
-  Listed,
-  Name,
+  Bool,
+  Dictionary,
+  each,
+  Int,
+  Links,
+  ListOf,
   Nullable,
-  Since,
-  Strict,
-  Text,
-  Wrapped,
-} from './schema.ts';
+  Num,
+  One,
+  Page,
+  Str,
+  StrOrNull,
+} from '../answer.ts';
+import { Count, call, Flag, Name, Since, Strict, Text, Wrapped } from './schema.ts';
 
 const Description = Nullable(Type.String({ maxLength: 65535 }));
 const ExtraSpecs = Type.Record(
@@ -53,71 +56,57 @@ export const CreateFlavor = Type.Object(
 );
 export type CreateFlavor = Static<typeof CreateFlavor>;
 
-const FlavorAnswer = Type.Object({ flavor: Type.Record(Type.String(), Type.Unknown()) });
+const FlavorBrief = Type.Object({
+  ...each(Str, 'id', 'name'),
+  links: Links,
+  description: Type.Optional(StrOrNull),
+});
+const Flavor = Type.Object({
+  ...FlavorBrief.properties,
+  ...each(Int, 'ram', 'vcpus', 'disk', 'OS-FLV-EXT-DATA:ephemeral'),
+  ...each(Bool, 'OS-FLV-DISABLED:disabled', 'os-flavor-access:is_public'),
+  /** Before 2.75, none is written as ''. */
+  swap: Type.Union([Int, Type.Literal('')]),
+  rxtx_factor: Num,
+  extra_specs: Type.Optional(Dictionary),
+});
+export type Flavor = Static<typeof Flavor>;
+const answer = One('flavor', Flavor);
+const AccessList = One('flavor_access', ListOf(each(Str, 'flavor_id', 'tenant_id')));
 
 export const flavorRoutes = {
-  listFlavors: computeRoute({
-    name: 'listFlavors',
-    method: 'GET',
-    path: '/v2.1/flavors',
-    policy: 'token',
-    answer: Type.Object({ flavors: Type.Array(Listed) }),
-    status: 200,
+  listFlavors: call('listFlavors', 'GET /flavors', 'token', { answer: Page('flavors', FlavorBrief) }),
+  listFlavorsDetail: call('listFlavorsDetail', 'GET /flavors/detail', 'token', {
+    answer: Page('flavors', Flavor),
   }),
-  listFlavorsDetail: computeRoute({
-    name: 'listFlavorsDetail',
-    method: 'GET',
-    path: '/v2.1/flavors/detail',
-    policy: 'token',
-    answer: Type.Object({ flavors: Type.Array(Type.Record(Type.String(), Type.Unknown())) }),
-    status: 200,
-  }),
-  showFlavor: computeRoute({
-    name: 'showFlavor',
-    method: 'GET',
-    path: '/v2.1/flavors/:flavorId',
-    policy: 'token',
-    answer: FlavorAnswer,
-    status: 200,
-  }),
-  createFlavor: computeRoute({
-    name: 'createFlavor',
-    method: 'POST',
-    path: '/v2.1/flavors',
-    policy: 'admin',
-    body: CreateFlavor,
-    answer: FlavorAnswer,
-    status: 200,
-  }),
-  deleteFlavor: computeRoute({
-    name: 'deleteFlavor',
-    method: 'DELETE',
-    path: '/v2.1/flavors/:flavorId',
-    policy: 'admin',
-    status: 202,
-  }),
-  listExtraSpecs: computeRoute({
-    name: 'listExtraSpecs',
-    method: 'GET',
-    path: '/v2.1/flavors/:flavorId/os-extra_specs',
-    policy: 'token',
-    answer: Type.Object({ extra_specs: Type.Record(Type.String(), Type.String()) }),
-    status: 200,
+  showFlavor: call('showFlavor', 'GET /flavors/:flavorId', 'token', { answer }),
+  createFlavor: call('createFlavor', 'POST /flavors', 'admin', { body: CreateFlavor, answer }),
+  deleteFlavor: call('deleteFlavor', 'DELETE /flavors/:flavorId', 'admin', { status: 202 }),
+  listExtraSpecs: call('listExtraSpecs', 'GET /flavors/:flavorId/os-extra_specs', 'token', {
+    answer: One('extra_specs', Dictionary),
   }),
   updateFlavor: call('updateFlavor', 'PUT /flavors/:flavorId', 'admin', {
     since: 55,
     body: Wrapped('flavor', { description: Description }),
+    answer,
   }),
   setExtraSpecs: call('setExtraSpecs', 'POST /flavors/:flavorId/os-extra_specs', 'admin', {
     body: Type.Object({ extra_specs: ExtraSpecs }, Strict),
+    answer: One('extra_specs', ExtraSpecs),
   }),
-  showExtraSpec: call('showExtraSpec', 'GET /flavors/:flavorId/os-extra_specs/:key', 'token'),
+  showExtraSpec: call('showExtraSpec', 'GET /flavors/:flavorId/os-extra_specs/:key', 'token', {
+    answer: Dictionary,
+  }),
   setExtraSpec: call('setExtraSpec', 'PUT /flavors/:flavorId/os-extra_specs/:key', 'admin', {
     body: ExtraSpecs,
+    answer: ExtraSpecs,
   }),
   deleteExtraSpec: call('deleteExtraSpec', 'DELETE /flavors/:flavorId/os-extra_specs/:key', 'admin'),
-  listFlavorAccess: call('listFlavorAccess', 'GET /flavors/:flavorId/os-flavor-access', 'admin'),
+  listFlavorAccess: call('listFlavorAccess', 'GET /flavors/:flavorId/os-flavor-access', 'admin', {
+    answer: AccessList,
+  }),
   changeFlavorAccess: call('changeFlavorAccess', 'POST /flavors/:flavorId/action', 'admin', {
     body: FlavorAction,
+    answer: AccessList,
   }),
 } as const;

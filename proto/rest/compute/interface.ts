@@ -1,6 +1,8 @@
 /** A server's interfaces, and what a user needs to log in to it. */
+
 import { type Static, Type } from 'typebox';
-import { computeRoute, Nullable, Since, Strict, Tag } from './schema.ts';
+import { each, ListOf, Many, Nullable, One, Str, StrOrNull } from '../answer.ts';
+import { call, Since, Strict, Tag } from './schema.ts';
 
 const Id = Type.Optional(Type.String({ format: 'uuid' }));
 const FixedIps = Type.Array(
@@ -17,56 +19,32 @@ const AttachInterface = Type.Object({ interfaceAttachment: Type.Optional(Attachm
 const SshForward = Type.Object({ host: Type.String(), port: Type.Integer() });
 export type SshForward = Static<typeof SshForward>;
 
+const Interface = Type.Object({
+  ...each(Str, 'port_id', 'net_id', 'mac_addr', 'port_state'),
+  fixed_ips: ListOf(each(Str, 'subnet_id', 'ip_address')),
+  tag: Type.Optional(StrOrNull),
+});
+const answer = One('interfaceAttachment', Interface);
+
 export const interfaceRoutes = {
-  listInterfaces: computeRoute({
-    name: 'listInterfaces',
-    method: 'GET',
-    path: '/v2.1/servers/:serverId/os-interface',
-    policy: 'project',
-    status: 200,
+  listInterfaces: call('listInterfaces', 'GET /servers/:serverId/os-interface', 'project', {
+    answer: Many('interfaceAttachments', Interface),
   }),
-  showInterface: computeRoute({
-    name: 'showInterface',
-    method: 'GET',
-    path: '/v2.1/servers/:serverId/os-interface/:portId',
-    policy: 'project',
-    status: 200,
-  }),
-  attachInterface: computeRoute({
-    name: 'attachInterface',
-    method: 'POST',
-    path: '/v2.1/servers/:serverId/os-interface',
-    policy: 'member',
+  showInterface: call('showInterface', 'GET /servers/:serverId/os-interface/:portId', 'project', { answer }),
+  attachInterface: call('attachInterface', 'POST /servers/:serverId/os-interface', 'member', {
     body: AttachInterface,
-    status: 200,
+    answer,
   }),
-  detachInterface: computeRoute({
-    name: 'detachInterface',
-    method: 'DELETE',
-    path: '/v2.1/servers/:serverId/os-interface/:portId',
-    policy: 'member',
+  detachInterface: call('detachInterface', 'DELETE /servers/:serverId/os-interface/:portId', 'member', {
     status: 202,
   }),
-  showSshForward: computeRoute({
-    name: 'showSshForward',
-    method: 'GET',
-    path: '/v2.1/servers/:serverId/shoal-ssh-forward',
-    policy: 'project',
+  showSshForward: call('showSshForward', 'GET /servers/:serverId/shoal-ssh-forward', 'project', {
     answer: Type.Object({ ssh_forward: Nullable(SshForward) }),
-    status: 200,
   }),
-  showPassword: computeRoute({
-    name: 'showPassword',
-    method: 'GET',
-    path: '/v2.1/servers/:serverId/os-server-password',
-    policy: 'project',
-    status: 200,
+  showPassword: call('showPassword', 'GET /servers/:serverId/os-server-password', 'project', {
+    answer: One('password', Str),
   }),
-  clearPassword: computeRoute({
-    name: 'clearPassword',
-    method: 'DELETE',
-    path: '/v2.1/servers/:serverId/os-server-password',
-    policy: 'member',
+  clearPassword: call('clearPassword', 'DELETE /servers/:serverId/os-server-password', 'member', {
     status: 204,
   }),
 } as const;

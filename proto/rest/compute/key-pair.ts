@@ -1,7 +1,9 @@
 /** Key pairs: public keys that a server's user is let in by. */
+
 import { type Static, Type } from 'typebox';
 import { KiB } from '../../units.ts';
-import { computeRoute, Name, Since, Strict } from './schema.ts';
+import { Bool, each, Int, Null, One, Page, Str } from '../answer.ts';
+import { call, Name, Since, Strict } from './schema.ts';
 import { Versioned } from './versions.ts';
 
 export const CreateKeyPair = Type.Object(
@@ -25,39 +27,21 @@ export const CreateKeyPair = Type.Object(
 );
 export type CreateKeyPair = Static<typeof CreateKeyPair>;
 
-const KeyPairAnswer = Type.Object({ keypair: Type.Record(Type.String(), Type.Unknown()) });
+const KeyPair = Type.Object({ ...each(Str, 'name', 'public_key', 'fingerprint'), type: Type.Optional(Str) });
+export type KeyPair = Static<typeof KeyPair>;
+const owned = { ...KeyPair.properties, user_id: Str };
+const stored = { id: Int, created_at: Str, deleted: Bool, ...each(Null, 'deleted_at', 'updated_at') };
 
 export const keyPairRoutes = {
-  listKeyPairs: computeRoute({
-    name: 'listKeyPairs',
-    method: 'GET',
-    path: '/v2.1/os-keypairs',
-    policy: 'token',
-    answer: Type.Object({ keypairs: Type.Array(KeyPairAnswer) }),
-    status: 200,
+  listKeyPairs: call('listKeyPairs', 'GET /os-keypairs', 'token', {
+    answer: Page('keypairs', One('keypair', KeyPair)),
   }),
-  createKeyPair: computeRoute({
-    name: 'createKeyPair',
-    method: 'POST',
-    path: '/v2.1/os-keypairs',
-    policy: 'token',
+  createKeyPair: call('createKeyPair', 'POST /os-keypairs', 'token', {
     body: CreateKeyPair,
-    answer: KeyPairAnswer,
-    status: 200,
+    answer: One('keypair', Type.Object({ ...owned, private_key: Type.Optional(Str) })),
   }),
-  showKeyPair: computeRoute({
-    name: 'showKeyPair',
-    method: 'GET',
-    path: '/v2.1/os-keypairs/:name',
-    policy: 'token',
-    answer: KeyPairAnswer,
-    status: 200,
+  showKeyPair: call('showKeyPair', 'GET /os-keypairs/:name', 'token', {
+    answer: One('keypair', Type.Object({ ...owned, ...stored })),
   }),
-  deleteKeyPair: computeRoute({
-    name: 'deleteKeyPair',
-    method: 'DELETE',
-    path: '/v2.1/os-keypairs/:name',
-    policy: 'token',
-    status: 202,
-  }),
+  deleteKeyPair: call('deleteKeyPair', 'DELETE /os-keypairs/:name', 'token', { status: 202 }),
 } as const;

@@ -1,6 +1,20 @@
 /** Moving servers between hosts: the bodies of the actions, and the migration records. */
+
 import { type Static, Type } from 'typebox';
-import { computeRoute, Flag, Nullable, Strict } from './schema.ts';
+import {
+  each,
+  Int,
+  IntOrNull,
+  Links,
+  Many,
+  Nullable,
+  One,
+  optional,
+  Page,
+  Str,
+  StrOrNull,
+} from '../answer.ts';
+import { call, Flag, Strict } from './schema.ts';
 import { Versioned } from './versions.ts';
 
 const Host = Type.String({ minLength: 1, maxLength: 255 });
@@ -47,55 +61,49 @@ const ServerDisks = Type.Object({
   ),
 });
 
-const ofServer = '/v2.1/servers/:serverId/migrations';
+const ofServer = '/servers/:serverId/migrations';
+
+const migration = {
+  id: Int,
+  ...each(Str, 'status', 'created_at', 'updated_at'),
+  ...each(StrOrNull, 'source_compute', 'source_node', 'dest_compute', 'dest_node', 'dest_host'),
+  ...optional({ uuid: Str, ...each(StrOrNull, 'user_id', 'project_id') }),
+};
+const Migration = Type.Object({
+  ...migration,
+  instance_uuid: Str,
+  ...each(IntOrNull, 'old_instance_type_id', 'new_instance_type_id'),
+  ...optional({ migration_type: Str, links: Links }),
+});
+const LiveMigration = Type.Object({
+  ...migration,
+  server_uuid: Str,
+  ...each(IntOrNull, 'memory_total_bytes', 'memory_processed_bytes', 'memory_remaining_bytes'),
+  ...each(Int, 'disk_total_bytes', 'disk_processed_bytes', 'disk_remaining_bytes'),
+});
 
 export const migrationRoutes = {
-  listMigrations: computeRoute({
-    name: 'listMigrations',
-    method: 'GET',
-    path: '/v2.1/os-migrations',
-    policy: 'admin',
-    status: 200,
+  listMigrations: call('listMigrations', 'GET /os-migrations', 'admin', {
+    answer: Page('migrations', Migration),
   }),
-  listServerMigrations: computeRoute({
-    name: 'listServerMigrations',
-    method: 'GET',
-    path: ofServer,
-    policy: 'admin',
-    status: 200,
+  listServerMigrations: call('listServerMigrations', `GET ${ofServer}`, 'admin', {
     since: 23,
+    answer: Many('migrations', LiveMigration),
   }),
-  showServerMigration: computeRoute({
-    name: 'showServerMigration',
-    method: 'GET',
-    path: `${ofServer}/:migrationId`,
-    policy: 'admin',
-    status: 200,
+  showServerMigration: call('showServerMigration', `GET ${ofServer}/:migrationId`, 'admin', {
     since: 23,
+    answer: One('migration', LiveMigration),
   }),
-  abortServerMigration: computeRoute({
-    name: 'abortServerMigration',
-    method: 'DELETE',
-    path: `${ofServer}/:migrationId`,
-    policy: 'admin',
+  abortServerMigration: call('abortServerMigration', `DELETE ${ofServer}/:migrationId`, 'admin', {
     status: 202,
     since: 24,
   }),
-  completeServerMigration: computeRoute({
-    name: 'completeServerMigration',
-    method: 'POST',
-    path: `${ofServer}/:migrationId/action`,
-    policy: 'admin',
+  completeServerMigration: call('completeServerMigration', `POST ${ofServer}/:migrationId/action`, 'admin', {
     body: Type.Object({ force_complete: Type.Null() }, Strict),
     status: 202,
     since: 22,
   }),
-  showServerDisks: computeRoute({
-    name: 'showServerDisks',
-    method: 'GET',
-    path: '/v2.1/servers/:serverId/shoal-disks',
-    policy: 'project',
+  showServerDisks: call('showServerDisks', 'GET /servers/:serverId/shoal-disks', 'project', {
     answer: ServerDisks,
-    status: 200,
   }),
 } as const;

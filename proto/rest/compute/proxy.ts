@@ -1,6 +1,8 @@
 /** Nova's proxies for the Network service: security groups, floating IPs and networks. */
+
 import { Type } from 'typebox';
-import { computeRoute, lastProxyVersion, Nullable, Strict, Text } from './schema.ts';
+import { each, IntOrNull, ListOf, Many, Null, Nullable, One, optional, Str, StrOrNull } from '../answer.ts';
+import { call, lastProxyVersion, Strict, Text } from './schema.ts';
 
 const Description = Type.Optional(Text);
 const OptionalText = Type.Optional(Nullable(Text));
@@ -24,148 +26,100 @@ const Rule = Type.Object(
   Strict,
 );
 
+const ShownRule = Type.Object({
+  ...each(Str, 'id', 'parent_group_id'),
+  ip_protocol: StrOrNull,
+  ...each(IntOrNull, 'from_port', 'to_port'),
+  group: Type.Object(optional(each(Str, 'name', 'tenant_id'))),
+  ip_range: Type.Object(optional({ cidr: Str })),
+});
+const Group = Type.Object({
+  ...each(Str, 'id', 'name', 'description', 'tenant_id'),
+  rules: Type.Array(ShownRule),
+});
+const FloatingIp = Type.Object({
+  ...each(Str, 'id', 'ip', 'pool'),
+  ...each(StrOrNull, 'fixed_ip', 'instance_id'),
+});
+const Network = Type.Object({ ...each(Str, 'id', 'label'), cidr: Null });
+
 export const proxyRoutes = {
-  listSecurityGroups: computeRoute({
-    name: 'listSecurityGroups',
-    method: 'GET',
-    path: '/v2.1/os-security-groups',
+  listSecurityGroups: call('listSecurityGroups', 'GET /os-security-groups', 'project', {
     // With a slash it names a group without an id.
     exact: true,
     until: lastProxyVersion,
-    policy: 'project',
-    status: 200,
+    answer: Many('security_groups', Group),
   }),
-  listServerSecurityGroups: computeRoute({
-    name: 'listServerSecurityGroups',
-    method: 'GET',
-    path: '/v2.1/servers/:serverId/os-security-groups',
-    policy: 'project',
-    status: 200,
-  }),
-  showSecurityGroup: computeRoute({
-    name: 'showSecurityGroup',
-    method: 'GET',
-    path: '/v2.1/os-security-groups/:id',
+  listServerSecurityGroups: call(
+    'listServerSecurityGroups',
+    'GET /servers/:serverId/os-security-groups',
+    'project',
+    { answer: Many('security_groups', Group) },
+  ),
+  showSecurityGroup: call('showSecurityGroup', 'GET /os-security-groups/:id', 'project', {
     until: lastProxyVersion,
-    policy: 'project',
-    status: 200,
+    answer: One('security_group', Group),
   }),
-  createSecurityGroup: computeRoute({
-    name: 'createSecurityGroup',
-    method: 'POST',
-    path: '/v2.1/os-security-groups',
+  createSecurityGroup: call('createSecurityGroup', 'POST /os-security-groups', 'member', {
     until: lastProxyVersion,
-    policy: 'member',
     body: Type.Object({ security_group: Type.Object({ name: Text, description: Description }, Strict) }),
-    status: 200,
+    answer: One('security_group', Group),
   }),
-  updateSecurityGroup: computeRoute({
-    name: 'updateSecurityGroup',
-    method: 'PUT',
-    path: '/v2.1/os-security-groups/:id',
+  updateSecurityGroup: call('updateSecurityGroup', 'PUT /os-security-groups/:id', 'member', {
     until: lastProxyVersion,
-    policy: 'member',
     body: Type.Object({
       security_group: Type.Object({ name: Type.Optional(Text), description: Description }, Strict),
     }),
-    status: 200,
+    answer: One('security_group', Group),
   }),
-  deleteSecurityGroup: computeRoute({
-    name: 'deleteSecurityGroup',
-    method: 'DELETE',
-    path: '/v2.1/os-security-groups/:id',
+  deleteSecurityGroup: call('deleteSecurityGroup', 'DELETE /os-security-groups/:id', 'member', {
     until: lastProxyVersion,
-    policy: 'member',
     status: 202,
   }),
-  createSecurityGroupRule: computeRoute({
-    name: 'createSecurityGroupRule',
-    method: 'POST',
-    path: '/v2.1/os-security-group-rules',
+  createSecurityGroupRule: call('createSecurityGroupRule', 'POST /os-security-group-rules', 'member', {
     until: lastProxyVersion,
-    policy: 'member',
     body: Type.Object({ security_group_rule: Rule }),
-    status: 200,
+    answer: One('security_group_rule', ShownRule),
   }),
-  deleteSecurityGroupRule: computeRoute({
-    name: 'deleteSecurityGroupRule',
-    method: 'DELETE',
-    path: '/v2.1/os-security-group-rules/:id',
+  deleteSecurityGroupRule: call('deleteSecurityGroupRule', 'DELETE /os-security-group-rules/:id', 'member', {
     until: lastProxyVersion,
-    policy: 'member',
     status: 202,
   }),
-  listFloatingIps: computeRoute({
-    name: 'listFloatingIps',
-    method: 'GET',
-    path: '/v2.1/os-floating-ips',
+  listFloatingIps: call('listFloatingIps', 'GET /os-floating-ips', 'project', {
     until: lastProxyVersion,
-    policy: 'project',
-    status: 200,
+    answer: Many('floating_ips', FloatingIp),
   }),
-  showFloatingIp: computeRoute({
-    name: 'showFloatingIp',
-    method: 'GET',
-    path: '/v2.1/os-floating-ips/:id',
+  showFloatingIp: call('showFloatingIp', 'GET /os-floating-ips/:id', 'project', {
     until: lastProxyVersion,
-    policy: 'project',
-    status: 200,
+    answer: One('floating_ip', FloatingIp),
   }),
-  createFloatingIp: computeRoute({
-    name: 'createFloatingIp',
-    method: 'POST',
-    path: '/v2.1/os-floating-ips',
+  createFloatingIp: call('createFloatingIp', 'POST /os-floating-ips', 'member', {
     until: lastProxyVersion,
-    policy: 'member',
     body: Type.Object({ pool: OptionalText }),
-    status: 200,
+    answer: One('floating_ip', FloatingIp),
   }),
-  deleteFloatingIp: computeRoute({
-    name: 'deleteFloatingIp',
-    method: 'DELETE',
-    path: '/v2.1/os-floating-ips/:id',
+  deleteFloatingIp: call('deleteFloatingIp', 'DELETE /os-floating-ips/:id', 'member', {
     until: lastProxyVersion,
-    policy: 'member',
     status: 202,
   }),
-  listFloatingIpPools: computeRoute({
-    name: 'listFloatingIpPools',
-    method: 'GET',
-    path: '/v2.1/os-floating-ip-pools',
+  listFloatingIpPools: call('listFloatingIpPools', 'GET /os-floating-ip-pools', 'project', {
     until: lastProxyVersion,
-    policy: 'project',
-    status: 200,
+    answer: One('floating_ip_pools', ListOf({ name: Str })),
   }),
-  listNetworks: computeRoute({
-    name: 'listNetworks',
-    method: 'GET',
-    path: '/v2.1/os-networks',
+  listNetworks: call('listNetworks', 'GET /os-networks', 'project', {
     until: lastProxyVersion,
-    policy: 'project',
-    status: 200,
+    answer: Many('networks', Network),
   }),
-  showNetwork: computeRoute({
-    name: 'showNetwork',
-    method: 'GET',
-    path: '/v2.1/os-networks/:id',
+  showNetwork: call('showNetwork', 'GET /os-networks/:id', 'project', {
     until: lastProxyVersion,
-    policy: 'project',
-    status: 200,
+    answer: One('network', Network),
   }),
-  listTenantNetworks: computeRoute({
-    name: 'listTenantNetworks',
-    method: 'GET',
-    path: '/v2.1/os-tenant-networks',
+  listTenantNetworks: call('listTenantNetworks', 'GET /os-tenant-networks', 'project', {
     until: lastProxyVersion,
-    policy: 'project',
-    status: 200,
+    answer: Many('networks', Network),
   }),
-  showTenantNetwork: computeRoute({
-    name: 'showTenantNetwork',
-    method: 'GET',
-    path: '/v2.1/os-tenant-networks/:id',
+  showTenantNetwork: call('showTenantNetwork', 'GET /os-tenant-networks/:id', 'project', {
     until: lastProxyVersion,
-    policy: 'project',
-    status: 200,
+    answer: One('network', Network),
   }),
 } as const;

@@ -1,7 +1,7 @@
 /** What the routes of Compute have in common. */
 import { type TObject, type TProperties, type TSchema, Type } from 'typebox';
 import { KiB } from '../../units.ts';
-import { type Method, type PolicyName, type Route, route } from '../route.ts';
+import { type Located, type Method, type PolicyName, type Route, route } from '../route.ts';
 import { Versioned, type VersionRange } from './versions.ts';
 
 /** Nova's own bound on a request (`osapi_max_request_body_size`). */
@@ -14,7 +14,6 @@ export const computeRoute = <const R extends Omit<ComputeRoute, 'api'>>(definiti
   route({ api: 'compute', bodyBytesMax, ...definition });
 
 export const Strict = { additionalProperties: false } as const;
-export const Nullable = <T extends TSchema>(type: T) => Type.Union([type, Type.Null()]);
 /** Printable, and without white space at either end. */
 export const Name = Type.String({
   minLength: 1,
@@ -35,11 +34,8 @@ export const Text = Type.String({ maxLength: 255 });
 export const Uuid = Type.String({ format: 'uuid' });
 export const Tag = Type.String({ minLength: 1, maxLength: 60, pattern: '^[^,/]*$' });
 export const Tags = Type.Array(Tag, { maxItems: 50 });
-export const Link = Type.Object({ href: Type.String(), rel: Type.String() });
 export const DiskConfig = Type.Union([Type.Literal('AUTO'), Type.Literal('MANUAL')]);
 export const Address = (format: 'ipv4' | 'ipv6') => Type.Union([Type.String({ format }), Type.Literal('')]);
-
-export const Listed = Type.Object({ id: Type.String(), name: Type.String(), links: Type.Array(Link) });
 
 /** An optional field that exists from this microversion on. */
 export const Since = <T extends TSchema>(since: number, schema: T) =>
@@ -49,16 +45,16 @@ export const Since = <T extends TSchema>(since: number, schema: T) =>
 export const Wrapped = <const Key extends string, Fields extends TProperties>(name: Key, fields: Fields) =>
   Type.Object({ [name]: Type.Object(fields, Strict) } as Record<Key, TObject<Fields>>, Strict);
 
-type Extras = Partial<Pick<ComputeRoute, 'body' | 'status' | 'since' | 'until' | 'exact'>>;
+type Extras = Partial<Pick<ComputeRoute, 'body' | 'answer' | 'status' | 'since' | 'until' | 'exact'>>;
 
 /** The short form of a route under /v2.1. It answers 200 unless `extras` names another status. */
-export const call = <const E extends Extras = Record<never, never>>(
+export const call = <M extends Method, Path extends string, const E extends Extras = Record<never, never>>(
   name: string,
-  line: `${Method} /${string}`,
+  line: `${M} /${Path}`,
   policy: PolicyName,
   extras?: E,
-): ComputeRoute & E => {
-  const [method, path] = line.split(' ') as [Method, string];
+): Located<ComputeRoute, M, `/v2.1/${Path}`> & NoInfer<E> => {
+  const [method, path] = line.split(' ') as [M, `/${Path}`];
   return {
     api: 'compute',
     bodyBytesMax,

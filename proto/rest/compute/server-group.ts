@@ -1,5 +1,7 @@
 /** Server groups: rules for which servers may share a host. */
+
 import { Type } from 'typebox';
+import { Dictionary, each, Int, Many, One, optional, Str, Strs } from '../answer.ts';
 import { Count, call, Name, Since, Strict, Wrapped } from './schema.ts';
 import { Versioned } from './versions.ts';
 
@@ -17,10 +19,27 @@ const CreateGroup = Wrapped('server_group', {
   rules: Since(64, Type.Object({ max_server_per_host: Type.Optional(Count(1)) }, Strict)),
 });
 
+const Group = Type.Object({
+  ...each(Str, 'id', 'name'),
+  members: Strs,
+  ...optional({
+    ...each(Str, 'policy', 'project_id', 'user_id'),
+    rules: Type.Object(optional({ max_server_per_host: Int })),
+    policies: Strs,
+    metadata: Dictionary,
+  }),
+});
+const answer = One('server_group', Group);
+
 export const groupRoutes = {
-  listServerGroups: call('listServerGroups', 'GET /os-server-groups', 'project'),
-  createServerGroup: call('createServerGroup', 'POST /os-server-groups', 'member', { body: CreateGroup }),
-  showServerGroup: call('showServerGroup', 'GET /os-server-groups/:groupId', 'project'),
+  listServerGroups: call('listServerGroups', 'GET /os-server-groups', 'project', {
+    answer: Many('server_groups', Group),
+  }),
+  createServerGroup: call('createServerGroup', 'POST /os-server-groups', 'member', {
+    body: CreateGroup,
+    answer,
+  }),
+  showServerGroup: call('showServerGroup', 'GET /os-server-groups/:groupId', 'project', { answer }),
   deleteServerGroup: call('deleteServerGroup', 'DELETE /os-server-groups/:groupId', 'member', {
     status: 204,
   }),

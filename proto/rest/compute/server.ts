@@ -1,17 +1,29 @@
 /** Servers: made, shown, changed, acted on, deleted. */
+
 import { type Static, Type } from 'typebox';
+import {
+  Bool,
+  EmptyList,
+  each,
+  Int,
+  IntOrNull,
+  ListOf,
+  MapOf,
+  Null,
+  Nullable,
+  Num,
+  One,
+  Page,
+  Str,
+} from '../answer.ts';
 import { Metadata } from './metadata.ts';
 import {
   Address,
   Count,
   call,
-  computeRoute,
   DiskConfig,
   Flag,
-  Link,
-  Listed,
   Name,
-  Nullable,
   Since,
   Strict,
   Tag,
@@ -20,6 +32,14 @@ import {
   Uuid,
   Wrapped,
 } from './schema.ts';
+import {
+  ActionResult,
+  PlainAddress,
+  Server,
+  ServerBrief,
+  ServerCreated,
+  UpdatedServer,
+} from './server-answer.ts';
 import { Versioned } from './versions.ts';
 
 const legacyDeviceFields = {
@@ -127,83 +147,57 @@ export const ServerAction = Type.Record(Type.String(), Type.Unknown(), {
   maxProperties: 1,
 });
 
-const ServerAnswer = Type.Object({ server: Type.Record(Type.String(), Type.Unknown()) });
+const Addresses = MapOf(Type.Array(PlainAddress));
+
+/** From 2.48 on. Before, it is a flat object of counters. A null stands for a counter that the driver lacks. */
+const Diagnostics = Type.Object({
+  ...each(Str, 'state', 'driver', 'hypervisor', 'hypervisor_os'),
+  ...each(Num, 'uptime', 'num_cpus', 'num_nics', 'num_disks'),
+  config_drive: Bool,
+  memory_details: Type.Object(each(Num, 'maximum', 'used')),
+  cpu_details: ListOf({ ...each(Num, 'id', 'time'), utilisation: Null }),
+  nic_details: ListOf({
+    mac_address: Str,
+    ...each(IntOrNull, 'rx_octets', 'rx_packets', 'rx_errors', 'rx_drop', 'rx_rate'),
+    ...each(IntOrNull, 'tx_octets', 'tx_packets', 'tx_errors', 'tx_drop', 'tx_rate'),
+  }),
+  disk_details: ListOf(
+    each(Int, 'read_bytes', 'read_requests', 'write_bytes', 'write_requests', 'errors_count'),
+  ),
+});
 
 export const serverRoutes = {
-  listServers: computeRoute({
-    name: 'listServers',
-    method: 'GET',
-    path: '/v2.1/servers',
-    policy: 'project',
-    answer: Type.Object({ servers: Type.Array(Listed), servers_links: Type.Optional(Type.Array(Link)) }),
-    status: 200,
+  listServers: call('listServers', 'GET /servers', 'project', { answer: Page('servers', ServerBrief) }),
+  listServersDetail: call('listServersDetail', 'GET /servers/detail', 'project', {
+    answer: Page('servers', Server),
   }),
-  listServersDetail: computeRoute({
-    name: 'listServersDetail',
-    method: 'GET',
-    path: '/v2.1/servers/detail',
-    policy: 'project',
-    answer: Type.Object({
-      servers: Type.Array(Type.Record(Type.String(), Type.Unknown())),
-      servers_links: Type.Optional(Type.Array(Link)),
-    }),
-    status: 200,
-  }),
-  createServer: computeRoute({
-    name: 'createServer',
-    method: 'POST',
-    path: '/v2.1/servers',
-    policy: 'member',
+  createServer: call('createServer', 'POST /servers', 'member', {
     body: CreateServer,
     status: 202,
+    answer: ServerCreated,
   }),
-  showServer: computeRoute({
-    name: 'showServer',
-    method: 'GET',
-    path: '/v2.1/servers/:serverId',
-    policy: 'project',
-    answer: ServerAnswer,
-    status: 200,
-  }),
-  updateServer: computeRoute({
-    name: 'updateServer',
-    method: 'PUT',
-    path: '/v2.1/servers/:serverId',
-    policy: 'member',
+  showServer: call('showServer', 'GET /servers/:serverId', 'project', { answer: One('server', Server) }),
+  updateServer: call('updateServer', 'PUT /servers/:serverId', 'member', {
     body: UpdateServer,
-    answer: ServerAnswer,
-    status: 200,
+    answer: One('server', UpdatedServer),
   }),
-  deleteServer: computeRoute({
-    name: 'deleteServer',
-    method: 'DELETE',
-    path: '/v2.1/servers/:serverId',
-    policy: 'member',
-    status: 204,
-  }),
-  actOnServer: computeRoute({
-    name: 'actOnServer',
-    method: 'POST',
-    path: '/v2.1/servers/:serverId/action',
-    policy: 'member',
+  deleteServer: call('deleteServer', 'DELETE /servers/:serverId', 'member', { status: 204 }),
+  actOnServer: call('actOnServer', 'POST /servers/:serverId/action', 'member', {
     body: ServerAction,
     status: 202,
+    answer: ActionResult,
   }),
-  listAddresses: computeRoute({
-    name: 'listAddresses',
-    method: 'GET',
-    path: '/v2.1/servers/:serverId/ips',
-    policy: 'project',
-    answer: Type.Object({ addresses: Type.Record(Type.String(), Type.Unknown()) }),
-    status: 200,
+  listAddresses: call('listAddresses', 'GET /servers/:serverId/ips', 'project', {
+    answer: One('addresses', Addresses),
   }),
-  showAddresses: computeRoute({
-    name: 'showAddresses',
-    method: 'GET',
-    path: '/v2.1/servers/:serverId/ips/:network',
-    policy: 'project',
-    status: 200,
+  showAddresses: call('showAddresses', 'GET /servers/:serverId/ips/:network', 'project', {
+    answer: Addresses,
   }),
-  showDiagnostics: call('showDiagnostics', 'GET /servers/:serverId/diagnostics', 'admin'),
-  showTopology: call('showTopology', 'GET /servers/:serverId/topology', 'project', { since: 78 }),
+  showDiagnostics: call('showDiagnostics', 'GET /servers/:serverId/diagnostics', 'admin', {
+    answer: Type.Union([Diagnostics, MapOf(Num)]),
+  }),
+  showTopology: call('showTopology', 'GET /servers/:serverId/topology', 'project', {
+    since: 78,
+    answer: Type.Object({ nodes: EmptyList, pagesize_kb: Null }),
+  }),
 } as const;

@@ -1,12 +1,27 @@
 /** The volumes of a server. */
+
 import { Type } from 'typebox';
-import { call, Flag, Nullable, Since, Tag, Uuid, Wrapped } from './schema.ts';
+import { Bool, each, Many, Nullable, One, optional, Str, StrOrNull } from '../answer.ts';
+import { call, Flag, Since, Tag, Uuid, Wrapped } from './schema.ts';
 
 const Device = Nullable(Type.String({ maxLength: 64, pattern: '^/dev/[a-z]+[0-9]*$' }));
 const path = '/servers/:serverId/os-volume_attachments';
 
+const Attachment = Type.Object({
+  ...each(Str, 'volumeId', 'serverId'),
+  device: StrOrNull,
+  ...optional({
+    ...each(Str, 'id', 'attachment_id', 'bdm_uuid'),
+    tag: StrOrNull,
+    delete_on_termination: Bool,
+  }),
+});
+const answer = One('volumeAttachment', Attachment);
+
 export const volumeAttachmentRoutes = {
-  listVolumeAttachments: call('listVolumeAttachments', `GET ${path}`, 'project'),
+  listVolumeAttachments: call('listVolumeAttachments', `GET ${path}`, 'project', {
+    answer: Many('volumeAttachments', Attachment),
+  }),
   attachVolume: call('attachVolume', `POST ${path}`, 'member', {
     body: Wrapped('volumeAttachment', {
       volumeId: Uuid,
@@ -14,8 +29,9 @@ export const volumeAttachmentRoutes = {
       tag: Since(49, Tag),
       delete_on_termination: Since(79, Flag),
     }),
+    answer,
   }),
-  showVolumeAttachment: call('showVolumeAttachment', `GET ${path}/:volumeId`, 'project'),
+  showVolumeAttachment: call('showVolumeAttachment', `GET ${path}/:volumeId`, 'project', { answer }),
   updateVolumeAttachment: call('updateVolumeAttachment', `PUT ${path}/:volumeId`, 'member', {
     status: 202,
     body: Wrapped('volumeAttachment', {

@@ -1,5 +1,7 @@
 /** Versions and tokens. */
+
 import { type Static, Type } from 'typebox';
+import { Nullable } from '../answer.ts';
 import { route } from '../route.ts';
 import { CatalogEntry } from './catalog.ts';
 import { Domain, Project } from './resource.ts';
@@ -10,7 +12,6 @@ import {
   ListOf,
   NamedRef,
   NamedRefInDomain,
-  Nullable,
   Ref,
   RefInDomain,
   read,
@@ -104,7 +105,7 @@ const SignedRequest = Type.Object({
   ec2Credentials: Type.Optional(Type.Object({})),
 });
 
-const signed = (name: string, path: string) =>
+const signed = <Path extends string>(name: string, path: Path) =>
   route({
     api: 'identity',
     name,

@@ -1,18 +1,8 @@
 /** Regions, services, endpoints and what filters them; policies. */
+
 import { type Static, Type } from 'typebox';
-import {
-  act,
-  check,
-  collection,
-  Links,
-  ListOf,
-  maybe,
-  Name,
-  Nullable,
-  read,
-  send,
-  strict,
-} from './schema.ts';
+import { Nullable } from '../answer.ts';
+import { act, check, collection, Links, ListOf, maybe, Name, read, send, strict } from './schema.ts';
 
 const CatalogEndpoint = Type.Object({
   id: Type.String(),
@@ -87,18 +77,14 @@ const Filters = Type.Object(
   strict,
 );
 const filter = '/v3/OS-EP-FILTER';
-const { list, create, show, update, remove } = collection(
+const endpointGroups = collection(
   { one: 'endpoint_group', many: 'endpoint_groups', title: 'EndpointGroup', titles: 'EndpointGroups' },
   { name: Name(255), description: maybe(Type.String()), filters: Filters },
   { name: Type.Optional(Name(255)), description: maybe(Type.String()), filters: Type.Optional(Filters) },
   EndpointGroup,
+  '/OS-EP-FILTER',
 );
-/** The same calls below the extension's prefix. */
-const filtered = <R extends { readonly path: string }>(route: R): R => ({
-  ...route,
-  path: route.path.replace('/v3', filter),
-});
-const ofProject = `${filter}/projects/:projectId`;
+const ofProject = `${filter}/projects/:projectId` as const;
 const Ids = Type.Object({ id: Type.String() });
 
 export const catalogRoutes = {
@@ -142,12 +128,8 @@ export const catalogRoutes = {
     Policy,
   ),
   endpointGroup: {
-    list: filtered(list),
-    create: filtered(create),
-    show: filtered(show),
-    check: { ...check('checkEndpointGroup', filtered(show).path), status: 200 },
-    update: filtered(update),
-    remove: filtered(remove),
+    ...endpointGroups,
+    check: { ...check('checkEndpointGroup', endpointGroups.show.path), status: 200 },
     endpoints: read(
       'listEndpointsOfGroup',
       `${filter}/endpoint_groups/:endpointGroupId/endpoints`,

@@ -1,5 +1,7 @@
 /** Credentials of users: for applications, for S3, and whatever else Keystone's clients keep there. */
-import { Type } from 'typebox';
+
+import { type Static, Type } from 'typebox';
+import { Nullable } from '../answer.ts';
 import { route } from '../route.ts';
 import {
   act,
@@ -10,7 +12,6 @@ import {
   ListOf,
   maybe,
   Name,
-  Nullable,
   only,
   Ref,
   read,
@@ -48,11 +49,12 @@ const ApplicationCredential = Type.Object({
   access_rules: Type.Optional(Type.Array(AccessRule)),
   links: Links,
 });
+export type ApplicationCredential = Static<typeof ApplicationCredential>;
 
 const ofUser = '/v3/users/:userId';
-const applications = `${ofUser}/application_credentials`;
-const rules = `${ofUser}/access_rules`;
-const ec2 = `${ofUser}/credentials/OS-EC2`;
+const applications = `${ofUser}/application_credentials` as const;
+const rules = `${ofUser}/access_rules` as const;
+const ec2 = `${ofUser}/credentials/OS-EC2` as const;
 
 const Credential = Type.Object({
   id: Type.String(),
@@ -73,9 +75,10 @@ const Ec2Credential = Type.Object({
   secret: Type.String(),
   user_id: Type.String(),
   tenant_id: Type.String(),
-  trust_id: Type.Null(),
+  trust_id: Nullable(Type.String()),
   links: Links,
 });
+export type Ec2Credential = Static<typeof Ec2Credential>;
 
 export const credentialRoutes = {
   application: {
@@ -113,7 +116,9 @@ export const credentialRoutes = {
         ),
         strict,
       ),
-      Type.Object(only('application_credential', ApplicationCredential)),
+      Type.Object({
+        application_credential: Type.Object({ ...ApplicationCredential.properties, secret: Type.String() }),
+      }),
     ),
     show: read(
       'showApplicationCredential',

@@ -1,6 +1,8 @@
 /** Unified limits: how much of a service's resource everybody may have, and what single projects and domains may instead. */
+
 import { Type } from 'typebox';
-import { act, Links, ListOf, maybe, Name, Nullable, read, send, strict } from './schema.ts';
+import { Nullable } from '../answer.ts';
+import { act, Links, ListOf, maybe, Name, read, send, strict } from './schema.ts';
 
 /** -1: as much as there is. */
 const Amount = Type.Integer({ minimum: -1, maximum: 0x7fff_ffff });

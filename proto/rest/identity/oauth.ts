@@ -1,24 +1,23 @@
 /** OAuth 1.0a: a user lets a program act on a project with some roles, without a password. */
+
 import { Type } from 'typebox';
+import { Nullable } from '../answer.ts';
 import { route } from '../route.ts';
-import { act, collection, Links, ListOf, maybe, Nullable, Ref, read, send } from './schema.ts';
+import { act, collection, Links, ListOf, maybe, Ref, read, send } from './schema.ts';
 
 const prefix = '/v3/OS-OAUTH1';
 
 const Consumer = Type.Object({ id: Type.String(), description: Nullable(Type.String()), links: Links });
-const { list, create, show, update, remove } = collection(
+const consumer = collection(
   { one: 'consumer', many: 'consumers', title: 'Consumer', titles: 'Consumers' },
   { description: maybe(Type.String()) },
   { description: maybe(Type.String()) },
   Consumer,
+  '/OS-OAUTH1',
 );
-const below = <R extends { readonly path: string }>(one: R): R => ({
-  ...one,
-  path: one.path.replace('/v3', prefix),
-});
 
 /** The signature in the header is the proof; the answer is a form, as RFC 5849 has it. */
-const signed = (name: string, path: string) =>
+const signed = <Path extends string>(name: string, path: Path) =>
   route({ api: 'identity', name, method: 'POST', path: `${prefix}${path}`, policy: 'public', status: 201 });
 
 const AccessToken = Type.Object({
@@ -33,13 +32,7 @@ const Role = Type.Object({ id: Type.String(), name: Type.String() });
 const tokens = '/v3/users/:userId/OS-OAUTH1/access_tokens';
 
 export const oauthRoutes = {
-  consumer: {
-    list: below(list),
-    create: below(create),
-    show: below(show),
-    update: below(update),
-    remove: below(remove),
-  },
+  consumer,
   oauth: {
     request: signed('createRequestToken', '/request_token'),
     access: signed('createAccessToken', '/access_token'),

@@ -1,5 +1,7 @@
 /** Users, groups and roles: who may do what. */
-import { type TProperties, Type } from 'typebox';
+
+import { type Static, type TProperties, Type } from 'typebox';
+import { Nullable } from '../answer.ts';
 import { route } from '../route.ts';
 import { Project, ResourceOptions } from './resource.ts';
 import {
@@ -12,7 +14,6 @@ import {
   ListOf,
   maybe,
   Name,
-  Nullable,
   read,
   strict,
 } from './schema.ts';
@@ -52,9 +53,13 @@ export const User = Type.Object({
   enabled: Type.Boolean(),
   domain_id: Type.String(),
   password_expires_at: Nullable(Type.String()),
-  options: Type.Object({}),
+  options: UserOptions,
   links: Links,
+  default_project_id: Type.Optional(Type.String()),
+  description: maybe(Type.String()),
+  email: maybe(Type.String()),
 });
+export type User = Static<typeof User>;
 
 const groupFields = { description: maybe(Type.String()), domain_id: maybe(Id) };
 export const Group = Type.Object({
@@ -77,6 +82,7 @@ export const Role = Type.Object({
   domain_id: Nullable(Type.String()),
   links: Links,
 });
+export type Role = Static<typeof Role>;
 
 const RoleRef = Type.Object({ id: Type.String(), name: Type.String(), links: Links });
 const Inference = Type.Object({ prior_role: RoleRef, implies: RoleRef });
@@ -87,7 +93,7 @@ const InferenceAnswer = Type.Object({ role_inference: Inference, links: Links })
 const member = '/v3/groups/:groupId/users/:userId';
 
 const totpProof = { password: Type.String(), passcode: Type.String({ maxLength: 64 }) };
-const totpRoute = <Fields extends TProperties>(verb: 'enable' | 'disable', fields: Fields) =>
+const totpRoute = <Verb extends string, Fields extends TProperties>(verb: Verb, fields: Fields) =>
   route({
     ...act(`${verb}Totp`, 'POST', `/v3/users/:userId/shoal-totp/${verb}`),
     body: Type.Object({ totp: Type.Object(fields, strict) }, strict),

@@ -1,6 +1,8 @@
 /** Domains and projects: what things belong to. */
-import { Type } from 'typebox';
-import { act, collection, Id, Links, maybe, Name, Nullable, read, send, strict, Tags } from './schema.ts';
+
+import { type Static, Type } from 'typebox';
+import { Nullable } from '../answer.ts';
+import { act, collection, Id, Links, maybe, Name, read, send, strict, Tags } from './schema.ts';
 
 /** Keystone's one option of domains, projects and roles. Null takes it away. */
 export const ResourceOptions = Type.Object({ immutable: maybe(Type.Boolean()) }, strict);
@@ -28,6 +30,7 @@ export const Project = Type.Object({
   parent_id: Nullable(Type.String()),
   is_domain: Type.Boolean(),
 });
+export type Project = Static<typeof Project>;
 
 const place = {
   domain_id: maybe(Id),
@@ -40,8 +43,8 @@ const TagsAnswer = Type.Object({ tags: Type.Array(Type.String()), links: Links }
 
 const Config = Type.Object({ config: Type.Record(Type.String(), Type.Unknown()) });
 const config = '/v3/domains/:domainId/config';
-const group = `${config}/:group`;
-const option = `${group}/:option`;
+const group = `${config}/:group` as const;
+const option = `${group}/:option` as const;
 
 export const resourceRoutes = {
   domain: collection(

@@ -1,12 +1,12 @@
 /** What the routes of Identity v3 have in common. */
 import { type TProperties, type TSchema, Type } from 'typebox';
 import { KiB } from '../../units.ts';
+import { Nullable } from '../answer.ts';
 import { type Method, route } from '../route.ts';
 
 /** Keystone's own bound on a request (`max_request_body_size`). */
 export const bodyBytesMax = 112 * KiB;
 
-export const Nullable = <T extends TSchema>(type: T) => Type.Union([type, Type.Null()]);
 export const maybe = <T extends TSchema>(type: T) => Type.Optional(Nullable(type));
 export const Links = Type.Object({ self: Type.String() });
 export const ListLinks = Type.Object({
@@ -38,24 +38,31 @@ export const ListOf = <Key extends string, Shown extends TSchema>(many: Key, sho
 /** All calls of identity but the public ones take a token; who may what is `agent/identity/policy.ts`. */
 const base = { api: 'identity', policy: 'token' } as const;
 
-export const read = <Answer extends TSchema>(name: string, path: string, answer: Answer) =>
+export const read = <Path extends string, Answer extends TSchema>(name: string, path: Path, answer: Answer) =>
   route({ ...base, name, method: 'GET', path, answer, status: 200 });
 
 /** A call without a body in either direction. */
-export const act = <const M extends Method>(name: string, method: M, path: string) =>
+export const act = <const M extends Method, Path extends string>(name: string, method: M, path: Path) =>
   route({ ...base, name, method, path, status: 204 });
 
-export const send = <const M extends Method, Body extends TSchema, Answer extends TSchema>(
+export const send = <
+  const M extends Method,
+  Path extends string,
+  Body extends TSchema,
+  Answer extends TSchema,
+>(
   name: string,
   method: M,
-  path: string,
+  path: Path,
   body: Body,
   answer: Answer,
   status = method === 'POST' ? 201 : 200,
 ) => route({ ...base, name, method, path, body, answer, status, bodyBytesMax });
 
 /** A HEAD of its own: GET of the same path answers with a body and another status. */
-export const check = (name: string, path: string) => act(name, 'HEAD', path);
+export const check = <Path extends string>(name: string, path: Path) => act(name, 'HEAD', path);
+
+type CamelCase<Text> = Text extends `${infer First}_${infer Rest}` ? `${First}${Capitalize<Rest>}` : Text;
 
 /**
  * The five calls of a collection; the envelope has the singular name.
@@ -67,14 +74,17 @@ export const collection = <
   Created extends TProperties,
   Changed extends TProperties,
   Shown extends TSchema,
+  Extension extends string = '',
 >(
   { one, many, title, titles }: { one: One; many: Many; title: string; titles: string },
   created: Created,
   changed: Changed,
   shown: Shown,
+  extension = '' as Extension,
 ) => {
-  const path = `/v3/${many}`;
-  const memberPath = `${path}/:${one.replaceAll(/_(\w)/g, (_, letter: string) => letter.toUpperCase())}Id`;
+  const path = `/v3${extension}/${many}` as const;
+  const param = one.replaceAll(/_(\w)/g, (_, letter: string) => letter.toUpperCase()) as CamelCase<One>;
+  const memberPath = `${path}/:${param}Id` as const;
   const envelope = Type.Object(only(one, shown));
   return {
     list: read(`list${titles}`, path, ListOf(many, shown)),

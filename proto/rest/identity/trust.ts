@@ -1,10 +1,12 @@
 /** OS-TRUST: a user lends some roles on a project to another user. */
+
 import { Type } from 'typebox';
+import { Nullable } from '../answer.ts';
 import { Role } from './people.ts';
-import { act, Links, ListLinks, ListOf, maybe, Name, Nullable, read, send, strict } from './schema.ts';
+import { act, Links, ListLinks, ListOf, maybe, Name, read, send, strict } from './schema.ts';
 
 const trusts = '/v3/OS-TRUST/trusts';
-const trust = `${trusts}/:trustId`;
+const trust = `${trusts}/:trustId` as const;
 const Count = (minimum: number) => maybe(Type.Integer({ minimum, maximum: 2 ** 31 - 1 }));
 
 const shown = {

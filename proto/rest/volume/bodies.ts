@@ -1,6 +1,7 @@
 /** The request bodies of Block Storage. Clients send null for what is not set, and numbers and booleans also as text. */
 import { type TProperties, type TSchema, Type } from 'typebox';
-import { Count, Flag, Nullable, Strict } from '../compute/schema.ts';
+import { Nullable } from '../answer.ts';
+import { Count, Flag, Strict } from '../compute/schema.ts';
 
 const Maybe = <T extends TSchema>(type: T) => Type.Optional(Nullable(type));
 const Text = Type.String({ maxLength: 255 });

@@ -1,0 +1,26 @@
+/** The APIs send an error as JSON with one object that has a message, as an HTML page, or as plain text. */
+
+const entities: Readonly<Record<string, string>> = { '&lt;': '<', '&gt;': '>', '&quot;': '"', '&amp;': '&' };
+
+const textOf = (html: string): string =>
+  html
+    .replace(/<[^<>]*>/g, ' ')
+    .replace(/&(lt|gt|quot|amp);/g, (entity) => entities[entity] ?? entity)
+    .replace(/\s+/g, ' ')
+    .trim();
+
+/** An error page states its status in the title and the heading. That is kept only if the page says nothing else. */
+const plain = (html: string): string => {
+  const body = html.replace(/<title>[^<]*<\/title>/, '');
+  return textOf(body.replace(/<h1>[^<]*<\/h1>/, '')) || textOf(body);
+};
+
+/** The sentence inside any of them. */
+export const messageOf = (body: string): string => {
+  try {
+    const [inner] = Object.values<{ message?: unknown } | null>(JSON.parse(body) ?? {});
+    return typeof inner?.message === 'string' ? inner.message : body;
+  } catch {
+    return plain(body);
+  }
+};
