@@ -5,6 +5,12 @@ import { GiB, KiB, MiB, minuteMs, secondMs } from '../../proto/units.ts';
 export const leafBlocks = 4096;
 /** Children of each of the two inner levels of the block map. */
 export const nodeChildren = 2048;
+/** Leaves under one patch: as many as a node's 16-bit block numbers reach. */
+export const groupLeaves = 16;
+/** A patch beyond this gives its fullest leaves their entries, so each rewritten leaf takes in about 128. */
+export const patchEntriesMax = 1024;
+/** A leaf is rewritten once this many of its blocks are in the patch, 1 MiB. */
+export const foldBlocksMin = 256;
 /** What the three levels of the block map can address. */
 export const diskBytesMax = 64 * 1024 * GiB;
 /** Snapshots are kept in the disk's register, which every checkpoint rewrites: about 100 KiB. */
@@ -24,11 +30,26 @@ export const compactionsMax = 2;
 export const referencesInFlightMax = 16;
 /** Decoded nodes of block maps, over all disks. */
 export const nodeCacheBytesMax = 48 * MiB;
+/** Packs whose description the nodes share, about 128 GiB of data. */
+export const knownPacksMax = 32_768;
+/** Slots of other hosts' packs that a process keeps, 32 MiB. Longer reads than `hotReadSlotsMax` pass them by. */
+export const hotSlotsMax = 8192;
+export const hotReadSlotsMax = 32;
+/** A stream is read ahead from this length on, in windows of 4 MiB. A process has at most `readAheadWindowsMax`. */
+export const readAheadAfterBlocks = 256;
+export const readAheadBlocks = 1024;
+export const readAheadWindowsMax = 8;
+export const readAheadKeepMs = 2 * secondMs;
+/** How long an NBD connection, a compaction or a survey may keep the event loop from the others. */
+export const turnShareMs = 1;
 /** Packs with fewer slots are merged once a disk has `smallPacksMax` of them. An idle guest makes two a minute. */
 export const smallPackSlots = 64;
 export const smallPacksMax = 64;
 /** Live blocks that one round of cleaning moves, 32 MiB. Compaction waits meanwhile. */
 export const cleanSlotsMax = 8192;
+/** A leaf is fragmented when this many packs each hold fewer than `scatteredBlocksMax` of its blocks. */
+export const scatteredPacksMin = 24;
+export const scatteredBlocksMax = 256;
 
 /** Blocks in one log record, 1 MiB. Longer writes are split. */
 export const recordBlocksMax = 256;
@@ -54,6 +75,20 @@ export const logReserveBytes = 512 * MiB;
 export const stalledAfterMs = 3 * secondMs;
 /** Longest wait of `export`, `snapshot` and `release` for hosts that do not answer. */
 export const callWaitMs = 30 * secondMs;
+
+/** Messages from this length on have connections of their own, so that short ones do not wait behind them. */
+export const linkLargeBytes = 192 * KiB;
+/** Requests wait this long for a new link before they take the relay. */
+export const linkDialWaitMs = 500;
+/** Between two attempts to dial a link, or to listen for links. */
+export const linkRetryMs = 250;
+export const linkIdleMs = minuteMs;
+/** Health names a host that has been reached only through the relay for this long. */
+export const linkComplaintMs = minuteMs;
+/** Connections to one disk process: four kinds from four processes on each of 500 hosts. */
+export const linkSocketsMax = 8_000;
+/** Longest wait for a part of a chunk from another disk process. */
+export const linkPartMs = 2 * secondMs;
 
 /** Chunks of images that a host keeps unpacked on its own disk, 2 GiB. */
 export const imageCacheChunksMax = 512;

@@ -34,7 +34,7 @@ export const openReader = (socket: Duplex): Reader => {
     if (waiting.filled < bytes.length && !isEnded) return;
     waiter = undefined;
     if (waiting.filled === bytes.length) waiting.resolve(bytes);
-    else waiting.reject(new ShoalError('ABORTED', 'The NBD client went away'));
+    else waiting.reject(new ShoalError('ABORTED', 'The other side went away'));
   };
   const end = (): void => {
     isEnded = true;

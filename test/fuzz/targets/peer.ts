@@ -3,6 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { decodeLinkFrame, encodeLinkFrame } from '../../../agent/disk/link/frames.ts';
 import { bulkErrors } from '../../../agent/peer/bulk/bulk-server.ts';
 import { certificateOf, hostIdOfCertificate } from '../../../agent/peer/bulk/certificate.ts';
 import { checker } from '../../../agent/peer/check.ts';
@@ -232,6 +233,14 @@ export const peerTargets = async (): Promise<readonly Target[]> => [
         directStructures.map((fields) => Object.fromEntries(fields.map((name) => [name, 70]))),
       ],
     ].map((frame) => directFrames.encode(frame)),
+  ),
+  bytesTarget(
+    { name: 'disk link frame', refusals: [], run: decodeLinkFrame },
+    [
+      ...frames,
+      [frameKind.request, 1, 'disk.append', 5_000, { at: 0, bytes: new Uint8Array(40) }],
+      [frameKind.answer, 1, { bytes: new Uint8Array(0) }],
+    ].map((frame) => encodeLinkFrame(frame).subarray(4)),
   ),
   packedTarget({ name: 'codec', refusals: ['DAMAGED'], run: (bytes) => messages.decode(bytes) }, [
     ...frames,

@@ -1,0 +1,103 @@
+/**
+ * One connection to a disk process of another host. It is dialled when it is needed, and closed when it is idle.
+ *
+ *     closed --needed--> dialling --> open --idle, cut or silent--> closed
+ *                           |  ^
+ *                   refused v  | needed after `linkRetryMs`
+ *                         failing
+ */
+import { ShoalError } from '../../../proto/error.ts';
+import type { HostId } from '../../../proto/ids.ts';
+import { parseMessage } from '../../../proto/message/chunk.ts';
+import { linkGreeting } from '../../../proto/message/disk-link.ts';
+import { pinnedSocket } from '../../peer/bulk/pinned-socket.ts';
+import { dialTimeoutMs } from '../../peer/limits.ts';
+import { type RpcClient, rpcClient } from '../../peer/rpc/rpc-client.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { linkDialWaitMs, linkIdleMs, linkRetryMs } from '../limits.ts';
+import { within } from '../retry.ts';
+import { linkCarrier } from './frames.ts';
+import type { LinkIdentity } from './listener.ts';
+
+export interface Lane {
+  /** Undefined if there is no connection. Only a first attempt is waited for, and only briefly. */
+  client(): RpcClient | undefined | Promise<RpcClient | undefined>;
+  /** Why the last attempt failed, until one succeeds. */
+  failure(): string | undefined;
+  /** Waiting requests fail with UNREACHABLE. */
+  close(why: string): void;
+}
+
+export interface LaneEvents {
+  /** The other host has this many disk processes. */
+  greeted(processes: number): void;
+  /** The lane has ended, also by being idle. */
+  closed(): void;
+}
+
+export const openLane = (
+  runtime: Runtime,
+  identity: LinkIdentity,
+  { to, address }: { readonly to: HostId; readonly address: string },
+  { greeted, closed }: LaneEvents,
+): Lane => {
+  const { clock, timers } = runtime;
+  let client: RpcClient | undefined;
+  let dialling: Promise<void> | undefined;
+  let firstWait: Promise<RpcClient | undefined> | undefined;
+  let failed: { readonly atMs: number; readonly why: string } | undefined;
+  let [isUsed, isClosed] = [false, false];
+
+  const connect = async (): Promise<RpcClient> => {
+    const socket = await pinnedSocket(identity, to, address);
+    const made: RpcClient = rpcClient(
+      { runtime, carrier: linkCarrier(socket), to },
+      { silent: () => made.abort(new Error('it does not answer')), refused() {}, closed() {} },
+    );
+    try {
+      // In TLS 1.3 the handshake ends here before the other side has looked at this host's key.
+      const answer = await made.request(linkGreeting.method, null, dialTimeoutMs, undefined);
+      greeted(parseMessage('greeting', linkGreeting.answer, answer).processes);
+      if (isClosed) throw new ShoalError('ABORTED', 'The link is not needed any more');
+      return made;
+    } catch (error) {
+      made.abort(error as Error);
+      throw error;
+    }
+  };
+  const dial = async (): Promise<void> => {
+    try {
+      client = await connect();
+      failed = undefined;
+    } catch (error) {
+      failed = { atMs: clock.monotonicMs(), why: (error as Error).message };
+    }
+    [dialling, firstWait] = [undefined, undefined];
+  };
+  const close = (why: string): void => {
+    isClosed = true;
+    cancelIdle();
+    client?.abort(new Error(why));
+    closed();
+  };
+  const checkIdle = (): void => {
+    if (!isUsed && !client?.isBusy()) return close('it is idle');
+    isUsed = false;
+    cancelIdle = timers.after(linkIdleMs / 2, checkIdle);
+  };
+  let cancelIdle = timers.after(linkIdleMs / 2, checkIdle);
+
+  return {
+    close,
+    failure: () => failed?.why,
+    client() {
+      isUsed = true;
+      if (client?.isOpen) return client;
+      client = undefined;
+      if (!failed || clock.monotonicMs() - failed.atMs >= linkRetryMs) dialling ??= dial();
+      if (failed || !dialling) return undefined;
+      firstWait ??= within(runtime, linkDialWaitMs, dialling, () => {}).then(() => client);
+      return firstWait;
+    },
+  };
+};

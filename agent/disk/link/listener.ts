@@ -1,0 +1,93 @@
+/** The answering end of links: TLS where both certificates are host keys, for hosts on the roster. */
+import { createServer as createTcpServer, type Socket } from 'node:net';
+import { createServer } from 'node:tls';
+import type { HostId } from '../../../proto/ids.ts';
+import { hostIdOfSocket } from '../../peer/bulk/certificate.ts';
+import { dialTimeoutMs } from '../../peer/limits.ts';
+import type { RpcHandler } from '../../peer/port.ts';
+import { serveRpc } from '../../peer/rpc/rpc-server.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { linkIdleMs, linkRetryMs, linkSocketsMax } from '../limits.ts';
+import { linkCarrier } from './frames.ts';
+
+/** This host's key and certificate, as PEM. */
+export interface LinkIdentity {
+  readonly key: string;
+  readonly certificate: string;
+}
+
+export interface LinkListener {
+  /** Why the port cannot be used, while that is so. */
+  problem(): string | undefined;
+  /** Closes the links of hosts that are no longer allowed. */
+  cutOff(): void;
+  stop(): void;
+}
+
+/** It keeps trying while the port is taken, for example by the process that this one replaces. */
+export const listenForLinks = (
+  world: {
+    readonly runtime: Runtime;
+    readonly handlers: ReadonlyMap<string, RpcHandler>;
+    isAllowed(host: HostId): boolean;
+  },
+  { host, port, key, certificate }: LinkIdentity & { readonly host: string; readonly port: number },
+): LinkListener => {
+  const { runtime, handlers, isAllowed } = world;
+  const { log } = runtime;
+  /** Those still in their handshake included. */
+  const sockets = new Set<Socket>();
+  const callers = new Map<Socket, HostId>();
+  let problem: string | undefined;
+  let cancelRetry = (): void => {};
+
+  const tls = createServer(
+    {
+      key,
+      cert: certificate,
+      minVersion: 'TLSv1.3',
+      requestCert: true,
+      // No authority signs host keys: the roster decides.
+      rejectUnauthorized: false,
+      handshakeTimeout: dialTimeoutMs,
+    },
+    (socket) => {
+      const from = hostIdOfSocket(socket);
+      if (!from || !isAllowed(from)) return void socket.destroy();
+      callers.set(socket, from);
+      socket.once('close', () => callers.delete(socket));
+      // The caller closes an idle link first, unless it has lost its power.
+      socket.setTimeout(2 * linkIdleMs, () => socket.destroy());
+      const carrier = linkCarrier(socket);
+      serveRpc({ runtime, log, carrier, from, handlers, isAllowed: () => isAllowed(from) });
+    },
+  ).on('tlsClientError', (_error, socket) => socket.destroy());
+  const server = createTcpServer({ noDelay: true }, (socket) => {
+    sockets.add(socket);
+    socket.once('close', () => sockets.delete(socket));
+    tls.emit('connection', socket);
+  });
+  const listen = (): void => void server.listen(port, host);
+  server.maxConnections = linkSocketsMax;
+  server.on('listening', () => {
+    problem = undefined;
+  });
+  server.on('error', (error: NodeJS.ErrnoException) => {
+    if (server.listening) return log.warn('a disk link was not accepted', { error });
+    problem = `a disk process cannot listen on port ${port}: ${error.code}`;
+    cancelRetry = runtime.timers.after(linkRetryMs, listen);
+  });
+  listen();
+
+  return {
+    problem: () => problem,
+    cutOff() {
+      for (const [socket, from] of callers) if (!isAllowed(from)) socket.destroy();
+    },
+    stop() {
+      cancelRetry();
+      server.close();
+      for (const socket of sockets) socket.destroy();
+    },
+  };
+};

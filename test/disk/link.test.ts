@@ -1,0 +1,162 @@
+/** Links between disk processes, with real TLS on loopback. */
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdtempDisposable } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { zstdCompressSync } from 'node:zlib';
+import test from 'ava';
+import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
+import { openDirectChunks } from '../../agent/disk/link/direct-chunks.ts';
+import { openLinks } from '../../agent/disk/link/links.ts';
+import { openOwnChunks } from '../../agent/disk/link/own-chunks.ts';
+import { certificateOf } from '../../agent/peer/bulk/certificate.ts';
+import { pinnedSocket } from '../../agent/peer/bulk/pinned-socket.ts';
+import { newHostKey } from '../../agent/peer/host-key.ts';
+import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
+import { ShoalError } from '../../proto/error.ts';
+import { MiB } from '../../proto/units.ts';
+import { steadyClock, steadyTimers } from '../fake/steady-time.ts';
+import { takePorts } from '../ports.ts';
+import { until } from '../until.ts';
+
+const startHosts = async (t, count) => {
+  const time = { skippedMs: 0 };
+  const clock = { ...steadyClock, monotonicMs: () => steadyClock.monotonicMs() + time.skippedMs };
+  const runtime = { ...systemRuntime({ level: 'error' }), clock, timers: steadyTimers };
+  const hosts = [];
+  while (hosts.length < count) {
+    const [key, port] = [newHostKey(), await takePorts(2)];
+    const identity = {
+      key: key.privateKey.export({ format: 'pem', type: 'pkcs8' }),
+      certificate: certificateOf(key),
+    };
+    const start = (process = 0, processes = 1) => {
+      const links = openLinks(runtime, { ...identity, host: '127.0.0.1', port: port + process, processes });
+      links.handle('echo', (from, body) => ({ from, process, bytes: Buffer.from(body.bytes ?? []) }));
+      links.update(viewOf(hosts));
+      t.teardown(links.stop);
+      return links;
+    };
+    hosts.push({ hostId: key.hostId, address: `127.0.0.1:${port}`, identity, start });
+  }
+  return { hosts, runtime, time };
+};
+const viewOf = (hosts) => ({ hosts, ownersOf: () => hosts.map(({ hostId }) => hostId) });
+const at = ({ hostId }, process = () => 0) => ({ host: hostId, process });
+const relay = async () => 'relayed';
+const echo = (links, to) => links.request(to, 'echo', {}, {}, relay);
+
+test('links: bytes of any length and errors arrive, at the process that the other host has for them', async (t) => {
+  const [a, b] = (await startHosts(t, 2)).hosts;
+  const [links, , second] = [a.start(), b.start(0, 2), b.start(1, 2)];
+  const last = at(b, (count) => count - 1);
+  for (const length of [0, 1, 4096, MiB, 4 * MiB]) {
+    const bytes = randomBytes(length);
+    const answer = await links.request(last, 'echo', { bytes });
+    t.true(bytes.equals(answer.bytes));
+    t.like(answer, { from: a.hostId, process: 1 });
+  }
+  second.handle('fail', () => Promise.reject(new ShoalError('GONE', 'sealed')));
+  await t.throwsAsync(links.request(last, 'fail', null, {}, relay), { code: 'GONE', message: 'sealed' });
+  await t.throwsAsync(links.request(last, 'echo', { bytes: Buffer.alloc(8 * MiB) }), { code: 'TOO_LARGE' });
+});
+
+test('links: a short append overtakes long reads and long appends', async (t) => {
+  const [a, b] = (await startHosts(t, 2)).hosts;
+  const [links, other] = [a.start(), b.start()];
+  other.handle('read', (_from, { length }) => ({ bytes: Buffer.alloc(length) }));
+  const short = () => links.request(at(b), 'echo', { bytes: Buffer.alloc(4096) });
+  const long = () => [
+    links.request(at(b), 'read', { length: 4 * MiB }),
+    links.request(at(b), 'echo', { bytes: Buffer.alloc(4 * MiB) }),
+  ];
+  await Promise.all([short(), ...long()]);
+  let done = 0;
+  const all = Promise.all(
+    Array.from({ length: 4 }, long).flatMap((two) => two.map((each) => each.then(() => done++))),
+  );
+  await short();
+  t.true(done < 4, `${done} long ones came first`);
+  await all;
+});
+
+test('links: only hosts on the roster are served, a removed one is cut off, and keys are pinned', async (t) => {
+  const [a, b, c] = (await startHosts(t, 3)).hosts;
+  const [links, other] = [a.start(), b.start()];
+  const arrived = Promise.withResolvers();
+  other.handle('hang', () => new Promise(arrived.resolve));
+  const waiting = links.request(at(b), 'hang', null, { timeoutMs: 60_000 });
+  await arrived.promise;
+  other.update(viewOf([b, c]));
+  await t.throwsAsync(waiting, { code: 'UNREACHABLE' });
+  t.is(await echo(links, at(b)), 'relayed');
+
+  const third = c.start();
+  t.like(await echo(third, at(b)), { from: c.hostId });
+  third.update(viewOf([{ ...b, address: a.address }, c]));
+  t.is(await echo(third, at(b)), 'relayed');
+});
+
+test('links: a frame beyond the bound closes its connection, and no other', async (t) => {
+  const [a, b] = (await startHosts(t, 2)).hosts;
+  const [links] = [a.start(), b.start()];
+  await echo(links, at(b));
+  const socket = await pinnedSocket(a.identity, b.hostId, b.address);
+  socket.resume().write(Buffer.from([0, 0x80, 0, 1]));
+  await once(socket, 'close');
+  t.like(await echo(links, at(b)), { from: a.hostId });
+});
+
+test('links: without a process the relay is used, health says so after a minute, and the link returns', async (t) => {
+  const { hosts, time } = await startHosts(t, 2);
+  const [a, b] = hosts;
+  const links = a.start();
+  await t.throwsAsync(links.request(at(b), 'echo', {}), { code: 'UNREACHABLE' });
+  for (let step = 0; step < 3; step++) {
+    t.deepEqual(links.problems(), []);
+    time.skippedMs += 31_000;
+    t.is(await echo(links, at(b)), 'relayed');
+  }
+  t.regex(links.problems().join(), /only through the agents.*ECONNREFUSED/);
+  const [first, successor] = [b.start(), b.start()];
+  await until('the link is used', async () => (await echo(links, at(b))) !== 'relayed');
+  t.deepEqual(links.problems(), []);
+  time.skippedMs += 61_000;
+  t.regex(successor.problems().join(), /cannot listen on port \d+: EADDRINUSE/);
+  first.stop();
+  await until('the successor listens', () => successor.problems().length === 0);
+});
+
+test('direct chunks: a dead or hanging owner is passed over, and only good pieces are given', async (t) => {
+  await using home = await mkdtempDisposable(join(tmpdir(), 'shoal-link-'));
+  const { hosts, runtime } = await startHosts(t, 4);
+  const [reader, _dead, hanging, good] = hosts;
+  const open = (host, readOwn = openOwnChunks(runtime, () => ['/absent', join(home.path, host.hostId)])) =>
+    openDirectChunks(runtime, { self: host.hostId, links: host.start(), readOwn });
+  const put = (host, bytes, id = chunkIdOf(bytes)) => {
+    const folder = join(home.path, host.hostId, 'v1', 'chunk', id.slice(0, 2));
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(join(folder, id), bytes);
+    return id;
+  };
+  let hangs = 0;
+  open(hanging, () => new Promise(() => hangs++));
+  open(good);
+  const chunks = open(reader);
+  const plain = Buffer.from('0123456789'.repeat(1000));
+  const packed = zstdCompressSync(plain);
+  const [id, into] = [put(good, plain), Buffer.alloc(4)];
+  for (let at = 0; at < 5; at++) {
+    t.true(await chunks.readRemote(id, at, into));
+    t.is(into.toString(), '0123456789'.slice(at, at + 4));
+  }
+  t.is(hangs, 1);
+  t.false(await chunks.readOwn(id, 0, into));
+  const { length } = plain;
+  t.true(plain.equals(await chunks.readPiece({ id, length })));
+  t.true(plain.equals(await chunks.readPiece({ id: put(reader, packed), length, zstdBytes: packed.length })));
+  t.is(await chunks.readPiece({ id: put(reader, plain, 'a'.repeat(64)), length }), undefined);
+  t.is(await chunks.readPiece({ id, length, isStripe: true }), undefined);
+});
