@@ -22,3 +22,9 @@ export const extendRuns = (runs: Run[], block: number): void => {
   if (last && last.block + last.count === block) last.count += 1;
   else runs.push({ block, count: 1 });
 };
+
+/** Unlike `Promise.all`, it leaves nothing running that could still write into a caller's buffer. */
+export const allEnded = async (work: readonly Promise<unknown>[]): Promise<void> => {
+  if (work.length > 1) await Promise.allSettled(work);
+  for (const each of work) await each;
+};

@@ -5,7 +5,7 @@
 import { KiB, MiB } from '../../proto/units.ts';
 import { markStale } from '../base/mark-stale.ts';
 
-const [pooledBytesMin, pooledBytesMax] = [32 * KiB, 4 * MiB];
+const [pooledBytesMin, pooledBytesMax] = [4 * KiB, 4 * MiB];
 const spareBytesMax = 64 * MiB;
 
 const spare = new Map<number, ArrayBuffer[]>();

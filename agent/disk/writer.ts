@@ -1,7 +1,7 @@
 /** Block I/O on a disk that this host has taken over. Without a quorum, requests wait and none fails. */
 
 import { hasCode, ShoalError } from '../../proto/error.ts';
-import { blocksOf, extendRuns, type Run } from './blocks.ts';
+import { allEnded, blocksOf, extendRuns, type Run } from './blocks.ts';
 import { giveBuffer } from './buffers.ts';
 import { recordBlocksMax, stalledAfterMs } from './limits.ts';
 import type { Logged } from './log/format.ts';
@@ -9,9 +9,9 @@ import { type LiveLog, openLiveLog } from './log/live-log.ts';
 import type { SegmentWriter } from './log/segment-writer.ts';
 import type { Parts } from './parts.ts';
 import { blockBytes } from './port.ts';
+import { openReadAhead } from './read-ahead.ts';
 import type { DiskRecord } from './record.ts';
 import { canWaitOut, retry, within } from './retry.ts';
-import { allEnded } from './store.ts';
 
 export interface DiskWriter {
   readonly log: LiveLog;
@@ -65,6 +65,7 @@ export const openWriter = (
   const { runtime, store, copies } = parts;
   const { signal } = life;
   const log = openLiveLog(parts, taken, life, changed);
+  const ahead = openReadAhead(runtime.timers, store.windows, store.read);
   let wasRefused = false;
 
   const whyFull = (): string | undefined => {
@@ -93,8 +94,9 @@ export const openWriter = (
   const readOnce = async (first: number, into: Uint8Array): Promise<void> => {
     const { logged, stored } = planRead(log.segments, first, into);
     const { root } = log.committed();
+    ahead.note(root, first, into.length / blockBytes);
     const reads = stored.map(({ block, count }) =>
-      store.read(root, block, blocksOf(into, block - first, count)),
+      ahead.read(root, block, blocksOf(into, block - first, count)),
     );
     for (const { segment, block, blocks } of logged) {
       const fill = (bytes: Uint8Array): void => {

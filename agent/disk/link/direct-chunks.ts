@@ -70,9 +70,10 @@ export const openDirectChunks = (
         const ended = (bytes?: Uint8Array): void => {
           cancelHedge();
           running -= 1;
-          if (!bytes) return passOver();
-          owners.length = 0;
-          resolve(bytes);
+          if (bytes) {
+            owners.length = 0;
+            resolve(bytes);
+          } else passOver();
         };
         running += 1;
         ask(host, id, at, length).then(ended, () => ended());

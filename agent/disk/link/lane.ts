@@ -81,9 +81,9 @@ export const openLane = (
     closed();
   };
   const checkIdle = (): void => {
-    if (!isUsed && !client?.isBusy()) return close('it is idle');
+    if (isUsed || client?.isBusy()) cancelIdle = timers.after(linkIdleMs / 2, checkIdle);
+    else close('it is idle');
     isUsed = false;
-    cancelIdle = timers.after(linkIdleMs / 2, checkIdle);
   };
   let cancelIdle = timers.after(linkIdleMs / 2, checkIdle);
 

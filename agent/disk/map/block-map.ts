@@ -1,64 +1,102 @@
 /**
  * Reads block maps: immutable trees of three levels (top, directory, leaf) whose nodes load on demand.
+ *
+ * From format level 6 on, a directory may also hold a **patch** for each group of 16 leaves. It is a node like a leaf,
+ * whose entries are newer than those of the group's leaves. Scattered writes then rewrite one small node per group.
  */
-import { leafBlocks, nodeCacheBytesMax, nodeChildren } from '../limits.ts';
+import { groupLeaves, leafBlocks, nodeCacheBytesMax, nodeChildren } from '../limits.ts';
 import { openLru } from '../lru.ts';
 import type { PackReader } from '../pack/pack-reader.ts';
 import type { BlobRef } from '../record.ts';
-import { decodeNode, type Entry, entriesOf, entryAt, entryCount, indexNear, type MapNode } from './node.ts';
+import { cutEntry, endOf, layOver } from './extents.ts';
+import {
+  type Entry,
+  entriesOf,
+  entryAt,
+  entryCount,
+  indexNear,
+  type MapNode,
+  openNodeDecoder,
+} from './node.ts';
 
 export interface BlockMaps {
   node(ref: BlobRef): MapNode | Promise<MapNode>;
   /** Of an inner node, by their number within it. */
   children(ref: BlobRef | null | undefined): Promise<Map<number, BlobRef>>;
-  leaf(map: BlobRef | null, index: number): Promise<MapNode | undefined>;
+  /** Whether the map has an entry in that leaf's range. */
+  hasEntries(map: BlobRef | null, leaf: number): Promise<boolean>;
   /** The entries within the range, cut to it, with `start` counted from the disk's first block. */
   locate(map: BlobRef | null, block: number, count: number): Promise<Entry[]>;
 }
 
 export const blobKey = ({ pack, slot }: BlobRef): string => pack.id + slot;
 
-const childOf = (node: MapNode, index: number): BlobRef | undefined => {
-  if (entryCount(node) === 0) return undefined;
+/** The number, within its directory, of the patch over a leaf. Patches follow the leaves. */
+export const patchNumber = (leaf: number): number =>
+  nodeChildren + Math.floor((leaf % nodeChildren) / groupLeaves);
+
+/** The entries of a node from block `from` to `to`, cut to that range and moved by `shift`. */
+const entriesWithin = (node: MapNode | undefined, from: number, to: number, shift: number): Entry[] => {
+  const found: Entry[] = [];
+  if (!node) return found;
+  for (let index = indexNear(node, from); index < entryCount(node); index++) {
+    const entry = entryAt(node, index);
+    if (entry.start >= to) break;
+    if (endOf(entry) > from)
+      found.push(cutEntry(entry, Math.max(entry.start, from), Math.min(endOf(entry), to), shift));
+  }
+  return found;
+};
+
+/** What a patch says of one leaf, with `start` counted from the leaf's first block. */
+export const patchEntries = (patch: MapNode | undefined, leaf: number): Entry[] => {
+  const first = (leaf % groupLeaves) * leafBlocks;
+  return entriesWithin(patch, first, first + leafBlocks, -first);
+};
+
+const childOf = (node: MapNode | undefined, index: number): BlobRef | undefined => {
+  if (!node || entryCount(node) === 0) return undefined;
   const { start, pack, slot, count } = entryAt(node, indexNear(node, index));
   return start === index && pack ? { pack, slot, count } : undefined;
 };
 
-const weigh = ({ packs, entries }: MapNode): number => 512 + entries.length + 400 * packs.length;
-
 export const openBlockMaps = (packs: PackReader): BlockMaps => {
-  const cache = openLru(nodeCacheBytesMax, weigh);
+  const cache = openLru<MapNode>(nodeCacheBytesMax, ({ weight }) => weight);
+  const decode = openNodeDecoder();
   const node: BlockMaps['node'] = (ref) =>
-    cache.get(blobKey(ref), async () => decodeNode(await packs.blob(ref), ref.pack));
-  const leaf: BlockMaps['leaf'] = async (map, index) => {
-    const directory = map && childOf(await node(map), Math.floor(index / nodeChildren));
-    const ref = directory && childOf(await node(directory), index % nodeChildren);
-    return ref ? node(ref) : undefined;
+    cache.get(blobKey(ref), async () => decode(await packs.blob(ref), ref.pack));
+  const child = (parent: MapNode | undefined, index: number): MapNode | Promise<MapNode> | undefined => {
+    const ref = childOf(parent, index);
+    return ref && node(ref);
   };
+  const directoryOf = async (map: BlobRef | null, leaf: number): Promise<MapNode | undefined> =>
+    map ? child(await node(map), Math.floor(leaf / nodeChildren)) : undefined;
+
   return {
     node,
-    leaf,
     async children(ref) {
-      const entries = ref ? entriesOf(await node(ref)) : [];
-      return new Map(
-        entries.flatMap(({ start, pack, slot, count }) => (pack ? [[start, { pack, slot, count }]] : [])),
-      );
+      const children = new Map<number, BlobRef>();
+      for (const { start, pack, slot, count } of ref ? entriesOf(await node(ref)) : [])
+        if (pack) children.set(start, { pack, slot, count });
+      return children;
+    },
+    async hasEntries(map, leaf) {
+      const directory = await directoryOf(map, leaf);
+      if (childOf(directory, leaf % nodeChildren)) return true;
+      return patchEntries(await child(directory, patchNumber(leaf)), leaf).length > 0;
     },
     async locate(map, block, count) {
       const found: Entry[] = [];
       const end = block + count;
-      for (let first = block - (block % leafBlocks); first < end; first += leafBlocks) {
-        const own = await leaf(map, first / leafBlocks);
-        if (!own) continue;
-        for (let index = indexNear(own, block - first); index < entryCount(own); index++) {
-          const entry = entryAt(own, index);
-          const start = first + entry.start;
-          if (start >= end) break;
-          const from = Math.max(start, block);
-          const to = Math.min(start + entry.count, end);
-          if (from < to)
-            found.push({ start: from, count: to - from, pack: entry.pack, slot: entry.slot + from - start });
-        }
+      for (let leaf = Math.floor(block / leafBlocks); leaf * leafBlocks < end; leaf++) {
+        const first = leaf * leafBlocks;
+        const [from, to] = [Math.max(block, first), Math.min(end, first + leafBlocks)];
+        const within = (each: MapNode | undefined, origin: number): Entry[] =>
+          entriesWithin(each, from - origin, to - origin, origin);
+        const directory = await directoryOf(map, leaf);
+        const older = within(await child(directory, leaf % nodeChildren), first);
+        const patch = await child(directory, patchNumber(leaf));
+        found.push(...layOver(older, within(patch, first - (leaf % groupLeaves) * leafBlocks)));
       }
       return found;
     },

@@ -4,8 +4,10 @@
  */
 import { codec } from '../../../proto/codec.ts';
 import type { ChunkId } from '../../../proto/ids.ts';
+import { boundedMap } from '../../base/bounded-map.ts';
 import { toHex } from '../../base/bytes.ts';
 import { asBuffer } from '../blocks.ts';
+import { knownPacksMax } from '../limits.ts';
 import { openPackId } from '../pack/pack-writer.ts';
 import type { PackRef } from '../record.ts';
 
@@ -22,6 +24,8 @@ export interface MapNode {
   readonly packs: readonly PackRef[];
   /** Four 16-bit numbers per entry: start, count, index into `packs`, slot. */
   readonly entries: Buffer;
+  /** The memory that it takes, about. */
+  readonly weight: number;
 }
 
 const entryBytes = 8;
@@ -50,15 +54,23 @@ export const encodeNode = (entries: readonly Entry[]): Uint8Array => {
   return stored.encode([packs, bytes]);
 };
 
-export const decodeNode = (bytes: Uint8Array, own: PackRef): MapNode => {
-  const [packs, entries] = stored.decode(bytes);
-  return {
-    packs: packs.map((pack) =>
-      pack
-        ? { id: toHex(pack[0]) as ChunkId, salt: Uint8Array.from(pack[1]), slots: pack[2], key: pack[3] }
-        : own,
-    ),
-    entries: asBuffer(new Uint8Array(entries)),
+/** The nodes that one decoder makes share their packs, because each leaf of a fragmented disk names hundreds. */
+export const openNodeDecoder = (): ((bytes: Uint8Array, own: PackRef) => MapNode) => {
+  const known = boundedMap<string, PackRef>(knownPacksMax);
+  return (bytes, own) => {
+    const [storedPacks, entries] = stored.decode(bytes);
+    let weight = 512 + entries.length + 16 * storedPacks.length;
+    const packs = storedPacks.map((each): PackRef => {
+      if (!each) return own;
+      const id = toHex(each[0]) as ChunkId;
+      const found = known.get(id);
+      if (found) return found;
+      const pack = { id, salt: Uint8Array.from(each[1]), slots: each[2], key: each[3] };
+      known.set(id, pack);
+      weight += 400;
+      return pack;
+    });
+    return { packs, entries: asBuffer(new Uint8Array(entries)), weight };
   };
 };
 
@@ -71,8 +83,11 @@ export const entryAt = ({ packs, entries }: MapNode, index: number): Entry => ({
   slot: entries.readUInt16LE(index * entryBytes + 6),
 });
 
-export const entriesOf = (node: MapNode): Entry[] =>
-  Array.from({ length: entryCount(node) }, (_, index) => entryAt(node, index));
+export const entriesOf = (node: MapNode): Entry[] => {
+  const entries: Entry[] = [];
+  for (let index = 0; index < entryCount(node); index++) entries.push(entryAt(node, index));
+  return entries;
+};
 
 /** The last entry that starts at or before `start`, or else the first. */
 export const indexNear = (node: MapNode, start: number): number => {

@@ -4,7 +4,8 @@ import type { Duplex } from 'node:stream';
 import { asShoalError, type ErrorCode } from '../../../proto/error.ts';
 import type { Log } from '../../runtime/ports.ts';
 import { giveBuffer } from '../buffers.ts';
-import { nbdBytesInFlightMax, nbdPayloadBytesMax, nbdRequestsMax } from '../limits.ts';
+import { nbdBytesInFlightMax, nbdPayloadBytesMax, nbdRequestsMax, turnShareMs } from '../limits.ts';
+import { openTurns } from '../turns.ts';
 import { allocationContextId, type Negotiated, negotiate, protocolError } from './handshake.ts';
 import type { Device } from './port.ts';
 import { openReader, type Reader } from './reader.ts';
@@ -119,6 +120,7 @@ const transmit = async (
   agreed: Negotiated,
   log: Log,
 ): Promise<void> => {
+  const takeTurns = openTurns(turnShareMs);
   let [requests, bytes] = [0, 0];
   let wake = (): void => {};
   const change = (): Promise<void> =>
@@ -166,6 +168,7 @@ const transmit = async (
     const payload = isWrite ? await reader.take(request.length) : undefined;
     if (!socket.destroyed) void serve(request, payload);
     while (isBusy() && !socket.destroyed) await change();
+    await takeTurns();
   }
   while (requests > 0 && !socket.destroyed) await change();
 };

@@ -6,12 +6,15 @@
 
 import { ShoalError } from '../../../proto/error.ts';
 import type { SingleChunks } from '../../chunk/port.ts';
-import { asBuffer } from '../blocks.ts';
+import { allEnded, asBuffer } from '../blocks.ts';
 import { giveBuffer, takeBuffer } from '../buffers.ts';
 import { type Cipher, checksum, checksumSeed, saltBytes } from '../cipher.ts';
+import { gapSlotsMax, hotReadSlotsMax, hotSlotsMax } from '../limits.ts';
+import type { ReadOwnChunk } from '../link/own-chunks.ts';
 import { openLru } from '../lru.ts';
 import { blockBytes } from '../port.ts';
 import type { BlobRef, PackRef } from '../record.ts';
+import { openHotSlots } from './hot-slots.ts';
 
 export const slotBytes = blockBytes + 4;
 export const packBytes = (slots: number): number => slots * slotBytes + saltBytes;
@@ -22,55 +25,106 @@ export const blobHeadBytes = 4;
 
 /** `into` is filled with the blocks from `slot` on. */
 export interface PackPart {
+  readonly pack: PackRef;
   readonly slot: number;
   readonly into: Uint8Array;
 }
 
+export interface PackChunks extends Pick<SingleChunks, 'read' | 'readPart'> {
+  /** Asked before `readPart`. */
+  readonly readOwn?: ReadOwnChunk;
+}
+
 export interface PackReader {
-  /** With one request, which also fetches the slots between the parts. These ascend. */
-  readParts(pack: PackRef, parts: readonly PackPart[]): Promise<void>;
-  /** Fills `into` with the blocks from `slot` on. */
-  read(pack: PackRef, slot: number, into: Uint8Array): Promise<void>;
+  /** Parts that lie close together in a pack share a request. True if it took few requests, and waited for none. */
+  readParts(parts: readonly PackPart[]): Promise<boolean>;
   blob(ref: BlobRef): Promise<Uint8Array>;
 }
 
-export const openPackReader = (chunks: SingleChunks, cipher: Cipher, signal: AbortSignal): PackReader => {
+/** One request: the slots from `first` to `end`, with those between the parts. */
+interface Batch {
+  readonly pack: PackRef;
+  readonly first: number;
+  end: number;
+  readonly parts: PackPart[];
+}
+
+const fewRequests = 8;
+
+/** Scattered writes cut a range into many parts, but those of one pack still lie close together. */
+const batchesOf = (parts: readonly PackPart[]): Batch[] => {
+  const batches: Batch[] = [];
+  const newest = new Map<string, Batch>();
+  for (const part of parts) {
+    const { pack, slot, into } = part;
+    const end = slot + into.length / blockBytes;
+    const batch = newest.get(pack.id);
+    if (batch && slot >= batch.end && slot - batch.end <= gapSlotsMax) {
+      batch.parts.push(part);
+      batch.end = end;
+    } else {
+      const next = { pack, first: slot, end, parts: [part] };
+      batches.push(next);
+      newest.set(pack.id, next);
+    }
+  }
+  return batches;
+};
+
+export const openPackReader = (chunks: PackChunks, cipher: Cipher, signal: AbortSignal): PackReader => {
   // Reads that meet the same bad copy share one fetch.
   const wholes = openLru<Uint8Array>(1);
+  const hot = openHotSlots(slotBytes, hotSlotsMax);
 
-  const unpack = (pack: PackRef, slot: number, stored: Buffer, into: Uint8Array): boolean => {
-    const seed = checksumSeed(pack) + slot;
-    for (let index = 0; index * blockBytes < into.length; index++) {
-      const at = index * slotBytes;
-      const block = stored.subarray(at, at + blockBytes);
-      if (checksum(block, seed + index) !== stored.readUInt32LE(at + blockBytes)) return false;
-      into.set(block, index * blockBytes);
+  /** `stored` begins with the batch's first slot. False if a checksum is wrong. */
+  const unpack = ({ pack, first, parts }: Batch, stored: Buffer): boolean => {
+    const seed = checksumSeed(pack);
+    for (const { slot, into } of parts) {
+      for (let index = 0; index * blockBytes < into.length; index++) {
+        const at = (slot + index - first) * slotBytes;
+        const block = new Uint8Array(stored.buffer, stored.byteOffset + at, blockBytes);
+        if (checksum(block, seed + slot + index) !== stored.readUInt32LE(at + blockBytes)) return false;
+        into.set(block, index * blockBytes);
+      }
+      if (pack.key !== null) into.set(cipher.apply(pack, slotPosition(slot), into));
     }
-    if (pack.key !== null) into.set(cipher.apply(pack, slotPosition(slot), into));
     return true;
   };
-
-  const readParts: PackReader['readParts'] = async (pack, parts) => {
-    const first = parts[0]?.slot ?? 0;
-    const end = Math.max(...parts.map(({ slot, into }) => slot + into.length / blockBytes));
-    const unpackAll = (bytes: Buffer): boolean =>
-      parts.every(({ slot, into }) => unpack(pack, slot, bytes.subarray((slot - first) * slotBytes), into));
-    const at = first * slotBytes;
-    const stored = takeBuffer((end - first) * slotBytes);
-    if ((await chunks.readPart(pack.id, at, stored, signal)) && unpackAll(stored)) return giveBuffer(stored);
+  const readWhole = async (batch: Batch): Promise<void> => {
+    const { pack, first, end } = batch;
     const whole = await wholes.get(pack.id, () => chunks.read(pack.id, signal));
-    if (whole.length < at + stored.length || !unpackAll(asBuffer(whole).subarray(at)))
+    if (whole.length < end * slotBytes || !unpack(batch, asBuffer(whole).subarray(first * slotBytes)))
       throw new ShoalError('DAMAGED', `Cannot read slot ${first} of pack ${pack.id}: its checksum is wrong`);
   };
-  const read: PackReader['read'] = (pack, slot, into) => readParts(pack, [{ slot, into }]);
+  const readSlowly = async (batch: Batch, stored: Buffer, own: boolean | Promise<boolean>): Promise<void> => {
+    const { pack, first, end } = batch;
+    const isShort = end - first <= hotReadSlotsMax;
+    const isHere = (await own) || (isShort && hot.get(pack.id, first, stored));
+    const isRead = isHere || (await chunks.readPart(pack.id, first * slotBytes, stored, signal));
+    if (!isRead || !unpack(batch, stored)) return readWhole(batch);
+    if (!isHere && isShort) hot.keep(pack.id, first, stored);
+    giveBuffer(stored);
+  };
+
+  const readParts: PackReader['readParts'] = async (parts) => {
+    const batches = batchesOf(parts);
+    const waits: Promise<void>[] = [];
+    for (const batch of batches) {
+      const stored = takeBuffer((batch.end - batch.first) * slotBytes);
+      const own = chunks.readOwn?.(batch.pack.id, batch.first * slotBytes, stored) ?? false;
+      if (own === true && unpack(batch, stored)) giveBuffer(stored);
+      else waits.push(readSlowly(batch, stored, own));
+    }
+    if (waits.length > 0) await allEnded(waits);
+    return waits.length === 0 && batches.length <= fewRequests;
+  };
 
   return {
-    read,
     readParts,
     async blob({ pack, slot, count }) {
-      const bytes = Buffer.allocUnsafe(count * blockBytes);
-      await read(pack, slot, bytes);
-      return bytes.subarray(blobHeadBytes, blobHeadBytes + bytes.readUInt32LE());
+      const into = Buffer.allocUnsafe(count * blockBytes);
+      await readParts([{ pack, slot, into }]);
+      return into.subarray(blobHeadBytes, blobHeadBytes + into.readUInt32LE());
     },
   };
 };
