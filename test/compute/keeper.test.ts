@@ -12,7 +12,7 @@ import { createServer, startCloud, untilGone, untilStatus } from './cloud.ts';
 import { aServer } from './samples.ts';
 
 const disks = new Map<string, FakeDisk>();
-proveHypervisor(test.serial, 'fake', async () => ({
+await proveHypervisor('fake', {
   isModel: true,
   open: (folder) => {
     const disk: FakeDisk = disks.get(folder) ?? new Map();
@@ -25,7 +25,7 @@ proveHypervisor(test.serial, 'fake', async () => ({
     return folder;
   },
   baseFile: import.meta.filename,
-}));
+});
 
 const room = { vcpus: 1, memoryMiB: 128, diskGiB: 1 };
 

@@ -6,13 +6,14 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { createWriteStream, existsSync } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
-import type { ExecutionContext, Implementation } from 'ava';
+import test, { type ExecutionContext } from 'ava';
 import { defaultUserNic } from '../../agent/hypervisor/devices.ts';
 import { featuresOf } from '../../agent/hypervisor/features.ts';
 import { buildIso } from '../../agent/hypervisor/iso9660.ts';
 import type { Hypervisor, MachineDriver, MachineSpec, Nic } from '../../agent/hypervisor/port.ts';
 import { MiB } from '../../proto/units.ts';
 import { steadyTimers } from '../fake/steady-time.ts';
+import { skipMarks } from '../hypervisors/tap.ts';
 import { until } from '../until.ts';
 
 export interface HypervisorSubject {
@@ -34,9 +35,6 @@ export interface HypervisorSubject {
   /** Throws unless the machine is connected to the network of its first NIC. */
   checkNetwork?(driver: MachineDriver, id: string): Promise<void>;
 }
-
-/** ava cannot skip a test that has begun. One that logs these words counts as skipped in `npm run hypervisors`. */
-export const skipMarks = { absent: 'the driver does not offer this', unseen: 'this set-up cannot show it' };
 
 export const consoleOf = async (driver: Hypervisor, id: string): Promise<string> =>
   Buffer.from(await driver.readConsole(id, MiB)).toString('latin1');
@@ -104,7 +102,12 @@ const openWorld = async (subject: HypervisorSubject) => {
   const folder = subject.directory({ teardown: (work) => teardowns.push(work) });
   const driver = await subject.open(folder);
   const world = {
-    ...{ subject, folder, driver, teardowns, id: randomUUID(), boots: 0 },
+    ...{ subject, folder, driver, id: randomUUID(), boots: 0 },
+    async close() {
+      const works = teardowns.splice(0).toReversed();
+      if (works.length > 0) await world.driver.close();
+      for (const work of works) await work();
+    },
     seesGuests: subject.runsGuests !== false && Boolean(driver.readConsole ?? subject.guestOutput),
     spec(id, name, baseFile = subject.baseFile) {
       const spec = specOf(id, baseFile, name);
@@ -338,11 +341,8 @@ const checks = [
   },
   {
     title: 'create: a half-made machine is found, made whole or removed',
-    async run(t, { driver, subject, spec, teardowns }) {
-      t.teardown(async () => {
-        await driver.close();
-        for (const work of teardowns.toReversed()) await work();
-      });
+    async run(t, { driver, subject, spec, close }) {
+      t.teardown(close);
       const id = randomUUID();
       await t.throwsAsync(driver.define(spec(id, 'x', `${subject.baseFile}.missing`), signal), {
         message: /Cannot make the disk/,
@@ -360,22 +360,15 @@ const checks = [
   },
 ];
 
-/** `test` is `test.serial` or a skipping one, chosen by who knows whether the hypervisor is here. */
-export const proveHypervisor = (
-  test: (title: string, work: Implementation<[]>) => void,
-  name: string,
-  subject: () => Promise<HypervisorSubject>,
-): void => {
-  let opening: ReturnType<typeof openWorld> | undefined;
-  for (const { title, needs, canShow, run } of checks)
-    test(`${name}: ${title}`, async (t) => {
-      opening ??= subject().then(openWorld);
-      const world = await opening;
-      const { capabilities } = world.driver;
-      const features = [...featuresOf(world.driver), ...(capabilities.hotPlug.length > 0 ? ['hotPlug'] : [])];
-      const mark = needs && !features.includes(needs) ? 'absent' : canShow && !canShow(world) && 'unseen';
-      if (!mark) return run(t, world);
-      t.log(skipMarks[mark]);
-      t.pass();
-    });
+/** Await it before you declare other tests: it opens the driver first, because ava cannot skip a test that has begun. */
+export const proveHypervisor = async (name: string, subject: HypervisorSubject): Promise<void> => {
+  const world = await openWorld(subject);
+  const { driver } = world;
+  const features = [...featuresOf(driver), ...(driver.capabilities.hotPlug.length > 0 ? ['hotPlug'] : [])];
+  test.after.always(world.close);
+  for (const { title, needs, canShow, run } of checks) {
+    const mark = needs && !features.includes(needs) ? 'absent' : canShow && !canShow(world) && 'unseen';
+    if (mark) test.serial.skip(`${name}: ${title} (${skipMarks[mark]})`, () => {});
+    else test.serial(`${name}: ${title}`, (t) => run(t, world));
+  }
 };

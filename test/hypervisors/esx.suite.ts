@@ -19,7 +19,7 @@ const remote = {
   imageType: 'vmware',
   runsGuests: false,
 } as const;
-proveRemote(remote);
+await proveRemote(remote);
 
 withTestHost(
   'esx: the disk is a flat VMDK that qemu-img reads, on devices that cloud kernels drive',

@@ -14,7 +14,7 @@ const remote = {
   imageType: 'hyperv',
   runsGuests: true,
 } as const;
-proveRemote(remote);
+await proveRemote(remote);
 
 withTestHost(
   'hyperv: the scripts use only the syntax and the commands of Windows PowerShell 5.1',

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import type { DriverParts, Hypervisor, MachineSpec } from '../../agent/hypervisor/port.ts';
 import { MiB } from '../../proto/units.ts';
-import { blankDisk, proveHypervisor, specOf } from '../conform/hypervisor.ts';
+import { blankDisk, specOf } from '../conform/hypervisor.ts';
 import { guestImage } from '../guest/guest.ts';
 import { lacking, skipIf } from '../skip.ts';
 import { until } from '../until.ts';
@@ -214,9 +214,3 @@ withQemu('guest: the user cloud can run what Tempest runs over ssh', async (t) =
   await ssh('sudo rm /etc/resolv.conf; sudo /bin/kill -USR1 $(cat /var/run/udhcpc.eth0.pid)');
   t.regex(await ssh('until grep -s name /etc/resolv.conf; do :; done'), /^nameserver/);
 });
-
-proveHypervisor(withQemu, 'qemu', async () => ({
-  open: openDriver,
-  directory: machinesDirectory,
-  baseFile: await guestImage(),
-}));

@@ -1,6 +1,6 @@
 /**
- * `npm run hypervisors [-- DRIVER...] [--config FILE] [--save] [--verbose]`: installs what each driver needs, runs its
- * suite and prints one line for it. docs/operate/hypervisors.md explains the options.
+ * `npm run hypervisors [-- DRIVER...] [--config FILE] [--save] [--verbose] [--skip-unavailable]`: installs what each
+ * driver needs, runs its suite and prints one line for it. docs/operate/hypervisors.md explains the options.
  */
 
 import { spawn } from 'node:child_process';
@@ -22,7 +22,12 @@ import { parseTap, summaryOf } from './tap.ts';
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { config: { type: 'string' }, save: { type: 'boolean' }, verbose: { type: 'boolean' } },
+  options: {
+    config: { type: 'string' },
+    save: { type: 'boolean' },
+    verbose: { type: 'boolean' },
+    'skip-unavailable': { type: 'boolean' },
+  },
 });
 const unknown = positionals.find((name) => !driverNames.includes(name));
 if (unknown) {
@@ -59,7 +64,7 @@ const againstOf = async (name) => {
   if (realHosts.includes(name)) return 'The real hypervisor.';
   if (name === 'qemu') {
     const { accel, version } = await probeQemu('auto');
-    return `The real hypervisor: QEMU ${version} ${accel === 'kvm' ? 'with KVM.' : 'with emulation (TCG). KVM did not work on that machine, and was not tested.'}`;
+    return `The real hypervisor: QEMU ${version} ${accel === 'kvm' ? 'with KVM.' : 'with emulation (TCG), not KVM.'}`;
   }
   return {
     lxc: 'The real hypervisor: containers with real agents and networks.',
@@ -111,7 +116,13 @@ const runDriver = async (name) => {
     console.error(`The ${name} driver needs root.`);
     return [{ title: `${name}: as root`, outcome: 'unseen' }];
   }
-  await install(name);
+  try {
+    await install(name);
+  } catch (error) {
+    if (!values['skip-unavailable'] || process.env.CI) throw error;
+    console.error(`Skipping the ${name} suite: ${error.message}`);
+    return [{ title: `${name}: set-up`, outcome: 'unseen' }];
+  }
   const files = globSync(`test/hypervisors/${name}{,-*}.suite.ts`).sort().toReversed();
   if (files.length === 0) throw new Error('It has no suite.');
   const tests = [];

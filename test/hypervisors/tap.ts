@@ -1,5 +1,7 @@
 /** Reads the outcome of each test from ava's TAP output. Pure. */
-import { skipMarks } from '../conform/hypervisor.ts';
+
+/** Why a test is skipped. Its title ends with these words, in brackets. */
+export const skipMarks = { absent: 'the driver does not offer this', unseen: 'this set-up cannot show it' };
 
 /** `absent` and `unseen` count as skipped. */
 export type Outcome = 'passed' | 'failed' | keyof typeof skipMarks;
@@ -17,9 +19,9 @@ export const parseTap = (text: string): TestResult[] => {
     .flatMap((block): TestResult[] => {
       const [, not, title, skip] = /^(not )?ok \d+ - (.*?)( # (?:SKIP|TODO).*)?$/m.exec(block) ?? [];
       if (title === undefined) return [];
-      if (skip) return [{ title, outcome: 'unseen' }];
-      const mark = Object.keys(skipMarks).find((key) => block.includes(skipMarks[key]));
-      return [{ title, outcome: not ? 'failed' : (mark ?? 'passed') }];
+      if (!skip) return [{ title, outcome: not ? 'failed' : 'passed' }];
+      const outcome = title.endsWith(`(${skipMarks.absent})`) ? 'absent' : 'unseen';
+      return [{ title: title.replace(` (${skipMarks[outcome]})`, ''), outcome }];
     });
   return /^1\.\.[1-9]/m.test(text) ? results : [...results, { title: 'the suite ends', outcome: 'failed' }];
 };

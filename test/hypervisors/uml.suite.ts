@@ -1,7 +1,6 @@
-import test from 'ava';
 import { openUml } from '../../agent/hypervisor/uml/driver.ts';
 import { proveHypervisor } from '../conform/hypervisor.ts';
 import { guestFor } from './guests.ts';
 import { localSubject } from './local-subject.ts';
 
-proveHypervisor(test.serial, 'uml', async () => localSubject(openUml, { baseFile: await guestFor('uml') }));
+await proveHypervisor('uml', await localSubject(openUml, { baseFile: await guestFor('uml') }));

@@ -1,6 +1,7 @@
 /**
  * `npm test [-- FILE...]`: sets the machine up, then runs ava with each test file in its own network namespace.
- * `*.slow.test.ts` files run only with `--full` or when named. Other arguments go to ava.
+ * `*.slow.test.ts` files run only with `--full` or when named. `--full` alone also runs the suite of each hypervisor
+ * driver. Other arguments go to ava.
  */
 import './set-up.ts';
 import { spawnSync } from 'node:child_process';
@@ -12,6 +13,19 @@ const args = process.argv.splice(2);
 const isQuick = !args.some((arg) => arg === '--full' || arg.includes('test/'));
 const quickFiles = globSync('test/**/*.test.ts').filter((file) => !file.endsWith('.slow.test.ts'));
 process.argv.push(...(isQuick ? quickFiles : []), ...args.filter((arg) => arg !== '--full'));
+
+if (args.join() === '--full') {
+  console.log('Running the suites of the hypervisor drivers. Their results follow those of the tests.');
+  const words = ['test/hypervisors/run.ts', '--skip-unavailable'];
+  const drivers = spawnSync(process.execPath, words, {
+    stdio: ['ignore', 'pipe', 'inherit'],
+    encoding: 'utf8',
+  });
+  process.once('exit', () => {
+    console.log(drivers.stdout);
+    if (drivers.status !== 0) process.exitCode ||= 1;
+  });
+}
 
 process.env.SHOAL_TEST_NODE = process.execPath;
 process.env.NODE_COMPILE_CACHE = resolve('node_modules/.cache/node');

@@ -55,13 +55,10 @@ const subjectOf = async (remote: Remote, settings, host?: TestHost): Promise<Hyp
   };
 };
 
-export const proveRemote = (remote: Remote): void => {
-  proveHypervisor(test.serial, remote.name, async () => {
-    if (configFile)
-      return subjectOf(remote, JSON.parse(readFileSync(configFile, 'utf8')).hypervisors[remote.name]);
-    const host = await remote.startHost();
-    return subjectOf(remote, host.settings, host);
-  });
+export const proveRemote = async (remote: Remote): Promise<void> => {
+  const host = configFile ? undefined : await remote.startHost();
+  const settings = host?.settings ?? JSON.parse(readFileSync(configFile, 'utf8')).hypervisors[remote.name];
+  await proveHypervisor(remote.name, await subjectOf(remote, settings, host));
   if (configFile) return;
   proveMachines(remote);
   proveFaults(remote);
