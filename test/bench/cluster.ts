@@ -1,14 +1,9 @@
 /** Hosts on this machine, as `shoal dev up` makes them, and what each of their processes costs. */
-import { execFile } from 'node:child_process';
-import { mkdtemp, readFile, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { parse } from 'yaml';
 import { KiB } from '../../proto/units.ts';
-import { takePorts } from '../ports.ts';
-
-const run = promisify(execFile);
+import { run, startCloud } from '../e2e/cloud.ts';
 
 export interface Cluster extends AsyncDisposable {
   /** Of the first host, with the path of Identity v3. */
@@ -43,44 +38,21 @@ export const residentBytesOf = async (pid: number): Promise<number> => {
 };
 
 export const startCluster = async (size = 3): Promise<Cluster> => {
-  const data = await mkdtemp(join(tmpdir(), 'shoal-bench-cluster-'));
-  const shoal = async (...words: string[]): Promise<string> =>
-    (await run('npm', ['run', '--silent', 'shoal', '--', ...words, '--data', data])).stdout;
-  const down = async (): Promise<void> => {
-    await shoal('dev', 'down').catch(() => {});
-    await rm(data, { recursive: true, force: true });
+  const cloud = await startCloud(size);
+  const { auth } = parse(await readFile(join(cloud.directory, 'clouds.yaml'), 'utf8')).clouds.shoal;
+  // Asked anew: it may have been started again.
+  const firstPid = async (): Promise<number> => Number((await cloud.hosts())[0].pid);
+  return {
+    authUrl: auth.auth_url,
+    password: auth.password,
+    directories: (await cloud.hosts()).map(({ dataDir }) => dataDir),
+    shoal: cloud.shoalOk,
+    cpuSeconds: async () => cpuSecondsOf(await firstPid()),
+    async connections() {
+      const owner = `pid=${await firstPid()},`;
+      return (await run('ss', ['-Htnp', 'state', 'established'])).out.split(owner).length - 1;
+    },
+    residentBytes: async () => residentBytesOf(await firstPid()),
+    [Symbol.asyncDispose]: cloud.stop,
   };
-  try {
-    await shoal(
-      'dev',
-      'up',
-      '--hosts',
-      String(size),
-      '--port',
-      String(await takePorts(10 * size)),
-      '--detach',
-    );
-    const clouds = parse(await readFile(join(data, 'clouds.yaml'), 'utf8'));
-    const { auth_url: authUrl, password } = clouds.clouds.shoal.auth;
-    const hosts = async () => JSON.parse(await shoal('dev', 'status', '--output', 'json'));
-    const directories: string[] = (await hosts()).map((host: { dataDir: string }) => host.dataDir);
-    // Asked anew: it may have been started again.
-    const firstPid = async (): Promise<number> => Number((await hosts())[0].pid);
-    return {
-      authUrl: String(authUrl),
-      password: String(password),
-      directories,
-      shoal,
-      cpuSeconds: async () => cpuSecondsOf(await firstPid()),
-      async connections() {
-        const owner = `pid=${await firstPid()},`;
-        return (await run('ss', ['-Htnp', 'state', 'established'])).stdout.split(owner).length - 1;
-      },
-      residentBytes: async () => residentBytesOf(await firstPid()),
-      [Symbol.asyncDispose]: down,
-    };
-  } catch (thrown) {
-    await down();
-    throw thrown;
-  }
 };

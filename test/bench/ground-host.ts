@@ -1,5 +1,6 @@
-/** A host of the ground in a process of its own: `ground-host.ts DIRECTORY SEED...`. Says its address, then does what it is told. */
-import { type GroundOrder, openGroundHost } from './ground.ts';
+/** A host of the ground in a process of its own: `ground-host.ts DIRECTORY SEED...`.  */
+import { serveCalls } from '../agents/calls.ts';
+import { openGroundHost } from './ground.ts';
 import { type Contention, contendHere } from './register.ts';
 
 const [directory = '', ...seeds] = process.argv.slice(2);
@@ -19,18 +20,15 @@ const readUntil = async (action: string, events: number): Promise<void> => {
   }
 };
 
-process.on('message', async (order: GroundOrder) => {
-  if ('action' in order) await readUntil(order.action, order.events);
-  else {
-    callers = order.callers;
-    if (callers > 0) contention = contendHere(host, callers, () => callers === 0);
-  }
-  process.send?.(callers === 0 && contention ? await contention : {});
-});
-process.once('disconnect', async () => {
+const stopContending = () => {
   callers = 0;
-  await contention;
+  return contention;
+};
+const contend = (count: number): void => {
+  callers = count;
+  contention = contendHere(host, callers, () => callers === 0);
+};
+serveCalls({ address: () => host.address, readUntil, contend, stopContending }, async () => {
+  await stopContending();
   await host.stop();
-  process.exit(0);
 });
-process.send?.(host.address);

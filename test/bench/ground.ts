@@ -2,6 +2,7 @@
  * The ground without the services above it, for benches: hosts with real TLS between them and real disks, one in
  * this process and each other one in a process of its own, as they would be on machines of their own.
  */
+
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -24,6 +25,7 @@ import { sub } from '../../agent/store/namespace.ts';
 import { openTables } from '../../agent/table/tables.ts';
 import type { ClusterId, HostId } from '../../proto/ids.ts';
 import { GiB } from '../../proto/units.ts';
+import { connectCalls } from '../agents/calls.ts';
 import { type Filling, fillGroup } from './fill-group.ts';
 import type { Contention } from './register.ts';
 
@@ -125,9 +127,6 @@ export const writeBare = (bare: GroundHost['bare'], { key, value }: BareRow): Pr
     return null;
   });
 
-/** What the other hosts are told, and answer when it is so. */
-export type GroundOrder = { readonly callers: number } | { readonly action: string; readonly events: number };
-
 export interface Ground extends AsyncDisposable {
   /** The host in this process. */
   readonly here: GroundHost;
@@ -141,16 +140,6 @@ export interface Ground extends AsyncDisposable {
   /** Resolves when each other host has read so many events of that action in its journal. */
   readElsewhere(action: string, events: number): Promise<void>;
 }
-
-const reply = async (child: ChildProcess): Promise<unknown> => {
-  const [message] = await once(child, 'message');
-  return message;
-};
-const ask = (child: ChildProcess, order: GroundOrder): Promise<unknown> => {
-  const answered = reply(child);
-  child.send(order);
-  return answered;
-};
 
 const until = async (state: string, holds: () => boolean): Promise<void> => {
   const endMs = performance.now() + settleMsMax;
@@ -178,6 +167,7 @@ export const startGround = async (size: number): Promise<Ground> => {
   parts.defer(() => here.stop());
   here.peer.invites.serve({ consume: async () => ({ expiresAtMs: null }), welcome: async () => null });
   const children: ChildProcess[] = [];
+  const calls = [];
   const others: HostId[] = [];
   const seeds = [here.address];
   while (children.length < size - 1) {
@@ -193,7 +183,9 @@ export const startGround = async (size: number): Promise<Ground> => {
       child.disconnect();
       await ended;
     });
-    seeds.push(String(await reply(child)));
+    const call = await connectCalls(child);
+    calls.push(call);
+    seeds.push(await call('address'));
   }
   const settled = () => until('all hosts own their share', () => isSettled(here, size));
   await settled();
@@ -201,11 +193,11 @@ export const startGround = async (size: number): Promise<Ground> => {
   return {
     ...{ here, others, settled, pids: children.flatMap(({ pid }) => pid ?? []) },
     async contend(callers) {
-      for (const child of children) await ask(child, { callers });
-      return () => Promise.all(children.map((child) => ask(child, { callers: 0 }) as Promise<Contention>));
+      for (const call of calls) await call('contend', callers);
+      return () => Promise.all(calls.map((call) => call('stopContending')));
     },
     async readElsewhere(action, events) {
-      await Promise.all(children.map((child) => ask(child, { action, events })));
+      await Promise.all(calls.map((call) => call('readUntil', action, events)));
     },
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KiB, MiB, secondMs } from '../../proto/units.ts';
-import type { ChaosHost } from '../chaos/host.ts';
+import type { AgentHost } from '../agents/host.ts';
 import { cpuSecondsOf } from './cluster.ts';
 
 /** Means over the hosts. */
@@ -17,10 +17,10 @@ export interface HostCost {
   readonly sentPacketsPerSecond: number;
 }
 
-const procFile = ({ pid }: ChaosHost, name: string): Promise<string> =>
+const procFile = ({ pid }: AgentHost, name: string): Promise<string> =>
   readFile(`/proc/${pid}/${name}`, 'utf8');
 
-const sample = async (host: ChaosHost) => {
+const sample = async (host: AgentHost) => {
   const counters = /eth0:(.*)/.exec(await procFile(host, 'net/dev'))?.[1] ?? '';
   const [sentBytes = 0, sentPackets = 0] = counters.trim().split(/\s+/).slice(8).map(Number);
   const status = await procFile(host, 'status');
@@ -38,7 +38,7 @@ const sample = async (host: ChaosHost) => {
 
 type Sample = Awaited<ReturnType<typeof sample>>;
 
-export const measureCost = async (hosts: readonly ChaosHost[], seconds: number): Promise<HostCost> => {
+export const measureCost = async (hosts: readonly AgentHost[], seconds: number): Promise<HostCost> => {
   const before = await Promise.all(hosts.map(sample));
   await sleep(seconds * secondMs);
   const after = await Promise.all(hosts.map(sample));

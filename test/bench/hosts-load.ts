@@ -3,7 +3,7 @@ import { createHash, randomBytes, randomInt } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { mapLimit } from '../../agent/base/map-limit.ts';
 import { KiB } from '../../proto/units.ts';
-import type { ChaosHost } from '../chaos/host.ts';
+import type { AgentHost } from '../agents/host.ts';
 import { type LanCluster, untilNo } from './lan-cluster.ts';
 
 const containers = ['a', 'b', 'c', 'd'];
@@ -16,7 +16,7 @@ const digestOf = (bytes: Uint8Array): string => createHash('sha256').update(byte
 
 export interface Load {
   /** Hosts that a load balancer would send requests to. */
-  readonly serving: Set<ChaosHost>;
+  readonly serving: Set<AgentHost>;
   /** Uploads while `work` runs. Resolves with the paths that were acknowledged, and the number of failures. */
   during(work: () => Promise<void>): Promise<{ acknowledged: string[]; failed: number }>;
   /** Reads every acknowledged object back. Throws if one is missing or wrong. Resolves with their number. */
@@ -29,7 +29,7 @@ export const openLoad = async ({ hosts, first, user }: LanCluster): Promise<Load
   const serving = new Set(hosts);
   const digests = new Map<string, string>();
   let uploads = 0;
-  const anyHost = (): ChaosHost => [...serving][randomInt(serving.size)] ?? first;
+  const anyHost = (): AgentHost => [...serving][randomInt(serving.size)] ?? first;
   for (const container of containers)
     await untilNo(async () => {
       const { status } = await user.object(first, 'PUT', container);

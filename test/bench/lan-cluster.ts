@@ -7,9 +7,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { mapLimit } from '../../agent/base/map-limit.ts';
 import { GiB, minuteMs, secondMs } from '../../proto/units.ts';
+import { type AgentHost, current, makeHost, type Place } from '../agents/host.ts';
 import { type Answered, type CloudUser, openUser } from '../chaos/client.ts';
-import { type ChaosHost, makeHost } from '../chaos/host.ts';
-import { openNamespaces, type Place } from '../chaos/network.ts';
+import { openNamespaces } from '../chaos/network.ts';
 
 const waitMsMax = 10 * minuteMs;
 const reportEveryMs = 20 * secondMs;
@@ -18,19 +18,19 @@ const healthPausePerHostMs = 250;
 const zoneCount = 3;
 
 export interface LanCluster extends AsyncDisposable {
-  readonly hosts: readonly ChaosHost[];
-  readonly first: ChaosHost;
+  readonly hosts: readonly AgentHost[];
+  readonly first: AgentHost;
   readonly user: CloudUser;
   /** The hosts by zone. The first host is in the second zone. */
-  readonly zones: readonly (readonly ChaosHost[])[];
+  readonly zones: readonly (readonly AgentHost[])[];
   /** Agents that ended by themselves. */
   readonly crashes: readonly string[];
   /** Pulls the cable first, so that the others get no reset. */
-  cutPower(host: ChaosHost): Promise<void>;
+  cutPower(host: AgentHost): Promise<void>;
   /** Both resolve when the agent listens. */
-  powerOn(host: ChaosHost): Promise<void>;
-  start(host: ChaosHost): Promise<void>;
-  untilReady(host: ChaosHost): Promise<void>;
+  powerOn(host: AgentHost): Promise<void>;
+  start(host: AgentHost): Promise<void>;
+  untilReady(host: AgentHost): Promise<void>;
   untilGreen(): Promise<void>;
 }
 
@@ -70,11 +70,11 @@ export const startLanCluster = async (size: number): Promise<LanCluster> => {
   parts.defer(network.close);
 
   const crashes: string[] = [];
-  const crashed = ({ name }: ChaosHost, how: string): void => {
+  const crashed = ({ name }: AgentHost, how: string): void => {
     crashes.push(name);
     report(`${name} ended by itself: ${how}`);
   };
-  const places = new Map<ChaosHost, Place>();
+  const places = new Map<AgentHost, Place>();
   for (let index = 1; index <= size; index++) {
     const place = await network.addHost(index);
     const settings = { index, directory, place, capacityBytes: 10 * GiB, commandMs: waitMsMax };
@@ -87,23 +87,23 @@ export const startLanCluster = async (size: number): Promise<LanCluster> => {
   places.forEach(plugIn);
 
   const hosts = [...places.keys()];
-  const [first, ...others] = hosts as [ChaosHost, ...ChaosHost[]];
-  await first.init();
-  first.start();
+  const [first, ...others] = hosts as [AgentHost, ...AgentHost[]];
+  await first.enter(current, 'init');
+  first.launch();
   const user = openUser(join(first.dataDir, 'clouds.yaml'));
 
-  const askReady = (host: ChaosHost): Promise<Answered> => {
+  const askReady = (host: AgentHost): Promise<Answered> => {
     if (!host.isUp) throw new Error(`${host.name} does not run`);
     return user.call(host, 'GET', '/cluster/v1/ready', { token: '' });
   };
-  const untilReady = (host: ChaosHost): Promise<void> =>
+  const untilReady = (host: AgentHost): Promise<void> =>
     untilNo(async () => {
       const { status, body, error } = await askReady(host);
       return status === 200 ? undefined : `${host.name} is not ready: ${error || body}`;
     }, 200);
   /** On a real host a starting agent has the CPU to itself. Here it would get a 24th of a core, and take minutes. */
-  const start = async (host: ChaosHost): Promise<void> => {
-    host.start();
+  const start = async (host: AgentHost): Promise<void> => {
+    host.launch();
     setPriority(Number(host.pid), constants.priority.PRIORITY_ABOVE_NORMAL);
     await untilNo(
       async () => ((await askReady(host)).status === 0 ? `${host.name} does not listen` : undefined),
@@ -131,7 +131,11 @@ export const startLanCluster = async (size: number): Promise<LanCluster> => {
   });
   if (invited.status !== 201) throw new Error(`Cannot invite: ${invited.status} ${invited.error}`);
   report(`${others.length} hosts join with one token`);
-  await Promise.all(others.map((host) => host.join(JSON.parse(String(invited.body)).invite.token, '--wait')));
+  await Promise.all(
+    others.map((host) =>
+      host.enter(current, 'join', JSON.parse(String(invited.body)).invite.token, '--wait'),
+    ),
+  );
   report('all have joined, and start');
   await mapLimit(others, availableParallelism(), start);
   report('all have started');

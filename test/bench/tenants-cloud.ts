@@ -1,16 +1,9 @@
 /** A one-host cloud with a project that lists what it has, and any number of resources in other projects. */
-import { fork } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { initHost, s3UrlOf } from '../../agent/compose/host.ts';
-import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
-import { agentEnv, agentFlags } from '../../cli/command/agent.ts';
+import { s3UrlOf } from '../../agent/compose/host.ts';
 import { newHexId } from '../../proto/ids.ts';
+import { current, openHosts } from '../agents/host.ts';
 import { callApi } from '../compute/cloud.ts';
-import { takePorts } from '../ports.ts';
 import { until } from '../until.ts';
 import { signS3 } from './s3-sign.ts';
 
@@ -38,29 +31,12 @@ const login = async (origin, name) => {
 };
 
 const startHost = async (parts) => {
-  const data = await mkdtemp(join(tmpdir(), 'shoal-bench-tenants-'));
-  parts.defer(() => rm(data, { recursive: true, force: true }));
-  const port = await takePorts(10);
-  const options = { data, hostName: 'host', address: '127.0.0.1', port: String(port), profile: 'rehearsal' };
-  const { apiUrl } = (await initHost({ runtime: systemRuntime({ level: 'error' }) }, options, 'tenants'))
-    .host;
-  const program = fileURLToPath(new URL('./tenants-host.ts', import.meta.url));
-  const child = fork(program, [data, password], { execArgv: [...agentFlags], env: agentEnv() });
-  const exited = once(child, 'exit');
-  parts.defer(() => {
-    if (child.connected) child.disconnect();
-    return exited;
-  });
-  const answer = () =>
-    Promise.race([
-      once(child, 'message'),
-      exited.then(() => Promise.reject(new Error('the agent has ended'))),
-    ]);
-  const ask = async (message) => {
-    child.send(message);
-    return (await answer())[0];
-  };
-  await answer();
+  const program = join(import.meta.dirname, 'tenants-host.ts');
+  const [host] = parts.use(await openHosts(1, { program })).hosts;
+  const { apiUrl } = host;
+  await host.enter(current, 'init');
+  await host.start();
+  await host.call('serve', password);
   const admin = await login(apiUrl, 'admin');
   const external = await admin.make(`${neutron}/networks`, 'network', {
     name: 'outside',
@@ -74,10 +50,10 @@ const startHost = async (parts) => {
   const [role] = (await admin.call('GET', `${keystone}/roles?name=member`)).body.roles;
   return {
     external,
-    s3Url: s3UrlOf({ address: options.address, port }),
-    copy: ask,
+    s3Url: s3UrlOf({ address: '127.0.0.1', port: Number(new URL(apiUrl).port) }),
+    copy: (times) => host.call('copy', times),
     /** By all services since the start. */
-    rowsRead: () => ask('rowsRead'),
+    rowsRead: () => host.call('rowsRead'),
     /** A project and a user of one name. */
     async addProject() {
       const name = newHexId();

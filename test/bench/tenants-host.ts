@@ -1,7 +1,8 @@
 /**
- * `tenants-host.ts DIRECTORY PASSWORD`: a real agent that can copy resources. It notes the rows that some requests write, and
+ * `tenants-host.ts DIRECTORY`: a real agent that can copy resources. It notes the rows that some requests write, and
  * writes them again under new ids, which is a hundred times faster than more requests. It offers no hypervisor, so no server runs.
  */
+
 import { mapLimit } from '../../agent/base/map-limit.ts';
 import { openContext } from '../../agent/compose/context.ts';
 import { openCore } from '../../agent/compose/core.ts';
@@ -12,8 +13,9 @@ import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 import { sub } from '../../agent/store/namespace.ts';
 import { encodeSortKey, placeFinder, wideName } from '../../agent/table/storage/keys.ts';
 import { readRow, writeRow } from '../../agent/table/storage/row-store.ts';
+import { serveCalls } from '../agents/calls.ts';
 
-const [directory, adminPassword] = process.argv.slice(2);
+const directory = process.argv[2];
 const runtime = systemRuntime({ level: 'error' });
 const { signal } = new AbortController();
 const parts = new AsyncDisposableStack();
@@ -111,18 +113,15 @@ const copy = async (times) => {
 const tables = { ...core.tables, rows: noting('rows'), registers: noting('registers') };
 const { http, s3, identity, compute, network, volumes } = await openServices({ ...core, tables });
 for (const part of [core.ring, core.tables, core.chunks, http, s3]) await part.start();
-await retryUntilDone({ runtime, what: 'the first start', signal }, async () => {
-  await identity.bootstrap({ adminPassword });
-  await compute.bootstrap();
-});
-const storage = { storageUsedBytes: 0, storageFreeBytes: core.chunks.status().freeBytes };
-core.members.setVitals({ ...compute.vitals(), ...storage, hypervisors: [], atMs: Date.now() });
-await core.sagas.resume();
-for (const service of [network, volumes, compute]) service.start();
+const serve = async (adminPassword) => {
+  await retryUntilDone({ runtime, what: 'the first start', signal }, async () => {
+    await identity.bootstrap({ adminPassword });
+    await compute.bootstrap();
+  });
+  const storage = { storageUsedBytes: 0, storageFreeBytes: core.chunks.status().freeBytes };
+  core.members.setVitals({ ...compute.vitals(), ...storage, hypervisors: [], atMs: Date.now() });
+  await core.sagas.resume();
+  for (const service of [network, volumes, compute]) service.start();
+};
 
-process.on('message', async (asked) => process.send(asked === 'rowsRead' ? rowsRead : await copy(asked)));
-process.once('disconnect', async () => {
-  await parts.disposeAsync();
-  process.exit();
-});
-process.send(0);
+serveCalls({ serve, copy, rowsRead: () => rowsRead });

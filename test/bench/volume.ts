@@ -38,7 +38,7 @@ export const benchVolume = async ({ seconds }: { readonly seconds: number }): Pr
   const create = (id: string, sizeBytes: number, source?: unknown) =>
     first.call('create', { id, projectId: 'bench', sizeBytes, source });
 
-  const [file, socket] = [join(first.directory, 'plain.raw'), first.socketOf('plain')];
+  const [file, socket] = [join(first.dataDir, 'plain.raw'), first.socketOf('plain')];
   await runProgram('qemu-img', 'create', file, `${sizeMiB}M`);
   using _plain = spawn('qemu-nbd', ['--persistent', '--format=raw', `--socket=${socket}`, file]);
   await until('qemu-nbd listens', () => existsSync(socket));

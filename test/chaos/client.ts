@@ -1,7 +1,7 @@
 /** A user of the cloud over HTTP: each call ends with an answer or with the word that nobody knows. */
 import { readFileSync } from 'node:fs';
 import { parse } from 'yaml';
-import type { ChaosHost } from './host.ts';
+import type { AgentHost } from '../agents/host.ts';
 
 const callMsMax = 20_000;
 
@@ -17,7 +17,7 @@ export interface Answered {
 }
 
 /** Whom to ask. */
-export type Door = Pick<ChaosHost, 'name' | 'apiUrl'>;
+export type Door = Pick<AgentHost, 'name' | 'apiUrl'>;
 
 export interface CloudUser {
   /** A new token, signed by this host. */

@@ -4,9 +4,9 @@
  * hosts and takes them back, faster than a layout can settle, while others are removed and new ones join.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { AgentHost } from '../agents/host.ts';
 import type { Prng } from '../sim/prng.ts';
 import type { History } from './history.ts';
-import type { ChaosHost } from './host.ts';
 import type { TestNetwork } from './network.ts';
 import type { Town } from './town.ts';
 
@@ -47,14 +47,14 @@ export const startNemesis = (
   const counts = new Map<string, number>();
   const stopping = new AbortController();
   /** In the middle of a fault: nothing else is done to it. */
-  const busy = new Set<ChaosHost>();
+  const busy = new Set<AgentHost>();
 
   const say = (what: string): void => history.fault(what);
   const count = (kind: string): void => void counts.set(kind, (counts.get(kind) ?? 0) + 1);
   const hold = (draw: Prng): Promise<void> =>
     sleep(draw.between(...settings.holdMs), undefined, { signal: stopping.signal }).catch(() => {});
-  const others = (host: ChaosHost): readonly ChaosHost[] => town.hosts.filter((other) => other !== host);
-  const pairs = (some: readonly ChaosHost[], rest: readonly ChaosHost[]) =>
+  const others = (host: AgentHost): readonly AgentHost[] => town.hosts.filter((other) => other !== host);
+  const pairs = (some: readonly AgentHost[], rest: readonly AgentHost[]) =>
     some.flatMap((from) => rest.map((to) => [from.index, to.index] as const));
 
   const cutAll = async (directions: readonly (readonly [number, number])[], draw: Prng): Promise<void> => {
@@ -63,11 +63,11 @@ export const startNemesis = (
     for (const [from, to] of directions) await network.mend(from, to);
   };
 
-  const faults: Readonly<Record<string, (host: ChaosHost, draw: Prng) => Promise<void>>> = {
+  const faults: Readonly<Record<string, (host: AgentHost, draw: Prng) => Promise<void>>> = {
     async kill(host, draw) {
       await host.kill();
       await hold(draw);
-      host.start();
+      host.launch();
     },
     async pause(host, draw) {
       host.pause();
@@ -78,7 +78,7 @@ export const startNemesis = (
       const victims = town.hosts.filter((one) => one.isUp && !busy.has(one));
       await Promise.all([_host, ...victims].map((one) => one.kill()));
       await sleep(draw.between(100, 2_000));
-      for (const one of [_host, ...victims]) one.start();
+      for (const one of [_host, ...victims]) one.launch();
     },
     async 'cut off'(host, draw) {
       const rest = others(host);
@@ -175,9 +175,9 @@ export const startNemesis = (
 
   const layouts = async (): Promise<void> => {
     const draw = chance.fork();
-    const drained = new Set<ChaosHost>();
+    const drained = new Set<AgentHost>();
     const active = (): number => town.hosts.length - drained.size;
-    const turn = async (host: ChaosHost): Promise<void> => {
+    const turn = async (host: AgentHost): Promise<void> => {
       const isBack = drained.delete(host);
       if (!isBack) drained.add(host);
       const kind = isBack ? 'take back' : 'drain';
@@ -242,7 +242,7 @@ export const startNemesis = (
       for (const host of town.hosts) {
         if (host.isPaused) host.resume();
         host.freeDisk();
-        host.start();
+        host.launch();
       }
       if (failure !== undefined) throw failure;
     },

@@ -10,18 +10,13 @@
  * there, so what it sends goes nowhere, silently, as behind a broken switch. One direction at a time. All names
  * begin with the run's own prefix, and nothing else on the machine is touched.
  */
+
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { promisify } from 'node:util';
+import type { Place } from '../agents/host.ts';
 
 const run = promisify(execFile);
-
-export interface Place {
-  readonly address: string;
-  readonly port: number;
-  /** Before the program's own words: where it runs. */
-  readonly prefix: readonly string[];
-}
 
 export interface TestNetwork {
   /** How links are made slow here; undefined: they cannot be. */

@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
+import type { AgentHost } from '../agents/host.ts';
 import { ownTime } from '../own-time.ts';
 import { takePorts } from '../ports.ts';
 import { contentOf } from './content.ts';
-import type { ChaosHost } from './host.ts';
 import { namespacesMissing, openLoopback, openNamespaces } from './network.ts';
 import { openTown } from './town.ts';
 
@@ -28,14 +28,14 @@ test.serial('removed: a host that still runs is cut off everywhere within 5 s', 
     await network.close();
     await rm(directory, { recursive: true, force: true });
   });
-  const [first, second, third] = town.hosts as [ChaosHost, ChaosHost, ChaosHost];
+  const [first, second, third] = town.hosts as [AgentHost, AgentHost, AgentHost];
   const { user } = town;
   for (const name of ['c', 'c/a']) {
     const body = name === 'c' ? {} : { body: contentOf('a', 100_000) };
     t.is((await user.object(first, 'PUT', name, body)).status, 201);
   }
   const token = await user.token(third);
-  const believedBy = async (host: ChaosHost): Promise<number> =>
+  const believedBy = async (host: AgentHost): Promise<number> =>
     (await user.call(host, 'GET', '/cluster/v1/hosts', { token, timeoutMs: askMs })).status;
   t.is(await believedBy(first), 200, 'what it signs is good everywhere');
 

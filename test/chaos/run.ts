@@ -75,7 +75,7 @@ export const runChaos = async (options: ChaosOptions): Promise<Report> => {
       history.fault(`${host.name} ENDED BY ITSELF: ${how}`);
       violate(host.name, `its agent ended by itself (${how}), see ${host.logFile}`);
       // As its init system would.
-      setTimeout(() => host.start(), 1_000);
+      setTimeout(() => host.launch(), 1_000);
     },
   );
   cleanup.defer(() => town.close());

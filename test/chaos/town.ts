@@ -3,24 +3,24 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Layout } from '../../proto/rest/cluster/layout.ts';
 import type { Health } from '../../proto/rest/cluster/upkeep.ts';
+import { type AgentHost, current, makeHost } from '../agents/host.ts';
 import { type CloudUser, openUser } from './client.ts';
-import { type ChaosHost, makeHost } from './host.ts';
 import type { TestNetwork } from './network.ts';
 
 export interface Town {
   /** Those that belong to the cluster, whether they run or not. */
-  readonly hosts: readonly ChaosHost[];
+  readonly hosts: readonly AgentHost[];
   readonly user: CloudUser;
   /** Invites and starts a new one. */
-  grow(): Promise<ChaosHost>;
+  grow(): Promise<AgentHost>;
   /** Killed and never seen again; the operator takes it off the roster. */
-  lose(host: ChaosHost): Promise<void>;
+  lose(host: AgentHost): Promise<void>;
   /** Taken off the roster while it runs and users call it; killed a moment later. False: it may not go now. */
-  expel(host: ChaosHost): Promise<boolean>;
+  expel(host: AgentHost): Promise<boolean>;
   /** All hosts know the same layout, and it has settled. */
   isSettled(): Promise<boolean>;
   /** Its share goes to the others, or comes back; resolves when the wish is known, not when anything has moved. */
-  drain(host: ChaosHost, isDrained: boolean): Promise<void>;
+  drain(host: AgentHost, isDrained: boolean): Promise<void>;
   /** Why it is not all green and fully replicated, as every host sees it; undefined when it is. */
   trouble(): Promise<string | undefined>;
   /** Resolves with the ms that it took; throws with the trouble that is left. */
@@ -45,39 +45,30 @@ const lastBreathMs = 2_000;
 export const openTown = async (
   network: TestNetwork,
   settings: TownSettings,
-  ended: (host: ChaosHost, how: string) => void,
+  ended: (host: AgentHost, how: string) => void,
 ): Promise<Town> => {
-  const hosts: ChaosHost[] = [];
-  const gone: ChaosHost[] = [];
+  const hosts: AgentHost[] = [];
+  const gone: AgentHost[] = [];
   let nextIndex = 1;
   let user: CloudUser;
 
-  const make = async (): Promise<ChaosHost> => {
+  const make = async (): Promise<AgentHost> => {
     const index = nextIndex++;
     const place = await network.addHost(index);
     const hasDisk = index === 2 && settings.diskBytes !== undefined;
     return makeHost(
       {
-        ...{ index, place, directory: settings.directory, capacityBytes: settings.capacityBytes },
+        ...{
+          index,
+          place,
+          zone: `z${index}`,
+          directory: settings.directory,
+          capacityBytes: settings.capacityBytes,
+        },
         ...(hasDisk && settings.diskBytes !== undefined ? { diskBytes: settings.diskBytes } : {}),
       },
       ended,
     );
-  };
-
-  const untilReady = async (host: ChaosHost): Promise<void> => {
-    const end = performance.now() + readyMsMax;
-    for (;;) {
-      const ready = await fetch(`${host.apiUrl}/cluster/v1/ping`, { signal: AbortSignal.timeout(askMsMax) })
-        .then((answer) => answer.json() as Promise<{ ready: boolean }>)
-        .then(
-          (answer) => answer.ready,
-          () => false,
-        );
-      if (ready) return;
-      if (performance.now() > end) throw new Error(`${host.name} is not ready after ${readyMsMax / 1_000} s`);
-      await sleep(100);
-    }
   };
 
   /** Asks one host after the other until one does it. */
@@ -87,7 +78,7 @@ export const openTown = async (
     path: string,
     wanted: readonly number[],
     body?: object,
-    not?: ChaosHost,
+    not?: AgentHost,
   ) => {
     let last = '';
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
@@ -103,7 +94,7 @@ export const openTown = async (
     throw new Error(`Cannot ${what}: ${last}`);
   };
 
-  const grow = async (): Promise<ChaosHost> => {
+  const grow = async (): Promise<AgentHost> => {
     const host = await make();
     const invite = async (): Promise<string> => {
       const answer = await anyone('invite', 'POST', '/cluster/v1/invites', [201], { expiresInSeconds: 300 });
@@ -112,8 +103,8 @@ export const openTown = async (
     let last: unknown;
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       try {
-        await host.join(await invite());
-        host.start();
+        await host.enter(current, 'join', await invite());
+        host.launch();
         hosts.push(host);
         return host;
       } catch (thrown) {
@@ -124,7 +115,7 @@ export const openTown = async (
     throw new Error(`Cannot join ${host.name}: ${String(last)}`);
   };
 
-  const troubleAt = async (host: ChaosHost): Promise<string | undefined> => {
+  const troubleAt = async (host: AgentHost): Promise<string | undefined> => {
     if (!host.isUp || host.isPaused) return `${host.name} does not run`;
     const [told, laid] = await Promise.all(
       ['/cluster/v1/health', '/cluster/v1/layout'].map((path) =>
@@ -142,7 +133,7 @@ export const openTown = async (
     if (layout.replicas !== Math.min(3, hosts.length)) return `${host.name} has ${layout.replicas} replicas`;
     return undefined;
   };
-  const layoutAt = async (host: ChaosHost): Promise<Layout | undefined> => {
+  const layoutAt = async (host: AgentHost): Promise<Layout | undefined> => {
     const answer = await user.call(host, 'GET', '/cluster/v1/layout', { timeoutMs: askMsMax });
     return answer.status === 200
       ? (JSON.parse(answer.body.toString()) as { layout: Layout }).layout
@@ -152,7 +143,7 @@ export const openTown = async (
     const layouts = await Promise.all(hosts.map(layoutAt));
     return layouts.every((each) => each?.settled && each.newest === layouts[0]?.newest);
   };
-  const remove = async (host: ChaosHost): Promise<void> =>
+  const remove = async (host: AgentHost): Promise<void> =>
     void (await anyone(
       `remove ${host.name}`,
       'DELETE',
@@ -162,13 +153,13 @@ export const openTown = async (
       host,
     ));
   /** False: the live layouts need it now. */
-  const mayRemove = async (host: ChaosHost): Promise<boolean> => {
+  const mayRemove = async (host: AgentHost): Promise<boolean> => {
     const path = `/cluster/v1/hosts/${host.hostId}`;
     const answer = await anyone(`remove ${host.name}`, 'DELETE', path, [204, 409], undefined, host);
     return answer.status === 204;
   };
   /** Nobody calls it any more. */
-  const forget = (host: ChaosHost): void => {
+  const forget = (host: AgentHost): void => {
     hosts.splice(hosts.indexOf(host), 1);
     gone.push(host);
   };
@@ -192,12 +183,11 @@ export const openTown = async (
   };
   try {
     const first = await make();
-    await first.init();
+    await first.enter(current, 'init', '--cluster', 'chaos');
     hosts.push(first);
     user = openUser(join(first.dataDir, 'clouds.yaml'));
-    first.start();
-    await untilReady(first);
-    while (hosts.length < settings.hosts) await untilReady(await grow());
+    await first.start();
+    while (hosts.length < settings.hosts) await (await grow()).start();
     await untilHealthy(readyMsMax);
   } catch (thrown) {
     await close();
@@ -208,7 +198,7 @@ export const openTown = async (
     user,
     grow,
     async lose(host) {
-      await host.kill();
+      await host.cutPower();
       forget(host);
       await remove(host);
       await network.removeHost(host.index);
@@ -217,7 +207,7 @@ export const openTown = async (
       if (!(await mayRemove(host))) return false;
       await sleep(lastBreathMs);
       forget(host);
-      await host.kill();
+      await host.cutPower();
       await network.removeHost(host.index);
       return true;
     },

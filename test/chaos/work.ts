@@ -1,10 +1,10 @@
 /** What users do all the while: objects of mixed sizes, lists, registers that many write, names that many want. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { AgentHost } from '../agents/host.ts';
 import type { Prng } from '../sim/prng.ts';
 import type { Answered } from './client.ts';
 import { contentOf, versionOf } from './content.ts';
 import type { Entry, History, Outcome } from './history.ts';
-import type { ChaosHost } from './host.ts';
 import type { Town } from './town.ts';
 
 export interface WorkSettings {
@@ -85,14 +85,14 @@ export const startWork = async (
   const names: string[] = [];
   const damage: string[] = [];
   const unanswered: string[] = [];
-  const refusedMs = new Map<ChaosHost, number>();
+  const refusedMs = new Map<AgentHost, number>();
   let bytesWritten = 0;
   let made = 0;
   let stopped = false;
 
   const record = async (
     by: string,
-    via: ChaosHost,
+    via: AgentHost,
     call: () => Promise<Answered>,
     entry: (answer: Answered, outcome: Outcome) => { readonly kind: Entry['kind'] },
   ): Promise<Answered> => {
@@ -105,14 +105,14 @@ export const startWork = async (
     return answer;
   };
 
-  const put = (by: string, via: ChaosHost, name: string, version: string, bytes: number) =>
+  const put = (by: string, via: AgentHost, name: string, version: string, bytes: number) =>
     record(
       by,
       via,
       () => user.object(via, 'PUT', name, { body: contentOf(version, bytes) }),
       () => ({ kind: 'put', name, version, bytes }),
     );
-  const remove = (by: string, via: ChaosHost, name: string) =>
+  const remove = (by: string, via: AgentHost, name: string) =>
     record(
       by,
       via,
@@ -121,7 +121,7 @@ export const startWork = async (
       ({ status }) =>
         status === 404 ? { kind: 'get', name, version: null, outcome: 'ok' } : { kind: 'delete', name },
     );
-  const get = (by: string, via: ChaosHost, name: string) =>
+  const get = (by: string, via: AgentHost, name: string) =>
     record(
       by,
       via,
@@ -139,21 +139,21 @@ export const startWork = async (
         };
       },
     );
-  const list = (by: string, via: ChaosHost, container: string) =>
+  const list = (by: string, via: AgentHost, container: string) =>
     record(
       by,
       via,
       () => user.object(via, 'GET', `${container}?format=plain&limit=10000`),
       ({ body }) => ({ kind: 'list', container, names: body.toString().split('\n').filter(Boolean) }),
     );
-  const set = (by: string, via: ChaosHost, register: string, value: string) =>
+  const set = (by: string, via: AgentHost, register: string, value: string) =>
     record(
       by,
       via,
       () => user.object(via, 'POST', register, { headers: { [valueHeader]: value } }),
       () => ({ kind: 'set', register, value }),
     );
-  const look = (by: string, via: ChaosHost, register: string) =>
+  const look = (by: string, via: AgentHost, register: string) =>
     record(
       by,
       via,
@@ -165,7 +165,7 @@ export const startWork = async (
         outcome: outcome === 'ok' ? 'ok' : 'unknown',
       }),
     );
-  const claim = (by: string, via: ChaosHost, name: string) =>
+  const claim = (by: string, via: AgentHost, name: string) =>
     record(
       by,
       via,
@@ -182,7 +182,7 @@ export const startWork = async (
     );
 
   /** Mostly one that runs; now and then whoever comes up, as a client's address list would have it. */
-  const anyHost = (draw: Prng): ChaosHost => {
+  const anyHost = (draw: Prng): AgentHost => {
     const nowMs = history.nowMs();
     const up = town.hosts.filter(
       (host) => host.isUp && !host.isPaused && nowMs - (refusedMs.get(host) ?? -refusedMsMin) >= refusedMsMin,
@@ -278,7 +278,7 @@ export const startWork = async (
     await Promise.all(Array.from({ length: readersMax }, reader));
   };
 
-  const everywhere = <T>(items: readonly T[]): { readonly item: T; readonly host: ChaosHost }[] =>
+  const everywhere = <T>(items: readonly T[]): { readonly item: T; readonly host: AgentHost }[] =>
     items.flatMap((item) => town.hosts.map((host) => ({ item, host })));
 
   return {

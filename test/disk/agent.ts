@@ -1,9 +1,11 @@
 /** `agent.ts DIRECTORY`: an agent with its disks but no APIs, which takes calls from its parent process. */
+
 import { openContext } from '../../agent/compose/context.ts';
 import { openCore } from '../../agent/compose/core.ts';
 import { openVolumeDisks } from '../../agent/compose/disks.ts';
 import { openNode } from '../../agent/compose/node.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
+import { serveCalls } from '../agents/calls.ts';
 
 const runtime = systemRuntime({ level: process.env.SHOAL_LOG ?? 'error' });
 const context = openContext(
@@ -37,11 +39,4 @@ const calls = {
     );
   },
 };
-process.on('message', ({ id, name, args }) =>
-  Promise.try(calls[name], ...args).then(
-    (value) => process.send({ id, value }),
-    ({ code, message }) => process.send({ id, error: { code, message } }),
-  ),
-);
-process.once('disconnect', () => process.exit());
-process.send({ id: 0 });
+serveCalls(calls);

@@ -49,7 +49,7 @@ const verify = async (t, uri, records) => {
   const reads = Array.from({ length: records }, (_, record) => ['-c', `read -q ${range(record)}`]);
   t.is(await runProgram('qemu-io', '-f', 'raw', ...reads.flat(), uri), '');
 };
-const logsOf = (agent) => readdirSync(join(agent.directory, 'disk-logs'));
+const logsOf = (agent) => readdirSync(join(agent.dataDir, 'disk-logs'));
 
 qemuTest(
   'disks: no write is lost when agents are killed, and no flushed one when the disk moves',

@@ -12,7 +12,7 @@ test('outage: with 2 of 7 hosts killed, logins, tokens, S3 keys, flavors and rev
   for (const down of [hosts.slice(0, 2), hosts.slice(2, 4)]) {
     const live = hosts.filter((host) => !down.includes(host));
     await Promise.all([...down, live[0]].map((host) => host.stop('SIGKILL')));
-    await Promise.all(live.filter((host) => !host.isUp()).map((host) => host.start(current)));
+    await Promise.all(live.filter((host) => !host.isUp).map((host) => host.start(current)));
     for (const host of live) {
       for (const tenant of tenants) await checkAccess(t, host, tenant);
       for (const tenant of revoked) await checkRevoked(t, host, tenant);

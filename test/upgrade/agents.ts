@@ -1,24 +1,14 @@
 /** Real agents on loopback, each run from a source tree of the test's choice. */
-import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
-import {
-  closeSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-} from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { parse } from 'yaml';
-import { eventually, run } from '../e2e/cloud.ts';
-import { takePorts } from '../ports.ts';
+import { current, openHosts } from '../agents/host.ts';
+import { eventually } from '../e2e/cloud.ts';
 import { call, login } from './api.ts';
 
-export const current = resolve(import.meta.dirname, '../..');
+export { current };
 
 export const lacksHistory = (oldCommit) =>
   spawnSync('git', ['cat-file', '-e', oldCommit], { cwd: current }).status !== 0 &&
@@ -40,72 +30,19 @@ export const checkOutOldRelease = (t, oldCommit) => {
 
 export const waitFor = (what, holds) => eventually(what, 120_000, holds);
 
-const makeHost = (folder, name, port) => {
-  const data = join(folder, name);
-  const logFile = `${data}.log`;
-  const argsOf = (tree, words) => [join(tree, 'agent/main.ts'), ...words, '--data', data];
-  const options = [
-    '--host-name',
-    name,
-    '--address',
-    '127.0.0.1',
-    '--port',
-    `${port}`,
-    '--profile',
-    'rehearsal',
-  ];
-  let child: ChildProcess | undefined;
-  mkdirSync(data);
-  const host = {
-    name,
-    data,
-    apiUrl: `http://127.0.0.1:${port}`,
-    log: () => readFileSync(logFile, { encoding: 'utf8', flag: 'a+' }),
-    format: () => JSON.parse(readFileSync(join(data, 'cluster.json'), 'utf8')).format ?? 1,
-    command: (tree, ...words) => run(process.execPath, argsOf(tree, words)),
-    /** `init` or `join`. Throws with the command's message. */
-    async enter(tree, ...words) {
-      const { status, err } = await host.command(tree, ...words, ...options, '--capacity', `${2 ** 30}`);
-      if (status !== 0) throw new Error(err);
-    },
-    isUp: () => child?.exitCode === null && child.signalCode === null,
-    launch(tree) {
-      const log = openSync(logFile, 'a');
-      child = spawn(process.execPath, argsOf(tree, ['run']), { stdio: ['ignore', log, log] });
-      closeSync(log);
-    },
-    async start(tree) {
-      host.launch(tree);
-      await waitFor(`${name} is ready`, async () => (await call(host, '', 'GET', '/cluster/v1/ping')).ready);
-    },
-    async stop(signal = 'SIGTERM') {
-      if (child?.kill(signal)) await once(child, 'exit');
-    },
-  };
-  return host;
-};
-
 /** Resolves when all hosts are in a settled layout. `spare` is a host that has not joined. */
 export const startAgents = async (t, tree, count) => {
-  const folder = mkdtempSync(join(tmpdir(), 'shoal-agents-'));
-  const port = await takePorts(10 * (count + 1));
-  const all = Array.from({ length: count + 1 }, (_, at) =>
-    makeHost(folder, `host-${at + 1}`, port + 10 * at),
-  );
-  t.teardown(async () => {
-    await Promise.all(all.map((host) => host.stop('SIGKILL')));
-    for (const host of all) {
-      if (!t.passed) t.log(host.name, host.log().slice(-2_000));
-      if (existsSync(join(host.data, 'config.json'))) await host.command(current, 'halt');
-    }
-    rmSync(folder, { recursive: true, force: true });
+  const { hosts: all, close } = await openHosts(count + 1, { capacityBytes: 2 ** 30 });
+  t.teardown(() => {
+    if (!t.passed) for (const host of all) t.log(host.name, host.log().slice(-2_000));
+    return close();
   });
 
   const hosts = all.slice(0, count);
   const [first, ...others] = hosts;
   await first.enter(tree, 'init');
   await first.start(tree);
-  const [{ auth }] = Object.values(parse(readFileSync(join(first.data, 'clouds.yaml'), 'utf8')).clouds);
+  const [{ auth }] = Object.values(parse(readFileSync(join(first.dataDir, 'clouds.yaml'), 'utf8')).clouds);
   const { token } = await login(first, { name: 'admin', password: auth.password });
   const invite = async () =>
     (await call(first, token, 'POST', '/cluster/v1/invites', { expiresInSeconds: 600 })).invite.token;

@@ -140,7 +140,7 @@ const upgrade = async (t, { format, commit, refusal }) => {
   t.is(spare.format(), newestFormat);
   await third.stop();
   third.launch(old);
-  await waitFor('the old agent has given up', async () => !third.isUp());
+  await waitFor('the old agent has given up', async () => !third.isUp);
   t.regex(third.log(), refusal);
 };
 

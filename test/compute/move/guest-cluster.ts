@@ -8,7 +8,6 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { findMachineProcess, isSuspended, killMachine } from '../../../agent/hypervisor/machine-process.ts';
-import { agentMain } from '../../../cli/command/agent.ts';
 import { GiB, minuteMs } from '../../../proto/units.ts';
 import { namespacesMissing, openNamespaces } from '../../chaos/network.ts';
 import { openTown } from '../../chaos/town.ts';
@@ -74,22 +73,11 @@ const openCluster = async (cleanUp: AsyncDisposableStack) => {
       : rmSync(directory, { recursive: true }),
   );
   const network = cleanUp.adopt(await openNamespaces(), (opened) => opened.close());
-  const prefixes = new Map();
-  const addHost = async (index) => {
-    const place = await network.addHost(index);
-    prefixes.set(index, place.prefix);
-    return place;
-  };
   const settings = { directory, hosts: 3, capacityBytes: 4 * GiB, diskBytes: 3 * GiB };
-  const town = await openTown({ ...network, addHost }, settings, (host, how) => {
+  const town = await openTown(network, settings, (host, how) => {
     throw new Error(`${host.name} ended by itself: ${how}`);
   });
-  const halt = (host) =>
-    must(...prefixes.get(host.index), process.execPath, agentMain, 'halt', '--kill', '--data', host.dataDir);
-  cleanUp.defer(async () => {
-    await Promise.all(town.hosts.map((host) => host.kill().then(() => halt(host))));
-    await town.close();
-  });
+  cleanUp.defer(town.close);
   /** Through any host that answers. */
   const call = (method, path, json, bytes) =>
     until(`${method} ${path}`, async () => {
@@ -109,7 +97,7 @@ const openCluster = async (cleanUp: AsyncDisposableStack) => {
       }
       await sleep(500);
     });
-  return { directory, network, town, hosts: town.hosts, halt, call };
+  return { directory, network, town, hosts: town.hosts, call };
 };
 
 const openGuest = async (cleanUp: AsyncDisposableStack) => {
@@ -164,11 +152,11 @@ const openGuest = async (cleanUp: AsyncDisposableStack) => {
     async cutPower(host) {
       const found = await processOn(host);
       await Promise.all([host.kill(), found && killMachine(found)]);
-      await cluster.halt(host);
+      await host.cutPower();
     },
     /** Starts the hosts that are down, and waits until only the server's host has a machine. */
     async heal() {
-      for (const host of hosts) host.start();
+      for (const host of hosts) host.launch();
       await until('all hosts are alive', async () => {
         await sleep(500);
         const answers = await Promise.all(

@@ -16,7 +16,7 @@ testFaults({
     async inject(guest) {
       const { length } = guest.boots();
       await Promise.all(guest.hosts.map(guest.cutPower));
-      for (const host of guest.hosts) host.start();
+      for (const host of guest.hosts) host.launch();
       await guest.writes(length);
     },
   },
