@@ -1,6 +1,8 @@
 /** The usage history of each server. Its host keeps it, so it starts again when the server moves. */
+
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
+import type { Usage } from '../../proto/rest/usage.ts';
 import { MiB } from '../../proto/units.ts';
 import {
   openUsageHistory,
@@ -15,10 +17,11 @@ import type { Runtime } from '../runtime/ports.ts';
 import { startReconciler } from '../runtime/reconciler.ts';
 import type { Claims } from './host/claims.ts';
 import { consoleTimeoutMs } from './limits.ts';
+import { computeRpc } from './rpc.ts';
 
 export interface ServerUsage {
   /** Asks the server's host. */
-  read(host: HostId, serverId: string): Promise<unknown>;
+  read(host: HostId, serverId: string): Promise<Usage>;
   stop(): Promise<void>;
 }
 
@@ -59,9 +62,9 @@ export const startServerUsage = (
           .catch(() => {});
   };
 
-  rpc.handle('compute.usage', (_from, id) => historyOf(String(id)).read());
+  computeRpc(rpc).handle('compute.usage', (_from, id) => historyOf(id).read());
   return {
-    read: (host, id) => rpc.request(host, 'compute.usage', id, { timeoutMs: consoleTimeoutMs }),
+    read: (host, id) => computeRpc(rpc).request(host, 'compute.usage', id, { timeoutMs: consoleTimeoutMs }),
     stop: startReconciler({ runtime, reconcile }, { name: 'server usage', periodMs: usagePeriodMs }).stop,
   };
 };

@@ -1,6 +1,7 @@
 /** All decoders that face bytes from outside, in an order that stays: an input's number chooses its target. */
 
 import type { Target } from './target.ts';
+import { computeTargets } from './targets/compute.ts';
 import { diskTargets } from './targets/disk.ts';
 import { documentTargets } from './targets/document.ts';
 import { groundTargets } from './targets/ground.ts';
@@ -17,4 +18,5 @@ export const openTargets = async (): Promise<readonly Target[]> => [
   ...s3Targets(),
   ...documentTargets(),
   ...remoteHypervisorTargets(),
+  ...computeTargets(),
 ];

@@ -1,17 +1,19 @@
 /** Requests that a host answers from what is running on it, without a change to any record. */
+
 import { loadavg, uptime } from 'node:os';
 import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import type { Diagnostics, Hypervisor, Refusal } from '../../hypervisor/port.ts';
 import type { Rpc } from '../../peer/port.ts';
 import { claimTimeoutMs, consoleTimeoutMs } from '../limits.ts';
+import { computeRpc } from '../rpc.ts';
 
 export interface Probes {
   diagnose(host: HostId, serverId: string): Promise<Diagnostics>;
   /** Sends a non-maskable interrupt, on which a guest that is set up for it writes a crash dump. */
   interrupt(host: HostId, serverId: string): Promise<unknown>;
   /** Of the host, in the words of `uptime`. */
-  uptime(host: HostId): Promise<unknown>;
+  uptime(host: HostId): Promise<string>;
 }
 
 const uptimeText = (): string => {
@@ -23,20 +25,22 @@ const uptimeText = (): string => {
 };
 
 /** Also answers the other hosts. */
-export const openProbes = (rpc: Rpc, hypervisor: Hypervisor | Refusal): Probes => {
-  const serve = (name: 'diagnose' | 'interrupt') => {
-    rpc.handle(`compute.${name}`, async (_from, serverId) => {
-      if ('refusal' in hypervisor)
-        throw new ShoalError('CONFLICT', `This host runs no machines: ${hypervisor.refusal}`);
-      return (await hypervisor[name](String(serverId))) ?? null;
-    });
-    return (host: HostId, serverId: string) =>
-      rpc.request(host, `compute.${name}`, serverId, { timeoutMs: consoleTimeoutMs });
+export const openProbes = (plain: Rpc, hypervisor: Hypervisor | Refusal): Probes => {
+  const rpc = computeRpc(plain);
+  const machines = (): Hypervisor => {
+    if (!('refusal' in hypervisor)) return hypervisor;
+    throw new ShoalError('CONFLICT', `This host runs no machines: ${hypervisor.refusal}`);
   };
+  rpc.handle('compute.diagnose', (_from, id) => machines().diagnose(id));
+  rpc.handle('compute.interrupt', (_from, id) =>
+    machines()
+      .interrupt(id)
+      .then(() => null),
+  );
   rpc.handle('compute.uptime', uptimeText);
   return {
     uptime: (host) => rpc.request(host, 'compute.uptime', null, { timeoutMs: claimTimeoutMs }),
-    diagnose: serve('diagnose') as Probes['diagnose'],
-    interrupt: serve('interrupt'),
+    diagnose: (host, id) => rpc.request(host, 'compute.diagnose', id, { timeoutMs: consoleTimeoutMs }),
+    interrupt: (host, id) => rpc.request(host, 'compute.interrupt', id, { timeoutMs: consoleTimeoutMs }),
   };
 };

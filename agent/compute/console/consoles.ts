@@ -3,6 +3,7 @@
  *
  *   client ── WebSocket ──> any host ── rpc ──> the server's host ──> hypervisor
  */
+
 import type { Duplex } from 'node:stream';
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
@@ -14,6 +15,7 @@ import type { Members } from '../../membership/port.ts';
 import type { Rpc } from '../../peer/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { Server } from '../records.ts';
+import { computeRpc } from '../rpc.ts';
 import { type AccessParts, requesterOf } from './access.ts';
 import { callTimeoutMs } from './limits.ts';
 import { servePage } from './page.ts';
@@ -72,13 +74,13 @@ export const openConsoles = (parts: ConsoleParts, hypervisor: Hypervisor | Refus
     async createUrl(server, kind, { origin, headers }) {
       const { id, host } = server;
       if (host === null) throw new ShoalError('CONFLICT', `Instance ${id} is not ready`);
-      const token = await rpc.request(
+      const token = await computeRpc(rpc).request(
         host as HostId,
         'console.token',
         { serverId: id, kind, requester: await requesterOf(parts, server, String(headers['x-auth-token'])) },
         { timeoutMs: callTimeoutMs },
       );
-      const query = new URLSearchParams({ token: String(token) });
+      const query = new URLSearchParams({ token });
       const path = `console/socket?${query}`;
       if (kind === 'serial') return `${origin.replace(/^http/, 'ws')}/${path}`;
       // Clients of Nova look for the WebSocket's address in `path`, and put the slash before it.

@@ -2,21 +2,22 @@
  * A console on any host, as a stream over the hosts' authenticated rpc. At most one read and one write are in
  * flight, which keeps the bytes in order and gives backpressure. A failed call ends the stream; none is retried.
  */
+
 import { Duplex } from 'node:stream';
 import type { Rpc } from '../../peer/port.ts';
+import { computeRpc } from '../rpc.ts';
 import { callTimeoutMs } from './limits.ts';
 import { issuerOf } from './tokens.ts';
 
-export const openRemoteStream = async (rpc: Rpc, token: string): Promise<Duplex> => {
+export const openRemoteStream = async (plain: Rpc, token: string): Promise<Duplex> => {
   const host = issuerOf(token);
-  const call = (method: string, body: unknown): Promise<unknown> =>
-    rpc.request(host, method, body, { timeoutMs: callTimeoutMs });
-  const id = await call('console.open', token);
+  const [rpc, options] = [computeRpc(plain), { timeoutMs: callTimeoutMs }];
+  const id = await rpc.request(host, 'console.open', token, options);
 
   const nextOutput = async (stream: Duplex): Promise<Uint8Array | null> => {
     while (!stream.destroyed) {
-      const bytes = await call('console.read', id);
-      if (!(bytes instanceof Uint8Array)) break;
+      const bytes = await rpc.request(host, 'console.read', id, options);
+      if (!bytes) break;
       if (bytes.length > 0) return bytes;
     }
     return null;
@@ -30,7 +31,7 @@ export const openRemoteStream = async (rpc: Rpc, token: string): Promise<Duplex>
       );
     },
     write(bytes: Uint8Array, _encoding, done) {
-      call('console.write', { id, bytes }).then(() => done(), done);
+      rpc.request(host, 'console.write', { id, bytes }, options).then(() => done(), done);
     },
     destroy(error, done) {
       rpc.notify(host, 'console.close', id);

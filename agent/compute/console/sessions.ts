@@ -1,10 +1,12 @@
 /** Serves the consoles of this host's machines to the other hosts. `remote-stream.ts` is the client. */
+
 import { randomUUID } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { Hypervisor } from '../../hypervisor/port.ts';
 import type { Rpc } from '../../peer/port.ts';
 import type { Runtime, Timers } from '../../runtime/ports.ts';
+import { computeRpc } from '../rpc.ts';
 import { type AccessParts, checkAccess } from './access.ts';
 import {
   accessCheckPeriodMs,
@@ -50,9 +52,10 @@ export const serveSessions = (
   parts: AccessParts & { readonly runtime: Runtime; readonly rpc: Rpc },
   hypervisor: Hypervisor,
 ): (() => void) => {
-  const { runtime, rpc } = parts;
+  const { runtime } = parts;
+  const rpc = computeRpc(parts.rpc);
   const tokens = openTokens(runtime, rpc.self);
-  const sessions = new Map<unknown, Session>();
+  const sessions = new Map<string, Session>();
 
   const keepAlive = (session: Session): void => {
     session.cancelExpiry?.();
@@ -70,8 +73,7 @@ export const serveSessions = (
     });
   };
 
-  rpc.handle('console.token', async (_from, body) => {
-    const { serverId, kind, requester } = (body ?? {}) as ConsoleRef;
+  rpc.handle('console.token', async (_from, { serverId, kind, requester }) => {
     if (!hypervisor.capabilities.consoles.includes(kind))
       throw new ShoalError('BAD_REQUEST', `The hypervisor ${hypervisor.name} has no console of this type`);
     const power = await hypervisor.power(serverId);
@@ -80,7 +82,7 @@ export const serveSessions = (
   });
 
   rpc.handle('console.open', async (_from, token) => {
-    const console = tokens.verify(String(token));
+    const console = tokens.verify(token);
     await checkAccess(parts, console);
     const { serverId, kind } = console;
     const session: Session = {
@@ -115,9 +117,7 @@ export const serveSessions = (
     return poll(runtime.timers, session.stream);
   });
 
-  rpc.handle('console.write', async (_from, body) => {
-    const { id, bytes } = (body ?? {}) as Record<string, unknown>;
-    if (!(bytes instanceof Uint8Array)) throw new ShoalError('BAD_REQUEST', 'Console input must be bytes');
+  rpc.handle('console.write', async (_from, { id, bytes }) => {
     const session = sessions.get(id);
     if (session) await new Promise((resolve) => session.stream.write(bytes, resolve));
     return null;

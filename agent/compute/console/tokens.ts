@@ -16,7 +16,7 @@ export interface Requester {
   readonly projectId: string;
   readonly guest: string;
   /** The server's project existed when the URL was requested. */
-  readonly hadProject?: boolean;
+  readonly hadProject?: boolean | undefined;
 }
 
 export interface ConsoleRef {

@@ -2,11 +2,11 @@
 
 import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
-import { driverNames } from '../../hypervisor/kinds.ts';
 import type { Hypervisor } from '../../hypervisor/port.ts';
 import type { Rpc } from '../../peer/port.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import { claimTimeoutMs, consoleAnswerBytesMax, consoleTimeoutMs, reconcileTimeoutMs } from '../limits.ts';
+import { computeRpc } from '../rpc.ts';
 import type { Claims, Room } from './claims.ts';
 import type { Keeper } from './keeper.ts';
 
@@ -33,24 +33,6 @@ export type HostCompute =
   | { readonly hypervisor: Hypervisor; readonly keeper: Pick<Keeper, 'poke' | 'reconcile'> }
   | { readonly refusal: string };
 
-const serverIdIn = (body: unknown): string => {
-  const { serverId } = (body ?? {}) as { serverId?: unknown };
-  if (typeof serverId === 'string') return serverId;
-  throw new ShoalError('BAD_REQUEST', 'Cannot read the request: it has no server id');
-};
-
-const claimIn = (body: unknown): ClaimRequest => {
-  const request = body as ClaimRequest;
-  const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 0;
-  if (
-    typeof request.projectId === 'string' &&
-    driverNames.includes(request.driver ?? 'qemu') &&
-    [request.vcpus, request.memoryMiB, request.diskGiB].every(isCount)
-  )
-    return { ...request, serverId: serverIdIn(body) };
-  throw new ShoalError('BAD_REQUEST', 'Cannot read the claim: it has no project or a quantity that is none');
-};
-
 export const serveHostCalls = (parts: {
   readonly rpc: Rpc;
   readonly clock: Clock;
@@ -58,61 +40,65 @@ export const serveHostCalls = (parts: {
   readonly host: HostCompute;
   readonly capacity: (driver: Room['driver']) => Room;
 }): void => {
-  const { rpc, claims, host } = parts;
-  rpc.handle('compute.claim', async (_from, body) => {
-    const { serverId, projectId, vcpus, memoryMiB, diskGiB, driver } = claimIn(body);
+  const { claims, host } = parts;
+  const rpc = computeRpc(parts.rpc);
+  rpc.handle('compute.claim', async (_from, { serverId, projectId, vcpus, memoryMiB, diskGiB, driver }) => {
     if ('refusal' in host) throw new ShoalError('NO_CAPACITY', `Cannot run machines here: ${host.refusal}`);
     const claim = { serverId, projectId, vcpus, memoryMiB, diskGiB, atMs: parts.clock.wallMs() };
     await claims.take({ ...claim, ...(driver && { driver }) }, parts.capacity(driver));
     return null;
   });
-  rpc.handle('compute.release', async (_from, body) => {
-    if ('refusal' in host) await claims.release(serverIdIn(body));
+  rpc.handle('compute.release', async (_from, { serverId }) => {
+    if ('refusal' in host) await claims.release(serverId);
     // With a machine about, the claim is the keeper's to release, after it has looked at the record.
-    else if (await host.hypervisor.power(serverIdIn(body))) host.keeper.poke(serverIdIn(body));
-    else await claims.release(serverIdIn(body));
+    else if (await host.hypervisor.power(serverId)) host.keeper.poke(serverId);
+    else await claims.release(serverId);
     return null;
   });
-  rpc.handle('compute.poke', (_from, body) => {
-    if (!('refusal' in host)) host.keeper.poke(serverIdIn(body));
+  rpc.handle('compute.poke', (_from, { serverId }) => {
+    if (!('refusal' in host)) host.keeper.poke(serverId);
     return null;
   });
-  rpc.handle('compute.reconcile', async (_from, body) => {
-    if (!('refusal' in host)) await host.keeper.reconcile(serverIdIn(body));
+  rpc.handle('compute.reconcile', async (_from, { serverId }) => {
+    if (!('refusal' in host)) await host.keeper.reconcile(serverId);
     return null;
   });
-  rpc.handle('compute.sshPort', async (_from, body) =>
-    'refusal' in host ? null : ((await host.hypervisor.sshPort(serverIdIn(body))) ?? null),
+  rpc.handle('compute.sshPort', async (_from, { serverId }) =>
+    'refusal' in host ? null : ((await host.hypervisor.sshPort(serverId)) ?? null),
   );
-  rpc.handle('compute.console', async (_from, body) => {
+  rpc.handle('compute.console', async (_from, { serverId }) => {
     if ('refusal' in host) throw new ShoalError('CONFLICT', `Cannot read a console here: ${host.refusal}`);
-    return host.hypervisor.readConsole(serverIdIn(body), consoleAnswerBytesMax);
+    return host.hypervisor.readConsole(serverId, consoleAnswerBytesMax);
   });
 };
 
-export const openHostCalls = (rpc: Rpc): HostCalls => ({
-  async claim(host, request) {
-    await rpc.request(host as HostId, 'compute.claim', request, { timeoutMs: claimTimeoutMs });
-  },
-  async release(host, serverId) {
-    await rpc.request(host as HostId, 'compute.release', { serverId }, { timeoutMs: claimTimeoutMs });
-  },
-  poke: (host, serverId) => rpc.notify(host as HostId, 'compute.poke', { serverId }),
-  async reconcile(host, serverId) {
-    await rpc.request(host, 'compute.reconcile', { serverId }, { timeoutMs: reconcileTimeoutMs });
-  },
-  async sshPort(host, serverId) {
-    const port = await rpc.request(host, 'compute.sshPort', { serverId }, { timeoutMs: consoleTimeoutMs });
-    return typeof port === 'number' ? port : null;
-  },
-  async console(host, serverId) {
-    const answer = await rpc.request(
-      host as HostId,
-      'compute.console',
-      { serverId },
-      { timeoutMs: consoleTimeoutMs },
-    );
-    if (answer instanceof Uint8Array && answer.length <= consoleAnswerBytesMax) return answer;
-    throw new ShoalError('INTERNAL', `Cannot read the console of ${serverId}: host ${host} answers no bytes`);
-  },
-});
+export const openHostCalls = (plain: Rpc): HostCalls => {
+  const rpc = computeRpc(plain);
+  return {
+    async claim(host, request) {
+      await rpc.request(host as HostId, 'compute.claim', request, { timeoutMs: claimTimeoutMs });
+    },
+    async release(host, serverId) {
+      await rpc.request(host as HostId, 'compute.release', { serverId }, { timeoutMs: claimTimeoutMs });
+    },
+    poke: (host, serverId) => rpc.notify(host as HostId, 'compute.poke', { serverId }),
+    async reconcile(host, serverId) {
+      await rpc.request(host, 'compute.reconcile', { serverId }, { timeoutMs: reconcileTimeoutMs });
+    },
+    sshPort: (host, serverId) =>
+      rpc.request(host, 'compute.sshPort', { serverId }, { timeoutMs: consoleTimeoutMs }),
+    async console(host, serverId) {
+      const answer = await rpc.request(
+        host as HostId,
+        'compute.console',
+        { serverId },
+        { timeoutMs: consoleTimeoutMs },
+      );
+      if (answer.length <= consoleAnswerBytesMax) return answer;
+      throw new ShoalError(
+        'INTERNAL',
+        `Cannot read the console of ${serverId}: host ${host} answers too much`,
+      );
+    },
+  };
+};

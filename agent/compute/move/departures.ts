@@ -1,4 +1,5 @@
 /** What the source of a move serves to its target, and how the target asks for it. Bytes travel on the mutual TLS channel. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { secondMs } from '../../../proto/units.ts';
@@ -6,6 +7,7 @@ import type { Hypervisor, MigrationProgress } from '../../hypervisor/port.ts';
 import type { Bulk, Rpc } from '../../peer/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { Records, Server } from '../records.ts';
+import { computeRpc } from '../rpc.ts';
 
 /** The source may have to wait for a step of its reconciler first. */
 const sourceTimeoutMs = 60 * secondMs;
@@ -45,8 +47,15 @@ export const openSourceCalls = ({
     serverId: id,
     epoch: move?.epoch ?? 0,
   });
-  const ask = (server: Server, method: string, timeoutMs = sourceTimeoutMs): Promise<unknown> =>
-    rpc.request(sourceOf(server), method, refOf(server), { timeoutMs });
+  const calls = computeRpc(rpc);
+  const ask = <What extends 'describe' | 'checkSent' | 'progress' | 'forceComplete'>(
+    server: Server,
+    what: What,
+    timeoutMs = sourceTimeoutMs,
+  ) =>
+    calls.request<`compute.${What}`>(sourceOf(server), `compute.${what}`, refOf(server) as never, {
+      timeoutMs,
+    });
   const fetch = async (
     server: Server,
     what: string,
@@ -59,19 +68,18 @@ export const openSourceCalls = ({
     heartbeat(server) {
       let cancel: () => void;
       const beat = (): void => {
-        rpc.notify(sourceOf(server), 'compute.pulling', refOf(server));
+        calls.notify(sourceOf(server), 'compute.pulling', refOf(server));
         cancel = runtime.timers.after(heartbeatMs, beat);
       };
       beat();
       return { [Symbol.dispose]: () => cancel() };
     },
-    describe: (server) => ask(server, 'compute.describe'),
+    describe: (server) => ask(server, 'describe'),
     memory: (server, signal) => fetch(server, 'memory', signal),
     diskFile: (server, diskId, signal) => fetch(server, `disk/${diskId}`, signal),
-    checkSent: async (server) => void (await ask(server, 'compute.checkSent')),
-    progress: async (server) =>
-      (await ask(server, 'compute.progress', progressTimeoutMs)) as MigrationProgress | null,
-    forceComplete: async (server) => void (await ask(server, 'compute.forceComplete')),
+    checkSent: async (server) => void (await ask(server, 'checkSent')),
+    progress: (server) => ask(server, 'progress', progressTimeoutMs),
+    forceComplete: async (server) => void (await ask(server, 'forceComplete')),
   };
 };
 
@@ -102,7 +110,8 @@ interface DepartureParts {
 }
 
 export const serveDepartures = (parts: DepartureParts): Departures => {
-  const { runtime, rpc, records, hypervisor } = parts;
+  const { runtime, records, hypervisor } = parts;
+  const rpc = computeRpc(parts.rpc);
   const departures = new Map<string, Departure>();
   const nowMs = (): number => runtime.clock.monotonicMs();
   const over = (serverId: string): ShoalError =>
@@ -124,7 +133,7 @@ export const serveDepartures = (parts: DepartureParts): Departures => {
 
   /** Only a move's target gets a server's memory or disks. */
   const requireMove = async ({ projectId, serverId, epoch }: MoveRef, target?: HostId): Promise<void> => {
-    const server = await records.servers.get(String(projectId), String(serverId));
+    const server = await records.servers.get(projectId, serverId);
     const isCurrent = server?.host === rpc.self && server.move?.epoch === epoch;
     if (!isCurrent || (target && server.move?.target !== target)) throw over(serverId);
   };
@@ -137,31 +146,27 @@ export const serveDepartures = (parts: DepartureParts): Departures => {
     departure.sentMs = 0;
   }
 
-  rpc.handle('compute.describe', async (from, body) => {
-    await requireMove(body as MoveRef, from);
-    return parts.exclusively((body as MoveRef).serverId, () =>
-      hypervisor.describe((body as MoveRef).serverId),
-    );
+  rpc.handle('compute.describe', async (from, move) => {
+    await requireMove(move, from);
+    return parts.exclusively(move.serverId, () => hypervisor.describe(move.serverId));
   });
-  rpc.handle('compute.pulling', (_from, body) => {
-    const { serverId, epoch } = body as MoveRef;
+  rpc.handle('compute.pulling', (_from, { serverId, epoch }) => {
     const departure = departures.get(serverId);
     if (departure?.epoch === epoch) departure.silentMs = 0;
     return null;
   });
-  rpc.handle('compute.checkSent', (_from, body) => {
-    const { serverId, epoch } = body as MoveRef;
+  rpc.handle('compute.checkSent', (_from, { serverId, epoch }) => {
     const departure = departures.get(serverId);
     if (departure?.epoch === epoch && departure.sentMs !== undefined) return null;
     throw over(serverId);
   });
-  rpc.handle('compute.progress', async (_from, body) => {
-    await requireMove(body as MoveRef);
-    return (await hypervisor.migrationProgress((body as MoveRef).serverId)) ?? null;
+  rpc.handle('compute.progress', async (_from, move) => {
+    await requireMove(move);
+    return (await hypervisor.migrationProgress(move.serverId)) ?? null;
   });
-  rpc.handle('compute.forceComplete', async (_from, body) => {
-    const { serverId } = body as MoveRef;
-    await requireMove(body as MoveRef);
+  rpc.handle('compute.forceComplete', async (_from, move) => {
+    const { serverId } = move;
+    await requireMove(move);
     if (await hypervisor.migrationProgress(serverId)) await hypervisor.setPower(serverId, 'paused');
     return null;
   });

@@ -17,6 +17,7 @@ import type { Leases } from '../lease/lease.ts';
 import { startLeaseWatcher } from '../lease/watcher.ts';
 import { keeperParallelMax, walkPageRows } from '../limits.ts';
 import type { Server } from '../records.ts';
+import { computeRpc } from '../rpc.ts';
 import { changeServer } from '../server/change-server.ts';
 import type { History } from '../server/history.ts';
 import { openRequestFor, withRequest } from '../server/outcomes.ts';
@@ -28,11 +29,6 @@ import { beginEvacuation, evacuated, isEvacuating, isFenced, isLeaving, isStrand
 const takeOverMethod = 'compute.takeOver';
 const takeOverTimeoutMs = 15 * secondMs;
 
-interface TakeOver {
-  readonly server: Server;
-  readonly revokedTerm: number;
-}
-
 interface TakerParts extends RegisterParts, RecordParts {
   readonly rpc: Rpc;
   readonly lease: Pick<LeaseHolder, 'hold'>;
@@ -41,8 +37,8 @@ interface TakerParts extends RegisterParts, RecordParts {
 
 /** The target changes the record itself, after its claim and its row, so that a second failure finds the server there. */
 export const serveTakeOver = (parts: TakerParts): void =>
-  parts.rpc.handle(takeOverMethod, (_from, body) => {
-    const { server, revokedTerm } = body as TakeOver;
+  computeRpc(parts.rpc).handle(takeOverMethod, (_from, { server: sent, revokedTerm }) => {
+    const server = sent as Server;
     return parts.exclusively(server.id, async () => {
       const current = await parts.records.servers.get(server.projectId, server.id);
       if (current?.epoch !== server.epoch) return null;
@@ -98,10 +94,12 @@ const markEvacuating = async (
 const rescue = async (parts: FailoverParts, seen: Server, revokedTerm: number): Promise<void> => {
   const server = await markEvacuating(parts, seen, revokedTerm);
   if (!server?.move) return;
-  const request: TakeOver = { server, revokedTerm };
+  const request = { server, revokedTerm };
   try {
     await findTarget(parts, server, { room: roomOf(server), only: server.move.target }, async (host) => {
-      await parts.rpc.request(host as HostId, takeOverMethod, request, { timeoutMs: takeOverTimeoutMs });
+      await computeRpc(parts.rpc).request(host as HostId, takeOverMethod, request, {
+        timeoutMs: takeOverTimeoutMs,
+      });
     });
   } catch (error) {
     if (!(error instanceof ShoalError && hasCode(error, 'NO_CAPACITY'))) throw error;

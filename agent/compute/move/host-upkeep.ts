@@ -1,4 +1,5 @@
 /** What the operator API asks of Compute about a drain or a maintenance, on any host. */
+
 import type { HostId } from '../../../proto/ids.ts';
 import type { HostMoves } from '../../../proto/rest/cluster/host.ts';
 import { secondMs } from '../../../proto/units.ts';
@@ -10,6 +11,7 @@ import type { ServerGroup } from '../place/group-policy.ts';
 import type { Maintenance } from '../place/maintenance.ts';
 import type { Placer } from '../place/placer.ts';
 import type { Server } from '../records.ts';
+import { computeRpc } from '../rpc.ts';
 import { stuck } from './mover.ts';
 import { obstacleOf, runsOnHost } from './obstacles.ts';
 import type { ReturnParts } from './returns.ts';
@@ -59,7 +61,8 @@ const reportForDownHost = async (parts: UpkeepParts, hostId: HostId): Promise<Ho
 };
 
 export const openHostUpkeep = (parts: UpkeepParts): HostUpkeep => {
-  const { rpc, members, placer, maintenance } = parts;
+  const { members, placer, maintenance } = parts;
+  const rpc = computeRpc(parts.rpc);
   rpc.handle(reportMethod, () => parts.report());
   return {
     ...maintenance,
@@ -82,7 +85,7 @@ export const openHostUpkeep = (parts: UpkeepParts): HostUpkeep => {
     },
     movesOf: async (hostId) =>
       members.isReachable(hostId)
-        ? ((await rpc.request(hostId, reportMethod, null, { timeoutMs: reportTimeoutMs })) as HostMoves)
+        ? rpc.request(hostId, reportMethod, null, { timeoutMs: reportTimeoutMs })
         : reportForDownHost(parts, hostId),
   };
 };

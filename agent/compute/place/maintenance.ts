@@ -2,6 +2,7 @@
  * Which host is in maintenance. It is part of the fleet's register, so of two operators who race only one wins, and it
  * outlives every host. Each agent keeps a copy for the parts that must answer without a quorum: layout, health, readiness.
  */
+
 import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { secondMs } from '../../../proto/units.ts';
@@ -10,6 +11,7 @@ import type { Members } from '../../membership/port.ts';
 import type { Rpc } from '../../peer/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
+import { computeRpc } from '../rpc.ts';
 import type { Fleet, FleetStore, MaintenanceRecord } from './fleet.ts';
 
 export interface Maintenance {
@@ -62,7 +64,7 @@ export const openMaintenance = ({ runtime, rpc, members, formats, fleet }: Maint
     return current();
   };
 
-  rpc.handle(changedMethod, async (_from, hostId) => {
+  computeRpc(rpc).handle(changedMethod, async (_from, hostId) => {
     await refresh();
     if (hostId === rpc.self) for (const listener of listeners) listener();
     return null;
@@ -74,7 +76,7 @@ export const openMaintenance = ({ runtime, rpc, members, formats, fleet }: Maint
     const reachable = members.list().filter((member) => members.isReachable(member.hostId));
     await Promise.allSettled(
       reachable.map((member) =>
-        rpc.request(member.hostId, changedMethod, hostId, { timeoutMs: noticeTimeoutMs }),
+        computeRpc(rpc).request(member.hostId, changedMethod, hostId, { timeoutMs: noticeTimeoutMs }),
       ),
     );
   };

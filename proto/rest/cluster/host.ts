@@ -70,7 +70,7 @@ const ServerMoveState = Type.Object({
 });
 export type ServerMoveState = Static<typeof ServerMoveState>;
 
-const HostMoves = Type.Object({
+export const HostMoves = Type.Object({
   /** `return` is the normal state: the host fetches back the servers that a maintenance moved away. */
   goal: Type.Union([Type.Literal('drain'), Type.Literal('maintenance'), Type.Literal('return')]),
   /** Those that are not yet where they should be. */

@@ -1,0 +1,76 @@
+/**
+ * What hosts ask each other about servers and their consoles. Unknown fields are ignored, so a release may add some.
+ * A field that an earlier release does not send is optional.
+ */
+import { type TSchema, Type } from 'typebox';
+import { HostMoves } from '../rest/cluster/host.ts';
+import { Usage } from '../rest/usage.ts';
+import { Bytes, Count, Host, OrNull } from './row.ts';
+
+const [Text, Figure, Nothing] = [Type.String(), Type.Number(), Type.Null()];
+const call = <Request extends TSchema, Answer extends TSchema>(request: Request, answer: Answer) => ({
+  request,
+  answer,
+});
+
+const OfServer = Type.Object({ serverId: Text });
+const size = { vcpus: Count, memoryMiB: Count, diskGiB: Count };
+const Driver = Type.Enum(['qemu', 'lxc', 'uml', 'xen', 'xenserver', 'esx', 'hyperv']);
+const Claim = Type.Object({ serverId: Text, projectId: Text, ...size, driver: Type.Optional(Driver) });
+
+const Traffic = Type.Object({ bytes: Figure, packets: Figure, errors: Figure, dropped: Figure });
+const Diagnostics = Type.Object({
+  uptimeSeconds: Figure,
+  residentMiB: Figure,
+  cpuSeconds: Type.Array(Figure),
+  disks: Type.Array(
+    Type.Object({ readBytes: Figure, reads: Figure, writtenBytes: Figure, writes: Figure, errors: Figure }),
+  ),
+  nics: Type.Optional(Type.Record(Text, Type.Object({ received: Traffic, sent: Traffic }))),
+});
+
+const Move = Type.Object({ projectId: Text, serverId: Text, epoch: Count });
+const Progress = Type.Object({ totalBytes: Figure, processedBytes: Figure, remainingBytes: Figure });
+/** The whole record travels. These are the fields by which the target finds its own copy and sizes its claim. */
+const Server = Type.Object({ id: Text, projectId: Text, epoch: Count, flavor: Type.Object(size) });
+
+const ConsoleRequest = Type.Object({
+  serverId: Text,
+  kind: Type.Enum(['serial', 'vnc']),
+  requester: Type.Optional(
+    Type.Object({ authToken: Text, projectId: Text, guest: Text, hadProject: Type.Optional(Type.Boolean()) }),
+  ),
+});
+
+export const computeMethods = {
+  'compute.claim': call(Claim, Nothing),
+  'compute.release': call(OfServer, Nothing),
+  'compute.poke': call(OfServer, Nothing),
+  'compute.reconcile': call(OfServer, Nothing),
+  'compute.sshPort': call(OfServer, OrNull(Count)),
+  'compute.console': call(OfServer, Bytes),
+
+  // The request of these three is a server's id.
+  'compute.diagnose': call(Text, Diagnostics),
+  'compute.interrupt': call(Text, Nothing),
+  'compute.usage': call(Text, Usage),
+  'compute.uptime': call(Nothing, Text),
+  'compute.hostMoves': call(Nothing, HostMoves),
+  'compute.maintenanceChanged': call(Host, Nothing),
+
+  /** Only the hypervisor driver knows the fields of the answer. */
+  'compute.describe': call(Move, Type.Unsafe<unknown>(Type.Object({}))),
+  'compute.pulling': call(Move, Nothing),
+  'compute.checkSent': call(Move, Nothing),
+  'compute.progress': call(Move, OrNull(Progress)),
+  'compute.forceComplete': call(Move, Nothing),
+  'compute.takeOver': call(Type.Object({ server: Server, revokedTerm: Count }), Nothing),
+
+  /** Answers with a token, for which `open` gives the session id that the other three take. */
+  'console.token': call(ConsoleRequest, Text),
+  'console.open': call(Text, Text),
+  /** Empty if there was no output in time, null at the end. */
+  'console.read': call(Text, OrNull(Bytes)),
+  'console.write': call(Type.Object({ id: Text, bytes: Bytes }), Nothing),
+  'console.close': call(Text, Nothing),
+} as const;
