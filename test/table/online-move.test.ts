@@ -24,6 +24,7 @@ const movingCluster = async (t, { hosts = 3, from = 5, formatsOf, ...options } =
     beforeStart: (host) =>
       on.set(host, {
         users: host.tables.registers({ name: 'user', wide: true }),
+        grants: host.tables.rows({ name: 'grant', wide: true }),
         disks: host.tables.registers({ name: 'disk', wide: 6 }),
         packs: host.tables.rows({ name: 'pack', wide: 6, weight: (row) => String(row).length }),
         store: openTransactions(
@@ -183,24 +184,25 @@ test('online move: a change from before the freeze fails, and cannot delete a re
 });
 
 test('online move: a stalled copier undoes neither a change nor a deletion', async (t) => {
-  const { hosts, net, formats, write, read, hasMoved } = await movingCluster(t);
-  await Promise.all(keys.map((key) => write(hosts[0], key, 'old')));
-  const copies = [];
-  net.hold = (from, to, body) => {
-    for (const operation of body.operations ?? [])
-      if (/^wide:(disk|pack)/.test(operation.table) && ['put', 'change'].includes(operation.do))
-        copies.push({ from, to, operation });
-  };
+  const { hosts, on, formats, write, hold, holdMover } = await movingCluster(t, { widePartitions: 1 });
+  const [, other, copier] = hosts[0].ring.owners(16).map((id) => hosts.find((host) => host.id === id));
+  const cases = ['disks', 'packs'].flatMap((table) => ['new', undefined].map((value) => ({ table, value })));
+  for (const index of cases.keys()) await write(other, keys[index], 'old');
+  holdMover();
   formats.rise();
-  await until(hasMoved);
-  net.hold = () => undefined;
-  t.is(new Set(copies.map(({ operation }) => operation.do)).size, 2, 'both kinds were recorded');
-  const wanted = keys.map((_, index) => (index % 2 ? 'new' : undefined));
-  await Promise.all(keys.map((key, index) => write(hosts[1], key, wanted[index])));
-  for (const { to, operation } of copies)
-    await net.rpc('stalled').request(to, 'table.ask', { layout: 1, operations: [operation] });
-  for (const [index, key] of keys.entries())
-    t.deepEqual(await read(hosts[2], key), [wanted[index], wanted[index]]);
+  await write(other, 'after the freeze', 'any');
+  for (const [index, { table, value }] of cases.entries()) {
+    const key = keys[index];
+    const isCopy = (op) =>
+      op.partitionKey === key && op.table.startsWith('wide:') && (op.set || op.do === 'put');
+    const copy = hold((body, from) => from === copier.id && has(body, isCopy));
+    const reading = on.get(copier)[table].get(key, '');
+    await copy.held;
+    await write(other, key, value);
+    copy.release();
+    await reading;
+    t.is(await on.get(other)[table].get(key, ''), value);
+  }
 });
 
 for (const [step, table] of [
@@ -228,11 +230,13 @@ test('online move: rows arrive in wide partitions that have collected garbage', 
     ...{ widePartitions: 1, collectAgeMs: 200, collectEveryMs: 200, from: 2 },
   });
   await write(hosts[0], 'key', 'old');
-  const { users } = on.get(hosts[0]);
+  const { users, grants } = on.get(hosts[0]);
+  await grants.delete('grant', '');
   await users.change('user', '', () => 'ann');
   await users.change('user', '', () => undefined);
   const { partition } = placeFinder(hosts[0].ring)('wide:pack', 'key');
-  await until(() => hosts.every((host) => readCutoff(sub(host.keyValue, 'table'), partition).cleared));
+  const cutoffs = () => hosts.map((host) => readCutoff(sub(host.keyValue, 'table'), partition));
+  await until(() => cutoffs().every(({ cleared, cutoff }) => cleared && cutoff > 0));
   formats.rise();
   await until(hasMoved);
   t.deepEqual(await read(hosts[1], 'key'), ['old', 'old']);
