@@ -137,10 +137,17 @@ export interface ChunkBody {
   released(): void;
 }
 
+/** Which ids have the most owners up now. Plain data, so that another process can ask too. */
+export interface ChunkPlacement {
+  readonly splits: number;
+  /** For each partition, 1 if others have more owners up. */
+  readonly avoided: Uint8Array;
+}
+
 /** Chunks that the caller cuts and names itself, kept as they are. The caller also remembers which it has to release. */
 export interface SingleChunks {
-  /** False if other ids have more owners that are up now. Only advice: any id may be put. */
-  isWellPlaced(id: ChunkId): boolean;
+  /** For `isWellPlaced`. Only advice: any id may be put. */
+  placement(): ChunkPlacement;
   /** Durable when it resolves. `id` is the hash of the bytes. Throws as `ContentStore.write`. */
   put(id: ChunkId, body: ChunkBody, user: string, claim: Claim): Promise<void>;
   /** Verified. Throws DAMAGED when no good copy is left. */

@@ -26,7 +26,7 @@ export const singleChunks = ({
     return null;
   });
   return {
-    isWellPlaced: openPlacement(ring, members),
+    placement: openPlacement(ring, members),
     async put(id, { bytes, signal, released }, user, claim) {
       const referred = copies.references.add([{ id, length: bytes.length }], user, claim);
       const sent = Promise.withResolvers<void>();

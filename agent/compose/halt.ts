@@ -1,8 +1,9 @@
-/** Stops the guests of a stopped agent, and removes their networks. The next agent restores both. */
+/** Stops the guests and disk processes of a stopped agent, and removes the networks. The next agent restores them. */
 import { join } from 'node:path';
 import { ShoalError } from '../../proto/error.ts';
 import { startAgent } from '../compose.ts';
 import { haltMachines, hasNbdDisks } from '../compute/host/halt-machines.ts';
+import { endDiskProcesses } from '../disk/process/run-directory.ts';
 import { findMachineProcess } from '../hypervisor/machine-process.ts';
 import type { Hypervisor, PowerOptions } from '../hypervisor/port.ts';
 import { openDrivers } from '../hypervisor/registry.ts';
@@ -10,6 +11,9 @@ import { openKernel } from '../network/fabric/system/kernel.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { lockHolder } from './data-lock.ts';
 import { hasConfig } from './host-config.ts';
+
+/** For a disk process to send what guests have not flushed to the other copies. */
+const flushWaitMs = 3_000;
 
 interface World {
   readonly runtime: Runtime;
@@ -34,7 +38,7 @@ const needsDisks = async (hypervisor: Hypervisor, directory: string): Promise<bo
   return false;
 };
 
-/** A guest needs its replicated disks to shut down, and only an agent serves them. So one runs for that time. */
+/** A guest needs its replicated disks to shut down, and they need an agent before long. So one runs for that time. */
 const haltWithAgent = async (world: World, directory: string, graceMs: number): Promise<void> => {
   const agent = await startAgent(world, directory, { isHalting: true });
   await agent.haltGuests(graceMs).finally(agent.stop);
@@ -60,6 +64,8 @@ export const haltHost = async (world: World, directory: string, options: PowerOp
       );
     await withHypervisor(world, directory, (hypervisor) => haltMachines(hypervisor, options));
   } finally {
-    await openKernel(directory).clear();
+    await endDiskProcesses(directory, options.isForced ? 0 : flushWaitMs).finally(() =>
+      openKernel(directory).clear(),
+    );
   }
 };

@@ -9,6 +9,8 @@ type Methods = typeof diskMethods;
 type Request<M extends keyof Methods> = Static<Methods[M]['request']>;
 type Answer<M extends keyof Methods> = Static<Methods[M]['answer']>;
 
+export type DiskRpc = Pick<Rpc, 'request' | 'handle'>;
+
 export interface Calls {
   /** Throws what `Rpc.request` throws. */
   ask<M extends keyof Methods>(
@@ -23,11 +25,13 @@ export interface Calls {
   ): void;
 }
 
-export const openCalls = (rpc: Rpc): Calls => ({
+export const isFrequent = (method: string): boolean =>
+  method === 'disk.append' || method === 'disk.fetch' || method === 'disk.read';
+
+export const openCalls = (rpc: DiskRpc): Calls => ({
   async ask(to, name, request, timeoutMs) {
-    const isFrequent = name === 'append' || name === 'fetch' || name === 'read';
     const body = await rpc.request(to, `disk.${name}`, request, {
-      isFrequent,
+      isFrequent: isFrequent(`disk.${name}`),
       ...(timeoutMs && { timeoutMs }),
     });
     return parseMessage(`answer to disk.${name}`, diskMethods[name].answer, body) as never;

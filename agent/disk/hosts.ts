@@ -1,6 +1,7 @@
 /** Where logs go: to reachable hosts of the newest layout, in different zones where possible. */
 import type { HostId } from '../../proto/ids.ts';
 import type { Members } from '../membership/port.ts';
+import type { Roster } from '../peer/roster/roster.ts';
 import type { OwnRing } from '../ring/open-ring.ts';
 import type { Hosts } from './parts.ts';
 
@@ -10,12 +11,12 @@ const candidatesMax = 12;
 export const openHosts = ({
   ring,
   members,
-  isOnRoster,
+  roster,
 }: {
   readonly ring: OwnRing;
   readonly members: Members;
-  isOnRoster(host: HostId): boolean;
-}): Hosts & { isInLayout(host: HostId): boolean } => {
+  readonly roster: Pick<Roster, 'has' | 'list'>;
+}): Hosts => {
   const { self } = ring;
   let layout = { version: -1, hosts: new Set<string>() };
   const isInLayout = (host: HostId): boolean => {
@@ -33,9 +34,9 @@ export const openHosts = ({
   return {
     self,
     isLeaving,
-    isInLayout,
+    all: () => roster.list().map(({ hostId }) => hostId),
     isReachable: (host) => host === self || members.isReachable(host),
-    isRemoved: (host) => !isOnRoster(host),
+    isRemoved: (host) => !roster.has(host),
     placement(diskId) {
       const partition = ring.partitionOf(diskId);
       const set = ring.ownerSets(partition).at(-1);

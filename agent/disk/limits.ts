@@ -102,9 +102,12 @@ export const nbdRequestsMax = 128;
 export const nbdBytesInFlightMax = 4 * MiB;
 export const nbdConnectionsMax = 16;
 
+/** Disk processes on one host. */
+export const diskProcessesMax = 4;
+
 /** The simulator and tests shorten these. */
 export interface DiskSettings {
-  /** A segment is closed and compacted at this length. Writes wait at twice that, or at four times over all segments. */
+  /** A segment is closed and compacted at this length. `log/backlog.ts` counts in it too. */
   readonly segmentBytes: number;
   /** It is also compacted this long after its first write. */
   readonly segmentAgeMs: number;

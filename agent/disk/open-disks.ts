@@ -1,7 +1,6 @@
-/** Puts replicated disks together. The simulator passes its own files and sockets. */
+/** Puts the agent's side of replicated disks together. The simulator passes its own disk processes. */
 
 import { toHex } from '../base/bytes.ts';
-import { orAbort } from '../base/or-abort.ts';
 import { gate } from '../chunk/pacing/gate.ts';
 import type { ContentStore, SingleChunks } from '../chunk/port.ts';
 import type { Bulk, Rpc } from '../peer/port.ts';
@@ -12,18 +11,18 @@ import type { Tables } from '../table/port.ts';
 import { openCalls } from './calls.ts';
 import { openCatalog } from './catalog.ts';
 import type { Cipher } from './cipher.ts';
-import { openExports } from './export/exports.ts';
 import type { ReadImageChunk } from './image/chunk-cache.ts';
 import { compactionsMax, type DiskSettings, defaultDiskSettings } from './limits.ts';
-import { openAppends } from './log/append.ts';
-import { openLogCopies, serveLogCopies } from './log/copies.ts';
-import type { LogFiles } from './log/files.ts';
-import type { Listen } from './nbd/port.ts';
-import { claimKind } from './pack/inventory.ts';
+import { claimKind, openInventory } from './pack/inventory.ts';
 import type { Hosts, Parts } from './parts.ts';
 import type { Disks } from './port.ts';
+import { openProcesses } from './process/processes.ts';
+import { relayRequests, serveRelay } from './process/relay.ts';
+import { openSavedExports } from './process/saved-exports.ts';
+import type { Spool } from './process/spool.ts';
+import type { Launcher } from './process/supervisor.ts';
 import { startJanitor } from './reclaim/janitor.ts';
-import { openRecords, type Segment } from './record.ts';
+import { openRecords } from './record.ts';
 import { openStore } from './store.ts';
 import { storedBytesByProject } from './usage.ts';
 
@@ -34,22 +33,26 @@ export interface DiskWorld {
   readonly hosts: Hosts;
   readonly tables: Tables;
   readonly chunks: SingleChunks;
-  readonly content: Pick<ContentStore, 'judgeBy'>;
+  readonly content: Pick<ContentStore, 'judgeBy' | 'read'>;
   readonly keyValue: KeyValue;
   readonly cipher: Cipher;
-  readonly logFiles: LogFiles;
   readonly readImageChunk: ReadImageChunk;
-  readonly listen: Listen;
+  readonly launcher: Launcher;
+  readonly spool: Spool;
+  /** Plain data for the disk processes' view. */
+  details(): unknown;
 }
 
 export interface OpenDisks extends Disks {
-  /** One sentence for each disk that needs an operator's attention. */
+  /** One sentence for each disk or disk process that needs an operator's attention. */
   problems(): string[];
-  /** Resolves when no log of this host's disks has a copy on a host that matches, or a smaller quorum than the layout. */
-  moveLogsFrom(matches: Hosts['isLeaving'], signal: AbortSignal): Promise<void>;
+  /** Resolves when no log of this host's disks has a copy on a host outside the layout, or a smaller quorum than it. */
+  moveLogs(signal: AbortSignal): Promise<void>;
+  /** As after an upgrade: one at a time, and each after its logs are compacted. */
+  replaceProcesses(): Promise<void>;
   /** By project. It reads the record of every disk. */
   storedBytes(signal: AbortSignal): Promise<Map<string, number>>;
-  /** Guests keep running. Their exports resume at the next start. */
+  /** The disk processes keep serving. */
   stop(): Promise<void>;
 }
 
@@ -66,65 +69,62 @@ export const openDisks = async (
   world: DiskWorld,
   settings: DiskSettings = defaultDiskSettings,
 ): Promise<OpenDisks> => {
-  const { hosts, cipher, listen } = world;
+  const { hosts, cipher } = world;
   const runtime = { ...world.runtime, log: world.runtime.log.with({ part: 'disk' }) };
   const stop = new AbortController();
   const records = openRecords(world.tables);
-  const calls = openCalls(world.rpc);
-  const copies = openLogCopies(runtime, world.logFiles, await storeIdOf(world));
+  const inventory = openInventory(world.tables, records, world.chunks);
   const parts: Parts = {
     runtime,
     settings,
     hosts,
     cipher,
     records,
-    calls,
-    copies,
-    append: openAppends({ calls, copies, bulk: world.bulk }, settings.bulkBytesMin),
-    store: openStore({ ...world, records }, stop.signal),
+    calls: openCalls(world.rpc),
+    store: openStore({ ...world, inventory }, stop.signal),
     compactions: gate(compactionsMax),
     recoveries: gate(compactionsMax),
     stopping: stop.signal,
   };
-  serveLogCopies(calls, copies);
-  world.content.judgeBy(claimKind, parts.store.inventory.judge);
-  const {
-    writers,
-    stop: stopExports,
-    ...exports
-  } = await openExports(parts, {
-    store: sub(world.keyValue, 'exports'),
-    listen,
-    released: (diskId) => janitor.poke(diskId),
+  const storeId = await storeIdOf(world);
+  await world.launcher.prepare(storeId);
+  const processes = openProcesses({
+    ...world,
+    runtime,
+    records,
+    inventory,
+    saved: openSavedExports(sub(world.keyValue, 'exports')),
+    request: relayRequests(world, settings.bulkBytesMin),
+    setup: { storeId, settings },
+    stopping: stop.signal,
   });
-  const logs = () => writers().map(({ log }) => log);
-  const janitor = startJanitor(parts, logs);
+  serveRelay(world, processes.relay);
+  world.content.judgeBy(claimKind, inventory.judge);
+  await processes.start();
+  const janitor = startJanitor(parts, () => []);
 
   return {
-    ...openCatalog(parts, janitor.poke),
-    ...exports,
+    ...openCatalog(parts, (diskId) => processes.poke(diskId) || janitor.poke(diskId)),
+    export: processes.export,
+    release: processes.release,
+    exports: processes.exports,
+    onChange: processes.onChange,
+    moveLogs: processes.moveLogs,
+    replaceProcesses: () => processes.replace(),
     problems: () => [
-      ...exports
+      ...processes
         .exports()
         .filter(({ state }) => state === 'stalled' || state === 'full')
         .map(
           ({ diskId, writer, state, reason }) =>
             `disk ${diskId} of ${writer.id} is ${state === 'full' ? 'paused' : state}. ${reason}`,
         ),
+      ...processes.problems(),
       ...janitor.problems(),
     ],
     storedBytes: (signal) =>
       storedBytesByProject(parts.runtime.timers, records, parts.store.inventory, signal),
-    async moveLogsFrom(matches, signal) {
-      const mustMove = (diskId: string, { copies, quorum }: Segment): boolean =>
-        quorum < parts.hosts.placement(diskId).quorum ||
-        copies.slice(1).some(({ hostId }) => matches(hostId));
-      for (const log of logs())
-        while (log.segments.some(({ segment }) => mustMove(log.latest().id, segment)))
-          await orAbort(log.checkpoint(true), signal);
-    },
     async stop() {
-      await stopExports();
       stop.abort();
       await janitor.stop();
     },

@@ -14,6 +14,8 @@ import type { Store } from './store.ts';
 /** The cluster's hosts, as this one sees them now. */
 export interface Hosts {
   readonly self: HostId;
+  /** Those on the roster. */
+  all(): readonly HostId[];
   /** The other hosts that could keep a log of this disk, best first, and how many copies it needs. */
   placement(diskId: string): {
     readonly others: readonly HostId[];
@@ -29,6 +31,7 @@ export interface Hosts {
   leads(key: string): boolean;
 }
 
+/** The agent and each disk process have their own. */
 export interface Parts {
   readonly runtime: Runtime;
   readonly settings: DiskSettings;
@@ -37,11 +40,15 @@ export interface Parts {
   readonly records: Records;
   readonly store: Store;
   readonly cipher: Cipher;
-  readonly copies: LogCopies;
-  readonly append: Append;
   /** These two bound the memory of all disks together. */
   readonly compactions: Gate;
   readonly recoveries: Gate;
-  /** Aborts when the agent stops. */
+  /** Aborts when this process stops. */
   readonly stopping: AbortSignal;
+}
+
+/** Only a disk process has logs. */
+export interface EngineParts extends Parts {
+  readonly copies: LogCopies;
+  readonly append: Append;
 }

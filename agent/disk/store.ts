@@ -1,7 +1,5 @@
 /** The compacted part of disks: reading a root, and deriving a new one. */
 import { type Gate, gate } from '../chunk/pacing/gate.ts';
-import type { SingleChunks } from '../chunk/port.ts';
-import type { Tables } from '../table/port.ts';
 import { allEnded, blocksOf } from './blocks.ts';
 import type { Cipher } from './cipher.ts';
 import { type BaseImages, openBaseImages } from './image/base-images.ts';
@@ -9,11 +7,11 @@ import type { ReadImageChunk } from './image/chunk-cache.ts';
 import { leafBlocks, readAheadWindowsMax } from './limits.ts';
 import { type BlockMaps, openBlockMaps } from './map/block-map.ts';
 import { type MapEditor, mapEditor } from './map/map-editor.ts';
-import { type Inventory, openInventory } from './pack/inventory.ts';
-import { openPackReader, type PackPart } from './pack/pack-reader.ts';
+import type { Inventory } from './pack/inventory.ts';
+import { openPackReader, type PackChunks, type PackPart } from './pack/pack-reader.ts';
 import { writePacks } from './pack/pack-writer.ts';
 import { blockBytes } from './port.ts';
-import type { DiskRecord, Records, Root } from './record.ts';
+import type { DiskRecord, Root } from './record.ts';
 import { type TakeTurns, withoutTurns } from './turns.ts';
 
 export interface Store {
@@ -36,9 +34,8 @@ export const leafBytes = leafBlocks * blockBytes;
 
 export const openStore = (
   parts: {
-    readonly tables: Pick<Tables, 'rows'>;
-    readonly records: Records;
-    readonly chunks: SingleChunks;
+    readonly inventory: Inventory;
+    readonly chunks: PackChunks;
     readonly cipher: Cipher;
     readonly readImageChunk: ReadImageChunk;
     /** Whether every host can read block maps with patches. Default: no. */
@@ -47,11 +44,10 @@ export const openStore = (
   },
   stopping: AbortSignal,
 ): Store => {
-  const { chunks, cipher, mayPatch = () => false, openTurns = () => withoutTurns } = parts;
+  const { chunks, inventory, cipher, mayPatch = () => false, openTurns = () => withoutTurns } = parts;
   const packs = openPackReader(chunks, cipher, stopping);
   const maps = openBlockMaps(packs);
   const images = openBaseImages(packs, parts.readImageChunk);
-  const inventory = openInventory(parts.tables, parts.records, chunks);
 
   const readBase = async ({ base }: Root, block: number, into: Uint8Array): Promise<void> => {
     if (base) await (await images.open(base)).read(block * blockBytes, into);

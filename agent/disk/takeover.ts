@@ -1,11 +1,11 @@
 /**
- * Passing on the right to write. One procedure serves a first export, failover, migration and an agent's restart: raise
- * the epoch, recover the old log, and start a new one.
+ * Passing on the right to write. One procedure serves a first export, failover, migration and a disk process's restart:
+ * raise the epoch, recover the old log, and start a new one.
  */
 import { ShoalError } from '../../proto/error.ts';
 import { createSegment } from './log/placement.ts';
 import { recoverLog } from './log/recover.ts';
-import type { Parts } from './parts.ts';
+import type { EngineParts, Parts } from './parts.ts';
 import { type DiskRecord, type Holder, nextEpoch, requireReady, requireVersion } from './record.ts';
 
 const refusal = ({ holder, lastWriter }: DiskRecord, wanted: Holder): string | undefined => {
@@ -37,7 +37,7 @@ export const withHolder = (
 
 /** Resolves with a record that has one empty segment. It may be repeated after any failure. */
 export const takeOver = async (
-  parts: Parts,
+  parts: EngineParts,
   id: string,
   holder: Holder,
   { isResumed, signal }: { readonly isResumed: boolean; readonly signal: AbortSignal },

@@ -7,7 +7,7 @@ import { recordBlocksMax, stalledAfterMs } from './limits.ts';
 import type { Logged } from './log/format.ts';
 import { type LiveLog, openLiveLog } from './log/live-log.ts';
 import type { SegmentWriter } from './log/segment-writer.ts';
-import type { Parts } from './parts.ts';
+import type { EngineParts } from './parts.ts';
 import { blockBytes } from './port.ts';
 import { openReadAhead } from './read-ahead.ts';
 import type { DiskRecord } from './record.ts';
@@ -57,7 +57,7 @@ const planRead = (segments: readonly SegmentWriter[], first: number, into: Uint8
 };
 
 export const openWriter = (
-  parts: Parts,
+  parts: EngineParts,
   taken: DiskRecord,
   life: AbortController,
   changed: () => void,

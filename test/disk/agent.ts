@@ -4,6 +4,7 @@ import { openContext } from '../../agent/compose/context.ts';
 import { openCore } from '../../agent/compose/core.ts';
 import { openVolumeDisks } from '../../agent/compose/disks.ts';
 import { openNode } from '../../agent/compose/node.ts';
+import { diskProcessIds } from '../../agent/disk/process/run-directory.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 import { serveCalls } from '../agents/calls.ts';
 
@@ -20,6 +21,7 @@ peer.invites.serve({ consume: async () => ({ expiresAtMs: null }), welcome: asyn
 
 const calls = {
   ...disks,
+  processIds: () => diskProcessIds(process.argv[2]),
   invite: () => peer.invites.issue().token,
   drain: (host) => ring.drain(host, true, 'test'),
   findings: () => core.findings().map(({ text }) => text),
@@ -33,7 +35,7 @@ const calls = {
     return (
       settled &&
       members.length === size &&
-      formats.level() >= 2 &&
+      formats.level() >= 6 &&
       !tables.isMoving() &&
       tables.status().whole
     );

@@ -18,6 +18,7 @@ import { startCluster } from '../chunk/cluster.ts';
 import { steadyClock, steadyTimers } from '../fake/steady-time.ts';
 import { fakeTables } from '../fake/tables.ts';
 import { simBulk } from '../sim/bulk.ts';
+import { memoryProcesses } from './memory-processes.ts';
 
 export const runProgram = async (program, ...args) => (await promisify(execFile)(program, args)).stdout;
 export const nbdUri = (path) => `nbd+unix:///?socket=${path}`;
@@ -68,10 +69,28 @@ export const startRig = async (count = 3, settings = {}, chunkSettings = {}) => 
         faults.chunkReads += 1;
         return read(...args);
       };
+    const cipher = openCipher(new Uint8Array(32), runtime.chance, () => faults.isEncrypted);
+    const content = { ...chunks.content, read: counted(chunks.content.read) };
+    const openCache = (path, source) => openChunkCache({ content: source, hasRoom: () => true }, path);
+    const equip = async ({ relayed, isOwn }) => ({
+      cipher,
+      logFiles: openLogFiles(runtime.clock, logDirectory, 0, isOwn),
+      readImageChunk: await openCache(join(directory, 'disk-cache'), relayed.content),
+      listen(path, owner, device) {
+        devices.set(path, device);
+        return listenOnSocket(runtime.log)(path, owner, device);
+      },
+    });
+    mkdirSync(logDirectory);
+    const processes = memoryProcesses({
+      count: 1,
+      spawn: () => ({ runtime, equip, deliver: queueMicrotask, kill() {} }),
+      logNames: () => readdirSync(logDirectory),
+    });
     const open = async () =>
       openDisks(
         {
-          ...{ runtime, rpc, bulk: simBulk(rpc), tables, keyValue, content: chunks.content },
+          ...{ runtime, rpc, bulk: simBulk(rpc), tables, keyValue, content },
           chunks: {
             ...chunks.single,
             readPart: counted(chunks.single.readPart),
@@ -82,6 +101,7 @@ export const startRig = async (count = 3, settings = {}, chunkSettings = {}) => 
           },
           hosts: {
             self,
+            all: () => ids,
             isReachable,
             isLeaving: (other) => faults.leaving.has(other),
             isRemoved: () => false,
@@ -94,16 +114,11 @@ export const startRig = async (count = 3, settings = {}, chunkSettings = {}) => 
               quorum: Math.min(count, 2),
             }),
           },
-          cipher: openCipher(new Uint8Array(32), runtime.chance, () => faults.isEncrypted),
-          logFiles: openLogFiles(runtime.clock, logDirectory, 0),
-          readImageChunk: await openChunkCache(
-            { content: { read: counted(chunks.content.read) }, hasRoom: () => true },
-            join(directory, 'disk-cache'),
-          ),
-          listen(path, owner, device) {
-            devices.set(path, device);
-            return listenOnSocket(runtime.log)(path, owner, device);
-          },
+          cipher,
+          readImageChunk: await openCache(join(directory, 'agent-cache'), content),
+          launcher: processes.launcher(queueMicrotask),
+          spool: processes.spool,
+          details: () => null,
         },
         { ...quickSettings, ...settings },
       );
@@ -127,8 +142,12 @@ export const startRig = async (count = 3, settings = {}, chunkSettings = {}) => 
         });
         return host.deviceOf(diskId);
       },
-      async restart(meanwhile = () => {}) {
+      async stop() {
         await host.disks.stop();
+        await processes.stop();
+      },
+      async restart(meanwhile = () => {}) {
+        await host.stop();
         down.add(self);
         await meanwhile();
         host.disks = await open();
@@ -162,7 +181,7 @@ export const startRig = async (count = 3, settings = {}, chunkSettings = {}) => 
       return (await first.files()).reduce((sum, id) => sum + sizeOf(id), 0);
     },
     async [Symbol.asyncDispose]() {
-      await Promise.all(hosts.map(({ disks }) => disks.stop()));
+      await Promise.all(hosts.map((host) => host.stop()));
       await cluster[Symbol.asyncDispose]();
     },
   };

@@ -4,8 +4,10 @@
  */
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
 import type { Members } from '../../membership/port.ts';
+import { partitionOf } from '../../ring/partition.ts';
 import type { OwnerSet, Ring } from '../../ring/port.ts';
 import { wellPlacedShareMin } from '../limits.ts';
+import type { ChunkPlacement, SingleChunks } from '../port.ts';
 
 /** Worse than any number of absent owners. */
 const noQuorum = Number.MAX_SAFE_INTEGER;
@@ -30,24 +32,24 @@ const acceptedOf = (shortfalls: readonly number[]): number => {
 export const isUp = (members: Members, host: HostId): boolean =>
   host === members.self || (members.isReachable(host) && members.get(host)?.state !== 'suspect');
 
-/** Returns `SingleChunks.isWellPlaced`. */
-export const openPlacement = (ring: Ring, members: Members): ((id: ChunkId) => boolean) => {
-  const shortfallAt = (partition: number): number =>
-    shortfallOf(ring.ownerSets(partition), (host) => isUp(members, host));
-  let cached = { state: '', accepted: 0 };
-  const accepted = (): number => {
-    const up = members.list().flatMap(({ hostId }) => (isUp(members, hostId) ? hostId : []));
-    const state = [ring.oldest, ring.newest, ...up].join();
-    if (cached.state !== state) {
-      const shortfalls = Array.from({ length: ring.partitionCount }, (_, partition) =>
-        shortfallAt(partition),
-      );
-      cached = { state, accepted: acceptedOf(shortfalls) };
-    }
-    return cached.accepted;
+export const openPlacement = (ring: Ring, members: Members): SingleChunks['placement'] => {
+  const place = (): ChunkPlacement => {
+    const shortfalls = Array.from({ length: ring.partitionCount }, (_, partition) =>
+      shortfallOf(ring.ownerSets(partition), (host) => isUp(members, host)),
+    );
+    const accepted = acceptedOf(shortfalls);
+    const avoided = Uint8Array.from(shortfalls, (shortfall) => Number(shortfall > accepted));
+    return { splits: ring.splits, avoided };
   };
-  return (id) => {
-    const shortfall = shortfallAt(ring.partitionOf(id));
-    return shortfall === 0 || shortfall <= accepted();
+  let cached: { readonly state: string; readonly placement: ChunkPlacement } | undefined;
+  return () => {
+    const up = members.list().flatMap(({ hostId }) => (isUp(members, hostId) ? hostId : []));
+    const state = [ring.oldest, ring.newest, ring.partitionCount, ...up].join();
+    if (cached?.state !== state) cached = { state, placement: place() };
+    return cached.placement;
   };
 };
+
+/** False if other ids have more owners that are up. */
+export const isWellPlaced = ({ splits, avoided }: ChunkPlacement, id: ChunkId): boolean =>
+  !avoided[partitionOf(id, Math.log2(avoided.length), splits)];

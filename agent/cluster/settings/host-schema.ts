@@ -6,6 +6,7 @@
  */
 
 import { Type } from 'typebox';
+import { diskProcessesMax } from '../../disk/limits.ts';
 import { HypervisorSettings } from '../../hypervisor/settings.ts';
 import { isHostAddress } from './address.ts';
 import { NetworkSettings } from './network-schema.ts';
@@ -67,6 +68,14 @@ export const HostSettings = Type.Object({
       default: 'auto',
       description:
         'How servers run. `auto` uses KVM where it works, else emulation (TCG). With `kvm`, a host without KVM runs no servers.',
+    }),
+  ),
+  diskProcesses: Type.Optional(
+    Type.Integer({
+      minimum: 1,
+      maximum: diskProcessesMax,
+      description:
+        'Most processes that serve replicated disks. Without it, the square root of the number of cores. A change restarts them.',
     }),
   ),
   hypervisors: Type.Optional(HypervisorSettings),

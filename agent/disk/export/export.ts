@@ -8,7 +8,7 @@ import { asShoalError, hasCode, ShoalError } from '../../../proto/error.ts';
 import { orAbort } from '../../base/or-abort.ts';
 import { logCallMs, stalledAfterMs } from '../limits.ts';
 import type { Device } from '../nbd/port.ts';
-import type { Parts } from '../parts.ts';
+import type { EngineParts } from '../parts.ts';
 import type { ExportRequest, ExportStatus } from '../port.ts';
 import type { Holder } from '../record.ts';
 import { canWaitOut, retry, within } from '../retry.ts';
@@ -48,7 +48,7 @@ export interface Export {
 const checkEveryMs = 1_000;
 
 export const openExport = (
-  parts: Parts,
+  parts: EngineParts,
   initial: SavedExport,
   hooks: { save(saved: SavedExport): Promise<void>; changed(status: ExportStatus): void },
 ): Export => {

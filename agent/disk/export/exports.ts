@@ -1,14 +1,12 @@
-/** This host's exports, with their sockets. They are kept in the host's store, and resume when the agent restarts. */
+/** This host's exports, with their sockets. The agent saves them, and a new disk process resumes them. */
 import { isDeepStrictEqual } from 'node:util';
-import { codec } from '../../../proto/codec.ts';
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import { toHex } from '../../base/bytes.ts';
 import { keyedSerial } from '../../base/serial.ts';
-import type { KeyValue } from '../../store/key-value.ts';
 import { callWaitMs, logCallMs } from '../limits.ts';
 import { recoverLog } from '../log/recover.ts';
 import type { Listen, Listener } from '../nbd/port.ts';
-import type { Parts } from '../parts.ts';
+import type { EngineParts } from '../parts.ts';
 import type { DiskExports, ExportRequest, ExportStatus } from '../port.ts';
 import { requireReady } from '../record.ts';
 import { within } from '../retry.ts';
@@ -22,17 +20,17 @@ export interface Exports extends DiskExports {
   stop(): Promise<void>;
 }
 
-const savedCodec = codec<SavedExport>('disk export');
+interface ExportsWorld {
+  readonly saved: readonly SavedExport[];
+  readonly listen: Listen;
+  save(saved: SavedExport): Promise<void>;
+  forget(diskId: string): Promise<void>;
+  released(diskId: string): void;
+}
 
-export const openExports = async (
-  parts: Parts,
-  {
-    store,
-    listen,
-    released,
-  }: { readonly store: KeyValue; readonly listen: Listen; released(diskId: string): void },
-): Promise<Exports> => {
+export const openExports = async (parts: EngineParts, world: ExportsWorld): Promise<Exports> => {
   const { runtime, records, calls } = parts;
+  const { listen, released } = world;
   const exported = new Map<string, Export>();
   const sockets = new Map<Export, Listener>();
   const listeners = new Set<(status: ExportStatus) => void>();
@@ -50,9 +48,8 @@ export const openExports = async (
     else sockets.set(each, socket);
   };
   const add = (saved: SavedExport): Export => {
-    const key = Buffer.from(saved.request.diskId);
     const each: Export = openExport(parts, saved, {
-      save: (now) => store.transact((writer) => writer.put(key, savedCodec.encode(now))),
+      save: world.save,
       changed(status) {
         if (closing.has(each)) return;
         runtime.log.info('disk export', { disk: status.diskId, state: status.state, reason: status.reason });
@@ -74,7 +71,7 @@ export const openExports = async (
     await each.close(new ShoalError('ABORTED', why));
   };
   const forget = async (diskId: string): Promise<void> => {
-    await store.transact((writer) => writer.delete(Buffer.from(diskId)));
+    await world.forget(diskId);
     exported.delete(diskId);
   };
 
@@ -144,7 +141,7 @@ export const openExports = async (
     })),
   );
 
-  for (const saved of Array.from(store.range({}), ({ value }) => savedCodec.decode(Uint8Array.from(value)))) {
+  for (const saved of world.saved) {
     const each = add(saved);
     await bind(each, saved.request).catch((error: unknown) => each.close(asShoalError(error)));
     each.start();
@@ -193,7 +190,7 @@ export const openExports = async (
       return () => void listeners.delete(listener);
     },
     async stop() {
-      await Promise.all([...exported.values()].map((each) => close(each, 'The agent is stopping')));
+      await Promise.all([...exported.values()].map((each) => close(each, 'The disk process is stopping')));
     },
   };
 };

@@ -2,7 +2,7 @@
  * The copies of log segments that this host keeps, for its own disks and for others.
  *
  * Sealing is the fence against an old writer. It needs no disk write, because a copy only takes appends during the run
- * of the agent that created it. That also keeps a writer from appending behind a tail that a power cut has torn.
+ * of the process that created it. That also keeps a writer from appending behind a tail that a power cut has torn.
  */
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { toHex } from '../../base/bytes.ts';
@@ -22,6 +22,7 @@ export interface LogCopies {
   /** The copy's final length, or null if this host does not have it. */
   seal(name: string): number | null;
   drop(name: string): void;
+  count(): number;
   hasRoom(): boolean;
   /** Drops the copies that no register names any more. */
   sweep(records: Records): Promise<void>;
@@ -36,7 +37,7 @@ interface Kept {
 
 const gone = (name: string, why: string, cause?: unknown): ShoalError =>
   new ShoalError('GONE', `Cannot use log ${name}: ${why}`, { cause });
-const diskOf = (name: string): string => name.split('.').slice(2).join('.');
+export const diskOfCopy = (name: string): string => name.split('.').slice(2).join('.');
 
 /** `storeId` changes when the host's store is lost or set aside. Files from before may be outdated, and do not count. */
 export const openLogCopies = ({ chance, log }: Runtime, files: LogFiles, storeId: string): LogCopies => {
@@ -64,6 +65,7 @@ export const openLogCopies = ({ chance, log }: Runtime, files: LogFiles, storeId
 
   return {
     drop,
+    count: () => copies.size,
     hasRoom: files.hasRoom,
     async create(diskId) {
       const name = `${storeId}.${toHex(chance.bytes(12))}.${diskId}`;
@@ -104,7 +106,7 @@ export const openLogCopies = ({ chance, log }: Runtime, files: LogFiles, storeId
       for (const [name, copy] of [...copies]) {
         // Writers append only to copies that the register names, so one with data that is unnamed later is trimmed.
         const wasUsed = copy.file.length() > 0;
-        const segments = (await records.get(diskOf(name)))?.segments ?? [];
+        const segments = (await records.get(diskOfCopy(name)))?.segments ?? [];
         if (segments.some((segment) => segment.copies.some((each) => each.name === name))) continue;
         if (wasUsed || (copy.wasUnnamed && copy.file.length() === 0)) drop(name);
         copy.wasUnnamed = true;

@@ -34,7 +34,7 @@ export interface LogFile {
 }
 
 export interface LogFiles {
-  /** What earlier runs of the agent left, by name. */
+  /** What earlier processes left, by name. */
   readonly found: ReadonlyMap<string, LogFile>;
   /** The name is durable when it resolves. Throws DISK_FULL. */
   create(name: string): Promise<LogFile>;
@@ -85,11 +85,20 @@ const openFile = (path: string, flags: string): LogFile => {
   };
 };
 
-export const openLogFiles = (clock: Clock, directory: string, reserveBytes = logReserveBytes): LogFiles => {
+export const openLogFiles = (
+  clock: Clock,
+  directory: string,
+  reserveBytes = logReserveBytes,
+  isOwn = (_name: string): boolean => true,
+): LogFiles => {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   let space = { atMs: Number.NEGATIVE_INFINITY, hasRoom: true };
   return {
-    found: new Map(readdirSync(directory).map((name) => [name, openFile(join(directory, name), 'r')])),
+    found: new Map(
+      readdirSync(directory)
+        .filter(isOwn)
+        .map((name) => [name, openFile(join(directory, name), 'r')]),
+    ),
     async create(name) {
       const path = join(directory, name);
       try {

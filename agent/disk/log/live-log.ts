@@ -10,7 +10,7 @@ import { openNap } from '../../base/nap.ts';
 import { serial } from '../../base/serial.ts';
 import { segmentsMax } from '../limits.ts';
 import type { MapEditor } from '../map/map-editor.ts';
-import type { Parts } from '../parts.ts';
+import type { EngineParts } from '../parts.ts';
 import { type DiskRecord, nextVersion, segmentName } from '../record.ts';
 import { canWaitOut, retry } from '../retry.ts';
 import { fenced } from '../takeover.ts';
@@ -45,7 +45,7 @@ const tickMs = 1_000;
 
 /** `life` ends the log. The log aborts it with GONE when it is fenced or cannot go on. */
 export const openLiveLog = (
-  parts: Parts,
+  parts: EngineParts,
   taken: DiskRecord,
   life: AbortController,
   changed: () => void,

@@ -2,7 +2,7 @@
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { logCallMs } from '../limits.ts';
-import type { Parts } from '../parts.ts';
+import type { EngineParts, Parts } from '../parts.ts';
 import type { Copy, DiskRecord, Segment } from '../record.ts';
 
 /** Best effort. A host that misses it drops its copy in its next sweep. */
@@ -12,7 +12,7 @@ export const dropCopies = ({ calls }: Parts, copies: readonly Copy[]): void => {
 
 /** Hosts in `avoid` are asked last. Throws QUORUM_MISSED and DISK_FULL. */
 export const createSegment = async (
-  parts: Parts,
+  parts: EngineParts,
   disk: DiskRecord,
   avoid: readonly HostId[] = [],
 ): Promise<Segment> => {

@@ -13,7 +13,7 @@ import {
   sendSoonBytes,
   streamDelayMs,
 } from '../limits.ts';
-import type { Parts } from '../parts.ts';
+import type { EngineParts } from '../parts.ts';
 import { type Copy, type Segment, segmentName } from '../record.ts';
 
 export interface Replicator {
@@ -36,7 +36,7 @@ interface Follower extends Copy {
 
 const retryMs = 250;
 
-export const openReplicator = ({ runtime, append, copies }: Parts, segment: Segment): Replicator => {
+export const openReplicator = ({ runtime, append, copies }: EngineParts, segment: Segment): Replicator => {
   const own = segmentName(segment);
   const followers = segment.copies.map(
     (copy): Follower => ({ ...copy, sent: 0, synced: 0, isBusy: false, isFailing: false }),

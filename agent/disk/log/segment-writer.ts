@@ -4,7 +4,7 @@ import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { blocksOf } from '../blocks.ts';
 import { takeBuffer } from '../buffers.ts';
 import { checksumSeed } from '../cipher.ts';
-import type { Parts } from '../parts.ts';
+import type { EngineParts } from '../parts.ts';
 import { blockBytes } from '../port.ts';
 import { type Segment, segmentName } from '../record.ts';
 import { dataOffset, encodeHead, encodeWriteHead, isIntact, type Logged, loggedBlocks } from './format.ts';
@@ -27,7 +27,7 @@ export interface SegmentWriter {
   readonly read: ReadLogged;
 }
 
-export const openSegmentWriter = (parts: Parts, segment: Segment): SegmentWriter => {
+export const openSegmentWriter = (parts: EngineParts, segment: Segment): SegmentWriter => {
   const { copies, cipher, calls, runtime } = parts;
   const name = segmentName(segment);
   const seed = checksumSeed(segment);

@@ -4,6 +4,7 @@
  */
 import type { ChunkId } from '../../../proto/ids.ts';
 import type { ChunkBody, Claim, Judge, SingleChunks } from '../../chunk/port.ts';
+import { isWellPlaced } from '../../chunk/replica/placement.ts';
 import type { Tables } from '../../table/port.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
 import type { DiskRecord, Records } from '../record.ts';
@@ -24,7 +25,7 @@ export interface Item extends UsedChunk {
 type Owner = Pick<DiskRecord, 'id' | 'uid'>;
 
 export interface Inventory {
-  readonly isWellPlaced: SingleChunks['isWellPlaced'];
+  isWellPlaced(id: ChunkId): boolean;
   store(disk: Owner, item: Item, body: ChunkBody): Promise<void>;
   /** Takes a reference to a chunk that somebody else keeps alive meanwhile. */
   share(disk: Owner, item: Item): Promise<void>;
@@ -54,7 +55,7 @@ export const openInventory = (
 ): Inventory => {
   const rows = tables.rows<Item>({ name: 'disk.chunk', wide: 6 });
   return {
-    isWellPlaced: chunks.isWellPlaced,
+    isWellPlaced: (id) => isWellPlaced(chunks.placement(), id),
     async store(disk, item, body) {
       await rows.put(disk.uid, keyOf(item), item);
       await chunks.put(item.id, body, userOf(disk, item), claimOf(disk, item));

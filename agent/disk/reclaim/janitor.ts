@@ -122,7 +122,6 @@ export const startJanitor = (parts: Parts, logs: () => readonly LiveLog[]): Jani
     for (const shard of shards)
       if (!stopping.aborted && hosts.leads(shard)) await sweepShard(shard).catch(later);
     silent = stillSilent;
-    await parts.copies.sweep(records).catch(later);
   };
   const loops = [
     worker,

@@ -8,6 +8,7 @@ import { type DiskWorld, type OpenDisks, openDisks } from '../../../agent/disk/o
 import { sub } from '../../../agent/store/namespace.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import { KiB, secondMs } from '../../../proto/units.ts';
+import { memoryProcesses } from '../../disk/memory-processes.ts';
 import { flush } from '../key-value.ts';
 import type { Host } from '../node.ts';
 
@@ -73,7 +74,7 @@ export const openDiskService = async (
 ): Promise<DiskService> => {
   const { runtime, rpc, bulk, roster, members, ring, tables, chunks, keyValue } = core;
   const devices = new Map<string, Device>();
-  const hosts = openHosts({ ring, members, isOnRoster: roster.has });
+  const hosts = openHosts({ ring, members, roster });
   const world: DiskWorld = {
     ...{ runtime, rpc, bulk, tables, chunks: chunks.single, content: chunks.content },
     hosts,
@@ -86,10 +87,25 @@ export const openDiskService = async (
       return { isAt: async () => devices.has(path), close: () => void devices.delete(path) };
     },
   };
-  const disks = await openDisks(plantBug(world, host), settings);
+  const planted = plantBug(world, host);
+  const deliver = (work) => queueMicrotask(host.guard(work));
+  const equip = ({ isOwn }) => {
+    const { cipher, logFiles, readImageChunk, listen } = planted;
+    const found = new Map([...logFiles.found].filter(([name]) => isOwn(name)));
+    return { cipher, readImageChunk, listen, logFiles: { ...logFiles, found } };
+  };
+  const processes = memoryProcesses({
+    count: 1 + (host.world.seed % 2),
+    spawn: () => ({ runtime, deliver, equip, kill() {} }),
+    logNames: () => [...planted.logFiles.found.keys()],
+  });
+  const disks = await openDisks(
+    { ...planted, launcher: processes.launcher(deliver), spool: processes.spool, details: () => null },
+    settings,
+  );
   ring.addSyncer({
     name: 'disk',
-    sync: (_version, signal) => disks.moveLogsFrom((other) => !hosts.isInLayout(other), signal),
+    sync: (_version, signal) => disks.moveLogs(signal),
   });
   return { devices, disks };
 };

@@ -1,0 +1,109 @@
+/** The parts that a disk process borrows from its agent. While the agent is away, they throw UNREACHABLE. */
+import assert from 'node:assert/strict';
+import { ShoalError } from '../../../proto/error.ts';
+import type { HostId } from '../../../proto/ids.ts';
+import { toHex } from '../../base/bytes.ts';
+import type { ContentStore, SingleChunks } from '../../chunk/port.ts';
+import { isWellPlaced } from '../../chunk/replica/placement.ts';
+import { rpcTimeoutMs } from '../../peer/limits.ts';
+import type { RpcHandler } from '../../peer/port.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import type { DiskRpc } from '../calls.ts';
+import type { Inventory } from '../pack/inventory.ts';
+import type { Records } from '../record.ts';
+import { within } from '../retry.ts';
+import type { Caller } from './channel.ts';
+import { type AgentMethods, recordCodec } from './protocol.ts';
+import type { Spool } from './spool.ts';
+import type { View } from './view.ts';
+
+type Agent = Caller<AgentMethods>;
+
+const swapsMax = 16;
+const onlyInAgent = (): never => assert.fail('only the agent does this');
+
+export const borrowRecords = (agent: Agent): Records => ({
+  get: async (id) => recordCodec.decode(await agent.call('getRecord', id)),
+  async change(id, change) {
+    let seen = await agent.call('getRecord', id);
+    for (let attempt = 0; attempt < swapsMax; attempt++) {
+      const current = recordCodec.decode(seen);
+      const changed = change(current);
+      // Also without a change, so that it is ordered after a change that an earlier process left under way.
+      const next = changed === current ? undefined : recordCodec.encode(changed);
+      const { isSwapped, now } = await agent.call('swapRecord', { id, seen, next });
+      if (isSwapped) return recordCodec.decode(now) as typeof changed;
+      seen = now;
+    }
+    throw new ShoalError('CONTENDED', `Cannot change disk ${id}: too many others are changing it`);
+  },
+  list: onlyInAgent,
+});
+
+export const borrowInventory = (
+  { agent, spool, runtime }: { readonly agent: Agent; readonly spool: Spool; readonly runtime: Runtime },
+  slot: number,
+  view: () => View,
+): Inventory => ({
+  isWellPlaced: (id) => isWellPlaced(view().chunkPlacement, id),
+  async store({ id, uid }, item, { bytes, signal, released }) {
+    const name = `${slot}.${toHex(runtime.chance.bytes(12))}.pack`;
+    try {
+      await spool.put(name, bytes);
+      released();
+      await agent.call('storePack', { disk: { id, uid }, item, name }, signal);
+    } finally {
+      spool.remove(name);
+    }
+  },
+  share: ({ id, uid }, item) => agent.call('shareChunk', { disk: { id, uid }, item }),
+  release: ({ id, uid }, item) => agent.call('releaseChunk', { disk: { id, uid }, item }),
+  async *list({ id, uid }) {
+    let cursor: string | null = null;
+    do {
+      const page: ReturnType<AgentMethods['listChunks']> = await agent.call('listChunks', {
+        disk: { id, uid },
+        cursor,
+      });
+      yield* page.items;
+      cursor = page.cursor;
+    } while (cursor !== null);
+  },
+  estimateBytes: onlyInAgent,
+  judge: onlyInAgent,
+});
+
+/** The way to other hosts and to stored chunks that always exists, but needs the agent. */
+export interface Relayed {
+  readonly rpc: DiskRpc;
+  readonly chunks: Pick<SingleChunks, 'read' | 'readPart'>;
+  readonly content: Pick<ContentStore, 'read'>;
+}
+
+/** `handlers` is filled by `rpc.handle`. */
+export const relayThrough = (agent: Agent, runtime: Runtime, handlers: Map<string, RpcHandler>): Relayed => ({
+  rpc: {
+    handle: (method, handler) => void handlers.set(method, handler),
+    request(to: HostId, method, body, { timeoutMs } = {}) {
+      const answer = agent.call('relay', { to, method, body, timeoutMs });
+      // The agent keeps the time too, unless it hangs.
+      return within(runtime, timeoutMs ?? rpcTimeoutMs, answer, () => {
+        throw new ShoalError('TIMEOUT', `Host ${to} did not answer ${method} in time`);
+      });
+    },
+  },
+  chunks: {
+    read: (id, signal) => agent.call('readChunk', id, signal),
+    async readPart(id, at, into, signal) {
+      const bytes = await agent.call('readChunkPart', { id, at, length: into.length }, signal);
+      if (bytes) into.set(bytes);
+      return bytes !== null;
+    },
+  },
+  content: {
+    async *read(content) {
+      assert(content.kind === 'chunks');
+      for (const piece of content.chunks) yield await agent.call('readImageChunk', piece);
+    },
+  },
+});

@@ -1,0 +1,149 @@
+/** The work of one disk process: the exports and the log copies of its slot. */
+import { ShoalError } from '../../../proto/error.ts';
+import { orAbort } from '../../base/or-abort.ts';
+import { gate } from '../../chunk/pacing/gate.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { startReconciler } from '../../runtime/reconciler.ts';
+import { type DiskRpc, openCalls } from '../calls.ts';
+import type { Cipher } from '../cipher.ts';
+import { type Exports, openExports } from '../export/exports.ts';
+import type { ReadImageChunk } from '../image/chunk-cache.ts';
+import { compactionsMax } from '../limits.ts';
+import { serveAppends } from '../log/append.ts';
+import { openLogCopies, serveLogCopies } from '../log/copies.ts';
+import type { LogFiles } from '../log/files.ts';
+import type { Listen } from '../nbd/port.ts';
+import type { EngineParts } from '../parts.ts';
+import { startJanitor } from '../reclaim/janitor.ts';
+import type { Segment } from '../record.ts';
+import { openStore } from '../store.ts';
+import { borrowInventory, borrowRecords, type Relayed } from './agent-parts.ts';
+import type { Caller } from './channel.ts';
+import type { AgentMethods, Report, Setup } from './protocol.ts';
+import { diskOfRequest, slotOf } from './slots.ts';
+import type { Spool } from './spool.ts';
+import { hostsOf, type View } from './view.ts';
+
+/** What the engine needs of its host. The simulator passes its own files and sockets. */
+export interface Equipment extends Pick<Relayed, 'rpc' | 'chunks'> {
+  readonly cipher: Cipher;
+  /** It must have found only the files of this slot. */
+  readonly logFiles: LogFiles;
+  readonly readImageChunk: ReadImageChunk;
+  readonly listen: Listen;
+  readonly spool: Spool;
+  /** Sentences for health. */
+  problems?(): string[];
+}
+
+export interface Engine extends Pick<Exports, 'export' | 'release' | 'stop'> {
+  report(): Report;
+  /** It has no export and no log copy. */
+  isIdle(): boolean;
+  poke(diskId: string): void;
+  moveLogs(signal: AbortSignal): Promise<void>;
+  checkpoint(signal: AbortSignal): Promise<void>;
+}
+
+interface EngineWorld {
+  readonly runtime: Runtime;
+  readonly slot: number;
+  readonly agent: Caller<AgentMethods>;
+  view(): View;
+}
+
+/** Requests for this slot of this host need no other process. Those for another slot are never answered here. */
+const slotRpc = (
+  rpc: DiskRpc,
+  { slot, view }: EngineWorld,
+  count: number,
+  stopping: AbortSignal,
+): DiskRpc => {
+  const handlers = new Map<string, Parameters<DiskRpc['handle']>[1]>();
+  const slotFor = (body: unknown): number => slotOf(diskOfRequest(body), count);
+  return {
+    async request(to, method, body, options) {
+      const handler = to === view().self && slotFor(body) === slot ? handlers.get(method) : undefined;
+      return handler ? handler(to, body, stopping) : rpc.request(to, method, body, options);
+    },
+    handle(method, handler) {
+      handlers.set(method, handler);
+      rpc.handle(method, (from, body, signal) => {
+        const details = { slot: slotFor(body) };
+        if (details.slot === slot) return handler(from, body, signal);
+        throw new ShoalError('BUSY', `Cannot do ${method}: disk process ${details.slot} has this disk`, {
+          details,
+        });
+      });
+    },
+  };
+};
+
+export const openEngine = async (world: EngineWorld, equipment: Equipment, setup: Setup): Promise<Engine> => {
+  const { runtime, agent, slot } = world;
+  const { settings } = setup;
+  const stop = new AbortController();
+  const hosts = hostsOf(world.view);
+  const records = borrowRecords(agent);
+  const calls = openCalls(slotRpc(equipment.rpc, world, setup.count, stop.signal));
+  const copies = openLogCopies(runtime, equipment.logFiles, setup.storeId);
+  const inventory = borrowInventory({ agent, runtime, spool: equipment.spool }, slot, world.view);
+  const parts: EngineParts = {
+    runtime,
+    settings,
+    hosts,
+    records,
+    calls,
+    copies,
+    cipher: equipment.cipher,
+    append: serveAppends(calls, copies),
+    store: openStore({ ...equipment, inventory }, stop.signal),
+    compactions: gate(compactionsMax),
+    recoveries: gate(compactionsMax),
+    stopping: stop.signal,
+  };
+  serveLogCopies(calls, copies);
+  const exports = await openExports(parts, {
+    saved: setup.exports,
+    save: (saved) => agent.call('saveExport', saved),
+    forget: (diskId) => agent.call('forgetExport', diskId),
+    listen: equipment.listen,
+    released: (diskId) => janitor.poke(diskId),
+  });
+  const logs = () => exports.writers().map(({ log }) => log);
+  const janitor = startJanitor(parts, logs);
+  const later = (error: unknown): void => runtime.log.debug('log copies are swept later', { error });
+  const sweeper = startReconciler(
+    { runtime, reconcile: () => copies.sweep(records).catch(later) },
+    { name: 'sweeping log copies', periodMs: settings.sweepEveryMs, firstAfterMs: settings.sweepEveryMs },
+  );
+  const report = (): Report => ({
+    exports: exports.exports(),
+    problems: [...janitor.problems(), ...(equipment.problems?.() ?? [])],
+  });
+  exports.onChange(() => agent.tell('report', report()));
+
+  return {
+    report,
+    export: exports.export,
+    release: exports.release,
+    poke: janitor.poke,
+    isIdle: () => exports.exports().length === 0 && copies.count() === 0,
+    async moveLogs(signal) {
+      const mustMove = (diskId: string, { copies, quorum }: Segment): boolean =>
+        quorum < hosts.placement(diskId).quorum ||
+        copies.slice(1).some(({ hostId }) => hosts.isLeaving(hostId));
+      for (const log of logs())
+        while (log.segments.some(({ segment }) => mustMove(log.latest().id, segment)))
+          await orAbort(log.checkpoint(true), signal);
+    },
+    async checkpoint(signal) {
+      await orAbort(Promise.all(logs().map((log) => log.checkpoint(true))), signal);
+    },
+    async stop() {
+      await exports.stop();
+      stop.abort();
+      await Promise.all([janitor.stop(), sweeper.stop()]);
+    },
+  };
+};

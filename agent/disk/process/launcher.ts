@@ -1,0 +1,130 @@
+/** Starts real disk processes, detached from the agent, and finds those that an earlier agent left. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { closeSync, constants, existsSync, mkdirSync, openSync, readdirSync, readFileSync } from 'node:fs';
+import { connect, type Socket } from 'node:net';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { ShoalError } from '../../../proto/error.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { diskOfCopy } from '../log/copies.ts';
+import { release } from './release.ts';
+import {
+  activityOf,
+  endDiskProcesses,
+  holderOf,
+  logDirectoryOf,
+  overwrite,
+  runDirectoryOf,
+  signalProcess,
+  socketOf,
+} from './run-directory.ts';
+import { slotOf } from './slots.ts';
+import { socketWire } from './socket-wire.ts';
+import type { Launcher } from './supervisor.ts';
+
+const program = fileURLToPath(new URL('./main.ts', import.meta.url));
+const pollMs = 10;
+const lastWordsChars = 2_000;
+
+/** The agent's own tuning and loaders, but not its debugger or profiler. */
+const flags = process.execArgv.filter((flag) =>
+  /^--(disable-warning|max-semi|no-parallel|heap-growing|expose-gc|import=)/.test(flag),
+);
+
+export const openLauncher = ({ timers, log }: Runtime, dataDirectory: string, count: number): Launcher => {
+  const runDirectory = runDirectoryOf(dataDirectory);
+  const logDirectory = logDirectoryOf(dataDirectory);
+  const assignmentFile = join(runDirectory, 'assignment');
+  /** The newest process that this agent has started in each slot, while it lives. */
+  const children = new Map<number, ChildProcess>();
+  let assignment = '';
+
+  const isAssigned = (): boolean =>
+    existsSync(assignmentFile) && readFileSync(assignmentFile, 'utf8').trim() === assignment;
+  const errorFileOf = (slot: number): string => join(runDirectory, `${slot}.stderr`);
+  const lastWordsOf = (slot: number): string =>
+    existsSync(errorFileOf(slot))
+      ? readFileSync(errorFileOf(slot), 'utf8').slice(-lastWordsChars).trim()
+      : '';
+  /** The process writes to descriptor 3 when it has loaded, and then waits for the slot's lock. */
+  const start = (slot: number): ChildProcess => {
+    const stderr = lastWordsOf(slot);
+    if (stderr) log.error('a disk process has left an error', { slot, stderr });
+    const errors = openSync(errorFileOf(slot), 'w', 0o600);
+    try {
+      const child = spawn(process.execPath, [...flags, program, dataDirectory, String(slot)], {
+        detached: true,
+        cwd: '/',
+        stdio: ['ignore', 'ignore', errors, 'pipe'],
+      });
+      const gone = (): void => void (children.get(slot) === child && children.delete(slot));
+      children.set(slot, child.on('error', gone).on('exit', gone));
+      (child.stdio[3] as Socket | undefined)
+        ?.on('error', () => {})
+        .resume()
+        .unref();
+      child.unref();
+      return child;
+    } finally {
+      closeSync(errors);
+    }
+  };
+  const tryConnect = async (slot: number): Promise<Socket | undefined> => {
+    const directory = openSync(runDirectory, constants.O_DIRECTORY);
+    const socket = connect(socketOf(directory, slot));
+    return once(socket, 'connect')
+      .then(
+        () => socket,
+        () => undefined,
+      )
+      .finally(() => closeSync(directory));
+  };
+  const reach = async (slot: number, signal: AbortSignal): Promise<Socket> => {
+    for (let hasStarted = false; ; await timers.sleep(pollMs, signal)) {
+      const socket = await tryConnect(slot);
+      if (socket) return socket;
+      if (children.has(slot)) continue;
+      if (hasStarted) throw new ShoalError('UNREACHABLE', `it ended at once. ${lastWordsOf(slot)}`.trim());
+      // One that has the lock and does not listen is on its way out, or hangs.
+      if (activityOf(holderOf(runDirectory, slot) ?? 0)?.state === 'stopped')
+        signalProcess(holderOf(runDirectory, slot), 'SIGKILL');
+      start(slot);
+      hasStarted = true;
+    }
+  };
+
+  return {
+    count,
+    release,
+    async prepare(storeId) {
+      assignment = `${storeId} ${count}`;
+      if (!isAssigned()) await endDiskProcesses(dataDirectory);
+    },
+    isInUse: (slot) =>
+      holderOf(runDirectory, slot) !== undefined ||
+      (existsSync(logDirectory) &&
+        readdirSync(logDirectory).some((name) => slotOf(diskOfCopy(name), count) === slot)),
+    async open(slot, signal) {
+      mkdirSync(runDirectory, { recursive: true, mode: 0o700 });
+      if (!isAssigned()) overwrite(assignmentFile, assignment);
+      const socket = await reach(slot, signal);
+      const pid = holderOf(runDirectory, slot);
+      const kill = (): void => {
+        if (holderOf(runDirectory, slot) === pid) signalProcess(pid, 'SIGKILL');
+      };
+      return {
+        wire: socketWire(socket),
+        kill,
+        activity: () => activityOf(pid ?? 0),
+        async replace() {
+          const pipe = start(slot).stdio[3] as Socket;
+          const [said] = await Promise.race([once(pipe, 'data'), once(pipe, 'close')]);
+          if (!(said instanceof Buffer))
+            throw new ShoalError('UNREACHABLE', `Its successor ended at once. ${lastWordsOf(slot)}`);
+          kill();
+        },
+      };
+    },
+  };
+};

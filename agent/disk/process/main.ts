@@ -1,0 +1,106 @@
+/** `main.ts DATA_DIRECTORY SLOT`: a disk process (docs/design/disk-processes.md). Only an agent starts one. */
+import { closeSync, constants, fstatSync, openSync, readdirSync, rmSync, statSync, writeSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { join } from 'node:path';
+import { minuteMs, secondMs } from '../../../proto/units.ts';
+import { fromBase64Url } from '../../base/bytes.ts';
+import type { LogLevel } from '../../runtime/system/log.ts';
+import { systemRuntime } from '../../runtime/system/runtime.ts';
+import { openCipher } from '../cipher.ts';
+import { openChunkCache } from '../image/chunk-cache.ts';
+import { logReserveBytes } from '../limits.ts';
+import { diskOfCopy } from '../log/copies.ts';
+import { openLogFiles } from '../log/files.ts';
+import { listenOnSocket } from '../nbd/listen.ts';
+import type { Details } from './details.ts';
+import { openDiskProcess, type ProcessWorld } from './disk-process.ts';
+import { release } from './release.ts';
+import {
+  identityOf,
+  lockFileOf,
+  lockSlot,
+  logDirectoryOf,
+  overwrite,
+  runDirectoryOf,
+  socketOf,
+} from './run-directory.ts';
+import { slotOf } from './slots.ts';
+import { socketWire } from './socket-wire.ts';
+import { openSpool } from './spool.ts';
+
+/** For a predecessor to die. */
+const lockWaitMs = 10 * secondMs;
+/** Without an export or a log copy, a process exits after this long. It is less if no agent has ever attached. */
+const [idleMsMax, unusedMsMax] = [5 * minuteMs, 10 * secondMs];
+const checkEveryMs = 500;
+/** Lines of the log that are kept while the agent is away. */
+const linesMax = 1_000;
+
+const [dataDirectory = '', slotText] = process.argv.slice(2);
+const slot = Number(slotText);
+const runDirectory = runDirectoryOf(dataDirectory);
+const lockFile = lockFileOf(runDirectory, slot);
+
+const lines: string[] = [];
+const sendLines = (): void => {
+  const agent = diskProcess.agent();
+  if (agent) for (const line of lines.splice(0)) agent.tell('log', line);
+};
+const write = (line: string): void => {
+  if (lines.push(line) > linesMax) lines.shift();
+  sendLines();
+};
+const base = systemRuntime({ level: (process.env.SHOAL_LOG ?? 'info') as LogLevel, destination: { write } });
+const runtime = { ...base, log: base.log.with({ slot }) };
+
+const equip: ProcessWorld['equip'] = async ({ view, count, relayed }) => {
+  const details = (): Details => view().details as Details;
+  const isOwn = (name: string): boolean => slotOf(diskOfCopy(name), count) === slot;
+  const logFiles = openLogFiles(runtime.clock, logDirectoryOf(dataDirectory), logReserveBytes, isOwn);
+  return {
+    logFiles,
+    rpc: relayed.rpc,
+    chunks: relayed.chunks,
+    cipher: openCipher(fromBase64Url(details().secret), runtime.chance, () => details().isEncrypted),
+    readImageChunk: await openChunkCache(
+      { content: relayed.content, hasRoom: () => details().hasRoom && logFiles.hasRoom() },
+      join(dataDirectory, 'disk-cache', String(slot)),
+    ),
+    listen: listenOnSocket(runtime.log),
+    spool: openSpool(runDirectory),
+  };
+};
+const diskProcess = openDiskProcess({
+  runtime,
+  slot,
+  release,
+  equip,
+  failed(error) {
+    console.error(error);
+    process.exit(1);
+  },
+  agentChanged() {
+    sendLines();
+    if (!diskProcess.agent() && !(diskProcess.view()?.details as Details | undefined)?.outlivesAgent)
+      process.exit();
+  },
+});
+
+writeSync(3, 'loaded');
+closeSync(3);
+const lock = lockSlot(runDirectory, slot, lockWaitMs) ?? process.exit(1);
+overwrite(lockFile, identityOf(process.pid));
+for (const name of readdirSync(runDirectory))
+  if (name.startsWith(`${slot}.`) && /\.(pack|sock)$/.test(name))
+    rmSync(join(runDirectory, name), { force: true });
+createServer((socket) => diskProcess.accept(socketWire(socket))).listen(
+  socketOf(openSync(runDirectory, constants.O_DIRECTORY), slot),
+);
+
+let idleMs = 0;
+setInterval(() => {
+  idleMs = diskProcess.isIdle() ? idleMs + checkEveryMs : 0;
+  const isGone = statSync(lockFile, { throwIfNoEntry: false })?.ino !== fstatSync(lock).ino;
+  if (isGone || idleMs >= (diskProcess.view() ? idleMsMax : unusedMsMax)) process.exit();
+}, checkEveryMs);
+process.once('SIGTERM', () => void diskProcess.stop().finally(() => process.exit()));
