@@ -1,5 +1,7 @@
 /** Makes a page of images from the index, and reads as few rows as the query allows. */
+
 import { mapLimit } from '../base/map-limit.ts';
+import { limitIn } from '../http/list/page.ts';
 import { isAdmin, type Principal } from '../http/port.ts';
 import type { Clock } from '../runtime/ports.ts';
 import type { Registers } from '../table/port.ts';
@@ -7,8 +9,8 @@ import { projectIdOf } from './access.ts';
 import { lists } from './index/entries.ts';
 import type { ImageIndex, Listed } from './index/image-index.ts';
 import { listImagesDefault, rowsInFlightMax } from './limits.ts';
-import { limitOf } from './paging.ts';
-import { type ImagePage, pageOf } from './query.ts';
+import { dialect } from './paging.ts';
+import { type ImagePage, pageOfImages } from './query.ts';
 import { type ImageRow, imagePartition } from './records.ts';
 
 /** The value of a filter that asks for exactly one. */
@@ -73,13 +75,13 @@ export const openListing = (parts: {
         filters.every(([key, wanted]) => wanted === undefined || entry[key] === wanted),
       );
       const pageFrom = (rows: readonly ImageRow[]): ImagePage =>
-        pageOf(rows, query, principal, clock.wallMs(), limitDefault);
+        pageOfImages(rows, query, principal, clock.wallMs(), limitDefault);
       if (['sort', 'sort_key', 'sort_dir'].some((name) => query.has(name)))
         return pageFrom(await rowsOf(listed, names));
 
       // The index knows the default order, so rows are read from the marker on, until the page is full.
       listed.sort(newestFirst);
-      const [limit, marker] = [limitOf(query, limitDefault), query.get('marker')];
+      const [limit, marker] = [limitIn(query, { ...dialect, limitDefault }), query.get('marker')];
       let from = marker === null ? 0 : listed.findIndex(({ id }) => id === marker);
       if (from === -1) return pageFrom([]);
       let rows: ImageRow[] = [];

@@ -1,46 +1,68 @@
-/** Glance's `limit`, `marker` and links, which its lists share. */
-import { ShoalError } from '../../proto/error.ts';
+/** Glance's sorting, `limit`, `marker` and links, which its lists share. */
+import { type Fields, type ListDialect, pageOf, queryWith, refuse } from '../http/list/page.ts';
 import { listImagesDefault, listImagesMax } from './limits.ts';
 
-const refuse = (message: string): never => {
-  throw new ShoalError('BAD_REQUEST', message);
-};
-
-/** Throws BAD_REQUEST. */
-export const limitOf = (query: URLSearchParams, limitDefault = listImagesDefault): number => {
-  const text = query.get('limit');
-  if (text === null) return limitDefault;
-  if (!/^[+-]?\d{1,15}$/.test(text)) refuse('limit param must be an integer');
-  if (Number(text) < 0) refuse('limit param must be positive');
-  return Math.min(Number(text), listImagesMax);
+/** Of the list of images. Newest first by default. */
+export const dialect: ListDialect = {
+  sortsOf(query) {
+    const [sort, keys, directions] = [query.get('sort'), query.getAll('sort_key'), query.getAll('sort_dir')];
+    if (sort !== null) {
+      if (keys.length > 0 || directions.length > 0) refuse('Old and new sorting syntax cannot be combined');
+      const pairs = sort.split(',').map((item) => item.split(':').map((part) => part.trim()));
+      return pairs.map(([key, direction]) => [key, direction || 'desc']);
+    }
+    if (directions.length > 1 && directions.length !== keys.length)
+      refuse('Number of sort dirs does not match the number of sort keys');
+    return (keys.length > 0 ? keys : ['created_at']).map((key, at) => [
+      key.trim(),
+      (directions[at] ?? directions[0] ?? 'desc').trim(),
+    ]);
+  },
+  limitMax: listImagesMax,
+  limitDefault: listImagesDefault,
+  countPattern: /^(\+?\d{1,15}|-0{1,15})$/,
+  marker: 'matching',
+  errors: {
+    count: (_, text) => `limit param must be ${/^-\d{1,15}$/.test(text) ? 'positive' : 'an integer'}`,
+    marker: (marker) => `Invalid marker. Image ${marker} is not in the list.`,
+    sortKey: (key, known) =>
+      `Invalid sort key: ${key}. It must be one of the following: ${known.join(', ')}.`,
+    direction: (text) => `Invalid sort direction: ${text}`,
+  },
 };
 
 export const pageLinks = (list: string, query: URLSearchParams, next: string | undefined) => {
-  const linkTo = (marker?: string): string => {
-    const params = new URLSearchParams(query);
-    params.delete('marker');
-    if (marker !== undefined) params.set('marker', marker);
-    return params.size > 0 ? `/v2/${list}?${params}` : `/v2/${list}`;
+  const first = queryWith(query, { marker: undefined });
+  return {
+    first: first.size > 0 ? `/v2/${list}?${first}` : `/v2/${list}`,
+    ...(next !== undefined && { next: `/v2/${list}?${queryWith(first, { marker: next })}` }),
   };
-  return { first: linkTo(), ...(next !== undefined && { next: linkTo(next) }) };
 };
 
-/** For a list with a single `sort_key`, of which the first is the default. Throws BAD_REQUEST. */
+/** For the other lists, which take a single `sort_key`. The first of `keys` is the default. Throws BAD_REQUEST. */
 export const pageByKey = <Item extends Readonly<Record<string, unknown>>>(
   all: readonly Item[],
   query: URLSearchParams,
   idKey: string,
-  sortKeys: readonly [string, ...string[]],
-  limitDefault?: number,
-): { readonly items: readonly Item[]; readonly next: string | undefined } => {
-  const [key, direction] = [query.get('sort_key') ?? sortKeys[0], query.get('sort_dir') ?? 'desc'];
-  if (!sortKeys.includes(key)) refuse(`Invalid sort key: ${key}. It must be one of ${sortKeys.join(', ')}`);
-  if (direction !== 'asc' && direction !== 'desc') refuse(`Invalid sort direction: ${direction}`);
-  const rank = (item: Item): string => `${item[key] ?? ''}\0${item[idKey]}`;
-  const sorted = all.toSorted((a, b) => (rank(a) < rank(b) === (direction === 'asc') ? -1 : 1));
-  const marker = query.get('marker');
-  const from = sorted.findIndex((item) => item[idKey] === marker) + 1;
-  if (marker !== null && from === 0) refuse(`Invalid marker: ${marker} is not in the list`);
-  const items = sorted.slice(from, from + limitOf(query, limitDefault));
-  return { items, next: from + items.length < sorted.length ? items.at(-1)?.[idKey]?.toString() : undefined };
+  keys: readonly [string, ...string[]],
+  limitDefault = listImagesDefault,
+): { readonly items: Item[]; readonly next: string | undefined } => {
+  const idOf = (item: Item): string => String(item[idKey]);
+  const sortKeys: Fields<Item> = Object.fromEntries(keys.map((key) => [key, (item) => item[key] ?? '']));
+  const { items, hasMore } = pageOf(
+    all,
+    query,
+    { idOf, sortKeys, tieBreaks: [idOf] },
+    {
+      ...dialect,
+      limitDefault,
+      sortsOf: () => [[query.get('sort_key') ?? keys[0], query.get('sort_dir') ?? 'desc']],
+      errors: {
+        ...dialect.errors,
+        marker: (marker) => `Invalid marker: ${marker} is not in the list`,
+        sortKey: (key) => `Invalid sort key: ${key}. It must be one of ${keys.join(', ')}`,
+      },
+    },
+  );
+  return { items, next: hasMore ? items.map(idOf).at(-1) : undefined };
 };

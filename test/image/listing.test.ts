@@ -1,7 +1,7 @@
 /** Lists come from the index: what they read, and that they show what a scan of all rows would. */
 import test from 'ava';
 import { uploadLeaseMs } from '../../agent/image/limits.ts';
-import { pageOf } from '../../agent/image/query.ts';
+import { pageOfImages } from '../../agent/image/query.ts';
 import { fixedFormats } from '../../agent/membership/formats.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { newUuid } from '../../proto/ids.ts';
@@ -137,7 +137,7 @@ test('after any changes, racing ones too, every list shows what a scan of all ro
           pick(['', '', '', `owner=${pick(projects)}`, 'owner=in:p1,p2', 'name=a', 'sort=name:asc']),
         ].join('&'),
       );
-      const expected = pageOf(rows, query, principal, 0, Infinity).rows.map(({ id }) => id);
+      const expected = pageOfImages(rows, query, principal, 0, Infinity).rows.map(({ id }) => id);
       const found = [];
       query.set('limit', '2');
       do {

@@ -1,5 +1,8 @@
 /** What the queries of Nova's listings share: known parameters, paging and time filters. All throw BAD_REQUEST. */
+
 import { ShoalError } from '../../../proto/error.ts';
+import { parseBoolean } from '../../base/boolean.ts';
+import { countIn, type ListDialect, type Listing, pageOf, queryWith, refuse } from '../../http/list/page.ts';
 import type { ApiRequest } from '../../http/port.ts';
 import { listingMax } from '../limits.ts';
 
@@ -21,18 +24,19 @@ export const checkParameters = (
 /** Of a repeated parameter Nova takes the last value. */
 export const lastOf = (query: URLSearchParams, name: string): string | undefined => query.getAll(name).at(-1);
 
-export const numberOf = (query: URLSearchParams, name: string): number | undefined => {
-  const text = lastOf(query, name);
-  if (text !== undefined && !/^\d+$/.test(text)) throw invalid(name, text);
-  return text === undefined ? undefined : Number(text);
+export const dialect: ListDialect = {
+  takesLast: true,
+  limitMax: listingMax,
+  marker: 'matching',
+  errors: { count: invalid, marker: (marker) => `marker [${marker}] not found` },
 };
+
+export const numberOf = (query: URLSearchParams, name: string): number | undefined =>
+  countIn(query, name, dialect);
 
 export const flagOf = (query: URLSearchParams, name: string): boolean | undefined => {
   const text = lastOf(query, name);
-  if (text === undefined) return undefined;
-  if (/^(1|t|true|y|yes|on)$/i.test(text)) return true;
-  if (/^(0|f|false|n|no|off)$/i.test(text)) return false;
-  throw invalid(name, text);
+  return text === undefined ? undefined : (parseBoolean(text) ?? refuse(invalid(name, text)));
 };
 
 /** ISO 8601, in UTC unless it names an offset. An offset's `+` that was not escaped arrives as a space. */
@@ -66,45 +70,35 @@ export const changedFilter = (
   return (atMs) => atMs >= (sinceMs ?? -Infinity) && atMs - (atMs % 1000) <= (beforeMs ?? Infinity);
 };
 
-export interface Page<Item> {
-  readonly items: readonly Item[];
+export interface LinkedPage<Item> {
+  readonly items: Item[];
   /** Undefined on the last page. */
-  readonly links: readonly { readonly rel: 'next'; readonly href: string }[] | undefined;
+  readonly links: { readonly rel: 'next'; readonly href: string }[] | undefined;
 }
 
-type Listing = Pick<ApiRequest, 'query' | 'origin' | 'path'>;
-
-export const markerNotFound = (marker: string): ShoalError =>
-  new ShoalError('BAD_REQUEST', `marker [${marker}] not found`);
-
-/** The first `limit` items of what follows the marker. */
-export const firstPage = <Item>(
-  { query, origin, path }: Listing,
-  rest: readonly Item[],
-  idOf: (item: Item) => string,
-): Page<Item> => {
-  const items = rest.slice(0, Math.min(numberOf(query, 'limit') ?? listingMax, listingMax));
-  const last = items.at(-1);
-  if (last === undefined || items.length === rest.length) return { items, links: undefined };
-  const next = new URLSearchParams(query);
-  next.set('marker', idOf(last));
-  return { items, links: [{ rel: 'next', href: `${origin}${path}?${next}` }] };
-};
-
 /** Paging by `marker` and `limit`. */
-export const pageOf = <Item>(
-  request: Listing,
-  sorted: readonly Item[],
-  idOf: (item: Item) => string,
-): Page<Item> => {
-  const marker = lastOf(request.query, 'marker');
-  const from = marker === undefined ? 0 : sorted.findIndex((item) => idOf(item) === marker) + 1;
-  if (marker !== undefined && from === 0) throw markerNotFound(marker);
-  return firstPage(request, sorted.slice(from), idOf);
+export const linkedPage = <Item>(
+  { query, origin, path }: Pick<ApiRequest, 'query' | 'origin' | 'path'>,
+  all: readonly Item[],
+  listing: Listing<Item>,
+  own: Partial<ListDialect> = {},
+): LinkedPage<Item> => {
+  const { items, hasMore } = pageOf(all, query, listing, { ...dialect, ...own });
+  const marker = hasMore ? items.map(listing.idOf).at(-1) : undefined;
+  return {
+    items,
+    links:
+      marker === undefined
+        ? undefined
+        : [{ rel: 'next', href: `${origin}${path}?${queryWith(query, { marker })}` }],
+  };
 };
 
-/** Paging by `offset` and `limit`, in which a limit of 0 means the default. */
-export const sliceOf = <Item>(query: URLSearchParams, items: readonly Item[]): Item[] =>
-  items
-    .slice(numberOf(query, 'offset'))
-    .slice(0, Math.min(numberOf(query, 'limit') || listingMax, listingMax));
+/** Paging by `offset` and `limit`. */
+export const sliceOf = <Item>(query: URLSearchParams, all: readonly Item[]): Item[] =>
+  pageOf(
+    all,
+    query,
+    { idOf: String },
+    { ...dialect, marker: 'ignored', hasOffset: true, isZeroDefault: true },
+  ).items;

@@ -5,12 +5,13 @@ import { newUuid } from '../../../proto/ids.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { textOf } from '../../base/text.ts';
 import type { Call } from '../../http/frame.ts';
+import type { Fields, ListDialect, Listing } from '../../http/list/page.ts';
 import { isAdmin, principalOf } from '../../http/port.ts';
 import type { Flavor } from '../records.ts';
 import { isTrue } from '../server/server-request.ts';
 import { param, type Serve } from './context.ts';
 import { type Change, downgrade, type View } from './microversion.ts';
-import { checkParameters, flagOf, lastOf, numberOf, pageOf } from './query.ts';
+import { checkParameters, dialect, flagOf, lastOf, linkedPage, numberOf } from './query.ts';
 import { linksOf } from './server-view.ts';
 
 type Routes = typeof computeRoutes;
@@ -42,35 +43,29 @@ const viewDetail: Viewing = (flavor, origin, version) => {
   return downgrade(view, flavor, changes, version);
 };
 
-const sortFields = new Map<
-  string,
-  'id' | 'name' | 'memoryMiB' | 'vcpus' | 'diskGiB' | 'ephemeralGiB' | 'swapMiB'
->([
-  ['flavorid', 'id'],
-  ['id', 'id'],
-  ['name', 'name'],
-  ['memory_mb', 'memoryMiB'],
-  ['vcpus', 'vcpus'],
-  ['root_gb', 'diskGiB'],
-  ['ephemeral_gb', 'ephemeralGiB'],
-  ['swap', 'swapMiB'],
-]);
+const sortKeys: Fields<Flavor> = {
+  flavorid: ({ id }) => id,
+  id: ({ id }) => id,
+  name: ({ name }) => name,
+  memory_mb: ({ memoryMiB }) => memoryMiB,
+  vcpus: ({ vcpus }) => vcpus,
+  root_gb: ({ diskGiB }) => diskGiB,
+  ephemeral_gb: ({ ephemeralGiB }) => ephemeralGiB,
+  swap: ({ swapMiB }) => swapMiB,
+};
+const flavorListing: Listing<Flavor> = {
+  idOf: ({ id }) => id,
+  sortKeys,
+  tieBreaks: [({ vcpus }) => vcpus, ({ id }) => id],
+};
 
-/** Smallest first, unless the query says otherwise. */
-const sorted = (flavors: readonly Flavor[], query: URLSearchParams): Flavor[] => {
-  const [field, direction] = [
-    sortFields.get(lastOf(query, 'sort_key') ?? '') ?? 'memoryMiB',
-    lastOf(query, 'sort_dir') || 'asc',
-  ];
-  if (direction !== 'asc' && direction !== 'desc')
-    throw new ShoalError('BAD_REQUEST', `Unknown sort direction ${direction}`);
-  const ascending = flavors.toSorted(
-    (a, b) =>
-      Number(a[field] > b[field]) - Number(a[field] < b[field]) ||
-      a.vcpus - b.vcpus ||
-      (a.id < b.id ? -1 : 1),
-  );
-  return direction === 'asc' ? ascending : ascending.reverse();
+/** Smallest first, unless the query says otherwise. An unknown key is ignored. */
+const sorting: Partial<ListDialect> = {
+  sortsOf(query) {
+    const key = lastOf(query, 'sort_key') ?? '';
+    return [[Object.hasOwn(sortKeys, key) ? key : 'memory_mb', lastOf(query, 'sort_dir') || 'asc']];
+  },
+  errors: { ...dialect.errors, direction: (text) => `Unknown sort direction ${text}` },
 };
 
 /** `is_public` is for admins: `true` gives what their project can use, `false` the private ones, `none` all. */
@@ -96,7 +91,7 @@ const listing =
     const found = (await flavors.list(principalOf(request)))
       .filter(visibilityOf(request))
       .filter(({ memoryMiB, diskGiB }) => memoryMiB >= minRam && diskGiB >= minDisk);
-    const { items, links } = pageOf(request, sorted(found, query), ({ id }) => id);
+    const { items, links } = linkedPage(request, found, flavorListing, sorting);
     return { body: { flavors: items.map((flavor) => view(flavor, origin, version)), flavors_links: links } };
   };
 

@@ -10,7 +10,7 @@ import type { Server } from '../records.ts';
 import { type Context, param, type Serve } from './context.ts';
 import { type Host, hostNamed, hostsOf, hostWithId, novaIdOf } from './hosts.ts';
 import { type Change, downgrade, type View } from './microversion.ts';
-import { checkParameters, flagOf, lastOf, pageOf } from './query.ts';
+import { checkParameters, flagOf, lastOf, linkedPage } from './query.ts';
 import { instanceNameOf } from './server-view.ts';
 
 type Viewing = (host: Host, version: number) => View;
@@ -110,7 +110,9 @@ const listing =
       );
     const hosts = await (pattern === undefined ? hostsOf(context) : matching(context, pattern));
     const page =
-      version >= 33 ? pageOf(request, hosts, (host) => String(novaIdOf(host, version))) : undefined;
+      version >= 33
+        ? linkedPage(request, hosts, { idOf: (host) => String(novaIdOf(host, version)) })
+        : undefined;
     const hypervisors = await viewAll(
       context,
       page?.items ?? hosts,

@@ -8,7 +8,7 @@ import { callerFrom } from '../server/servers.ts';
 import { type Context, param, type Serve } from './context.ts';
 import { metadataHandlers } from './metadata-handlers.ts';
 import type { View } from './microversion.ts';
-import { lastOf, numberOf, pageOf, timeOf } from './query.ts';
+import { lastOf, linkedPage, numberOf, timeOf } from './query.ts';
 import { linksOf, timeText } from './server-view.ts';
 
 const statuses: Readonly<Record<string, readonly [status: string, progress: number]>> = {
@@ -65,7 +65,7 @@ const listing =
   (view: typeof viewBrief): Serve =>
   async ({ images }, request) => {
     const found = (await images.list(principalOf(request))).filter(filterOf(request.query));
-    const { items, links } = pageOf(request, found, ({ id }) => id);
+    const { items, links } = linkedPage(request, found, { idOf: ({ id }) => id });
     return { body: { images: items.map((image) => view(image, request.origin)), images_links: links } };
   };
 

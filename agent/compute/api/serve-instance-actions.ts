@@ -11,7 +11,7 @@ import { failureOf, openWorkOf } from '../server/outcomes.ts';
 import { projectOf } from '../server/servers.ts';
 import { type Context, param, type Serve } from './context.ts';
 import { type Change, downgrade, type View } from './microversion.ts';
-import { changedFilter, checkParameters, pageOf } from './query.ts';
+import { changedFilter, checkParameters, linkedPage } from './query.ts';
 import { hiddenHost, hostNameOf, longTimeText } from './server-view.ts';
 
 interface Action extends ActionEvent {
@@ -113,7 +113,7 @@ const listInstanceActions: Serve = async (context, request, version) => {
   const query = version >= 58 ? request.query : new URLSearchParams();
   const isChanged = changedFilter(query, version) ?? (() => true);
   const actions = (await actionsOf(context, server)).filter((action) => isChanged(updatedAtMs(action)));
-  const { items, links } = pageOf({ ...request, query }, actions, ({ requestId }) => requestId);
+  const { items, links } = linkedPage({ ...request, query }, actions, { idOf: ({ requestId }) => requestId });
   return { body: { instanceActions: items.map((action) => viewAction(action, server, version)), links } };
 };
 

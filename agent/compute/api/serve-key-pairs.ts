@@ -8,7 +8,7 @@ import { isAdmin, principalOf } from '../../http/port.ts';
 import type { KeyPair } from '../records.ts';
 import { param, type Serve } from './context.ts';
 import { downgrade, type View } from './microversion.ts';
-import { checkParameters, lastOf, pageOf } from './query.ts';
+import { checkParameters, lastOf, linkedPage } from './query.ts';
 import { longTimeText } from './server-view.ts';
 
 const viewBrief = ({ name, publicKey, fingerprint, type }: KeyPair, version: number): View =>
@@ -33,7 +33,7 @@ const ownerOf = (request: Call, version: number, named = lastOf(request.query, '
 const listKeyPairs: Serve = async ({ keyPairs }, request, version) => {
   checkParameters(request.query, ['user_id', 'limit', 'marker'], version);
   const found = await keyPairs.list(ownerOf(request, version));
-  const page = version >= 35 ? pageOf(request, found, ({ name }) => name) : undefined;
+  const page = version >= 35 ? linkedPage(request, found, { idOf: ({ name }) => name }) : undefined;
   const keypairs = (page?.items ?? found).map((pair) => ({ keypair: viewBrief(pair, version) }));
   return { body: { keypairs, keypairs_links: page?.links } };
 };

@@ -2,15 +2,15 @@
 
 import { ShoalError } from '../../../proto/error.ts';
 import type { Call } from '../../http/frame.ts';
+import { limitIn, refuse } from '../../http/list/page.ts';
 import { principalOf } from '../../http/port.ts';
 import { disksOf, failsOver } from '../host/description.ts';
-import { listingMax } from '../limits.ts';
 import type { Migration } from '../move/migration-log.ts';
 import { isLeaving, type ServerMove } from '../move/transitions.ts';
 import type { Server } from '../records.ts';
 import { type Context, param, type Serve } from './context.ts';
 import { downgrade, type View } from './microversion.ts';
-import { changedFilter, firstPage, lastOf, markerNotFound, numberOf } from './query.ts';
+import { changedFilter, dialect, lastOf, linkedPage } from './query.ts';
 import { hostNameOf, memberOf } from './server-view.ts';
 
 const typeOf = ({ kind, oldFlavorId, newFlavorId }: Migration): string => {
@@ -113,7 +113,7 @@ const listMigrations: Serve = async (context, request, version) => {
   const { origin, path } = request;
   const query = version >= 59 ? request.query : new URLSearchParams();
   const matches = filterOf(request.query, version);
-  const limit = Math.min(numberOf(query, 'limit') ?? listingMax, listingMax);
+  const limit = limitIn(query, dialect);
   const views: View[] = [];
   let marker = lastOf(query, 'marker');
   for await (const migration of context.moves.history.walk()) {
@@ -123,8 +123,13 @@ const listMigrations: Serve = async (context, request, version) => {
       if (matches(view, migration) && views.push(view) > limit) break;
     }
   }
-  if (marker) throw markerNotFound(marker);
-  const { items, links } = firstPage({ query, origin, path }, views, ({ uuid }) => String(uuid));
+  if (marker) refuse(dialect.errors.marker?.(marker));
+  const { items, links } = linkedPage(
+    { query, origin, path },
+    views,
+    { idOf: ({ uuid }) => String(uuid) },
+    { marker: 'ignored' },
+  );
   const changes = [{ since: 23, added: ['migration_type', 'links'] }, ...commonChanges];
   const migrations = items.map((view) => downgrade(view, undefined, changes, version));
   return { body: { migrations, migrations_links: version >= 59 ? links : undefined } };

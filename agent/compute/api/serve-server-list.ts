@@ -11,8 +11,8 @@ import { inNicOrder } from '../server/server-ports.ts';
 import { projectOf } from '../server/servers.ts';
 import type { ServerWithPorts } from './addresses.ts';
 import { type Context, type Serve, userDataFor, viewerOf } from './context.ts';
-import { firstPage, lastOf, markerNotFound, type Page } from './query.ts';
-import { isForAllProjects, pickServers, sourcesOf } from './server-listing.ts';
+import { type LinkedPage, lastOf } from './query.ts';
+import { isForAllProjects, pageOfServers, sourcesOf } from './server-listing.ts';
 import { type Viewer, viewServerBrief, viewServerDetail } from './server-view.ts';
 
 /** Reads the ports once for each project. */
@@ -32,7 +32,7 @@ const findPage = async (
   request: Call,
   viewer: Viewer,
   needsPorts: boolean,
-): Promise<Page<ServerWithPorts>> => {
+): Promise<LinkedPage<ServerWithPorts>> => {
   const { query } = request;
   const projectId = isForAllProjects(query) ? undefined : projectOf(principalOf(request));
   if (projectId === undefined && !viewer.isAdmin)
@@ -57,13 +57,8 @@ const findPage = async (
   const markerId = lastOf(query, 'marker');
   const marker =
     markerId && (servers.find(({ id }) => id === markerId) ?? (await context.history.findDeleted(markerId)));
-  if (markerId && (!marker || marker.projectId !== (projectId ?? marker.projectId)))
-    throw markerNotFound(markerId);
-  return firstPage(
-    request,
-    pickServers(servers, marker ? withoutPorts(marker) : undefined, query, viewer),
-    ({ id }) => id,
-  );
+  const isVisible = marker && marker.projectId === (projectId ?? marker.projectId);
+  return pageOfServers(request, servers, isVisible ? withoutPorts(marker) : undefined, viewer);
 };
 
 const listServers: Serve = async (context, request, version) => {

@@ -5,7 +5,7 @@ import { hourMs, secondMs } from '../../../proto/units.ts';
 import type { Call } from '../../http/frame.ts';
 import type { Server } from '../records.ts';
 import { type Context, requireProjectAccess, type Serve } from './context.ts';
-import { checkParameters, lastOf, pageOf, timeOf } from './query.ts';
+import { checkParameters, lastOf, linkedPage, timeOf } from './query.ts';
 import { longTimeText } from './server-view.ts';
 
 interface Period {
@@ -81,7 +81,9 @@ const findUsage = async (context: Context, request: Call, version: number, proje
     .filter((server) => existsIn(server, period))
     .sort((a, b) => (`${a.projectId}/${a.id}` < `${b.projectId}/${b.id}` ? -1 : 1));
   const { items, links } =
-    version >= 40 ? pageOf(request, sorted, ({ id }) => id) : { items: sorted, links: undefined };
+    version >= 40
+      ? linkedPage(request, sorted, { idOf: ({ id }) => id })
+      : { items: sorted, links: undefined };
   const isDetailed = projectId !== undefined || lastOf(request.query, 'detailed') === '1';
   const byProject = Map.groupBy(items, (server) => server.projectId);
   return {

@@ -1,13 +1,24 @@
 /** Which servers a listing shows, and in which order. Pure. Throws BAD_REQUEST, and FORBIDDEN for what only admins may. */
 
 import { ShoalError } from '../../../proto/error.ts';
+import type { Call } from '../../http/frame.ts';
+import { tagFilter, tagFilterNames } from '../../http/list/filters.ts';
+import { entryOf, type Fields, type ListDialect, type Listing, refuse } from '../../http/list/page.ts';
 import { rootDeviceOf } from '../disk/device-names.ts';
 import type { Server as Plain } from '../records.ts';
 import { isTrue } from '../server/server-request.ts';
 import { powerStateOf, statusOf } from '../server/server-state.ts';
 import { addressesOf, type ServerWithPorts as Server } from './addresses.ts';
 import { compilePattern } from './pattern.ts';
-import { changedFilter, checkParameters, flagOf, lastOf } from './query.ts';
+import {
+  changedFilter,
+  checkParameters,
+  dialect,
+  flagOf,
+  type LinkedPage,
+  lastOf,
+  linkedPage,
+} from './query.ts';
 import {
   configDriveOf,
   hostNameOf,
@@ -20,7 +31,6 @@ import {
 type Test = (server: Server) => boolean;
 type Field = (server: Plain, viewer: Viewer) => string | number | null | undefined;
 
-const bad = (message: string): ShoalError => new ShoalError('BAD_REQUEST', message);
 const timeField = (atMs: number | null): string | null => (atMs === null ? null : longTimeText(atMs));
 
 /** By the names of Nova's database columns, which are its sort keys and most of its filters. */
@@ -77,7 +87,8 @@ const exactFields = [
   'task_state',
   'host',
 ];
-const adminFields = ['host', 'node', 'project_id'];
+const adminSortKeys = ['host', 'node'];
+const adminFields = [...adminSortKeys, 'project_id'];
 
 const fieldTest = (
   query: URLSearchParams,
@@ -85,8 +96,8 @@ const fieldTest = (
   wanted: string,
   viewer: Viewer,
 ): Test | undefined => {
-  const key = Object.hasOwn(aliases, name) ? (aliases[name] as string) : name;
-  const field = Object.hasOwn(fields, key) ? fields[key] : undefined;
+  const key = entryOf(aliases, name) ?? name;
+  const field = entryOf(fields, key);
   if (!field || key === 'locked' || (adminFields.includes(key) && !viewer.isAdmin)) return undefined;
   // Without `all_tenants` the listing is of the caller's project, whichever one it names.
   if (key === 'project_id' && !isForAllProjects(query)) return undefined;
@@ -106,24 +117,17 @@ const addressTest = (ipVersion: number, pattern: string): Test => {
       .some(({ version, addr }) => version === ipVersion && matches(addr));
 };
 
-const tagTests: Readonly<Record<string, (wanted: string[], has: (tag: string) => boolean) => boolean>> = {
-  tags: (wanted, has) => wanted.every(has),
-  'tags-any': (wanted, has) => wanted.some(has),
-  'not-tags': (wanted, has) => !wanted.every(has),
-  'not-tags-any': (wanted, has) => !wanted.some(has),
-};
-
 const parameterTest = (query: URLSearchParams, name: string, viewer: Viewer): Test | undefined => {
   const wanted = lastOf(query, name) ?? '';
   const { version } = viewer;
+  if (name === 'status') return statusTest(query, version);
   if (name === 'locked' && version >= 73) {
     const isLocked = flagOf(query, name);
     return ({ lock }) => Boolean(lock) === isLocked;
   }
   if (wanted === '') return undefined;
   if (name === 'ip' || name === 'ip6') return addressTest(name === 'ip' ? 4 : 6, wanted);
-  const tagTest = version >= 26 && Object.hasOwn(tagTests, name) ? tagTests[name] : undefined;
-  if (tagTest) return ({ tags = [] }) => tagTest(wanted.split(','), (tag) => tags.includes(tag));
+  if (version >= 26 && tagFilterNames.includes(name)) return tagFilter(name, wanted);
   return fieldTest(query, name, wanted, viewer);
 };
 
@@ -134,10 +138,9 @@ const statuses =
 const statusesOf = (query: URLSearchParams): string[] =>
   query.getAll('status').map((status) => status.toUpperCase());
 
-const statusTest = (query: URLSearchParams, { version }: Viewer): Test | undefined => {
+const statusTest = (query: URLSearchParams, version: number): Test => {
   const wanted = statusesOf(query);
-  if (wanted.length === 0) return undefined;
-  if (version >= 38 && !wanted.some((status) => statuses.includes(status))) throw bad('Invalid status value');
+  if (version >= 38 && !wanted.some((status) => statuses.includes(status))) refuse('Invalid status value');
   return (server) => wanted.includes(statusOf(server));
 };
 
@@ -163,54 +166,58 @@ const ignoredSortKeys =
   disable_terminate ephemeral_gb ephemeral_key_uuid id key_data launched_on memory_mb os_type root_gb shutdown_terminate
   user_data vcpus vm_mode`.split(/\s+/);
 
-const compareBy = (query: URLSearchParams, viewer: Viewer): ((a: Server, b: Server) => number) => {
-  const [keys, directions] = [query.getAll('sort_key'), query.getAll('sort_dir')];
-  if (directions.some((one) => one !== 'asc' && one !== 'desc'))
-    throw bad(`Unknown sort direction, must be 'asc' or 'desc'`);
-  const signAt = (place: number): number => ((directions[place] ?? directions[0]) === 'asc' ? 1 : -1);
-  const orders = keys.flatMap((key, place) => {
-    if (ignoredSortKeys.includes(key) && viewer.version < 75) return [];
-    if (!Object.hasOwn(fields, key)) throw bad(`Invalid input for query parameter sort_key. Value: ${key}`);
-    if ((key === 'host' || key === 'node') && !viewer.isAdmin)
-      throw new ShoalError('FORBIDDEN', `Only administrators can sort servers by ${key}`);
-    return { field: fields[key] as Field, sign: signAt(place) };
-  });
-  return (a, b) => {
-    for (const { field, sign } of orders) {
-      const [x, y] = [field(a, viewer) ?? '', field(b, viewer) ?? ''];
-      if (x !== y) return x < y ? -sign : sign;
-    }
-    // The order of creation ends every other one, so that pages neither overlap nor leave gaps.
-    return (
-      signAt(0) *
-      (a.createdAtMs - b.createdAtMs ||
-        a.launchIndex - b.launchIndex ||
-        Number(a.id > b.id) - Number(a.id < b.id))
-    );
-  };
+const sorting: Partial<ListDialect> = {
+  sortsOf(query) {
+    const [keys, directions] = [query.getAll('sort_key'), query.getAll('sort_dir')];
+    if (directions.some((one) => one !== 'asc' && one !== 'desc'))
+      refuse(`Unknown sort direction, must be 'asc' or 'desc'`);
+    return (keys.length > 0 ? keys : [undefined]).map((key, at) => [
+      key,
+      directions[at] ?? directions[0] ?? 'desc',
+    ]);
+  },
+  marker: 'any',
+  errors: {
+    ...dialect.errors,
+    sortKey: (key) =>
+      adminSortKeys.includes(key)
+        ? new ShoalError('FORBIDDEN', `Only administrators can sort servers by ${key}`)
+        : `Invalid input for query parameter sort_key. Value: ${key}`,
+  },
 };
 
+const sortKeysOf = (viewer: Viewer): Fields<Server> =>
+  Object.fromEntries([
+    ...Object.entries(fields)
+      .filter(([key]) => viewer.isAdmin || !adminSortKeys.includes(key))
+      .map(([key, field]) => [key, (server: Server) => field(server, viewer) ?? '']),
+    ...(viewer.version < 75 ? ignoredSortKeys.map((key) => [key, () => 0]) : []),
+  ]);
+
 const parameters = [
-  ...[fields, aliases, tagTests].flatMap(Object.keys),
+  ...[fields, aliases].flatMap(Object.keys),
+  ...tagFilterNames,
   ...['ip', 'ip6', 'status', 'changes-since', 'changes-before', 'all_tenants', 'deleted', 'soft_deleted'],
   ...['sort_key', 'sort_dir', 'limit', 'marker'],
 ];
 
-/** The servers that pass the filters and come after `marker`, in order. The marker itself need not pass them. */
-export const pickServers = (
+/** `marked` is the server that the marker names. It need not be among `servers`. */
+export const pageOfServers = (
+  request: Call,
   servers: readonly Server[],
-  marker: Server | undefined,
-  query: URLSearchParams,
+  marked: Server | undefined,
   viewer: Viewer,
-): Server[] => {
+): LinkedPage<Server> => {
+  const { query } = request;
   checkParameters(query, parameters, viewer.version);
   const isChanged = changedFilter(query, viewer.version);
-  const compare = compareBy(query, viewer);
-  const tests = [
-    ...Array.from(new Set(query.keys()), (name) => parameterTest(query, name, viewer)),
-    statusTest(query, viewer),
-    isChanged && ((server: Server) => isChanged(server.updatedAtMs)),
-    marker && ((server: Server) => compare(server, marker) > 0),
-  ].filter((test) => test !== undefined);
-  return servers.filter((server) => tests.every((test) => test(server))).sort(compare);
+  const listing: Listing<Server> = {
+    idOf: ({ id }) => id,
+    filter: (name) => parameterTest(query, name, viewer),
+    sortKeys: sortKeysOf(viewer),
+    tieBreaks: [({ createdAtMs }) => createdAtMs, ({ launchIndex }) => launchIndex, ({ id }) => id],
+    marked,
+  };
+  const changed = servers.filter(({ updatedAtMs }) => isChanged?.(updatedAtMs) ?? true);
+  return linkedPage(request, changed, listing, sorting);
 };

@@ -1,5 +1,16 @@
 /** Lists: which domains to look into, and what a query leaves of the rows. */
+import { parseBoolean } from '../../base/boolean.ts';
 import { mapLimit } from '../../base/map-limit.ts';
+import { tagFilter, tagFilterNames, timeFilter } from '../../http/list/filters.ts';
+import {
+  entryOf,
+  filterBy,
+  type ListDialect,
+  limitIn,
+  pageOf,
+  queryWith,
+  type Test,
+} from '../../http/list/page.ts';
 import type { ApiRequest, Principal } from '../../http/port.ts';
 import { type Directory, everywhere } from '../directory.ts';
 import { badRequest } from '../error.ts';
@@ -11,7 +22,7 @@ import { linkOf } from './render.ts';
 type Field = string | boolean | null;
 
 /** `enabled` without a value means true, as in Keystone. */
-const isTrue = (text: string): boolean => !['0', 'false', 'no', 'off', 'n', 'f'].includes(text.toLowerCase());
+const isTrue = (text: string): boolean => parseBoolean(text) !== false;
 
 const comparisons: Readonly<Record<string, (value: string, wanted: string) => boolean>> = {
   contains: (value, wanted) => value.includes(wanted),
@@ -34,17 +45,37 @@ const equals = (field: string, value: Field, wanted: string): boolean => {
 };
 
 /** `fields`: what a filter may name and where it is in a row. Unknown filters are ignored, as in Keystone. */
-export const matches =
-  <Row>(query: URLSearchParams, fields: Readonly<Record<string, (row: Row) => Field>>) =>
-  (row: Row): boolean =>
-    [...query].every(([key, wanted]) => {
-      const [field = '', operator] = key.split('__');
-      const read = Object.hasOwn(fields, field) ? fields[field] : undefined;
-      if (!read) return true;
-      return operator === undefined
-        ? equals(field, read(row), wanted)
-        : compares(read(row), operator, wanted);
-    });
+export const matches = <Row>(
+  query: URLSearchParams,
+  fields: Readonly<Record<string, (row: Row) => Field>>,
+): Test<Row> =>
+  filterBy<Row>(query, (key, texts) => {
+    const [field = '', operator] = key.split('__');
+    const read = entryOf(fields, field);
+    return (
+      read &&
+      texts.map(
+        (wanted) => (row) =>
+          operator === undefined ? equals(field, read(row), wanted) : compares(read(row), operator, wanted),
+      )
+    );
+  });
+
+export const matchesTags = (query: URLSearchParams): Test<{ readonly tags: readonly string[] }> =>
+  filterBy(query, (name, [text = '']) => (tagFilterNames.includes(name) ? tagFilter(name, text) : undefined));
+
+/** `?password_expires_at=lt:2027-01-01T00:00:00Z`. Throws BAD_REQUEST. Passwords without an end match no time. */
+export const matchesEnd = (query: URLSearchParams): Test<number | null> => {
+  const tests = query.getAll('password_expires_at').map((text) => {
+    const [, operator = 'eq', time = ''] = /^(?:(\w+):)?(\d{4}-.*)$/.exec(text) ?? [];
+    const test = timeFilter(operator, Date.parse(time));
+    if (test && !Number.isNaN(Date.parse(time))) return test;
+    throw badRequest(
+      `Cannot filter by password_expires_at ${text}: expected a form like lt:2027-01-01T00:00:00Z`,
+    );
+  });
+  return (endMs) => tests.every((test) => endMs !== null && test(endMs));
+};
 
 /** A query flag: `?effective`, `?effective=1`, not `?effective=0`. */
 export const flag = (query: URLSearchParams, name: string): boolean => {
@@ -52,21 +83,15 @@ export const flag = (query: URLSearchParams, name: string): boolean => {
   return value !== null && isTrue(value);
 };
 
-interface Paging {
-  /** Undefined: a list that comes whole. */
-  readonly limit: number | undefined;
-  /** The last id of the page before, which may be gone by now. */
-  readonly marker: string | undefined;
-}
-
-/** Throws BAD_REQUEST. */
-const pagingOf = (query: URLSearchParams): Paging => {
-  const limit = query.get('limit');
-  if (limit !== null && !/^[1-9]\d*$/.test(limit))
-    throw badRequest(`Invalid input for field 'limit': ${JSON.stringify(limit)} is not a number above 0`);
-  return { limit: limit === null ? undefined : Number(limit), marker: query.get('marker') ?? undefined };
+const dialect: ListDialect = {
+  limitMax: listRowsMax,
+  countPattern: /^[1-9]\d*$/,
+  marker: 'any',
+  errors: {
+    count: (name, text) =>
+      badRequest(`Invalid input for field '${name}': ${JSON.stringify(text)} is not a number above 0`),
+  },
 };
-const rowsIn = ({ limit = listRowsMax }: Paging): number => Math.min(limit, listRowsMax);
 
 /**
  * Rows that the query's `domain_id` and `name` can mean, in the caller's domain if it is bound to one: all that match, or those
@@ -79,8 +104,7 @@ export const rowsFor = async <Row extends { readonly id: string; readonly name: 
   caller: Principal,
   matches: NonNullable<ListWish<Row>['matches']>,
 ): Promise<readonly Row[]> => {
-  const paging = pagingOf(query);
-  const wish = { after: paging.marker, matches, rowsMax: rowsIn(paging) + 1 };
+  const wish = { after: query.get('marker') ?? undefined, matches, rowsMax: limitIn(query, dialect) + 1 };
   const domainId = boundDomain(caller) ?? query.get('domain_id');
   const scopes =
     domainId === null ? (await directory.domains.list(everywhere)).map(({ id }) => id) : [domainId];
@@ -93,9 +117,6 @@ export const rowsFor = async <Row extends { readonly id: string; readonly name: 
   return found.flat();
 };
 
-const byId = (a: { readonly id: string }, b: { readonly id: string }): number =>
-  a.id < b.id ? -1 : a.id > b.id ? 1 : 0;
-
 /**
  * A list body under its key, with Keystone's word for "there were more" and a link to the `next`. Pages, which the query asks for with
  * `limit` or `marker`, are in the order of their ids.
@@ -106,21 +127,17 @@ export const listed = <Row extends { readonly id: string }>(
   rows: readonly Row[],
   show: (row: Row) => unknown,
 ) => {
-  const paging = pagingOf(query);
-  const { limit, marker } = paging;
-  const isPaged = limit !== undefined || marker !== undefined || rows.length > listRowsMax;
-  const left = isPaged ? [...rows].sort(byId).filter(({ id }) => marker === undefined || id > marker) : rows;
-  const page = left.slice(0, rowsIn(paging));
-  const last = page.at(-1);
-  const hasMore = left.length > page.length;
+  const isPaged = query.has('limit') || query.has('marker') || rows.length > listRowsMax;
+  const idOf = ({ id }: Row): string => id;
+  // The last row of the page before may be gone by now, and its id is all that the order needs.
+  const marked = { id: query.get('marker') } as Row;
+  const { items, hasMore } = pageOf(rows, query, { idOf, marked, tieBreaks: isPaged ? [idOf] : [] }, dialect);
   const asked = query.size === 0 ? '' : `?${query}`;
-  const next = new URLSearchParams(query);
-  if (last) next.set('marker', last.id);
   return {
-    [key]: page.map(show),
+    [key]: items.map(show),
     links: {
       self: `${linkOf(origin, path)}${asked}`,
-      next: hasMore && last ? `${linkOf(origin, path)}?${next}` : null,
+      next: hasMore ? `${linkOf(origin, path)}?${queryWith(query, { marker: items.at(-1)?.id })}` : null,
       previous: null,
     },
     ...((hasMore || rows.length >= listRowsMax) && { truncated: true }),

@@ -14,10 +14,9 @@ import type { Options, ProjectRow } from '../records.ts';
 import { removeProject } from '../removal.ts';
 import { createDomain, deleteDomain, domainFilters, updateDomain } from './domain.ts';
 import { extraOf, mustStay, withOptions } from './extra.ts';
-import { flag, listed, matches, rowsFor } from './filter.ts';
+import { flag, listed, matches, matchesTags, rowsFor } from './filter.ts';
 import { relatives } from './project-tree.ts';
 import { showProject } from './render.ts';
-import { matchesTags } from './tag-filter.ts';
 
 const own = ['name', 'description', 'enabled', 'options', 'domain_id', 'parent_id', 'is_domain', 'tags'];
 

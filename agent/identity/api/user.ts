@@ -12,9 +12,8 @@ import { projectsFor } from '../reach.ts';
 import type { GroupRow, UserRow } from '../records.ts';
 import { removeUser } from '../removal.ts';
 import { extraOf, mustStay, withOptions } from './extra.ts';
-import { listed, matches, rowsFor } from './filter.ts';
+import { listed, matches, matchesEnd, rowsFor } from './filter.ts';
 import { showGroup, showProject, showUser } from './render.ts';
-import { matchesEnd } from './time-filter.ts';
 
 const own = ['name', 'enabled', 'options', 'domain_id', 'default_project_id', 'password'];
 

@@ -1,17 +1,24 @@
 /** Neutron's query parameters for lists: filters, sorting, paging and the choice of fields. */
+import type { ShoalError } from '../../../proto/error.ts';
+import { tagFilter, tagFilterNames, utcMs } from '../../http/list/filters.ts';
+import {
+  type ListDialect,
+  type Listing,
+  pageOf,
+  queryWith,
+  refuse,
+  type Test,
+} from '../../http/list/page.ts';
 import { badRequest, notFound } from '../errors.ts';
-import { booleanOf, isObject } from './body.ts';
+import { booleanOf } from './body.ts';
+import type { Call } from './context.ts';
 import type { Json } from './views.ts';
-
-type Filter = (item: Json) => boolean;
 
 const controls = ['fields', 'sort_key', 'sort_dir', 'limit', 'marker', 'page_reverse', 'verbose'];
 
 const caseless = ['mac_address', 'ethertype', 'protocol', 'cidr', 'gateway_ip'];
 
-const refuse = (message: string): never => {
-  throw badRequest('HTTPBadRequest', message);
-};
+const invalid = (message: string): ShoalError => badRequest('HTTPBadRequest', message);
 
 /** A list matches by any of its entries. */
 const matches = (value: unknown, text: string): boolean => {
@@ -19,18 +26,12 @@ const matches = (value: unknown, text: string): boolean => {
   return typeof value === 'boolean' ? value === booleanOf(text) : String(value ?? '') === text;
 };
 
-const tagFilter = (name: string, texts: readonly string[]): Filter => {
-  const wanted = texts.flatMap((text) => text.split(','));
-  const quantifier = name.endsWith('-any') ? 'some' : 'every';
-  return ({ tags }) => wanted[quantifier]((tag) => matches(tags, tag)) !== name.startsWith('not-');
-};
-
 /** `fixed_ips=subnet_id=ID&fixed_ips=ip_address=IP`: each field that is named must match one of its values. */
-const fixedIpFilter = (texts: readonly string[]): Filter => {
+const fixedIpFilter = (texts: readonly string[]): Test<Json> => {
   const conditions = texts.map(
     (text) =>
       /^(subnet_id|ip_address|ip_address_substr)=(.*)$/.exec(text) ??
-      refuse(`'${text}' is not a filter of fixed_ips.`),
+      refuse(invalid(`'${text}' is not a filter of fixed_ips.`)),
   );
   const holds = (ip: Json, [, field = '', text = '']: readonly string[]): boolean =>
     field === 'ip_address_substr' ? String(ip.ip_address).includes(text) : ip[field] === text;
@@ -39,15 +40,15 @@ const fixedIpFilter = (texts: readonly string[]): Filter => {
     groups.every((group) => group.some((each) => (port.fixed_ips as Json[]).some((ip) => holds(ip, each))));
 };
 
-const filterOf = (name: string, texts: readonly string[], attributes: readonly string[]): Filter => {
-  if (/^(not-)?tags(-any)?$/.test(name)) return tagFilter(name, texts);
+const filterOf = (name: string, texts: readonly string[], attributes: readonly string[]): Test<Json> => {
+  if (tagFilterNames.includes(name)) return tagFilter(name, texts.join());
   if (name === 'changed_since') {
-    const sinceMs = Date.parse(String(texts[0]).replace(/T[\d:.]+$/, '$&Z'));
+    const sinceMs = utcMs(String(texts[0]));
     if (Number.isNaN(sinceMs))
-      refuse(`changed_since must be a time like 2020-01-31T12:00:00Z, got '${texts[0]}'.`);
+      throw invalid(`changed_since must be a time like 2020-01-31T12:00:00Z, got '${texts[0]}'.`);
     return (item) => Date.parse(String(item.updated_at)) >= sinceMs;
   }
-  if (!attributes.includes(name)) refuse(`['${name}'] is invalid attribute for filtering.`);
+  if (!attributes.includes(name)) throw invalid(`['${name}'] is invalid attribute for filtering.`);
   if (caseless.includes(name))
     return (item) => texts.some((text) => String(item[name] ?? '').toLowerCase() === text.toLowerCase());
   return name === 'fixed_ips'
@@ -55,26 +56,22 @@ const filterOf = (name: string, texts: readonly string[], attributes: readonly s
     : (item) => texts.some((text) => matches(item[name], text));
 };
 
-/** Null sorts first. */
-const compare = (a: unknown, b: unknown): number => {
-  if (a === b) return 0;
-  if ([a, b].some((value) => isObject(value) || Array.isArray(value)))
-    refuse('Cannot sort by a list or an object.');
-  return a === null || (b !== null && (a as string) < (b as string)) ? -1 : 1;
-};
-
-const sorted = (items: readonly Json[], query: URLSearchParams, attributes: readonly string[]): Json[] => {
-  const [keys, directions] = [query.getAll('sort_key'), query.getAll('sort_dir')];
-  if (keys.length !== directions.length) refuse('Give as many values of sort_dir as of sort_key.');
-  for (const key of keys) if (!attributes.includes(key)) refuse(`'${key}' is not a valid sort_key.`);
-  for (const each of directions)
-    if (each !== 'asc' && each !== 'desc') refuse(`sort_dir is asc or desc, got '${each}'.`);
-  return items.toSorted((a, b) =>
-    keys.reduce(
-      (order, key, at) => order || compare(a[key], b[key]) * (directions[at] === 'asc' ? 1 : -1),
-      0,
-    ),
-  );
+const dialect: ListDialect = {
+  sortsOf(query) {
+    const [keys, directions] = [query.getAll('sort_key'), query.getAll('sort_dir')];
+    if (keys.length !== directions.length) throw invalid('Give as many values of sort_dir as of sort_key.');
+    return keys.map((key, at) => [key, directions[at] ?? '']);
+  },
+  limitMax: Infinity,
+  isZeroDefault: true,
+  marker: 'any',
+  errors: {
+    count: (_, text) => invalid(`limit must be an integer of 0 or more, got '${text}'.`),
+    marker: (marker) => notFound('MarkerNotFound', `Marker ${marker} could not be found.`),
+    sortKey: (key) => invalid(`'${key}' is not a valid sort_key.`),
+    direction: (text) => invalid(`sort_dir is asc or desc, got '${text}'.`),
+    unsortable: () => invalid('Cannot sort by a list or an object.'),
+  },
 };
 
 export const pickFields = (item: Json, query: URLSearchParams): Json => {
@@ -88,36 +85,27 @@ export const pickFields = (item: Json, query: URLSearchParams): Json => {
 export const listPage = (
   all: readonly Json[],
   attributes: readonly string[],
-  url: URL,
+  { origin, path, query }: Call,
 ): { readonly items: Json[]; readonly links?: Json[] } => {
-  const query = url.searchParams;
-  const filters = [...new Set(query.keys())]
-    .filter((name) => !controls.includes(name))
-    .map((name) => filterOf(name, query.getAll(name), attributes));
-  const limitText = query.get('limit') ?? '0';
-  if (!/^\d+$/.test(limitText)) refuse(`limit must be an integer of 0 or more, got '${limitText}'.`);
-  const limit = Number(limitText) || undefined;
-  const isReversed = booleanOf(query.get('page_reverse') ?? '') === true;
-  const oriented = (items: Json[]): Json[] => (isReversed ? items.toReversed() : items);
-
-  const ordered = oriented(sorted(all, query, attributes));
-  const marker = query.get('marker');
-  const start = ordered.findIndex(({ id }) => id === marker) + 1;
-  if (marker && start === 0) throw notFound('MarkerNotFound', `Marker ${marker} could not be found.`);
-  const rest = ordered.slice(start).filter((item) => filters.every((filter) => filter(item)));
-  const page = oriented(rest.slice(0, limit));
+  const isBackward = booleanOf(query.get('page_reverse') ?? '') === true;
+  const listing: Listing<Json> = {
+    idOf: ({ id }) => String(id),
+    filter: (name, texts) => (controls.includes(name) ? undefined : filterOf(name, texts, attributes)),
+    sortKeys: Object.fromEntries(attributes.map((name) => [name, (item) => item[name]])),
+    isBackward,
+  };
+  const { items: page, limit } = pageOf(all, query, listing, dialect);
   const items = page.map((item) => pickFields(item, query));
-  if (!limit) return { items };
+  if (limit === Infinity) return { items };
 
   const link = (rel: 'next' | 'previous', from: Json | undefined): Json[] => {
     // As in Neutron, a full page links on even if nothing follows, and an empty page links back to the other end.
-    if (page.length < limit && isReversed === (rel === 'previous')) return [];
-    const href = new URL(url);
-    if (from) href.searchParams.set('marker', String(from.id));
-    else href.searchParams.delete('marker');
-    if (rel === 'previous') href.searchParams.set('page_reverse', 'True');
-    else href.searchParams.delete('page_reverse');
-    return [{ rel, href: href.href }];
+    if (page.length < limit && isBackward === (rel === 'previous')) return [];
+    const changes = {
+      marker: from && String(from.id),
+      page_reverse: rel === 'previous' ? 'True' : undefined,
+    };
+    return [{ rel, href: new URL(`${origin}${path}?${queryWith(query, changes)}`).href }];
   };
   return { items, links: [...link('next', page.at(-1)), ...link('previous', page[0])] };
 };

@@ -165,14 +165,14 @@ export const serveResource = <Kind extends ResourceKind, R extends Resource>(
   };
 
   serve(routes.list, async (call) => {
-    const { origin, path, query } = call;
+    const { query } = call;
     await api.beforeList?.(call);
     const view = {
       ...api.view,
       ...Object.fromEntries(Object.entries(api.filters ?? {}).filter(([name]) => query.has(name))),
     };
     const all = await show(call, await candidates(call), view);
-    const { items, links } = listPage(all, Object.keys(view), new URL(`${origin}${path}?${query}`));
+    const { items, links } = listPage(all, Object.keys(view), call);
     return { body: { [plural]: items, [`${plural}_links`]: links } };
   });
   serve(routes.create, async (call) => {

@@ -1,5 +1,16 @@
 /** Cinder's query parameters for lists: whose resources, filters, sorting and paging. */
+
 import { ShoalError } from '../../../proto/error.ts';
+import { timeFilter, utcMs } from '../../http/list/filters.ts';
+import {
+  entryOf,
+  type ListDialect,
+  type Listing,
+  pageOf,
+  queryWith,
+  refuse,
+  type Test,
+} from '../../http/list/page.ts';
 import type { ApiAnswer } from '../../http/port.ts';
 import { invalidInput } from '../errors.ts';
 import { pageItemsMax } from '../limits.ts';
@@ -16,7 +27,7 @@ export const fieldsNamed = (names: string, renamed: Fields = {}): Fields => ({
   ...renamed,
 });
 
-export interface Listing {
+interface ListOptions {
   /** The key of the answer, such as `volumes`. */
   readonly collection: string;
   readonly fields: Fields;
@@ -51,30 +62,20 @@ export const inScope = async <R>(
   return isPossibleId(projectId) ? collection.find(reader, 'project', projectId) : [];
 };
 
-const utcMs = (text: string): number => Date.parse(text.replace(/T[\d:.]+$/, '$&Z'));
-
 /** `gte:2026-01-01T00:00:00,lt:2026-02-01`. */
-const timeFilter = (text: string): ((value: unknown) => boolean) => {
-  const signs: Record<string, readonly number[]> = {
-    gt: [1],
-    gte: [0, 1],
-    eq: [0],
-    neq: [-1, 1],
-    lt: [-1],
-    lte: [-1, 0],
-  };
-  const conditions = text.split(',').map((condition) => {
+const timesFilter = (text: string): Test<unknown> => {
+  const tests = text.split(',').map((condition) => {
     const [, operator = 'eq', time = ''] = /^(?:(gte?|n?eq|lte?):)?(.*)$/s.exec(condition) ?? [];
     if (Number.isNaN(utcMs(time)))
       throw invalidInput(`'${condition}' is not a time filter such as gt:2026-01-31T12:00:00.`);
-    return (atMs: number) => signs[operator]?.includes(Math.sign(atMs - utcMs(time)));
+    return timeFilter(operator, utcMs(time));
   });
-  return (value) => conditions.every((holds) => holds(utcMs(String(value))));
+  return (value) => tests.every((test) => test?.(utcMs(String(value))));
 };
 
-const valueFilter = (name: string, text: string): ((value: unknown) => boolean) => {
+const valueFilter = (name: string, text: string): Test<unknown> => {
   if (name.endsWith('~')) return (value) => typeof value === 'string' && value.includes(text);
-  if (name.endsWith('_at')) return timeFilter(text);
+  if (name.endsWith('_at')) return timesFilter(text);
   if (name === 'metadata' || name === 'glance_metadata' || name === 'extra_specs') {
     const wanted = dictionaryIn(text);
     return (value) => wanted.every(([key, item]) => (value as Json | undefined)?.[key] === item);
@@ -83,76 +84,59 @@ const valueFilter = (name: string, text: string): ((value: unknown) => boolean) 
   return (value) => value != null && String(value) === expected;
 };
 
-const fieldOf = (fields: Fields, name: string): string | undefined =>
-  Object.hasOwn(fields, name) ? fields[name] : undefined;
+const dialect: ListDialect = {
+  sortsOf(query) {
+    if (query.has('sort') && (query.has('sort_key') || query.has('sort_dir')))
+      throw invalidInput(
+        "The 'sort_key' and 'sort_dir' parameters cannot be used with the 'sort' parameter.",
+      );
+    const older = `${query.get('sort_key') ?? 'created_at'}:${query.get('sort_dir') ?? 'desc'}`;
+    return (query.get('sort')?.split(',') ?? [older])
+      .map((text) => text.trim().split(':'))
+      .map(([key, direction = 'desc']) => [key, direction]);
+  },
+  limitMax: pageItemsMax,
+  hasOffset: true,
+  marker: 'any',
+  errors: {
+    count: (name) => invalidInput(`${name} param must be an integer of 0 or more.`),
+    marker: (marker) => new ShoalError('NOT_FOUND', `Marker ${marker} could not be found.`),
+    sortKey: (key) => invalidInput(`Invalid sort key '${key}'.`),
+    direction: () => invalidInput("Unknown sort direction, must be 'desc' or 'asc'."),
+  },
+};
 
-const filtersOf = ({ query, version }: Call, fields: Fields): ((view: Json) => boolean)[] =>
-  [...query].flatMap(([name, text]) => {
-    if (controls.includes(name)) return [];
-    const field = fieldOf(fields, name.replace(/~$/, ''));
-    if (!field && version >= strictFiltersSince)
-      throw new ShoalError('BAD_REQUEST', `Invalid filters ${name} are found in query options.`);
-    if (!field) return [];
-    const matches = valueFilter(name, text);
-    return [(view: Json) => matches(view[field])];
-  });
-
-const sorterOf = (query: URLSearchParams, fields: Fields): ((a: Json, b: Json) => number) => {
-  if (query.has('sort') && (query.has('sort_key') || query.has('sort_dir')))
-    throw invalidInput("The 'sort_key' and 'sort_dir' parameters cannot be used with the 'sort' parameter.");
-  const wanted = query.get('sort')?.split(',') ?? [
-    `${query.get('sort_key') ?? 'created_at'}:${query.get('sort_dir') ?? 'desc'}`,
-  ];
-  const keys = wanted.map((text) => {
-    const [name = '', direction = 'desc'] = text.trim().split(':');
-    const field = fieldOf(fields, name);
-    if (!field) throw invalidInput(`Invalid sort key '${name}'.`);
-    if (direction !== 'asc' && direction !== 'desc')
-      throw invalidInput("Unknown sort direction, must be 'desc' or 'asc'.");
-    return { field, sign: direction === 'asc' ? 1 : -1 };
-  });
-  for (const field of ['created_at', 'id']) keys.push({ field, sign: keys[0]?.sign ?? -1 });
-  return (a, b) => {
-    const { field = '', sign = 0 } = keys.find((key) => (a[key.field] ?? '') !== (b[key.field] ?? '')) ?? {};
-    return (a[field] ?? '') < (b[field] ?? '') ? -sign : sign;
+const listingOf = (fields: Fields, version: number): Listing<Json> => {
+  const read = (field: string) => (view: Json) => view[field] ?? '';
+  return {
+    idOf: ({ id }) => String(id),
+    filter(name, texts) {
+      if (controls.includes(name)) return undefined;
+      const field = entryOf(fields, name.replace(/~$/, ''));
+      if (field)
+        return texts.map((text) => valueFilter(name, text)).map((test) => (view) => test(view[field]));
+      return version < strictFiltersSince
+        ? undefined
+        : refuse(`Invalid filters ${name} are found in query options.`);
+    },
+    sortKeys: Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, read(field)])),
+    tieBreaks: [read('created_at'), read('id')],
   };
 };
 
-const countIn = (query: URLSearchParams, name: string, fallback: number): number => {
-  const text = query.get(name);
-  if (text !== null && !/^\d+$/.test(text))
-    throw invalidInput(`${name} param must be an integer of 0 or more.`);
-  return text === null ? fallback : Number(text);
-};
-
 export const listAnswer = (
-  call: Call,
+  { query, origin, path, version }: Call,
   views: readonly Json[],
-  { collection, fields, brief }: Listing,
+  { collection, fields, brief }: ListOptions,
 ): ApiAnswer => {
-  const { query, origin, path } = call;
-  const filters = filtersOf(call, fields);
-  const isWanted = (view: Json): boolean => filters.every((filter) => filter(view));
-  const limit = Math.min(countIn(query, 'limit', pageItemsMax), pageItemsMax);
-  const offset = countIn(query, 'offset', 0);
-  const sorted = views.toSorted(sorterOf(query, fields));
-  const marker = query.get('marker');
-  const start = sorted.findIndex(({ id }) => id === marker) + 1;
-  if (marker && start === 0) throw new ShoalError('NOT_FOUND', `Marker ${marker} could not be found.`);
-  const page = sorted
-    .slice(start)
-    .filter(isWanted)
-    .slice(offset, offset + limit);
-
-  const next = new URLSearchParams(query);
-  next.set('marker', String(page.at(-1)?.id));
-  next.delete('offset');
+  const { items, limit, total } = pageOf(views, query, listingOf(fields, version), dialect);
+  const next = queryWith(query, { marker: String(items.at(-1)?.id), offset: undefined });
   const links = [{ rel: 'next', href: `${origin}${path}?${next}` }];
   return {
     body: {
-      [collection]: brief ? page.map(brief) : page,
-      ...(limit > 0 && page.length === limit && { [`${collection}_links`]: links }),
-      ...(call.version >= 45 && flagOf(query.get('with_count')) && { count: views.filter(isWanted).length }),
+      [collection]: brief ? items.map(brief) : items,
+      ...(limit > 0 && items.length === limit && { [`${collection}_links`]: links }),
+      ...(version >= 45 && flagOf(query.get('with_count')) && { count: total }),
     },
   };
 };

@@ -12,7 +12,7 @@ import { detect, inspectStream } from '../../../agent/image/inspect.ts';
 import { parseLocationChange } from '../../../agent/image/locations.ts';
 import { applyPatch, parsePatch } from '../../../agent/image/patch.ts';
 import { parseNewImage } from '../../../agent/image/properties.ts';
-import { pageOf } from '../../../agent/image/query.ts';
+import { pageOfImages } from '../../../agent/image/query.ts';
 import type { ImageRow } from '../../../agent/image/records.ts';
 import { parseAllowedUrl } from '../../../agent/image/store/allow-list.ts';
 import { listAllows, parseAccessList } from '../../../agent/object/access/access-list.ts';
@@ -297,7 +297,12 @@ export const serviceTargets = (): readonly Target[] => [
       name: 'image query',
       refusals: ['BAD_REQUEST'],
       run: (text) =>
-        pageOf([image, { ...image, name: null }], new URLSearchParams(text), fakePrincipal('admin'), nowMs),
+        pageOfImages(
+          [image, { ...image, name: null }],
+          new URLSearchParams(text),
+          fakePrincipal('admin'),
+          nowMs,
+        ),
     },
     [
       'name=in:a,"b,c"&size_min=1&created_at=gt:2020-01-01T00:00:00Z&sort=name:asc,size&limit=5',
