@@ -1,8 +1,10 @@
 /** The calls behind Nova's old `os-volumes` and `os-snapshots`. Like Cinder's own, they do not wait for the work. */
+
 import { newUuid } from '../../proto/ids.ts';
 import { requireRoom } from '../membership/storage-room.ts';
+import { oldestFirst } from '../table/transaction/collection.ts';
 import type { Context } from './context.ts';
-import { oldestFirst, snapshots, volumes } from './model/collections.ts';
+import { snapshots, volumes } from './model/collections.ts';
 import { statusOf } from './model/status.ts';
 import type { ProxiedVolume, VolumeProxy } from './port.ts';
 import type { VolumeRecord } from './records.ts';

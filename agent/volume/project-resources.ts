@@ -1,4 +1,5 @@
 /** What a project owns in Block Storage. Transfers and attachments are part of their volume's record. */
+
 import { ShoalError } from '../../proto/error.ts';
 import {
   type OwnedKind,
@@ -8,9 +9,10 @@ import {
   requireNoForeign,
 } from '../flow/project-resources.ts';
 import type { LedKeys } from '../table/port.ts';
+import { oldestFirst } from '../table/transaction/collection.ts';
 import type { Transaction } from '../table/transaction/port.ts';
 import type { Context } from './context.ts';
-import { backups, messages, oldestFirst, type Resources, snapshots, volumes } from './model/collections.ts';
+import { backups, messages, type Resources, snapshots, volumes } from './model/collections.ts';
 import { hasLimits, resetLimits } from './model/quotas.ts';
 import type { Resource, VolumeRecord } from './records.ts';
 import type { Actor } from './resources/actor.ts';

@@ -1,9 +1,11 @@
 /** The attachments of servers, as Compute makes and ends them. */
+
 import { ShoalError } from '../../proto/error.ts';
+import { oldestFirst } from '../table/transaction/collection.ts';
 import { ownShards } from '../table/transaction/own-shards.ts';
 import type { Transaction } from '../table/transaction/port.ts';
 import type { Context } from './context.ts';
-import { oldestFirst, volumes } from './model/collections.ts';
+import { volumes } from './model/collections.ts';
 import type { ServerAttachment, Volumes } from './port.ts';
 import type { Attachment, VolumeRecord } from './records.ts';
 import { actorOf } from './resources/actor.ts';

@@ -4,7 +4,7 @@ import { networkRoutes as routes } from '../../../proto/rest/network.ts';
 import { usageOf } from '../../table/transaction/usage.ts';
 import { forbidden } from '../errors.ts';
 import { owns } from '../model/access.ts';
-import { defaultLimits, limitsOf, listQuotas, resetLimits, setLimits } from '../model/quotas.ts';
+import { defaultLimits, limitsOf, listQuotas, resetLimits, updateQuota } from '../model/quotas.ts';
 import { deleteAutoTopology, ensureAutoTopology } from '../resources/auto-topology.ts';
 import { bodyChecker, unwrap } from './body.ts';
 import type { Serve } from './context.ts';
@@ -44,7 +44,7 @@ export const serveProjects = (serve: Serve): void => {
     });
   serve(routes.updateQuota, async ({ store, id, body, record }) => {
     const limits = checkQuota(unwrap(body, 'quota'));
-    const quota = await store.transact(id, (tx) => setLimits(tx, id, limits));
+    const quota = await store.transact(id, (tx) => updateQuota(tx, id, limits));
     record('network_quota.update', id);
     return { body: { quota } };
   });

@@ -1,4 +1,5 @@
 /** The calls that every kind of resource has: list, create (also in bulk), show, update, delete and tags. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import {
   type CreateBody,
@@ -10,9 +11,10 @@ import {
 } from '../../../proto/rest/network/bodies.ts';
 import { resourceRoutes } from '../../../proto/rest/network.ts';
 import { mapLimit } from '../../base/map-limit.ts';
+import { oldestFirst } from '../../table/transaction/collection.ts';
 import { forbidden, invalidInput, notFound } from '../errors.ts';
 import { getOwned, owns, union } from '../model/access.ts';
-import { type Changes, type Collection, oldestFirst } from '../model/collection.ts';
+import type { Changes, Collection } from '../model/collection.ts';
 import type { Caller } from '../port.ts';
 import type { Resource } from '../records.ts';
 import type { Reader, Transaction } from '../store/port.ts';

@@ -1,18 +1,18 @@
-/** The resources of one kind. Each index holds whole copies of the records, so a lookup is one range read. */
+/** The resources of one kind. Each change also counts a revision and the usage, and tells the data plane. */
+
 import type { ShoalError } from '../../../proto/error.ts';
 import type { ResourceKind } from '../../../proto/rest/network/bodies.ts';
-import { shardOf, shards } from '../../table/transaction/keys.ts';
+import { type Indexes, indexedCollection, oldestFirst } from '../../table/transaction/collection.ts';
 import { addUsage } from '../../table/transaction/usage.ts';
 import { notFound } from '../errors.ts';
 import type { Resource } from '../records.ts';
-import type { Key, Reader, Transaction } from '../store/port.ts';
+import type { Reader, Transaction } from '../store/port.ts';
 
 interface Schema<R, Index extends string> {
   readonly kind: ResourceKind;
   /** As in Neutron's error types: `SecurityGroup`. */
   readonly title: string;
-  /** The values under which a record is found. Empty values are left out. */
-  indexes(record: R): Record<Index, string | readonly string[] | false | null | undefined>;
+  readonly indexes: Indexes<R, Index>;
   /** The networks, routers and security groups whose data plane depends on the record. */
   affects(record: R): readonly (string | false | undefined)[];
 }
@@ -42,26 +42,20 @@ export interface Collection<R extends Resource, Index extends string = never> {
   delete(tx: Transaction, record: R): Promise<void>;
 }
 
-export const oldestFirst = (a: Resource, b: Resource): number =>
-  a.createdAtMs - b.createdAtMs || (a.id < b.id ? -1 : 1);
-
 export const collection = <R extends Resource, Index extends string>(
   schema: Schema<R, Index>,
 ): Collection<R, Index> => {
   const { kind, title } = schema;
 
-  const keysOf = (record: R): Key[] => {
-    const indexes = Object.entries({ project: record.projectId, ...schema.indexes(record) });
-    const partitions = indexes.flatMap(([index, values]) =>
-      [values || []].flat().map((value) => `${index}/${value}`),
-    );
-    return [shardOf(record.id), ...partitions].map((partition) => [kind, partition, record.id]);
+  const { get, find, all, replace } = indexedCollection<R, Index | 'project'>(kind, (record) => ({
+    project: record.projectId,
+    ...schema.indexes(record),
+  }));
+  const write = (tx: Transaction, id: string, old: R | undefined, next: R | undefined): void => {
+    replace(tx, id, old, next);
+    for (const record of [old, next])
+      if (record) tx.announce(schema.affects(record).flatMap((id) => id || []));
   };
-  const write = (tx: Transaction, record: R, value: R | undefined): void => {
-    for (const key of keysOf(record)) tx.set(key, value);
-    tx.announce(schema.affects(record).flatMap((id) => id || []));
-  };
-  const get = (reader: Reader, id: string): Promise<R | undefined> => reader.get([kind, shardOf(id), id]);
   const missing = (id: string): ShoalError =>
     notFound(`${title}NotFound`, `${title} ${id} could not be found.`);
 
@@ -76,23 +70,20 @@ export const collection = <R extends Resource, Index extends string>(
     },
     getMany: async (reader, ids) =>
       (await Promise.all(ids.map((id) => get(reader, id)))).filter((record) => record !== undefined),
-    find: async (reader, index, value) =>
-      (await reader.list<R>(kind, `${index}/${value}`)).toSorted(oldestFirst),
-    all: async (reader, inShards = shards) =>
-      (await Promise.all(inShards.map((shard) => reader.list<R>(kind, shard)))).flat().sort(oldestFirst),
+    find: async (reader, index, value) => (await find(reader, index, value)).toSorted(oldestFirst),
+    all: async (reader, inShards) => (await all(reader, inShards)).sort(oldestFirst),
     async insert(tx, record) {
-      write(tx, record, record);
+      write(tx, record.id, undefined, record);
       await addUsage(tx, record.projectId, kind, 1);
       return record;
     },
     update(tx, record, changes) {
       const next = { ...withChanges(record, changes), revision: record.revision + 1, updatedAtMs: tx.nowMs };
-      write(tx, record, undefined);
-      write(tx, next, next);
+      write(tx, record.id, record, next);
       return next;
     },
     async delete(tx, record) {
-      write(tx, record, undefined);
+      write(tx, record.id, record, undefined);
       await addUsage(tx, record.projectId, kind, -1);
     },
   };

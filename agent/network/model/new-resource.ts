@@ -34,6 +34,6 @@ export const admitResource = async (
       'HTTPBadRequest',
       "Only an administrator may name another project in 'project_id' or 'tenant_id'.",
     );
-  await checkQuota(tx, projectId, kind);
+  await checkQuota(tx, projectId, { [kind]: 1 });
   return { ...newResource(tx, projectId), description: body.description ?? '', tags: body.tags ?? [] };
 };

@@ -73,7 +73,7 @@ export const createSecurityGroup = async (
   // The default group counts towards the quota.
   await ensureDefaultGroup(tx, body.project_id ?? body.tenant_id ?? caller.projectId);
   const resource = await admitResource(tx, caller, 'security_group', body);
-  await checkQuota(tx, resource.projectId, 'security_group_rule', ethertypes.length);
+  await checkQuota(tx, resource.projectId, { security_group_rule: ethertypes.length });
   return insertGroup(tx, { ...resource, name: body.name ?? '' });
 };
 

@@ -1,6 +1,8 @@
 /** The kinds of resources, with their indexes and what each counts against the quotas. */
 import { type Collection, type Indexes, indexedCollection } from '../../table/transaction/collection.ts';
 import type { Reader, Transaction } from '../../table/transaction/port.ts';
+import type { Amounts } from '../../table/transaction/quotas.ts';
+import { addUsage } from '../../table/transaction/usage.ts';
 import { notFound } from '../errors.ts';
 import type { Caller } from '../port.ts';
 import type {
@@ -12,10 +14,10 @@ import type {
   VolumeRecord,
 } from '../records.ts';
 import { checkMetadataSize } from './metadata.ts';
-import { type Amounts, charge } from './quotas.ts';
+import { checkQuota } from './quotas.ts';
 
 export interface Resources<R, Index extends string = never>
-  extends Omit<Collection<R, Index | 'project'>, 'set'> {
+  extends Omit<Collection<R, Index | 'project'>, 'set' | 'replace'> {
   /** Throws NOT_FOUND, also for another project's. */
   require(reader: Reader, caller: Caller, id: string): Promise<R>;
   /** Inserts or replaces, and counts the difference. Throws TOO_LARGE over a quota. */
@@ -26,9 +28,6 @@ export interface Resources<R, Index extends string = never>
 export const mayUse = (caller: Caller, { projectId }: Pick<Owned, 'projectId'>): boolean =>
   caller.isAdmin || caller.projectId === projectId;
 
-export const oldestFirst = (a: Omit<Owned, 'projectId'>, b: Omit<Owned, 'projectId'>): number =>
-  a.createdAtMs - b.createdAtMs || (a.id < b.id ? -1 : 1);
-
 /** Longer ids match nothing, and would exceed the store's limit for keys. */
 export const isPossibleId = (id: string): boolean => /^[\w-]{1,64}$/.test(id);
 
@@ -37,7 +36,7 @@ const resources = <R extends Resource, Index extends string>(
   indexesOf: Indexes<R, Index>,
   usageOf: (record: R) => Amounts,
 ): Resources<R, Index> => {
-  const { set, ...reads } = indexedCollection<R, Index | 'project'>(title.toLowerCase(), (record) => ({
+  const { set, get, find, all } = indexedCollection<R, Index | 'project'>(title.toLowerCase(), (record) => ({
     ...indexesOf(record),
     project: record.projectId,
   }));
@@ -53,12 +52,19 @@ const resources = <R extends Resource, Index extends string>(
         sums[counter] = (sums[counter] ?? 0) + sign * amount;
       byProject.set(record.projectId, sums);
     }
-    for (const [projectId, sums] of byProject) await charge(tx, projectId, sums);
+    for (const [projectId, sums] of byProject) {
+      await checkQuota(tx, projectId, sums);
+      await Promise.all(
+        Object.entries(sums).map(([counter, amount]) => amount && addUsage(tx, projectId, counter, amount)),
+      );
+    }
   };
   return {
-    ...reads,
+    get,
+    find,
+    all,
     async require(reader, caller, id) {
-      const record = isPossibleId(id) ? await reads.get(reader, id) : undefined;
+      const record = isPossibleId(id) ? await get(reader, id) : undefined;
       if (!record || !mayUse(caller, record)) throw notFound(title, id);
       return record;
     },

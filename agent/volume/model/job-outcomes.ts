@@ -1,9 +1,11 @@
 /** What the end of a job does to the records, other than storing its result. */
+
 import { newUuid } from '../../../proto/ids.ts';
+import { oldestFirst } from '../../table/transaction/collection.ts';
 import type { Transaction } from '../../table/transaction/port.ts';
 import { messagesPerProjectMax } from '../limits.ts';
 import type { Job, MessageRecord, Resource } from '../records.ts';
-import { backups, messages, oldestFirst, type Resources, snapshots, volumes } from './collections.ts';
+import { backups, messages, type Resources, snapshots, volumes } from './collections.ts';
 import { discard, isBeingRead, jobs, type Origin, revokeAttempt } from './jobs.ts';
 
 /** Does nothing if the resource is gone. */

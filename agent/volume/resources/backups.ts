@@ -1,8 +1,10 @@
 /** The records of backups. `../backup/` has their objects. */
+
 import { checkPath } from '../../object/name.ts';
+import { oldestFirst } from '../../table/transaction/collection.ts';
 import type { Transaction } from '../../table/transaction/port.ts';
 import { invalidBackup, invalidVolume } from '../errors.ts';
-import { backups, oldestFirst, snapshots, volumes } from '../model/collections.ts';
+import { backups, snapshots, volumes } from '../model/collections.ts';
 import { cancelJob } from '../model/job-outcomes.ts';
 import { enqueue, isBeingRead } from '../model/jobs.ts';
 import { requireDisk, requireSnapshotRef } from '../model/status.ts';

@@ -1,8 +1,10 @@
 /** Changes of an existing volume. Each takes the record as this transaction has read it. */
+
 import type { Image } from '../../image/port.ts';
+import { oldestFirst } from '../../table/transaction/collection.ts';
 import type { Transaction } from '../../table/transaction/port.ts';
 import { invalidInput, invalidSnapshot, invalidVolume } from '../errors.ts';
-import { mayUse, oldestFirst, snapshots, volumes } from '../model/collections.ts';
+import { mayUse, snapshots, volumes } from '../model/collections.ts';
 import { cancelJob } from '../model/job-outcomes.ts';
 import { discard, enqueue, isBeingRead, jobs } from '../model/jobs.ts';
 import { requireDisk, requireSnapshotRef, requireStatus, statusOf } from '../model/status.ts';
