@@ -9,8 +9,8 @@ import { projectIdOf } from './access.ts';
 import { lists } from './index/entries.ts';
 import type { ImageIndex, Listed } from './index/image-index.ts';
 import { listImagesDefault, rowsInFlightMax } from './limits.ts';
-import { dialect } from './paging.ts';
-import { type ImagePage, pageOfImages } from './query.ts';
+import { dialect } from './list-dialect.ts';
+import { type ImagePage, pageOfImages } from './list-fields.ts';
 import { type ImageRow, imagePartition } from './records.ts';
 
 /** The value of a filter that asks for exactly one. */

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { timeOf } from '../../agent/compute/api/query.ts';
+import { timeOf } from '../../agent/compute/api/list-dialect.ts';
 import { prng } from '../sim/prng.ts';
 
 const read = (text) => timeOf(new URLSearchParams({ at: text }), 'at');

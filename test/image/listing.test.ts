@@ -1,7 +1,7 @@
 /** Lists come from the index: what they read, and that they show what a scan of all rows would. */
 import test from 'ava';
 import { uploadLeaseMs } from '../../agent/image/limits.ts';
-import { pageOfImages } from '../../agent/image/query.ts';
+import { pageOfImages } from '../../agent/image/list-fields.ts';
 import { fixedFormats } from '../../agent/membership/formats.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { newUuid } from '../../proto/ids.ts';

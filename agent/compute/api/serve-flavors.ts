@@ -10,8 +10,8 @@ import { isAdmin, principalOf } from '../../http/port.ts';
 import type { Flavor } from '../records.ts';
 import { isTrue } from '../server/server-request.ts';
 import { param, type Serve } from './context.ts';
+import { checkParameters, dialect, flagOf, lastOf, linkedPage, numberOf } from './list-dialect.ts';
 import { type Change, downgrade, type View } from './microversion.ts';
-import { checkParameters, dialect, flagOf, lastOf, linkedPage, numberOf } from './query.ts';
 import { linksOf } from './server-view.ts';
 
 type Routes = typeof computeRoutes;

@@ -9,8 +9,8 @@ import { readsParallelMax } from '../limits.ts';
 import type { Server } from '../records.ts';
 import { type Context, param, type Serve } from './context.ts';
 import { type Host, hostNamed, hostsOf, hostWithId, novaIdOf } from './hosts.ts';
+import { checkParameters, flagOf, lastOf, linkedPage } from './list-dialect.ts';
 import { type Change, downgrade, type View } from './microversion.ts';
-import { checkParameters, flagOf, lastOf, linkedPage } from './query.ts';
 import { instanceNameOf } from './server-view.ts';
 
 type Viewing = (host: Host, version: number) => View;

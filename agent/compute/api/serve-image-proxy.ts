@@ -6,9 +6,9 @@ import { checkLimit } from '../quota/quotas.ts';
 import { isTrue } from '../server/server-request.ts';
 import { callerFrom } from '../server/servers.ts';
 import { type Context, param, type Serve } from './context.ts';
+import { lastOf, linkedPage, numberOf, timeOf } from './list-dialect.ts';
 import { metadataHandlers } from './metadata-handlers.ts';
 import type { View } from './microversion.ts';
-import { lastOf, linkedPage, numberOf, timeOf } from './query.ts';
 import { linksOf, timeText } from './server-view.ts';
 
 const statuses: Readonly<Record<string, readonly [status: string, progress: number]>> = {

@@ -10,8 +10,8 @@ import { type HostStatus, hostStatusOf } from '../server/host-status.ts';
 import { failureOf, openWorkOf } from '../server/outcomes.ts';
 import { projectOf } from '../server/servers.ts';
 import { type Context, param, type Serve } from './context.ts';
+import { changedFilter, checkParameters, linkedPage } from './list-dialect.ts';
 import { type Change, downgrade, type View } from './microversion.ts';
-import { changedFilter, checkParameters, linkedPage } from './query.ts';
 import { hiddenHost, hostNameOf, longTimeText } from './server-view.ts';
 
 interface Action extends ActionEvent {

@@ -7,8 +7,8 @@ import type { Call } from '../../http/frame.ts';
 import { isAdmin, principalOf } from '../../http/port.ts';
 import type { KeyPair } from '../records.ts';
 import { param, type Serve } from './context.ts';
+import { checkParameters, lastOf, linkedPage } from './list-dialect.ts';
 import { downgrade, type View } from './microversion.ts';
-import { checkParameters, lastOf, linkedPage } from './query.ts';
 import { longTimeText } from './server-view.ts';
 
 const viewBrief = ({ name, publicKey, fingerprint, type }: KeyPair, version: number): View =>

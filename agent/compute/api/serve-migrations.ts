@@ -9,8 +9,8 @@ import type { Migration } from '../move/migration-log.ts';
 import { isLeaving, type ServerMove } from '../move/transitions.ts';
 import type { Server } from '../records.ts';
 import { type Context, param, type Serve } from './context.ts';
+import { changedFilter, dialect, lastOf, linkedPage } from './list-dialect.ts';
 import { downgrade, type View } from './microversion.ts';
-import { changedFilter, dialect, lastOf, linkedPage } from './query.ts';
 import { hostNameOf, memberOf } from './server-view.ts';
 
 const typeOf = ({ kind, oldFlavorId, newFlavorId }: Migration): string => {

@@ -9,8 +9,8 @@ import { itemOf, usageOf } from '../quota/server-quota.ts';
 import { isTrue } from '../server/server-request.ts';
 import { callerFrom } from '../server/servers.ts';
 import { type Context, param, requireProject, requireProjectAccess, type Serve } from './context.ts';
+import { checkParameters, lastOf } from './list-dialect.ts';
 import { type Change, downgrade, type View } from './microversion.ts';
-import { checkParameters, lastOf } from './query.ts';
 
 type Routes = typeof computeRoutes;
 type Usage = Partial<Limits>;

@@ -9,8 +9,8 @@ import type { Policy, ServerGroup } from '../place/group-policy.ts';
 import { isUuid } from '../server/server-request.ts';
 import { callerFrom } from '../server/servers.ts';
 import { type Context, param, type Serve } from './context.ts';
+import { checkParameters, sliceOf } from './list-dialect.ts';
 import { type Change, downgrade, type View } from './microversion.ts';
-import { checkParameters, sliceOf } from './query.ts';
 
 const changes: readonly Change<ServerGroup>[] = [
   { since: 13, added: ['project_id', 'user_id'] },

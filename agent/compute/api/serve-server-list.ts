@@ -11,8 +11,8 @@ import { inNicOrder } from '../server/server-ports.ts';
 import { projectOf } from '../server/servers.ts';
 import type { ServerWithPorts } from './addresses.ts';
 import { type Context, type Serve, userDataFor, viewerOf } from './context.ts';
-import { type LinkedPage, lastOf } from './query.ts';
-import { isForAllProjects, pageOfServers, sourcesOf } from './server-listing.ts';
+import { type LinkedPage, lastOf } from './list-dialect.ts';
+import { isForAllProjects, pageOfServers, sourcesOf } from './server-fields.ts';
 import { type Viewer, viewServerBrief, viewServerDetail } from './server-view.ts';
 
 /** Reads the ports once for each project. */

@@ -7,8 +7,8 @@ import type { Service } from '../place/fleet.ts';
 import { isTrue } from '../server/server-request.ts';
 import { type Context, param, type Serve } from './context.ts';
 import { type Host, hostNamed, hostsOf, hostWithId, novaIdOf } from './hosts.ts';
+import { checkParameters, lastOf } from './list-dialect.ts';
 import { downgrade, type View } from './microversion.ts';
-import { checkParameters, lastOf } from './query.ts';
 
 type Update = typeof computeRoutes.updateService;
 type Body = CallOf<Update>['body'];

@@ -5,7 +5,7 @@ import { hourMs, secondMs } from '../../../proto/units.ts';
 import type { Call } from '../../http/frame.ts';
 import type { Server } from '../records.ts';
 import { type Context, requireProjectAccess, type Serve } from './context.ts';
-import { checkParameters, lastOf, linkedPage, timeOf } from './query.ts';
+import { checkParameters, lastOf, linkedPage, timeOf } from './list-dialect.ts';
 import { longTimeText } from './server-view.ts';
 
 interface Period {

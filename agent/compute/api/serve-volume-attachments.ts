@@ -10,8 +10,8 @@ import { badRequestOn } from '../server/server-ports.ts';
 import { isTrue } from '../server/server-request.ts';
 import { callerFrom } from '../server/servers.ts';
 import { param, type Serve } from './context.ts';
+import { checkParameters, sliceOf } from './list-dialect.ts';
 import { type Change, downgrade, type View } from './microversion.ts';
-import { checkParameters, sliceOf } from './query.ts';
 
 type Routes = typeof computeRoutes;
 

@@ -6,8 +6,8 @@ import { asNovaQuotaError } from '../disk/volume-disks.ts';
 import { isTrue } from '../server/server-request.ts';
 import { callerFrom } from '../server/servers.ts';
 import { type Context, param, type Serve } from './context.ts';
+import { sliceOf } from './list-dialect.ts';
 import type { View } from './microversion.ts';
-import { sliceOf } from './query.ts';
 import { longTimeText } from './server-view.ts';
 
 type Routes = typeof computeRoutes;

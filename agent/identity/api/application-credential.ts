@@ -19,7 +19,7 @@ import { nameKey } from '../named.ts';
 import type { ApplicationCredentialRow } from '../records.ts';
 import { hashSecret, newSecret } from '../secret.ts';
 import { parseEnd } from './end.ts';
-import { listed } from './filter.ts';
+import { listed } from './list-dialect.ts';
 import { selfOf } from './render.ts';
 
 type AccessRuleRow = NonNullable<ApplicationCredentialRow['accessRules']>[number];

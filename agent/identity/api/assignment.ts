@@ -7,7 +7,7 @@ import { badRequest } from '../error.ts';
 import type { Target } from '../grants.ts';
 import { listRowsMax, readsMax } from '../limits.ts';
 import { boundDomain } from '../policy.ts';
-import { flag } from './filter.ts';
+import { flag } from './list-dialect.ts';
 
 export interface ShownQuery extends AssignmentQuery {
   readonly names: boolean;

@@ -13,7 +13,7 @@ import { expiredWindowMs } from '../limits.ts';
 import type { Issued } from '../login.ts';
 import { policies } from '../policy.ts';
 import { domainsFor, projectsFor } from '../reach.ts';
-import { flag } from './filter.ts';
+import { flag } from './list-dialect.ts';
 import { linkOf, listLinks, showDomain, showProject, showToken } from './render.ts';
 import { signedRequestOf } from './signed.ts';
 

@@ -10,7 +10,7 @@ import type { IdentityContext } from '../context.ts';
 import { badRequest, conflict, notFound } from '../error.ts';
 import { readsMax } from '../limits.ts';
 import { extraOf } from './extra.ts';
-import { listed, matches } from './filter.ts';
+import { listed, matches } from './list-dialect.ts';
 import { selfOf } from './render.ts';
 
 const regionFields = ['id', 'description', 'parent_region_id', 'url'];

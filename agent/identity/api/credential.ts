@@ -16,7 +16,7 @@ import type { CredentialRow } from '../records.ts';
 import { needsPasscode, seedsOf } from '../second-factor.ts';
 import { mustBeUnrestricted } from './application-credential.ts';
 import { extraOf } from './extra.ts';
-import { listed } from './filter.ts';
+import { listed } from './list-dialect.ts';
 import { selfOf } from './render.ts';
 
 const own = ['blob', 'type', 'user_id', 'project_id'];

@@ -13,7 +13,7 @@ import { boundDomain } from '../policy.ts';
 import type { DomainRow, Options } from '../records.ts';
 import { removeDomain } from '../removal.ts';
 import { extraOf, withOptions } from './extra.ts';
-import { listed, matches } from './filter.ts';
+import { listed, matches } from './list-dialect.ts';
 import { showDomain } from './render.ts';
 
 const own = [

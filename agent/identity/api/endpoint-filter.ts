@@ -12,7 +12,7 @@ import { isDefined } from '../effective.ts';
 import { notFound } from '../error.ts';
 import { readsMax } from '../limits.ts';
 import { showEndpoint } from './catalog.ts';
-import { listed, matches } from './filter.ts';
+import { listed, matches } from './list-dialect.ts';
 import { selfOf } from './render.ts';
 
 const prefix = 'OS-EP-FILTER';

@@ -12,7 +12,7 @@ import { notFound } from '../error.ts';
 import { type Actor, actorKey, type Grant, type Target, targetKey } from '../grants.ts';
 import { readsMax } from '../limits.ts';
 import { parseAssignmentQuery, showAssignments } from './assignment.ts';
-import { listed } from './filter.ts';
+import { listed } from './list-dialect.ts';
 import { linkOf, listLinks, showRole } from './render.ts';
 
 /** Both as a grant's path has them. */

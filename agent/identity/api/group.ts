@@ -13,7 +13,7 @@ import { boundDomain } from '../policy.ts';
 import type { GroupRow } from '../records.ts';
 import { removeGroup } from '../removal.ts';
 import { extraOf, mustStay } from './extra.ts';
-import { listed, matches, rowsFor } from './filter.ts';
+import { listed, matches, rowsFor } from './list-dialect.ts';
 import { showGroup, showUser } from './render.ts';
 
 const own = ['name', 'description', 'domain_id'];

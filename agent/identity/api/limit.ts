@@ -13,7 +13,7 @@ import {
   limitIdOf,
   type Resource,
 } from '../unified-limits.ts';
-import { listed, matches } from './filter.ts';
+import { listed, matches } from './list-dialect.ts';
 import { duplicate, resourceFilters, resourceOf, showResource } from './registered-limit.ts';
 import { selfOf } from './render.ts';
 

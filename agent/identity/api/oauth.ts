@@ -12,7 +12,7 @@ import { notFound, unauthorized } from '../error.ts';
 import { readsMax } from '../limits.ts';
 import type { ConsumerRow, Oauth } from '../oauth.ts';
 import type { ApplicationCredentialRow, RoleRow } from '../records.ts';
-import { listed } from './filter.ts';
+import { listed } from './list-dialect.ts';
 import { isoTimeOrNull, selfOf } from './render.ts';
 import { signedRequestOf } from './signed.ts';
 

@@ -5,7 +5,7 @@ import type { PolicyRow } from '../catalog-store.ts';
 import type { IdentityContext } from '../context.ts';
 import { notFound } from '../error.ts';
 import { extraOf } from './extra.ts';
-import { listed, matches } from './filter.ts';
+import { listed, matches } from './list-dialect.ts';
 import { selfOf } from './render.ts';
 
 const own = ['blob', 'type'];

@@ -2,7 +2,7 @@
 import { asProject, type Directory } from '../directory.ts';
 import { badRequest } from '../error.ts';
 import type { ProjectRow } from '../records.ts';
-import { flag } from './filter.ts';
+import { flag } from './list-dialect.ts';
 import { showProject } from './render.ts';
 
 interface Ids {

@@ -14,7 +14,7 @@ import type { Options, ProjectRow } from '../records.ts';
 import { removeProject } from '../removal.ts';
 import { createDomain, deleteDomain, domainFilters, updateDomain } from './domain.ts';
 import { extraOf, mustStay, withOptions } from './extra.ts';
-import { flag, listed, matches, matchesTags, rowsFor } from './filter.ts';
+import { flag, listed, matches, matchesTags, rowsFor } from './list-dialect.ts';
 import { relatives } from './project-tree.ts';
 import { showProject } from './render.ts';
 

@@ -6,7 +6,7 @@ import type { IdentityContext } from '../context.ts';
 import { badRequest, conflict, forbidden, notFound } from '../error.ts';
 import { registeredLimitsMax } from '../limits.ts';
 import { imageServiceId, isSameResource, type RegisteredLimitRow, type Resource } from '../unified-limits.ts';
-import { listed, matches } from './filter.ts';
+import { listed, matches } from './list-dialect.ts';
 import { selfOf } from './render.ts';
 
 /** What a limit is about, as requests have it. */

@@ -10,7 +10,7 @@ import { mustBeMutable } from '../immutable.ts';
 import type { RoleRow } from '../records.ts';
 import { removeRole } from '../removal.ts';
 import { extraOf, mustStay, withOptions } from './extra.ts';
-import { listed, matches } from './filter.ts';
+import { listed, matches } from './list-dialect.ts';
 import { showRole } from './render.ts';
 
 const own = ['name', 'description', 'options', 'domain_id'];

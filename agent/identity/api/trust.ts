@@ -19,7 +19,7 @@ import { planTrust } from '../redelegation.ts';
 import { removeTrust } from '../removal.ts';
 import { freshSource } from '../source.ts';
 import { parseEnd } from './end.ts';
-import { listed } from './filter.ts';
+import { listed } from './list-dialect.ts';
 import { isoTimeOrNull, listLinks, selfOf, showRole } from './render.ts';
 
 type Asked = BodyOf<typeof identityRoutes.trust.create>['trust'];

@@ -12,7 +12,7 @@ import { projectsFor } from '../reach.ts';
 import type { GroupRow, UserRow } from '../records.ts';
 import { removeUser } from '../removal.ts';
 import { extraOf, mustStay, withOptions } from './extra.ts';
-import { listed, matches, matchesEnd, rowsFor } from './filter.ts';
+import { listed, matches, matchesEnd, rowsFor } from './list-dialect.ts';
 import { showGroup, showProject, showUser } from './render.ts';
 
 const own = ['name', 'enabled', 'options', 'domain_id', 'default_project_id', 'password'];

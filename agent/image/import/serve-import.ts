@@ -5,8 +5,8 @@ import { quoteUri } from '../../base/quote-uri.ts';
 import { principalOf } from '../../http/port.ts';
 import { mayManage, system } from '../access.ts';
 import { type Context, type Handlers, imageOf } from '../context.ts';
+import { pageByKey, pageLinks } from '../list-dialect.ts';
 import { withoutStore } from '../locations.ts';
-import { pageByKey, pageLinks } from '../paging.ts';
 import { startImport } from './start-import.ts';
 import { importMethods, taskStatuses, taskSummary, tasksOf, taskTypes, taskView } from './task.ts';
 

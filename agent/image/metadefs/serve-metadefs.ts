@@ -13,7 +13,7 @@ import { compileCheck } from '../../http/validate.ts';
 import { projectIdOf } from '../access.ts';
 import type { Context, Handlers, Serve } from '../context.ts';
 import { listImagesMax } from '../limits.ts';
-import { pageByKey, pageLinks } from '../paging.ts';
+import { pageByKey, pageLinks } from '../list-dialect.ts';
 import { timeText } from '../time-text.ts';
 import { type Item, type ItemKind, type Namespace, named } from './namespaces.ts';
 import { byName, itemView, namespaceSummary, namespaceView, prefixFor } from './views.ts';

@@ -20,7 +20,7 @@ import type { Resource } from '../records.ts';
 import type { Reader, Transaction } from '../store/port.ts';
 import { bodyChecker, unwrap } from './body.ts';
 import type { Call, Serve } from './context.ts';
-import { listPage, pickFields } from './listing.ts';
+import { listPage, pickFields } from './list-dialect.ts';
 import { type Json, render, type View } from './views.ts';
 
 /** A bulk request is one transaction, which holds a lock on every row that it writes. */

@@ -5,7 +5,7 @@ import { type Listing, pageOf, refuse, type Test } from '../http/list/page.ts';
 import { isAdmin, type Principal } from '../http/port.ts';
 import { isOwner, membershipOf } from './access.ts';
 import { listImagesDefault } from './limits.ts';
-import { dialect } from './paging.ts';
+import { dialect } from './list-dialect.ts';
 import { visibilities } from './properties.ts';
 import type { ImageRow } from './records.ts';
 import { imageView } from './view.ts';

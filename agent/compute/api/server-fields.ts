@@ -9,7 +9,6 @@ import type { Server as Plain } from '../records.ts';
 import { isTrue } from '../server/server-request.ts';
 import { powerStateOf, statusOf } from '../server/server-state.ts';
 import { addressesOf, type ServerWithPorts as Server } from './addresses.ts';
-import { compilePattern } from './pattern.ts';
 import {
   changedFilter,
   checkParameters,
@@ -18,7 +17,8 @@ import {
   type LinkedPage,
   lastOf,
   linkedPage,
-} from './query.ts';
+} from './list-dialect.ts';
+import { compilePattern } from './pattern.ts';
 import {
   configDriveOf,
   hostNameOf,
