@@ -5,6 +5,7 @@
 
 import type { HostId } from '../../proto/ids.ts';
 import { type Code, codeName, codes, fragmentCount } from '../../proto/policy.ts';
+import { type Formats, fixedFormats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
 import type { Bulk, Rpc } from '../peer/port.ts';
 import type { Ring } from '../ring/port.ts';
@@ -17,7 +18,7 @@ import { rekeep } from './content/rekeep.ts';
 import { type ChunkFiles, openChunkFiles } from './disk/chunk-files.ts';
 import { directoryMemory } from './disk/directory-memory.ts';
 import { chunkShelf, type Shelf } from './disk/shelf.ts';
-import { referenceRows } from './gc/reference.ts';
+import { referenceRows } from './gc/reference-rows.ts';
 import { openKeepers } from './keepers.ts';
 import * as limits from './limits.ts';
 import { bufferPool } from './pacing/buffer-pool.ts';
@@ -79,6 +80,8 @@ export const openChunks = async (
     readonly ring: Ring;
     readonly members: Members;
     readonly tables: Tables & LedKeys;
+    /** Default: the newest level. */
+    readonly formats?: Formats;
     /** Its keys `chunk-*` and `stripe-*` are this room's. */
     readonly keyValue: KeyValue;
     /** One or several, each on a disk of its own; made where missing. */
@@ -129,7 +132,7 @@ export const openChunks = async (
     void work.catch((thrown: unknown) => log.warn(`${what} failed`, { thrown }));
 
   const space = { copies: await files.space(), stripes: await fragments.space() };
-  const rows = referenceRows(tables);
+  const rows = referenceRows({ tables, ring, members, formats: world.formats ?? fixedFormats() });
   const judges = new Map<string, Judge>();
   const uploads = new Set<string>();
   answerOver(rpc)('uploads', async ({ users }) => ({ underWay: users.map((user) => uploads.has(user)) }));

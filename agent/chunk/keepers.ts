@@ -26,6 +26,7 @@ import { compareAsk } from './repair/compare-ask.ts';
 import { comparisons } from './repair/comparisons.ts';
 import { repair as openRepair, type Repair } from './repair/repair.ts';
 import { type RepairCause, type RepairQueue, repairQueue } from './repair/repair-queue.ts';
+import { chunkRescue } from './repair/rescue.ts';
 import { queueRetired } from './repair/retire.ts';
 import { openScrub, type Scrub } from './repair/scrub.ts';
 import { chunkSyncer } from './repair/sync.ts';
@@ -209,8 +210,12 @@ export const openKeepers = (
       return absent.length;
     },
   });
-  ring.addSyncer(
-    chunkSyncer({
+  const compareEveryMs = settings.compareEveryMs ?? limits.compareEveryMs;
+  const queueLacking = (host: HostId, partitions: readonly number[], signal: AbortSignal): Promise<void> =>
+    compare(host, partitions, (ids) => enqueue(ids, 'missing'), signal);
+  ring.addSyncer({
+    rescue: chunkRescue({ ...parts, compare: queueLacking }, { everyMs: compareEveryMs }),
+    ...chunkSyncer({
       ...parts,
       name,
       compare,
@@ -219,16 +224,14 @@ export const openKeepers = (
       queue,
       held: () => ({ rows: 0, bytes: world.held().usedBytes }),
     }),
-  );
+  });
 
   const alive = new Set<HostId>();
   const unsubscribe: (() => void)[] = [];
-  const compareEveryMs = settings.compareEveryMs ?? limits.compareEveryMs;
   const owners = comparisons(
     {
       ...parts,
-      compare: (host, partitions, signal) =>
-        compare(host, partitions, (ids) => enqueue(ids, 'missing'), signal),
+      compare: queueLacking,
       failed: (host, thrown) => log.info('cannot compare chunks with another replica', { host, thrown }),
     },
     { everyMs: compareEveryMs },
@@ -273,6 +276,7 @@ export const openKeepers = (
       keep('debts', limits.settleDebtsEveryMs, firstTurnMs, debts.settle);
       keep('compare', compareEveryMs, firstTurnMs, owners.turn);
       keep('collect', settings.collectEveryMs ?? limits.collectEveryMs, grace, collect.walk);
+      keep('spare references', settings.collectEveryMs ?? limits.collectEveryMs, grace, references.moveHome);
       keep('sweep', grace, grace, collect.sweep);
       keep('strays', limits.collectEveryMs, firstTurnMs, async (signal) => {
         const { kept } = await kind.dropStrays({ ask, tells }, signal);

@@ -44,6 +44,10 @@ export const referencesInFlightMax = 32;
 export const offerBytesMin = 128 * KiB;
 /** Longest a put may wait for one owner before it counts as failed: 4 MiB in 20 s is 200 KiB/s. */
 export const putTimeoutMs = 20 * secondMs;
+/** A chunk that disks depend on waits this long for its last owner. Two copies would not survive two hosts. */
+export const lastOwnerMs = 2 * secondMs;
+/** An owner that took longer is not waited for during this time, or one hanging disk would slow every guest. */
+export const lastOwnerExcusedMs = 30 * secondMs;
 /** After the quorum a slow owner may hold its copy in memory this long ... */
 export const stragglerMs = 10 * secondMs;
 /** ... and this many at once: 16 MiB a host. Beyond that it is cut off and told later what it missed, ... */
@@ -61,6 +65,8 @@ export const staleLayoutWaitMs = 500;
 
 /** Bound on the answer's head and on each piece of a read from another host. */
 export const getTimeoutMs = 10 * secondMs;
+/** A part is asked of the next owner after this long. Guests wait for it, and the first may have just died. */
+export const partTimeoutMs = 2 * secondMs;
 /** A second copy is asked after the usual time of the first owner and four deviations, within these bounds. */
 export const hedgeMsMin = 25;
 /** ... a host that is slower than this is asked beside another in any case. */

@@ -62,6 +62,8 @@ export interface WriteOptions {
    * give equal chunks.
    */
   readonly wholeChunks?: boolean;
+  /** Briefly waits for every owner that is up, not only for a quorum. */
+  readonly wantsEveryCopy?: boolean;
   /** Of the bytes that came. */
   readonly digests: readonly DigestName[];
   /** Where it is kept encrypted. Reading it takes the same. */
@@ -140,7 +142,7 @@ export interface ChunkBody {
 /** Which ids have the most owners up now. Plain data, so that another process can ask too. */
 export interface ChunkPlacement {
   readonly splits: number;
-  /** For each partition, 1 if others have more owners up. */
+  /** For each partition, 1 if others have more owners up, and 2 if it also lacks a quorum. */
   readonly avoided: Uint8Array;
 }
 
@@ -148,7 +150,7 @@ export interface ChunkPlacement {
 export interface SingleChunks {
   /** For `isWellPlaced`. Only advice: any id may be put. */
   placement(): ChunkPlacement;
-  /** Durable when it resolves. `id` is the hash of the bytes. Throws as `ContentStore.write`. */
+  /** Durable when it resolves, as with `wantsEveryCopy`. `id` is the hash of the bytes. Throws as `ContentStore.write`. */
   put(id: ChunkId, body: ChunkBody, user: string, claim: Claim): Promise<void>;
   /** Verified. Throws DAMAGED when no good copy is left. */
   read(id: ChunkId, signal: AbortSignal): Promise<Uint8Array>;
@@ -156,6 +158,7 @@ export interface SingleChunks {
   readPart(id: ChunkId, at: number, into: Uint8Array, signal: AbortSignal): Promise<boolean>;
   /** Adds a user to a chunk, also of a content, that has one already. */
   retain(chunk: Pick<Piece, 'id' | 'length' | 'isStripe'>, user: string, claim: Claim): Promise<void>;
+  /** Without a quorum this host remembers the release, and repeats it until it succeeds. */
   release(chunk: Pick<Piece, 'id' | 'isStripe'>, user: string): Promise<void>;
   /** Asks the owners to delete it now, without the grace period, if it has no user. Best effort. */
   collect(id: ChunkId): void;

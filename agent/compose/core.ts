@@ -103,7 +103,7 @@ export const openCore = async (node: Node): Promise<Core> => {
   const serverDisks: Core['serverDisks'] = { promisedBytes: () => 0 };
   const chunks = await openChunks(
     {
-      ...{ runtime, rpc, bulk, ring, members, tables },
+      ...{ runtime, rpc, bulk, ring, members, tables, formats },
       isOff: (host) => !roster.has(host),
       keyValue: sub(keyValue, 'chunks'),
       directories: chunkDirectories,

@@ -39,6 +39,11 @@ export interface Syncer {
    * Resolves when it holds everything that was acknowledged before it was called.
    */
   sync(layoutVersion: number, signal: AbortSignal): Promise<void>;
+  /**
+   * Runs in place of `sync` while hosts that are down keep the version from being fenced. It copies what the others have, so
+   * that data regains its replicas. This proves nothing, and `sync` still follows.
+   */
+  rescue?(layoutVersion: number, signal: AbortSignal): Promise<void>;
   /** While `sync` runs: what it has yet to fetch, as far as it can tell; undefined until it can. */
   progress?(): DataSize | undefined;
   /** What this host holds. */

@@ -66,9 +66,32 @@ export const mayCopy = (
   });
 };
 
+/** Only hosts that are down can still be missing from the fence. */
+const haveAllReachableAcked = (history: History, isReachable: (host: HostId) => boolean): boolean => {
+  const version = newestOf(history)?.version ?? 0;
+  return history.live
+    .flatMap(hostIdsOf)
+    .every((host) => !isReachable(host) || (history.progress.ack[host] ?? 0) >= version);
+};
+
 export const settling = (world: SettlingWorld) => {
   const { runtime, log, self } = world;
   let running: { readonly version: number; readonly stop: AbortController } | undefined;
+  let rescuing: typeof running;
+
+  const endRescue = (): void => {
+    rescuing?.stop.abort();
+    rescuing = undefined;
+  };
+  const rescue = (version: number): void => {
+    rescuing = { version, stop: new AbortController() };
+    const { signal } = rescuing.stop;
+    log.info('the layout waits for hosts that are down, and copies what the others have', { version });
+    for (const syncer of world.syncers)
+      syncer.rescue?.(version, signal).catch((error) => {
+        if (!signal.aborted) log.warn('early copy ended', { version, error: asShoalError(error).message });
+      });
+  };
 
   const copy = async (version: number, signal: AbortSignal): Promise<void> => {
     for (let attempt = 0; ; attempt++)
@@ -99,9 +122,15 @@ export const settling = (world: SettlingWorld) => {
         running.stop.abort();
         running = undefined;
       }
+      if (rescuing?.version !== version || isPaused) endRescue();
       if (isPaused) return;
       const isDue = isMember(newest, self) && (history.progress.sync[self] ?? 0) < version;
-      if (running || !isDue || !mayCopy(history, world.index, self, world.isReachable)) return;
+      if (running || !isDue) return;
+      if (!mayCopy(history, world.index, self, world.isReachable)) {
+        if (!rescuing && haveAllReachableAcked(history, world.isReachable)) rescue(version);
+        return;
+      }
+      endRescue();
       const run = { version, stop: new AbortController() };
       running = run;
       copy(version, run.stop.signal)
@@ -116,6 +145,9 @@ export const settling = (world: SettlingWorld) => {
     get isRunning() {
       return running !== undefined;
     },
-    stop: (): void => running?.stop.abort(),
+    stop(): void {
+      running?.stop.abort();
+      endRescue();
+    },
   };
 };

@@ -140,7 +140,8 @@ export const startCluster = async (
       const sent = await wholeOf(answer.body);
       signal.throwIfAborted();
       reach(self, to);
-      return { headers: answer.headers ?? {}, body: pieces(sent && cluster.bulkBody(to, sent)) };
+      const length = sent && { 'content-length': String(sent.length) };
+      return { headers: { ...length, ...answer.headers }, body: pieces(sent && cluster.bulkBody(to, sent)) };
     },
     serve: (prefix, handler) => void wire.bulk.set(prefix, handler),
   });

@@ -143,7 +143,7 @@ test('collection: nothing goes before its grace, however often the collector loo
   t.true(await disk.files.has(id));
 });
 
-test('collection: owners of references that do not answer stop it, they do not free anything', async (t) => {
+test('collection: owners of references that do not answer free nothing', async (t) => {
   await using disk = await temporaryFiles();
   const { id, bytes } = disk.chunk;
   await disk.files.put(id, bytes);
@@ -152,7 +152,7 @@ test('collection: owners of references that do not answer stop it, they do not f
       throw new ShoalError('QUORUM_MISSED', 'nobody answers');
     },
   });
-  await t.throwsAsync(collector.walk(disk.signal));
+  await collector.walk(disk.signal);
   await collector.sweep(disk.signal);
   t.true(await disk.files.has(id));
 });

@@ -11,7 +11,11 @@ const getWith = async (how: 'anywhere' | 'restore', answer: ErrorCode | Uint8Arr
   const get = getChunk({
     runtime: { clock: steadyClock, timers: steadyTimers },
     ring: { self, partitionOf: () => 0, owners: () => [self, owner] },
-    members: { isReachable: () => true, list: () => [self, owner, former].map((hostId) => ({ hostId })) },
+    members: {
+      get: () => undefined,
+      isReachable: () => true,
+      list: () => [self, owner, former].map((hostId) => ({ hostId })),
+    },
     files: { read: async () => undefined, put: async () => {} },
     transfer: {
       async get(host: HostId) {

@@ -10,7 +10,7 @@ export interface SharedTables extends Tables, LedKeys {
   /** Partition keys of all ranges that were read, in order. */
   readonly ranges: string[];
   /** Called before each write of a reference; may wait or throw. */
-  beforePut: (partitionKey: string, sortKey: string) => Promise<void>;
+  beforePut: (partitionKey: string, sortKey: string, table: string) => Promise<void>;
 }
 
 export const sharedTables = (): SharedTables => {
@@ -32,7 +32,7 @@ export const sharedTables = (): SharedTables => {
           return (rows as Rows<Row>).range(partitionKey, range);
         },
         async put(partitionKey, sortKey, row) {
-          await shared.beforePut(partitionKey, sortKey);
+          await shared.beforePut(partitionKey, sortKey, schema.name);
           keys.add(partitionKey);
           await rows.put(partitionKey, sortKey, row);
         },

@@ -84,14 +84,14 @@ test('upload: two of three owners down is a missed quorum, and nothing is refere
 test('upload: owners of a reference that are silent for a while cost it nothing', async (t) => {
   await using cluster = await startCluster(3);
   const missed = new Set<string>();
-  cluster.tables.beforePut = async (partitionKey) => {
-    if (missed.has(partitionKey)) return;
-    missed.add(partitionKey);
+  cluster.tables.beforePut = async (partitionKey, _user, table) => {
+    if (missed.has(table + partitionKey)) return;
+    missed.add(table + partitionKey);
     throw new ShoalError('QUORUM_MISSED', 'Cannot write: nobody answers');
   };
   const bytes = randomBytes(5 * MiB);
   const { content } = await upload(cluster.host(0).chunks.content, bytes);
-  t.is(missed.size, 2);
+  t.is(missed.size, 4, 'at home and in the spare table');
   t.is((await cluster.tables.usedBy('u')).length, 2);
   t.true(bytes.equals(await collect(cluster.host(1).chunks.content.read(content))));
 });

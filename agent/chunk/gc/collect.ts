@@ -9,6 +9,7 @@
  * the put (or keep) comes after the question and ends the candidacy. No clock is needed for that (docs/design/chunks.md). The grace, on this process's
  * monotonic clock, is thrift: what is deleted and uploaded again soon need not be stored again.
  */
+import { hasCode } from '../../../proto/error.ts';
 import type { ChunkId } from '../../../proto/ids.ts';
 import { coalesce } from '../../base/coalesce.ts';
 import type { Log, Runtime } from '../../runtime/ports.ts';
@@ -56,12 +57,20 @@ export const collector = (
     if (removed) log.debug('an unused chunk was deleted', { chunk: id });
   };
 
+  /** A chunk whose references have no quorum stays, and must not hide the chunks after it. */
+  const unlessUnknown =
+    (id: ChunkId) =>
+    (thrown: unknown): void => {
+      candidates.delete(id);
+      if (!hasCode(thrown, 'QUORUM_MISSED')) throw thrown;
+    };
+
   const sweep = async (signal: AbortSignal): Promise<void> => {
     for (const [id, sinceMs] of candidates) {
       if (signal.aborted) return;
       if (runtime.clock.monotonicMs() - sinceMs < settings.graceMs) continue;
       await throttle.take(1, signal);
-      await removeIfUnused(id, sinceMs);
+      await removeIfUnused(id, sinceMs).catch(unlessUnknown(id));
     }
   };
 
@@ -81,10 +90,7 @@ export const collector = (
         // A candidate before the question, so that a put while it is asked ends the candidacy.
         const sinceMs = runtime.clock.monotonicMs();
         candidates.set(id, sinceMs);
-        const used = await references.any(id).catch((thrown: unknown) => {
-          candidates.delete(id);
-          throw thrown;
-        });
+        const used = await references.any(id).catch(unlessUnknown(id));
         if (used && candidates.get(id) === sinceMs) candidates.delete(id);
       }
       await sweep(signal);

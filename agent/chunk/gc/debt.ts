@@ -12,10 +12,11 @@ import { codec } from '../../../proto/codec.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import type { ChunkId } from '../../../proto/ids.ts';
 import { concatBytes, fromHex, toHex } from '../../base/bytes.ts';
+import { mapLimit } from '../../base/map-limit.ts';
 import type { Clock, Log } from '../../runtime/ports.ts';
 import type { KeyValue } from '../../store/key-value.ts';
 import { chunkIdOf } from '../chunk-name.ts';
-import { claimAgeMs, debtsWaitingMax } from '../limits.ts';
+import { claimAgeMs, debtsWaitingMax, referencesInFlightMax } from '../limits.ts';
 import type { Claim, Judges } from '../port.ts';
 import type { References } from './reference.ts';
 
@@ -91,10 +92,26 @@ export const debts = (
       for (const key of keysOf(writer, user)) writer.delete(key);
     });
   };
-  const pay = async (user: string): Promise<void> => {
+  /** A caller that waits gives up at the first failure. `settle` tries them all. */
+  const pay = async (user: string, triesAll = false): Promise<void> => {
     due.add(user);
-    await references.remove(idsOf(user), user);
-    await forgive(user);
+    const paid: ChunkId[] = [];
+    let failure: unknown;
+    await mapLimit(idsOf(user), referencesInFlightMax, async (id) => {
+      if (failure && !triesAll) return;
+      try {
+        await references.remove([id], user);
+        paid.push(id);
+      } catch (thrown) {
+        failure = thrown;
+      }
+    });
+    const prefix = prefixOf(user);
+    if (paid.length > 0)
+      await store.transact((writer) => {
+        for (const id of paid) writer.delete(concatBytes(prefix, fromHex(id)));
+      });
+    if (failure) throw failure;
     due.delete(user);
   };
   /** One of this life is known to who made it, or may still be on its way. */
@@ -102,7 +119,7 @@ export const debts = (
     if (atMs >= opened.wallMs || clock.monotonicMs() - opened.monotonicMs < ageMs) return;
     const stands = await judges.get(claim.of)?.(claim, user, clock.wallMs() - ageMs);
     if (stands) await forgive(user);
-    if (stands === false) await pay(user);
+    if (stands === false) await pay(user, true);
     if (stands === undefined) throw new ShoalError('BUSY', `It cannot be told yet whether ${user} is named`);
   };
   return {
@@ -122,7 +139,7 @@ export const debts = (
       });
     },
     forgive,
-    pay,
+    pay: (user) => pay(user),
     async settle(signal) {
       // One look a user: an upload of terabytes owes a million references while it is under way.
       const left = new Map<string, number>();
@@ -133,10 +150,10 @@ export const debts = (
         const user = typeof owed === 'string' ? owed : owed.user;
         from = rangeOf(user).to;
         if (held.has(user)) continue;
-        const settling = typeof owed === 'string' || due.has(user) ? pay(user) : judge(owed);
+        const settling = typeof owed === 'string' || due.has(user) ? pay(user, true) : judge(owed);
         await settling.catch((thrown: unknown) => {
           if (left.size < debtsWaitingMax) left.set(user, waiting.get(user) ?? clock.monotonicMs());
-          log.info('cannot release chunk references yet', { user, thrown });
+          if (!waiting.has(user)) log.info('cannot release chunk references yet', { user, thrown });
         });
       }
       if (!signal.aborted) waiting = left;

@@ -22,7 +22,8 @@ import { orphanCandidatesMax } from '../limits.ts';
 import type { Throttle } from '../pacing/throttle.ts';
 import type { Claim, Judges } from '../port.ts';
 import type { Ask } from '../replica/ask.ts';
-import type { Reference, References } from './reference.ts';
+import type { References } from './reference.ts';
+import type { Reference } from './reference-rows.ts';
 
 interface Candidate {
   readonly id: ChunkId;

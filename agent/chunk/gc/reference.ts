@@ -1,13 +1,20 @@
 /**
  * Who uses which chunk: rows `(chunk, user)`. Their owners follow from the table's name as well, so they are others than the chunk's.
  * A chunk may go when no row stands under it (`collect.ts`).
+ *
+ * A row's home is an ordinary partition. While that has no quorum, the row goes to the spare table, which is wide. The two
+ * tables cannot be read at one moment, so three rules keep `any` from missing a chunk that is in use throughout:
+ *
+ *  1. A row that moves is written at home before it is deleted from the spare table.
+ *  2. Before a row is released, the chunk's other spare rows move home. One of them may have taken over from it.
+ *  3. `any` reads the spare table first. If that is empty the chunk has a row at home, and by 1 and 2 it keeps one.
  */
-import { hasCode } from '../../../proto/error.ts';
+import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
 import { deadline } from '../../base/deadline.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { Timers } from '../../runtime/ports.ts';
-import type { LedKeys, Rows, Tables } from '../../table/port.ts';
+import type { Rows } from '../../table/port.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
 import {
   referenceRetryMs,
@@ -16,15 +23,9 @@ import {
   referenceTimeoutMs,
 } from '../limits.ts';
 import type { Claim } from '../port.ts';
+import type { Reference, ReferenceRows } from './reference-rows.ts';
 
 const chunkIdPattern = /^[0-9a-f]{64}$/;
-
-export interface Reference {
-  readonly length: number;
-  /** Where the row will stand that it is for, and the host that makes that. Absent: an earlier build, or nobody said. */
-  readonly claim?: Claim;
-  readonly by?: HostId;
-}
 
 export interface References {
   /** Durable when it resolves. Owners that are silent for a while cost no long upload: it is tried for `referenceTimeoutMs`. */
@@ -33,29 +34,21 @@ export interface References {
     user: string,
     claim?: Claim,
   ): Promise<void>;
+  /** Like `any`, it needs a quorum at home, and throws QUORUM_MISSED at once where gossip knows of none. */
   remove(ids: readonly ChunkId[], user: string): Promise<void>;
   /** Does anyone use it? Linearizable: a reference acknowledged before the call is seen. */
   any(id: ChunkId): Promise<boolean>;
-  /** With their users. */
+  /** Those at home, with their users. */
   of(id: ChunkId): AsyncIterable<readonly [user: string, reference: Reference]>;
   /** Chunks of this kind whose references it is for this host to look after. */
   led(): AsyncIterable<ChunkId>;
+  /** Moves the spare rows that this host looks after, if their home has a quorum again. */
+  moveHome(signal: AbortSignal): Promise<void>;
 }
-
-export interface ReferenceRows {
-  readonly rows: Rows<Reference>;
-  /** Partition keys that this host leads. */
-  keys(): AsyncIterable<string>;
-}
-const name = 'chunk-ref';
-export const referenceRows = (tables: Tables & LedKeys): ReferenceRows => ({
-  rows: tables.rows<Reference>({ name, weight: ({ length }) => length }),
-  keys: () => tables.keysLed(name),
-});
 
 export const references = ({
   self,
-  rows: { rows, keys },
+  rows,
   timers,
   prefix = '',
 }: {
@@ -65,18 +58,65 @@ export const references = ({
   /** Of the partition key, before the id; default none. */
   readonly prefix?: string;
 }): References => {
+  const { home, spare } = rows;
   const keyOf = (id: ChunkId): string => prefix + id;
+  async function* idsIn(keys: AsyncIterable<string>): AsyncGenerator<ChunkId, void> {
+    for await (const key of keys) {
+      const id = key.slice(prefix.length);
+      if (key.startsWith(prefix) && chunkIdPattern.test(id)) yield id as ChunkId;
+    }
+  }
+  const requireHome = (id: ChunkId): void => {
+    if (!rows.isHomeUp(keyOf(id)))
+      throw new ShoalError(
+        'QUORUM_MISSED',
+        `Cannot reach the references of chunk ${id}: their hosts are down`,
+      );
+  };
+  const hasRows = async (table: Rows<Reference>, id: ChunkId): Promise<boolean> =>
+    (await table.range(keyOf(id), { limit: 1 })).entries.length > 0;
+
   /** Once more is the same. */
   const put = async (id: ChunkId, user: string, row: Reference, signal: AbortSignal): Promise<void> => {
     for (;;) {
-      try {
-        return await rows.put(keyOf(id), user, row);
-      } catch (thrown) {
-        if (!hasCode(thrown, 'QUORUM_MISSED') || signal.aborted) throw thrown;
-        await timers.sleep(referenceRetryMs, signal);
-      }
+      const tables = !rows.mayWriteSpare()
+        ? [home]
+        : rows.isHomeUp(keyOf(id))
+          ? [home, spare]
+          : [spare, home];
+      for (const table of tables)
+        try {
+          return await table.put(keyOf(id), user, row);
+        } catch (thrown) {
+          if (!hasCode(thrown, 'QUORUM_MISSED') || signal.aborted) throw thrown;
+        }
+      await timers.sleep(referenceRetryMs, signal);
     }
   };
+  /** The stamp is older than the look at the spare row, so a release that comes in between is not undone. */
+  const move = async (key: string, user: string): Promise<void> => {
+    const place = await home.getForPut(key, user);
+    const stamp = place.stamp();
+    const row = await spare.get(key, user);
+    if (!row) return;
+    await home.putAt(key, user, row, stamp);
+    await spare.delete(key, user);
+  };
+  const spareUsers = async (id: ChunkId): Promise<string[]> =>
+    rows.mayHaveSpare()
+      ? Array.fromAsync(walkRows(spare, keyOf(id), { limit: referencesPageRows }), ({ sortKey }) => sortKey)
+      : [];
+  const moveAll = (id: ChunkId, users: readonly string[]): Promise<unknown> =>
+    mapLimit(users, referencesInFlightMax, (user) => move(keyOf(id), user));
+  const remove = async (id: ChunkId, user: string): Promise<void> => {
+    requireHome(id);
+    const users = await spareUsers(id);
+    const others = users.filter((other) => other !== user);
+    await moveAll(id, others);
+    if (users.includes(user)) await spare.delete(keyOf(id), user);
+    await home.delete(keyOf(id), user);
+  };
+
   return {
     async add(chunks, user, claim) {
       const made = claim && { claim, by: self };
@@ -89,17 +129,21 @@ export const references = ({
       });
     },
     async remove(ids, user) {
-      await mapLimit(new Set(ids), referencesInFlightMax, (id) => rows.delete(keyOf(id), user));
+      await mapLimit(new Set(ids), referencesInFlightMax, (id) => remove(id, user));
     },
-    any: async (id) => (await rows.range(keyOf(id), { limit: 1 })).entries.length > 0,
+    async any(id) {
+      requireHome(id);
+      return (rows.mayHaveSpare() && (await hasRows(spare, id))) || hasRows(home, id);
+    },
     async *of(id) {
-      for await (const { sortKey, row } of walkRows(rows, keyOf(id), { limit: referencesPageRows }))
+      for await (const { sortKey, row } of walkRows(home, keyOf(id), { limit: referencesPageRows }))
         yield [sortKey, row];
     },
-    async *led() {
-      for await (const key of keys()) {
-        const id = key.slice(prefix.length);
-        if (key.startsWith(prefix) && chunkIdPattern.test(id)) yield id as ChunkId;
+    led: () => idsIn(rows.keysLed('home')),
+    async moveHome(signal) {
+      for await (const id of idsIn(rows.keysLed('spare'))) {
+        signal.throwIfAborted();
+        if (rows.isHomeUp(keyOf(id))) await moveAll(id, await spareUsers(id));
       }
     },
   };

@@ -14,7 +14,7 @@ import { sharedPartitions } from './compare.ts';
  * The pause after a round is at least this many times its length. Each comparison walks all chunk names on both hosts,
  * so with millions of chunks and many other owners a fixed period would never let a host rest.
  */
-const restTimes = 10;
+export const restTimes = 10;
 
 export interface Comparisons {
   cameBack(host: HostId): void;

@@ -73,7 +73,8 @@ export const repair = (parts: RepairParts): Repair => {
         await parts.throttle.take(here.length, signal).catch(() => {});
         return 'have';
       }
-      if (!(await references.any(id))) return 'unused';
+      // References without a quorum must not cost a chunk its copies. If it is garbage, it is collected later.
+      if (!(await references.any(id).catch(() => true))) return 'unused';
       const startMs = clock.monotonicMs();
       const bytes = await getChunk.restore(id, signal);
       // Where copying is slow somebody is busy, perhaps with readers: it takes half of the time at most.

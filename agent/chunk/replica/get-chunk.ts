@@ -9,14 +9,22 @@
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
 import { boundedMap } from '../../base/bounded-map.ts';
+import { deadline } from '../../base/deadline.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Ring } from '../../ring/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { abortReason } from '../content/cut.ts';
 import type { ChunkFiles } from '../disk/chunk-files.ts';
-import { hintsMax, staleLayoutRetriesMax, staleLayoutWaitMs, strangersAskedMax } from '../limits.ts';
+import {
+  hintsMax,
+  partTimeoutMs,
+  staleLayoutRetriesMax,
+  staleLayoutWaitMs,
+  strangersAskedMax,
+} from '../limits.ts';
 import type { BufferPool } from '../pacing/buffer-pool.ts';
 import { latency } from './latency.ts';
+import { isUp } from './placement.ts';
 import type { Transfer } from './transfer.ts';
 
 export interface GetChunk {
@@ -62,7 +70,7 @@ export const getChunk = ({
   const candidates = (id: ChunkId): HostId[] => {
     const others = ring.owners(ring.partitionOf(id)).filter((host) => host !== ring.self);
     const byTime = (a: HostId, b: HostId): number => speeds.meanMs(a) - speeds.meanMs(b);
-    const reachable = others.filter((host) => members.isReachable(host)).sort(byTime);
+    const reachable = others.filter((host) => isUp(members, host)).sort(byTime);
     // Gossip may be behind: the unreachable are asked last, not never.
     const hinted = hints.get(id);
     const guests = hinted && hinted !== ring.self && !others.includes(hinted) ? [hinted] : [];
@@ -179,8 +187,16 @@ export const getChunk = ({
     },
     async part(id, at, into, signal) {
       if (await files.readPart(id, at, into)) return true;
-      const [fastest] = candidates(id);
-      return fastest !== undefined && transfer.getPart(fastest, id, at, into, signal).catch(() => false);
+      for (const host of candidates(id).filter((each) => members.isReachable(each))) {
+        using limit = deadline(`read a part of chunk ${id}`, partTimeoutMs, signal, runtime.timers.after);
+        try {
+          return await transfer.getPart(host, id, at, into, limit.signal);
+        } catch {
+          if (signal.aborted) break;
+          if (limit.signal.aborted) speeds.noteOvertaken(host, partTimeoutMs);
+        }
+      }
+      return false;
     },
     async anywhere(id, signal, buffers) {
       // A damaged copy was set aside and queued by the files' own listener.

@@ -6,6 +6,7 @@ import type { ChunkId, HostId } from '../../../proto/ids.ts';
 import type { Members } from '../../membership/port.ts';
 import { partitionOf } from '../../ring/partition.ts';
 import type { OwnerSet, Ring } from '../../ring/port.ts';
+import { referenceRingKey } from '../gc/reference-key.ts';
 import { wellPlacedShareMin } from '../limits.ts';
 import type { ChunkPlacement, SingleChunks } from '../port.ts';
 
@@ -32,14 +33,20 @@ const acceptedOf = (shortfalls: readonly number[]): number => {
 export const isUp = (members: Members, host: HostId): boolean =>
   host === members.self || (members.isReachable(host) && members.get(host)?.state !== 'suspect');
 
+export const isQuorumUp = (members: Members, sets: readonly OwnerSet[]): boolean =>
+  shortfallOf(sets, (host) => isUp(members, host)) !== noQuorum;
+
+const verdicts = { good: 0, short: 1, unusable: 2 } as const;
+
 export const openPlacement = (ring: Ring, members: Members): SingleChunks['placement'] => {
   const place = (): ChunkPlacement => {
     const shortfalls = Array.from({ length: ring.partitionCount }, (_, partition) =>
       shortfallOf(ring.ownerSets(partition), (host) => isUp(members, host)),
     );
     const accepted = acceptedOf(shortfalls);
-    const avoided = Uint8Array.from(shortfalls, (shortfall) => Number(shortfall > accepted));
-    return { splits: ring.splits, avoided };
+    const verdictOf = (shortfall: number): number =>
+      verdicts[shortfall <= accepted ? 'good' : shortfall === noQuorum ? 'unusable' : 'short'];
+    return { splits: ring.splits, avoided: Uint8Array.from(shortfalls, verdictOf) };
   };
   let cached: { readonly state: string; readonly placement: ChunkPlacement } | undefined;
   return () => {
@@ -50,6 +57,9 @@ export const openPlacement = (ring: Ring, members: Members): SingleChunks['place
   };
 };
 
-/** False if other ids have more owners that are up. */
-export const isWellPlaced = ({ splits, avoided }: ChunkPlacement, id: ChunkId): boolean =>
-  !avoided[partitionOf(id, Math.log2(avoided.length), splits)];
+/** False if other ids have more owners that are up. Its references need a quorum too, or it could not be collected. */
+export const isWellPlaced = ({ splits, avoided }: ChunkPlacement, id: ChunkId): boolean => {
+  const verdictOf = (key: string): number | undefined =>
+    avoided[partitionOf(key, Math.log2(avoided.length), splits)];
+  return !verdictOf(id) && verdictOf(referenceRingKey(id)) !== verdicts.unusable;
+};

@@ -23,8 +23,15 @@ import type { Ring } from '../../ring/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { abortReason } from '../content/cut.ts';
 import type { ChunkFiles } from '../disk/chunk-files.ts';
-import { offerBytesMin, staleLayoutRetriesMax, staleLayoutWaitMs } from '../limits.ts';
+import {
+  lastOwnerExcusedMs,
+  lastOwnerMs,
+  offerBytesMin,
+  staleLayoutRetriesMax,
+  staleLayoutWaitMs,
+} from '../limits.ts';
 import type { Ask } from './ask.ts';
+import { isUp } from './placement.ts';
 import { stragglers } from './straggler.ts';
 import type { Transfer } from './transfer.ts';
 
@@ -40,6 +47,8 @@ export type PutChunk = (
   /** Resolves when a reference to the chunk stands. Its failure is the put's. */
   referred: Promise<void>,
   released: () => void,
+  /** After the quorum, also waits up to `lastOwnerMs` for the other owners that are up. */
+  wantsEveryCopy?: boolean,
 ) => Promise<void>;
 
 interface Wanted {
@@ -71,6 +80,8 @@ export const putChunk = ({
   shareOf?(id: ChunkId, host: HostId): string;
 }): PutChunk => {
   const late = stragglers(runtime);
+  /** Owners that outlasted `lastOwnerMs`, and until when nobody waits for them. */
+  const excused = new Map<HostId, number>();
 
   const keep = async (host: HostId, id: ChunkId, signal: AbortSignal): Promise<boolean> => {
     if (host === ring.self) return files.keep(id);
@@ -105,7 +116,7 @@ export const putChunk = ({
       }
   };
 
-  return (id, bytes, signal, referred, released) => {
+  return (id, bytes, signal, referred, released, wantsEveryCopy = false) => {
     const reference = { referred, stands: false };
     referred.then(
       () => {
@@ -127,10 +138,13 @@ export const putChunk = ({
     const outcome = Promise.withResolvers<void>();
     let over = false;
     let durable = false;
+    let isPatient = wantsEveryCopy;
+    let cancelPatience: (() => void) | undefined;
 
     const finish = (failure?: unknown): void => {
       if (over) return;
       over = true;
+      cancelPatience?.();
       signal.removeEventListener('abort', abort);
       void Promise.all([...sending.values()].map(({ ended }) => ended)).then(released);
       if (failure) {
@@ -165,6 +179,22 @@ export const putChunk = ({
       void ended.then(judge);
     };
 
+    const isAwaited = (host: HostId): boolean =>
+      !acknowledged.has(host) &&
+      !failed.has(host) &&
+      isUp(members, host) &&
+      (excused.get(host) ?? 0) <= runtime.clock.monotonicMs();
+    const finishSoon = (): void => {
+      if (!isPatient || !sending.keys().some(isAwaited)) finish();
+      else
+        cancelPatience ??= runtime.timers.after(lastOwnerMs, () => {
+          for (const host of sending.keys().filter(isAwaited))
+            excused.set(host, runtime.clock.monotonicMs() + lastOwnerExcusedMs);
+          isPatient = false;
+          judge();
+        });
+    };
+
     const judge = (): void => {
       if (over) return;
       const sets = ring.ownerSets(ring.partitionOf(id));
@@ -180,7 +210,7 @@ export const putChunk = ({
         sets.length > 0 &&
         sets.every(({ owners, quorum }) => count(owners, (h) => acknowledged.has(h)) >= quorum)
       )
-        finish();
+        finishSoon();
       const lost = sets.find(({ owners, quorum }) => count(owners, (host) => !failed.has(host)) < quorum);
       if (lost || sets.length === 0) finish(refusal(id, lost, failed, acknowledged));
     };

@@ -59,6 +59,7 @@ export const openClusterStore = (parts: {
       const written = await content.write(blocks(source, chunkBytesMax), {
         ...ownerOf(key),
         wholeChunks: true,
+        wantsEveryCopy: true,
         digests: ['md5', 'sha512'],
         signal,
       });

@@ -3,7 +3,7 @@
  * A write that was acknowledged there is on a quorum of their owners, so a quorum of each older owner set, this
  * host included where it is in it, holds it all. Merkle comparison makes it resumable: what is here is not fetched.
  */
-import { ShoalError } from '../../../proto/error.ts';
+import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { mapLimit } from '../../base/map-limit.ts';
@@ -64,26 +64,38 @@ const forecast = () => {
 type Forecast = ReturnType<typeof forecast>;
 type Progress = Omit<NonNullable<Parameters<Healer['heal']>[2]>, 'signal'>;
 
+const planSync = (
+  world: SyncerWorld,
+  layoutVersion: number,
+): { wanted: Map<Partition, readonly OwnerSet[]>; alone: Partition[] } => {
+  const wanted = new Map<Partition, readonly OwnerSet[]>();
+  /** Where nobody will be left who could tell this host what a row was that rotted here. */
+  const alone: Partition[] = [];
+  for (const partition of world.ring.partitions) {
+    const sets = world.ring.ownerSets(partition);
+    const older = sets.filter((set) => set.layoutVersion < layoutVersion);
+    const mine = sets.find((set) => set.layoutVersion === layoutVersion);
+    if (older.length === 0 || !mine?.owners.includes(world.self)) continue;
+    wanted.set(partition, older);
+    const others = older.flatMap(({ owners }) => owners).filter((owner) => owner !== world.self);
+    if (mine.owners.length === 1 && others.length > 0) alone.push(partition);
+  }
+  return { wanted, alone };
+};
+
 export const tableSyncer = (world: SyncerWorld): Syncer => {
   let running: Forecast | undefined;
   return {
     name: 'table',
     held: () => ({ rows: world.rows(), bytes: 0 }),
     progress: () => running?.left(),
+    async rescue(layoutVersion, signal) {
+      await world.whole(signal);
+      await gather(world, planSync(world, layoutVersion).wanted, signal);
+    },
     async sync(layoutVersion, signal) {
       await world.whole(signal);
-      const wanted = new Map<Partition, readonly OwnerSet[]>();
-      /** Where nobody will be left who could tell this host what a row was that rotted here. */
-      const alone: Partition[] = [];
-      for (const partition of world.ring.partitions) {
-        const sets = world.ring.ownerSets(partition);
-        const older = sets.filter((set) => set.layoutVersion < layoutVersion);
-        const mine = sets.find((set) => set.layoutVersion === layoutVersion);
-        if (older.length === 0 || !mine?.owners.includes(world.self)) continue;
-        wanted.set(partition, older);
-        const others = older.flatMap(({ owners }) => owners).filter((owner) => owner !== world.self);
-        if (mine.owners.length === 1 && others.length > 0) alone.push(partition);
-      }
+      const { wanted, alone } = planSync(world, layoutVersion);
       running = forecast();
       try {
         await gather(world, wanted, signal, running);
@@ -137,8 +149,14 @@ const gather = async (
           void heard.set(partition, (heard.get(partition) ?? new Set()).add(host));
         for (const partition of partitions) if (!differing.includes(partition)) hear(partition);
         const healOne = async (partition: Partition): Promise<void> => {
-          await progress.watch((taken) => world.healer.heal(host, partition, { ...taken, signal }));
-          hear(partition);
+          try {
+            await progress.watch((taken) => world.healer.heal(host, partition, { ...taken, signal }));
+            hear(partition);
+          } catch (thrown) {
+            // A partition that waits for its quorum must not hold up the others.
+            if (!hasCode(thrown, 'QUORUM_MISSED', 'BUSY')) throw thrown;
+            failure = thrown;
+          }
         };
         await mapLimit(differing, healPartitionsInFlightMax, healOne, signal);
       } catch (thrown) {
