@@ -13,6 +13,7 @@ import { failoverBugs } from './bugs/failover.ts';
 import { flowBugs } from './bugs/flow.ts';
 import { growthBugs } from './bugs/growth.ts';
 import { membershipBugs } from './bugs/membership.ts';
+import { outageBugs } from './bugs/outage.ts';
 import { registerBugs } from './bugs/register.ts';
 import { ringBugs } from './bugs/ring.ts';
 import { addressesScenario } from './scenario/addresses.ts';
@@ -25,6 +26,7 @@ import { growthScenario } from './scenario/growth.ts';
 import { lossScenario } from './scenario/loss.ts';
 import { membershipScenario } from './scenario/membership.ts';
 import { namesScenario } from './scenario/names.ts';
+import { outageScenario } from './scenario/outage.ts';
 import { registerScenario } from './scenario/register.ts';
 import { ringScenario } from './scenario/ring.ts';
 import { splitScenario } from './scenario/split.ts';
@@ -220,6 +222,12 @@ const planted: Readonly<Record<string, Planted>> = {
     Object.entries(growthBugs).map(([bug, { parts, ...where }]) => [
       bug,
       { broken: growthScenario(parts), sound: growthScenario(), ...where },
+    ]),
+  ),
+  ...Object.fromEntries(
+    Object.entries(outageBugs).map(([bug, { seed, seen, ...parts }]) => [
+      bug,
+      { broken: outageScenario(parts), sound: outageScenario(), seed, seen },
     ]),
   ),
   ...Object.fromEntries(entries(register).map(([bug, seed]) => [bug, inRegister(bug, seed)])),

@@ -10,6 +10,7 @@ import { growthScenario } from './scenario/growth.ts';
 import { lossScenario } from './scenario/loss.ts';
 import { membershipScenario } from './scenario/membership.ts';
 import { namesScenario } from './scenario/names.ts';
+import { outageScenario } from './scenario/outage.ts';
 import { registerScenario } from './scenario/register.ts';
 import { ringScenario } from './scenario/ring.ts';
 import { rowsScenario } from './scenario/rows.ts';
@@ -35,6 +36,7 @@ export const scenarios: readonly Scenario[] = [
   admissionScenario(),
   failoverScenario(),
   disksScenario(),
+  outageScenario(),
 ];
 
 export const scenarioOf = (name: string): Scenario | undefined =>

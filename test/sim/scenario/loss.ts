@@ -37,7 +37,11 @@ const unsettled = ({ nodes }: Cluster): string[] =>
   });
 
 /** The operator: takes the host off the roster and forces it out, at one that has its disk. */
-const giveUp = async (cluster: Cluster, lost: Node<ClusterHost>, at: Node<ClusterHost>): Promise<void> => {
+export const giveUp = async (
+  cluster: Cluster,
+  lost: Node<ClusterHost>,
+  at: Node<ClusterHost>,
+): Promise<void> => {
   const { world } = cluster;
   cluster.expel(lost);
   let isForced = false;
