@@ -177,6 +177,7 @@ layout replicas 3
 layout partitions 1024
 repair status
 repair run
+repair disk 6f1c0b9e-3a52-4d7e-9c41-2b8f5e7a1d03 --accept-data-loss
 scrub status
 scrub run
 event list --follow

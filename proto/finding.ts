@@ -35,7 +35,7 @@ export const findingTable = {
   LAYOUT_BEHIND: info('Two hosts are at different layout versions', endsByItself),
   REBALANCING: info('Data is moving to a new layout', endsByItself),
   REBALANCING_STALLED: warning(
-    'Rebalancing has waited for a host for 15 minutes',
+    'Rebalancing has waited for a host for 15 minutes, or needs hosts that are down',
     'Start the host that the others are waiting for. "shoal layout show" has the progress of each.',
   ),
   PARTITIONS_GROWING: info('The number of partitions is growing', endsByItself),
@@ -125,6 +125,10 @@ export const findingTable = {
     'A replicated disk is stalled or paused, or cannot be cleaned up',
     'Start the hosts that are down, and check that the cluster has free space.',
   ),
+  DISK_LOG_UNREACHABLE: critical(
+    'A replicated disk cannot start, because its last flushed writes may be only on hosts that are down',
+    'Start one of the hosts. Otherwise run "shoal repair disk ID --accept-data-loss", which may lose flushed writes.',
+  ),
   NETWORK_PROBLEM: warning('A host cannot set up its part of the networks', readLog),
   NETWORK_RESOURCE_FAILED: warning(
     'A host cannot apply one port, network or router. Others are not affected',
@@ -152,7 +156,7 @@ export const findingTable = {
 
 export type FindingCode = keyof typeof findingTable;
 
-/** What a finding is about. `type` is cluster, layout, host, server or project; the first two have no id. */
+/** What a finding is about. `type` is cluster, layout, host, server, disk or project; the first two have no id. */
 export interface Subject {
   readonly type: string;
   readonly id?: string;

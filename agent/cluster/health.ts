@@ -25,6 +25,8 @@ import { nameList, plural, spanText } from './wording.ts';
 export interface Facts extends Partial<UpkeepFacts> {
   /** Time since the newest layout was agreed. */
   readonly settlesForMs: number;
+  /** Hosts that are down and leave a partition without a quorum, also in an older live layout. */
+  readonly absentOwners?: readonly HostId[];
   /** Hosts whose membership has expired, but which the live layouts still need. */
   readonly overstaying: readonly { readonly hostId: HostId; readonly why: string }[];
 }
@@ -40,7 +42,7 @@ const theLayout: Subject = { type: 'layout' };
 const wayOut = 'Start the hosts that are down, or remove lost hosts with "shoal host remove --force NAME"';
 
 /** Any `replicas` members may own a partition together, so the number of unavailable members decides. */
-const quorumFindings = ({ members, layout, states, nameOf }: View): Finding[] => {
+const quorumFindings = ({ members, layout, states, absentOwners = [], nameOf }: View): Finding[] => {
   if (layout.newest === 0)
     return [
       finding('LAYOUT_MISSING', 'This host has not received a layout from the other hosts yet', theLayout),
@@ -50,9 +52,11 @@ const quorumFindings = ({ members, layout, states, nameOf }: View): Finding[] =>
     !members.isReachable(hostId) || (members.get(hostId)?.state === 'suspect' && !states.get(hostId));
   const unavailable = layout.members
     .filter(({ hostId }) => isDown(hostId) || states.get(hostId)?.isWhole === false)
-    .map(({ hostId }) => nameOf(hostId));
-  if (unavailable.length <= layout.replicas - quorumOf(layout.replicas)) return [];
-  return [finding('QUORUM_LOST', `Some data may have no quorum without ${nameList(unavailable)}. ${wayOut}`)];
+    .map(({ hostId }) => hostId);
+  if (absentOwners.length === 0 && unavailable.length <= layout.replicas - quorumOf(layout.replicas))
+    return [];
+  const names = nameList([...new Set([...unavailable, ...absentOwners])].map(nameOf));
+  return [finding('QUORUM_LOST', `Some data may have no quorum without ${names}. ${wayOut}`)];
 };
 
 /** A host that lost its disk recovers its layout votes from the other voters (agent/ring/rebirth.ts). */
@@ -136,7 +140,14 @@ const replicaFindings = ({ members, layout }: View): Finding[] => {
   ];
 };
 
-const rebalancingFinding = ({ layout, states, settlesForMs, nameOf }: View): Finding => {
+const rebalancingFinding = ({ layout, states, settlesForMs, absentOwners = [], nameOf }: View): Finding => {
+  if (absentOwners.length > 0)
+    return finding(
+      'REBALANCING_STALLED',
+      `Rebalancing to layout ${layout.newest} cannot finish without ${nameList(absentOwners.map(nameOf))}. ` +
+        `Chunks are copied from the other hosts meanwhile: see "shoal repair status". ${wayOut}`,
+      theLayout,
+    );
   const moving = movingOf(states);
   const left = moving
     ? `: about ${plural(moving.rowsLeft, 'row')} and ${Math.ceil(moving.bytesLeft / MiB)} MiB left`

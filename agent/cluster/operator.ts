@@ -27,6 +27,7 @@ export const serveOperator = (parts: OperatorParts): void => {
     const rostered = roster.list().map(({ hostId }) => hostId);
     return {
       ...upkeepFacts(parts),
+      absentOwners: layout.absentOwners((host) => members.isReachable(host)),
       settlesForMs: newest ? Math.max(0, parts.clock.wallMs() - newest.atMs) : 0,
       overstaying: rostered.filter(roster.isOver).map((hostId) => ({
         hostId,

@@ -8,6 +8,7 @@ import { serveOperator } from '../cluster/operator.ts';
 import { serveProjects } from '../cluster/project/serve-projects.ts';
 import { serveInvites } from '../cluster/serve-invites.ts';
 import { serveSettings } from '../cluster/serve-settings.ts';
+import { startWaitingDisks } from '../cluster/waiting-disks.ts';
 import { frame } from '../http/frame.ts';
 import type { Core } from './core.ts';
 import type { Services } from './services.ts';
@@ -15,7 +16,7 @@ import { stateOf } from './state.ts';
 
 export const openOperatorApi = (
   core: Core,
-  { http: listener, compute, identity, projectResources }: Services,
+  { http: listener, compute, disks, identity, projectResources }: Services,
   isReady: () => boolean,
 ): void => {
   const { runtime, directory, peer, members, ring, tables, chunks, chunkDirectories, journal } = core;
@@ -53,6 +54,9 @@ export const openOperatorApi = (
     events: { journal, runtime },
     isReady,
   });
+  const waitingDisks = startWaitingDisks({ ...core, http, disks });
+  core.closing('waiting disks', waitingDisks.stop);
+  core.addHealthCheck(waitingDisks.findings);
   const kinds = projectResources.flatMap((service) => service.kinds);
   serveProjects({ runtime, http, deleted: identity.deletedProjects, kinds });
   serveInvites({ ...core, http, issuer: peer.invites, book: invites });

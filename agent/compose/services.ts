@@ -3,7 +3,7 @@
 import { fromBase64Url } from '../base/bytes.ts';
 import { startStorageFindings } from '../cluster/storage-findings.ts';
 import { type Compute, openCompute } from '../compute/open-compute.ts';
-import type { Disks } from '../disk/port.ts';
+import type { OpenDisks } from '../disk/open-disks.ts';
 import type { ProjectResources } from '../flow/project-resources.ts';
 import type { Listener } from '../http/listener.ts';
 import type { Http } from '../http/port.ts';
@@ -36,7 +36,7 @@ export interface Services {
   readonly s3: Listener;
   readonly identity: Identity;
   readonly network: NetworkService;
-  readonly disks: Disks;
+  readonly disks: OpenDisks;
   readonly volumes: VolumeService;
   readonly compute: Compute;
   /** In the order of a purge: a service comes before those whose resources it uses. */

@@ -13,6 +13,7 @@ import { openCatalog } from './catalog.ts';
 import type { Cipher } from './cipher.ts';
 import type { ReadImageChunk } from './image/chunk-cache.ts';
 import { compactionsMax, type DiskSettings, defaultDiskSettings } from './limits.ts';
+import { openWaitingLogs, type WaitingLogs } from './log/waiting-logs.ts';
 import { claimKind, openInventory } from './pack/inventory.ts';
 import type { Hosts, Parts } from './parts.ts';
 import type { Disks } from './port.ts';
@@ -43,7 +44,7 @@ export interface DiskWorld {
   details(): unknown;
 }
 
-export interface OpenDisks extends Disks {
+export interface OpenDisks extends Disks, WaitingLogs {
   /** One sentence for each disk or disk process that needs an operator's attention. */
   problems(): string[];
   /** Resolves when no log of this host's disks has a copy on a host outside the layout, or a smaller quorum than it. */
@@ -122,6 +123,7 @@ export const openDisks = async (
       ...processes.problems(),
       ...janitor.problems(),
     ],
+    ...openWaitingLogs(parts, janitor.poke),
     storedBytes: (signal) =>
       storedBytesByProject(parts.runtime.timers, records, parts.store.inventory, signal),
     async stop() {

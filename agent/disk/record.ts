@@ -44,6 +44,10 @@ export interface Segment extends Salted {
   readonly copies: readonly [Copy, ...Copy[]];
   /** Copies that a flush waits for. */
   readonly quorum: number;
+  /** Hosts that are down, and without which a recovery could not go on. Only a fenced segment has them. */
+  readonly waitsFor?: readonly HostId[];
+  /** Hosts that an operator told recovery not to wait for. */
+  readonly givenUp?: readonly HostId[];
 }
 export const segmentName = (segment: Segment): string => segment.copies[0].name;
 

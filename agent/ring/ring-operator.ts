@@ -22,7 +22,7 @@ import {
 import type { LayoutStore } from './layout-store.ts';
 import type { Moving, moving } from './moving.ts';
 import type { OwnerIndex } from './owner-index.ts';
-import type { DataSize } from './port.ts';
+import type { DataSize, OwnerSet } from './port.ts';
 import { needOf } from './spare.ts';
 import { rowPartitionsOf } from './wide.ts';
 import type { WishBook } from './wish-book.ts';
@@ -61,6 +61,8 @@ export interface RingOperator {
   release(host: HostId, by: string): Promise<boolean>;
   /** Why the live layouts cannot go on without it, where so many others are left; undefined: they can. A host in maintenance does not count. */
   needOf(host: HostId, isLeft: (host: HostId) => boolean): string | undefined;
+  /** The owners that are down in sets without a quorum, over all live versions. The newest may no longer list them. */
+  absentOwners(isUp: (host: HostId) => boolean): readonly HostId[];
   /**
    * Before a host is taken off the roster, so that `isLeft` of the others are on it. Throws CONFLICT where the live layouts
    * need it: with it cut off they could never be followed, nor their rows be read.
@@ -94,12 +96,15 @@ export const ringOperator = (world: {
   impose(layout: Layout): Promise<boolean>;
 }): RingOperator => {
   const { self, index, wishes } = world;
-  const need: RingOperator['needOf'] = (host, isLeft) => {
+  const allSets = (): OwnerSet[] => {
     const newest = world.newest();
     const partitions = newest ? rowPartitionsOf(newest) : 0;
-    const sets = Array.from({ length: partitions }, (_, partition) => index.sets(partition)).flat();
+    return Array.from({ length: partitions }, (_, partition) => index.sets(partition)).flat();
+  };
+  const need: RingOperator['needOf'] = (host, isLeft) => {
+    const newest = world.newest();
     const away = world.hostInMaintenance();
-    return newest && needOf(host, (other) => other !== away && isLeft(other), newest, sets);
+    return newest && needOf(host, (other) => other !== away && isLeft(other), newest, allSets());
   };
   /** Somebody who asks twice is told of one version. */
   const force = coalesce(async (name: string): Promise<void> => {
@@ -140,6 +145,10 @@ export const ringOperator = (world: {
 
   return {
     needOf: need,
+    absentOwners(isUp) {
+      const short = allSets().filter(({ owners, quorum }) => owners.filter(isUp).length < quorum);
+      return [...new Set(short.flatMap(({ owners }) => owners))].filter((host) => !isUp(host));
+    },
     describe: () => reportLayout(world.history(), index, wishes.held, world.moving.now),
     plan() {
       const newest = world.newest();

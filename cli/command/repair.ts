@@ -1,5 +1,6 @@
-/** shoal repair status|run, shoal scrub status|run: what the hosts mend, and how they read over what they hold. */
+/** shoal repair status|run|disk, shoal scrub status|run: what the hosts mend, and how they read over what they hold. */
 import type { Command } from 'commander';
+import { ShoalError } from '../../proto/error.ts';
 import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import { bytes, duration, printList, printOne } from '../output.ts';
 import { online, settingsOf } from './options.ts';
@@ -47,6 +48,26 @@ const showScrub = async (command: Command): Promise<void> => {
   ]);
 };
 
+const repairDisk = async (
+  disk: string,
+  { acceptDataLoss }: { acceptDataLoss?: true },
+  command: Command,
+): Promise<void> => {
+  if (!acceptDataLoss)
+    throw new ShoalError(
+      'BAD_REQUEST',
+      'This may lose the last writes to the disk, including flushed ones. ' +
+        'Start a host that the disk waits for instead, or repeat the command with --accept-data-loss',
+    );
+  const { operator, format } = settingsOf(command);
+  const answer = await operator.call(clusterRoutes.repairDisk, { params: { disk } });
+  if (format === 'json') printOne(format, answer);
+  else
+    process.stderr.write(
+      `Disk ${disk} starts without ${answer.givenUp.join(' and ')}. Flushed writes that only they had are lost.\n`,
+    );
+};
+
 export const repairCommands = (program: Command): void => {
   const nouns = [
     { name: 'repair', about: 'restore missing and damaged replicas', show: showRepair, run: 'runRepair' },
@@ -64,5 +85,9 @@ export const repairCommands = (program: Command): void => {
       else
         process.stderr.write(`Started on ${told.hosts} hosts. "shoal ${name} status" shows the progress.\n`);
     });
+    if (name === 'repair')
+      online(noun.command('disk <id>').description('start a disk whose log waits for hosts that are down'))
+        .option('--accept-data-loss', 'required: the last writes may be lost, including flushed ones')
+        .action(repairDisk);
   }
 };

@@ -291,3 +291,12 @@ test('health: a host is not drained while it has a server, and one that keeps it
     /keeps its replica.*Removing shoal-3 leaves 2 replicas instead of 3/,
   );
 });
+
+test('health: hosts that the newest layout has dropped still count while an older one needs them', async (t) => {
+  const facts = { settlesForMs: 0, overstaying: [], absentOwners: [b, c] };
+  const layout = { settled: false, oldest: 3, members: calm.members.slice(0, 1) };
+  const { status, findings } = await health(all(), layout, { [b]: 'dead', [c]: 'dead' }, facts);
+  t.is(status, 'red');
+  t.regex(findings[0], /no quorum without shoal-2.* shoal-3/);
+  t.regex(findings.join('\n'), /layout 4 cannot finish without shoal-2.* shoal-3/);
+});

@@ -17,6 +17,8 @@ const notes = {
   changeLayout: 'Omitted fields keep their values.',
   checkReady: 'For load balancers: 200 if this host should get requests, else 503 with the reason.',
   runRepair: 'Starts repair on every reachable host.',
+  repairDisk:
+    'Starts a disk without the hosts that its log waits for. Flushed writes may be lost. 409 if it does not wait, or one of them is up.',
   runScrub: 'Starts a scrub on every reachable host.',
   listEvents:
     'Returns the newest events, or those after the cursor `after`, waiting up to `waitSeconds`. For older ones, pass `previous` as `before`. `except=token,object` leaves out those kinds.',

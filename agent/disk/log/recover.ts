@@ -8,7 +8,14 @@ import { checksumSeed } from '../cipher.ts';
 import { logCallMs, logMessageBytesMax, tornTailWaitMs, unreachableCallMs } from '../limits.ts';
 import type { Parts } from '../parts.ts';
 import { blockBytes } from '../port.ts';
-import { type Copy, type DiskRecord, nextVersion, requireVersion, type Segment } from '../record.ts';
+import {
+  type Copy,
+  type DiskRecord,
+  nextVersion,
+  requireVersion,
+  type Segment,
+  segmentName,
+} from '../record.ts';
 import { scanLog } from './format.ts';
 import { type Overlay, openOverlay } from './overlay.ts';
 import { dropCopies } from './placement.ts';
@@ -43,7 +50,8 @@ const seal = async ({ calls, hosts }: Parts, segment: Segment): Promise<Sealed> 
     const answer = await calls
       .ask(copy.hostId, 'seal', { name: copy.name }, timeoutMs)
       .catch(() => undefined);
-    if (!answer && !hosts.isRemoved(copy.hostId)) silent.push(copy);
+    const isLost = hosts.isRemoved(copy.hostId) || segment.givenUp?.includes(copy.hostId);
+    if (!answer && !isLost) silent.push(copy);
     if (answer && answer.length !== null) copies.push({ ...copy, length: answer.length });
   };
   await Promise.all(segment.copies.map(sealCopy));
@@ -82,6 +90,28 @@ const replay = async ({ calls }: Parts, { segment, copies }: Sealed): Promise<Re
   }
 };
 
+const mustWait = ({ segment, copies, silent }: Sealed): boolean =>
+  copies.length < sealsNeeded(segment) && silent.length > 0;
+
+/** Tells health and the operator's command (`waiting-logs.ts`). A host that is merely slow is not noted. */
+const noteWait = async (
+  { hosts, records }: Parts,
+  diskId: string,
+  { segment, silent }: Sealed,
+): Promise<void> => {
+  const waitsFor = silent.map(({ hostId }) => hostId).sort();
+  if (waitsFor.some((host) => hosts.isReachable(host)) || waitsFor.join() === segment.waitsFor?.join())
+    return;
+  // Not if an operator has given up hosts since the segment was read.
+  const isSame = (each: Segment): boolean =>
+    segmentName(each) === segmentName(segment) && each.givenUp?.length === segment.givenUp?.length;
+  await records.change(diskId, (record) =>
+    record?.segments.some(isSame)
+      ? { ...record, segments: record.segments.map((each) => (isSame(each) ? { ...each, waitsFor } : each)) }
+      : record,
+  );
+};
+
 /** Throws QUORUM_MISSED while a host that does not answer may hold flushed writes that the others lack. */
 const recoverSegment = async (
   parts: Parts,
@@ -91,11 +121,13 @@ const recoverSegment = async (
 ): Promise<Replayed> => {
   const { segment, copies, silent } = sealed;
   const needed = sealsNeeded(segment);
-  if (copies.length < needed && silent.length > 0)
+  if (mustWait(sealed)) {
+    await noteWait(parts, diskId, sealed);
     throw new ShoalError(
       'QUORUM_MISSED',
       `Cannot take over disk ${diskId}: ${copies.length} of the ${needed} copies of its log that are needed answer`,
     );
+  }
   const replayed = await replay(parts, sealed);
   if (replayed.isClosed || replayed.ended.length >= needed || silent.length === 0 || !mayWait)
     return replayed;

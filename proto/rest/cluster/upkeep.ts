@@ -118,6 +118,16 @@ export const upkeepRoutes = {
     answer: Type.Object({ hosts: Type.Number() }),
     status: 202,
   }),
+  /** Starts a disk from the copies of its log that are left. Answer: the names of the hosts that it no longer waits for. */
+  repairDisk: route({
+    api: 'cluster',
+    name: 'repairDisk',
+    method: 'POST',
+    path: '/v1/repair/disks/:disk',
+    policy: 'admin',
+    answer: Type.Object({ givenUp: Type.Array(Type.String()) }),
+    status: 202,
+  }),
   showScrub: route({
     api: 'cluster',
     name: 'showScrub',

@@ -1,0 +1,77 @@
+/** Five real agents lose the two that have the quorum of a server's log, and they stay away. */
+import { randomBytes } from 'node:crypto';
+import { readdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import test from 'ava';
+import { MiB, minuteMs, secondMs } from '../../proto/units.ts';
+import { startDevCloud } from '../network/dev-cloud.ts';
+import { notIsolated } from '../network/fabric/box.ts';
+import { lacking, skipIf } from '../skip.ts';
+import { eventually } from './cloud.ts';
+
+process.env.SHOAL_TEST_REMOVAL_MS = String(40 * secondMs);
+process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} --import ${import.meta.resolve('./short-removal.ts')}`;
+
+const obstacle = notIsolated() || lacking('qemu-system-x86') || (process.getuid() !== 0 && 'it needs root');
+const waitFor = async (what, look) => {
+  let found: unknown;
+  await eventually(what, 2 * minuteMs, async () => {
+    found = await look();
+    return found || sleep(secondMs, false);
+  });
+  console.log(`${Math.round(performance.now() / secondMs)} s: ${what}`);
+  return found;
+};
+const filesIn = (host, folder) => readdirSync(join(host.dataDir, folder), { recursive: true });
+const chunksOn = (host) => filesIn(host, 'chunks/v1/chunk').filter((name) => name.length > 64);
+
+skipIf(test.serial, obstacle)('a disk whose log is on two dead hosts starts at one command', async (t) => {
+  t.timeout(10 * minuteMs);
+  const cloud = await startDevCloud(5);
+  t.teardown(() => cloud.stop());
+  await cloud.shoalOk('health', '--wait');
+  // It boots nothing, which keeps the guest cheap.
+  const file = join(cloud.directory, 'image.raw');
+  writeFileSync(file, randomBytes(48 * MiB).fill(0, 0, 512));
+  const [imageRef, writer] = [await cloud.addImage(file), cloud.hosts[0]];
+  const imageChunks = new Set(cloud.hosts.flatMap(chunksOn));
+  const { id } = await cloud.addServer(writer, cloud.external, { name: 'guest', flavorRef: '42', imageRef });
+  const [{ id: diskId }] = (await cloud.nova('GET', `/servers/${id}/shoal-disks`)).disks;
+  const partner = cloud.hosts.slice(1).find((host) => filesIn(host, 'disk-logs').join().includes(diskId));
+  const live = cloud.hosts.filter((host) => host !== writer && host !== partner);
+  const shoal = (...words) => cloud.shoal(...words, '--cloud', live[0].name);
+  const json = async (...words) => JSON.parse((await shoal(...words, '--output', 'json')).out);
+  const findingOf = async (wanted) => (await json('health')).details.find(({ code }) => code === wanted);
+  const repair = ['repair', 'disk', diskId, '--accept-data-loss'];
+  t.regex((await shoal(...repair)).err, /is not waiting/);
+
+  for (const { name } of [writer, partner]) process.kill((await cloud.host(name)).pid, 'SIGKILL');
+  const { text } = await waitFor('health names the disk', () => findingOf('DISK_LOG_UNREACHABLE'));
+  t.log(text);
+  for (const part of [id, writer.name, partner.name, `shoal ${repair.join(' ')}`])
+    t.true(text.includes(part));
+
+  const stalled = await waitFor('the layout has dropped them', () => findingOf('REBALANCING_STALLED'));
+  t.true(stalled.text.includes(writer.name) && stalled.text.includes(partner.name));
+  t.truthy(await findingOf('QUORUM_LOST'));
+  await waitFor('every chunk has three copies', () =>
+    live.every((host) => imageChunks.isSubsetOf(new Set(chunksOn(host)))),
+  );
+  t.log((await shoal('repair', 'status')).out, (await shoal('health')).out);
+
+  t.regex((await shoal(...repair.slice(0, -1))).err, /may lose .* flushed/);
+  t.truthy(await findingOf('DISK_LOG_UNREACHABLE'));
+  t.like(await shoal(...repair), { status: 0 });
+  const isMoved = async () => {
+    const { server } = await cloud.nova('GET', `/servers/${id}`, undefined, live[0]);
+    return server.status === 'ACTIVE' && live.some(({ name }) => name === server['OS-EXT-SRV-ATTR:host']);
+  };
+  await waitFor('the server has failed over', isMoved);
+  await waitFor('the finding is gone', async () => !(await findingOf('DISK_LOG_UNREACHABLE')));
+  t.regex((await shoal('event', 'list')).out, /repair\.disk/);
+
+  await Promise.all([writer, partner].map(({ name }) => cloud.shoalOk('dev', 'start', name)));
+  await waitFor('health is green', async () => (await json('health')).status === 'green');
+  t.true(await isMoved());
+});
