@@ -112,7 +112,7 @@ export const findingTable = {
     'Start or remove the hosts that are down, and check the clocks.',
   ),
   UPLOADS_NOT_FREED: warning(
-    'The space of unfinished uploads cannot be freed',
+    'The space of unfinished uploads, or of deleted data, cannot be freed',
     'Start the hosts that are down. Complete or abort old multipart uploads.',
   ),
 

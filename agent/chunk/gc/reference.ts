@@ -66,12 +66,11 @@ export const references = ({
       if (key.startsWith(prefix) && chunkIdPattern.test(id)) yield id as ChunkId;
     }
   }
-  const requireHome = (id: ChunkId): void => {
-    if (!rows.isHomeUp(keyOf(id)))
-      throw new ShoalError(
-        'QUORUM_MISSED',
-        `Cannot reach the references of chunk ${id}: their hosts are down`,
-      );
+  const requireHome = async (id: ChunkId): Promise<void> => {
+    if (rows.isHomeUp(keyOf(id))) return;
+    // Without I/O, a walk over many such chunks would never let other work run.
+    await timers.sleep(1);
+    throw new ShoalError('QUORUM_MISSED', `Cannot reach the references of chunk ${id}: their hosts are down`);
   };
   const hasRows = async (table: Rows<Reference>, id: ChunkId): Promise<boolean> =>
     (await table.range(keyOf(id), { limit: 1 })).entries.length > 0;
@@ -109,7 +108,7 @@ export const references = ({
   const moveAll = (id: ChunkId, users: readonly string[]): Promise<unknown> =>
     mapLimit(users, referencesInFlightMax, (user) => move(keyOf(id), user));
   const remove = async (id: ChunkId, user: string): Promise<void> => {
-    requireHome(id);
+    await requireHome(id);
     const users = await spareUsers(id);
     const others = users.filter((other) => other !== user);
     await moveAll(id, others);
@@ -132,7 +131,7 @@ export const references = ({
       await mapLimit(new Set(ids), referencesInFlightMax, (id) => remove(id, user));
     },
     async any(id) {
-      requireHome(id);
+      await requireHome(id);
       return (rows.mayHaveSpare() && (await hasRows(spare, id))) || hasRows(home, id);
     },
     async *of(id) {

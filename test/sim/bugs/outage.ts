@@ -32,7 +32,7 @@ export const outageBugs: Record<string, OutageBug & { seed: number; seen: RegExp
       ...world,
       tables: instead(world.tables, { registers: ({ name }) => world.tables.registers({ name }) }),
     }),
-    seed: 1,
+    seed: 2,
     seen: noProgress,
   },
   'a reference that waits for its home': {

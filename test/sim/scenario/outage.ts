@@ -11,7 +11,7 @@ import { hostId } from '../../membership/fake-network.ts';
 import { historyFaults } from '../check/disk-history.ts';
 import { keptOn } from '../check/kept.ts';
 import { missingCopies, watchProgress } from '../check/progress.ts';
-import { diskBytes } from '../client/guests.ts';
+import { contentOf, diskBytes } from '../client/guests.ts';
 import { blockOf, bootSteadyGuest, type SteadyGuest, sleep, socketOf } from '../client/steady-guest.ts';
 import { buildCluster, joinAll, unsettled, until } from '../cluster.ts';
 import { fairWeather } from '../network.ts';
@@ -220,10 +220,12 @@ const run = async (world: World, bug: OutageBug): Promise<Outcome> => {
   // Two walks of the collectors, which must find nothing of what is in use.
   await rest(35 * secondMs);
 
-  const read = await call('reading the object', () =>
-    Array.fromAsync(anyContent().read(object), (bytes) => Buffer.from(bytes)),
-  );
-  if (!objectBytes.equals(Buffer.concat(read))) throw new Error('the object has changed');
+  const read = async (content) => {
+    const copies = () => Array.fromAsync(anyContent().read(content), (bytes) => Buffer.from(bytes));
+    return Buffer.concat(await call('reading chunks', copies));
+  };
+  if (!objectBytes.equals(await read(object))) throw new Error('the object has changed');
+  if (contentOf(await read(image)) !== imageState.join()) throw new Error('the image has changed');
   const operations = [...guests.values()].reduce((sum, guest) => sum + guest.boot.states.length, 0);
   for (const id of [...guests.keys()]) {
     for (const node of up()) {
