@@ -94,6 +94,28 @@ scripted('log: an append that arrives twice is stored once', async (t, s) => {
   t.deepEqual(await (await s.b.attach(2)).read(2), [1, 2]);
 });
 
+scripted('log: an append that is damaged on its way does not count', async (t, s) => {
+  s.a.setLying(true);
+  await s.guest.write(0, 1, 4);
+  const flushed = s.guest.flush();
+  await s.sleep(secondMs / 2);
+  s.a.setLying(false);
+  await flushed;
+  await blackout(s.hosts, s.a);
+  t.deepEqual(await (await s.b.attach(2)).read(1), [1]);
+});
+
+scripted('log: a block that is damaged is read from a good copy, or not at all', async (t, s) => {
+  await s.guest.write(0, 1);
+  await s.guest.flush();
+  await s.sleep(secondMs);
+  const rot = (host) => host.files.rot(host.logs()[0], 8 * 32);
+  for (const host of [s.a, s.b]) rot(host);
+  t.deepEqual(await s.guest.read(1), [1]);
+  rot(s.c);
+  await t.throwsAsync(s.guest.read(1), { code: 'DAMAGED' });
+});
+
 scripted('log: an acknowledged write survives a killed agent without a flush', async (t, s) => {
   await s.guest.write(0, 1);
   s.a.killAgent();

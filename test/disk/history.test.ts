@@ -128,6 +128,10 @@ scripted('follower: it reads unflushed writes, and its own wait for the promotio
   await s.b.attach(2);
   await written;
   t.deepEqual(await twin.read(3), [1, 2, 3]);
+  await s.b.attach(2, { follow: true });
+  s.b.killAgent();
+  await s.b.start();
+  await s.until('a repeated request to follow has not undone the promotion', () => s.b.state() === 'serving');
 });
 
 scripted('takeover: it waits while the silent hosts could be a quorum', async (t, s) => {

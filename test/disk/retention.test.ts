@@ -131,6 +131,27 @@ scripted(
   { chunks: { claimAgeMs: secondMs, orphansEveryMs: 3 * secondMs, collectEveryMs: 2 * secondMs } },
 );
 
+scripted(
+  'sweep: releasing an old reference to a chunk keeps a newer one',
+  async (t, s) => {
+    await s.guest.write(0, 1);
+    await s.a.disks.snapshot(snapshot);
+    await s.b.disks.create(clone);
+    await s.until('the clone has its references', async () => (await s.record()).pins.length === 0);
+    const release = s.hold({ kind: 'release chunk', from: s.b.id });
+    await s.b.disks.delete('clone');
+    await release.reached;
+    await s.c.disks.create(clone);
+    await s.until('the new clone has its own', async () => (await s.record()).pins.length === 0);
+    release.release();
+    await s.a.disks.deleteSnapshot(snapshot);
+    await s.a.disks.delete('d');
+    await untilSwept(s);
+    t.deepEqual(await readClone(s), [1]);
+  },
+  eager,
+);
+
 scripted('cleaning: that of an idle disk does not undo the writes of a new writer', async (t, s) => {
   await s.guest.write(0, 1, 200);
   await s.a.disks.snapshot(snapshot);

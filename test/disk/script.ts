@@ -91,6 +91,8 @@ const openScene = async (world, { hosts: count = 3, chunks = {}, ...settings }) 
     },
     files: node.disk,
     logs: () => node.disk.names().filter((name) => name.startsWith(logFolder)),
+    /** While it is set, one bit changes in each long message that the host sends. */
+    setLying: (isLying) => void Object.assign(node, { isLying }),
     killAgent: () => power.killAgent(node),
     cutPower() {
       power.killAgent(node);

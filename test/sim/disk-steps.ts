@@ -5,7 +5,7 @@ import { instead } from './instead.ts';
 import { type DiskBug, logFolder } from './program/disk-host.ts';
 
 export interface Step {
-  /** A request such as `append` or `seal`, or `get record`, `change record`, `put chunk`, `share chunk` or `sync`. */
+  /** A request such as `append` or `seal`, or `get record`, `change record`, `put chunk`, `share chunk`, `release chunk` or `sync`. */
   readonly kind: string;
   readonly from: HostId;
   readonly to?: HostId;
@@ -66,6 +66,7 @@ export const openDiskSteps = () => {
       chunks: {
         ...chunks,
         put: (...values) => take({ kind: 'put chunk', from }, () => chunks.put(...values)),
+        release: (...values) => take({ kind: 'release chunk', from }, () => chunks.release(...values)),
         retain: (...values) => take({ kind: 'share chunk', from }, () => chunks.retain(...values)),
       },
       logFiles: { ...logFiles, create },
