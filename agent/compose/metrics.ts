@@ -28,6 +28,7 @@ export const openMetrics = (
       state: state(),
       chunks: chunks.status(),
       compute: compute.vitals(),
+      servers: compute.serverSamples(),
     }),
   });
   core.closing('metrics', stop);

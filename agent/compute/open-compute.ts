@@ -65,7 +65,7 @@ import { isUuid } from './server/server-request.ts';
 import { statusOf } from './server/server-state.ts';
 import { openServers } from './server/servers.ts';
 import { startSweeper } from './server/sweeper.ts';
-import { startServerUsage } from './server-usage.ts';
+import { type ServerUsage, startServerUsage } from './server-usage.ts';
 
 export interface ComputeParts {
   readonly runtime: Runtime;
@@ -108,6 +108,7 @@ export interface Compute extends Pick<DiskSpace, 'promisedBytes'>, Pick<Host, 'h
   /** The keeper begins: when tables and images can be read. */
   start(): void;
   vitals(): ComputeVitals;
+  readonly serverSamples: ServerUsage['latest'];
   /** The availability zones, with those that aggregates form. Throws QUORUM_MISSED. */
   zones(): Promise<Zones>;
   /** For `shoal health`. */
@@ -201,6 +202,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
     projectResources: computeResources({ ...shared, ...uses }),
     hasServer: async (id) => isUuid(id) && (await findServer(shared.records, id)) !== undefined,
     vitals: () => vitalsOf(claims, ownRoom(), hypervisor, capacity),
+    serverSamples: usage.latest,
     zones: () => shared.fleet.zones(),
     promisedBytes: disk.promisedBytes,
     async serversOn(hostId) {

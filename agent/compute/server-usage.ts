@@ -2,7 +2,7 @@
 
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
-import type { Usage } from '../../proto/rest/usage.ts';
+import type { Usage, UsageSample } from '../../proto/rest/usage.ts';
 import { MiB } from '../../proto/units.ts';
 import {
   openUsageHistory,
@@ -22,16 +22,29 @@ import { computeRpc } from './rpc.ts';
 export interface ServerUsage {
   /** Asks the server's host. */
   read(host: HostId, serverId: string): Promise<Usage>;
+  /** The newest sample of each server that runs on this host. */
+  latest(): UsageSample[];
   stop(): Promise<void>;
 }
 
-const readingOf = ({ cpuSeconds, residentMiB, disks, nics = {} }: Diagnostics): UsageReading => ({
-  cpuSeconds: total(cpuSeconds.map((seconds) => seconds / cpuSeconds.length)),
+const mean = (values: readonly number[]): number | undefined =>
+  total(values.map((value) => value / values.length));
+
+const readingOf = ({
+  cpuSeconds,
+  stealSeconds = [],
+  residentMiB,
+  disks,
+  diskRequests,
+  nics = {},
+}: Diagnostics): UsageReading => ({
+  cpuSeconds: mean(cpuSeconds),
   memoryBytes: residentMiB * MiB,
   diskReadBytes: total(disks.map(({ readBytes }) => readBytes)),
   diskWrittenBytes: total(disks.map(({ writtenBytes }) => writtenBytes)),
   receivedBytes: total(Object.values(nics).map(({ received }) => received.bytes)),
   sentBytes: total(Object.values(nics).map(({ sent }) => sent.bytes)),
+  waits: { stealSeconds: mean(stealSeconds), disk: diskRequests },
 });
 
 export const startServerUsage = (
@@ -65,6 +78,7 @@ export const startServerUsage = (
   computeRpc(rpc).handle('compute.usage', (_from, id) => historyOf(id).read());
   return {
     read: (host, id) => computeRpc(rpc).request(host, 'compute.usage', id, { timeoutMs: consoleTimeoutMs }),
+    latest: () => [...histories.values()].flatMap((history) => history.latest() ?? []),
     stop: startReconciler({ runtime, reconcile }, { name: 'server usage', periodMs: usagePeriodMs }).stop,
   };
 };

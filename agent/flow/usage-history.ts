@@ -20,6 +20,17 @@ export interface UsageReading {
   readonly diskWrittenBytes: number | undefined;
   readonly receivedBytes: number | undefined;
   readonly sentBytes: number | undefined;
+  /** Only of servers. */
+  readonly waits?: Waits;
+}
+
+type Operation = 'read' | 'write' | 'flush';
+
+/** What a server has waited for since its machine started. */
+interface Waits {
+  /** Averaged over the CPUs. */
+  readonly stealSeconds: number | undefined;
+  readonly disk: Readonly<Record<Operation, Readonly<Record<'count' | 'seconds', number>>>> | undefined;
 }
 
 export interface UsageHistory {
@@ -27,14 +38,32 @@ export interface UsageHistory {
   sample(): Promise<void>;
   /** Samples first. Throws only if that fails and there is nothing to show. */
   read(): Promise<Usage>;
+  /** Undefined unless it is recent, as when the machine has stopped. */
+  latest(): UsageSample | undefined;
 }
 
 /** Undefined if there is nothing to add up. */
 export const total = (values: readonly number[]): number | undefined =>
   values.length > 0 ? values.reduce((sum, value) => sum + value) : undefined;
 
+const waitsBetween = (before: Waits | undefined, after: Waits, spanMs: number): Partial<UsageSample> => {
+  const latencyMs = (operation: Operation): number | null => {
+    const growth = (counter: 'count' | 'seconds'): number =>
+      (after.disk?.[operation][counter] ?? NaN) - (before?.disk?.[operation][counter] ?? NaN);
+    const [count, seconds] = [growth('count'), growth('seconds')];
+    return count > 0 && seconds >= 0 ? Math.round((100 * seconds * secondMs) / count) / 100 : null;
+  };
+  const stolen = (((after.stealSeconds ?? NaN) - (before?.stealSeconds ?? NaN)) * secondMs) / spanMs;
+  return {
+    cpuStealPercent: stolen >= 0 ? Math.min(Math.round(1000 * stolen) / 10, 100) : null,
+    diskReadLatencyMs: latencyMs('read'),
+    diskWriteLatencyMs: latencyMs('write'),
+    diskFlushLatencyMs: latencyMs('flush'),
+  };
+};
+
 const sampleOf = (before: UsageReading, after: UsageReading, spanMs: number, atMs: number): UsageSample => {
-  const rate = (counter: keyof UsageReading, scale = 1): number | null => {
+  const rate = (counter: Exclude<keyof UsageReading, 'waits'>, scale = 1): number | null => {
     const growth = (after[counter] ?? NaN) - (before[counter] ?? NaN);
     return growth >= 0 ? Math.round((10 * scale * growth * secondMs) / spanMs) / 10 : null;
   };
@@ -47,6 +76,7 @@ const sampleOf = (before: UsageReading, after: UsageReading, spanMs: number, atM
     diskWrittenBytesPerSecond: rate('diskWrittenBytes'),
     receivedBytesPerSecond: rate('receivedBytes'),
     sentBytesPerSecond: rate('sentBytes'),
+    ...(after.waits && waitsBetween(before.waits, after.waits, spanMs)),
   };
 };
 
@@ -72,14 +102,24 @@ export const openUsageHistory = (clock: Clock, measure: () => Promise<UsageReadi
     return sampling;
   };
 
+  const onWallClock = (each: UsageSample): UsageSample => ({
+    ...each,
+    atMs: Math.round(each.atMs + clock.wallMs() - clock.monotonicMs()),
+  });
+
   return {
     sample,
+    latest() {
+      const newest = kept.at(-1);
+      return newest && clock.monotonicMs() - newest.atMs < 2 * usagePeriodMs
+        ? onWallClock(newest)
+        : undefined;
+    },
     async read() {
       await sample().catch((error: unknown) => {
         if (kept.length === 0) throw error;
       });
-      const offsetMs = clock.wallMs() - clock.monotonicMs();
-      return { samples: kept.map((each) => ({ ...each, atMs: Math.round(each.atMs + offsetMs) })) };
+      return { samples: kept.map(onWallClock) };
     },
   };
 };

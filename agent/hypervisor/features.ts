@@ -8,6 +8,7 @@ const parts = {
   suspend: 'suspend',
   diagnostics: 'diagnose',
   move: 'readDiskFile',
+  diskLimits: 'limitDisks',
 } as const satisfies Record<string, keyof OptionalParts>;
 
 export const outsideFeature = (physicalNetwork: string): string => `network=${physicalNetwork}`;
@@ -52,6 +53,7 @@ const descriptions: Readonly<Record<string, string>> = {
   suspend: 'suspending',
   diagnostics: 'diagnostics and crash dumps',
   move: 'migration, evacuation, resizing, shelving, rescue and keeping ephemeral disks',
+  diskLimits: 'the disk limits of this flavor (quota:disk_*)',
   blank: 'ephemeral and swap disks',
   nbd: 'volumes and replicated disks',
   fabric: 'tenant networks',

@@ -70,6 +70,7 @@ export const combineDrivers = async (drivers: Drivers, guard: Guard): Promise<Hy
     detach: forward('detach'),
     diskSocket: forward('diskSocket'),
     growDisk: forward('growDisk'),
+    limitDisks: forward('limitDisks'),
     fillDisk: forward('fillDisk'),
     readDiskFile: forward('readDiskFile'),
     writeDiskFile: forward('writeDiskFile'),

@@ -1,5 +1,7 @@
 /** What a machine consists of, in terms that every driver understands. */
 
+import type { IoLimits } from '../disk/io-limits.ts';
+
 export type DriverName = 'qemu' | 'lxc' | 'uml' | 'xen' | 'xenserver' | 'esx' | 'hyperv';
 
 export type DiskFormat = 'swap' | 'ext4';
@@ -12,6 +14,9 @@ export interface FileSystem {
 
 /** Device names such as `/dev/vdb`. */
 export type DiskNames = Readonly<Record<string, string>>;
+
+/** By disk id. It may name a disk that the machine is yet to get. */
+export type DiskLimits = Readonly<Record<string, IoLimits>>;
 
 export type DiskSource =
   /** A writable layer over a verified image file, which is never written. At least the image's virtual size. */
@@ -101,9 +106,11 @@ export interface MachineDefinition {
   readonly rebuiltAtMs?: number | undefined;
   /** What a Linux guest calls each disk and the config drive now, by id. Absent if the driver does not know. */
   readonly diskNames?: DiskNames | undefined;
+  /** As `limitDisks` last set them. Absent if the machine has never had any. */
+  readonly diskLimits?: DiskLimits;
 }
 
-export interface MachineSpec extends Omit<MachineDefinition, 'hasConfigDrive' | 'diskNames'> {
+export interface MachineSpec extends Omit<MachineDefinition, 'hasConfigDrive' | 'diskNames' | 'diskLimits'> {
   /** Ids, also `configDriveId`, in the order in which the guest is to name the disks. The others come last. */
   readonly diskOrder?: readonly string[];
   /** Hosts before format level 5 must be able to take the machine over. It then has room for fewer devices. */

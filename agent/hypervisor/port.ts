@@ -15,6 +15,7 @@ import type { Runtime } from '../runtime/ports.ts';
 import type {
   BootFile,
   Device,
+  DiskLimits,
   DiskSource,
   DriverName,
   FileSystem,
@@ -138,6 +139,14 @@ interface MachineDisks {
   writeDiskFile(id: string, diskId: string, bytes: AsyncIterable<Uint8Array>): Promise<void>;
 }
 
+interface MachineLimits {
+  /** Replaces all limits. They bind a running guest at once, and hold after an attach, a start and a live migration. */
+  limitDisks(id: string, limits: DiskLimits): Promise<void>;
+}
+
+/** Requests that have ended, and the time that they took together. */
+export type Requests = Readonly<Record<'count' | 'seconds', number>>;
+
 export type Traffic = Readonly<Record<'bytes' | 'packets' | 'errors' | 'dropped', number>>;
 
 export interface Diagnostics {
@@ -148,6 +157,10 @@ export interface Diagnostics {
   readonly disks: readonly Readonly<
     Record<'readBytes' | 'reads' | 'writtenBytes' | 'writes' | 'errors', number>
   >[];
+  /** For each vCPU: how long it was ready to run and had to wait for the host. Absent: not measured. */
+  readonly stealSeconds?: readonly number[];
+  /** Of all disks together, as the guest sees them. That includes the wait for a limit. Absent: not measured. */
+  readonly diskRequests?: Readonly<Record<'read' | 'write' | 'flush', Requests>>;
   /** By NIC id, as the guest sees the directions. A NIC that the driver cannot count is absent. */
   readonly nics?: Readonly<Record<string, Readonly<Record<'received' | 'sent', Traffic>>>>;
 }
@@ -233,6 +246,7 @@ interface MachineAccess {
 export interface OptionalParts
   extends MachineDevices,
     MachineDisks,
+    MachineLimits,
     MachineBootFiles,
     MachineSnapshots,
     MachineSuspension,

@@ -21,6 +21,7 @@ import {
   type NewVolume,
   sourceOfImage,
 } from './resources/create-volume.ts';
+import { limitsOfVolume } from './resources/qos-specs.ts';
 import { createSnapshot, deleteSnapshot } from './resources/snapshots.ts';
 import { requireType, unmetSpec } from './resources/types.ts';
 import { removeVolume } from './resources/volumes.ts';
@@ -102,6 +103,11 @@ export const openComputeService = (context: Context): Omit<Volumes, 'onGrown' | 
     proxy: openComputeProxy(context),
     attachments: openAttachments(context),
     get: async (caller, id) => asVolume(await volumes.require(store.reader(), caller, id)),
+    async limitsOf(id) {
+      const reader = store.reader();
+      const volume = await volumes.get(reader, id);
+      return volume ? limitsOfVolume(reader, volume) : {};
+    },
     getSnapshot: (caller, id) => snapshots.require(store.reader(), caller, id),
     deleteSnapshot: removeSnapshot,
 

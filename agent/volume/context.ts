@@ -3,6 +3,7 @@
 import type { Disks } from '../disk/port.ts';
 import type { Images } from '../image/port.ts';
 import type { Zones } from '../membership/availability-zones.ts';
+import type { Formats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { Store } from '../table/transaction/port.ts';
@@ -12,6 +13,7 @@ import type { Attachment } from './records.ts';
 export interface Context {
   readonly runtime: Runtime;
   readonly members: Members;
+  readonly formats: Formats;
   readonly store: Store;
   readonly runner: Runner;
   readonly disks: Disks;

@@ -3,7 +3,6 @@ import type { ProjectResources } from '../flow/project-resources.ts';
 import type { ApiServer } from '../http/port.ts';
 import type { Journal } from '../journal/port.ts';
 import { zonesOf } from '../membership/availability-zones.ts';
-import type { Formats } from '../membership/formats.ts';
 import type { Context as ObjectContext } from '../object/context.ts';
 import type { LedKeys, Tables } from '../table/port.ts';
 import { serveVolumeApi } from './api/serve.ts';
@@ -22,7 +21,6 @@ interface VolumeParts extends Omit<Context, 'store' | 'runner' | 'tellTaken' | '
   /** Compute's, which has the aggregates. Without Compute there are none. */
   readonly zones?: Context['zones'];
   readonly tables: Tables;
-  readonly formats: Formats;
   readonly objects: ObjectContext;
   readonly journal: Pick<Journal, 'append'>;
   readonly http: ApiServer;
@@ -38,7 +36,16 @@ export interface VolumeService extends Volumes {
 }
 
 export const openVolumes = (parts: VolumeParts): VolumeService => {
-  const { runtime, members, disks, images, journal, http, zones = async () => zonesOf(parts) } = parts;
+  const {
+    runtime,
+    members,
+    formats,
+    disks,
+    images,
+    journal,
+    http,
+    zones = async () => zonesOf(parts),
+  } = parts;
   let resize: Parameters<Volumes['onGrown']>[0] | undefined;
   let forget: Parameters<Volumes['onTaken']>[0] | undefined;
   const store = openStore(parts, (jobIds) => {
@@ -63,7 +70,7 @@ export const openVolumes = (parts: VolumeParts): VolumeService => {
       runtime.log.warn("a server's host has not confirmed a forced detach", { server: serverId, error }),
     );
   };
-  const context: Context = { runtime, members, store, runner, disks, images, zones, tellTaken };
+  const context: Context = { runtime, members, formats, store, runner, disks, images, zones, tellTaken };
   const localExports = openLocalExports(context);
   serveVolumeApi(http, { ...context, journal });
 

@@ -7,6 +7,7 @@
  * A volume has at most one attachment, so the volume's and the server's ids name it.
  */
 
+import type { IoLimits } from '../disk/io-limits.ts';
 import type { SnapshotRef } from '../disk/port.ts';
 
 export interface Caller {
@@ -158,6 +159,8 @@ export interface Volumes {
   readonly attachments: Attachments;
   /** Throws NOT_FOUND unless the caller may see it. */
   get(caller: Caller, id: string): Promise<Volume>;
+  /** From the QoS specs of the volume's type, and its size. */
+  limitsOf(volumeId: string): Promise<IoLimits>;
   getSnapshot(caller: Caller, id: string): Promise<Snapshot>;
   /** Checks source, size, type and quota of all requests together, and changes nothing. */
   check(caller: Caller, requests: readonly Omit<VolumeRequest, 'id'>[]): Promise<void>;

@@ -109,6 +109,17 @@ export interface TypeRecord {
   readonly extraSpecs: Metadata;
   /** The projects that may use a private type. */
   readonly projectIds: readonly string[];
+  /** Its QoS specs. */
+  readonly qosId?: string;
+}
+
+export interface QosRecord {
+  readonly id: string;
+  readonly name: string;
+  /** Only reported: the hypervisor enforces the limits of every consumer. */
+  readonly consumer: 'front-end' | 'back-end' | 'both';
+  readonly specs: Metadata;
+  readonly createdAtMs: number;
 }
 
 /** Tells a user why background work failed. */

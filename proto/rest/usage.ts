@@ -14,6 +14,12 @@ const UsageSample = Type.Object({
   diskWrittenBytesPerSecond: Figure,
   receivedBytesPerSecond: Figure,
   sentBytesPerSecond: Figure,
+  /** Only of servers: the share of the time in which their vCPUs waited for the host's. */
+  cpuStealPercent: Type.Optional(Figure),
+  /** Only of servers: the mean time of a request, as the guest sees it. Null if none has ended. */
+  diskReadLatencyMs: Type.Optional(Figure),
+  diskWriteLatencyMs: Type.Optional(Figure),
+  diskFlushLatencyMs: Type.Optional(Figure),
 });
 export type UsageSample = Static<typeof UsageSample>;
 

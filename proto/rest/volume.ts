@@ -10,6 +10,7 @@ import {
   Extension,
   each,
   Int,
+  Links,
   ListOf,
   Many,
   MapOf,
@@ -89,6 +90,7 @@ const backupBrief = One('backup', shown.Brief);
 const attachment = One('attachment', shown.Attachment);
 const transfer = One('transfer', shown.Transfer);
 const volumeType = One('volume_type', shown.VolumeType);
+const qosSpecs = Type.Object({ qos_specs: shown.QosSpecs, links: Links });
 const defaultType = One('default_type', shown.TypeAccess);
 const quotaSet = One('quota_set', shown.Quotas(Int));
 const quotaClass = One('quota_class_set', shown.Quotas(Int));
@@ -215,6 +217,25 @@ export const volumeRoutes = {
   ),
   showTypeEncryption: get('showTypeEncryption', '/types/:id/encryption', Type.Object({}), admin),
   createTypeEncryption: call('createTypeEncryption', 'POST', '/types/:id/encryption', 200, admin),
+  listQos: get('listQos', '/qos-specs', Listed('qos_specs', shown.QosSpecs), admin),
+  createQos: post('createQos', '/qos-specs', 200, bodies.CreateQos, { ...admin, answer: qosSpecs }),
+  showQos: get('showQos', '/qos-specs/:id', qosSpecs, admin),
+  setQosKeys: put('setQosKeys', '/qos-specs/:id', 200, bodies.SetQosKeys, {
+    ...admin,
+    answer: One('qos_specs', Dictionary),
+  }),
+  unsetQosKeys: put('unsetQosKeys', '/qos-specs/:id/delete_keys', 202, bodies.UnsetQosKeys, admin),
+  deleteQos: call('deleteQos', 'DELETE', '/qos-specs/:id', 202, admin),
+  listQosAssociations: get(
+    'listQosAssociations',
+    '/qos-specs/:id/associations',
+    Many('qos_associations', shown.QosAssociation),
+    admin,
+  ),
+  // Cinder makes these changes with GET.
+  associateQos: call('associateQos', 'GET', '/qos-specs/:id/associate', 202, admin),
+  disassociateQos: call('disassociateQos', 'GET', '/qos-specs/:id/disassociate', 202, admin),
+  disassociateAllQos: call('disassociateAllQos', 'GET', '/qos-specs/:id/disassociate_all', 202, admin),
   listExtraSpecs: get('listExtraSpecs', '/types/:id/extra_specs', One('extra_specs', Dictionary)),
   mergeExtraSpecs: post('mergeExtraSpecs', '/types/:id/extra_specs', 200, bodies.ExtraSpecs, {
     ...admin,

@@ -126,7 +126,8 @@ const volume = [
     admin,
     `actOnSnapshot exportBackupRecord importBackupRecord actOnBackup createType updateType deleteType actOnType listTypeAccess
      showTypeEncryption createTypeEncryption mergeExtraSpecs setExtraSpec deleteExtraSpec listDefaultTypes showDefaultType
-     setDefaultType unsetDefaultType showQuotaClass updateQuotaClass listServices listHosts showCapabilities listPools`,
+     setDefaultType unsetDefaultType showQuotaClass updateQuotaClass listServices listHosts showCapabilities listPools
+     listQos createQos showQos setQosKeys unsetQosKeys deleteQos listQosAssociations associateQos disassociateQos disassociateAllQos`,
   ),
   onVolume(writers, 'os-extend', { new_size: 2 }),
   onVolume(writers, 'revert', { snapshot_id: '$snapshot' }, { after: { volumes: 'snapshotVolume' } }),

@@ -148,6 +148,7 @@ const makersOf = ({ must, admin }, owner, mark, fill) => {
     attachment: async () => post(`${volume}/attachments`, 'attachment', { volume_uuid: await newVolume() }),
     transfer: async () =>
       post(`${volume}/volume-transfers`, 'transfer', { name: name(), volume_id: await newVolume() }),
+    qosSpecs: () => post(`${volume}/qos-specs`, 'qos_specs', { name: name() }, admin),
     volumeType: afterwards(
       () =>
         post(
@@ -322,6 +323,7 @@ export const resourceAfter = {
     backups: 'backup',
     attachments: 'attachment',
     types: 'volumeType',
+    'qos-specs': 'qosSpecs',
   },
   ...{ 'os-volume-transfer': 'transfer', 'volume-transfers': 'transfer' },
   ...{ networks: 'network', subnets: 'subnet', subnetpools: 'subnetpool', ports: 'port', routers: 'router' },

@@ -87,7 +87,12 @@ test('drivers: what a driver lacks is refused, and the server stays as it was', 
   t.deepEqual(await cloud.records.servers.get('p1', id), before);
 
   const volume = { source_type: 'blank', destination_type: 'volume', volume_size: 1, boot_index: -1 };
+  await admin.ok('POST', '/flavors', { flavor: { id: 'slow', name: 'slow', ram: 128, vcpus: 1, disk: 1 } });
+  await admin.ok('POST', '/flavors/slow/os-extra_specs', {
+    extra_specs: { 'quota:disk_read_iops_sec': '5' },
+  });
   for (const fields of [
+    { imageRef, flavorRef: 'slow' },
     { imageRef, block_device_mapping_v2: [volume] },
     { imageRef: await imageWith(cloud, { hypervisor_type: 'lxc', hw_firmware_type: 'uefi' }) },
   ])

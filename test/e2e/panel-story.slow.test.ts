@@ -109,6 +109,8 @@ test('the user attaches a volume, the guest writes to it, and the graphs show th
   const [{ id }] = (await request(page, 'GET', '/compute/v2.1/servers')).servers;
   const figures = [
     'cpuPercent',
+    'cpuStealPercent',
+    'diskWriteLatencyMs',
     'diskWrittenBytesPerSecond',
     ...(process.getuid() === 0 ? ['sentBytesPerSecond'] : []),
   ];
@@ -116,7 +118,7 @@ test('the user attaches a volume, the guest writes to it, and the graphs show th
     const { samples } = await request(page, 'GET', `/compute/v2.1/servers/${id}/shoal-usage`);
     return figures.every((name) => samples.some((sample) => sample[name] > 0));
   });
-  await page.locator('.chart canvas').nth(3).waitFor();
+  await page.locator('.chart canvas').nth(5).waitFor();
   t.deepEqual(await inspect(page, 'server overview'), []);
 });
 

@@ -135,6 +135,11 @@ export const fakeHypervisor = (
         each.id === diskId ? { ...each, source: { ...each.source, sizeBytes } } : each;
       if (isLive) machine.definition = { ...definition, disks: definition.disks.map(grown) };
     },
+    async limitDisks(id, diskLimits) {
+      const { machine, definition } = defined(id);
+      if (definition.diskLimits || Object.keys(diskLimits).length > 0)
+        machine.definition = { ...definition, diskLimits };
+    },
     fillDisk: async (id) => fake.onStep?.('fill', id),
     async *readDiskFile(id, diskId) {
       yield Buffer.from(defined(id).machine.files[diskId]);
@@ -218,7 +223,12 @@ export const fakeHypervisor = (
       machine.files = Object.fromEntries(
         local.map(({ id, copyOf }) => [id, machine.files[id] ?? machine.files[copyOf] ?? '']),
       );
-      machine.definition = { ...rest, hasConfigDrive: machine.drive !== '' };
+      const { diskLimits } = known?.definition ?? {};
+      machine.definition = {
+        ...rest,
+        hasConfigDrive: machine.drive !== '',
+        ...(diskLimits && { diskLimits }),
+      };
       machine.definition.diskNames = namesAtStart(machine.definition, spec.diskOrder);
       return machine.definition;
     },

@@ -59,3 +59,34 @@ test('usage: a machine that has stopped shows its past, and then says why there 
   t.is((await after(5_000, null)).length, 1);
   await t.throwsAsync(after(3_600_000), { message: 'not running' });
 });
+
+test('usage: latency is the mean of the requests that ended, and steal a share of the time', async (t) => {
+  const { machine, history, after } = openMachine();
+  const waits = (stealSeconds, count, seconds) => ({
+    waits: {
+      stealSeconds,
+      disk: {
+        read: { count, seconds },
+        write: { count: 3, seconds: 1 },
+        flush: { count: count / 2, seconds },
+      },
+    },
+  });
+  await after(0, waits(1, 100, 1));
+  const [sample] = await after(10_000, waits(2.5, 300, 1.5));
+  t.like(sample, {
+    cpuStealPercent: 15,
+    diskReadLatencyMs: 2.5,
+    diskWriteLatencyMs: null,
+    diskFlushLatencyMs: 5,
+  });
+  t.deepEqual(history.latest(), sample);
+  t.like(
+    (await after(10_000, waits(0, 400, 0.1)))[1],
+    { cpuStealPercent: null, diskReadLatencyMs: null },
+    'after a reboot',
+  );
+  t.false('cpuStealPercent' in (await after(10_000, {}))[2], 'a host has neither');
+  machine.nowMs += 60_000;
+  t.is(history.latest(), undefined);
+});

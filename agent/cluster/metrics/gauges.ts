@@ -1,7 +1,8 @@
 /** The state of this host as gauges. They are read at each scrape from local state, so they need no quorum. */
 import { statfs } from 'node:fs/promises';
 import { Gauge, type Registry } from 'prom-client';
-import { GiB, MiB } from '../../../proto/units.ts';
+import type { UsageSample } from '../../../proto/rest/usage.ts';
+import { GiB, MiB, secondMs } from '../../../proto/units.ts';
 import type { MemberState, Members, Vitals } from '../../membership/port.ts';
 import type { LayoutDescription } from '../../ring/layout-report.ts';
 import type { HostState } from '../host-state.ts';
@@ -16,6 +17,8 @@ export interface Snapshot {
   readonly state: HostState;
   readonly chunks: { readonly usedBytes: number; readonly freeBytes: number };
   readonly compute: Omit<Vitals, 'atMs' | 'storageUsedBytes' | 'storageFreeBytes'>;
+  /** The newest sample of each server that runs here. */
+  readonly servers: readonly UsageSample[];
   /** The data directory and the chunk directories. */
   readonly directories: readonly string[];
 }
@@ -53,6 +56,25 @@ const diskBytes =
     return bytes;
   };
 
+/** The figure that this share of the servers do not exceed. 0 if no server has one. */
+const overServers = ({ servers }: Snapshot, name: keyof UsageSample, share: number): number => {
+  const figures = servers.flatMap((sample) => sample[name] ?? []).sort((a, b) => a - b);
+  return figures[Math.ceil(share * figures.length) - 1] ?? 0;
+};
+
+const diskLatency =
+  (share: number) =>
+  (snapshot: Snapshot): ByLabel => ({
+    read: overServers(snapshot, 'diskReadLatencyMs', share) / secondMs,
+    write: overServers(snapshot, 'diskWriteLatencyMs', share) / secondMs,
+    flush: overServers(snapshot, 'diskFlushLatencyMs', share) / secondMs,
+  });
+
+const cpuSteal =
+  (share: number) =>
+  (snapshot: Snapshot): number =>
+    overServers(snapshot, 'cpuStealPercent', share) / 100;
+
 export const gauges: Readonly<Record<string, Definition>> = {
   shoal_build_info: gaugeBy('version', 'Always 1.', ({ version }) => ({ [version]: 1 })),
   shoal_ready: gauge('1 if the host passes the readiness check.', ({ isReady }) => isReady),
@@ -89,6 +111,21 @@ export const gauges: Readonly<Record<string, Definition>> = {
   shoal_chunks_used_bytes: gauge('Space that chunks take.', ({ chunks }) => chunks.usedBytes),
   shoal_chunks_free_bytes: gauge('Space that chunks may still take.', ({ chunks }) => chunks.freeBytes),
   shoal_servers: gauge('Servers on this host.', ({ compute }) => compute.machines),
+  shoal_server_disk_latency_median_seconds: gaugeBy(
+    'operation',
+    "Mean time of a disk request as guests see it, for the median of this host's servers.",
+    diskLatency(0.5),
+  ),
+  shoal_server_disk_latency_max_seconds: gaugeBy(
+    'operation',
+    'The same for the slowest server.',
+    diskLatency(1),
+  ),
+  shoal_server_cpu_steal_median_ratio: gauge(
+    "Share of the time in which vCPUs waited for the host, for the median of this host's servers.",
+    cpuSteal(0.5),
+  ),
+  shoal_server_cpu_steal_max_ratio: gauge('The same for the server that waited most.', cpuSteal(1)),
   shoal_compute_vcpus: gaugeBy('kind', 'Virtual CPUs for servers: total and claimed.', ({ compute }) => ({
     total: compute.vcpusTotal,
     claimed: compute.vcpusClaimed,

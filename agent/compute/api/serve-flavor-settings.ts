@@ -4,6 +4,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import type { Call } from '../../http/frame.ts';
 import { principalOf } from '../../http/port.ts';
+import { checkFlavorLimits } from '../disk/flavor-limits.ts';
 import { extraSpecsMax } from '../limits.ts';
 import type { Flavor } from '../records.ts';
 import { type Context, param, requireProject, type Serve } from './context.ts';
@@ -44,6 +45,7 @@ const addSpecs = async (
   for (const [key, value] of specs) checkExtraSpec(key, value, version);
   await change(context, request, (flavor) => {
     const extraSpecs = { ...flavor.extraSpecs, ...Object.fromEntries(specs) };
+    checkFlavorLimits(extraSpecs, Object.fromEntries(specs));
     if (Object.keys(extraSpecs).length > extraSpecsMax)
       throw new ShoalError('BAD_REQUEST', `A flavor can have at most ${extraSpecsMax} extra specs.`);
     return { extraSpecs };

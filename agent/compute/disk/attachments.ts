@@ -86,6 +86,7 @@ export const reportAttachments = ({
   rename: ({ id }, { volumeId, device }) => volumes.attachments.rename(volumeId, id, device),
   release: ({ id }, { volumeId }) => volumes.attachments.detach(volumeId, id),
   isHeld: ({ id }, { volumeId }) => volumes.attachments.isHeld(volumeId, id),
+  limitsOf: ({ volumeId }) => volumes.limitsOf(volumeId),
 });
 
 /**

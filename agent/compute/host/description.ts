@@ -13,6 +13,7 @@
  */
 
 import { GiB } from '../../../proto/units.ts';
+import type { IoLimits } from '../../disk/io-limits.ts';
 import type { DiskNames, DriverName } from '../../hypervisor/port.ts';
 
 /** What a disk holds when the host creates it. */
@@ -69,6 +70,8 @@ export interface VolumeAttachments {
   release(server: { readonly id: string }, disk: VolumeDisk): Promise<void>;
   /** False after a forced detach. */
   isHeld(server: { readonly id: string }, disk: VolumeDisk): Promise<boolean>;
+  /** What the QoS specs of the volume's type allow now. */
+  limitsOf(disk: VolumeDisk): Promise<IoLimits>;
 }
 
 /** A move to another host that is under way. Only the code in `move/` changes it. */

@@ -31,6 +31,7 @@ import {
   syncLiveDisks,
   undoAttaching,
 } from './machine-disks.ts';
+import { syncLimits } from './machine-limits.ts';
 import { bindPorts, hasFabric, nicOf, syncNics } from './machine-nics.ts';
 
 export interface MachineParts extends InstanceParts, DiskParts {
@@ -176,6 +177,7 @@ export const openMachines = (parts: MachineParts): Machines => {
     async start(seen, signal) {
       const server = await prepare(seen, signal);
       await syncNics(parts, server, signal);
+      await syncLimits(parts, server);
       await exportDisks(parts, server);
       signal.throwIfAborted();
       await hypervisor.setPower(server.id, 'running');
@@ -184,6 +186,10 @@ export const openMachines = (parts: MachineParts): Machines => {
       const power = await hypervisor.power(server.id);
       if (power === 'stopped') await releaseExports(parts, server.id);
       if (power === 'stopped' && !server.ownDevices) await recordDiskNames(parts, server);
+      if (power === 'running' || power === 'paused')
+        await syncLimits(parts, server).catch((error: unknown) =>
+          parts.runtime.log.warn('cannot limit the disks of a server', { server: server.id, error }),
+        );
       await syncNics(parts, server, signal);
       if (power === 'running' || power === 'paused') await syncLiveDisks(parts, server, signal);
       else if (server.vmState === 'error') await syncIdleVolumes(parts, server, signal);

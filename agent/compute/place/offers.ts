@@ -5,6 +5,7 @@ import { driverNameOf, driverNames, isRemote, kinds } from '../../hypervisor/kin
 import type { DriverName } from '../../hypervisor/port.ts';
 import type { DriverOffer, Member, Members } from '../../membership/port.ts';
 import type { NetworkRecord } from '../../network/records.ts';
+import { flavorLimitsOf } from '../disk/flavor-limits.ts';
 import type { Server } from '../records.ts';
 
 type Properties = Readonly<Record<string, string>>;
@@ -26,6 +27,7 @@ export const machineNeedsOf = ({
   flavor,
 }: Pick<Server, 'disks' | 'hardware' | 'flavor'>): string[] => [
   ...(flavor.vcpus > 1 ? ['smp'] : []),
+  ...(Object.keys(flavorLimitsOf(flavor.extraSpecs)).length > 0 ? ['diskLimits'] : []),
   ...hardwareFeaturesOf(hardware),
   ...disks.flatMap((disk) => {
     if (disk.storage !== 'local') return 'nbd';

@@ -37,6 +37,7 @@ const redefined = (known: QemuDefinition | undefined, spec: MachineSpec): QemuDe
       diskNames: namesAtStart(machine, diskOrder),
       slots: known?.slots.map((id) => (spec.nics.some((nic) => nic.id === id) ? id : null)) ?? [],
       ...(known && { files: known.files }),
+      ...(known?.diskLimits && { diskLimits: known.diskLimits }),
     }),
   );
 };

@@ -4,7 +4,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import { KiB } from '../../../proto/units.ts';
 import { tapName } from '../../network/fabric/plan/host-view.ts';
 import { findMachineProcess } from '../machine-process.ts';
-import type { Diagnostics, Nic, Traffic } from '../port.ts';
+import type { Diagnostics, Nic, Requests, Traffic } from '../port.ts';
 import { slotIds } from './components.ts';
 import { type Machine, requireDefinition } from './machine.ts';
 import { slotOf } from './slots.ts';
@@ -12,10 +12,17 @@ import { slotOf } from './slots.ts';
 /** Linux reports times in /proc in hundredths of a second. */
 const ticksPerSecond = 100;
 
+type Operation = 'rd' | 'wr' | 'flush';
+
 interface BlockStats {
   readonly 'node-name'?: string;
   readonly stats: Readonly<
-    Record<`${'rd' | 'wr'}_${'bytes' | 'operations'}` | `failed_${'rd' | 'wr'}_operations`, number>
+    Record<
+      | `${Operation}_${'operations' | 'total_time_ns'}`
+      | `${'rd' | 'wr'}_bytes`
+      | `failed_${'rd' | 'wr'}_operations`,
+      number
+    >
   >;
 }
 
@@ -25,6 +32,18 @@ const statFields = async (path: string): Promise<(field: number) => number> => {
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
   return (field) => Number(fields[field - 3]);
 };
+
+/** The second figure is the time that a thread has waited on a run queue. Some kernels do not count it. */
+const stealOf = async (threads: readonly string[]): Promise<Pick<Diagnostics, 'stealSeconds'>> =>
+  Promise.all(threads.map((path) => readFile(`/proc/${path}/schedstat`, 'utf8'))).then(
+    (texts) => ({ stealSeconds: texts.map((text) => Number(text.split(' ')[1]) / 1e9) }),
+    () => ({}),
+  );
+
+const requestsOf = (blocks: readonly BlockStats[], operation: Operation): Requests => ({
+  count: blocks.reduce((sum, { stats }) => sum + stats[`${operation}_operations`], 0),
+  seconds: blocks.reduce((sum, { stats }) => sum + stats[`${operation}_total_time_ns`], 0) / 1e9,
+});
 
 /** QEMU runs in the network namespace of its taps. What a tap receives, the guest has sent. */
 const nicTraffic = async (pid: number, nics: readonly Nic[]): Promise<NonNullable<Diagnostics['nics']>> => {
@@ -49,14 +68,19 @@ export const diagnose = async (machine: Machine): Promise<Diagnostics> => {
   if (!found) throw new ShoalError('CONFLICT', `Machine ${machine.id} is not running`);
   const cpus = (await machine.qemu.execute('query-cpus-fast')) as { readonly 'thread-id': number }[];
   const blocks = (await machine.qemu.execute('query-blockstats')) as BlockStats[];
-  const threads = await Promise.all(
-    cpus.map((cpu) => statFields(`${found.pid}/task/${Number(cpu['thread-id'])}`)),
-  );
+  const paths = cpus.map((cpu) => `${found.pid}/task/${Number(cpu['thread-id'])}`);
+  const threads = await Promise.all(paths.map(statFields));
   const [own, uptime] = [await statFields(String(found.pid)), await readFile('/proc/uptime', 'utf8')];
   return {
     uptimeSeconds: Math.floor(Number.parseFloat(uptime) - own(22) / ticksPerSecond),
     residentMiB: Math.round((own(24) * 4) / KiB),
     cpuSeconds: threads.map((field) => (field(14) + field(15)) / ticksPerSecond),
+    ...(await stealOf(paths)),
+    diskRequests: {
+      read: requestsOf(blocks, 'rd'),
+      write: requestsOf(blocks, 'wr'),
+      flush: requestsOf(blocks, 'flush'),
+    },
     nics: await nicTraffic(found.pid, definition.nics),
     disks: definition.disks.flatMap((disk) => {
       const stats = blocks.find(

@@ -38,6 +38,7 @@ import { powerOf, setPower } from './power.ts';
 import { probeQemu } from './probe.ts';
 import { copyDisk, restore, suspend } from './saved-state.ts';
 import { devicesMax } from './slots.ts';
+import { limitDisks } from './throttle.ts';
 
 const capabilitiesOf = ({ fabric }: DriverParts): Capabilities => ({
   diskSources: ['image', 'blank', 'nbd'],
@@ -153,6 +154,7 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
     detach: (id, deviceId, signal) => locks.run(id, () => detach(machineOf(id), deviceId, signal)),
     diskSocket: async (id, diskId) => diskSocket(machineOf(id), diskId),
     growDisk: (id, diskId, sizeBytes) => locks.run(id, () => growDisk(machineOf(id), diskId, sizeBytes)),
+    limitDisks: (id, limits) => locks.run(id, () => limitDisks(machineOf(id), limits)),
     fillDisk: (id, diskId, content, signal) =>
       locks.run(id, () => fillDisk(machineOf(id), diskId, content, signal)),
     readDiskFile: (id, diskId) => readDiskFile(machineOf(id), diskId),

@@ -10,6 +10,7 @@ import { createDisk } from './local-disks.ts';
 import { type Machine, prepareDevice, releaseDevice, requireDefinition } from './machine.ts';
 import { powerOf } from './power.ts';
 import { slotOf } from './slots.ts';
+import { applyLimits } from './throttle.ts';
 
 /** Whether a guest is running or paused. Throws CONFLICT if its process is too old for hot-plug and consoles. */
 export const hasLiveGuest = async (machine: Machine): Promise<boolean> => {
@@ -72,6 +73,7 @@ const plugIn = async (machine: Machine, definition: QemuDefinition, device: Devi
   try {
     for (const { command } of await prepareDevice(machine, definition, device))
       await machine.qemu.execute(...command);
+    await applyLimits(machine, definition);
     await machine.qemu.relayFrames(definition);
   } catch (error) {
     await clearSlot(machine, slotOf(definition, device)).catch(() => undefined);

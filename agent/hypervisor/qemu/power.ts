@@ -16,6 +16,7 @@ import { prepareFirmware } from './boot.ts';
 import { baseFilesOf, type Component } from './components.ts';
 import type { QemuDefinition } from './definition.ts';
 import { grant, type Machine, prepareDevice, requireDefinition } from './machine.ts';
+import { applyLimits } from './throttle.ts';
 
 /** QEMU's run states (qapi/run-state.json). In any other state the machine runs or is about to. */
 const powerOfState: ReadonlyMap<string, Power> = new Map([
@@ -109,7 +110,10 @@ export const start = async (
   while (clock.monotonicMs() < endMs) {
     // The process found may be one that an earlier agent launched just before it died. Ours then exits.
     const found = await findMachineProcess(folder, id);
-    if (found && (await qemu.execute('query-status').catch(() => false))) return qemu.relayFrames(definition);
+    if (found && (await qemu.execute('query-status').catch(() => false))) {
+      await applyLimits(machine, definition);
+      return qemu.relayFrames(definition);
+    }
     if (!found && (child.exitCode !== null || child.signalCode !== null)) break;
     await timers.sleep(processPollMs);
   }

@@ -18,5 +18,6 @@ export const listFields = {
   }),
   transfer: fieldsNamed('id name volume_id created_at', v1Names),
   message: fieldsNamed('id resource_uuid resource_type event_id request_id message_level created_at'),
+  qos_specs: fieldsNamed('id name consumer created_at'),
   volume_type: fieldsNamed('id name description extra_specs created_at'),
 };

@@ -21,6 +21,7 @@ const extensions = Object.entries({
   backups: 'Backups',
   'os-extended-snapshot-attributes': 'ExtendedSnapshotAttributes',
   'os-hosts': 'Hosts',
+  'qos-specs': 'Qos_specs_manage',
   'os-quota-class-sets': 'QuotaClasses',
   'os-quota-sets': 'Quotas',
   'scheduler-stats': 'SchedulerStats',
@@ -176,16 +177,9 @@ export const serveCloud = (serve: Serve): void => {
     },
   }));
 
-  for (const collection of [
-    'groups',
-    'group_types',
-    'group_snapshots',
-    'consistencygroups',
-    'cgsnapshots',
-    'qos-specs',
-  ]) {
+  for (const collection of ['groups', 'group_types', 'group_snapshots', 'consistencygroups', 'cgsnapshots']) {
     const { lists, create } = absentRoutes(collection);
-    for (const route of lists) serve(route, async () => ({ body: { [collection.replace('-', '_')]: [] } }));
+    for (const route of lists) serve(route, async () => ({ body: { [collection]: [] } }));
     serve(create, () => Promise.reject(unsupported(`Creating ${collection}`)));
   }
 };

@@ -45,7 +45,7 @@ const createdView = (call: Call, type: TypeRecord): Json => ({
 
 const fullView = (call: Call, type: TypeRecord): Json => ({
   ...createdView(call, type),
-  ...(call.caller.isAdmin && { qos_specs_id: null }),
+  ...(call.caller.isAdmin && { qos_specs_id: type.qosId ?? null }),
 });
 
 const typeOf = ({ reader, caller, id }: Call): Promise<TypeRecord> =>

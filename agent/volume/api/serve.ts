@@ -15,6 +15,7 @@ import { serveAttachments } from './serve-attachments.ts';
 import { serveBackups } from './serve-backups.ts';
 import { serveCloud } from './serve-cloud.ts';
 import { serveMetadata } from './serve-metadata.ts';
+import { serveQos } from './serve-qos.ts';
 import { serveQuotas } from './serve-quotas.ts';
 import { serveSnapshots } from './serve-snapshots.ts';
 import { serveTransfers } from './serve-transfers.ts';
@@ -93,6 +94,7 @@ export const serveVolumeApi = (http: ApiServer, { journal, ...context }: ApiPart
   serveAttachments(serve);
   serveTransfers(serve);
   serveTypes(serve);
+  serveQos(serve);
   serveQuotas(serve);
   serveCloud(serve);
 };

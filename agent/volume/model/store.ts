@@ -13,6 +13,7 @@ const tableNames = [
   'backup',
   'type',
   'default-type',
+  'qos',
   'message',
   'job',
   'quota',

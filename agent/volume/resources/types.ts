@@ -45,6 +45,10 @@ export const allTypes = async (reader: Reader): Promise<TypeRecord[]> => {
   return stored.some(({ id }) => id === builtInType.id) ? stored : [builtInType, ...stored];
 };
 
+/** Undefined for the built-in type until it is changed. */
+export const findType = (reader: Reader, id: string): Promise<TypeRecord | undefined> =>
+  reader.get(typeKey(id));
+
 export const isOpenTo = (type: TypeRecord, projectId: string): boolean =>
   type.isPublic || type.projectIds.includes(projectId);
 

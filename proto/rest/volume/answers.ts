@@ -123,6 +123,8 @@ export const VolumeType = Type.Object({
   extra_specs: Dictionary,
   ...optional({ 'os-volume-type-access:is_public': Bool, qos_specs_id: StrOrNull }),
 });
+export const QosSpecs = Type.Object({ ...each(Str, 'id', 'name', 'consumer'), specs: Dictionary });
+export const QosAssociation = Type.Object(each(Str, 'association_type', 'id', 'name'));
 export const TypeAccess = Type.Object(each(Str, 'project_id', 'volume_type_id'));
 
 /** It also has three quotas for each volume type, such as `volumes_NAME`. */

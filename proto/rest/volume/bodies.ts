@@ -144,6 +144,17 @@ export const UpdateType = wrapped('volume_type', {
   description: Maybe(Text),
   is_public: Maybe(Flag),
 });
+const QosKeys = Type.Record(
+  Type.String({ pattern: '^[\\w.:\\- /]{1,255}$' }),
+  Type.Union([Text, Type.Number(), Type.Null()]),
+  Strict,
+);
+export const CreateQos = Type.Object(
+  { qos_specs: Type.Intersect([Type.Object({ name: Text }), QosKeys]) },
+  Strict,
+);
+export const SetQosKeys = Type.Object({ qos_specs: QosKeys }, Strict);
+export const UnsetQosKeys = Type.Object({ keys: Type.Array(Id, { uniqueItems: true }) }, Strict);
 export const SetDefaultType = wrapped('default_type', { volume_type: Id });
 
 const Limits = Type.Record(Type.String(), Type.Unknown());

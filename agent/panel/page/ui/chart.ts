@@ -6,8 +6,8 @@ import { type Children, html, loadStyles } from './html.ts';
 await loadStyles('/panel/lib/uPlot.min.css');
 
 const heightPx = 170;
-/** Both have enough contrast on the light and the dark background, and differ for colour-blind eyes. */
-const colors = ['#14958c', '#c9711a'];
+/** All have enough contrast on the light and the dark background, and differ for colour-blind eyes. */
+const colors = ['#14958c', '#c9711a', '#8a6fdf'];
 const gridColor = '#88888826';
 
 export interface ChartProps {
@@ -17,6 +17,8 @@ export interface ChartProps {
   /** The axis reaches at least this high, so that noise does not look like load. */
   readonly topMin: number;
   readonly isBytes?: boolean;
+  /** Many values are missing, so each is also drawn as a point. */
+  readonly isSparse?: boolean;
   format(value: number): string;
 }
 
@@ -26,7 +28,10 @@ const clock = (seconds: number, hasSeconds: boolean): string =>
     hour12: false,
   });
 
-const optionsOf = ({ series, topMin, isBytes, format }: ChartProps, box: HTMLElement): UPlot.Options => {
+const optionsOf = (
+  { series, topMin, isBytes, isSparse, format }: ChartProps,
+  box: HTMLElement,
+): UPlot.Options => {
   const axis = {
     stroke: () => getComputedStyle(box).color,
     font: `11px ${getComputedStyle(box).fontFamily}`,
@@ -60,7 +65,7 @@ const optionsOf = ({ series, topMin, isBytes, format }: ChartProps, box: HTMLEle
           stroke: colors[at] ?? '',
           fill: `${colors[at]}22`,
           width: 1.5,
-          points: { show: (plot) => plot.data[0].length < 3 },
+          points: { show: (plot) => isSparse || plot.data[0].length < 3 },
           value(plot, value, index, hovered) {
             const shown = hovered === null ? plot.data[index]?.at(-1) : value;
             return typeof shown === 'number' ? format(shown) : '–';

@@ -1,4 +1,4 @@
-/** The CPU, memory, disk and network graphs of a server or a host. */
+/** The CPU, memory, disk and network graphs of a server or a host, and what a server waits for. */
 import type { UsageSample } from '../../../../proto/rest/usage.ts';
 import { bytes } from './format.ts';
 import { type Children, element, html } from './html.ts';
@@ -19,17 +19,26 @@ const charts = (
   const timesMs = samples.map(({ atMs }) => atMs);
   const line = (label: string, name: keyof UsageSample) => ({
     label,
-    values: samples.map((each) => each[name]),
+    values: samples.map((each) => each[name] ?? null),
   });
   const percent = (value: number): string => `${Math.round(value)}%`;
   const disk = [line('Read', 'diskReadBytesPerSecond'), line('Written', 'diskWrittenBytesPerSecond')];
   const network = [line('Received', 'receivedBytesPerSecond'), line('Sent', 'sentBytesPerSecond')];
   const memory = [line(memoryLabel, 'memoryBytes')];
+  const isServer = samples.some(({ cpuStealPercent }) => cpuStealPercent !== undefined);
+  const latency = [
+    line('Read', 'diskReadLatencyMs'),
+    line('Write', 'diskWriteLatencyMs'),
+    line('Flush', 'diskFlushLatencyMs'),
+  ];
+  const milliseconds = (value: number): string => `${Number(value.toPrecision(3))} ms`;
   return html`<div class="columns">
     ${chart({ title: 'CPU', timesMs, series: [line('Busy', 'cpuPercent')], topMin: 100, format: percent })}
     ${chart({ title: 'Memory', timesMs, series: memory, topMin: memoryBytes, isBytes: true, format: bytes })}
     ${chart({ title: 'Disk', timesMs, series: disk, ...rate })}
     ${chart({ title: 'Network', timesMs, series: network, ...rate })}
+    ${isServer && chart({ title: 'CPU steal', timesMs, series: [line('Waiting for the host', 'cpuStealPercent')], topMin: 10, format: percent })}
+    ${isServer && chart({ title: 'Disk latency', timesMs, series: latency, topMin: 5, isSparse: true, format: milliseconds })}
   </div>`;
 };
 
