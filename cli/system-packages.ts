@@ -1,7 +1,7 @@
 /**
  * The Debian packages that shoal needs and npm cannot install. `system-packages.json` is the only list of them:
  * `runtime` for a host, `guest` to build the test guest, `test` for the test suites, `slow` for those that `npm test` leaves out,
- * and `hypervisors` and `conformance` for the npm scripts of those names.
+ * `hypervisors` and `conformance` for the npm scripts of those names, and `ceph` for benchmarks with `--against ceph`.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -12,7 +12,7 @@ import list from './system-packages.json' with { type: 'json' };
 export type Packages = Readonly<Record<string, string>>;
 
 export const systemPackages: Readonly<
-  Record<'runtime' | 'guest' | 'test' | 'slow' | 'hypervisors' | 'conformance', Packages>
+  Record<'runtime' | 'guest' | 'test' | 'slow' | 'hypervisors' | 'conformance' | 'ceph', Packages>
 > = list;
 
 /** On Debian the sbin folders are only on root's PATH. */

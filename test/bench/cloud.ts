@@ -6,7 +6,7 @@ import { parseEnv } from 'node:util';
 import { Pool } from 'undici';
 import { startCloud as startDevCluster } from '../e2e/cloud.ts';
 import { cpuSecondsOf, residentBytesOf } from './cluster.ts';
-import { signS3 } from './s3-sign.ts';
+import { type S3Key, signS3 } from './s3-sign.ts';
 
 export interface Cloud extends AsyncDisposable {
   /** The dev cluster's data directory. */
@@ -53,7 +53,7 @@ const memoryMiBOf = async (pid: number): Promise<number> => {
 /** Of all threads of a process, or of one: `PID/task/TID`. */
 const cpuMsOf = async (pid): Promise<number> => 1_000 * (await cpuSecondsOf(pid));
 
-const requester =
+export const requester =
   (
     pool: Pool,
     asked: (method: string, path: string) => { path: string; headers: Record<string, string> },
@@ -76,6 +76,12 @@ const requester =
       throw new Error(`${method} ${target}: ${statusCode} ${text.slice(0, 500)}`);
     return length;
   };
+
+export const s3Requester = (pool: Pool, host: string, key: S3Key): Request =>
+  requester(pool, (method, target) => {
+    const [path = '', query = ''] = target.split('?');
+    return { path: target, headers: signS3(key, { method, host, path, query }) };
+  });
 
 export const startCloud = async (hosts = 3): Promise<Cloud> => {
   const cluster = await startDevCluster(hosts);
@@ -106,10 +112,7 @@ export const startCloud = async (hosts = 3): Promise<Cloud> => {
         path: `${pathname}${path}`,
         headers: { 'x-auth-token': token },
       })),
-      requestS3: requester(s3Pool, (method, target) => {
-        const [path = '', query = ''] = target.split('?');
-        return { path: target, headers: signS3(key, { method, host: s3.host, path, query }) };
-      }),
+      requestS3: s3Requester(s3Pool, s3.host, key),
       async operator(path, change) {
         const answer = await fetch(`${origin}/cluster${path}`, {
           method: change?.method ?? 'GET',

@@ -24,7 +24,8 @@ export interface Cluster extends AsyncDisposable {
 /** Linux counts in hundredths of a second. */
 const ticksPerSecond = 100;
 
-export const cpuSecondsOf = async (pid: number): Promise<number> => {
+/** Of all threads of a process, or of one: `PID/task/TID`. */
+export const cpuSecondsOf = async (pid: number | string): Promise<number> => {
   const stat = await readFile(`/proc/${pid}/stat`, 'utf8');
   // The second field is the program's name in brackets and may hold blanks.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');

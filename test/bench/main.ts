@@ -5,6 +5,7 @@
 
 import { parseArgs } from 'node:util';
 import { benchBoot } from './boot.ts';
+import { requireCeph } from './ceph.ts';
 import { benchChunk } from './chunk.ts';
 import { benchCrowd } from './crowd.ts';
 import { benchFailover } from './failover.ts';
@@ -29,7 +30,7 @@ import { benchRows } from './rows.ts';
 import { benchServers } from './servers.ts';
 import { sized } from './size.ts';
 import { benchTenants } from './tenants.ts';
-import { benchVolume } from './volume.ts';
+import { benchVolume, volumeCases } from './volume.ts';
 
 export interface BenchOptions {
   /** Of the crowd. */
@@ -40,6 +41,12 @@ export interface BenchOptions {
   readonly idle: boolean;
   /** How long each case runs. */
   readonly seconds: number;
+  /** `volume`, `object` and `s3` also measure Ceph. */
+  readonly againstCeph: boolean;
+  /** Of `volume`: what it runs, the size of the disk of `jobs`, and how long that is overwritten at random. */
+  readonly cases: readonly string[];
+  readonly sizeMiB: number;
+  readonly agingSeconds: number;
   /** Use the smallest sizes: see `size.ts`. */
   readonly tiny: boolean;
 }
@@ -98,17 +105,21 @@ const benches: Readonly<Record<string, Bench>> = {
   servers: { about: 'creating and listing up to 1,000 servers, on a fake hypervisor', run: benchServers },
   table: { about: 'rows written, read and listed on three hosts', run: benchRows },
   tenants: { about: "a project's lists, alone and beside 10,000 resources of each kind", run: benchTenants },
-  volume: { about: 'fio on a replicated disk of three hosts, beside qemu-nbd', run: benchVolume },
+  volume: { about: 'fio on replicated disks of three hosts, pauses and memory', run: benchVolume },
 };
 
 const usage = (): string =>
   [
     'Usage: npm run bench -- NAME [--seconds N] [--members N]',
     ...Object.entries(benches).map(([name, { about }]) => `  ${name.padEnd(8)} ${about}`),
-    '  --seconds N  how long each case runs, default 5',
+    '  --seconds N  how long each case runs, default 5, and 20 for `volume`',
     '  --members N  how large the crowd is, default 1,000',
     '  --hosts N,N  the cluster sizes of `hosts`, from 3 to 250, default 3,16,48',
     '  --idle       `hosts` leaves out the restart and the loss of a zone',
+    '  --against ceph  `volume`, `object` and `s3` also start Ceph, and print its figures and the ratio',
+    `  --case A,B   the cases of \`volume\`, default all: ${volumeCases.join(', ')}`,
+    '  --size MIB   the disk of the case `jobs`, default 6144',
+    '  --aging N    seconds for which that disk is overwritten at random, default 120',
     '  --tiny       the smallest sizes, to check that the benchmark runs',
     '  --list       print the names of all benchmarks',
   ].join('\n');
@@ -116,7 +127,11 @@ const usage = (): string =>
 const { positionals, values } = parseArgs({
   allowPositionals: true,
   options: {
-    seconds: { type: 'string', default: sized('5', '0.2') },
+    seconds: { type: 'string' },
+    against: { type: 'string' },
+    case: { type: 'string', default: volumeCases.join() },
+    size: { type: 'string', default: sized('6144', '8') },
+    aging: { type: 'string', default: sized('120', '0.2') },
     members: { type: 'string', default: sized('1000', '3') },
     hosts: { type: 'string', default: sized('3,16,48', '3') },
     idle: { type: 'boolean', default: false },
@@ -127,14 +142,22 @@ const { positionals, values } = parseArgs({
 });
 const [name, ...rest] = positionals;
 const bench = name === undefined || !Object.hasOwn(benches, name) ? undefined : benches[name];
-const seconds = Number(values.seconds);
+const seconds = Number(values.seconds ?? sized(name === 'volume' ? 20 : 5, 0.2));
 const members = Number(values.members);
 const hosts = values.hosts.split(',').map(Number);
 const areSizes = hosts.every((size) => Number.isInteger(size) && size >= 3 && size <= 250);
+const [cases, sizeMiB, agingSeconds] = [values.case.split(','), Number(values.size), Number(values.aging)];
+const againstCeph = values.against === 'ceph' && ['volume', 'object', 's3'].includes(name ?? '');
+const areKnown = cases.every((each) => volumeCases.includes(each)) && (againstCeph || !values.against);
+const arePositive = [seconds, members, sizeMiB, agingSeconds].every((value) => value > 0);
 
 if (values.help) console.log(usage());
 else if (values.list) console.log(Object.keys(benches).join('\n'));
-else if (!bench || rest.length > 0 || !(seconds > 0) || !(members > 0) || !areSizes) {
+else if (!bench || rest.length > 0 || !arePositive || !areSizes || !areKnown) {
   console.error(usage());
   process.exitCode = 2;
-} else await bench.run({ seconds, members, hosts, idle: values.idle, tiny: values.tiny });
+} else {
+  if (againstCeph) requireCeph();
+  const { idle, tiny } = values;
+  await bench.run({ seconds, members, hosts, idle, tiny, againstCeph, cases, sizeMiB, agingSeconds });
+}

@@ -9,8 +9,10 @@
  * What is deleted was put before, 64 of each size (16 of the largest), so that case ends when they are gone.
  */
 
+import { Pool } from 'undici';
 import { KiB, MiB } from '../../proto/units.ts';
-import { type Request, startCloud } from './cloud.ts';
+import { startCeph } from './ceph.ts';
+import { type Request, requester, s3Requester, startCloud } from './cloud.ts';
 import { distinctBytes } from './distinct-bytes.ts';
 import { type Limits, measureLimits, printLimits } from './limits.ts';
 import type { BenchOptions } from './main.ts';
@@ -165,40 +167,59 @@ const benchList = async (door: Door, seconds: number): Promise<Row[]> => {
   return rows;
 };
 
-const benchDoor = async (
-  doorOf: (cloud: Awaited<ReturnType<typeof startCloud>>) => Door,
-  seconds: number,
-): Promise<void> => {
-  const limits = await measureLimits(limitSeconds);
-  printLimits(limits);
-  await using cloud = await startCloud();
-  const door = doorOf(cloud);
+const lists = {
+  swift: (container: string) => `${container}?format=json&limit=${namesListed}`,
+  s3: (container: string) => `${container}?list-type=2&max-keys=${namesListed}`,
+};
+type Api = keyof typeof lists;
+
+const benchDoor = async (door: Door, limits: Limits, seconds: number): Promise<Row[]> => {
   const rows: Row[] = await benchList(door, seconds);
   for (const name of Object.keys(sizes) as (keyof typeof sizes)[])
     rows.push(...(await benchSize(door, limits, name, seconds)));
-  console.log();
-  printTable(
-    ['method', 'size', 'in flight', 'MB/s', 'ops/s', 'median ms', 'CPU ms', 'limit', 'of limit'],
-    rows,
+  return rows;
+};
+
+const onShoal = async (api: Api, limits: Limits, seconds: number): Promise<Row[]> => {
+  await using cloud = await startCloud();
+  const request = api === 's3' ? cloud.requestS3 : cloud.request;
+  return await benchDoor({ request, cpuMs: cloud.cpuMs, list: lists[api] }, limits, seconds);
+};
+
+const onCeph = async (api: Api, limits: Limits, seconds: number): Promise<Row[]> => {
+  await using ceph = await startCeph();
+  const { url, key, swiftUser } = await ceph.startGateway();
+  const login = await fetch(`${url}/auth/1.0`, {
+    headers: { 'x-auth-user': swiftUser, 'x-auth-key': key.secret },
+  });
+  const headers = { 'x-auth-token': login.headers.get('x-auth-token') ?? '' };
+  const pool = new Pool(url, { connections: 64, pipelining: 1 });
+  const request =
+    api === 's3'
+      ? s3Requester(pool, new URL(url).host, key)
+      : requester(pool, (_method, path) => ({ path: `/swift/v1${path}`, headers }));
+  return await benchDoor({ request, cpuMs: ceph.cpuMs, list: lists[api] }, limits, seconds).finally(() =>
+    pool.destroy(),
   );
 };
 
-export const benchObject = ({ seconds }: BenchOptions): Promise<void> =>
-  benchDoor(
-    ({ request, cpuMs }) => ({
-      request,
-      cpuMs,
-      list: (container) => `${container}?format=json&limit=${namesListed}`,
-    }),
-    seconds,
+const benchApi = async (api: Api, { seconds, againstCeph }: BenchOptions): Promise<void> => {
+  const limits = await measureLimits(limitSeconds);
+  printLimits(limits);
+  const head = ['method', 'size', 'in flight', 'MB/s', 'ops/s', 'median ms', 'CPU ms', 'limit', 'of limit'];
+  const rows = await onShoal(api, limits, seconds);
+  const ceph = againstCeph ? await onCeph(api, limits, seconds) : undefined;
+  const rateOf = (row: Row | undefined): number => Number(row?.[head.indexOf('ops/s')]);
+  const beside = (row: Row, other: Row | undefined): Row => [
+    rateOf(other),
+    round(rateOf(row) / rateOf(other)),
+  ];
+  console.log();
+  printTable(
+    ceph ? [...head, 'Ceph RGW ops/s', 'ratio'] : head,
+    ceph ? rows.map((row, index) => [...row, ...beside(row, ceph[index])]) : rows,
   );
+};
 
-export const benchS3 = ({ seconds }: BenchOptions): Promise<void> =>
-  benchDoor(
-    ({ requestS3: request, cpuMs }) => ({
-      request,
-      cpuMs,
-      list: (container) => `${container}?list-type=2&max-keys=${namesListed}`,
-    }),
-    seconds,
-  );
+export const benchObject = (options: BenchOptions): Promise<void> => benchApi('swift', options);
+export const benchS3 = (options: BenchOptions): Promise<void> => benchApi('s3', options);

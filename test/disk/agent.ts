@@ -30,6 +30,11 @@ const calls = {
     cpuMs: (process.cpuUsage().user + process.cpuUsage().system) / 1000,
     residentBytes: process.memoryUsage.rss(),
   }),
+  /** In slices, between which the agent still answers its peers. */
+  async keepBusy(forMs) {
+    for (const endMs = performance.now() + forMs; performance.now() < endMs; await new Promise(setImmediate))
+      for (const sliceEndMs = performance.now() + 100; performance.now() < sliceEndMs; );
+  },
   isSettled(size) {
     const { settled, members } = ring.describe();
     return (
