@@ -7,26 +7,31 @@ import { fromBase64Url } from '../base/bytes.ts';
 import { openCipher } from '../disk/cipher.ts';
 import { openHosts } from '../disk/hosts.ts';
 import { openChunkCache } from '../disk/image/chunk-cache.ts';
+import { turnShareMs } from '../disk/limits.ts';
 import { type OpenDisks, openDisks } from '../disk/open-disks.ts';
 import type { Details } from '../disk/process/details.ts';
 import { openLauncher } from '../disk/process/launcher.ts';
 import { runDirectoryOf } from '../disk/process/run-directory.ts';
 import { slotsFor } from '../disk/process/slots.ts';
 import { openSpool } from '../disk/process/spool.ts';
+import { openTurns } from '../disk/turns.ts';
 import { sub } from '../store/namespace.ts';
 import type { Core } from './core.ts';
+import { openLinkDetails } from './disk-links.ts';
 
-const detailsOf = ({ cluster, settings, chunks, formats }: Core): Details => ({
+const detailsOf = ({ cluster, settings, chunks, formats }: Core): Omit<Details, 'links'> => ({
   secret: cluster.secret,
   isEncrypted: settings.current().encryptAtRest ?? false,
   hasRoom: chunks.status().freeBytes > 0,
   outlivesAgent: formats.level() >= 6,
+  mayPatch: formats.level() >= 6,
 });
 
 export const openVolumeDisks = async (core: Core): Promise<OpenDisks> => {
   const { runtime, directory, ring, members, peer, tables, chunks, formats } = core;
   const { content } = chunks;
   const hosts = openHosts({ ring, members, roster: peer.roster });
+  const linkDetails = openLinkDetails(core);
   const disks = await openDisks({
     runtime,
     tables,
@@ -43,7 +48,9 @@ export const openVolumeDisks = async (core: Core): Promise<OpenDisks> => {
     ),
     launcher: openLauncher(runtime, directory, core.config.diskProcesses ?? slotsFor(availableParallelism())),
     spool: openSpool(runDirectoryOf(directory)),
-    details: () => detailsOf(core),
+    mayPatch: () => detailsOf(core).mayPatch,
+    openTurns: () => openTurns(turnShareMs),
+    details: (): Details => ({ ...detailsOf(core), links: linkDetails() }),
   });
   core.closing('disks', disks.stop);
   core.addHealthCheck(checkOf('VOLUME_PROBLEM', disks.problems));

@@ -131,11 +131,13 @@ export const readConfig = (directory: string): HostConfig => {
   }
 };
 
-/** The five listeners of a host, beside each other so that one number places them all. */
+/** The listeners of a host, beside each other so that one number places them all. */
 export const portsOf = ({ port }: Pick<HostConfig, 'port'>) => ({
   api: port,
   s3: port + 1,
   peer: port + 2,
   bulk: port + 3,
   discovery: port + 4,
+  /** Of the first disk process. Up to three more follow. */
+  disks: port + 6,
 });

@@ -50,6 +50,8 @@ export const cleanSlotsMax = 8192;
 /** A leaf is fragmented when this many packs each hold fewer than `scatteredBlocksMax` of its blocks. */
 export const scatteredPacksMin = 24;
 export const scatteredBlocksMax = 256;
+/** A disk is quiet while its guest needs two periods of `refreshEveryMs` or more to read and write this much. */
+export const quietBytesMax = MiB;
 
 /** Blocks in one log record, 1 MiB. Longer writes are split. */
 export const recordBlocksMax = 256;
@@ -89,6 +91,8 @@ export const linkComplaintMs = minuteMs;
 export const linkSocketsMax = 8_000;
 /** Longest wait for a part of a chunk from another disk process. */
 export const linkPartMs = 2 * secondMs;
+/** How often the owners of chunks are asked to keep a disk process running. An unused one exits after five minutes. */
+export const wakeEveryMs = 2 * minuteMs;
 
 /** Chunks of images that a host keeps unpacked on its own disk, 2 GiB. */
 export const imageCacheChunksMax = 512;

@@ -24,10 +24,10 @@ import type { Spool } from './process/spool.ts';
 import type { Launcher } from './process/supervisor.ts';
 import { startJanitor } from './reclaim/janitor.ts';
 import { openRecords } from './record.ts';
-import { openStore } from './store.ts';
+import { openStore, type StoreOptions } from './store.ts';
 import { storedBytesByProject } from './usage.ts';
 
-export interface DiskWorld {
+export interface DiskWorld extends StoreOptions {
   readonly runtime: Runtime;
   readonly rpc: Rpc;
   readonly bulk: Bulk;

@@ -32,15 +32,18 @@ export interface Store {
 
 export const leafBytes = leafBlocks * blockBytes;
 
+export interface StoreOptions {
+  /** Whether every host can read block maps with patches. Default: no. */
+  readonly mayPatch?: () => boolean;
+  readonly openTurns?: () => TakeTurns;
+}
+
 export const openStore = (
-  parts: {
+  parts: StoreOptions & {
     readonly inventory: Inventory;
     readonly chunks: PackChunks;
     readonly cipher: Cipher;
     readonly readImageChunk: ReadImageChunk;
-    /** Whether every host can read block maps with patches. Default: no. */
-    readonly mayPatch?: () => boolean;
-    readonly openTurns?: () => TakeTurns;
   },
   stopping: AbortSignal,
 ): Store => {

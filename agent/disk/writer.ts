@@ -3,7 +3,7 @@
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import { allEnded, blocksOf, extendRuns, type Run } from './blocks.ts';
 import { giveBuffer } from './buffers.ts';
-import { recordBlocksMax, stalledAfterMs } from './limits.ts';
+import { quietBytesMax, recordBlocksMax, stalledAfterMs } from './limits.ts';
 import type { Logged } from './log/format.ts';
 import { type LiveLog, openLiveLog } from './log/live-log.ts';
 import type { SegmentWriter } from './log/segment-writer.ts';
@@ -25,6 +25,8 @@ export interface DiskWriter {
   flush(): Promise<void>;
   /** False only if that leaf's whole range is zeros. */
   hasData(leaf: number): Promise<boolean>;
+  /** The guest has hardly read or written for a while. */
+  isQuiet(): boolean;
   /** Why writes are refused, if they are. */
   whyFull(): string | undefined;
 }
@@ -67,7 +69,12 @@ export const openWriter = (
   const log = openLiveLog(parts, taken, life, changed);
   const ahead = openReadAhead(runtime.timers, store.windows, store.read);
   let wasRefused = false;
+  let [usedBytes, busyMs] = [0, runtime.clock.monotonicMs()];
 
+  const noteUse = ({ length }: Uint8Array): void => {
+    usedBytes += length;
+    if (usedBytes >= quietBytesMax) [usedBytes, busyMs] = [0, runtime.clock.monotonicMs()];
+  };
   const whyFull = (): string | undefined => {
     wasRefused &&= !copies.hasRoom();
     if (wasRefused) return 'this host has no room for its log';
@@ -94,6 +101,7 @@ export const openWriter = (
   const readOnce = async (first: number, into: Uint8Array): Promise<void> => {
     const { logged, stored } = planRead(log.segments, first, into);
     const { root } = log.committed();
+    noteUse(into);
     ahead.note(root, first, into.length / blockBytes);
     const reads = stored.map(({ block, count }) =>
       ahead.read(root, block, blocksOf(into, block - first, count)),
@@ -124,6 +132,7 @@ export const openWriter = (
   return {
     log,
     whyFull,
+    isQuiet: () => runtime.clock.monotonicMs() - busyMs >= 2 * parts.settings.refreshEveryMs,
     read: (block, into) => persistently(() => readOnce(block, into)),
     room() {
       signal.throwIfAborted();
@@ -132,6 +141,7 @@ export const openWriter = (
       return log.isBacklogged() ? log.progress() : undefined;
     },
     write(block, bytes) {
+      noteUse(bytes);
       for (let done = 0; done * blockBytes < bytes.length; done += recordBlocksMax)
         append((segment) => segment.write(block + done, blocksOf(bytes, done, recordBlocksMax)));
     },

@@ -30,6 +30,8 @@ export const diskMethods = {
   },
   /** The register no longer names this copy. */
   drop: { request: Type.Object({ name: Name }), answer: Type.Null() },
+  /** Keeps the host's first disk process running for a few minutes, so that its chunks can be read without an agent. */
+  wake: { request: Type.Object({ diskId: Type.Literal('') }), answer: Type.Null() },
   /** To the writer: compact every write that was acknowledged so far. Throws BUSY if it does not serve the disk. */
   checkpoint: { request: Type.Object({ diskId: DiskId }), answer: Type.Null() },
   /** To the writer, from a migration target. Throws BUSY likewise. */

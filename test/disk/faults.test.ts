@@ -220,6 +220,21 @@ test('large disks: opening reads nothing, and a read loads one path of the block
   t.true(rig.faults.chunkReads <= 4, `${rig.faults.chunkReads} reads`);
 });
 
+test('quiet disks: a fragmented range is gathered, and then takes few reads and no more space', async (t) => {
+  const bytes = randomBytes(MiB);
+  await using rig = await startWritten(Buffer.alloc(0), 1);
+  for (let first = 0; first < 32; first++) {
+    for (let at = first * 4 * KiB; at < MiB; at += 128 * KiB)
+      await rig.device.write(at, bytes.subarray(at, at + 4 * KiB));
+    await compact(rig);
+  }
+  await until('its packs are replaced', async () => (await rig.cluster.host(0).files()).length < 12);
+  rig.faults.chunkReads = 0;
+  t.true(await holds(rig.device, bytes));
+  t.true(rig.faults.chunkReads < 16, `${rig.faults.chunkReads} reads`);
+  t.true((await rig.storedBytes()) < 1.2 * MiB);
+});
+
 test('partial writes to one block that run side by side all take effect', async (t) => {
   const bytes = randomBytes(4 * KiB);
   await using rig = await startWritten(randomBytes(4 * KiB), 1);

@@ -41,6 +41,7 @@ export const memoryProcesses = ({ count, spawn, logNames }) => {
     const equip = async (context) => ({
       ...context.relayed,
       spool,
+      mayPatch: () => true,
       ...(await life.equip({ ...context, isOwn })),
     });
     const failed = (error) => {

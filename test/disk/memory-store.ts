@@ -3,7 +3,6 @@ import { openCipher } from '../../agent/disk/cipher.ts';
 import { emptyRoot } from '../../agent/disk/record.ts';
 import { openStore } from '../../agent/disk/store.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
-import { fakeTables } from '../fake/tables.ts';
 
 export const runtime = systemRuntime({ level: 'error' });
 const { signal } = new AbortController();
@@ -22,8 +21,7 @@ export const memoryStore = (mayPatch = () => true, openTurns = undefined) => {
     released();
   };
   const chunks = {
-    put,
-    isWellPlaced: () => true,
+    readOwn: () => false,
     read: async (id) => packs.get(id),
     async readPart(id, at, into) {
       counts.reads += 1;
@@ -32,8 +30,7 @@ export const memoryStore = (mayPatch = () => true, openTurns = undefined) => {
   };
   const inventory = { isWellPlaced: () => true, store: (_disk, { id }, body) => put(id, body) };
   const cipher = openCipher(new Uint8Array(32), runtime.chance, () => false);
-  const open = () =>
-    openStore({ tables: fakeTables(), inventory, chunks, cipher, mayPatch, openTurns }, signal);
+  const open = () => openStore({ inventory, chunks, cipher, mayPatch, openTurns }, signal);
   const disk = {
     packs,
     counts,

@@ -38,7 +38,7 @@ export const HostSettings = Type.Object({
   port: Type.Integer({
     minimum: 1,
     maximum: 65_531,
-    description: 'First of five consecutive ports: API, S3, peer, bulk, discovery.',
+    description: 'First of ten consecutive ports: API, S3, peer, bulk, discovery, journal and four disk processes.',
   }),
   capacityBytes: Size({ description: "Storage that the host offers. It sets the host's share of the data." }),
   profile: Type.Enum(['lan', 'rehearsal'], {

@@ -13,7 +13,7 @@ import { linkComplaintMs, linkIdleMs, linkLargeBytes } from '../limits.ts';
 import { payloadOf } from './frames.ts';
 import { type Lane, openLane } from './lane.ts';
 import { type LinkIdentity, listenForLinks } from './listener.ts';
-import { emptyLinkView, type LinkView } from './view.ts';
+import { emptyLinkView, type LinkView, portsFurther } from './view.ts';
 
 export interface Target {
   readonly host: HostId;
@@ -49,9 +49,6 @@ const kindOf = (body: unknown): string => {
   return (payloadOf(body)?.length ?? 0) < linkLargeBytes ? 'short write' : 'long write';
 };
 
-const withProcess = (address: string, process: number): string =>
-  address.replace(/\d+$/, (port) => String(Number(port) + process));
-
 export const openLinks = (
   runtime: Runtime,
   settings: LinkIdentity & { readonly host: string; readonly port: number; readonly processes: number },
@@ -74,7 +71,7 @@ export const openLinks = (
     const key = `${host} ${process} ${kind}`;
     const first = addresses.get(host);
     if (first && !lanes.has(key)) {
-      const place = { to: host, address: withProcess(first, process) };
+      const place = { to: host, address: portsFurther(first, process) };
       const events = { greeted: (count: number) => counts.set(host, count), closed: () => lanes.delete(key) };
       lanes.set(key, { ...openLane(runtime, settings, place, events), host });
     }

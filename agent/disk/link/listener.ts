@@ -77,7 +77,8 @@ export const listenForLinks = (
     problem = `a disk process cannot listen on port ${port}: ${error.code}`;
     cancelRetry = runtime.timers.after(linkRetryMs, listen);
   });
-  listen();
+  if (port <= 65_535) listen();
+  else problem = `a disk process cannot listen on port ${port}: choose a lower first port`;
 
   return {
     problem: () => problem,

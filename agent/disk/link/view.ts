@@ -10,6 +10,10 @@ export interface LinkedHost {
   readonly address: string | null;
 }
 
+/** Of `host:port`. */
+export const portsFurther = (address: string, count: number): string =>
+  address.replace(/\d+$/, (port) => String(Number(port) + count));
+
 export interface LinkView {
   /** The roster. No other host is served or dialled. */
   readonly hosts: readonly LinkedHost[];
@@ -46,3 +50,15 @@ export const ownersIn = ({ hosts, partitionCount, splits, owners }: OwnerTable, 
   );
   return numbers.flatMap((number) => hosts[number - 1] ?? []);
 };
+
+export interface LinkDetails {
+  /** Where the first disk process listens, and this host's key and certificate as PEM. A process keeps the first that it gets. */
+  readonly host: string;
+  readonly port: number;
+  readonly key: string;
+  readonly certificate: string;
+  readonly hosts: readonly LinkedHost[];
+  readonly owners: OwnerTable;
+  /** This host's chunk directories, as absolute paths. */
+  readonly directories: readonly string[];
+}

@@ -31,7 +31,7 @@ export interface PackPart {
 }
 
 export interface PackChunks extends Pick<SingleChunks, 'read' | 'readPart'> {
-  /** Asked before `readPart`. */
+  /** Asked before `readPart`. Without it nothing is known to be remote, and no blocks are cached. */
   readonly readOwn?: ReadOwnChunk;
 }
 
@@ -98,11 +98,11 @@ export const openPackReader = (chunks: PackChunks, cipher: Cipher, signal: Abort
   };
   const readSlowly = async (batch: Batch, stored: Buffer, own: boolean | Promise<boolean>): Promise<void> => {
     const { pack, first, end } = batch;
-    const isShort = end - first <= hotReadSlotsMax;
-    const isHere = (await own) || (isShort && hot.get(pack.id, first, stored));
+    const isKept = chunks.readOwn !== undefined && end - first <= hotReadSlotsMax;
+    const isHere = (await own) || (isKept && hot.get(pack.id, first, stored));
     const isRead = isHere || (await chunks.readPart(pack.id, first * slotBytes, stored, signal));
     if (!isRead || !unpack(batch, stored)) return readWhole(batch);
-    if (!isHere && isShort) hot.keep(pack.id, first, stored);
+    if (!isHere && isKept) hot.keep(pack.id, first, stored);
     giveBuffer(stored);
   };
 

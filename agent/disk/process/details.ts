@@ -1,4 +1,6 @@
 /** The part of the view that only a real disk process needs. */
+import type { LinkDetails } from '../link/view.ts';
+
 export interface Details {
   /** The cluster's, in base64url. */
   readonly secret: string;
@@ -7,4 +9,7 @@ export interface Details {
   readonly hasRoom: boolean;
   /** False while the host may still go back to a release that knows nothing of disk processes. */
   readonly outlivesAgent: boolean;
+  /** Every host can read block maps with patches. */
+  readonly mayPatch: boolean;
+  readonly links: LinkDetails;
 }

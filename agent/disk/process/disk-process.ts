@@ -18,6 +18,7 @@ export interface ProcessWorld {
   failed(error: unknown): void;
   /** An agent has attached, or has gone. */
   agentChanged?(): void;
+  viewChanged?(): void;
 }
 
 export interface DiskProcess {
@@ -63,6 +64,7 @@ export const openDiskProcess = (world: ProcessWorld): DiskProcess => {
       [attached, view] = [channel(), first.view];
       earlier?.close();
       world.agentChanged?.();
+      world.viewChanged?.();
       if (!opening) {
         opening = open(first.setup);
         opening.catch(world.failed);
@@ -72,6 +74,7 @@ export const openDiskProcess = (world: ProcessWorld): DiskProcess => {
     },
     view(next) {
       view = next;
+      world.viewChanged?.();
     },
     ping: report,
     export: (request) => engine().export(request).finally(report),

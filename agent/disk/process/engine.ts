@@ -13,10 +13,11 @@ import { serveAppends } from '../log/append.ts';
 import { openLogCopies, serveLogCopies } from '../log/copies.ts';
 import type { LogFiles } from '../log/files.ts';
 import type { Listen } from '../nbd/port.ts';
+import type { PackChunks } from '../pack/pack-reader.ts';
 import type { EngineParts } from '../parts.ts';
 import { startJanitor } from '../reclaim/janitor.ts';
 import type { Segment } from '../record.ts';
-import { openStore } from '../store.ts';
+import { openStore, type StoreOptions } from '../store.ts';
 import { borrowInventory, borrowRecords, type Relayed } from './agent-parts.ts';
 import type { Caller } from './channel.ts';
 import type { AgentMethods, Report, Setup } from './protocol.ts';
@@ -25,7 +26,8 @@ import type { Spool } from './spool.ts';
 import { hostsOf, type View } from './view.ts';
 
 /** What the engine needs of its host. The simulator passes its own files and sockets. */
-export interface Equipment extends Pick<Relayed, 'rpc' | 'chunks'> {
+export interface Equipment extends Pick<Relayed, 'rpc'>, StoreOptions {
+  readonly chunks: PackChunks;
   readonly cipher: Cipher;
   /** It must have found only the files of this slot. */
   readonly logFiles: LogFiles;
@@ -111,7 +113,7 @@ export const openEngine = async (world: EngineWorld, equipment: Equipment, setup
     released: (diskId) => janitor.poke(diskId),
   });
   const logs = () => exports.writers().map(({ log }) => log);
-  const janitor = startJanitor(parts, logs);
+  const janitor = startJanitor(parts, exports.writers);
   const later = (error: unknown): void => runtime.log.debug('log copies are swept later', { error });
   const sweeper = startReconciler(
     { runtime, reconcile: () => copies.sweep(records).catch(later) },

@@ -8,10 +8,12 @@ import type { LogLevel } from '../../runtime/system/log.ts';
 import { systemRuntime } from '../../runtime/system/runtime.ts';
 import { openCipher } from '../cipher.ts';
 import { openChunkCache } from '../image/chunk-cache.ts';
-import { logReserveBytes } from '../limits.ts';
+import { logReserveBytes, turnShareMs } from '../limits.ts';
+import { openDirect } from '../link/direct.ts';
 import { diskOfCopy } from '../log/copies.ts';
 import { openLogFiles } from '../log/files.ts';
 import { listenOnSocket } from '../nbd/listen.ts';
+import { openTurns } from '../turns.ts';
 import type { Details } from './details.ts';
 import { openDiskProcess, type ProcessWorld } from './disk-process.ts';
 import { release } from './release.ts';
@@ -53,17 +55,29 @@ const write = (line: string): void => {
 const base = systemRuntime({ level: (process.env.SHOAL_LOG ?? 'info') as LogLevel, destination: { write } });
 const runtime = { ...base, log: base.log.with({ slot }) };
 
+let idleMs = 0;
+let viewChanged = (): void => {};
+
 const equip: ProcessWorld['equip'] = async ({ view, count, relayed }) => {
   const details = (): Details => view().details as Details;
   const isOwn = (name: string): boolean => slotOf(diskOfCopy(name), count) === slot;
   const logFiles = openLogFiles(runtime.clock, logDirectoryOf(dataDirectory), logReserveBytes, isOwn);
+  const wanted = (): void => {
+    idleMs = 0;
+  };
+  const direct = openDirect({ runtime, self: view().self, slot, count, relayed, wanted }, details().links);
+  viewChanged = () => direct.update(details().links, view().placements.length > 0);
+  viewChanged();
   return {
     logFiles,
-    rpc: relayed.rpc,
-    chunks: relayed.chunks,
+    rpc: direct.rpc,
+    chunks: direct.chunks,
+    problems: direct.problems,
+    mayPatch: () => details().mayPatch,
+    openTurns: () => openTurns(turnShareMs),
     cipher: openCipher(fromBase64Url(details().secret), runtime.chance, () => details().isEncrypted),
     readImageChunk: await openChunkCache(
-      { content: relayed.content, hasRoom: () => details().hasRoom && logFiles.hasRoom() },
+      { content: direct.content, hasRoom: () => details().hasRoom && logFiles.hasRoom() },
       join(dataDirectory, 'disk-cache', String(slot)),
     ),
     listen: listenOnSocket(runtime.log),
@@ -75,6 +89,7 @@ const diskProcess = openDiskProcess({
   slot,
   release,
   equip,
+  viewChanged: () => viewChanged(),
   failed(error) {
     console.error(error);
     process.exit(1);
@@ -97,7 +112,6 @@ createServer((socket) => diskProcess.accept(socketWire(socket))).listen(
   socketOf(openSync(runDirectory, constants.O_DIRECTORY), slot),
 );
 
-let idleMs = 0;
 setInterval(() => {
   idleMs = diskProcess.isIdle() ? idleMs + checkEveryMs : 0;
   const isGone = statSync(lockFile, { throwIfNoEntry: false })?.ino !== fstatSync(lock).ino;

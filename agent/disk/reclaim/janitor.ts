@@ -12,7 +12,7 @@ import { recoverLog } from '../log/recover.ts';
 import type { Parts } from '../parts.ts';
 import { type DiskRecord, shards } from '../record.ts';
 import { evict } from '../takeover.ts';
-import { needsReclaim, type Reclaimed, reclaim } from './reclaim.ts';
+import { needsReclaim, type Reclaimed, reclaim, type Written } from './reclaim.ts';
 
 export interface Janitor {
   poke(diskId: string): void;
@@ -30,7 +30,7 @@ const chunksPerCheckpoint = 160;
 /** Sweeps for which a writer's host may be silent while another copy of its log is being drained. */
 const silentSweepsMax = 10;
 
-export const startJanitor = (parts: Parts, logs: () => readonly LiveLog[]): Janitor => {
+export const startJanitor = (parts: Parts, writers: () => readonly Written[]): Janitor => {
   const { runtime, records, hosts, settings, stopping } = parts;
   const { refreshEveryMs, sweepEveryMs } = settings;
   const places = gate(disksMax);
@@ -48,8 +48,9 @@ export const startJanitor = (parts: Parts, logs: () => readonly LiveLog[]): Jani
     // A log that cannot be recovered yet must not keep space from being freed.
     const recovery = record && !record.holder ? recoverLog(parts, record) : undefined;
     const stuck = await recovery?.then(() => undefined, asShoalError);
-    const log = logs().find((each) => each.committed().id === id);
-    const reclaimed = await reclaim(parts, id, log);
+    const written = writers().find((each) => each.log.committed().id === id);
+    const log = written?.log;
+    const reclaimed = await reclaim(parts, id, written);
     for (const other of reclaimed.next) wanted.add(other);
     if (log && reclaimed.chunkCount > 0)
       lastRuns.set(log, { ...reclaimed, atMs: runtime.clock.monotonicMs() });
@@ -88,15 +89,19 @@ export const startJanitor = (parts: Parts, logs: () => readonly LiveLog[]): Jani
     worker.poke();
   };
 
-  const isDue = (log: LiveLog): boolean => {
+  const isDue = ({ log, isQuiet }: Written): boolean => {
     const record = log.latest();
     const last = lastRuns.get(log);
+    if (last?.isScattered && isQuiet()) return true;
     if (!last || !needsReclaim(record)) return needsReclaim(record);
     const isBusy = (record.changes - record.swept) * chunksPerCheckpoint >= last.chunkCount || log.problem();
     return runtime.clock.monotonicMs() - last.atMs >= last.surveyMs * restFactors[isBusy ? 'busy' : 'quiet'];
   };
   const pokeWriters = async (): Promise<void> => {
-    for (const log of logs()) if (!running.has(log.latest().id) && isDue(log)) poke(log.latest().id);
+    for (const writer of writers()) {
+      const { id } = writer.log.latest();
+      if (!running.has(id) && isDue(writer)) poke(id);
+    }
   };
 
   const inspect = async (record: DiskRecord, stillSilent: Map<string, number>): Promise<void> => {

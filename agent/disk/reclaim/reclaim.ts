@@ -6,15 +6,25 @@
  */
 import { mapLimit } from '../../base/map-limit.ts';
 import { referencesInFlightMax } from '../limits.ts';
-import type { LiveLog } from '../log/live-log.ts';
 import type { MapEditor } from '../map/map-editor.ts';
 import type { Item } from '../pack/inventory.ts';
 import type { Parts } from '../parts.ts';
 import { type DiskRecord, type Loan, nextVersion, requireVersion } from '../record.ts';
-import { type Cleaning, planCleaning, type Survey, surveyDisk } from './survey.ts';
+import type { DiskWriter } from '../writer.ts';
+import {
+  type Cleaning,
+  planCleaning,
+  planGathering,
+  type Scattered,
+  type Survey,
+  surveyDisk,
+} from './survey.ts';
 
 /** Rounds of cleaning before the freed packs are swept. */
 const roundsMax = 8;
+
+/** A disk that this host writes. */
+export type Written = Pick<DiskWriter, 'log' | 'isQuiet'>;
 
 const lists = (loans: readonly Loan[], { pinId }: Loan): boolean =>
   loans.some((loan) => loan.pinId === pinId);
@@ -51,11 +61,19 @@ const adopt = async (parts: Parts, record: DiskRecord, { chunks }: Survey): Prom
   for (const loan of parents) await unpin(parts, loan.diskId, loan);
 };
 
-const findGarbage = async ({ store }: Parts, record: DiskRecord, { chunks }: Survey): Promise<Item[]> => {
-  const garbage: Item[] = [];
-  for await (const item of store.inventory.list(record))
-    if (item.version < record.version && !chunks.has(item.id)) garbage.push(item);
-  return garbage;
+const surveyWithGarbage = async (
+  { store, stopping }: Parts,
+  record: DiskRecord,
+): Promise<Survey & { readonly garbage: Item[] }> => {
+  const items = await Array.fromAsync(store.inventory.list(record));
+  const inherited = items.filter(({ version }) => version === record.createdVersion).map(({ id }) => id);
+  const survey = await surveyDisk(store, record, stopping, new Set(inherited));
+  return {
+    ...survey,
+    // A clone that has not taken its own references yet cannot tell which packs it shares.
+    scattered: record.parents.length > 0 ? [] : survey.scattered,
+    garbage: items.filter(({ id, version }) => version < record.version && !survey.chunks.has(id)),
+  };
 };
 
 const relocate =
@@ -63,6 +81,23 @@ const relocate =
   async (editor: MapEditor): Promise<void> => {
     for (const leaf of Float64Array.from(leaves).sort()) await editor.relocate(leaf, packIds);
   };
+
+/** Rewrites fragmented ranges for as long as the guest leaves its disk alone. */
+const gather = async (
+  { log, isQuiet }: Written,
+  surveyed: DiskRecord,
+  rounds: readonly Scattered[][],
+): Promise<void> => {
+  const isNew = ({ id }: { readonly id: string }): boolean =>
+    !surveyed.snapshots.some((old) => old.id === id);
+  for (const round of rounds.slice(0, roundsMax)) {
+    // A new snapshot shares the packs that were the disk's own.
+    if (!isQuiet() || log.latest().snapshots.some(isNew)) return;
+    await log.rewrite(async (editor) => {
+      for (const { leaf, packIds } of round) await editor.relocate(leaf, packIds);
+    });
+  }
+};
 
 /** Cleans a disk that has no writer. */
 const cleanIdle = async (parts: Parts, seen: DiskRecord, rounds: readonly Cleaning[]): Promise<void> => {
@@ -89,39 +124,46 @@ export interface Reclaimed {
   /** What it took to find the garbage, and how many chunks are in use. */
   readonly surveyMs: number;
   readonly chunkCount: number;
+  /** It has fragmented ranges, which wait for a quiet time. */
+  readonly isScattered: boolean;
 }
 
-/** `log` is the disk's, if this host writes it. */
-export const reclaim = async (parts: Parts, id: string, log: LiveLog | undefined): Promise<Reclaimed> => {
+export const reclaim = async (parts: Parts, id: string, written: Written | undefined): Promise<Reclaimed> => {
   const { records, runtime } = parts;
+  const log = written?.log;
   const next: string[] = [];
-  const result = { next, surveyMs: 0, chunkCount: 0 };
-  const markAndSweep = async (): Promise<{ record: DiskRecord; rounds: Cleaning[] } | undefined> => {
+  const result = { next, surveyMs: 0, chunkCount: 0, isScattered: false };
+  const markAndSweep = async () => {
     const record = await records.get(id);
-    if (!record || !needsReclaim(record)) return undefined;
+    if (!record || !(needsReclaim(record) || written?.isQuiet())) return undefined;
     const startMs = runtime.clock.monotonicMs();
-    const survey = await surveyDisk(parts.store, record, parts.stopping);
-    const garbage = await findGarbage(parts, record, survey);
+    const survey = await surveyWithGarbage(parts, record);
     result.surveyMs = runtime.clock.monotonicMs() - startMs;
     result.chunkCount = survey.chunks.size;
+    result.isScattered = survey.scattered.length > 0;
     if (record.parents.length > 0) {
       await adopt(parts, record, survey);
       next.push(id, ...record.parents.map(({ diskId }) => diskId));
     }
     await mapLimit(
-      garbage,
+      survey.garbage,
       referencesInFlightMax,
       (item) => parts.store.inventory.release(record, item),
       parts.stopping,
     );
-    return { record, rounds: planCleaning(survey) };
+    return { record, rounds: planCleaning(survey), gatherings: planGathering(survey) };
   };
 
   for (const pin of (await records.get(id))?.pins ?? [])
     if (!lists((await records.get(pin.diskId))?.parents ?? [], pin)) await unpin(parts, id, pin);
   const first = await markAndSweep();
   if (!first) return result;
-  const { record, rounds } = first;
+  const { record, rounds, gatherings } = first;
+  if (written?.isQuiet() && gatherings.length > 0 && rounds.length === 0) {
+    // Only after cleaning, so that the packs which this empties do not pile up. The next run frees them.
+    await gather(written, record, gatherings);
+    return { ...result, next: [...next, id] };
+  }
   const isIdle = !record.holder && record.segments.length === 0 && record.loadingVersion !== record.version;
   // The writer's host cleans, and marks the disk as swept when it has.
   if (rounds.length > 0 && record.holder && !log) return result;

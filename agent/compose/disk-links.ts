@@ -1,0 +1,29 @@
+/** What this host's disk processes need to reach those of other hosts, and to find chunks. */
+import { resolve } from 'node:path';
+import { type LinkDetails, ownerTableOf, portsFurther } from '../disk/link/view.ts';
+import { certificateOf } from '../peer/bulk/certificate.ts';
+import type { Core } from './core.ts';
+import { portsOf } from './host-config.ts';
+
+export const openLinkDetails = ({ config, peer, ring, chunkDirectories }: Core): (() => LinkDetails) => {
+  const ports = portsOf(config);
+  const fixed = {
+    host: config.address,
+    port: ports.disks,
+    key: peer.key.privateKey.export({ format: 'pem', type: 'pkcs8' }).toString(),
+    certificate: certificateOf(peer.key),
+    directories: chunkDirectories.map((directory) => resolve(directory)),
+  };
+  let owners: LinkDetails['owners'] | undefined;
+  ring.onChange(() => {
+    owners = undefined;
+  });
+  return () => {
+    owners ??= ownerTableOf(ring);
+    const hosts = peer.roster.list().map(({ hostId }) => {
+      const bulk = peer.addressesOf(hostId)?.bulk;
+      return { hostId, address: bulk ? portsFurther(bulk, ports.disks - ports.bulk) : null };
+    });
+    return { ...fixed, hosts, owners };
+  };
+};
