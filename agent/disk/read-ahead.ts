@@ -2,6 +2,7 @@
  * Reads ahead of a guest that streams. A window of a fragmented range takes about as many requests as one read in it,
  * and the next window is fetched while the guest works through this one. Windows belong to a root, which never changes.
  */
+import { boundedMap } from '../base/bounded-map.ts';
 import type { Gate } from '../chunk/pacing/gate.ts';
 import type { Timers } from '../runtime/ports.ts';
 import { blocksOf } from './blocks.ts';
@@ -33,7 +34,7 @@ const streamsMax = 8;
 export const openReadAhead = (timers: Timers, places: Gate, readRoot: Read): ReadAhead => {
   const windows = new Map<number, Window>();
   /** The length of each stream, by the block that would continue it. */
-  const streams = new Map<number, number>();
+  const streams = boundedMap<number, number>(streamsMax);
   /** Reads that the page cache answers in few pieces gain nothing from a window. */
   let isCheap = true;
 
@@ -66,7 +67,6 @@ export const openReadAhead = (timers: Timers, places: Gate, readRoot: Read): Rea
       const length = (streams.get(block) ?? 0) + count;
       const isStream = streams.delete(block) && length >= readAheadAfterBlocks;
       streams.set(block + count, length);
-      if (streams.size > streamsMax) streams.delete(streams.keys().next().value as number);
       if (!isStream) return;
       const index = Math.floor(block / readAheadBlocks);
       windows.get(index - 1)?.drop();
