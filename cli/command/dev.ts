@@ -109,7 +109,7 @@ export const devCommands = (program: Command): void => {
       ]);
     });
 
-  onData(dev.command('kill <name>').description('kill one agent with SIGKILL'))
+  onData(dev.command('kill <name>').description('kill one agent and its disk processes with SIGKILL'))
     .option('--power', "also kill the host's servers and helper processes, as a power cut would")
     .action(async (name: string, options: { data: string; power?: true }) =>
       (options.power ? cutPower : killAgent)(hostNamed(openRehearsal(options.data), name)),

@@ -1,6 +1,6 @@
 /** One agent as a background process: started, looked at and ended by its pid file. */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { closeSync, existsSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, existsSync, globSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ShoalError } from '../../proto/error.ts';
@@ -16,20 +16,22 @@ const startMaxMs = 180_000;
 const pidFile = (host: RehearsalHost): string => join(host.dataDir, 'rehearsal.pid');
 export const logFile = (host: RehearsalHost): string => join(host.dataDir, 'agent.log');
 
-/** The pid if that process is this host's agent; a pid that was given to another process since does not count. */
+/** A pid that was given to another process since does not count. Any copy of shoal may have started it. */
+const runsFor = (pid: number, dataDir: string, program: RegExp): boolean => {
+  try {
+    const words = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
+    if (!words.includes(dataDir) || !words.some((word) => program.test(word))) return false;
+    return !/^State:\s+[ZX]/m.test(readFileSync(`/proc/${pid}/status`, 'utf8'));
+  } catch {
+    return false;
+  }
+};
+
+/** The pid of this host's agent, if it runs. */
 export const pidOf = (host: RehearsalHost): number | null => {
   if (!existsSync(pidFile(host))) return null;
   const pid = Number(readFileSync(pidFile(host), 'utf8'));
-  try {
-    const words = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
-    // Any copy of shoal may have started it.
-    if (!words.includes(host.dataDir) || !words.some((word) => /\/agent\/main\.[jt]s$/.test(word)))
-      return null;
-    const state = /^State:\s+(\S)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1];
-    return state === 'Z' || state === 'X' ? null : pid;
-  } catch {
-    return null;
-  }
+  return runsFor(pid, host.dataDir, /\/agent\/main\.[jt]s$/) ? pid : null;
 };
 
 /** Runs one short command of the agent program to its end; its last words come out when it fails. */
@@ -132,12 +134,24 @@ const ended = async (host: RehearsalHost, maxMs: number): Promise<boolean> => {
   return true;
 };
 
-/** SIGKILL. Its machines and network helpers go on. */
+/** Each names itself in its lock file. */
+const diskProcessesOf = ({ dataDir }: RehearsalHost): number[] =>
+  globSync('disk-run/*.lock', { cwd: dataDir })
+    .map((file) => Number.parseInt(readFileSync(join(dataDir, file), 'utf8'), 10))
+    .filter((pid) => runsFor(pid, dataDir, /\/agent\/disk\/process\/main\.[jt]s$/));
+
+/** SIGKILL, also for its disk processes, so that other hosts get no answer from it. Its machines and network helpers go on. */
 export const killAgent = async (host: RehearsalHost): Promise<void> => {
   const pid = pidOf(host);
   if (pid === null) throw new ShoalError('CONFLICT', `Cannot kill ${host.name}: its agent is not running`);
   process.kill(pid, 'SIGKILL');
   await ended(host, stopMaxMs);
+  for (const each of diskProcessesOf(host))
+    try {
+      process.kill(each, 'SIGKILL');
+    } catch {
+      // It has ended by itself.
+    }
 };
 
 /** Kills the agent, if it runs, and all of the host's machines and helper processes. */

@@ -14,6 +14,7 @@ import { openDiskSteps } from '../sim/disk-steps.ts';
 import { fairWeather } from '../sim/network.ts';
 import { soundParts } from '../sim/program/cluster-host.ts';
 import { logFolder, openDiskService } from '../sim/program/disk-host.ts';
+import { diskProcessesOf } from '../sim/program/disk-processes.ts';
 import { world as openWorld } from '../sim/world.ts';
 
 const block = 4 * KiB;
@@ -85,14 +86,21 @@ const openScene = async (world, { hosts: count = 3, chunks = {}, ...settings }) 
     async attach(epoch, { diskId = 'd', ...more } = {}) {
       const request = { diskId, writer: { id: 'server', epoch }, socketPath: `/${diskId}`, ...more };
       await services.get(node.id).disks.export(request);
-      let device = services.get(node.id).devices.get(request.socketPath);
-      // The guest reconnects after an agent restart.
-      return guestOf(() => (device = services.get(node.id).devices.get(request.socketPath) ?? device));
+      const find = () => diskProcessesOf(world, node).devices.get(request.socketPath);
+      let device = find();
+      // The guest reconnects to a new disk process.
+      return guestOf(() => (device = find() ?? device));
     },
     files: node.disk,
     logs: () => node.disk.names().filter((name) => name.startsWith(logFolder)),
     /** While it is set, one bit changes in each long message that the host sends. */
     setLying: (isLying) => void Object.assign(node, { isLying }),
+    /** To kill or stop the agent and the disk processes separately. */
+    get processes() {
+      return diskProcessesOf(world, node);
+    },
+    upgrade: () => (node.isNewer = true),
+    /** With its disk processes. */
     killAgent: () => power.killAgent(node),
     cutPower() {
       power.killAgent(node);

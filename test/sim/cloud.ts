@@ -8,6 +8,7 @@ import { buildCluster, joinAll } from './cluster.ts';
 import { watchPower } from './disk-faults.ts';
 import { soundParts } from './program/cluster-host.ts';
 import { openComputeService } from './program/compute-host.ts';
+import { diskProcessesOf } from './program/disk-processes.ts';
 import type { World } from './world.ts';
 
 const writeEveryMs = 4 * secondMs;
@@ -125,7 +126,7 @@ export const buildCloud = async (world: World, plantBug) => {
   const serviceOf = (id) => (machines.get(id).node.program?.calls ? services.get(id) : undefined);
   const deviceOf = (id) => {
     const [host] = runningOn(id);
-    return host && !host.node.paused && serviceOf(host.id)?.devices.get(`/machines/${id}/disk-${id}.sock`);
+    return host && diskProcessesOf(world, host.node).devices.get(`/machines/${id}/disk-${id}.sock`);
   };
   const writers = new Map(serverIds.map((id) => [id, startWriting(world, id, deviceOf)]));
   return {

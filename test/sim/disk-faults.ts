@@ -1,10 +1,12 @@
 /** Every fault of a whole cluster, and those that only matter to replicated disks. */
 import type { HostId } from '../../proto/ids.ts';
+import { secondMs } from '../../proto/units.ts';
 import { type Cluster, harms, peopleHarms, rowHarms } from './cluster.ts';
 import type { Harm } from './nemesis.ts';
 import { logFolder } from './program/disk-host.ts';
+import { diskProcessesOf } from './program/disk-processes.ts';
 
-/** Counts power cuts, and can end an agent without one. */
+/** Counts power cuts, and can end an agent and its disk processes without one. */
 export const watchPower = ({ nodes }: Cluster, onCut = (_id: HostId) => {}) => {
   const cuts = new Map<HostId, number>();
   let isAgentOnly = false;
@@ -42,6 +44,15 @@ export const diskHarms = (
       loss.isSpent ||= done !== undefined;
       return done;
     };
+  const onProcesses =
+    (what: string, harm): Harm =>
+    () => {
+      const victim = random.pick(nodes);
+      const mend = harm(diskProcessesOf(world, victim), victim);
+      // Some last until other hosts have given up on it.
+      const extraMs = random.pick([0, 0, 4 * secondMs]);
+      return { what: `${what} of ${victim.id}`, mend: () => mend && world.after(extraMs, mend) };
+    };
   const people = peopleHarms(cluster, random);
   return {
     ...harms(cluster),
@@ -54,6 +65,13 @@ export const diskHarms = (
       power.killAgent(victim);
       return { what: `killed agent of ${victim.id}`, mend: () => victim.start() };
     },
+    'killed agent alone': onProcesses('killed the agent alone', (processes, victim) => {
+      processes.killAgent();
+      return () => victim.start();
+    }),
+    'stopped agent alone': onProcesses('stopped the agent alone', (processes) => processes.stopAgent()),
+    'killed disk process': onProcesses('killed the disk processes', (processes) => processes.kill()),
+    'stopped disk process': onProcesses('stopped the disk processes', (processes) => processes.stop()),
     'lost disk': once(() => {
       const victim = random.pick(nodes);
       if (!cluster.wipe(victim)) return undefined;

@@ -30,6 +30,20 @@ export interface Host {
   readonly isLying: boolean;
   /** Wraps a call from outside: dropped when this life is over, kept while the host is paused. */
   guard<Args extends readonly unknown[]>(work: (...args: Args) => void): (...args: Args) => void;
+  /** Starts another process on this host. It outlives the program, unless the host crashes. */
+  spawn(): Sidecar;
+  /** For what belongs to those processes. It is emptied when the host crashes. */
+  readonly shared: Map<string, unknown>;
+}
+
+export interface Sidecar {
+  readonly host: Host;
+  readonly isPaused: boolean;
+  /** Gets the messages that have `isForSidecars`. */
+  handleMessage?: (from: HostId, message: unknown) => void;
+  pause(): void;
+  resume(): void;
+  kill(): void;
 }
 
 export interface Program {
@@ -46,6 +60,10 @@ export interface Node<P extends Program> {
   crash(): void;
   pause(): void;
   resume(): void;
+  /** These leave the host's other processes and its disk alone. */
+  crashProgram(): void;
+  pauseProgram(): void;
+  readonly shared: Map<string, unknown>;
   /** An operator, or a broken time server, sets the clock: so far from the right time. */
   setClock(wrongByMs: number): void;
   /** Of the program's version, as it is upgraded before others, or set back. */
@@ -63,6 +81,36 @@ export interface NodeOptions {
   readonly syncMs?: SyncMs;
 }
 
+/** One run of a process. */
+const openLife = () => {
+  let backlog: (() => void)[] = [];
+  const life = {
+    isOver: false,
+    isPaused: false,
+    guard:
+      (work) =>
+      (...args) => {
+        if (life.isOver) return;
+        if (life.isPaused) backlog.push(() => life.isOver || work(...args));
+        else work(...args);
+      },
+    end() {
+      life.isOver = true;
+    },
+    pause() {
+      life.isPaused = true;
+    },
+    resume() {
+      life.isPaused = false;
+      const work = backlog;
+      backlog = [];
+      for (const each of work) each();
+    },
+  };
+  return life;
+};
+type Life = ReturnType<typeof openLife>;
+
 export const node = <P extends Program>(
   parts: { readonly world: World; readonly network: Network },
   id: HostId,
@@ -75,25 +123,38 @@ export const node = <P extends Program>(
   // A time server corrects what is shown, not what the host waits by.
   const wallRate = 1 + (rate - 1) / 5;
   const files = disk(world, random.fork(), options.syncMs ?? { min: 0.5, max: 5 });
-  let life = 0;
+  const sidecars = new Map<Sidecar, Life>();
+  const shared = new Map<string, unknown>();
+  let life = openLife();
   let program: P | undefined;
-  let paused = false;
-  let backlog: (() => void)[] = [];
   let wrongByMs = 0;
   let isNewer = false;
   let isLying = false;
 
-  const guardOf =
-    (at: number): Host['guard'] =>
-    (work) =>
-    (...args) => {
-      if (at !== life) return;
-      if (paused) backlog.push(() => at === life && work(...args));
-      else work(...args);
+  const spawn = (): Sidecar => {
+    const own = openLife();
+    const sidecar: Sidecar = {
+      host: hostOf(own),
+      get isPaused() {
+        return own.isPaused;
+      },
+      pause: own.pause,
+      resume: own.resume,
+      kill() {
+        own.end();
+        sidecars.delete(sidecar);
+      },
     };
+    sidecars.set(sidecar, own);
+    return sidecar;
+  };
+  const crashProgram = (): void => {
+    life.end();
+    [life, program] = [openLife(), undefined];
+  };
 
-  const hostOf = (at: number): Host => {
-    const guard = guardOf(at);
+  const hostOf = (at: Life): Host => {
+    const { guard } = at;
     return {
       id,
       world,
@@ -105,13 +166,13 @@ export const node = <P extends Program>(
         },
         // What is shared between lives, the roster say, may still call the program of an old one.
         write: (name, bytes) => {
-          if (at === life) files.write(name, bytes);
+          if (!at.isOver) files.write(name, bytes);
         },
         cache: (name, bytes) => {
-          if (at === life) files.cache(name, bytes);
+          if (!at.isOver) files.cache(name, bytes);
         },
         rename: (from, to) => {
-          if (at === life) files.rename(from, to);
+          if (!at.isOver) files.rename(from, to);
         },
         sync: (done) => files.sync(guard(done)),
       },
@@ -136,15 +197,17 @@ export const node = <P extends Program>(
         };
       },
       send: (to, message) => {
-        if (at === life) network.send(id, to, message);
+        if (!at.isOver) network.send(id, to, message);
       },
       guard,
+      spawn,
+      shared,
     };
   };
 
   network.attach(id, (from, message) => {
-    const at = life;
-    guardOf(at)(() => program?.handleMessage(from, message))();
+    if (!message?.isForSidecars) life.guard(() => program?.handleMessage(from, message))();
+    else for (const [sidecar, own] of sidecars) own.guard(() => sidecar.handleMessage?.(from, message))();
   });
 
   return {
@@ -154,7 +217,7 @@ export const node = <P extends Program>(
       return program;
     },
     get paused() {
-      return paused;
+      return life.isPaused;
     },
     start() {
       if (program) return;
@@ -162,13 +225,17 @@ export const node = <P extends Program>(
       program = boot(hostOf(life));
     },
     crash() {
-      if (!program) return;
+      if (!program && shared.size === 0) return;
       world.note('crash', id);
-      life++;
-      program = undefined;
-      backlog = [];
-      paused = false;
+      crashProgram();
+      for (const sidecar of sidecars.keys()) sidecar.kill();
+      shared.clear();
       files.crash();
+    },
+    crashProgram,
+    shared,
+    pauseProgram() {
+      if (program) life.pause();
     },
     get isNewer() {
       return isNewer;
@@ -186,13 +253,11 @@ export const node = <P extends Program>(
       wrongByMs = byMs;
     },
     pause() {
-      if (program) paused = true;
+      if (program) life.pause();
+      for (const own of sidecars.values()) own.pause();
     },
     resume() {
-      paused = false;
-      const work = backlog;
-      backlog = [];
-      for (const each of work) each();
+      for (const each of [life, ...sidecars.values()]) each.resume();
     },
   };
 };

@@ -14,6 +14,7 @@ import type { EngineParts } from '../parts.ts';
 import { type DiskRecord, nextVersion, segmentName } from '../record.ts';
 import { canWaitOut, retry } from '../retry.ts';
 import { fenced } from '../takeover.ts';
+import { openBacklog } from './backlog.ts';
 import { createSegment, dropCopies, isMisplaced } from './placement.ts';
 import { openSegmentWriter, type SegmentWriter } from './segment-writer.ts';
 
@@ -27,11 +28,11 @@ export interface LiveLog {
   latest(): DiskRecord;
   /** Rereads the record, and ends the log if the disk has another writer. */
   refresh(): Promise<DiskRecord>;
-  /** Writes must wait for compaction. */
+  /** Writes must wait for `progress`, because compaction is behind. */
   isBacklogged(): boolean;
   /** Call it after each append. */
   appended(): void;
-  /** Resolves when a segment has come or gone or the problem has changed. Rejects when the log ends. */
+  /** Resolves when a segment has come or gone, the problem has changed or a delay is over. Rejects when the log ends. */
   progress(): Promise<void>;
   /** Why compaction does not advance. */
   problem(): ShoalError | undefined;
@@ -70,6 +71,8 @@ export const openLiveLog = (
     waiting = undefined;
     changed();
   };
+  const backlog = openBacklog(runtime, settings.segmentBytes, notify);
+  const weigh = (): void => backlog.changed(segments.reduce((sum, { weight }) => sum + weight(), 0));
   const progress = async (): Promise<void> => {
     signal.throwIfAborted();
     waiting ??= Promise.withResolvers();
@@ -97,6 +100,8 @@ export const openLiveLog = (
     return nowMs() - rolledMs >= settings.refreshEveryMs && (failing > 0 || isMisplaced(parts, id, segment));
   };
   const roll = async (): Promise<void> => {
+    // While the register is out of reach, each attempt would leave empty copies behind.
+    if (problems.roll) await refresh();
     const segment = await createSegment(parts, taken, active().replicator.failing());
     // An earlier attempt may have added a segment that was never used.
     const used = new Set(segments.map((each) => segmentName(each.segment)));
@@ -129,6 +134,7 @@ export const openLiveLog = (
       latest = committed;
       if (!drained) return;
       segments.shift();
+      weigh();
       drained.replicator.close();
       dropCopies(parts, drained.segment.copies);
     }, signal);
@@ -193,11 +199,10 @@ export const openLiveLog = (
     latest: () => latest,
     problem: () => problems.compact ?? problems.roll,
     rewrite: (work) => commit(work),
-    isBacklogged: () =>
-      active().weight() >= 2 * settings.segmentBytes ||
-      segments.reduce((sum, { weight }) => sum + weight(), 0) >= 4 * settings.segmentBytes,
+    isBacklogged: backlog.mustWait,
     appended() {
       firstWriteMs ??= nowMs();
+      weigh();
       if (active().weight() >= settings.segmentBytes) naps.roll.wake();
     },
     async checkpoint(always = false) {

@@ -84,11 +84,11 @@ export const openLauncher = ({ timers, log }: Runtime, dataDirectory: string, co
     for (let hasStarted = false; ; await timers.sleep(pollMs, signal)) {
       const socket = await tryConnect(slot);
       if (socket) return socket;
+      // The watchdog only sees processes that have listened.
+      for (const pid of [holderOf(runDirectory, slot), children.get(slot)?.pid])
+        if (pid && activityOf(pid)?.state === 'stopped') signalProcess(pid, 'SIGKILL');
       if (children.has(slot)) continue;
       if (hasStarted) throw new ShoalError('UNREACHABLE', `it ended at once. ${lastWordsOf(slot)}`.trim());
-      // One that has the lock and does not listen is on its way out, or hangs.
-      if (activityOf(holderOf(runDirectory, slot) ?? 0)?.state === 'stopped')
-        signalProcess(holderOf(runDirectory, slot), 'SIGKILL');
       start(slot);
       hasStarted = true;
     }

@@ -9,6 +9,7 @@ import type { Boot, Frozen } from '../check/disk-history.ts';
 import type { Moments } from '../disk-ambushes.ts';
 import type { Node, Program } from '../node.ts';
 import type { DiskService } from '../program/disk-host.ts';
+import { diskProcessesOf } from '../program/disk-processes.ts';
 import type { World } from '../world.ts';
 
 const blocks = 8;
@@ -59,10 +60,12 @@ export const openGuests = (world: World, machines: Machines, diskId: string) => 
   const persist = async <T>(
     node: Node<Program>,
     isOver: () => boolean,
-    call: (service: DiskService) => Promise<T> | undefined,
+    call: (service) => Promise<T> | undefined,
+    find: () => unknown = () => (node.paused ? undefined : machines.serviceOf(node)),
+    isThere = (service) => machines.serviceOf(node) === service,
   ) => {
     for (; !isOver(); await sleep(lookMs)) {
-      const service = node.paused ? undefined : machines.serviceOf(node);
+      const service = find();
       const answer =
         service &&
         call(service)?.then(
@@ -71,9 +74,11 @@ export const openGuests = (world: World, machines: Machines, diskId: string) => 
         );
       if (!answer) continue;
       let outcome: Awaited<typeof answer> | undefined;
-      while (!outcome && !isOver() && machines.serviceOf(node) === service)
+      while (!outcome && !isOver() && isThere(service))
         outcome = await Promise.race([answer, sleep(5 * lookMs)]);
       if (outcome && 'value' in outcome) return outcome;
+      // A connection that has closed brings no error.
+      if (!isThere(service)) continue;
       if (outcome && !(outcome.error instanceof ShoalError && outcome.error.code !== 'INTERNAL'))
         world.fail(outcome.error);
       if (hasCode(outcome?.error, 'DAMAGED') && !machines.isHonest()) continue;
@@ -133,14 +138,14 @@ export const openGuests = (world: World, machines: Machines, diskId: string) => 
         fail(`epoch ${epoch} lost its disk without cause: ${status.reason}`);
       return status?.state === 'lost';
     };
+    const findDevice = () => diskProcessesOf(world, node).devices.get(socketPath);
     const io = async <T>(work: (device: Device) => Promise<T>): Promise<{ value: T } | undefined> => {
       const outcome = await persist(
         node,
         () => isDead() || isLost(),
-        ({ devices }) => {
-          const device = devices.get(socketPath);
-          return device && work(device);
-        },
+        work,
+        findDevice,
+        (device) => findDevice() === device,
       );
       if (outcome && 'error' in outcome && !isDead() && !isLost())
         fail(`epoch ${epoch} got an I/O error: ${outcome.error.message}`);

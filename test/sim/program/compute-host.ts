@@ -46,7 +46,7 @@ export const openComputeService = async (host: Host, core, { guests, ports, capa
   });
   const wait = () =>
     runtime.timers.sleep(random.chance(0.01) ? random.between(0, 3_000) : random.exponential(10));
-  const { disks, devices } = await openDiskService(host, core, (sound) => sound, defaultDiskSettings);
+  const { disks } = await openDiskService(host, core, (sound) => sound, defaultDiskSettings);
   const claims = openClaims(sub(core.keyValue, 'claims'));
   const publishVitals = () => {
     members.setVitals({
@@ -97,5 +97,5 @@ export const openComputeService = async (host: Host, core, { guests, ports, capa
     publishVitals();
     compute.start();
   });
-  return { compute, records, claims, disks, devices, hosts: parts.hosts };
+  return { compute, records, claims, disks, hosts: parts.hosts };
 };

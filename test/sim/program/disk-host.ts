@@ -1,16 +1,15 @@
-/** The agent's replicated disks on a simulated host. Only their log files and sockets are replaced. */
+/** The agent's replicated disks on a simulated host. Only their log files, sockets and processes are replaced. */
 
 import { openCipher } from '../../../agent/disk/cipher.ts';
 import { openHosts } from '../../../agent/disk/hosts.ts';
 import type { LogFile, LogFiles } from '../../../agent/disk/log/files.ts';
-import type { Device } from '../../../agent/disk/nbd/port.ts';
 import { type DiskWorld, type OpenDisks, openDisks } from '../../../agent/disk/open-disks.ts';
 import { sub } from '../../../agent/store/namespace.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import { KiB, secondMs } from '../../../proto/units.ts';
-import { memoryProcesses } from '../../disk/memory-processes.ts';
 import { flush } from '../key-value.ts';
 import type { Host } from '../node.ts';
+import { deliverTo, findDiskProcesses } from './disk-processes.ts';
 
 export const logFolder = 'disk-log/';
 
@@ -21,6 +20,8 @@ const eagerSettings = {
   sweepEveryMs: 15 * secondMs,
   bulkBytesMin: 12 * KiB,
 };
+
+const logPathsOn = ({ disk }: Host): string[] => disk.names().filter((name) => name.startsWith(logFolder));
 
 const simLogFiles = (host: Host): LogFiles => {
   const { disk } = host;
@@ -45,9 +46,8 @@ const simLogFiles = (host: Host): LogFiles => {
     },
     remove: () => disk.write(path, undefined),
   });
-  const paths = disk.names().filter((name) => name.startsWith(logFolder));
   return {
-    found: new Map(paths.map((path) => [path.slice(logFolder.length), fileAt(path)])),
+    found: new Map(logPathsOn(host).map((path) => [path.slice(logFolder.length), fileAt(path)])),
     hasRoom: () => !disk.full,
     async create(name) {
       requireRoom(logFolder + name);
@@ -60,8 +60,6 @@ const simLogFiles = (host: Host): LogFiles => {
 
 export interface DiskService {
   readonly disks: OpenDisks;
-  /** By socket path. */
-  readonly devices: Map<string, Device>;
 }
 
 export type DiskBug = (world: DiskWorld, host: Host) => DiskWorld;
@@ -73,7 +71,6 @@ export const openDiskService = async (
   settings = eagerSettings,
 ): Promise<DiskService> => {
   const { runtime, rpc, bulk, roster, members, ring, tables, chunks, keyValue } = core;
-  const devices = new Map<string, Device>();
   const hosts = openHosts({ ring, members, roster });
   const world: DiskWorld = {
     ...{ runtime, rpc, bulk, tables, chunks: chunks.single, content: chunks.content },
@@ -82,30 +79,19 @@ export const openDiskService = async (
     cipher: openCipher(new Uint8Array(32), runtime.chance, () => host.world.seed % 4 === 0),
     logFiles: simLogFiles(host),
     readImageChunk: () => Promise.reject(new Error('the simulator has no images')),
-    async listen(path, _owner, device) {
-      devices.set(path, device);
-      return { isAt: async () => devices.has(path), close: () => void devices.delete(path) };
-    },
+    details: () => null,
   };
-  const planted = plantBug(world, host);
-  const deliver = (work) => queueMicrotask(host.guard(work));
-  const equip = ({ isOwn }) => {
-    const { cipher, logFiles, readImageChunk, listen } = planted;
-    const found = new Map([...logFiles.found].filter(([name]) => isOwn(name)));
-    return { cipher, readImageChunk, listen, logFiles: { ...logFiles, found } };
-  };
-  const processes = memoryProcesses({
-    count: 1 + (host.world.seed % 2),
-    spawn: () => ({ runtime, deliver, equip, kill() {} }),
-    logNames: () => [...planted.logFiles.found.keys()],
+  const processes = findDiskProcesses(host, {
+    log: runtime.log,
+    equip: (own) => plantBug({ ...world, logFiles: simLogFiles(own) }, own),
+    logNames: () => logPathsOn(host).map((path) => path.slice(logFolder.length)),
   });
-  const disks = await openDisks(
-    { ...planted, launcher: processes.launcher(deliver), spool: processes.spool, details: () => null },
-    settings,
-  );
+  const { spool } = processes;
+  const launcher = processes.launcher(deliverTo(host), host.isNewer ? 'newer' : 'older');
+  const disks = await openDisks({ ...plantBug(world, host), launcher, spool }, settings);
   ring.addSyncer({
     name: 'disk',
     sync: (_version, signal) => disks.moveLogs(signal),
   });
-  return { devices, disks };
+  return { disks };
 };

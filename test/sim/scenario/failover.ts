@@ -17,6 +17,7 @@ import { diskHarms } from '../disk-faults.ts';
 import { openLateRenewals } from '../late-renewal.ts';
 import { faultKinds, nemesis } from '../nemesis.ts';
 import { fairWeather } from '../network.ts';
+import { diskProcessesOf } from '../program/disk-processes.ts';
 import type { Scenario } from '../scenario.ts';
 import type { World } from '../world.ts';
 
@@ -67,9 +68,11 @@ const createServers = async ({ world, cluster, serviceOf }: Cloud) => {
   }
 };
 
-const stopAsPlanned = ({ serviceOf, power }: Cloud, node) => {
+const stopAsPlanned = ({ serviceOf, world }: Cloud, node) => {
   const service = serviceOf(node.id);
-  return service.compute.stop().then(() => serviceOf(node.id) === service && power.killAgent(node));
+  return service.compute
+    .stop()
+    .then(() => serviceOf(node.id) === service && diskProcessesOf(world, node).killAgent());
 };
 
 const hostHarms = (cloud: Cloud) => {
@@ -81,7 +84,7 @@ const hostHarms = (cloud: Cloud) => {
       if (!cloud.serviceOf(victim.id) || victim.paused) return undefined;
       void stopAsPlanned(cloud, victim);
       const mend = () => {
-        cloud.power.killAgent(victim);
+        diskProcessesOf(cloud.world, victim).killAgent();
         victim.start();
       };
       return { what: `stop the agent of ${victim.id}`, mend };
