@@ -122,8 +122,8 @@ export const findingTable = {
   ),
 
   VOLUME_PROBLEM: warning(
-    'A replicated disk is stalled or paused, or cannot be cleaned up',
-    'Start the hosts that are down, and check that the cluster has free space.',
+    'A replicated disk is stalled or paused, or cannot be cleaned up, or a disk process is failing',
+    "Start the hosts that are down, and check that the cluster has free space. For a disk process, read the host's log.",
   ),
   DISK_LOG_UNREACHABLE: critical(
     'A replicated disk cannot start, because its last flushed writes may be only on hosts that are down',

@@ -68,7 +68,7 @@ export interface ExportRequest {
 }
 
 /**
- * - `opening`: listening, with requests held until the disk is taken over, as after an agent restart.
+ * - `opening`: listening, with requests held until the disk is taken over, as in a new disk process.
  * - `stalled`: too few hosts answer. Requests wait, and none fails.
  * - `full`: the cluster has no room. Writes fail with ENOSPC. It returns to `serving` when there is room.
  * - `lost`: final. Another writer took the disk, or writes that were acknowledged but not flushed are gone. Kill the
@@ -126,7 +126,7 @@ export interface DiskExports {
    * Resolves once the disk is served. The same writer id with a higher epoch takes the disk over and fences the old
    * host: with every acknowledged write if that host answers, else with every flushed one. Throws CONFLICT for a lower
    * epoch, for the same epoch on another host, and while another writer id has the disk; NOT_FOUND for a missing disk.
-   * The export lasts until `release`, and listens again by itself when the agent restarts.
+   * The export lasts until `release`, and outlives the agent and its disk process.
    */
   export(request: ExportRequest): Promise<void>;
   /** Flushes, gives up the writer's claim if it still has it, and removes the socket. No export is no error. */

@@ -53,7 +53,7 @@ export const segmentName = (segment: Segment): string => segment.copies[0].name;
 
 export interface Holder extends Writer {
   readonly hostId: HostId;
-  /** Names the export, across restarts of its agent. */
+  /** Names the export, across the disk processes that serve it. */
   readonly exportId: string;
 }
 

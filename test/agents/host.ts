@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { diskProcessIds, signalProcess } from '../../agent/disk/process/run-directory.ts';
 import { agentEnv, agentFlags } from '../../cli/command/agent.ts';
 import { takePorts } from '../ports.ts';
 import { until } from '../until.ts';
@@ -140,16 +141,26 @@ export const makeHost = async (settings: HostSettings, ended = (_host, _how: str
     kill: () => host.stop('SIGKILL'),
     /** Ends the agent and, with `halt --kill`, every process that it has left. */
     async cutPower(): Promise<void> {
-      await host.kill();
+      const killed = host.kill();
+      host.signalDiskProcesses('SIGKILL');
+      await killed;
       if (isPowered) await command(current, 'halt', '--kill');
       isPowered = false;
     },
+    halt: () => command(current, 'halt'),
+    diskProcessIds: () => diskProcessIds(dataDir),
+    signalDiskProcesses(signal: NodeJS.Signals): void {
+      for (const pid of host.diskProcessIds()) signalProcess(pid, signal);
+    },
+    /** Stalls the agent and its disk processes. */
     pause(): void {
       isPaused = child !== undefined;
       host.signal('SIGSTOP');
+      if (isPaused) host.signalDiskProcesses('SIGSTOP');
     },
     resume(): void {
       isPaused = false;
+      host.signalDiskProcesses('SIGCONT');
       host.signal('SIGCONT');
     },
     fillDisk(): void {

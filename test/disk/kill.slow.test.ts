@@ -1,5 +1,4 @@
-/** QEMU's NBD client on real agents that are killed, stopped and drained while it writes. */
-import { spawn } from 'node:child_process';
+/** QEMU's NBD client on real hosts that are killed, stopped and drained while it writes. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
@@ -8,51 +7,14 @@ import { lacking, skipIf } from '../skip.ts';
 import { canMount, diskOf } from '../small-disk.ts';
 import { until } from '../until.ts';
 import { startAgents } from './agents.ts';
+import { startWriter, verify } from './qemu-writer.ts';
 import { runProgram } from './rig.ts';
 
 const qemuTest = skipIf(test.serial, lacking('qemu-utils'));
-/** Long enough for the bulk channel. */
-const recordBytes = 260 * 1024;
-const range = (record) => `-P ${1 + (record % 250)} ${record * recordBytes} ${recordBytes}`;
-
-/** Writes numbered records, and flushes after every third. It reconnects as a guest's QEMU does. */
-const startWriter = (t, socket, first = 0) => {
-  const options = `driver=nbd,server.type=unix,server.path=${socket},reconnect-delay=300`;
-  const child = spawn('qemu-io', ['-t', 'writeback', '--image-opts', options]);
-  t.teardown(() => child.kill('SIGKILL'));
-  const writer = { written: first, flushed: first, output: '', stop: () => child.kill('SIGKILL') };
-  let [prompts, commands, onPrompt] = [0, 0, () => {}];
-  const next = () => {
-    onPrompt();
-    const isFlush = commands++ % 4 === 3;
-    onPrompt = () => {
-      if (isFlush) writer.flushed = writer.written;
-      else writer.written += 1;
-    };
-    const command = isFlush ? 'flush' : `write -q ${range(writer.written)}`;
-    setTimeout(() => child.stdin.write(`${command}\n`), 20);
-  };
-  child.stdin.on('error', () => {});
-  for (const stream of [child.stdout, child.stderr])
-    stream.on('data', (text) => {
-      writer.output += text;
-      for (; prompts < writer.output.split('qemu-io> ').length - 1; prompts++) next();
-    });
-  writer.advances = async () => {
-    const goal = writer.flushed + 12;
-    await until('more records are flushed', () => writer.flushed >= goal);
-    t.is(writer.output.replaceAll('qemu-io> ', ''), '');
-  };
-  return writer;
-};
-const verify = async (t, uri, records) => {
-  const reads = Array.from({ length: records }, (_, record) => ['-c', `read -q ${range(record)}`]);
-  t.is(await runProgram('qemu-io', '-f', 'raw', ...reads.flat(), uri), '');
-};
 const logsOf = (agent) => readdirSync(join(agent.dataDir, 'disk-logs'));
 
 qemuTest(
-  'disks: no write is lost when agents are killed, and no flushed one when the disk moves',
+  'disks: no write is lost when hosts are killed, and no flushed one when the disk moves',
   async (t) => {
     await using cluster = await startAgents(3);
     const [a, b, c] = cluster.agents;
@@ -62,7 +24,7 @@ qemuTest(
     await writer.advances();
 
     for (const victims of [[a], [b], [b, c], [a, b, c]]) {
-      await Promise.all(victims.map((agent) => agent.kill()));
+      await Promise.all(victims.map((agent) => agent.cutPower()));
       if (victims.length === 1 && victims[0] !== a) await writer.advances();
       if (victims.length === 2) {
         await until('the export stalls', async () => (await a.stateOf('d')) === 'stalled');
@@ -76,9 +38,9 @@ qemuTest(
 
     writer = startWriter(t, a.socketOf('d'), writer.written);
     await writer.advances();
-    a.signal('SIGSTOP');
+    a.pause();
     const moved = await b.attach('d', 2);
-    a.signal('SIGCONT');
+    a.resume();
     await until('the old export is lost', async () => (await a.stateOf('d')) === 'lost');
     writer.stop();
     await verify(t, moved, writer.flushed);
@@ -87,7 +49,7 @@ qemuTest(
 
     writer = startWriter(t, b.socketOf('d'), writer.flushed);
     await writer.advances();
-    await b.kill();
+    await b.cutPower();
     writer.stop();
     await verify(t, await c.attach('d', 3), writer.flushed);
 
@@ -107,7 +69,7 @@ qemuTest('disks: a log leaves a host that is drained before the layout settles',
   await a.call('drain', drained.hostId);
   await until('the layout has settled', () => a.call('isSettled', 3));
   await until('its copy is dropped', () => logsOf(drained).length === 0);
-  await drained.kill();
+  await drained.cutPower();
   await writer.advances();
   t.true(others.every((agent) => agent === drained || logsOf(agent).length > 0));
   writer.stop();

@@ -1,6 +1,6 @@
 /** Real agents on loopback, each run from a source tree of the test's choice. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parse } from 'yaml';
@@ -24,6 +24,16 @@ export const checkOutOldRelease = (t, oldCommit) => {
   execFileSync('tar', ['-xf', archive], { cwd: tree });
   // The old release runs on today's node_modules. This library is a development dependency for its sake alone.
   import.meta.resolve('@libp2p/mdns');
+  symlinkSync(join(current, 'node_modules'), join(tree, 'node_modules'));
+  return tree;
+};
+
+/** Today's code in another place, which its agents take for another release. */
+export const copyCurrent = (t) => {
+  const tree = mkdtempSync(join(tmpdir(), 'shoal-next-'));
+  t.teardown(() => rmSync(tree, { recursive: true }));
+  for (const part of ['agent', 'cli', 'proto', 'package.json'])
+    cpSync(join(current, part), join(tree, part), { recursive: true });
   symlinkSync(join(current, 'node_modules'), join(tree, 'node_modules'));
   return tree;
 };

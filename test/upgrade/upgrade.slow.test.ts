@@ -2,10 +2,12 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import test from 'ava';
+import { activityOf } from '../../agent/disk/process/run-directory.ts';
 import { newestFormat } from '../../proto/format.ts';
 import { guestImage } from '../guest/guest.ts';
+import { recordWriter } from '../guest/record-writer.ts';
 import { lacking, skipIf } from '../skip.ts';
-import { checkOutOldRelease, current, lacksHistory, startAgents, waitFor } from './agents.ts';
+import { checkOutOldRelease, copyCurrent, current, lacksHistory, startAgents, waitFor } from './agents.ts';
 import { addTenant, call, checkAccess, checkRevoked, revoke } from './api.ts';
 import { startLoad } from './load.ts';
 
@@ -44,6 +46,7 @@ const createServer = async (host, token, fields) => {
   const compute = (method, path, body) => call(host, token, method, `/compute/v2.1/servers${path}`, body);
   const { id } = (await compute('POST', '', { server: { flavorRef: 'upgrade', ...fields } })).server;
   const server = {
+    id,
     show: async () => (await compute('GET', `/${id}`)).server,
     act: (action) => compute('POST', `/${id}/action`, action),
     console: async () => (await server.act({ 'os-getConsoleOutput': {} })).output,
@@ -74,17 +77,35 @@ const upgrade = async (t, { format, commit, refusal }) => {
   const imageRef = await uploadImage(first, tenant.token, image);
   const flavor = { id: 'upgrade', name: 'upgrade', ram: 128, vcpus: 1, disk: 1 };
   await call(first, admin, 'POST', '/compute/v2.1/flavors', { flavor });
-  const server = await createServer(first, tenant.token, { name: 'old', imageRef });
+  const isWriting = format >= 4;
+  const writing = { config_drive: true, user_data: btoa(recordWriter) };
+  const server = await createServer(first, tenant.token, {
+    name: 'old',
+    imageRef,
+    ...(isWriting && writing),
+  });
   await booted(server);
+  const writes = async () => {
+    if (!isWriting) return;
+    const synced = async () => Number(/.*synced (\d+)\./s.exec(await server.console())?.[1] ?? 0);
+    const before = await waitFor('the console answers', synced);
+    await waitFor('the guest syncs more records', async () => (await synced()) > before + 2);
+  };
+  await writes();
   const pid = server.pid();
+  const hostName = (await call(first, admin, 'GET', `/compute/v2.1/servers/${server.id}`)).server[
+    'OS-EXT-SRV-ATTR:host'
+  ];
   t.regex(pid, /^\d+$/);
 
   const load = startLoad(t, hosts, admin, tenant);
   const install = (host, tree) =>
-    load.without(host, async () => {
-      await host.stop();
-      await host.start(tree);
-    });
+    load
+      .without(host, async () => {
+        await host.stop();
+        await host.start(tree);
+      })
+      .then(writes);
   const healthSays = (pattern) =>
     waitFor(`health says ${pattern}`, async () => {
       const { health } = await call(first, admin, 'GET', '/cluster/v1/health');
@@ -121,6 +142,17 @@ const upgrade = async (t, { format, commit, refusal }) => {
   await load.finish();
   await checkAllHosts();
   t.true(image.equals(await call(third, tenant.token, 'GET', `/image/v2/images/${imageRef}/file`)));
+
+  if (format === newestFormat - 1) {
+    t.log('The next upgrade replaces the disk processes, which have outlived their agent');
+    const host = hosts.find(({ name }) => name === hostName);
+    const before = host.diskProcessIds();
+    await host.stop();
+    t.true(before.length > 0 && before.every(activityOf));
+    await host.start(copyCurrent(t));
+    await waitFor('they are replaced', async () => !before.some(activityOf));
+    await writes();
+  }
 
   t.log('The server ran throughout and can still be managed');
   t.is(server.pid(), pid);

@@ -13,26 +13,9 @@ import { namespacesMissing, openNamespaces } from '../../chaos/network.ts';
 import { openTown } from '../../chaos/town.ts';
 import { qemuMissing, run } from '../../e2e/cloud.ts';
 import { guestImage } from '../../guest/guest.ts';
+import { recordWriter } from '../../guest/record-writer.ts';
 import { skipIf } from '../../skip.ts';
 import { until } from '../../until.ts';
-
-const userData = `#!/bin/sh
-cat > /etc/writer <<'END'
-#!/bin/sh
-read boot < /proc/sys/kernel/random/boot_id
-mkdir -p /records; touch /records/log
-count=$(awk '$1 != NR { exit } { good = NR } END { print good + 0 }' /records/log)
-echo "records $boot found $count." > /dev/console
-while usleep 250000; do
-  count=$((count + 1))
-  echo $count > /records/$((count % 20)).$count; rm -f /records/$(((count + 1) % 20)).*
-  echo $count | dd of=/records/log oflag=append conv=notrunc,fsync 2> /dev/null || exit
-  echo "records $boot synced $count." > /dev/console
-done
-END
-chmod +x /etc/writer; echo '::once:/etc/writer' >> /etc/inittab; sync
-/etc/writer > /dev/null 2>&1 &
-`;
 
 const textOf = (path) => {
   try {
@@ -114,7 +97,7 @@ const openGuest = async (cleanUp: AsyncDisposableStack) => {
     imageRef: image.id,
     flavorRef: '42',
     config_drive: true,
-    user_data: btoa(userData),
+    user_data: btoa(recordWriter),
   };
   const { id } = (await call('POST', '/compute/v2.1/servers', { server: request })).server;
   const path = `/compute/v2.1/servers/${id}`;
@@ -151,8 +134,7 @@ const openGuest = async (cleanUp: AsyncDisposableStack) => {
     },
     async cutPower(host) {
       const found = await processOn(host);
-      await Promise.all([host.kill(), found && killMachine(found)]);
-      await host.cutPower();
+      await Promise.all([host.cutPower(), found && killMachine(found)]);
     },
     /** Starts the hosts that are down, and waits until only the server's host has a machine. */
     async heal() {
