@@ -3,6 +3,7 @@
 import { openCipher } from '../../../agent/disk/cipher.ts';
 import { openHosts } from '../../../agent/disk/hosts.ts';
 import type { LogFile, LogFiles } from '../../../agent/disk/log/files.ts';
+import type { Device } from '../../../agent/disk/nbd/port.ts';
 import { type DiskWorld, type OpenDisks, openDisks } from '../../../agent/disk/open-disks.ts';
 import { sub } from '../../../agent/store/namespace.ts';
 import { ShoalError } from '../../../proto/error.ts';
@@ -60,6 +61,8 @@ const simLogFiles = (host: Host): LogFiles => {
 
 export interface DiskService {
   readonly disks: OpenDisks;
+  /** By socket path. They outlive this agent. */
+  readonly devices: Map<string, Device>;
 }
 
 export type DiskBug = (world: DiskWorld, host: Host) => DiskWorld;
@@ -86,12 +89,12 @@ export const openDiskService = async (
     equip: (own) => plantBug({ ...world, logFiles: simLogFiles(own) }, own),
     logNames: () => logPathsOn(host).map((path) => path.slice(logFolder.length)),
   });
-  const { spool } = processes;
+  const { devices, spool } = processes;
   const launcher = processes.launcher(deliverTo(host), host.isNewer ? 'newer' : 'older');
   const disks = await openDisks({ ...plantBug(world, host), launcher, spool }, settings);
   ring.addSyncer({
     name: 'disk',
     sync: (_version, signal) => disks.moveLogs(signal),
   });
-  return { disks };
+  return { devices, disks };
 };
