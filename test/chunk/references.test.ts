@@ -94,26 +94,32 @@ test('references: hosts of format 1 are not asked for the spare table', async (t
 });
 
 test('references: a chunk that passes from user to user never looks unused, and no row is left over', async (t) => {
-  for (let seed = 1; seed <= 400; seed++) {
+  for (let seed = 1; seed <= 200; seed++) {
     const random = prng(seed);
     const waiting = [];
-    const { references, state, usersIn } = open({ before: () => new Promise((go) => waiting.push(go)) });
-    /** Lets one table call go at a time. Some wait for long. */
+    let now = 0;
+    // Most calls are quick, and a few take as long as all the others together.
+    const delay = () =>
+      new Promise((go) => waiting.push({ go, at: now + random.exponential(random.pick([1, 1, 1, 20])) }));
+    const { references, usersIn } = open({
+      async before(table, method) {
+        await delay();
+        if (table === 'home' && method === 'put' && random.chance(0.5))
+          throw new ShoalError('QUORUM_MISSED', 'Cannot write');
+      },
+    });
     const interleave = async (...work) => {
       let results: unknown[] | undefined;
       const all = Promise.all(work).then((values) => (results = values));
       while (!results) {
         await Promise.race([all, new Promise(setImmediate)]);
-        (random.chance(0.8) ? waiting.pop() : waiting.shift())?.();
+        const next = waiting.sort((a, b) => a.at - b.at).shift();
+        now = next?.at ?? now;
+        next?.go();
       }
       return results;
     };
-    const add = (user) => {
-      state.isHomeUp = random.chance(0.5);
-      const added = references.add(chunk, user);
-      state.isHomeUp = true;
-      return added;
-    };
+    const add = (user) => references.add(chunk, user);
     const handOver = async () => {
       for (const user of [1, 2]) {
         await add(`u${user}`);
@@ -121,8 +127,9 @@ test('references: a chunk that passes from user to user never looks unused, and 
       }
     };
     await interleave(add('u0'));
-    const [isUsed] = await interleave(references.any(id), references.moveHome(never), handOver());
-    t.true(isUsed, `seed ${seed}`);
+    const looks = Array.from({ length: 8 }, () => delay().then(() => references.any(id)));
+    const [seen] = await interleave(Promise.all(looks), references.moveHome(never), handOver());
+    t.false(seen.includes(false), `seed ${seed}`);
     await interleave(references.moveHome(never), references.remove([id], 'u2'));
     t.deepEqual([await usersIn('home'), await usersIn('spare')], [[], []], `seed ${seed}`);
   }

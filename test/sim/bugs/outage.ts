@@ -52,7 +52,7 @@ export const outageBugs: Record<string, OutageBug & { seed: number; seen: RegExp
   },
   'references that stay on one host until the layout settles': {
     parts: { tableRing: withoutRescue },
-    seed: 1,
+    seed: 6,
     seen: lost,
   },
 };
