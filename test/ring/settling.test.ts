@@ -1,7 +1,7 @@
 import test from 'ava';
 import { emptyHistory, type History, mergeProgress } from '../../agent/ring/layout-history.ts';
 import { ownerIndex } from '../../agent/ring/owner-index.ts';
-import { mayCopy } from '../../agent/ring/settling.ts';
+import { mayCopy, settling } from '../../agent/ring/settling.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { hostId } from '../membership/fake-network.ts';
 import { firstLayout, layoutAfter, memberOf } from './make.ts';
@@ -53,4 +53,35 @@ test('settling: after a forced removal a quorum of those that are left is enough
   );
   t.false(may([a], nobody, forced));
   t.true(may([a, b], nobody, forced));
+});
+
+test('settling: without an old quorum data is rescued, but counts as synced only after the fence', async (t) => {
+  const calls = [];
+  const syncer = {
+    async rescue(_version, signal) {
+      calls.push('rescue');
+      signal.addEventListener('abort', () => calls.push('ended'));
+    },
+    sync: async () => void calls.push('sync'),
+  };
+  const synced = Promise.withResolvers();
+  const index = ownerIndex(d);
+  const settle = settling({
+    ...{ self: d, index, syncers: [syncer], log: { info() {} }, synced: synced.resolve },
+    isReachable: (host) => host === a || host === d,
+  });
+  const look = (acked, isPaused = false) => {
+    const ack = Object.fromEntries(acked.map((host) => [host, joined.version]));
+    const history = mergeProgress({ ...emptyHistory, live: [old, joined] }, { ack, sync: {}, syncAck: {} });
+    index.update(history);
+    settle.look(history, isPaused);
+    return calls.splice(0);
+  };
+  t.deepEqual(look([d]), []);
+  t.deepEqual(look([a, d]), ['rescue']);
+  t.deepEqual(look([a, d]), []);
+  t.deepEqual(look([a, d], true), ['ended']);
+  t.deepEqual(look([a, d]), ['rescue']);
+  t.deepEqual(look([a, b, d]), ['ended', 'sync']);
+  t.is(await synced.promise, joined.version);
 });

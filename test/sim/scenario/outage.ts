@@ -3,6 +3,7 @@
  * the dead hosts' disks must move, and every chunk must regain its copies. Then the hosts return, or are forced out, or a
  * third one dies first. Nothing may be lost, and in the end all space is given back.
  */
+import { referenceRingKey } from '../../../agent/chunk/gc/reference-key.ts';
 import type { Content } from '../../../agent/chunk/port.ts';
 import { hasCode } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
@@ -141,7 +142,7 @@ const run = async (world: World, bug: OutageBug): Promise<Outcome> => {
     if (fault) throw new Error(`${diskId}: ${fault}`);
   };
 
-  // An image of eight chunks, and an object that is erasure-coded if there are hosts for it.
+  // An image of eight chunks, an object that is erasure-coded if there are hosts for it, and files that nobody touches.
   const write = (user: string, bytes: Uint8Array, code?) =>
     call(`writing ${user}`, async () => {
       const options = {
@@ -159,6 +160,9 @@ const run = async (world: World, bug: OutageBug): Promise<Outcome> => {
   for (const value of imageState) image.chunks.push(...(await write('image', blockOf(value))).chunks);
   const objectBytes = Buffer.from(Array.from({ length: 128 * KiB }, () => random.int(256)));
   const object = await write('object', objectBytes, up().length > 5 ? { data: 4, parity: 2 } : undefined);
+  const files: Content = { kind: 'chunks', chunks: [] };
+  for (let value = 101; value <= 116; value++)
+    files.chunks.push(...(await write('files', blockOf(value))).chunks);
   for (const id of ['a', 'b']) await start(id);
   await rest(random.between(3, 8) * secondMs);
 
@@ -204,11 +208,17 @@ const run = async (world: World, bug: OutageBug): Promise<Outcome> => {
   }
   await expect(() => missingCopies(up()[0].program.calls.ring, up()));
 
-  const ending = random.pick(up().length > 3 ? ['return', 'force', 'third'] : ['return', 'force']);
+  const ending = up().length > 3 && world.seed % 2 === 0 ? 'third' : random.pick(['return', 'force']);
   world.tell('ending:', ending);
   if (ending === 'third') {
     await rest(10 * secondMs);
-    victims.push(random.pick(up()));
+    // If possible the last old owner of some references.
+    const { ring } = up()[0].program.calls;
+    const survivorsOf = ({ id }) => {
+      const [{ owners }] = ring.ownerSets(ring.partitionOf(referenceRingKey(id)));
+      return up().filter((node) => owners.includes(node.id));
+    };
+    victims.push(random.pick(files.chunks.map(survivorsOf).find(({ length }) => length === 1) ?? up()));
     kill(victims[2]);
     await rest(random.pick([10, 30]) * secondMs);
   }
@@ -226,6 +236,7 @@ const run = async (world: World, bug: OutageBug): Promise<Outcome> => {
   };
   if (!objectBytes.equals(await read(object))) throw new Error('the object has changed');
   if (contentOf(await read(image)) !== imageState.join()) throw new Error('the image has changed');
+  await read(files);
   const operations = [...guests.values()].reduce((sum, guest) => sum + guest.boot.states.length, 0);
   for (const id of [...guests.keys()]) {
     for (const node of up()) {
@@ -239,6 +250,7 @@ const run = async (world: World, bug: OutageBug): Promise<Outcome> => {
     await call(`deleting ${id}`, () => anyDisks().delete(id));
   }
   await call('deleting the object', () => anyContent().release(object, 'object'));
+  await call('deleting the files', () => anyContent().release(files, 'files'));
   // The image's references have no claim, so their debts are lost with the host that has them.
   if (ending === 'third') await call('deleting the image', () => anyContent().release(image, 'image'));
   await expect(() => up().flatMap(({ id, disk }) => (keptOn(disk).length > 0 ? `${id} keeps garbage` : [])));
