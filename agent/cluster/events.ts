@@ -1,6 +1,6 @@
 /** The journal as the operator API pages through it: an opaque cursor, and a long poll for what comes next. */
 import { ShoalError } from '../../proto/error.ts';
-import type { ApiAnswer, ApiRequest } from '../http/port.ts';
+import type { ApiRequest } from '../http/port.ts';
 import { decodeCursor, encodeCursor } from '../journal/cursor.ts';
 import type { Journal, JournalCursor, JournalRecord } from '../journal/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
@@ -51,10 +51,7 @@ const readBackwards = async (
   return { ...page, records, next };
 };
 
-export const listEvents = async (
-  { journal, runtime }: EventsOf,
-  { query, signal }: ApiRequest,
-): Promise<ApiAnswer> => {
+export const listEvents = async ({ journal, runtime }: EventsOf, { query, signal }: ApiRequest) => {
   const limit = wholeNumber(query, 'limit', eventsDefault, eventsMax);
   const waitMs = 1_000 * wholeNumber(query, 'waitSeconds', 0, eventWaitSecondsMax);
   const [after, before] = [query.get('after'), query.get('before')].map((text) =>
@@ -64,7 +61,7 @@ export const listEvents = async (
     throw new ShoalError('BAD_REQUEST', 'Cannot read events with both "after" and "before"');
   const excepted = new Set(query.get('except')?.split(','));
   const isWanted: Filter = ({ action }) => !excepted.has(action.replace(/\..*/, ''));
-  const answer = ({ records, next, previous }: Page): ApiAnswer => ({
+  const answer = ({ records, next, previous }: Page) => ({
     body: {
       events: records.filter(isWanted),
       next: encodeCursor(next),

@@ -57,9 +57,9 @@ export const startHostUsage = ({ runtime, rpc, http, members }: HostUsageParts):
   const history = openUsageHistory(runtime.clock, measure);
   rpc.handle('cluster.usage', history.read);
   http.serve(usageRoutes.showHostUsage, async ({ params }) => ({
-    body: await rpc.request(findHost(members, params.host).hostId, 'cluster.usage', null, {
+    body: (await rpc.request(findHost(members, params.host).hostId, 'cluster.usage', null, {
       timeoutMs: askTimeoutMs,
-    }),
+    })) as Awaited<ReturnType<typeof history.read>>,
   }));
   return startReconciler(
     { runtime, reconcile: history.sample },

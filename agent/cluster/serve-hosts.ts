@@ -152,7 +152,7 @@ export const serveHosts = (parts: HostParts): void => {
     },
   }));
   http.serve(clusterRoutes.showHost, async ({ params }) => ({
-    body: { host: views([findHost(members, params.host)])[0] },
+    body: { host: views([findHost(members, params.host)])[0] as Host },
   }));
   http.serve(clusterRoutes.listHostServers, async ({ params }) => ({
     body: { servers: await parts.serversOn(findHost(members, params.host).hostId) },

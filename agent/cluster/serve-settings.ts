@@ -2,7 +2,6 @@
 
 import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import type { Api, Call } from '../http/frame.ts';
-import type { ApiAnswer } from '../http/port.ts';
 import type { Formats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
 import type { OwnSettings } from './settings/open-settings.ts';
@@ -16,7 +15,7 @@ export const serveSettings = (parts: {
 }): void => {
   const { http, members, formats, settings } = parts;
 
-  const change = async (request: Call, value: unknown): Promise<ApiAnswer> => {
+  const change = async (request: Call, value: unknown) => {
     const key = findKey(request.params.name ?? '');
     formats.require(2, 'change a cluster-wide setting');
     const pending = await settings.change(key, value);

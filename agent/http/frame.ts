@@ -5,11 +5,13 @@
  *
  * The listener has checked the token and the route's policy before.
  */
+
 import { type TSchema, Type } from 'typebox';
+import type { Loose } from '../../proto/client/port.ts';
 import { asShoalError, ShoalError } from '../../proto/error.ts';
 import type { RequestId } from '../../proto/ids.ts';
 import { isServedAt, schemaAt, type VersionRange } from '../../proto/rest/compute/versions.ts';
-import type { BodyOf, Route } from '../../proto/rest/route.ts';
+import type { AnswerOf, BodyOf, Route } from '../../proto/rest/route.ts';
 import type { Journal, JournalEvent } from '../journal/port.ts';
 import { type Microversions, microversionHeaders, readMicroversion } from './microversion.ts';
 import { type ApiAnswer, type ApiRequest, type ApiServer, actorOf, isAdmin } from './port.ts';
@@ -45,7 +47,8 @@ export interface Call<Body = unknown> extends ApiRequest<Route, Body> {
 /** With the body that its route's schema describes. */
 export type CallOf<R extends Route> = Call<ApiRequest<R>['body']>;
 
-export type Answer<_R extends Route> = ApiAnswer;
+/** With the body that its route's schema describes, so a view that drifts from the schema fails the type check. */
+export type Answer<R extends Route> = ApiAnswer<Loose<AnswerOf<R>>>;
 
 export interface Api {
   serve<R extends Route>(route: R, handler: (call: Call<BodyOf<R>>) => Promise<Answer<R>>): void;

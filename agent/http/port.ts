@@ -130,12 +130,12 @@ export const principalOf = (request: ApiRequest): Principal => {
   return request.principal;
 };
 
-export interface ApiAnswer {
+export interface ApiAnswer<Body = unknown> {
   /** Default the route's. */
   readonly status?: number;
   readonly headers?: Readonly<Record<string, string | readonly string[]>>;
   /** Plain data becomes JSON; bytes and streams go out as they are (set content-type and content-length). */
-  readonly body?: unknown;
+  readonly body?: Body;
 }
 
 export type Handler<R extends Route> = (request: ApiRequest<R, BodyOf<R>>) => Promise<ApiAnswer>;

@@ -3,6 +3,7 @@
 import { ShoalError } from '../../proto/error.ts';
 import type { recordRoutes } from '../../proto/rest/image.ts';
 import type { Call } from '../http/frame.ts';
+import { entryOf } from '../http/list/page.ts';
 import { isAdmin, principalOf } from '../http/port.ts';
 import { projectIdOf } from './access.ts';
 import { type Context, type Handlers, imageOf, type Serve } from './context.ts';
@@ -19,7 +20,7 @@ import { imageView } from './view.ts';
 /** Glance's numbering of what a client may expect. v2.14 adds the cache. */
 const newestMinor = 13;
 
-const listVersions: Serve = async (_context, request) => ({
+const listVersions = async (_context: Context, request: Call) => ({
   body: {
     versions: Array.from({ length: newestMinor + 1 }, (_, age) => ({
       id: `v2.${newestMinor - age}`,
@@ -33,7 +34,7 @@ const listVersions: Serve = async (_context, request) => ({
  * Like a Glance with one store, a cluster without outside stores does not name the store of an uploaded image. Older
  * Terraform providers take `stores` for a property, and plan to remove it on every run. Those who import wait for it.
  */
-const viewOf = (context: Context, request: Call, row: ImageRow): Record<string, unknown> => {
+const viewOf = (context: Context, request: Call, row: ImageRow) => {
   const { stores, ...view } = imageView(row, context.runtime.clock.wallMs(), principalOf(request));
   const isImplied =
     stores === clusterStoreName && !row.tasks?.length && context.stores.writable().length === 1;
@@ -57,11 +58,11 @@ const changeTag =
   };
 
 const showSchemaOf =
-  (known: Readonly<Record<string, object>>): Serve =>
-  async (_context, { params: { schema = '' } }) => {
-    if (!Object.hasOwn(known, schema))
-      throw new ShoalError('NOT_FOUND', `There is no schema ${JSON.stringify(schema)}`);
-    return { body: known[schema] };
+  (known: Readonly<Record<string, object>>) =>
+  async (_context: Context, { params: { schema = '' } }: Call) => {
+    const body = entryOf(known, schema);
+    if (!body) throw new ShoalError('NOT_FOUND', `There is no schema ${JSON.stringify(schema)}`);
+    return { body: { ...body } };
   };
 
 export const recordHandlers: Handlers<typeof recordRoutes> = {

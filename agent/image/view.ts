@@ -1,4 +1,6 @@
 /** An image as Glance shows it. Links have no host and no prefix: clients put their own catalog's URL before them. */
+import type { Loose } from '../../proto/client/port.ts';
+import type { Image } from '../../proto/rest/image-answers.ts';
 import type { Principal } from '../http/port.ts';
 import { mayManage } from './access.ts';
 import { locationsOf } from './blobs.ts';
@@ -8,7 +10,7 @@ import { type ImageRow, statusOf } from './records.ts';
 import { timeText } from './time-text.ts';
 
 /** A location's URL may hold a secret, so only those who manage the image see it. */
-const storesView = (row: ImageRow, viewer: Principal): object => {
+const storesView = (row: ImageRow, viewer: Principal) => {
   const locations = locationsOf(row);
   return {
     ...(locations.length > 0 && { stores: [...new Set(locations.map(({ store }) => store))].sort().join() }),
@@ -16,7 +18,7 @@ const storesView = (row: ImageRow, viewer: Principal): object => {
   };
 };
 
-const importView = (row: ImageRow): object => {
+const importView = (row: ImageRow) => {
   const [last, running] = [row.tasks?.at(-1), runningTask(row)];
   return {
     ...(last && {
@@ -28,7 +30,7 @@ const importView = (row: ImageRow): object => {
   };
 };
 
-export const imageView = (row: ImageRow, nowMs: number, viewer: Principal): Record<string, unknown> => ({
+export const imageView = (row: ImageRow, nowMs: number, viewer: Principal): Loose<Image> => ({
   ...row.properties,
   ...storesView(row, viewer),
   ...importView(row),

@@ -4,7 +4,7 @@ import type { TSchema } from 'typebox';
 import { ShoalError } from '../../../proto/error.ts';
 import type { CreateServer } from '../../../proto/rest/compute/server.ts';
 import type { VersionRange } from '../../../proto/rest/compute/versions.ts';
-import type { Route } from '../../../proto/rest/route.ts';
+import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import type { Disks } from '../../disk/port.ts';
 import type { Answer, Call, CallOf } from '../../http/frame.ts';
 import { type ApiAnswer, isAdmin, type Principal, principalOf } from '../../http/port.ts';
@@ -36,7 +36,6 @@ import { portsOf } from '../server/server-ports.ts';
 import { projectOf, type Servers } from '../server/servers.ts';
 import type { ServerUsage } from '../server-usage.ts';
 import type { ServerWithPorts } from './addresses.ts';
-import type { View } from './microversion.ts';
 import type { Viewer, viewUpdatedServer } from './server-view.ts';
 
 export interface Context {
@@ -69,11 +68,21 @@ export interface Context {
   create(principal: Principal, body: CreateServer, signal: AbortSignal): Promise<Created>;
 }
 
-export type Serve<R extends Route = Route> = (
+type Routes = typeof computeRoutes;
+
+/** A handler that answers with `Given`. Left out, the answer has no body. */
+export type Handler<Given = ApiAnswer<never>, Request = Call> = (
   context: Context,
-  request: CallOf<R>,
+  request: Request,
   version: number,
-) => Promise<Answer<R>>;
+) => Promise<Given>;
+
+export type Handlers = {
+  readonly [Name in keyof Routes]: Handler<Answer<Routes[Name]>, CallOf<Routes[Name]>>;
+};
+
+/** The handler of one route. */
+export type Serve<Name extends keyof Routes> = Handlers[Name];
 
 export const viewerOf = async (context: Context, request: Call, version: number): Promise<Viewer> => ({
   origin: request.origin,
@@ -102,7 +111,7 @@ export type Act<Value = unknown> = (
   request: Call,
   value: Value,
   version: number,
-) => Promise<ApiAnswer>;
+) => Promise<Answer<Routes['actOnServer']>>;
 
 /** An entry of the table in `serve-action.ts`. Outside its range of microversions the action answers 404. */
 export interface Action extends VersionRange {
@@ -136,7 +145,7 @@ export const viewOfServer = async (
   request: Call,
   version: number,
   view: typeof viewUpdatedServer,
-): Promise<View> => {
+) => {
   const [server, viewer] = await Promise.all([
     serverOf(context, request),
     viewerOf(context, request, version),

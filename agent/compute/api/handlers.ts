@@ -1,7 +1,6 @@
 /** Which function answers which route of the table. */
 
-import type { computeRoutes } from '../../../proto/rest/compute.ts';
-import type { Serve } from './context.ts';
+import type { Handlers } from './context.ts';
 import * as action from './serve-action.ts';
 import { aggregateHandlers } from './serve-aggregates.ts';
 import { auditLogHandlers } from './serve-audit-log.ts';
@@ -83,4 +82,4 @@ export const handlers = {
   showTenantNetwork: networks.showNetwork,
   listExtensions: versions.listExtensions,
   showExtension: versions.showExtension,
-} as const satisfies { readonly [Name in keyof typeof computeRoutes]: Serve<(typeof computeRoutes)[Name]> };
+} as const satisfies Handlers;

@@ -4,7 +4,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import { CreateBackup, CreateImage } from '../../../proto/rest/compute/action.ts';
 import type { Call } from '../../http/frame.ts';
-import { type ApiAnswer, principalOf } from '../../http/port.ts';
+import { principalOf } from '../../http/port.ts';
 import { rootOf } from '../action/job-files.ts';
 import { beginShelve, type NewId } from '../action/transitions.ts';
 import { asNovaQuotaError, trustedCaller, volumesOf } from '../disk/volume-disks.ts';
@@ -149,7 +149,7 @@ const snapshotVolumes = async (
   return id;
 };
 
-const answerWith = (imageId: string, { origin }: Call, version: number): ApiAnswer =>
+const answerWith = (imageId: string, { origin }: Call, version: number) =>
   version >= 45
     ? { body: { image_id: imageId } }
     : { headers: { Location: `${origin}/compute/v2.1/images/${imageId}` } };

@@ -20,7 +20,7 @@ const requireKey = (request: Call, metadata: Metadata): string => {
 };
 
 export const metadataHandlers = ({ read, change }: Owner) => {
-  const listMetadata: Serve = async (context, request) => ({
+  const listMetadata: Serve<'listMetadata'> = async (context, request) => ({
     body: { metadata: await read(context, request) },
   });
 
@@ -34,10 +34,10 @@ export const metadataHandlers = ({ read, change }: Owner) => {
     },
   });
 
-  const showMetadataItem: Serve = async (context, request) => {
+  const showMetadataItem: Serve<'showMetadataItem'> = async (context, request) => {
     const metadata = await read(context, request);
     const key = requireKey(request, metadata);
-    return { body: { meta: { [key]: metadata[key] } } };
+    return { body: { meta: { [key]: metadata[key] ?? '' } } };
   };
 
   const setMetadataItem = async (context: Context, request: CallOf<Routes['setMetadataItem']>) => {
@@ -50,7 +50,7 @@ export const metadataHandlers = ({ read, change }: Owner) => {
     return { body: { meta } };
   };
 
-  const deleteMetadataItem: Serve = async (context, request) => {
+  const deleteMetadataItem: Serve<'deleteMetadataItem'> = async (context, request) => {
     await change(context, request, (current) => {
       const { [requireKey(request, current)]: _, ...rest } = current;
       return rest;

@@ -21,18 +21,18 @@ export interface Change<Source = void> {
 }
 
 /** Undoes the changes that came after `version`, newest first. `changes` lists the oldest first. */
-export const downgrade = <Source>(
-  newestView: View,
+export const downgrade = <Shown extends View, Source>(
+  newestView: Shown,
   source: Source,
   changes: readonly Change<Source>[],
   version: number,
-): View => {
-  const view = { ...newestView };
+): Shown => {
+  const view: View = { ...newestView };
   for (const { since, added = [], before } of changes.toReversed()) {
     if (since <= version) break;
     // JSON leaves out what is undefined.
     for (const field of added) view[field] = undefined;
     Object.assign(view, before?.(source));
   }
-  return view;
+  return view as Shown;
 };

@@ -5,7 +5,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import { Strict } from '../../../proto/rest/compute/schema.ts';
 import { Versioned } from '../../../proto/rest/compute/versions.ts';
 import type { Call } from '../../http/frame.ts';
-import { type ApiAnswer, principalOf } from '../../http/port.ts';
+import { principalOf } from '../../http/port.ts';
 import type { Server } from '../records.ts';
 import { failTask } from '../server/outcomes.ts';
 import { failed } from '../server/server-state.ts';
@@ -20,7 +20,7 @@ const change = async (
   action: ActionName,
   next: (server: Server) => Server,
   name: string = action,
-): Promise<ApiAnswer> => {
+) => {
   const { id, host } = await context.servers.submit(request, param(request, 'serverId'), action, next);
   request.record(`server.${name}`, id);
   if (host !== null) context.hosts.poke(host, id);

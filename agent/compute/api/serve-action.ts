@@ -2,7 +2,6 @@
 
 import { ShoalError } from '../../../proto/error.ts';
 import { isServedAt } from '../../../proto/rest/compute/versions.ts';
-import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { textOf } from '../../base/text.ts';
 import { checkBody } from '../../http/frame.ts';
 import { isAdmin, principalOf } from '../../http/port.ts';
@@ -108,7 +107,7 @@ const unserved: ReadonlySet<string> = new Set(['changePassword', 'resetNetwork']
 
 export const serverActionNames = (): readonly string[] => [...Object.keys(actions), ...unserved];
 
-export const actOnServer: Serve<(typeof computeRoutes)['actOnServer']> = async (context, call, version) => {
+export const actOnServer: Serve<'actOnServer'> = async (context, call, version) => {
   const [entry] = Object.entries(call.body);
   const [name = '', value] = entry ?? [];
   const action = Object.hasOwn(actions, name) ? actions[name] : undefined;

@@ -2,17 +2,13 @@
 
 import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
-import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import type { Call } from '../../http/frame.ts';
-import type { ApiAnswer } from '../../http/port.ts';
 import { aggregatesMax, extraSpecsMax } from '../limits.ts';
 import type { Aggregate, Fleet } from '../place/fleet.ts';
 import { type Context, param, type Serve } from './context.ts';
 import { hostNamed } from './hosts.ts';
-import { downgrade, type View } from './microversion.ts';
+import { downgrade } from './microversion.ts';
 import { longTimeText } from './server-view.ts';
-
-type Routes = typeof computeRoutes;
 
 const bad = (message: string): ShoalError => new ShoalError('BAD_REQUEST', message);
 
@@ -24,7 +20,7 @@ const hostNamesOf = ({ members }: Context, { hostIds }: Aggregate): string[] =>
     .map(({ name }) => name)
     .sort();
 
-const viewAggregate = (context: Context, aggregate: Aggregate, version: number): View => {
+const viewAggregate = (context: Context, aggregate: Aggregate, version: number) => {
   const view = {
     id: aggregate.id,
     uuid: aggregate.uuid,
@@ -72,7 +68,7 @@ const change = async (
   request: Call,
   version: number,
   next: (old: Aggregate) => Partial<Aggregate>,
-): Promise<ApiAnswer> => {
+) => {
   const [id, updatedAtMs] = [param(request, 'aggregateId'), context.runtime.clock.wallMs()];
   const after = await context.fleet.change((fleet) => {
     const old = find(fleet, id);
@@ -84,13 +80,13 @@ const change = async (
   return { body: { aggregate: viewAggregate(context, find(after, id), version) } };
 };
 
-const listAggregates: Serve = async (context, _request, version) => ({
+const listAggregates: Serve<'listAggregates'> = async (context, _request, version) => ({
   body: {
     aggregates: (await context.fleet.get()).aggregates.map((one) => viewAggregate(context, one, version)),
   },
 });
 
-const showAggregate: Serve = async (context, request, version) => ({
+const showAggregate: Serve<'showAggregate'> = async (context, request, version) => ({
   body: {
     aggregate: viewAggregate(
       context,
@@ -100,7 +96,7 @@ const showAggregate: Serve = async (context, request, version) => ({
   },
 });
 
-const createAggregate: Serve<Routes['createAggregate']> = async (context, request, version) => {
+const createAggregate: Serve<'createAggregate'> = async (context, request, version) => {
   const { name, availability_zone } = request.body.aggregate;
   const [uuid, createdAtMs] = [newUuid(), context.runtime.clock.wallMs()];
   const fields = {
@@ -124,7 +120,7 @@ const createAggregate: Serve<Routes['createAggregate']> = async (context, reques
   return { body: { aggregate: { ...view, hosts: undefined, metadata: undefined } } };
 };
 
-const updateAggregate: Serve<Routes['updateAggregate']> = async (context, request, version) => {
+const updateAggregate: Serve<'updateAggregate'> = async (context, request, version) => {
   const { name, availability_zone } = request.body.aggregate;
   if (name === undefined && availability_zone === undefined)
     throw bad("The request needs 'name' or 'availability_zone'.");
@@ -134,7 +130,7 @@ const updateAggregate: Serve<Routes['updateAggregate']> = async (context, reques
   }));
 };
 
-const deleteAggregate: Serve = async (context, request) => {
+const deleteAggregate: Serve<'deleteAggregate'> = async (context, request) => {
   const id = param(request, 'aggregateId');
   await context.fleet.change((fleet) => {
     const old = find(fleet, id);
@@ -145,7 +141,7 @@ const deleteAggregate: Serve = async (context, request) => {
   return {};
 };
 
-const actOnAggregate: Serve<Routes['actOnAggregate']> = async (context, request, version) => {
+const actOnAggregate: Serve<'actOnAggregate'> = async (context, request, version) => {
   const { add_host, remove_host, set_metadata } = request.body;
   if (set_metadata)
     return change(context, request, version, (old) => ({
@@ -161,7 +157,7 @@ const actOnAggregate: Serve<Routes['actOnAggregate']> = async (context, request,
   });
 };
 
-const cacheImages: Serve = async ({ fleet }, request) => {
+const cacheImages: Serve<'cacheImages'> = async ({ fleet }, request) => {
   find(await fleet.get(), param(request, 'aggregateId'));
   throw new ShoalError('NOT_IMPLEMENTED', 'Caching images on hosts is not supported');
 };

@@ -5,10 +5,9 @@
 import { ShoalError } from '../../../proto/error.ts';
 import { type Context, param, type Serve } from './context.ts';
 import { hostsOf } from './hosts.ts';
-import type { View } from './microversion.ts';
 
 /** Of the last month that had ended at that time. */
-const viewAuditLog = async (context: Context, atMs: number): Promise<View> => {
+const viewAuditLog = async (context: Context, atMs: number) => {
   const [names, at] = [(await hostsOf(context)).map(({ name }) => name), new Date(atMs)];
   const monthStart = (offset: number): string =>
     `${new Date(Date.UTC(at.getUTCFullYear(), at.getUTCMonth() + offset)).toISOString().slice(0, 10)} 00:00:00`;
@@ -27,11 +26,11 @@ const viewAuditLog = async (context: Context, atMs: number): Promise<View> => {
   };
 };
 
-const listAuditLogs: Serve = async (context) => ({
+const listAuditLogs: Serve<'listAuditLogs'> = async (context) => ({
   body: { instance_usage_audit_logs: await viewAuditLog(context, context.runtime.clock.wallMs()) },
 });
 
-const showAuditLog: Serve = async (context, request) => {
+const showAuditLog: Serve<'showAuditLog'> = async (context, request) => {
   const text = param(request, 'before');
   const atMs = Date.parse(`${text.replace(' ', 'T')}Z`);
   if (!/^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(\.\d+)?$/.test(text) || Number.isNaN(atMs))

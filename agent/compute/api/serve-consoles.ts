@@ -1,7 +1,6 @@
 /** Nova's calls that give the URL of a remote console. */
 
 import { ShoalError } from '../../../proto/error.ts';
-import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import type { Call } from '../../http/frame.ts';
 import { principalOf } from '../../http/port.ts';
 import type { ConsoleKind } from '../../hypervisor/port.ts';
@@ -35,10 +34,7 @@ export const getRemoteConsole =
     return { status: 200, body: { console: { type, url } } };
   };
 
-export const createRemoteConsole: Serve<(typeof computeRoutes)['createRemoteConsole']> = async (
-  context,
-  request,
-) => {
+export const createRemoteConsole: Serve<'createRemoteConsole'> = async (context, request) => {
   const { protocol, type } = request.body.remote_console;
   const url = await createUrl(context, request, kindOf(protocol, type));
   return { body: { remote_console: { protocol, type, url } } };

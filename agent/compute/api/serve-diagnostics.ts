@@ -1,23 +1,23 @@
 /** `GET /servers/ID/diagnostics`. Before 2.48 each of Nova's drivers had its own form; this is libvirt's. */
 
 import { KiB } from '../../../proto/units.ts';
+import { keyed } from '../../base/keyed.ts';
 import type { Diagnostics, Traffic } from '../../hypervisor/port.ts';
 import { tapName } from '../../network/fabric/plan/host-view.ts';
 import { requireFeatures } from '../place/offers.ts';
 import { requireHost } from '../server/host-status.ts';
 import type { ServerWithPorts } from './addresses.ts';
 import { type Serve, serverOf } from './context.ts';
-import type { View } from './microversion.ts';
 
 const nanoseconds = (seconds: number): number => Math.round(seconds * 1e9);
 
 /** Null stands for a counter that the driver does not have. */
-const viewTraffic = (way: 'rx' | 'tx', traffic: Traffic | undefined): View => ({
-  [`${way}_octets`]: traffic?.bytes ?? null,
-  [`${way}_packets`]: traffic?.packets ?? null,
-  [`${way}_errors`]: traffic?.errors ?? null,
-  [`${way}_drop`]: traffic?.dropped ?? null,
-  [`${way}_rate`]: null,
+const viewTraffic = <Way extends 'rx' | 'tx'>(way: Way, traffic: Traffic | undefined) => ({
+  ...keyed(`${way}_octets` as const, traffic?.bytes ?? null),
+  ...keyed(`${way}_packets` as const, traffic?.packets ?? null),
+  ...keyed(`${way}_errors` as const, traffic?.errors ?? null),
+  ...keyed(`${way}_drop` as const, traffic?.dropped ?? null),
+  ...keyed(`${way}_rate` as const, null),
 });
 
 const viewOldTraffic = (prefix: string, { bytes, packets, errors, dropped }: Traffic): [string, number][] => [
@@ -30,7 +30,7 @@ const viewOldTraffic = (prefix: string, { bytes, packets, errors, dropped }: Tra
 const viewDiagnostics = (
   server: ServerWithPorts,
   { uptimeSeconds, residentMiB, cpuSeconds, disks, nics = {} }: Diagnostics,
-): View => ({
+) => ({
   state: server.vmState === 'paused' ? 'paused' : 'running',
   driver: 'libvirt',
   hypervisor: 'qemu',
@@ -59,7 +59,7 @@ const viewDiagnostics = (
 const viewOldDiagnostics = (
   server: ServerWithPorts,
   { residentMiB, cpuSeconds, disks, nics = {} }: Diagnostics,
-): View => ({
+) => ({
   memory: server.flavor.memoryMiB * KiB,
   'memory-rss': residentMiB * KiB,
   ...Object.fromEntries(cpuSeconds.map((seconds, id) => [`cpu${id}_time`, nanoseconds(seconds)])),
@@ -82,7 +82,7 @@ const viewOldDiagnostics = (
   ),
 });
 
-export const showDiagnostics: Serve = async (context, request, version) => {
+export const showDiagnostics: Serve<'showDiagnostics'> = async (context, request, version) => {
   const server = await serverOf(context, request);
   requireFeatures(context.members, server, 'diagnostics');
   const found = await context.probes.diagnose(

@@ -1,7 +1,6 @@
 /** A flavor's extra specs, and which projects may use a private one. */
 
 import { ShoalError } from '../../../proto/error.ts';
-import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import type { Call } from '../../http/frame.ts';
 import { principalOf } from '../../http/port.ts';
 import { checkFlavorLimits } from '../disk/flavor-limits.ts';
@@ -9,8 +8,6 @@ import { extraSpecsMax } from '../limits.ts';
 import type { Flavor } from '../records.ts';
 import { type Context, param, requireProject, type Serve } from './context.ts';
 import { checkExtraSpec } from './extra-specs.ts';
-
-type Routes = typeof computeRoutes;
 
 const flavorOf = ({ flavors }: Context, request: Call): Promise<Flavor> =>
   flavors.show(principalOf(request), param(request, 'flavorId'));
@@ -35,9 +32,9 @@ const requireKey = (request: Call, { id, extraSpecs }: Flavor): string => {
   return key;
 };
 
-const addSpecs = async (
+const addSpecs = async <Body>(
   context: Context,
-  request: Call,
+  request: Call<Body>,
   version: number,
   given: Readonly<Record<string, string | number>>,
 ) => {
@@ -53,26 +50,26 @@ const addSpecs = async (
   return { body: request.body };
 };
 
-const listExtraSpecs: Serve = async (context, request) => ({
+const listExtraSpecs: Serve<'listExtraSpecs'> = async (context, request) => ({
   body: { extra_specs: (await flavorOf(context, request)).extraSpecs },
 });
 
-const showExtraSpec: Serve = async (context, request) => {
+const showExtraSpec: Serve<'showExtraSpec'> = async (context, request) => {
   const flavor = await flavorOf(context, request);
   const key = requireKey(request, flavor);
-  return { body: { [key]: flavor.extraSpecs[key] } };
+  return { body: { [key]: flavor.extraSpecs[key] ?? '' } };
 };
 
-const setExtraSpecs: Serve<Routes['setExtraSpecs']> = (context, request, version) =>
+const setExtraSpecs: Serve<'setExtraSpecs'> = (context, request, version) =>
   addSpecs(context, request, version, request.body.extra_specs);
 
-const setExtraSpec: Serve<Routes['setExtraSpec']> = async (context, request, version) => {
+const setExtraSpec: Serve<'setExtraSpec'> = async (context, request, version) => {
   if (Object.keys(request.body).join() !== param(request, 'key'))
     throw new ShoalError('BAD_REQUEST', 'Request body and URI mismatch');
   return addSpecs(context, request, version, request.body);
 };
 
-const deleteExtraSpec: Serve = async (context, request) => {
+const deleteExtraSpec: Serve<'deleteExtraSpec'> = async (context, request) => {
   await change(context, request, (flavor) => {
     const { [requireKey(request, flavor)]: _, ...extraSpecs } = flavor.extraSpecs;
     return { extraSpecs };
@@ -84,13 +81,13 @@ const viewAccess = ({ id, projectIds = [] }: Flavor) => ({
   flavor_access: projectIds.map((projectId) => ({ flavor_id: id, tenant_id: projectId })),
 });
 
-const listFlavorAccess: Serve = async (context, request) => {
+const listFlavorAccess: Serve<'listFlavorAccess'> = async (context, request) => {
   const flavor = await flavorOf(context, request);
   if (flavor.isPublic) throw new ShoalError('NOT_FOUND', 'Access list not available for public flavors.');
   return { body: viewAccess(flavor) };
 };
 
-const changeFlavorAccess: Serve<Routes['changeFlavorAccess']> = async (context, request, version) => {
+const changeFlavorAccess: Serve<'changeFlavorAccess'> = async (context, request, version) => {
   const { addTenantAccess: added, removeTenantAccess: removed } = request.body;
   if (added) await requireProject(context, added.tenant);
   const flavor = await change(context, request, ({ id, isPublic, projectIds = [] }) => {

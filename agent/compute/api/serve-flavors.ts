@@ -2,22 +2,18 @@
 
 import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
-import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { textOf } from '../../base/text.ts';
 import type { Call } from '../../http/frame.ts';
 import type { Fields, ListDialect, Listing } from '../../http/list/page.ts';
 import { isAdmin, principalOf } from '../../http/port.ts';
 import type { Flavor } from '../records.ts';
 import { isTrue } from '../server/server-request.ts';
-import { param, type Serve } from './context.ts';
+import { type Context, param, type Serve } from './context.ts';
 import { checkParameters, dialect, flagOf, lastOf, linkedPage, numberOf } from './list-dialect.ts';
-import { type Change, downgrade, type View } from './microversion.ts';
+import { type Change, downgrade } from './microversion.ts';
 import { linksOf } from './server-view.ts';
 
-type Routes = typeof computeRoutes;
-type Viewing = (flavor: Flavor, origin: string, version: number) => View;
-
-const viewBrief: Viewing = ({ id, name, description }, origin, version) => {
+const viewBrief = ({ id, name, description }: Flavor, origin: string, version: number) => {
   const view = { id, name, description, links: linksOf(origin, `flavors/${encodeURIComponent(id)}`) };
   return downgrade(view, undefined, [{ since: 55, added: ['description'] }], version);
 };
@@ -27,7 +23,7 @@ const changes: readonly Change<Flavor>[] = [
   { since: 75, before: ({ swapMiB }) => ({ swap: swapMiB || '' }) },
 ];
 
-const viewDetail: Viewing = (flavor, origin, version) => {
+const viewDetail = (flavor: Flavor, origin: string, version: number) => {
   const view = {
     ...viewBrief(flavor, origin, version),
     ram: flavor.memoryMiB,
@@ -79,8 +75,8 @@ const visibilityOf = (request: Call): ((flavor: Flavor) => boolean) => {
 };
 
 const listing =
-  (view: Viewing): Serve =>
-  async ({ flavors }, request, version) => {
+  <Shown>(view: (flavor: Flavor, origin: string, version: number) => Shown) =>
+  async ({ flavors }: Context, request: Call, version: number) => {
     const { query, origin } = request;
     checkParameters(
       query,
@@ -95,12 +91,12 @@ const listing =
     return { body: { flavors: items.map((flavor) => view(flavor, origin, version)), flavors_links: links } };
   };
 
-const showFlavor: Serve = async ({ flavors }, request, version) => {
+const showFlavor: Serve<'showFlavor'> = async ({ flavors }, request, version) => {
   const flavor = await flavors.show(principalOf(request), param(request, 'flavorId'));
   return { body: { flavor: viewDetail(flavor, request.origin, version) } };
 };
 
-const createFlavor: Serve<Routes['createFlavor']> = async (context, request, version) => {
+const createFlavor: Serve<'createFlavor'> = async (context, request, version) => {
   const { flavor: asked } = request.body;
   const id = (asked.id ?? 'auto') === 'auto' ? newUuid() : textOf(asked.id);
   if (!/^[\w. -]+$/.test(id) || id.trim() !== id)
@@ -124,13 +120,13 @@ const createFlavor: Serve<Routes['createFlavor']> = async (context, request, ver
   return { body: { flavor: viewDetail(flavor, request.origin, version) } };
 };
 
-const updateFlavor: Serve<Routes['updateFlavor']> = async (context, request, version) => {
+const updateFlavor: Serve<'updateFlavor'> = async (context, request, version) => {
   const flavor = await context.flavors.update(param(request, 'flavorId'), () => request.body.flavor);
   request.record('flavor.update', flavor.id);
   return { body: { flavor: viewDetail(flavor, request.origin, version) } };
 };
 
-const deleteFlavor: Serve = async (context, request) => {
+const deleteFlavor: Serve<'deleteFlavor'> = async (context, request) => {
   const id = param(request, 'flavorId');
   await context.flavors.delete(id);
   request.record('flavor.delete', id);

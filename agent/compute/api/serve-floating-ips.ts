@@ -2,55 +2,49 @@
 
 import { isIPv4 } from 'node:net';
 import { ShoalError } from '../../../proto/error.ts';
-import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import type { Call } from '../../http/frame.ts';
 import type { FloatingIpRecord } from '../../network/records.ts';
 import type { Server } from '../records.ts';
 import { badRequestOn } from '../server/server-ports.ts';
 import { type Act, type Context, callerOf, param, type Serve, serverOf, textArgument } from './context.ts';
 
-const viewFloatingIps = async (
-  { network }: Context,
-  request: Call,
-  floatingIps: readonly FloatingIpRecord[],
-): Promise<object[]> => {
+/** Reads the networks once, for any number of floating IPs. */
+const viewerOf = async ({ network }: Context, request: Call) => {
   const networks = await network.networks(callerOf(request));
-  return Promise.all(
-    floatingIps.map(async ({ id, address, networkId, association }) => ({
-      id,
-      ip: address,
-      pool: networks.find((pool) => pool.id === networkId)?.name || networkId,
-      fixed_ip: association?.fixedAddress ?? null,
-      instance_id: (association && (await network.ports.get(association.portId))?.deviceId) || null,
-    })),
-  );
+  return async ({ id, address, networkId, association }: FloatingIpRecord) => ({
+    id,
+    ip: address,
+    pool: networks.find((pool) => pool.id === networkId)?.name || networkId,
+    fixed_ip: association?.fixedAddress ?? null,
+    instance_id: (association && (await network.ports.get(association.portId))?.deviceId) || null,
+  });
 };
 
-export const listFloatingIps: Serve = async (context, request) => {
+export const listFloatingIps: Serve<'listFloatingIps'> = async (context, request) => {
   const floatingIps = await context.network.floatingIps.list(callerOf(request));
-  return { body: { floating_ips: await viewFloatingIps(context, request, floatingIps) } };
+  return { body: { floating_ips: await Promise.all(floatingIps.map(await viewerOf(context, request))) } };
 };
 
-export const showFloatingIp: Serve = async (context, request) => {
+export const showFloatingIp: Serve<'showFloatingIp'> = async (context, request) => {
   const found = await context.network.floatingIps.get(callerOf(request), param(request, 'id'));
-  const [floating_ip] = await viewFloatingIps(context, request, [found]);
-  return { body: { floating_ip } };
+  const view = await viewerOf(context, request);
+  return { body: { floating_ip: await view(found) } };
 };
 
-export const createFloatingIp: Serve<typeof computeRoutes.createFloatingIp> = async (context, request) => {
+export const createFloatingIp: Serve<'createFloatingIp'> = async (context, request) => {
   const created = await context.network.floatingIps.create(callerOf(request), request.body.pool || undefined);
   request.record('floatingip.create', created.id, { address: created.address });
-  const [floating_ip] = await viewFloatingIps(context, request, [created]);
-  return { body: { floating_ip } };
+  const view = await viewerOf(context, request);
+  return { body: { floating_ip: await view(created) } };
 };
 
-export const deleteFloatingIp: Serve = async (context, request) => {
+export const deleteFloatingIp: Serve<'deleteFloatingIp'> = async (context, request) => {
   await context.network.floatingIps.delete(callerOf(request), param(request, 'id'));
   request.record('floatingip.delete', param(request, 'id'));
   return {};
 };
 
-export const listFloatingIpPools: Serve = async ({ network }, request) => {
+export const listFloatingIpPools: Serve<'listFloatingIpPools'> = async ({ network }, request) => {
   const pools = (await network.networks(callerOf(request))).filter(({ isExternal }) => isExternal);
   return { body: { floating_ip_pools: pools.map(({ id, name }) => ({ name: name || id })) } };
 };

@@ -3,19 +3,18 @@
 import { ShoalError } from '../../../proto/error.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { Call } from '../../http/frame.ts';
-import type { ApiAnswer } from '../../http/port.ts';
 import { driverNameOf, kinds } from '../../hypervisor/kinds.ts';
 import { readsParallelMax } from '../limits.ts';
 import type { Server } from '../records.ts';
-import { type Context, param, type Serve } from './context.ts';
+import { type Context, type Handler, param, type Serve } from './context.ts';
 import { type Host, hostNamed, hostsOf, hostWithId, novaIdOf } from './hosts.ts';
 import { checkParameters, flagOf, lastOf, linkedPage } from './list-dialect.ts';
-import { type Change, downgrade, type View } from './microversion.ts';
+import { type Change, downgrade } from './microversion.ts';
 import { instanceNameOf } from './server-view.ts';
 
-type Viewing = (host: Host, version: number) => View;
+type Viewing<Shown> = (host: Host, version: number) => Shown;
 
-const viewBrief: Viewing = (host, version) => ({
+const viewBrief = (host: Host, version: number) => ({
   id: novaIdOf(host, version),
   hypervisor_hostname: host.name,
   state: host.isUp ? 'up' : 'down',
@@ -50,7 +49,7 @@ const changes: readonly Change<Host>[] = [
   { since: 88, added: ['uptime'], before: (host) => ({ ...statisticsOf(host), cpu_info: {} }) },
 ];
 
-const viewDetail: Viewing = (host, version) => {
+const viewDetail = (host: Host, version: number) => {
   const view = {
     ...viewBrief(host, version),
     hypervisor_type: host.vitals?.hypervisors[0]
@@ -64,7 +63,7 @@ const viewDetail: Viewing = (host, version) => {
   return downgrade(view, host, changes, version);
 };
 
-const serversField = async ({ servers }: Context, host: Host, version: number): Promise<View> => {
+const serversField = async ({ servers }: Context, host: Host, version: number) => {
   const found = (await servers.listHost(host.hostId)).map((server) => ({
     name: instanceNameOf(server),
     uuid: server.id,
@@ -82,24 +81,19 @@ const matching = async (context: Context, pattern: string): Promise<Host[]> => {
   return hosts;
 };
 
-const viewAll = (
-  context: Context,
-  hosts: readonly Host[],
-  view: Viewing,
-  version: number,
-  withServers: boolean,
-) =>
-  mapLimit(hosts, readsParallelMax, async (host) => ({
+const viewerOf =
+  <Shown extends object>(context: Context, view: Viewing<Shown>, version: number, withServers: boolean) =>
+  async (host: Host) => ({
     ...view(host, version),
     ...(view === viewDetail &&
       version >= 88 &&
       host.isUp && { uptime: await context.probes.uptime(host.hostId).catch(() => null) }),
     ...(withServers && (await serversField(context, host, version))),
-  }));
+  });
 
 const listing =
-  (view: Viewing): Serve =>
-  async (context, request, version): Promise<ApiAnswer> => {
+  <Shown extends object>(view: Viewing<Shown>) =>
+  async (context: Context, request: Call, version: number) => {
     const { query } = request;
     checkParameters(query, ['limit', 'marker', 'hypervisor_hostname_pattern', 'with_servers'], version, 53);
     const pattern = version >= 53 ? lastOf(query, 'hypervisor_hostname_pattern') : undefined;
@@ -113,30 +107,31 @@ const listing =
       version >= 33
         ? linkedPage(request, hosts, { idOf: (host) => String(novaIdOf(host, version)) })
         : undefined;
-    const hypervisors = await viewAll(
-      context,
-      page?.items ?? hosts,
-      view,
-      version,
-      wantsServers(request, version),
-    );
+    const show = viewerOf(context, view, version, wantsServers(request, version));
+    const hypervisors = await mapLimit(page?.items ?? hosts, readsParallelMax, show);
     return { body: { hypervisors, hypervisors_links: page?.links } };
   };
 
-const searching =
-  (withServers: boolean): Serve =>
-  async (context, request, version) => {
-    const hosts = await matching(context, param(request, 'pattern'));
-    return { body: { hypervisors: await viewAll(context, hosts, viewBrief, version, withServers) } };
+const searching = (withServers: boolean) => async (context: Context, request: Call, version: number) => {
+  const hosts = await matching(context, param(request, 'pattern'));
+  return {
+    body: {
+      hypervisors: await mapLimit(
+        hosts,
+        readsParallelMax,
+        viewerOf(context, viewBrief, version, withServers),
+      ),
+    },
   };
+};
 
-const showHypervisor: Serve = async (context, request, version) => {
+const showHypervisor: Serve<'showHypervisor'> = async (context, request, version) => {
   const host = await hostWithId(context, param(request, 'hypervisorId'), version);
-  const [hypervisor] = await viewAll(context, [host], viewDetail, version, wantsServers(request, version));
+  const hypervisor = await viewerOf(context, viewDetail, version, wantsServers(request, version))(host);
   return { body: { hypervisor } };
 };
 
-const showHypervisorUptime: Serve = async (context, request, version) => {
+const showHypervisorUptime: Serve<'showHypervisorUptime'> = async (context, request, version) => {
   const host = await hostWithId(context, param(request, 'hypervisorId'), version);
   if (!host.isUp)
     throw new ShoalError('BAD_REQUEST', `Compute service of ${host.name} is unavailable at this time.`);
@@ -145,14 +140,14 @@ const showHypervisorUptime: Serve = async (context, request, version) => {
   };
 };
 
-const showHypervisorStatistics: Serve = async (context) => {
+const showHypervisorStatistics: Serve<'showHypervisorStatistics'> = async (context) => {
   const all = (await hostsOf(context)).filter(({ isUp }) => isUp).map(statisticsOf);
   const fields = Object.keys(statisticsOf({})) as (keyof (typeof all)[number])[];
   const sums = fields.map((field) => [field, all.reduce((total, one) => total + one[field], 0)]);
   return { body: { hypervisor_statistics: { count: all.length, ...Object.fromEntries(sums) } } };
 };
 
-const listHosts: Serve = async (context, { query }) => {
+const listHosts: Serve<'listHosts'> = async (context, { query }) => {
   const wanted = lastOf(query, 'zone');
   const hosts = (await hostsOf(context)).filter(
     ({ zone, status }) => status === 'enabled' && zone === (wanted || zone),
@@ -160,7 +155,7 @@ const listHosts: Serve = async (context, { query }) => {
   return { body: { hosts: hosts.map(({ name, zone }) => ({ host_name: name, service: 'compute', zone })) } };
 };
 
-const showHost: Serve = async (context, request) => {
+const showHost: Serve<'showHost'> = async (context, request) => {
   const host = await hostNamed(context, param(request, 'host'));
   const [room, servers] = [statisticsOf(host), await context.servers.listHost(host.hostId)];
   const row = (project: string, cpu: number, memory_mb: number, disk_gb: number) => ({
@@ -184,7 +179,7 @@ const showHost: Serve = async (context, request) => {
 };
 
 /** Nova's libvirt driver refuses these too. */
-const refuseForHost: Serve = async (context, request) => {
+const refuseForHost: Handler = async (context, request) => {
   await hostNamed(context, param(request, 'host'));
   throw new ShoalError(
     'NOT_IMPLEMENTED',

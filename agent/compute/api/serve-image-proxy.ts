@@ -8,7 +8,6 @@ import { callerFrom } from '../server/servers.ts';
 import { type Context, param, type Serve } from './context.ts';
 import { lastOf, linkedPage, numberOf, timeOf } from './list-dialect.ts';
 import { metadataHandlers } from './metadata-handlers.ts';
-import type { View } from './microversion.ts';
 import { linksOf, timeText } from './server-view.ts';
 
 const statuses: Readonly<Record<string, readonly [status: string, progress: number]>> = {
@@ -18,7 +17,7 @@ const statuses: Readonly<Record<string, readonly [status: string, progress: numb
 };
 const statusOf = (image: Image) => statuses[image.status] ?? (['UNKNOWN', 0] as const);
 
-const viewBrief = ({ id, name }: Image, origin: string): View => ({
+const viewBrief = ({ id, name }: Image, origin: string) => ({
   id,
   name,
   links: [
@@ -27,7 +26,7 @@ const viewBrief = ({ id, name }: Image, origin: string): View => ({
   ],
 });
 
-const viewDetail = (image: Image, origin: string): View => {
+const viewDetail = (image: Image, origin: string) => {
   const { instance_uuid: serverId, auto_disk_config: isAuto } = image.properties;
   const [status, progress] = statusOf(image);
   return {
@@ -62,8 +61,8 @@ const filterOf = (query: URLSearchParams): ((image: Image) => boolean) => {
 };
 
 const listing =
-  (view: typeof viewBrief): Serve =>
-  async ({ images }, request) => {
+  <Shown>(view: (image: Image, origin: string) => Shown) =>
+  async ({ images }: Context, request: Call) => {
     const found = (await images.list(principalOf(request))).filter(filterOf(request.query));
     const { items, links } = linkedPage(request, found, { idOf: ({ id }) => id });
     return { body: { images: items.map((image) => view(image, request.origin)), images_links: links } };
@@ -72,11 +71,11 @@ const listing =
 const imageOf = ({ images }: Context, request: Call): Promise<Image> =>
   images.get(principalOf(request), param(request, 'imageId'));
 
-const showImage: Serve = async (context, request) => ({
+const showImage: Serve<'showImage'> = async (context, request) => ({
   body: { image: viewDetail(await imageOf(context, request), request.origin) },
 });
 
-const deleteImage: Serve = async (context, request) => {
+const deleteImage: Serve<'deleteImage'> = async (context, request) => {
   await context.images.delete(principalOf(request), param(request, 'imageId'));
   request.record('image.delete', param(request, 'imageId'));
   return {};

@@ -11,7 +11,7 @@ import { failureOf, openWorkOf } from '../server/outcomes.ts';
 import { projectOf } from '../server/servers.ts';
 import { type Context, param, type Serve } from './context.ts';
 import { changedFilter, checkParameters, linkedPage } from './list-dialect.ts';
-import { type Change, downgrade, type View } from './microversion.ts';
+import { type Change, downgrade } from './microversion.ts';
 import { hiddenHost, hostNameOf, longTimeText } from './server-view.ts';
 
 interface Action extends ActionEvent {
@@ -62,7 +62,7 @@ const actionsOf = async ({ history, members, records }: Context, seen: Server): 
 const hasFailed = ({ end }: Action): boolean => typeof end?.fault === 'string';
 const updatedAtMs = (action: Action): number => action.end?.atMs ?? action.atMs;
 
-const viewAction = (action: Action, server: Server, version: number): View => {
+const viewAction = (action: Action, server: Server, version: number) => {
   const view = {
     action: action.name,
     instance_uuid: server.id,
@@ -89,7 +89,7 @@ const eventChanges: readonly Change[] = [
   { since: 84, added: ['details'] },
 ];
 
-const viewEvent = (action: Action, server: Server, { members }: Context, isForAdmin: boolean): View => {
+const viewEvent = (action: Action, server: Server, { members }: Context, isForAdmin: boolean) => {
   const { name, end } = action;
   const host = end?.host ?? action.host;
   return {
@@ -106,7 +106,7 @@ const viewEvent = (action: Action, server: Server, { members }: Context, isForAd
   };
 };
 
-const listInstanceActions: Serve = async (context, request, version) => {
+const listInstanceActions: Serve<'listInstanceActions'> = async (context, request, version) => {
   const server = await serverOf(context, request, version);
   const known = ['limit', 'marker', 'changes-since', ...(version >= 66 ? ['changes-before'] : [])];
   checkParameters(request.query, known, version, 58);
@@ -117,7 +117,7 @@ const listInstanceActions: Serve = async (context, request, version) => {
   return { body: { instanceActions: items.map((action) => viewAction(action, server, version)), links } };
 };
 
-const showInstanceAction: Serve = async (context, request, version) => {
+const showInstanceAction: Serve<'showInstanceAction'> = async (context, request, version) => {
   const server = await serverOf(context, request, version);
   const id = param(request, 'requestId');
   const action = (await actionsOf(context, server)).find(({ requestId }) => requestId === id);

@@ -1,12 +1,11 @@
 /** A server's interfaces, and what a user needs to log in to it. */
 
 import { ShoalError } from '../../../proto/error.ts';
-import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { principalOf } from '../../http/port.ts';
 import type { PortDetails } from '../../network/port.ts';
 import { param, type Serve, serverOf } from './context.ts';
 
-const viewInterface = (port: PortDetails, tag: string | undefined, version: number): object => ({
+const viewInterface = (port: PortDetails, tag: string | undefined, version: number) => ({
   tag: version >= 70 ? (tag ?? null) : undefined,
   port_id: port.id,
   net_id: port.networkId,
@@ -15,24 +14,20 @@ const viewInterface = (port: PortDetails, tag: string | undefined, version: numb
   fixed_ips: port.fixedIps.map(({ subnetId, address }) => ({ subnet_id: subnetId, ip_address: address })),
 });
 
-export const listInterfaces: Serve = async (context, request, version) => {
+export const listInterfaces: Serve<'listInterfaces'> = async (context, request, version) => {
   const { ports, nicTags } = await serverOf(context, request);
   return {
     body: { interfaceAttachments: ports.map((port) => viewInterface(port, nicTags?.[port.id], version)) },
   };
 };
 
-export const showInterface: Serve = async ({ interfaces, servers }, request, version) => {
+export const showInterface: Serve<'showInterface'> = async ({ interfaces, servers }, request, version) => {
   const { id, nicTags } = await servers.show(principalOf(request), param(request, 'serverId'));
   const port = await interfaces.show(principalOf(request), id, param(request, 'portId'));
   return { body: { interfaceAttachment: viewInterface(port, nicTags?.[port.id], version) } };
 };
 
-export const attachInterface: Serve<typeof computeRoutes.attachInterface> = async (
-  context,
-  request,
-  version,
-) => {
+export const attachInterface: Serve<'attachInterface'> = async (context, request, version) => {
   const { net_id: networkId, port_id: portId, fixed_ips, tag } = request.body.interfaceAttachment ?? {};
   if (networkId && portId) throw new ShoalError('BAD_REQUEST', 'Give either net_id or port_id, not both');
   if (fixed_ips && !networkId) throw new ShoalError('BAD_REQUEST', 'fixed_ips needs a net_id');
@@ -43,23 +38,23 @@ export const attachInterface: Serve<typeof computeRoutes.attachInterface> = asyn
   return { body: { interfaceAttachment: viewInterface(port, tag, version) } };
 };
 
-export const detachInterface: Serve = async (context, request) => {
+export const detachInterface: Serve<'detachInterface'> = async (context, request) => {
   const [serverId, portId] = [param(request, 'serverId'), param(request, 'portId')];
   await context.interfaces.detach(request, serverId, portId);
   request.record('server.detachInterface', serverId, { port: portId });
   return {};
 };
 
-export const showSshForward: Serve = async ({ servers }, request) => ({
+export const showSshForward: Serve<'showSshForward'> = async ({ servers }, request) => ({
   body: { ssh_forward: await servers.sshForward(principalOf(request), param(request, 'serverId')) },
 });
 
-export const showPassword: Serve = async ({ servers }, request) => {
+export const showPassword: Serve<'showPassword'> = async ({ servers }, request) => {
   const server = await servers.show(principalOf(request), param(request, 'serverId'));
   return { body: { password: server.guestPassword ?? '' } };
 };
 
-export const clearPassword: Serve = async (context, request) => {
+export const clearPassword: Serve<'clearPassword'> = async (context, request) => {
   const serverId = param(request, 'serverId');
   await context.servers.submit(request, serverId, 'update', (server) => ({
     ...server,

@@ -2,16 +2,15 @@
 
 import { createHash } from 'node:crypto';
 import { ShoalError } from '../../../proto/error.ts';
-import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import type { Call } from '../../http/frame.ts';
 import { isAdmin, principalOf } from '../../http/port.ts';
 import type { KeyPair } from '../records.ts';
 import { param, type Serve } from './context.ts';
 import { checkParameters, lastOf, linkedPage } from './list-dialect.ts';
-import { downgrade, type View } from './microversion.ts';
+import { downgrade } from './microversion.ts';
 import { longTimeText } from './server-view.ts';
 
-const viewBrief = ({ name, publicKey, fingerprint, type }: KeyPair, version: number): View =>
+const viewBrief = ({ name, publicKey, fingerprint, type }: KeyPair, version: number) =>
   downgrade(
     { name, public_key: publicKey, fingerprint, type },
     undefined,
@@ -30,7 +29,7 @@ const ownerOf = (request: Call, version: number, named = lastOf(request.query, '
   );
 };
 
-const listKeyPairs: Serve = async ({ keyPairs }, request, version) => {
+const listKeyPairs: Serve<'listKeyPairs'> = async ({ keyPairs }, request, version) => {
   checkParameters(request.query, ['user_id', 'limit', 'marker'], version);
   const found = await keyPairs.list(ownerOf(request, version));
   const page = version >= 35 ? linkedPage(request, found, { idOf: ({ name }) => name }) : undefined;
@@ -38,7 +37,7 @@ const listKeyPairs: Serve = async ({ keyPairs }, request, version) => {
   return { body: { keypairs, keypairs_links: page?.links } };
 };
 
-const showKeyPair: Serve = async ({ keyPairs }, request, version) => {
+const showKeyPair: Serve<'showKeyPair'> = async ({ keyPairs }, request, version) => {
   checkParameters(request.query, ['user_id'], version);
   const userId = ownerOf(request, version);
   const pair = await keyPairs.show(userId, param(request, 'name'));
@@ -55,7 +54,7 @@ const showKeyPair: Serve = async ({ keyPairs }, request, version) => {
   return { body: { keypair } };
 };
 
-const createKeyPair: Serve<typeof computeRoutes.createKeyPair> = async (context, request, version) => {
+const createKeyPair: Serve<'createKeyPair'> = async (context, request, version) => {
   const { name, public_key, type = 'ssh', user_id = '' } = request.body.keypair;
   const { scope } = principalOf(request);
   const owner = {
@@ -72,7 +71,7 @@ const createKeyPair: Serve<typeof computeRoutes.createKeyPair> = async (context,
   return { status: version >= 2 ? 201 : 200, body: { keypair } };
 };
 
-const deleteKeyPair: Serve = async (context, request, version) => {
+const deleteKeyPair: Serve<'deleteKeyPair'> = async (context, request, version) => {
   checkParameters(request.query, ['user_id'], version);
   const name = param(request, 'name');
   await context.keyPairs.delete(ownerOf(request, version), name);

@@ -8,7 +8,7 @@ import { disksOf, failsOver } from '../host/description.ts';
 import type { Migration } from '../move/migration-log.ts';
 import { isLeaving, type ServerMove } from '../move/transitions.ts';
 import type { Server } from '../records.ts';
-import { type Context, param, type Serve } from './context.ts';
+import { type Context, type Handlers, param, type Serve } from './context.ts';
 import { changedFilter, dialect, lastOf, linkedPage } from './list-dialect.ts';
 import { downgrade, type View } from './microversion.ts';
 import { hostNameOf, memberOf } from './server-view.ts';
@@ -36,7 +36,7 @@ const statusOf = (migration: Migration, server: Server | undefined): string => {
 
 const timeOf = (atMs: number): string => new Date(atMs).toISOString().replace('Z', '000');
 
-const commonView = ({ members }: Context, migration: Migration, server: Server | undefined): View => {
+const commonView = ({ members }: Context, migration: Migration, server: Server | undefined) => {
   const [source, target] = [hostNameOf(members, migration.source), hostNameOf(members, migration.target)];
   const apiUrl = memberOf(members, migration.target)?.card?.apiUrl;
   return {
@@ -71,7 +71,7 @@ const serverBehind = async (context: Context, request: Call, id: string): Promis
   return deleted && { ...deleted, move: undefined };
 };
 
-const listedView = async (context: Context, request: Call, migration: Migration): Promise<View> => {
+const listedView = async (context: Context, request: Call, migration: Migration) => {
   const { id, serverId, kind, ending } = migration;
   const server = ending ? undefined : await serverBehind(context, request, serverId);
   const href = `${request.origin}/compute/v2.1/servers/${serverId}/migrations/${id}`;
@@ -109,12 +109,12 @@ const filterOf = (
     (isChanged?.(updatedAtMs) ?? true);
 };
 
-const listMigrations: Serve = async (context, request, version) => {
+const listMigrations: Serve<'listMigrations'> = async (context, request, version) => {
   const { origin, path } = request;
   const query = version >= 59 ? request.query : new URLSearchParams();
   const matches = filterOf(request.query, version);
   const limit = limitIn(query, dialect);
-  const views: View[] = [];
+  const views: Awaited<ReturnType<typeof listedView>>[] = [];
   let marker = lastOf(query, 'marker');
   for await (const migration of context.moves.history.walk()) {
     if (marker) marker = migration.uuid === marker ? undefined : marker;
@@ -138,7 +138,7 @@ const listMigrations: Serve = async (context, request, version) => {
 const serverIn = ({ servers }: Context, request: Call): Promise<Server> =>
   servers.show(principalOf(request), param(request, 'serverId'));
 
-const liveView = async (context: Context, server: Server, version: number): Promise<View | undefined> => {
+const liveView = async (context: Context, server: Server, version: number) => {
   const migration = server.move?.kind === 'live' && (await context.moves.history.get(server.move.id));
   if (!migration) return undefined;
   const progress = await context.moves.progress(server).catch(() => null);
@@ -211,4 +211,4 @@ export const migrationHandlers = {
     }));
     return { body: { failover: failsOver(server), disks } };
   },
-} as const satisfies Record<string, Serve>;
+} as const satisfies Partial<Handlers>;

@@ -1,7 +1,6 @@
 /** `os-quota-sets`, `os-quota-class-sets` and `limits`. */
 
 import { ShoalError } from '../../../proto/error.ts';
-import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import type { Call } from '../../http/frame.ts';
 import { principalOf } from '../../http/port.ts';
 import { builtInLimits, type Limits, type Resource, type Scope } from '../quota/quotas.ts';
@@ -10,9 +9,8 @@ import { isTrue } from '../server/server-request.ts';
 import { callerFrom } from '../server/servers.ts';
 import { type Context, param, requireProject, requireProjectAccess, type Serve } from './context.ts';
 import { checkParameters, lastOf } from './list-dialect.ts';
-import { type Change, downgrade, type View } from './microversion.ts';
+import { type Change, downgrade } from './microversion.ts';
 
-type Routes = typeof computeRoutes;
 type Usage = Partial<Limits>;
 
 /** Nova still lists these in old versions. The Network service has the real ones. */
@@ -25,13 +23,13 @@ const fileResources: readonly Resource[] = [
 ];
 
 /** `show` gives the value for one resource. */
-const viewQuotas = (
+const viewQuotas = <Value>(
   limits: Limits,
   version: number,
   networksUntil: number,
-  show = (limit: number, _: string): unknown => limit,
-): View => {
-  const shown = (entries: [string, number][]): View =>
+  show: (limit: number, name: string) => Value,
+) => {
+  const shown = (entries: [string, number][]) =>
     Object.fromEntries(entries.map(([name, limit]) => [name, show(limit, name)]));
   const changes: Change[] = [
     { since: networksUntil + 1, before: () => shown(networkResources.map((name) => [name, -1])) },
@@ -40,13 +38,13 @@ const viewQuotas = (
   const current = resources
     .filter((name) => !fileResources.includes(name))
     .map((name): [string, number] => [name, limits[name]]);
-  return downgrade(shown(current), undefined, changes, version);
+  return downgrade(shown(current) as Record<Resource, Value>, undefined, changes, version);
 };
 
-const viewQuotaSet = (limits: Limits, version: number): View => viewQuotas(limits, version, 35);
+const viewQuotaSet = (limits: Limits, version: number) => viewQuotas(limits, version, 35, (limit) => limit);
 
 /** As in Nova, a class gives back the network quotas that it was given, although they have no effect. */
-const viewClass = (limits: Limits, version: number): View =>
+const viewClass = (limits: Limits, version: number) =>
   downgrade(
     viewQuotas(limits, version, 49, (limit, name) => limits[name as Resource] ?? limit),
     undefined,
@@ -92,13 +90,13 @@ const checkSettable = (limits: Partial<Limits>, usage: Usage, ceiling: Limits | 
   }
 };
 
-const showQuotas: Serve = async (context, request, version) => {
+const showQuotas: Serve<'showQuotas'> = async (context, request, version) => {
   const scope = await scopeOf(context, request, version);
   const { user } = await context.quotas.limitsOf(scope);
   return { body: { quota_set: { id: scope.projectId, ...viewQuotaSet(user, version) } } };
 };
 
-const showQuotasDetail: Serve = async (context, request, version) => {
+const showQuotasDetail: Serve<'showQuotasDetail'> = async (context, request, version) => {
   const scope = await scopeOf(context, request, version);
   const [{ user }, usage] = await Promise.all([context.quotas.limitsOf(scope), usageIn(context, scope)]);
   const view = viewQuotas(user, version, 35, (limit, name) => ({
@@ -109,13 +107,13 @@ const showQuotasDetail: Serve = async (context, request, version) => {
   return { body: { quota_set: { id: scope.projectId, ...view } } };
 };
 
-const showDefaultQuotas: Serve = async ({ quotas }, request, version) => ({
+const showDefaultQuotas: Serve<'showDefaultQuotas'> = async ({ quotas }, request, version) => ({
   body: {
     quota_set: { id: param(request, 'projectId'), ...viewQuotaSet(await quotas.ofClass('default'), version) },
   },
 });
 
-const updateQuotas: Serve<Routes['updateQuotas']> = async (context, request, version) => {
+const updateQuotas: Serve<'updateQuotas'> = async (context, request, version) => {
   const { quotas } = context;
   const scope = await scopeOf(context, request, version);
   const limits = limitsIn(request.body.quota_set);
@@ -131,7 +129,7 @@ const updateQuotas: Serve<Routes['updateQuotas']> = async (context, request, ver
 };
 
 /** The project may have been deleted already. */
-const resetQuotas: Serve = async (context, request, version) => {
+const resetQuotas: Serve<'resetQuotas'> = async (context, request, version) => {
   checkParameters(request.query, ['user_id'], version);
   const scope = { projectId: param(request, 'projectId'), userId: lastOf(request.query, 'user_id') };
   await context.quotas.reset(scope);
@@ -139,12 +137,12 @@ const resetQuotas: Serve = async (context, request, version) => {
   return {};
 };
 
-const showQuotaClass: Serve = async ({ quotas }, request, version) => {
+const showQuotaClass: Serve<'showQuotaClass'> = async ({ quotas }, request, version) => {
   const id = param(request, 'className');
   return { body: { quota_class_set: { id, ...viewClass(await quotas.ofClass(id), version) } } };
 };
 
-const updateQuotaClass: Serve<Routes['updateQuotaClass']> = async (context, request, version) => {
+const updateQuotaClass: Serve<'updateQuotaClass'> = async (context, request, version) => {
   const name = param(request, 'className');
   const limits = limitsIn(request.body.quota_class_set, [...resources, ...networkResources]);
   await context.quotas.setClass(name, limits);
@@ -173,7 +171,7 @@ const limitChanges: readonly Change<Limits>[] = [
   },
 ];
 
-const showLimits: Serve = async (context, request, version) => {
+const showLimits: Serve<'showLimits'> = async (context, request, version) => {
   checkParameters(request.query, ['tenant_id', 'reserved'], version);
   const projectId = requireProjectAccess(
     request,
@@ -191,10 +189,10 @@ const showLimits: Serve = async (context, request, version) => {
     maxServerMeta: project.metadata_items,
     maxServerGroups: project.server_groups,
     maxServerGroupMembers: project.server_group_members,
-    totalInstancesUsed: usage.instances,
-    totalCoresUsed: usage.cores,
-    totalRAMUsed: usage.ram,
-    totalServerGroupsUsed: usage.server_groups,
+    totalInstancesUsed: usage.instances ?? 0,
+    totalCoresUsed: usage.cores ?? 0,
+    totalRAMUsed: usage.ram ?? 0,
+    totalServerGroupsUsed: usage.server_groups ?? 0,
   };
   return { body: { limits: { rate: [], absolute: downgrade(absolute, project, limitChanges, version) } } };
 };

@@ -8,7 +8,7 @@ import { microversionHeaders, readMicroversion } from '../../http/microversion.t
 import type { ApiAnswer, ApiServer, ErrorShape } from '../../http/port.ts';
 import { novaShape } from '../../http/shape.ts';
 import { asNovaError } from '../server/server-ports.ts';
-import type { Context, Serve } from './context.ts';
+import type { Context, Handler } from './context.ts';
 import { handlers } from './handlers.ts';
 import { microversions } from './microversion.ts';
 
@@ -67,7 +67,10 @@ export const serveRoutes = (http: ApiServer, context: Context): void => {
   for (const name of Object.keys(computeRoutes) as (keyof typeof computeRoutes)[])
     api.serve<Route>(computeRoutes[name], async (call) => {
       try {
-        return withRequestId(await (handlers[name] as Serve)(context, call, call.version), call.requestId);
+        return withRequestId(
+          await (handlers[name] as Handler<ApiAnswer>)(context, call, call.version),
+          call.requestId,
+        );
       } catch (thrown) {
         throw asNovaError(thrown);
       }

@@ -1,13 +1,10 @@
 /** Nova's proxy for Neutron's security groups. It shows and creates ingress rules only. */
 import { ShoalError } from '../../../proto/error.ts';
-import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import type { SecurityGroupDetails } from '../../network/port.ts';
 import type { RuleRecord, SecurityGroupRecord } from '../../network/records.ts';
 import { badRequestOn } from '../server/server-ports.ts';
 import { isUuid } from '../server/server-request.ts';
 import { type Act, callerOf, param, type Serve, serverOf, textArgument } from './context.ts';
-
-type Routes = typeof computeRoutes;
 
 const checkId = (id: string): string => {
   if (isUuid(id)) return id;
@@ -22,8 +19,8 @@ const portRangeOf = ({ protocolName, portMin, portMax }: RuleRecord): (number | 
     : [portMin ?? -1, portMax ?? -1];
 };
 
-const viewRule = (rule: RuleRecord, known: readonly SecurityGroupRecord[]): object => {
-  const [from_port, to_port] = portRangeOf(rule);
+const viewRule = (rule: RuleRecord, known: readonly SecurityGroupRecord[]) => {
+  const [from_port = null, to_port = null] = portRangeOf(rule);
   const remote = known.find(({ id }) => id === rule.remoteGroupId);
   const cidr = rule.givenCidr ?? rule.remoteCidr ?? (rule.ipVersion === 4 ? '0.0.0.0/0' : '::/0');
   return {
@@ -38,7 +35,7 @@ const viewRule = (rule: RuleRecord, known: readonly SecurityGroupRecord[]): obje
 };
 
 /** `known` supplies the names of remote groups. */
-const viewGroup = (group: SecurityGroupDetails, known: readonly SecurityGroupRecord[]): object => ({
+const viewGroup = (group: SecurityGroupDetails, known: readonly SecurityGroupRecord[]) => ({
   id: group.id,
   name: group.name,
   description: group.description,
@@ -46,24 +43,27 @@ const viewGroup = (group: SecurityGroupDetails, known: readonly SecurityGroupRec
   rules: group.rules.filter(({ direction }) => direction === 'ingress').map((rule) => viewRule(rule, known)),
 });
 
-export const listSecurityGroups: Serve = async ({ network }, request) => {
+export const listSecurityGroups: Serve<'listSecurityGroups'> = async ({ network }, request) => {
   const groups = await network.securityGroups.list(callerOf(request), request.query.has('all_tenants'));
   return { body: { security_groups: groups.map((group) => viewGroup(group, groups)) } };
 };
 
-export const listServerSecurityGroups: Serve = async (context, request) => {
+export const listServerSecurityGroups: Serve<'listServerSecurityGroups'> = async (context, request) => {
   const server = await serverOf(context, request);
   const groups = await context.network.securityGroups.list(callerOf(request, server));
   const used = groups.filter(({ id }) => server.ports.some((port) => port.securityGroupIds.includes(id)));
   return { body: { security_groups: used.map((group) => viewGroup(group, groups)) } };
 };
 
-export const showSecurityGroup: Serve = async ({ network: { securityGroups } }, request) => {
+export const showSecurityGroup: Serve<'showSecurityGroup'> = async (
+  { network: { securityGroups } },
+  request,
+) => {
   const group = await securityGroups.get(callerOf(request), checkId(param(request, 'id')));
   return { body: { security_group: viewGroup(group, await securityGroups.list(callerOf(request, group))) } };
 };
 
-export const createSecurityGroup: Serve<Routes['createSecurityGroup']> = async (context, request) => {
+export const createSecurityGroup: Serve<'createSecurityGroup'> = async (context, request) => {
   const group = await context.network.securityGroups
     .create(callerOf(request), request.body.security_group)
     .catch(badRequestOn('CONFLICT'));
@@ -71,11 +71,7 @@ export const createSecurityGroup: Serve<Routes['createSecurityGroup']> = async (
   return { body: { security_group: viewGroup(group, []) } };
 };
 
-export const updateSecurityGroup: Serve<Routes['updateSecurityGroup']> = async (
-  context,
-  request,
-  version,
-) => {
+export const updateSecurityGroup: Serve<'updateSecurityGroup'> = async (context, request, version) => {
   const { id } = await context.network.securityGroups
     .update(callerOf(request), checkId(param(request, 'id')), request.body.security_group)
     .catch(badRequestOn('CONFLICT'));
@@ -83,7 +79,7 @@ export const updateSecurityGroup: Serve<Routes['updateSecurityGroup']> = async (
   return showSecurityGroup(context, { ...request, body: undefined }, version);
 };
 
-export const deleteSecurityGroup: Serve = async (context, request) => {
+export const deleteSecurityGroup: Serve<'deleteSecurityGroup'> = async (context, request) => {
   const id = checkId(param(request, 'id'));
   await context.network.securityGroups.delete(callerOf(request), id).catch(badRequestOn('CONFLICT'));
   request.record('security_group.delete', id);
@@ -93,7 +89,7 @@ export const deleteSecurityGroup: Serve = async (context, request) => {
 const portOf = (value: string | number | null = null): number | null =>
   value === null || Number(value) === -1 ? null : Number(value);
 
-export const createSecurityGroupRule: Serve<Routes['createSecurityGroupRule']> = async (context, request) => {
+export const createSecurityGroupRule: Serve<'createSecurityGroupRule'> = async (context, request) => {
   const { securityGroups } = context.network;
   const asked = request.body.security_group_rule;
   const remote = asked.group_id ? await securityGroups.get(callerOf(request), checkId(asked.group_id)) : null;
@@ -111,7 +107,7 @@ export const createSecurityGroupRule: Serve<Routes['createSecurityGroupRule']> =
   return { body: { security_group_rule: viewRule(rule, remote ? [remote] : []) } };
 };
 
-export const deleteSecurityGroupRule: Serve = async (context, request) => {
+export const deleteSecurityGroupRule: Serve<'deleteSecurityGroupRule'> = async (context, request) => {
   const id = checkId(param(request, 'id'));
   await context.network.securityGroups.deleteRule(callerOf(request), id);
   request.record('security_group_rule.delete', id);

@@ -2,7 +2,6 @@
 
 import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
-import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import type { Call } from '../../http/frame.ts';
 import { principalOf } from '../../http/port.ts';
 import type { Policy, ServerGroup } from '../place/group-policy.ts';
@@ -10,14 +9,14 @@ import { isUuid } from '../server/server-request.ts';
 import { callerFrom } from '../server/servers.ts';
 import { type Context, param, type Serve } from './context.ts';
 import { checkParameters, sliceOf } from './list-dialect.ts';
-import { type Change, downgrade, type View } from './microversion.ts';
+import { type Change, downgrade } from './microversion.ts';
 
 const changes: readonly Change<ServerGroup>[] = [
   { since: 13, added: ['project_id', 'user_id'] },
   { since: 64, added: ['policy', 'rules'], before: ({ policy }) => ({ policies: [policy], metadata: {} }) },
 ];
 
-const viewGroup = (group: ServerGroup, version: number): View => {
+const viewGroup = (group: ServerGroup, version: number) => {
   const view = {
     id: group.id,
     name: group.name,
@@ -37,7 +36,7 @@ const groupOf = async ({ groups }: Context, request: Call): Promise<ServerGroup>
   return group;
 };
 
-const listServerGroups: Serve = async ({ groups }, request, version) => {
+const listServerGroups: Serve<'listServerGroups'> = async ({ groups }, request, version) => {
   checkParameters(request.query, ['all_projects', 'limit', 'offset'], version);
   const { projectId, isAdmin } = callerFrom(principalOf(request));
   const found = await groups.list(isAdmin && request.query.has('all_projects') ? undefined : projectId);
@@ -47,15 +46,11 @@ const listServerGroups: Serve = async ({ groups }, request, version) => {
   };
 };
 
-const showServerGroup: Serve = async (context, request, version) => ({
+const showServerGroup: Serve<'showServerGroup'> = async (context, request, version) => ({
   body: { server_group: viewGroup(await groupOf(context, request), version) },
 });
 
-const createServerGroup: Serve<typeof computeRoutes.createServerGroup> = async (
-  context,
-  request,
-  version,
-) => {
+const createServerGroup: Serve<'createServerGroup'> = async (context, request, version) => {
   const { name, policies, policy = policies?.[0] as Policy, rules } = request.body.server_group;
   const max = rules?.max_server_per_host;
   if (max !== undefined && policy !== 'anti-affinity')
@@ -70,7 +65,7 @@ const createServerGroup: Serve<typeof computeRoutes.createServerGroup> = async (
   return { body: { server_group: viewGroup(group, version) } };
 };
 
-const deleteServerGroup: Serve = async (context, request) => {
+const deleteServerGroup: Serve<'deleteServerGroup'> = async (context, request) => {
   const group = await groupOf(context, request);
   await context.groups.delete(group);
   request.record('serverGroup.delete', group.id, { name: group.name });

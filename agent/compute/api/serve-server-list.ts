@@ -61,13 +61,13 @@ const findPage = async (
   return pageOfServers(request, servers, isVisible ? withoutPorts(marker) : undefined, viewer);
 };
 
-const listServers: Serve = async (context, request, version) => {
+const listServers: Serve<'listServers'> = async (context, request, version) => {
   const viewer = await viewerOf(context, request, version);
   const { items, links } = await findPage(context, request, viewer, false);
   return { body: { servers: items.map((server) => viewServerBrief(server, viewer)), servers_links: links } };
 };
 
-const listServersDetail: Serve = async (context, request, version) => {
+const listServersDetail: Serve<'listServersDetail'> = async (context, request, version) => {
   const viewer = await viewerOf(context, request, version);
   const { items, links } = await findPage(context, request, viewer, true);
   const servers = await mapLimit(items, readsParallelMax, async (server) =>

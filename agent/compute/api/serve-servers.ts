@@ -1,7 +1,6 @@
 /** Servers over HTTP. */
 
 import { ShoalError } from '../../../proto/error.ts';
-import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { principalOf } from '../../http/port.ts';
 import { bindingOf } from '../server/server-ports.ts';
 import { isTrue, securityGroupsOf } from '../server/server-request.ts';
@@ -11,9 +10,7 @@ import { param, type Serve, serverOf, viewOfServer } from './context.ts';
 import { metadataHandlers } from './metadata-handlers.ts';
 import { linksOf, reservationOf, viewServerDetail, viewUpdatedServer } from './server-view.ts';
 
-type Routes = typeof computeRoutes;
-
-const createServer: Serve<Routes['createServer']> = async (context, request) => {
+const createServer: Serve<'createServer'> = async (context, request) => {
   const { servers, adminPassword } = await context.create(principalOf(request), request.body, request.signal);
   for (const { id, name, flavor, image } of servers)
     request.record('server.create', id, { name, flavor: flavor.name, image: image.id });
@@ -38,11 +35,11 @@ const createServer: Serve<Routes['createServer']> = async (context, request) => 
   };
 };
 
-const showServer: Serve = async (context, request, version) => ({
+const showServer: Serve<'showServer'> = async (context, request, version) => ({
   body: { server: await viewOfServer(context, request, version, viewServerDetail) },
 });
 
-const updateServer: Serve<Routes['updateServer']> = async (context, request, version) => {
+const updateServer: Serve<'updateServer'> = async (context, request, version) => {
   const {
     name,
     description,
@@ -66,18 +63,18 @@ const updateServer: Serve<Routes['updateServer']> = async (context, request, ver
   return { body: { server: await viewOfServer(context, request, version, viewUpdatedServer) } };
 };
 
-const deleteServer: Serve = async (context, request) => {
+const deleteServer: Serve<'deleteServer'> = async (context, request) => {
   const server = await context.servers.show(principalOf(request), param(request, 'serverId'));
   await context.servers.delete(request, server);
   request.record('server.delete', server.id, { name: server.name });
   return {};
 };
 
-const listAddresses: Serve = async (context, request) => ({
+const listAddresses: Serve<'listAddresses'> = async (context, request) => ({
   body: { addresses: plainAddressesOf(await serverOf(context, request)) },
 });
 
-const showAddresses: Serve = async (context, request) => {
+const showAddresses: Serve<'showAddresses'> = async (context, request) => {
   const network = param(request, 'network');
   const addresses = plainAddressesOf(await serverOf(context, request))[network];
   if (!Array.isArray(addresses)) throw new ShoalError('NOT_FOUND', 'Network name not found');
@@ -85,7 +82,7 @@ const showAddresses: Serve = async (context, request) => {
 };
 
 /** Machines have no NUMA topology. */
-const showTopology: Serve = async ({ servers }, request) => {
+const showTopology: Serve<'showTopology'> = async ({ servers }, request) => {
   await servers.show(principalOf(request), param(request, 'serverId'));
   return { body: { nodes: [], pagesize_kb: null } };
 };

@@ -8,15 +8,14 @@ import { isTrue } from '../server/server-request.ts';
 import { type Context, param, type Serve } from './context.ts';
 import { type Host, hostNamed, hostsOf, hostWithId, novaIdOf } from './hosts.ts';
 import { checkParameters, lastOf } from './list-dialect.ts';
-import { downgrade, type View } from './microversion.ts';
+import { downgrade } from './microversion.ts';
 
-type Update = typeof computeRoutes.updateService;
-type Body = CallOf<Update>['body'];
+type Body = CallOf<typeof computeRoutes.updateService>['body'];
 
 const binary = 'nova-compute';
 const bad = (message: string): ShoalError => new ShoalError('BAD_REQUEST', message);
 
-const viewService = (host: Host, version: number): View => {
+const viewService = (host: Host, version: number) => {
   const view = {
     id: novaIdOf(host, version),
     binary,
@@ -31,7 +30,7 @@ const viewService = (host: Host, version: number): View => {
   return downgrade(view, undefined, [{ since: 11, added: ['forced_down'] }], version);
 };
 
-const listServices: Serve = async (context, { query }, version) => {
+const listServices: Serve<'listServices'> = async (context, { query }, version) => {
   checkParameters(query, ['host', 'binary'], version);
   const isWanted = (name: string, value: string): boolean => value === (lastOf(query, name) || value);
   const hosts = (await hostsOf(context)).filter(
@@ -63,7 +62,11 @@ const changeService = async (
 };
 
 /** Before 2.53 the path names the change. This gives the newer body, which is also the older answer. */
-const fromAction = (action: string, { disabled_reason, forced_down }: Body, version: number): Body => {
+const fromAction = (
+  action: string,
+  { disabled_reason, forced_down }: Body,
+  version: number,
+): Body & { forced_down?: boolean } => {
   if (action === 'enable' || action === 'disable') return { status: `${action}d` };
   if (action === 'disable-log-reason' && disabled_reason) return { status: 'disabled', disabled_reason };
   if (action === 'disable-log-reason') throw bad('Missing disabled reason field');
@@ -71,26 +74,26 @@ const fromAction = (action: string, { disabled_reason, forced_down }: Body, vers
   return forced_down === undefined ? {} : { forced_down: isTrue(forced_down) };
 };
 
-const updateService: Serve<Update> = async (context, request, version) => {
+const updateService: Serve<'updateService'> = async (context, request, version) => {
   const [id, { body }] = [param(request, 'serviceId'), request];
   if (version >= 53) {
     await changeService(context, request, await hostWithId(context, id, version), body);
     return { body: { service: viewService(await hostWithId(context, id, version), version) } };
   }
-  const change = fromAction(id, body, version);
+  const [change, { host = '' }] = [fromAction(id, body, version), body];
   if (body.binary !== binary) throw bad(`Only ${binary} services can be updated.`);
-  await changeService(context, request, await hostNamed(context, body.host ?? ''), change);
-  return { body: { service: { host: body.host, binary, ...change } } };
+  await changeService(context, request, await hostNamed(context, host), change);
+  return { body: { service: { host, binary, ...change } } };
 };
 
-const deleteService: Serve = async (context, request, version) => {
+const deleteService: Serve<'deleteService'> = async (context, request, version) => {
   const { name } = await hostWithId(context, param(request, 'serviceId'), version);
   throw new ShoalError('CONFLICT', `The service goes with its host. Run "shoal host remove ${name}".`);
 };
 
 const zones =
-  (hostsField: (hosts: readonly Host[]) => unknown): Serve =>
-  async (context) => {
+  <Hosts>(hostsField: (hosts: readonly Host[]) => Hosts) =>
+  async (context: Context) => {
     const [all, known] = await Promise.all([hostsOf(context), context.fleet.zones()]);
     const availabilityZoneInfo = known.names().map((zoneName) => {
       const hosts = all.filter(({ zone }) => zone === zoneName);
@@ -100,7 +103,7 @@ const zones =
     return { body: { availabilityZoneInfo } };
   };
 
-const servicesByHost = (hosts: readonly Host[]): View =>
+const servicesByHost = (hosts: readonly Host[]) =>
   Object.fromEntries(
     hosts.map(({ name, isUp, status, heardAt }) => [
       name,

@@ -2,7 +2,6 @@
 
 import { ShoalError } from '../../../proto/error.ts';
 import { Tag } from '../../../proto/rest/compute/schema.ts';
-import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import { type Call, checkBody } from '../../http/frame.ts';
 import { principalOf } from '../../http/port.ts';
 import { tagsPerServerMax } from '../limits.ts';
@@ -35,23 +34,25 @@ const requireTag = (request: Call, tags: Tags): string => {
   throw new ShoalError('NOT_FOUND', `Server ${param(request, 'serverId')} has no tag '${tag}'`);
 };
 
-const listTags: Serve = async (context, request) => ({ body: { tags: await tagsOf(context, request) } });
+const listTags: Serve<'listTags'> = async (context, request) => ({
+  body: { tags: await tagsOf(context, request) },
+});
 
-const replaceTags: Serve<typeof computeRoutes.replaceTags> = async (context, request) => ({
+const replaceTags: Serve<'replaceTags'> = async (context, request) => ({
   body: { tags: await changeTags(context, request, () => request.body.tags) },
 });
 
-const deleteTags: Serve = async (context, request) => {
+const deleteTags: Serve<'deleteTags'> = async (context, request) => {
   await changeTags(context, request, () => []);
   return {};
 };
 
-const checkTag: Serve = async (context, request) => {
+const checkTag: Serve<'checkTag'> = async (context, request) => {
   requireTag(request, await tagsOf(context, request));
   return {};
 };
 
-const addTag: Serve = async (context, request, version) => {
+const addTag: Serve<'addTag'> = async (context, request, version) => {
   const tag = param(request, 'tag');
   checkBody(Tag, tag, version, 'the tag');
   if ((await tagsOf(context, request)).includes(tag)) return { status: 204 };
@@ -59,7 +60,7 @@ const addTag: Serve = async (context, request, version) => {
   return { headers: { Location: `${request.origin}${request.path}` } };
 };
 
-const deleteTag: Serve = async (context, request) => {
+const deleteTag: Serve<'deleteTag'> = async (context, request) => {
   const tag = requireTag(request, await tagsOf(context, request));
   await changeTags(context, request, (tags) => tags.filter((one) => one !== tag));
   return {};

@@ -92,12 +92,12 @@ const findUsage = async (context: Context, request: Call, version: number, proje
   };
 };
 
-const listUsage: Serve = async (context, request, version) => {
+const listUsage: Serve<'listUsage'> = async (context, request, version) => {
   const { usages, links } = await findUsage(context, request, version);
   return { body: { tenant_usages: usages, tenant_usages_links: links } };
 };
 
-const showUsage: Serve = async (context, request, version) => {
+const showUsage: Serve<'showUsage'> = async (context, request, version) => {
   const { usages, links } = await findUsage(context, request, version, requireProjectAccess(request));
   return { body: { tenant_usage: usages[0] ?? {}, tenant_usage_links: links } };
 };

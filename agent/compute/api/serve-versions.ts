@@ -23,12 +23,12 @@ const current = (origin: string) => ({
   links: [self(origin, 'v2.1')],
 });
 
-export const listVersions: Serve = async (_context, { origin }) => ({
+export const listVersions: Serve<'listVersions'> = async (_context, { origin }) => ({
   body: { versions: [legacy(origin), current(origin)] },
 });
 
 /** `/v2.1/` and `/v2/`: whichever the route stands for. */
-export const showVersion: Serve = async (_context, { origin, route }) => {
+export const showVersion: Serve<'showVersion'> = async (_context, { origin, route }) => {
   const version = route.path === '/v2' ? legacy(origin) : current(origin);
   return {
     body: {
@@ -103,7 +103,7 @@ const extensions = [
   ['os-server-external-events', 'ServerExternalEvents', 'Notices from other services.'],
   ['OS-SRV-USG', 'ServerUsage', 'When a server was launched and deleted.'],
   ['os-user-data', 'UserData', 'Data for the first boot.'],
-].map(([alias, name, description]) => ({
+].map(([alias = '', name = '', description = '']) => ({
   alias,
   name,
   description,
@@ -112,9 +112,9 @@ const extensions = [
   updated: '2014-12-03T00:00:00Z',
 }));
 
-export const listExtensions: Serve = async () => ({ body: { extensions } });
+export const listExtensions: Serve<'listExtensions'> = async () => ({ body: { extensions } });
 
-export const showExtension: Serve = async (_context, request) => {
+export const showExtension: Serve<'showExtension'> = async (_context, request) => {
   const alias = param(request, 'alias');
   const extension = extensions.find((one) => one.alias === alias);
   if (!extension) throw new ShoalError('NOT_FOUND', `Extension ${alias} could not be found.`);

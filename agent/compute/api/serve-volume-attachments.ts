@@ -1,7 +1,6 @@
 /** `os-volume_attachments`. */
 
 import { ShoalError } from '../../../proto/error.ts';
-import type { computeRoutes } from '../../../proto/rest/compute.ts';
 import type { Call } from '../../http/frame.ts';
 import { principalOf } from '../../http/port.ts';
 import { volumesOf } from '../disk/volume-disks.ts';
@@ -13,15 +12,13 @@ import { param, type Serve } from './context.ts';
 import { checkParameters, sliceOf } from './list-dialect.ts';
 import { type Change, downgrade, type View } from './microversion.ts';
 
-type Routes = typeof computeRoutes;
-
 const changes: readonly Change<VolumeDisk>[] = [
   { since: 70, added: ['tag'] },
   { since: 79, added: ['delete_on_termination'] },
   { since: 89, added: ['attachment_id', 'bdm_uuid'], before: ({ volumeId }) => ({ id: volumeId }) },
 ];
 
-const viewAttachment = (disk: VolumeDisk, serverId: string, version: number): View => {
+const viewAttachment = (disk: VolumeDisk, serverId: string, version: number) => {
   const view = {
     volumeId: disk.volumeId,
     serverId,
@@ -37,19 +34,19 @@ const viewAttachment = (disk: VolumeDisk, serverId: string, version: number): Vi
 const pathOf = (request: Call) =>
   [principalOf(request), param(request, 'serverId'), param(request, 'volumeId')] as const;
 
-const listVolumeAttachments: Serve = async ({ servers }, request, version) => {
+const listVolumeAttachments: Serve<'listVolumeAttachments'> = async ({ servers }, request, version) => {
   checkParameters(request.query, ['limit', 'offset'], version);
   const server = await servers.show(principalOf(request), param(request, 'serverId'));
   const disks = sliceOf(request.query, volumesOf(server));
   return { body: { volumeAttachments: disks.map((disk) => viewAttachment(disk, server.id, version)) } };
 };
 
-const showVolumeAttachment: Serve = async ({ attachments }, request, version) => {
+const showVolumeAttachment: Serve<'showVolumeAttachment'> = async ({ attachments }, request, version) => {
   const disk = await attachments.show(...pathOf(request));
   return { body: { volumeAttachment: viewAttachment(disk, param(request, 'serverId'), version) } };
 };
 
-const attachVolume: Serve<Routes['attachVolume']> = async (context, request, version) => {
+const attachVolume: Serve<'attachVolume'> = async (context, request, version) => {
   const { volumeId, tag, delete_on_termination } = request.body.volumeAttachment;
   const serverId = param(request, 'serverId');
   const options = { tag, deleteOnTermination: isTrue(delete_on_termination) };
@@ -60,7 +57,7 @@ const attachVolume: Serve<Routes['attachVolume']> = async (context, request, ver
   return { body: { volumeAttachment: view } };
 };
 
-const updateVolumeAttachment: Serve<Routes['updateVolumeAttachment']> = async (context, request, version) => {
+const updateVolumeAttachment: Serve<'updateVolumeAttachment'> = async (context, request, version) => {
   const { volumeId, delete_on_termination, ...fixed } = request.body.volumeAttachment;
   const serverId = param(request, 'serverId');
   const disk = await context.attachments.show(...pathOf(request));
@@ -82,7 +79,7 @@ const updateVolumeAttachment: Serve<Routes['updateVolumeAttachment']> = async (c
   return {};
 };
 
-const detachVolume: Serve = async (context, request) => {
+const detachVolume: Serve<'detachVolume'> = async (context, request) => {
   await context.attachments.detach(request, param(request, 'serverId'), param(request, 'volumeId'));
   request.record('server.detachVolume', param(request, 'serverId'), {
     volume: param(request, 'volumeId'),

@@ -1,5 +1,5 @@
-/** `os-volumes` and `os-snapshots`: Block Storage in Nova's oldest words. */
-import type { computeRoutes } from '../../../proto/rest/compute.ts';
+import { keyed } from '../../base/keyed.ts';
+import type { Call } from '../../http/frame.ts';
 import { principalOf } from '../../http/port.ts';
 import type { Proxied, ProxiedSnapshot, ProxiedVolume, ProxyCollection } from '../../volume/port.ts';
 import { asNovaQuotaError } from '../disk/volume-disks.ts';
@@ -7,12 +7,9 @@ import { isTrue } from '../server/server-request.ts';
 import { callerFrom } from '../server/servers.ts';
 import { type Context, param, type Serve } from './context.ts';
 import { sliceOf } from './list-dialect.ts';
-import type { View } from './microversion.ts';
 import { longTimeText } from './server-view.ts';
 
-type Routes = typeof computeRoutes;
-
-const viewCommon = (item: Proxied): View => ({
+const viewCommon = (item: Proxied) => ({
   id: item.id,
   status: item.status,
   size: item.sizeGib,
@@ -21,7 +18,7 @@ const viewCommon = (item: Proxied): View => ({
   displayDescription: item.description,
 });
 
-const viewVolume = (volume: ProxiedVolume): View => {
+const viewVolume = (volume: ProxiedVolume) => {
   const { id, attachment } = volume;
   return {
     ...viewCommon(volume),
@@ -37,34 +34,34 @@ const viewVolume = (volume: ProxiedVolume): View => {
   };
 };
 
-const viewSnapshot = (snapshot: ProxiedSnapshot): View => ({
+const viewSnapshot = (snapshot: ProxiedSnapshot) => ({
   ...viewCommon(snapshot),
   volumeId: snapshot.volumeId,
 });
 
-const handlersOf = <Item>(
-  name: string,
+const handlersOf = <Name extends string, Item, Shown>(
+  name: Name,
   collectionOf: (context: Context) => ProxyCollection<Item, never>,
-  view: (item: Item) => View,
-) =>
-  ({
-    async list(context, request) {
-      const items = await collectionOf(context).list(callerFrom(principalOf(request)));
-      return { body: { [`${name}s`]: sliceOf(request.query, items).map(view) } };
-    },
-    show: async (context, request) => ({
-      body: {
-        [name]: view(await collectionOf(context).get(callerFrom(principalOf(request)), param(request, 'id'))),
-      },
-    }),
-    async delete(context, request) {
-      await collectionOf(context).delete(callerFrom(principalOf(request)), param(request, 'id'));
-      request.record(`${name}.delete`, param(request, 'id'));
-      return {};
-    },
-  }) satisfies Record<string, Serve>;
+  view: (item: Item) => Shown,
+) => ({
+  async list(context: Context, request: Call) {
+    const items = await collectionOf(context).list(callerFrom(principalOf(request)));
+    return { body: keyed(`${name}s` as const, sliceOf(request.query, items).map(view)) };
+  },
+  show: async (context: Context, request: Call) => ({
+    body: keyed(
+      name,
+      view(await collectionOf(context).get(callerFrom(principalOf(request)), param(request, 'id'))),
+    ),
+  }),
+  async delete(context: Context, request: Call) {
+    await collectionOf(context).delete(callerFrom(principalOf(request)), param(request, 'id'));
+    request.record(`${name}.delete`, param(request, 'id'));
+    return {};
+  },
+});
 
-const createVolume: Serve<Routes['createVolume']> = async (context, request) => {
+const createVolume: Serve<'createVolume'> = async (context, request) => {
   const {
     size,
     display_name: name,
@@ -87,7 +84,7 @@ const createVolume: Serve<Routes['createVolume']> = async (context, request) => 
   return { body: { volume: viewVolume(volume) } };
 };
 
-const createSnapshot: Serve<Routes['createSnapshot']> = async (context, request) => {
+const createSnapshot: Serve<'createSnapshot'> = async (context, request) => {
   const {
     volume_id: volumeId,
     force,

@@ -1,7 +1,9 @@
 /** A server as Nova's JSON, in the newest microversion and converted for older ones. */
 
 import { createHash } from 'node:crypto';
+import type { Loose } from '../../../proto/client/port.ts';
 import type { HostId } from '../../../proto/ids.ts';
+import type { Server as ServerAnswer } from '../../../proto/rest/compute/server-answer.ts';
 import type { Zones } from '../../membership/availability-zones.ts';
 import type { Member, Members } from '../../membership/port.ts';
 import { rootDeviceOf } from '../disk/device-names.ts';
@@ -12,7 +14,7 @@ import type { Server } from '../records.ts';
 import { groupNamesOf } from '../server/server-ports.ts';
 import { powerStateOf, statusOf } from '../server/server-state.ts';
 import { addressesOf, plainAddressesOf, type ServerWithPorts } from './addresses.ts';
-import { type Change, downgrade, type View } from './microversion.ts';
+import { type Change, downgrade } from './microversion.ts';
 
 export interface Viewer {
   /** E.g. `http://127.0.0.1:5001`. */
@@ -95,7 +97,7 @@ const shortestForm = (ipv6: string): string =>
 
 const statusesWithProgress = ['ACTIVE', 'BUILD', 'REBUILD', 'RESIZE', 'VERIFY_RESIZE', 'MIGRATING'];
 
-const newestView = (server: ServerWithPorts, viewer: Viewer, extras: Extras): View => {
+const newestView = (server: ServerWithPorts, viewer: Viewer, extras: Extras): Loose<ServerAnswer> => {
   const { flavor, fault } = server;
   const status = statusOf(server);
   const groupNames = server.macAddress ? ['default'] : groupNamesOf(server.ports);
@@ -183,8 +185,8 @@ const changes: readonly Change<Source>[] = [
   { since: 90, before: ([, { isAdmin }]) => (isAdmin ? {} : { 'OS-EXT-SRV-ATTR:hostname': undefined }) },
 ];
 
-export const viewServerDetail = (server: ServerWithPorts, viewer: Viewer, extras: Extras = {}): View =>
-  downgrade<Source>(newestView(server, viewer, extras), [server, viewer], changes, viewer.version);
+export const viewServerDetail = (server: ServerWithPorts, viewer: Viewer, extras: Extras = {}) =>
+  downgrade(newestView(server, viewer, extras), [server, viewer] as const, changes, viewer.version);
 
 const changesOfUpdate: readonly Change<ServerWithPorts>[] = [
   {
@@ -207,5 +209,5 @@ const changesOfUpdate: readonly Change<ServerWithPorts>[] = [
 ];
 
 /** The answer to an update or a rebuild, which was shorter before 2.75. */
-export const viewUpdatedServer = (server: ServerWithPorts, viewer: Viewer, extras: Extras): View =>
+export const viewUpdatedServer = (server: ServerWithPorts, viewer: Viewer, extras: Extras) =>
   downgrade(viewServerDetail(server, viewer, extras), server, changesOfUpdate, viewer.version);

@@ -86,7 +86,7 @@ export const showAssignments = async (
   const [domain, project] = [once(directory.domain), once(directory.project)];
   const refOf = async (domainId: string) => ({ id: domainId, name: (await domain(domainId))?.name ?? '' });
 
-  const scopeOf = async (target: Target): Promise<object | undefined> => {
+  const scopeOf = async (target: Target) => {
     if (target.kind === 'system') return only === undefined ? { system: { all: true } } : undefined;
     const { id } = target;
     if (target.kind === 'domain') {
@@ -99,7 +99,7 @@ export const showAssignments = async (
     return { project: names ? { id, name: row.name, domain: await refOf(row.domainId) } : { id } };
   };
 
-  const show = async (one: Assignment): Promise<object | undefined> => {
+  const show = async (one: Assignment) => {
     const { actor, target, roleId, inherited, via } = one;
     const [who, what, scope] = await Promise.all([
       (actor.kind === 'user' ? user : group)(actor.id),

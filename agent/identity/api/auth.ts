@@ -3,7 +3,7 @@
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { identityRoutes } from '../../../proto/rest/identity.ts';
 import type { Call } from '../../http/frame.ts';
-import { type ApiAnswer, type Principal, principalOf } from '../../http/port.ts';
+import { type Principal, principalOf } from '../../http/port.ts';
 import { revocationKey } from '../authenticate.ts';
 import { passwordEndMs } from '../compliance.ts';
 import type { IdentityContext } from '../context.ts';
@@ -22,7 +22,7 @@ export const answerToken = async (
   { directory, catalog, passwordCheck }: IdentityContext,
   request: Pick<Call, 'origin' | 'query'>,
   { token, principal }: Pick<Issued, 'token' | 'principal'>,
-): Promise<ApiAnswer> => {
+) => {
   const [user, rules] = await Promise.all([
     directory.recent.user.get(principal.user.id),
     passwordCheck.rulesOf(principal.user.domain.id),

@@ -1,5 +1,7 @@
 /** Lists: which domains to look into, and what a query leaves of the rows. */
+
 import { parseBoolean } from '../../base/boolean.ts';
+import { keyed } from '../../base/keyed.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import { tagFilter, tagFilterNames, timeFilter } from '../../http/list/filters.ts';
 import {
@@ -121,11 +123,11 @@ export const rowsFor = async <Row extends { readonly id: string; readonly name: 
  * A list body under its key, with Keystone's word for "there were more" and a link to the `next`. Pages, which the query asks for with
  * `limit` or `marker`, are in the order of their ids.
  */
-export const listed = <Row extends { readonly id: string }>(
+export const listed = <Row extends { readonly id: string }, Key extends string, Shown>(
   { origin, query }: Pick<ApiRequest, 'origin' | 'query'>,
-  { key, path }: { readonly key: string; readonly path: string },
+  { key, path }: { readonly key: Key; readonly path: string },
   rows: readonly Row[],
-  show: (row: Row) => unknown,
+  show: (row: Row) => Shown,
 ) => {
   const isPaged = query.has('limit') || query.has('marker') || rows.length > listRowsMax;
   const idOf = ({ id }: Row): string => id;
@@ -134,7 +136,7 @@ export const listed = <Row extends { readonly id: string }>(
   const { items, hasMore } = pageOf(rows, query, { idOf, marked, tieBreaks: isPaged ? [idOf] : [] }, dialect);
   const asked = query.size === 0 ? '' : `?${query}`;
   return {
-    [key]: items.map(show),
+    ...keyed(key, items.map(show)),
     links: {
       self: `${linkOf(origin, path)}${asked}`,
       next: hasMore ? `${linkOf(origin, path)}?${queryWith(query, { marker: items.at(-1)?.id })}` : null,

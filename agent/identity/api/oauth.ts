@@ -120,7 +120,7 @@ export const serveOauth = (context: IdentityContext, oauth: Oauth): void => {
     `users/${userId}/OS-OAUTH1/access_tokens/${id}`;
   const show = (origin: string, row: ApplicationCredentialRow) => ({
     id: row.id,
-    consumer_id: row.consumerId,
+    consumer_id: row.consumerId ?? '',
     project_id: row.projectId,
     authorizing_user_id: row.userId,
     expires_at: isoTimeOrNull(row.expiresAtMs),

@@ -98,7 +98,7 @@ export const serveRegisteredLimit = (context: IdentityContext): void => {
   http.serve(registeredLimit.list, async (request) => {
     const { origin, query } = request;
     const rows = (await unified.registered()).filter(matches(query, resourceFilters));
-    const at = { key: 'registered_limits', path: 'registered_limits' };
+    const at = { key: 'registered_limits', path: 'registered_limits' } as const;
     return { body: listed(request, at, rows, (row) => show(origin, row)) };
   });
   http.serve(registeredLimit.show, async ({ origin, params: { registeredLimitId = '' } }) => ({

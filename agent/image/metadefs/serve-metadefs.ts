@@ -1,5 +1,6 @@
 /** Metadata definitions over HTTP. The four kinds of items in a namespace share their handlers. */
 
+import type { Static } from 'typebox';
 import { ShoalError } from '../../../proto/error.ts';
 import {
   type MetadefNamespace,
@@ -70,7 +71,10 @@ const changeNamespace = async (
   request.record('image.metadefs.update', request.params.namespace ?? '');
 };
 
-const itemHandlers = (kind: ItemKind) => {
+type Property = Item & Static<typeof metadefItems.property>;
+
+/** An item is stored as its route's schema admitted it, so it has the fields of `Shown`. */
+const itemHandlers = <Shown extends Item>(kind: ItemKind) => {
   const change = (
     context: Context,
     request: Call,
@@ -81,7 +85,7 @@ const itemHandlers = (kind: ItemKind) => {
     ]);
   const shown = async (context: Context, request: Call, name: string | undefined) => {
     const namespace = await namespaceOf(context, request);
-    return { body: itemView(namespace, kind, named(namespace.items[kind], name)) };
+    return { body: itemView(namespace, kind, named(namespace.items[kind], name)) as Shown };
   };
   const add = async (context: Context, request: Call, given: unknown) => {
     const item = newItem(context, kind, given);
@@ -113,12 +117,12 @@ const itemHandlers = (kind: ItemKind) => {
     },
   } satisfies Record<string, Serve>;
   const list =
-    (bodyOf: (items: readonly Item[], request: Call) => object): Serve =>
-    async (context, request) => {
+    <Body>(bodyOf: (items: readonly Shown[], request: Call) => Body) =>
+    async (context: Context, request: Call) => {
       const namespace = await namespaceOf(context, request);
       return {
         body: bodyOf(
-          namespace.items[kind].map((item) => itemView(namespace, kind, item)),
+          namespace.items[kind].map((item) => itemView(namespace, kind, item) as Shown),
           request,
         ),
       };
@@ -127,7 +131,7 @@ const itemHandlers = (kind: ItemKind) => {
 };
 
 const associations = itemHandlers('resource_types');
-const properties = itemHandlers('properties');
+const properties = itemHandlers<Property>('properties');
 const objects = itemHandlers('objects');
 const tags = itemHandlers('tags');
 
@@ -215,7 +219,7 @@ export const metadefHandlers: Handlers<typeof metadefRoutes> = {
     const namespace = await namespaceOf(context, request);
     const prefix = prefixFor(namespace, request.query.get('resource_type'));
     const all = namespace.items.properties.map((item) => ({ name: prefix + item.name, item }));
-    return { body: named(all, request.params.name).item };
+    return { body: named(all, request.params.name).item as Property };
   },
   updateProperty: properties.update,
   deleteProperty: properties.delete,

@@ -13,8 +13,8 @@ export const itemView = (namespace: Namespace, kind: ItemKind, item: Item): Item
       }
     : item;
 
-export const byName = (properties: readonly Item[]): Record<string, unknown> =>
-  Object.fromEntries(properties.map(({ name, ...definition }) => [name, definition]));
+export const byName = <Property extends Item>(properties: readonly Property[]) =>
+  Object.fromEntries(properties.map(({ name, ...definition }) => [name, definition as Property]));
 
 /** One property is `hw_cpu_cores` on an image and `hw:cpu_cores` on a flavor. */
 export const prefixFor = ({ items }: Namespace, resourceType: string | null): string =>

@@ -10,6 +10,7 @@ import {
   updateBodies,
 } from '../../../proto/rest/network/bodies.ts';
 import { resourceRoutes } from '../../../proto/rest/network.ts';
+import type { Route } from '../../../proto/rest/route.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import { oldestFirst } from '../../table/transaction/collection.ts';
 import { forbidden, invalidInput, notFound } from '../errors.ts';
@@ -132,7 +133,8 @@ export const serveResource = <Kind extends ResourceKind, R extends Resource>(
 ): void => {
   const { kind, collection, update } = api;
   const plural = `${kind}s`;
-  const routes = resourceRoutes(kind);
+  // The types cannot follow `kind` or `fields=`. Each view is typed by its schema instead: see `ViewOf`.
+  const routes: Record<'list' | 'create' | 'show' | 'update' | 'delete', Route> = resourceRoutes(kind);
   const checkCreate = bodyChecker(createBodies[kind], kind);
   const checkUpdate = bodyChecker(updateBodies[kind], kind);
   const show = (call: Call, records: readonly R[], view = api.view): Promise<Json[]> => {

@@ -82,7 +82,7 @@ const serveRouters = (serve: Serve): void => {
           ...owner,
           port_id: port.id,
           network_id: port.networkId,
-          subnet_id: subnetIds[0],
+          subnet_id: subnetIds[0] ?? '',
           subnet_ids: subnetIds,
         },
       };

@@ -45,7 +45,7 @@ const extensions = Object.entries({
 
 const coreKinds = ['network', 'subnet', 'port', 'subnetpool'];
 
-const selfLinks = (origin: string, path: string): object[] => [
+const selfLinks = (origin: string, path: string) => [
   { rel: 'self', href: `${origin}${apiPrefix.network}/v2.0${path}` },
 ];
 

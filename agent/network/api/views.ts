@@ -1,4 +1,7 @@
 /** Records in Neutron's JSON. Each attribute is a function, so the attribute names are known without a record. */
+import type { Loose } from '../../../proto/client/port.ts';
+import type { Shown } from '../../../proto/rest/network/answers.ts';
+import type { ResourceKind } from '../../../proto/rest/network/bodies.ts';
 import type { Members } from '../../membership/port.ts';
 import { ports, rules } from '../model/collections.ts';
 import { portStatus } from '../model/port-kinds.ts';
@@ -24,25 +27,32 @@ export interface ViewContext {
 }
 
 export type Json = Record<string, unknown>;
-type Attribute<R> = (record: R, context: ViewContext) => unknown;
-export type View<R> = Readonly<Record<string, Attribute<R>>>;
+type Attribute<R, Value = unknown> = (record: R, context: ViewContext) => Value | Promise<Value>;
+export type View<R, Fields = Json> = { readonly [Name in keyof Fields]: Attribute<R, Fields[Name]> };
+/** It has exactly the fields of the kind's schema. */
+export type ViewOf<R, Kind extends ResourceKind> = View<R, Required<Loose<Shown<Kind>>>>;
 
-export const render = async <R>(view: View<R>, record: R, context: ViewContext): Promise<Json> => {
+export const render = async <R, Fields>(
+  view: View<R, Fields>,
+  record: R,
+  context: ViewContext,
+): Promise<Fields> => {
   const json: Json = {};
-  for (const [name, attribute] of Object.entries(view)) json[name] = await attribute(record, context);
-  return json;
+  for (const [name, attribute] of Object.entries<Attribute<R>>(view))
+    json[name] = await attribute(record, context);
+  return json as Fields;
 };
 
 const forAdmin =
-  <R>(attribute: Attribute<R>): Attribute<R> =>
+  <R, Value>(attribute: (record: R, context: ViewContext) => Value): Attribute<R, Value | undefined> =>
   (record, context) =>
     context.caller.isAdmin ? attribute(record, context) : undefined;
 
 const timestamp = (ms: number): string => `${new Date(ms).toISOString().slice(0, 19)}Z`;
-const fixedIpsOf = (port: PortRecord | undefined): Json[] =>
+const fixedIpsOf = (port: PortRecord | undefined) =>
   (port?.fixedIps ?? []).map(({ subnetId, address }) => ({ subnet_id: subnetId, ip_address: address }));
 
-const common: View<Resource> = {
+const common = {
   id: ({ id }) => id,
   project_id: ({ projectId }) => projectId,
   tenant_id: ({ projectId }) => projectId,
@@ -51,17 +61,17 @@ const common: View<Resource> = {
   revision_number: ({ revision }) => revision,
   created_at: ({ createdAtMs }) => timestamp(createdAtMs),
   updated_at: ({ updatedAtMs }) => timestamp(updatedAtMs),
-};
-const named: View<Resource & { readonly name: string }> = { ...common, name: ({ name }) => name };
-const onEveryHost: View<NetworkRecord | RouterRecord> = {
+} satisfies View<Resource>;
+const named = { ...common, name: ({ name }) => name } satisfies View<Resource & { readonly name: string }>;
+const onEveryHost = {
   ...named,
   admin_state_up: ({ adminStateUp }) => adminStateUp,
   status: () => 'ACTIVE',
   availability_zone_hints: () => [],
   availability_zones: () => [],
-};
+} satisfies View<NetworkRecord | RouterRecord>;
 
-export const networkView: View<NetworkRecord> = {
+export const networkView: ViewOf<NetworkRecord, 'network'> = {
   ...onEveryHost,
   shared: ({ isShared }) => isShared,
   'router:external': ({ isExternal }) => isExternal,
@@ -74,7 +84,7 @@ export const networkView: View<NetworkRecord> = {
   'provider:segmentation_id': forAdmin(({ segment }) => segmentationId(segment)),
 };
 
-export const subnetView: View<SubnetRecord> = {
+export const subnetView: ViewOf<SubnetRecord, 'subnet'> = {
   ...named,
   network_id: ({ networkId }) => networkId,
   subnetpool_id: ({ subnetPoolId }) => subnetPoolId,
@@ -91,7 +101,7 @@ export const subnetView: View<SubnetRecord> = {
 };
 
 /** Neutron writes the prefix lengths as strings. */
-export const subnetPoolView: View<SubnetPoolRecord> = {
+export const subnetPoolView: ViewOf<SubnetPoolRecord, 'subnetpool'> = {
   ...named,
   ip_version: ({ ipVersion }) => ipVersion,
   prefixes: ({ prefixes }) => prefixes,
@@ -104,7 +114,7 @@ export const subnetPoolView: View<SubnetPoolRecord> = {
   address_scope_id: () => null,
 };
 
-export const portView: View<PortRecord> = {
+export const portView: ViewOf<PortRecord, 'port'> = {
   ...named,
   network_id: ({ networkId }) => networkId,
   admin_state_up: ({ adminStateUp }) => adminStateUp,
@@ -139,7 +149,7 @@ export const portView: View<PortRecord> = {
   'binding:profile': forAdmin(({ profile = '{}' }) => JSON.parse(profile)),
 };
 
-export const routerView: View<RouterRecord> = {
+export const routerView: ViewOf<RouterRecord, 'router'> = {
   ...onEveryHost,
   routes: ({ routes }) => routes,
   distributed: forAdmin(() => true),
@@ -151,7 +161,7 @@ export const routerView: View<RouterRecord> = {
     },
 };
 
-export const floatingIpView: View<FloatingIpRecord> = {
+export const floatingIpView: ViewOf<FloatingIpRecord, 'floatingip'> = {
   ...common,
   floating_network_id: ({ networkId }) => networkId,
   floating_ip_address: ({ address }) => address,
@@ -161,7 +171,7 @@ export const floatingIpView: View<FloatingIpRecord> = {
   status: ({ association }) => (association ? 'ACTIVE' : 'DOWN'),
 };
 
-export const ruleView: View<RuleRecord> = {
+export const ruleView: ViewOf<RuleRecord, 'security_group_rule'> = {
   ...common,
   security_group_id: ({ groupId }) => groupId,
   direction: ({ direction }) => direction,
@@ -174,7 +184,7 @@ export const ruleView: View<RuleRecord> = {
   remote_address_group_id: () => null,
 };
 
-export const securityGroupView: View<SecurityGroupRecord> = {
+export const securityGroupView: ViewOf<SecurityGroupRecord, 'security_group'> = {
   ...named,
   stateful: () => true,
   shared: () => false,

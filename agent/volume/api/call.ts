@@ -2,10 +2,9 @@
 
 import type { Static, TSchema } from 'typebox';
 import type { BodyOf } from '../../../proto/rest/route.ts';
-import type { VolumeRoute } from '../../../proto/rest/volume.ts';
+import type { VolumeRoute, volumeRoutes } from '../../../proto/rest/volume.ts';
 import { parseBoolean } from '../../base/boolean.ts';
 import type { Answer, Call as FrameCall } from '../../http/frame.ts';
-import type { ApiAnswer } from '../../http/port.ts';
 import { compileCheck } from '../../http/validate.ts';
 import type { Reader, Transaction } from '../../table/transaction/port.ts';
 import type { Context } from '../context.ts';
@@ -58,12 +57,13 @@ export const labelsOf = (body: LabelFields) => {
   };
 };
 
-type Act = (call: Call) => Promise<ApiAnswer | undefined>;
+type Acted = Answer<typeof volumeRoutes.actOnVolume>;
+type Act = (call: Call) => Promise<Acted | undefined>;
 
 /** One action, whose handler gets what stands under the action's name as its body. */
 export const action = <S extends TSchema>(
   schema: S,
-  handler: (call: Call<Static<S>>) => Promise<ApiAnswer | undefined>,
+  handler: (call: Call<Static<S>>) => Promise<Acted | undefined>,
 ): Act => {
   const check = compileCheck(schema, 'the action');
   return (call) => {
@@ -74,7 +74,7 @@ export const action = <S extends TSchema>(
 
 export const dispatch =
   (actions: Readonly<Record<string, Act>>) =>
-  async (call: Call<Record<string, unknown>>): Promise<ApiAnswer> => {
+  async (call: Call<Record<string, unknown>>): Promise<Acted> => {
     const [name = '', ...others] = Object.keys(call.body);
     if (others.length > 0) throw invalidInput('The body must name exactly one action.');
     const act = Object.hasOwn(actions, name) ? actions[name] : undefined;

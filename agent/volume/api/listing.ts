@@ -1,6 +1,7 @@
 /** Cinder's query parameters for lists: whose resources, filters, sorting and paging. */
 
 import { ShoalError } from '../../../proto/error.ts';
+import { keyed } from '../../base/keyed.ts';
 import { timeFilter, utcMs } from '../../http/list/filters.ts';
 import {
   entryOf,
@@ -11,7 +12,6 @@ import {
   refuse,
   type Test,
 } from '../../http/list/page.ts';
-import type { ApiAnswer } from '../../http/port.ts';
 import { invalidInput } from '../errors.ts';
 import { pageItemsMax } from '../limits.ts';
 import { isPossibleId, type Resources } from '../model/collections.ts';
@@ -27,12 +27,12 @@ export const fieldsNamed = (names: string, renamed: Fields = {}): Fields => ({
   ...renamed,
 });
 
-interface ListOptions {
+interface ListOptions<Key, View, Brief> {
   /** The key of the answer, such as `volumes`. */
-  readonly collection: string;
+  readonly collection: Key;
   readonly fields: Fields;
   /** Cuts a view down for the list without details. */
-  readonly brief?: ((view: Json) => Json) | undefined;
+  readonly brief?: ((view: View) => Brief) | undefined;
 }
 
 const controls = [
@@ -106,7 +106,7 @@ const dialect: ListDialect = {
   },
 };
 
-const listingOf = (fields: Fields, version: number): Listing<Json> => {
+const listingOf = <View extends Json>(fields: Fields, version: number): Listing<View> => {
   const read = (field: string) => (view: Json) => view[field] ?? '';
   return {
     idOf: ({ id }) => String(id),
@@ -124,18 +124,18 @@ const listingOf = (fields: Fields, version: number): Listing<Json> => {
   };
 };
 
-export const listAnswer = (
+export const listAnswer = <Key extends string, View extends Json, Brief = View>(
   { query, origin, path, version }: Call,
-  views: readonly Json[],
-  { collection, fields, brief }: ListOptions,
-): ApiAnswer => {
-  const { items, limit, total } = pageOf(views, query, listingOf(fields, version), dialect);
+  views: readonly View[],
+  { collection, fields, brief }: ListOptions<Key, View, Brief>,
+) => {
+  const { items, limit, total } = pageOf(views, query, listingOf<View>(fields, version), dialect);
   const next = queryWith(query, { marker: String(items.at(-1)?.id), offset: undefined });
   const links = [{ rel: 'next', href: `${origin}${path}?${next}` }];
   return {
     body: {
-      [collection]: brief ? items.map(brief) : items,
-      ...(limit > 0 && items.length === limit && { [`${collection}_links`]: links }),
+      ...keyed(collection, (brief ? items.map(brief) : items) as NoInfer<Brief>[]),
+      ...(limit > 0 && items.length === limit && keyed(`${collection}_links` as const, links)),
       ...(version >= 45 && flagOf(query.get('with_count')) && { count: total }),
     },
   };

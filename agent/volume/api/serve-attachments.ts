@@ -13,11 +13,11 @@ import {
 import { type Call, dispatch, type Serve } from './call.ts';
 import { listFields } from './list-fields.ts';
 import { inScope, listAnswer } from './listing.ts';
-import { accessModeOf, type Json, pick, timeOf } from './views.ts';
+import { accessModeOf, pick, timeOf } from './views.ts';
 
 type Connector = { readonly host?: string | null; readonly mountpoint?: string | null } | null | undefined;
 
-const viewOf = (volumeId: string, attachment: Attachment): Json => ({
+const viewOf = (volumeId: string, attachment: Attachment) => ({
   id: attachment.id,
   volume_id: volumeId,
   instance: attachment.serverId,
@@ -54,17 +54,16 @@ const connectedBy = (connector: Connector): Partial<Attachment> | undefined =>
     : undefined;
 
 export const serveAttachments = (serve: Serve): void => {
-  const summary = (view: Json): Json => pick(view, ['id', 'status', 'instance', 'volume_id']);
-  for (const [route, brief] of [
-    [routes.listAttachments, summary],
-    [routes.listAttachmentsDetail, undefined],
-  ] as const)
-    serve(route, async (call) => {
-      const views = (await inScope(call, volumes)).flatMap(({ id, attachment }) =>
-        attachment ? [viewOf(id, attachment)] : [],
-      );
-      return listAnswer(call, views, { collection: 'attachments', fields: listFields.attachment, brief });
-    });
+  const summary = (view: ReturnType<typeof viewOf>) => pick(view, ['id', 'status', 'instance', 'volume_id']);
+  const viewsOf = async (call: Call) => {
+    const found = await inScope(call, volumes);
+    return found.flatMap(({ id, attachment }) => (attachment ? [viewOf(id, attachment)] : []));
+  };
+  const options = { collection: 'attachments', fields: listFields.attachment } as const;
+  serve(routes.listAttachments, async (call) =>
+    listAnswer(call, await viewsOf(call), { ...options, brief: summary }),
+  );
+  serve(routes.listAttachmentsDetail, async (call) => listAnswer(call, await viewsOf(call), options));
 
   serve(routes.showAttachment, async (call) => {
     const [volume, attachment] = await find(call.reader, call);

@@ -30,16 +30,16 @@ const resetStatus = action(actionBodies.resetBackup, ({ change, caller, id, body
 );
 
 export const serveBackups = (serve: Serve): void => {
-  for (const [route, brief] of [
-    [routes.listBackups, briefView],
-    [routes.listBackupsDetail, undefined],
-  ] as const)
-    serve(route, async (call) => {
-      const found = await inScope(call, backups);
-      const parentIds = new Set(found.map(({ parentId }) => parentId));
-      const views = found.map((backup) => backupDetails(call, backup, parentIds.has(backup.id)));
-      return listAnswer(call, views, { collection: 'backups', fields: listFields.backup, brief });
-    });
+  const viewsOf = async (call: Call) => {
+    const found = await inScope(call, backups);
+    const parentIds = new Set(found.map(({ parentId }) => parentId));
+    return found.map((backup) => backupDetails(call, backup, parentIds.has(backup.id)));
+  };
+  const options = { collection: 'backups', fields: listFields.backup } as const;
+  serve(routes.listBackups, async (call) =>
+    listAnswer(call, await viewsOf(call), { ...options, brief: briefView }),
+  );
+  serve(routes.listBackupsDetail, async (call) => listAnswer(call, await viewsOf(call), options));
 
   serve(routes.createBackup, async (call) => {
     const { backup: body } = call.body;

@@ -10,7 +10,7 @@ import { capabilities } from '../resources/types.ts';
 import { type Call, flagOf, type Serve } from './call.ts';
 import { listFields } from './list-fields.ts';
 import { inScope, listAnswer } from './listing.ts';
-import { backendName, type Json, linksOf, poolName, timeOf } from './views.ts';
+import { backendName, linksOf, poolName, timeOf } from './views.ts';
 
 const copiesMax = 3;
 
@@ -43,7 +43,7 @@ const extensions = Object.entries({
   links: [],
 }));
 
-const messageView = (call: Call, message: MessageRecord): Json => ({
+const messageView = (call: Call, message: MessageRecord) => ({
   id: message.id,
   resource_type: message.resourceType,
   resource_uuid: message.resourceId,
@@ -92,7 +92,7 @@ const servicesOf = async ({ zones, runtime }: Call) => {
 };
 
 /** Usable space: the hosts' space divided by the number of copies. */
-const poolCapabilities = ({ members }: Call): Json => {
+const poolCapabilities = ({ members }: Call) => {
   const hosts = members.list().flatMap(({ vitals }) => vitals ?? []);
   const usableGib = (bytes: readonly number[]): number =>
     Math.floor(

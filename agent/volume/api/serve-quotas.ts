@@ -25,31 +25,21 @@ const countersOf = async (reader: Reader, viewer?: Caller): Promise<Map<string, 
   ]);
 
 /** With `viewer`, the private types of other projects are left out. */
-const quotaView = async (
+const quotaView = async <Value = number>(
   reader: Reader,
   projectId: string | null,
   viewer?: Caller,
-  withUsage = false,
-): Promise<Json> => {
+  show = async (limit: number, _counter: string) => limit as Value,
+) => {
   const [counters, limits] = await Promise.all([countersOf(reader, viewer), limitsOf(reader, projectId)]);
-  const entries = [...counters].map(async ([name, counter]) => {
-    const limit = limits[counter] ?? -1;
-    return [
-      name,
-      withUsage && projectId
-        ? { limit, in_use: await usageOf(reader, projectId, counter), reserved: 0 }
-        : limit,
-    ];
-  });
-  return Object.fromEntries(await Promise.all(entries));
+  const entries = [...counters].map(async ([name, counter]) => [
+    name,
+    await show(limits[counter] ?? -1, counter),
+  ]);
+  return Object.fromEntries(await Promise.all(entries)) as Record<keyof typeof builtInLimits, NoInfer<Value>>;
 };
 
-const update = async (
-  tx: Transaction,
-  projectId: string | null,
-  body: Json,
-  mustCoverUsage = false,
-): Promise<Json> => {
+const update = async (tx: Transaction, projectId: string | null, body: Json, mustCoverUsage = false) => {
   const counters = await countersOf(tx);
   const limits: Record<string, number> = {};
   for (const [name, value] of Object.entries(body).filter(([field]) => !otherFields.includes(field))) {
@@ -95,14 +85,13 @@ export const serveQuotas = (serve: Serve): void => {
     };
   });
 
-  serve(routes.showQuotas, async (call) => ({
-    body: {
-      quota_set: {
-        id: call.id,
-        ...(await quotaView(call.reader, projectInPath(call), call.caller, flagOf(call.query.get('usage')))),
-      },
-    },
-  }));
+  serve(routes.showQuotas, async (call) => {
+    const [projectId, withUsage] = [projectInPath(call), flagOf(call.query.get('usage'))];
+    const quotas = await quotaView(call.reader, projectId, call.caller, async (limit, counter) =>
+      withUsage ? { limit, in_use: await usageOf(call.reader, projectId, counter), reserved: 0 } : limit,
+    );
+    return { body: { quota_set: { id: projectId, ...quotas } } };
+  });
   serve(routes.showDefaultQuotas, async ({ id, reader, caller }) => ({
     body: { quota_set: { id, ...(await quotaView(reader, null, caller)) } },
   }));

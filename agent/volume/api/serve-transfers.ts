@@ -10,11 +10,11 @@ import {
 import { type Call, flagOf, type Serve } from './call.ts';
 import { listFields } from './list-fields.ts';
 import { inScope, listAnswer } from './listing.ts';
-import { type Json, linksOf, pick, timeOf } from './views.ts';
+import { linksOf, pick, timeOf } from './views.ts';
 
 const keyBytes = 16;
 
-const viewOf = (call: Call, { id, projectId, transfer }: Offered): Json => ({
+const viewOf = (call: Call, { id, projectId, transfer }: Offered) => ({
   id: transfer.id,
   name: transfer.name,
   volume_id: id,
@@ -24,17 +24,16 @@ const viewOf = (call: Call, { id, projectId, transfer }: Offered): Json => ({
   ...(call.version >= 57 && { source_project_id: projectId, destination_project_id: null, accepted: false }),
 });
 
-const summary = (view: Json): Json => pick(view, ['id', 'name', 'volume_id', 'links']);
+const summary = (view: ReturnType<typeof viewOf>) => pick(view, ['id', 'name', 'volume_id', 'links']);
 
 const serveAt = (serve: Serve, routes: ReturnType<typeof transferRoutes>): void => {
-  for (const [route, brief] of [
-    [routes.list, summary],
-    [routes.listDetail, undefined],
-  ] as const)
-    serve(route, async (call) => {
-      const views = (await inScope(call, volumes)).filter(isOffered).map((volume) => viewOf(call, volume));
-      return listAnswer(call, views, { collection: 'transfers', fields: listFields.transfer, brief });
-    });
+  const viewsOf = async (call: Call) => {
+    const found = await inScope(call, volumes);
+    return found.filter(isOffered).map((volume) => viewOf(call, volume));
+  };
+  const options = { collection: 'transfers', fields: listFields.transfer } as const;
+  serve(routes.list, async (call) => listAnswer(call, await viewsOf(call), { ...options, brief: summary }));
+  serve(routes.listDetail, async (call) => listAnswer(call, await viewsOf(call), options));
 
   serve(routes.create, async (call) => {
     const { volume_id: volumeId, name = null, no_snapshots: noSnapshots } = call.body.transfer;

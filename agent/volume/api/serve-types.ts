@@ -22,7 +22,7 @@ import {
 import { action, type Call, dispatch, flagOf, projectInPath, type Serve } from './call.ts';
 import { listFields } from './list-fields.ts';
 import { listAnswer } from './listing.ts';
-import { type Json, pick } from './views.ts';
+import { pick } from './views.ts';
 
 /** As in Cinder, the other extra specs are for administrators only. */
 const userVisibleSpecs = ['multiattach', 'replication_enabled'];
@@ -30,7 +30,7 @@ const userVisibleSpecs = ['multiattach', 'replication_enabled'];
 const specsOf = ({ caller }: Call, { extraSpecs }: TypeRecord): Metadata =>
   caller.isAdmin ? extraSpecs : (pick(extraSpecs, userVisibleSpecs) as Metadata);
 
-const basicView = (call: Call, type: TypeRecord): Json => ({
+const basicView = (call: Call, type: TypeRecord) => ({
   id: type.id,
   name: type.name,
   description: type.description,
@@ -38,12 +38,12 @@ const basicView = (call: Call, type: TypeRecord): Json => ({
   extra_specs: specsOf(call, type),
 });
 
-const createdView = (call: Call, type: TypeRecord): Json => ({
+const createdView = (call: Call, type: TypeRecord) => ({
   ...basicView(call, type),
   'os-volume-type-access:is_public': type.isPublic,
 });
 
-const fullView = (call: Call, type: TypeRecord): Json => ({
+const fullView = (call: Call, type: TypeRecord) => ({
   ...createdView(call, type),
   ...(call.caller.isAdmin && { qos_specs_id: type.qosId ?? null }),
 });
@@ -111,7 +111,7 @@ const serveSpecs = (serve: Serve): void => {
 };
 
 const serveDefaults = (serve: Serve): void => {
-  const viewOf = ({ projectId, typeId }: ProjectDefault): Json => ({
+  const viewOf = ({ projectId, typeId }: ProjectDefault) => ({
     project_id: projectId,
     volume_type_id: typeId,
   });

@@ -58,15 +58,15 @@ const sourceOf = async (call: Creation): Promise<Source> => {
 };
 
 export const serveVolumes = (serve: Serve): void => {
-  for (const [route, brief] of [
-    [routes.listVolumes, briefView],
-    [routes.listVolumesDetail, undefined],
-  ] as const)
-    serve(route, async (call) => {
-      const [found, types] = await Promise.all([inScope(call, volumes), allTypes(call.reader)]);
-      const views = found.map((volume) => volumeDetails(call, volume, types));
-      return listAnswer(call, views, { collection: 'volumes', fields: listFields.volume, brief });
-    });
+  const viewsOf = async (call: Call) => {
+    const [found, types] = await Promise.all([inScope(call, volumes), allTypes(call.reader)]);
+    return found.map((volume) => volumeDetails(call, volume, types));
+  };
+  const options = { collection: 'volumes', fields: listFields.volume } as const;
+  serve(routes.listVolumes, async (call) =>
+    listAnswer(call, await viewsOf(call), { ...options, brief: briefView }),
+  );
+  serve(routes.listVolumesDetail, async (call) => listAnswer(call, await viewsOf(call), options));
 
   serve(routes.summarizeVolumes, async (call) => {
     const found = await inScope(call, volumes);

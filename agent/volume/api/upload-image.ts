@@ -3,7 +3,7 @@ import type { Static } from 'typebox';
 import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import type { actionBodies } from '../../../proto/rest/volume/bodies.ts';
-import { type ApiAnswer, principalOf } from '../../http/port.ts';
+import { principalOf } from '../../http/port.ts';
 import { inheritedProperties } from '../../image/properties.ts';
 import { unsupported } from '../errors.ts';
 import { volumes } from '../model/collections.ts';
@@ -23,7 +23,7 @@ const propertiesOf = (imageMetadata: Metadata): object => ({
   ...(/^\d+$/.test(imageMetadata.min_ram ?? '') && { min_ram: Number(imageMetadata.min_ram) }),
 });
 
-export const uploadImage = async (call: Call<Static<typeof actionBodies.upload>>): Promise<ApiAnswer> => {
+export const uploadImage = async (call: Call<Static<typeof actionBodies.upload>>) => {
   const { caller, body, id, images, reader, store } = call;
   const format = body.disk_format ?? 'raw';
   if (format !== 'raw' && format !== 'qcow2') throw unsupported('A disk_format other than raw or qcow2');

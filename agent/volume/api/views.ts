@@ -1,5 +1,8 @@
 /** Volumes, snapshots and backups as Cinder shows them at each microversion. */
+import type { Static } from 'typebox';
+import type { Loose } from '../../../proto/client/port.ts';
 import { apiPrefix } from '../../../proto/rest/route.ts';
+import type { Brief } from '../../../proto/rest/volume/answers.ts';
 import { statusOf } from '../model/status.ts';
 import type { Metadata } from '../port.ts';
 import type {
@@ -21,16 +24,22 @@ export const poolName = `${backendName}#shoal`;
 /** Microseconds and no zone, which Terraform insists on. */
 export const timeOf = (atMs: number): string => new Date(atMs).toISOString().replace('Z', '000');
 
-export const pick = (view: Json, names: readonly string[]): Json =>
-  Object.fromEntries(Object.entries(view).filter(([name]) => names.includes(name)));
+export const pick = <View extends Json, Name extends keyof View & string>(
+  view: View,
+  names: readonly Name[],
+) =>
+  Object.fromEntries(Object.entries(view).filter(([name]) => names.includes(name as Name))) as Pick<
+    View,
+    Name
+  >;
 
-export const linksOf = ({ origin, caller }: Call, collection: string, id: string): Json[] =>
+export const linksOf = ({ origin, caller }: Call, collection: string, id: string) =>
   Object.entries({ self: '/v3', bookmark: '' }).map(([rel, version]) => ({
     rel,
     href: `${origin}${apiPrefix.volume}${version}/${caller.projectId}/${collection}/${id}`,
   }));
 
-const commonView = ({ id, name, description, sizeGib, createdAtMs, updatedAtMs }: Resource): Json => ({
+const commonView = ({ id, name, description, sizeGib, createdAtMs, updatedAtMs }: Resource) => ({
   id,
   name,
   description,
@@ -41,7 +50,7 @@ const commonView = ({ id, name, description, sizeGib, createdAtMs, updatedAtMs }
 
 export const accessModeOf = ({ isReadOnly }: Attachment): string => (isReadOnly ? 'ro' : 'rw');
 
-const attachmentsOf = ({ caller }: Call, { id, attachment }: VolumeRecord): Json[] => {
+const attachmentsOf = ({ caller }: Call, { id, attachment }: VolumeRecord) => {
   if (!attachment?.attachedAtMs) return [];
   return [
     {
@@ -61,7 +70,7 @@ const metadataOf = ({ metadata, isReadOnly }: VolumeRecord): Metadata =>
   isReadOnly === null ? metadata : { ...metadata, readonly: isReadOnly ? 'True' : 'False' };
 
 /** The answer to a create or an update. */
-export const volumeView = (call: Call, volume: VolumeRecord, types: readonly TypeRecord[]): Json => {
+export const volumeView = (call: Call, volume: VolumeRecord, types: readonly TypeRecord[]) => {
   const { version, caller } = call;
   return {
     ...commonView(volume),
@@ -89,7 +98,7 @@ export const volumeView = (call: Call, volume: VolumeRecord, types: readonly Typ
   };
 };
 
-export const volumeDetails = (call: Call, volume: VolumeRecord, types: readonly TypeRecord[]): Json => ({
+export const volumeDetails = (call: Call, volume: VolumeRecord, types: readonly TypeRecord[]) => ({
   ...volumeView(call, volume, types),
   'os-vol-tenant-attr:tenant_id': volume.projectId,
   ...(Object.keys(volume.imageMetadata).length > 0 && { volume_image_metadata: volume.imageMetadata }),
@@ -100,14 +109,14 @@ export const volumeDetails = (call: Call, volume: VolumeRecord, types: readonly 
   }),
 });
 
-export const snapshotView = (snapshot: SnapshotRecord): Json => ({
+export const snapshotView = (snapshot: SnapshotRecord) => ({
   ...commonView(snapshot),
   status: snapshot.status,
   volume_id: snapshot.volumeId,
   metadata: snapshot.metadata,
 });
 
-export const snapshotDetails = ({ version }: Call, snapshot: SnapshotRecord): Json => ({
+export const snapshotDetails = ({ version }: Call, snapshot: SnapshotRecord) => ({
   ...snapshotView(snapshot),
   'os-extended-snapshot-attributes:progress': snapshot.ref ? '100%' : '0%',
   'os-extended-snapshot-attributes:project_id': snapshot.projectId,
@@ -116,7 +125,7 @@ export const snapshotDetails = ({ version }: Call, snapshot: SnapshotRecord): Js
   ...(version >= 65 && { consumes_quota: true }),
 });
 
-export const backupDetails = (call: Call, backup: BackupRecord, hasDependents: boolean): Json => ({
+export const backupDetails = (call: Call, backup: BackupRecord, hasDependents: boolean) => ({
   ...commonView(backup),
   status: backup.status,
   volume_id: backup.volumeId,
@@ -135,4 +144,5 @@ export const backupDetails = (call: Call, backup: BackupRecord, hasDependents: b
 });
 
 /** What a list without details shows. */
-export const briefView = (view: Json): Json => pick(view, ['id', 'name', 'links']);
+export const briefView = <View extends Loose<Static<typeof Brief>>>(view: View) =>
+  pick(view, ['id', 'name', 'links']);

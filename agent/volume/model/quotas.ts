@@ -5,7 +5,7 @@ import type { Reader } from '../../table/transaction/port.ts';
 import { type Amounts, projectQuotas } from '../../table/transaction/quotas.ts';
 
 /** Ten times Cinder's, because volumes are thin. There are no groups, but clients expect their limit. */
-export const builtInLimits: Amounts = {
+export const builtInLimits = {
   volumes: 100,
   snapshots: 100,
   gigabytes: 10_000,

@@ -18,7 +18,9 @@ export const builtInType: TypeRecord = {
 };
 
 /** An extra spec with one of these names is a requirement. All others are labels. */
-export const capabilities: Readonly<Record<string, string | boolean>> = {
+export const capabilities: Readonly<
+  Record<string, string | boolean> & Record<'vendor_name' | 'storage_protocol', string>
+> = {
   vendor_name: 'shoal',
   storage_protocol: 'shoal',
   thin_provisioning_support: true,

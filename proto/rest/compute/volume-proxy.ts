@@ -26,8 +26,8 @@ const shown = {
 };
 const Volume = Type.Object({
   ...shown,
-  ...each(Str, 'availabilityZone', 'volumeType'),
-  snapshotId: StrOrNull,
+  availabilityZone: Str,
+  ...each(StrOrNull, 'volumeType', 'snapshotId'),
   metadata: Dictionary,
   attachments: ListOf(optional(each(Str, 'id', 'volumeId', 'serverId', 'device'))),
 });
