@@ -1,5 +1,6 @@
 /** What clients send: tokens, JSON bodies of all routes, headers, object paths, listings' queries, images, keys. */
 
+import { parseBoolean } from '../../../agent/base/boolean.ts';
 import { microversions } from '../../../agent/compute/api/microversion.ts';
 import { compilePattern } from '../../../agent/compute/api/pattern.ts';
 import { parsePublicKey } from '../../../agent/compute/key-pair/ssh-key.ts';
@@ -322,6 +323,7 @@ export const serviceTargets = (): readonly Target[] => [
         readMetadata('object', given);
         mergeMetadata('container', { a: 'b' }, given);
         readMicroversion(microversions, given);
+        for (const value of Object.values(given)) parseBoolean(String(value));
       },
     },
     [headers],
