@@ -80,8 +80,8 @@ export const memoryProcesses = ({ count, spawn, logNames }) => {
       count,
       release,
       prepare: async () => {},
-      isInUse: (slot) =>
-        running.has(slot) || logNames().some((name) => slotOf(diskOfCopy(name), count) === slot),
+      isRunning: (slot) => running.has(slot),
+      hasLogs: (slot) => logNames().some((name) => slotOf(diskOfCopy(name), count) === slot),
       async open(slot, signal) {
         signal.throwIfAborted();
         const each = running.get(slot) ?? start(slot, release);

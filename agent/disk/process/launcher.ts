@@ -101,10 +101,10 @@ export const openLauncher = ({ timers, log }: Runtime, dataDirectory: string, co
       assignment = `${storeId} ${count}`;
       if (!isAssigned()) await endDiskProcesses(dataDirectory);
     },
-    isInUse: (slot) =>
-      holderOf(runDirectory, slot) !== undefined ||
-      (existsSync(logDirectory) &&
-        readdirSync(logDirectory).some((name) => slotOf(diskOfCopy(name), count) === slot)),
+    isRunning: (slot) => holderOf(runDirectory, slot) !== undefined,
+    hasLogs: (slot) =>
+      existsSync(logDirectory) &&
+      readdirSync(logDirectory).some((name) => slotOf(diskOfCopy(name), count) === slot),
     async open(slot, signal) {
       mkdirSync(runDirectory, { recursive: true, mode: 0o700 });
       if (!isAssigned()) overwrite(assignmentFile, assignment);

@@ -33,8 +33,8 @@ export interface Launcher {
   readonly release: string;
   /** Called first. It ends the processes that run with another store or another number of slots. */
   prepare(storeId: string): Promise<void>;
-  /** The slot has a process or a log file. */
-  isInUse(slot: number): boolean;
+  isRunning(slot: number): boolean;
+  hasLogs(slot: number): boolean;
   /** Connects to the slot's process, and starts one if there is none. */
   open(slot: number, signal: AbortSignal): Promise<RunningProcess>;
 }
@@ -58,7 +58,7 @@ export interface Supervisor {
   /** Starts the process if none runs. Throws UNREACHABLE if that fails. */
   attach(): Promise<Attached>;
   attached(): Attached | undefined;
-  /** An export or a log copy may depend on this slot. */
+  /** The slot has a process, an export or a log copy. */
   isNeeded(): boolean;
   /** The view holds this disk's placement until the work ends. */
   placing<T>(diskId: string, work: () => Promise<T>): Promise<T>;
@@ -66,8 +66,8 @@ export interface Supervisor {
   problems(): string[];
 }
 
-/** Health names a slot whose process has died this often in that time. */
-const [deathsMax, deathsWindowMs] = [3, 10 * minuteMs];
+/** Health names a slot for a minute when its process has died three times in ten. */
+const [deathsMax, deathsWindowMs, namedForMs] = [3, 10 * minuteMs, minuteMs];
 /** A process that lived this long is started again at once. */
 const steadyMs = 2 * secondMs;
 
@@ -86,7 +86,7 @@ export const superviseSlot = (parts: SupervisorParts, slot: number): Supervisor 
   let trouble: (() => string | undefined) | undefined;
 
   const savedHere = () => saved.list().filter(({ request }) => slotOf(request.diskId, count) === slot);
-  const isNeeded = (): boolean => savedHere().length > 0 || launcher.isInUse(slot);
+  const hasWork = (): boolean => savedHere().length > 0 || launcher.hasLogs(slot);
   const exports = (): readonly ExportStatus[] =>
     report?.exports ??
     savedHere().map(({ request: { diskId, writer, socketPath } }) => ({
@@ -159,7 +159,7 @@ export const superviseSlot = (parts: SupervisorParts, slot: number): Supervisor 
     [attaching, attached, trouble] = [undefined, undefined, undefined];
     if (stopping.aborted) return;
     setReport(undefined);
-    if (!isNeeded()) return;
+    if (!hasWork()) return;
     if (why) {
       log.warn('a disk process is started again', { why });
       deathsMs = [...deathsMs, nowMs()].slice(-deathsMax);
@@ -190,7 +190,7 @@ export const superviseSlot = (parts: SupervisorParts, slot: number): Supervisor 
 
   return {
     exports,
-    isNeeded,
+    isNeeded: () => attached !== undefined || hasWork() || launcher.isRunning(slot),
     attach: () => attaching ?? begin(connect()),
     attached: () => attached,
     async placing(diskId, work) {
@@ -202,7 +202,8 @@ export const superviseSlot = (parts: SupervisorParts, slot: number): Supervisor 
       }
     },
     problems() {
-      const isDying = deathsMs.filter((atMs) => nowMs() - atMs < deathsWindowMs).length >= deathsMax;
+      const agesMs = deathsMs.map((atMs) => nowMs() - atMs).filter((ageMs) => ageMs < deathsWindowMs);
+      const isDying = agesMs.length >= deathsMax && Math.min(...agesMs) < namedForMs;
       const what = isDying ? "keeps dying. The agent's log says why" : trouble?.();
       return [...(what ? [`disk process ${slot} ${what}`] : []), ...(report?.problems ?? [])];
     },

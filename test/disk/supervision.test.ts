@@ -1,0 +1,82 @@
+/** The lock that keeps two disk processes out of one slot, and what the agent takes for a hang. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { closeSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test from 'ava';
+import { openLauncher } from '../../agent/disk/process/launcher.ts';
+import {
+  activityOf,
+  diskProcessIds,
+  identityOf,
+  lockFileOf,
+  lockSlot,
+  overwrite,
+  runDirectoryOf,
+} from '../../agent/disk/process/run-directory.ts';
+import { watchProcess } from '../../agent/disk/process/watchdog.ts';
+import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
+
+/** A data directory in which a sleeping program holds slot 0, as a disk process of store `one` would. */
+const withHolder = (t) => {
+  const data = mkdtempSync(join(tmpdir(), 'shoal-slots-'));
+  const run = runDirectoryOf(data);
+  mkdirSync(run);
+  const lock = lockSlot(run, 0, 0);
+  const holder = spawn('sleep', ['600'], { stdio: ['ignore', 'ignore', 'ignore', lock] });
+  closeSync(lock);
+  overwrite(lockFileOf(run, 0), identityOf(holder.pid));
+  overwrite(join(run, 'assignment'), 'one 2');
+  t.teardown(() => holder.kill('SIGKILL') + rmSync(data, { recursive: true }));
+  return { data, run, holder };
+};
+
+test('lock: a slot stays locked while its process is stopped, and is free once that is dead', async (t) => {
+  const { data, run, holder } = withHolder(t);
+  holder.kill('SIGSTOP');
+  t.is(lockSlot(run, 0, 10), undefined);
+  t.deepEqual(diskProcessIds(data), [holder.pid]);
+  holder.kill('SIGKILL');
+  await once(holder, 'exit');
+  t.deepEqual(diskProcessIds(data), []);
+  t.notThrows(() => closeSync(lockSlot(run, 0, 1_000)));
+});
+
+for (const [what, storeId, count, survives] of [
+  ['the same store and slots keeps', 'one', 2, true],
+  ['another store kills', 'two', 2, false],
+  ['another number of slots kills', 'one', 3, false],
+])
+  test(`launcher: an agent with ${what} the running processes`, async (t) => {
+    const { data, holder } = withHolder(t);
+    await openLauncher(systemRuntime({ level: 'error' }), data, count).prepare(storeId);
+    t.is(activityOf(holder.pid) !== undefined, survives);
+  });
+
+/** Seconds until a process that never answers is killed, or undefined after ten minutes. */
+const secondsToKill = (state, cpuShare) => {
+  let [nowMs, next, isKilled] = [0, undefined, false];
+  const after = (delayMs, work) => {
+    next = { atMs: nowMs + delayMs, work };
+    return () => (next = undefined);
+  };
+  watchProcess({
+    runtime: { timers: { after }, log: { error() {} } },
+    channel: { call: () => new Promise(() => {}), closed: new AbortController().signal },
+    running: { activity: () => ({ state, cpuMs: nowMs * cpuShare }), kill: () => (isKilled = true) },
+    pushView() {},
+  });
+  while (next && nowMs < 600_000) {
+    nowMs = next.atMs;
+    next.work();
+  }
+  return isKilled ? Math.floor(nowMs / 1_000) : undefined;
+};
+
+test('watchdog: it kills a process that is stopped, asleep or spinning, and spares one that is starved', (t) => {
+  t.is(secondsToKill('stopped', 0), 2);
+  t.is(secondsToKill('asleep', 0), 10);
+  t.is(secondsToKill('busy', 1), 11);
+  t.is(secondsToKill('busy', 0.01), undefined);
+});
