@@ -1,5 +1,5 @@
 /** What each list can be filtered and sorted by. */
-import { fieldsNamed } from './listing.ts';
+import { fieldsNamed } from './list-dialect.ts';
 
 const common = 'id name description status size created_at updated_at';
 const v1Names = { display_name: 'name', display_description: 'description' };

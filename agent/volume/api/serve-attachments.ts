@@ -11,8 +11,8 @@ import {
   requireClientOwned,
 } from '../resources/attachments.ts';
 import { type Call, dispatch, type Serve } from './call.ts';
+import { inScope, listAnswer } from './list-dialect.ts';
 import { listFields } from './list-fields.ts';
-import { inScope, listAnswer } from './listing.ts';
 import { accessModeOf, pick, timeOf } from './views.ts';
 
 type Connector = { readonly host?: string | null; readonly mountpoint?: string | null } | null | undefined;

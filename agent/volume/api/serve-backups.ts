@@ -8,8 +8,8 @@ import { createBackup, deleteBackup } from '../resources/backups.ts';
 import { createVolume, zoneFor } from '../resources/create-volume.ts';
 import { requireNoJob, restoreVolume } from '../resources/volumes.ts';
 import { action, type Call, dispatch, flagOf, labelsOf, type Serve } from './call.ts';
+import { inScope, listAnswer } from './list-dialect.ts';
 import { listFields } from './list-fields.ts';
-import { inScope, listAnswer } from './listing.ts';
 import { backupDetails, briefView } from './views.ts';
 
 const remove = async ({ change, caller, id }: Call, force: boolean) => {

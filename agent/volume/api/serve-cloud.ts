@@ -8,8 +8,8 @@ import type { MessageRecord } from '../records.ts';
 import { zoneFor } from '../resources/create-volume.ts';
 import { capabilities } from '../resources/types.ts';
 import { type Call, flagOf, type Serve } from './call.ts';
+import { inScope, listAnswer } from './list-dialect.ts';
 import { listFields } from './list-fields.ts';
-import { inScope, listAnswer } from './listing.ts';
 import { backendName, linksOf, poolName, timeOf } from './views.ts';
 
 const copiesMax = 3;

@@ -18,8 +18,8 @@ import {
 } from '../resources/qos-specs.ts';
 import { requireType } from '../resources/types.ts';
 import { type Call, flagOf, type Serve } from './call.ts';
+import { listAnswer } from './list-dialect.ts';
 import { listFields } from './list-fields.ts';
-import { listAnswer } from './listing.ts';
 import { linksOf } from './views.ts';
 
 type Given = Readonly<Record<string, string | number | null>>;

@@ -6,8 +6,8 @@ import { snapshots } from '../model/collections.ts';
 import { createSnapshot, deleteSnapshot } from '../resources/snapshots.ts';
 import { requireNoJob } from '../resources/volumes.ts';
 import { action, type Call, dispatch, flagOf, labelsOf, type Serve } from './call.ts';
+import { inScope, listAnswer } from './list-dialect.ts';
 import { listFields } from './list-fields.ts';
-import { inScope, listAnswer } from './listing.ts';
 import { snapshotDetails, snapshotView } from './views.ts';
 
 /** From this microversion on, a snapshot of an attached volume needs no `force`. */

@@ -8,8 +8,8 @@ import {
   type Offered,
 } from '../resources/transfers.ts';
 import { type Call, flagOf, type Serve } from './call.ts';
+import { inScope, listAnswer } from './list-dialect.ts';
 import { listFields } from './list-fields.ts';
-import { inScope, listAnswer } from './listing.ts';
 import { linksOf, pick, timeOf } from './views.ts';
 
 const keyBytes = 16;

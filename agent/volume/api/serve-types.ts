@@ -20,8 +20,8 @@ import {
   setProjectDefault,
 } from '../resources/types.ts';
 import { action, type Call, dispatch, flagOf, projectInPath, type Serve } from './call.ts';
+import { listAnswer } from './list-dialect.ts';
 import { listFields } from './list-fields.ts';
-import { listAnswer } from './listing.ts';
 import { pick } from './views.ts';
 
 /** As in Cinder, the other extra specs are for administrators only. */

@@ -10,8 +10,8 @@ import { createVolume, findImage, type Source, sourceOfImage } from '../resource
 import { allTypes } from '../resources/types.ts';
 import { deleteVolume } from '../resources/volumes.ts';
 import { type Call, dispatch, flagOf, labelsOf, requireAdmin, requireVersion, type Serve } from './call.ts';
+import { inScope, listAnswer } from './list-dialect.ts';
 import { listFields } from './list-fields.ts';
-import { inScope, listAnswer } from './listing.ts';
 import { briefView, volumeDetails, volumeView } from './views.ts';
 import { volumeActions } from './volume-actions.ts';
 
