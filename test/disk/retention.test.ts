@@ -73,6 +73,7 @@ for (const [what, change] of [
       await change(s);
       await untilSwept(s);
       t.deepEqual(await readClone(s), [1]);
+      t.is((await s.record())?.pins.length, 1);
       mend();
       await s.until('the pin is gone', async () => !(await s.record())?.pins.length);
       await s.a.disks.delete('d');
