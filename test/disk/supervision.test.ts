@@ -1,10 +1,12 @@
-/** The lock that keeps two disk processes out of one slot, and what the agent takes for a hang. */
+/** What keeps a seal from reaching the wrong disk process, and what the agent takes for a hang. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
+import { defaultDiskSettings } from '../../agent/disk/limits.ts';
+import { openChannel } from '../../agent/disk/process/channel.ts';
 import { openLauncher } from '../../agent/disk/process/launcher.ts';
 import {
   activityOf,
@@ -15,8 +17,10 @@ import {
   overwrite,
   runDirectoryOf,
 } from '../../agent/disk/process/run-directory.ts';
+import { serveProcess } from '../../agent/disk/process/serve-process.ts';
 import { watchProcess } from '../../agent/disk/process/watchdog.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
+import { memoryProcesses } from './memory-processes.ts';
 
 /** A data directory in which a sleeping program holds slot 0, as a disk process of store `one` would. */
 const withHolder = (t) => {
@@ -79,4 +83,31 @@ test('watchdog: it kills a process that is stopped, asleep or spinning, and spar
   t.is(secondsToKill('asleep', 0), 10);
   t.is(secondsToKill('busy', 1), 11);
   t.is(secondsToKill('busy', 0.01), undefined);
+});
+
+test('slots: a process refuses to seal a copy of another slot, instead of calling it unknown', async (t) => {
+  const runtime = systemRuntime({ level: 'error' });
+  const equip = () => ({ logFiles: { found: new Map() } });
+  const processes = memoryProcesses({
+    count: 2,
+    spawn: () => ({ runtime, equip, deliver: queueMicrotask, kill() {} }),
+  });
+  t.teardown(processes.stop);
+  const { wire } = await processes.launcher(queueMicrotask).open(0, new AbortController().signal);
+  const channel = openChannel({ wire, log: runtime.log, other: 'it' }, { report() {} });
+  const setup = { storeId: 's', count: 2, settings: defaultDiskSettings, exports: [] };
+  await channel.call('attach', { setup, view: { self: 'a' } });
+  const seal = (name) => channel.call('relay', { from: 'b', method: 'disk.seal', body: { name } });
+  t.deepEqual(await seal('s.1.d'), { length: null });
+  await t.throwsAsync(seal('s.1.a'), { code: 'BUSY' });
+});
+
+test('view: it is pushed after a record is read, so that no host in the record counts as removed', async (t) => {
+  const steps = [];
+  const read = async () => void steps.push('read');
+  const lender = { runtime: {}, records: { get: read, change: read }, saved: {}, chunks: {} };
+  const handlers = serveProcess(lender, { pushView: () => steps.push('view') });
+  await handlers.getRecord('d');
+  await handlers.swapRecord({ id: 'd' });
+  t.deepEqual(steps, ['read', 'view', 'read', 'view']);
 });
