@@ -19,7 +19,7 @@ const bothWays = (action) => async (host, others, network) => {
 
 testFaults({
   'SIGKILL of its agent': { rounds: 2, inject: failsOverAfter((host) => host.kill()) },
-  'SIGSTOP of its agent': {
+  'SIGSTOP of its agent and disk processes': {
     rounds: 2,
     inject: failsOverAfter(
       (host) => host.pause(),
