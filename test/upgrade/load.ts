@@ -6,7 +6,7 @@ import { call } from './api.ts';
 
 const pauseMs = 200;
 
-export const startLoad = (t, hosts, admin, tenant) => {
+export const startLoad = (t, hosts, admin, tenant, resources) => {
   const serving = new Set(hosts);
   const objects = new Map();
   const users = [];
@@ -30,6 +30,7 @@ export const startLoad = (t, hosts, admin, tenant) => {
       await call(reader, admin, 'DELETE', `/identity/v3/users/${user.id}`);
       users.push({ id: user.id, exists: false });
     }
+    await resources?.round(writer, reader);
   };
   const running = (async () => {
     for (; !isOver; rounds++) {

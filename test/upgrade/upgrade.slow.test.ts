@@ -10,6 +10,7 @@ import { lacking, skipIf } from '../skip.ts';
 import { checkOutOldRelease, copyCurrent, current, lacksHistory, startAgents, waitFor } from './agents.ts';
 import { addTenant, call, checkAccess, checkRevoked, revoke } from './api.ts';
 import { startLoad } from './load.ts';
+import { addResources } from './resources.ts';
 
 const releases = [
   { format: 1, commit: '7f28024', refusal: /Cannot read incarnation: version 2/ },
@@ -98,7 +99,10 @@ const upgrade = async (t, { format, commit, refusal }) => {
   ];
   t.regex(pid, /^\d+$/);
 
-  const load = startLoad(t, hosts, admin, tenant);
+  // Format 1 has neither networks nor volumes.
+  const oldResources = format > 1 ? await addResources(first, admin, tenant) : undefined;
+
+  const load = startLoad(t, hosts, admin, tenant, oldResources);
   const install = (host, tree) =>
     load
       .without(host, async () => {
@@ -140,6 +144,11 @@ const upgrade = async (t, { format, commit, refusal }) => {
     [newestFormat, newestFormat, newestFormat],
   );
   await load.finish();
+  await waitFor('the rows have moved', async () =>
+    hosts.some((host) => /wide tables are in place.*format\W+6/.test(host.log())),
+  );
+  const resources = oldResources ?? (await addResources(second, admin, tenant));
+  for (const host of hosts) await resources.check(t, host);
   await checkAllHosts();
   t.true(image.equals(await call(third, tenant.token, 'GET', `/image/v2/images/${imageRef}/file`)));
 
