@@ -48,9 +48,8 @@ export const addResources = async (host, admin, tenant) => {
         [...isThere].filter(([id, wanted]) => ids.includes(id) !== wanted),
         [],
       );
-      const addresses = (await list(through, 'port')).flatMap((port) =>
-        port.fixed_ips.map((ip) => ip.ip_address),
-      );
+      const ports = (await list(through, 'port')).filter((port) => port.network_id === network_id);
+      const addresses = ports.flatMap((port) => port.fixed_ips.map((ip) => ip.ip_address));
       t.is(new Set(addresses).size, addresses.length);
       await waitFor('all volumes are available', async () =>
         (await list(through, 'volume')).every(({ status }) => status === 'available'),
