@@ -217,7 +217,7 @@ export const volumeRoutes = {
   ),
   showTypeEncryption: get('showTypeEncryption', '/types/:id/encryption', Type.Object({}), admin),
   createTypeEncryption: call('createTypeEncryption', 'POST', '/types/:id/encryption', 200, admin),
-  listQos: get('listQos', '/qos-specs', Listed('qos_specs', shown.QosSpecs), admin),
+  listQos: get('listQos', '/qos-specs', Listed('qos_specs', shown.QosSpecs)),
   createQos: post('createQos', '/qos-specs', 200, bodies.CreateQos, { ...admin, answer: qosSpecs }),
   showQos: get('showQos', '/qos-specs/:id', qosSpecs, admin),
   setQosKeys: put('setQosKeys', '/qos-specs/:id', 200, bodies.SetQosKeys, {

@@ -95,7 +95,7 @@ const volume = [
   allow(
     anyProject,
     `listVolumes listVolumesDetail summarizeVolumes listSnapshots listSnapshotsDetail listBackups listBackupsDetail listAttachments
-     listAttachmentsDetail listTransfers listTransfersDetail listTypes showLimits listMessages showMessage listExtensions listZones
+     listAttachmentsDetail listTransfers listTransfersDetail listTypes listQos showLimits listMessages showMessage listExtensions listZones
      listResourceFilters showDefaultQuotas listAbsent listAbsentDetail`,
   ),
   allow(
@@ -127,7 +127,7 @@ const volume = [
     `actOnSnapshot exportBackupRecord importBackupRecord actOnBackup createType updateType deleteType actOnType listTypeAccess
      showTypeEncryption createTypeEncryption mergeExtraSpecs setExtraSpec deleteExtraSpec listDefaultTypes showDefaultType
      setDefaultType unsetDefaultType showQuotaClass updateQuotaClass listServices listHosts showCapabilities listPools
-     listQos createQos showQos setQosKeys unsetQosKeys deleteQos listQosAssociations associateQos disassociateQos disassociateAllQos`,
+     createQos showQos setQosKeys unsetQosKeys deleteQos listQosAssociations associateQos disassociateQos disassociateAllQos`,
   ),
   onVolume(writers, 'os-extend', { new_size: 2 }),
   onVolume(writers, 'revert', { snapshot_id: '$snapshot' }, { after: { volumes: 'snapshotVolume' } }),

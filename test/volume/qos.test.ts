@@ -61,6 +61,7 @@ test('qos: a type has at most one, and specs in use are deleted only by force', 
   await ok('PUT', `/types/${a}`, { volume_type: { description: 'changed' } });
   t.deepEqual(await names(), ['__DEFAULT__', 'a']);
   t.is((await ok('GET', `/types/${a}`)).volume_type.qos_specs_id, gold.id);
+  t.deepEqual((await host.ok('GET', '/qos-specs')).qos_specs, []);
   t.false('qos_specs_id' in (await host.ok('GET', `/types/${a}`)).volume_type);
 
   const { id } = await host.create('volume', { size: 1 });

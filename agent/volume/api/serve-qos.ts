@@ -59,7 +59,8 @@ const typeInQuery = (tx: Transaction, { query, caller }: Call): Promise<TypeReco
 
 export const serveQos = (serve: Serve): void => {
   serve(routes.listQos, async (call) => {
-    const views = (await allQos(call.reader)).map((qos) => ({
+    // Cinder refuses other callers. Releases up to 0.5.0 gave them an empty list, which their programs may expect.
+    const views = (call.caller.isAdmin ? await allQos(call.reader) : []).map((qos) => ({
       ...viewOf(qos),
       created_at: new Date(qos.createdAtMs).toISOString(),
     }));
