@@ -46,7 +46,7 @@ skipIf(test.serial, obstacle)('a disk whose log is on two dead hosts starts at o
   const repair = ['repair', 'disk', diskId, '--accept-data-loss'];
   t.regex((await shoal(...repair)).err, /is not waiting/);
 
-  for (const { name } of [writer, partner]) process.kill((await cloud.host(name)).pid, 'SIGKILL');
+  await Promise.all([writer, partner].map(({ name }) => cloud.shoalOk('dev', 'kill', name, '--power')));
   const { text } = await waitFor('health names the disk', () => findingOf('DISK_LOG_UNREACHABLE'));
   t.log(text);
   for (const part of [id, writer.name, partner.name, `shoal ${repair.join(' ')}`])
