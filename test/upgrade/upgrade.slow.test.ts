@@ -89,7 +89,8 @@ const upgrade = async (t, { format, commit, refusal }) => {
   const writes = async () => {
     if (!isWriting) return;
     const synced = async () => Number(/.*synced (\d+)\./s.exec(await server.console())?.[1] ?? 0);
-    const before = await waitFor('the console answers', synced);
+    await waitFor('the console shows a record', async () => (await synced()) > 0);
+    const before = await synced();
     await waitFor('the guest syncs more records', async () => (await synced()) > before + 2);
   };
   await writes();
