@@ -24,7 +24,7 @@ export const outageBugs: Record<string, OutageBug & { seed: number; seen: RegExp
       ...world,
       chunks: { ...world.chunks, placement: () => ({ splits: 0, avoided: new Uint8Array(1) }) },
     }),
-    seed: 1,
+    seed: 3,
     seen: noProgress,
   },
   'a disk register with three owners': {
