@@ -35,7 +35,7 @@ export const openReadAhead = (timers: Timers, places: Gate, readRoot: Read): Rea
   const windows = new Map<number, Window>();
   /** The length of each stream, by the block that would continue it. */
   const streams = boundedMap<number, number>(streamsMax);
-  /** Reads that the page cache answers in few pieces gain nothing from a window. */
+  /** Reads that the page cache answers gain less from a window than its extra copy costs. */
   let isCheap = true;
 
   const read: Read = async (root, block, into) => {

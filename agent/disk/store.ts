@@ -22,7 +22,7 @@ export interface Store {
   readonly windows: Gate;
   /** For one piece of background work. */
   openTurns(): TakeTurns;
-  /** True if it was cheap: a few pieces from this host's page cache. */
+  /** True if it was cheap: all of it came from this host's page cache. */
   read(root: Root, block: number, into: Uint8Array): Promise<boolean>;
   /** False only if all of that leaf's range is zeros. */
   hasData(root: Root, leaf: number): Promise<boolean>;

@@ -36,7 +36,7 @@ export interface PackChunks extends Pick<SingleChunks, 'read' | 'readPart'> {
 }
 
 export interface PackReader {
-  /** Parts that lie close together in a pack share a request. True if it took few requests, and waited for none. */
+  /** Parts that lie close together in a pack share a request. True if the page cache answered them all at once. */
   readParts(parts: readonly PackPart[]): Promise<boolean>;
   blob(ref: BlobRef): Promise<Uint8Array>;
 }
@@ -48,8 +48,6 @@ interface Batch {
   end: number;
   readonly parts: PackPart[];
 }
-
-const fewRequests = 8;
 
 /** Scattered writes cut a range into many parts, but those of one pack still lie close together. */
 const batchesOf = (parts: readonly PackPart[]): Batch[] => {
@@ -116,7 +114,7 @@ export const openPackReader = (chunks: PackChunks, cipher: Cipher, signal: Abort
       else waits.push(readSlowly(batch, stored, own));
     }
     if (waits.length > 0) await allEnded(waits);
-    return waits.length === 0 && batches.length <= fewRequests;
+    return waits.length === 0;
   };
 
   return {
