@@ -109,8 +109,11 @@ export const devCommands = (program: Command): void => {
       ]);
     });
 
-  onData(dev.command('kill <name>').description('kill one agent and its disk processes with SIGKILL'))
-    .option('--power', "also kill the host's servers and helper processes, as a power cut would")
+  onData(dev.command('kill <name>').description('kill one agent with SIGKILL'))
+    .option(
+      '--power',
+      "also kill the host's servers, disk processes and helper processes, as a power cut would",
+    )
     .action(async (name: string, options: { data: string; power?: true }) =>
       (options.power ? cutPower : killAgent)(hostNamed(openRehearsal(options.data), name)),
     );

@@ -140,23 +140,24 @@ const diskProcessesOf = ({ dataDir }: RehearsalHost): number[] =>
     .map((file) => Number.parseInt(readFileSync(join(dataDir, file), 'utf8'), 10))
     .filter((pid) => runsFor(pid, dataDir, /\/agent\/disk\/process\/main\.[jt]s$/));
 
-/** SIGKILL, also for its disk processes, so that other hosts get no answer from it. Its machines and network helpers go on. */
+/** SIGKILL. Its machines, disk processes and network helpers go on. */
 export const killAgent = async (host: RehearsalHost): Promise<void> => {
   const pid = pidOf(host);
   if (pid === null) throw new ShoalError('CONFLICT', `Cannot kill ${host.name}: its agent is not running`);
   process.kill(pid, 'SIGKILL');
   await ended(host, stopMaxMs);
+};
+
+/** Kills the agent, if it runs, and all of the host's machines and helper processes. */
+export const cutPower = async (host: RehearsalHost): Promise<void> => {
+  if (pidOf(host) !== null) await killAgent(host);
+  // The halt would end them too, but until it has loaded they would go on confirming other hosts' flushes.
   for (const each of diskProcessesOf(host))
     try {
       process.kill(each, 'SIGKILL');
     } catch {
       // It has ended by itself.
     }
-};
-
-/** Kills the agent, if it runs, and all of the host's machines and helper processes. */
-export const cutPower = async (host: RehearsalHost): Promise<void> => {
-  if (pidOf(host) !== null) await killAgent(host);
   await runAgentCommand(['halt', '--kill', '--data', host.dataDir]);
 };
 

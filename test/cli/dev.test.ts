@@ -1,12 +1,12 @@
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
-import { pidOf } from '../../cli/dev/agent-process.ts';
+import { cutPower, killAgent, pidOf } from '../../cli/dev/agent-process.ts';
 import { errorTable } from '../../proto/error.ts';
 import { takePorts } from '../ports.ts';
 
@@ -46,4 +46,27 @@ test('dev: an agent that another copy of shoal started is found, and another pro
   t.true(await isFound('/opt/shoal/agent/main.js', 'run', '--data', dataDir));
   t.false(await isFound('/opt/shoal/agent/main.js', 'run', '--data', '/elsewhere'));
   t.false(await isFound('editor', dataDir));
+});
+
+test('dev kill: a disk process outlives its agent, but not a power cut', async (t) => {
+  const dataDir = await mkdtemp(join(tmpdir(), 'shoal-dev-'));
+  t.teardown(() => rm(dataDir, { recursive: true, force: true }));
+  await mkdir(join(dataDir, 'disk-run'));
+  const start = async (pidFile, ...words) => {
+    const child = spawn('sh', ['-c', 'while read -r line; do echo "$line"; done', ...words]);
+    t.teardown(() => child.kill());
+    await writeFile(join(dataDir, pidFile), String(child.pid));
+    return { child, signal: once(child, 'exit').then(([, signal]) => signal) };
+  };
+  const agent = await start('rehearsal.pid', '/opt/shoal/agent/main.js', 'run', '--data', dataDir);
+  const disk = await start('disk-run/0.lock', '/opt/shoal/agent/disk/process/main.js', dataDir, '0');
+
+  await killAgent({ dataDir });
+  t.is(await agent.signal, 'SIGKILL');
+  disk.child.stdin.on('error', () => {}).write('alive\n');
+  t.is(String(await Promise.race([once(disk.child.stdout, 'data'), disk.signal])), 'alive\n');
+
+  // The halt that follows finds no host in this directory.
+  await cutPower({ dataDir }).catch(() => {});
+  t.is(await disk.signal, 'SIGKILL');
 });
