@@ -9,7 +9,7 @@ import { hasCode, ShoalError } from '../../proto/error.ts';
 import { parseSize } from '../../proto/units.ts';
 import { writeFileAtomic } from '../base/atomic-file.ts';
 import { readConfigFile } from '../cluster/settings/config-file.ts';
-import { chunkDirectoriesMax } from '../cluster/settings/host-schema.ts';
+import { chunkDirectoriesMax, firstPortMax } from '../cluster/settings/host-schema.ts';
 import type { HostConfig } from '../cluster/settings/schema.ts';
 import { settingsSchema, validate } from '../cluster/settings/validate.ts';
 import { profiles } from './profiles.ts';
@@ -109,6 +109,11 @@ export const planConfig = (options: HostOptions): Omit<HostConfig, 'hostId'> => 
     ...(chunkDirectories && { chunkDirectories }),
     ...(options.mdns && { mdns: options.mdns === 'on' }),
   };
+  if (planned.port > firstPortMax)
+    throw new ShoalError(
+      'BAD_REQUEST',
+      `Cannot use --port ${planned.port}: a host needs ten consecutive ports, so the first is at most ${firstPortMax}`,
+    );
   // Only --address, --port and --zone can still be wrong, and their settings have the same names.
   const { error } = validate(settingsSchema, { ...planned, hostId: '' });
   if (error) throw new ShoalError('BAD_REQUEST', `Cannot use --${error.path[0]}: it ${error.message}`);

@@ -1,7 +1,10 @@
+import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { checkPorts } from '../../agent/compose/doctor/network-checks.ts';
 import { planConfig, readConfig, writeConfig } from '../../agent/compose/host-config.ts';
 
 const hostId = '12D3KooWQYhTNQdmr3ArTeUHRYzFg94BKyTkoWBDWez9kSCVe2Xo';
@@ -28,6 +31,23 @@ test('config: --mdns off is stored, and another word is refused', async (t) => {
   t.deepEqual([await plan('off'), await plan('on'), await plan(undefined)], [false, true, undefined]);
   await t.throwsAsync(plan('no'), { message: 'Cannot use --mdns no: expected on or off' });
   t.false((await configWith(t, { mdns: false }))().mdns);
+});
+
+test('config: a new host needs room for ten ports, and an earlier release may have stored a higher one', async (t) => {
+  const plan = async (port) => planConfig({ data: await folder(t), hostName: 'a', port }).port;
+  t.is(await plan('65526'), 65_526);
+  await t.throwsAsync(plan('65527'), { code: 'BAD_REQUEST', message: /--port 65527: .* at most 65526/ });
+  const stored = (await configWith(t, { port: 65_531 }))();
+  t.is(stored.port, 65_531);
+  t.like(await checkPorts(stored, false), { status: 'ok' });
+});
+
+test('doctor: with the agent stopped, a disk process may hold its port, and nobody else may hold the others', async (t) => {
+  const held = createServer().listen(65_506, '127.0.0.1');
+  t.teardown(() => held.close());
+  await once(held, 'listening');
+  t.like(await checkPorts({ address: '127.0.0.1', port: 65_500 }, false), { status: 'ok' });
+  t.like(await checkPorts({ address: '127.0.0.1', port: 65_505 }, false), { status: 'fail' });
 });
 
 test('config: seeds, bootstrap nodes and the public DHT are read as they stand, and none of them must be there', async (t) => {

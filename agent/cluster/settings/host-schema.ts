@@ -12,6 +12,8 @@ import { isHostAddress } from './address.ts';
 import { NetworkSettings } from './network-schema.ts';
 import { Size } from './size.ts';
 
+/** The last of a host's ten ports is then 65,535. */
+export const firstPortMax = 65_526;
 /** Disks of one host. Every chunk read looks in all of them. */
 export const chunkDirectoriesMax = 64;
 /** One seed or bootstrap node that answers is enough. */
@@ -37,8 +39,9 @@ export const HostSettings = Type.Object({
   ),
   port: Type.Integer({
     minimum: 1,
+    // Earlier releases used fewer ports, and a host that they set up must still start.
     maximum: 65_531,
-    description: 'First of ten consecutive ports: API, S3, peer, bulk, discovery, journal and four disk processes.',
+    description: `First of ten consecutive ports: API, S3, peer, bulk, discovery, journal and four disk processes. \`init\` and \`join\` take at most ${firstPortMax}, which leaves room for all ten.`,
   }),
   capacityBytes: Size({ description: "Storage that the host offers. It sets the host's share of the data." }),
   profile: Type.Enum(['lan', 'rehearsal'], {

@@ -59,8 +59,10 @@ export const checkPorts = async (host: Endpoint, isAgentRunning: boolean): Promi
       : fail('ports', `The agent does not listen on ${address} port ${closed.join(', ')}. See its log.`);
   }
   const problems: string[] = [];
-  for (const [name, port] of Object.entries(portsOf(host))) {
-    const code = await bindError(address, port, name === 'discovery' || name === 'vxlan');
+  // Disk processes outlive the agent and hold their ports. `shoal health` reports one that cannot listen.
+  const { disks: _, ...ports } = portsOf(host);
+  for (const [name, port] of Object.entries(ports)) {
+    const code = await bindError(address, port, name === 'discovery');
     if (code)
       problems.push(`${port} (${name}) ${code === 'EADDRINUSE' ? 'is in use' : `fails with ${code}`}`);
   }
