@@ -1,33 +1,23 @@
 /** A client of the admin socket of the agent in a data directory. It needs no login. */
+
 import { closeSync, openSync } from 'node:fs';
 import { type IncomingMessage, request } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { adminSocketFolder, adminSocketPath } from '../proto/admin-socket.ts';
+import { openService } from '../proto/client/client.ts';
+import type { Request, Service, Transport } from '../proto/client/port.ts';
 import { type ErrorCode, errorTable, ShoalError } from '../proto/error.ts';
-import { clusterRoutes } from '../proto/rest/cluster.ts';
-import { apiPrefix, type Route } from '../proto/rest/route.ts';
-import type { CallOptions, Client } from './client.ts';
 
-export type Operator = Pick<Client, 'call'>;
-
-export interface LocalOperator extends Operator {
-  /** For an answer that goes on. It is the caller's to read or destroy. */
-  stream(route: Route, options?: CallOptions): Promise<IncomingMessage>;
-}
+export type Operator = Pick<Service<'cluster'>, 'call'>;
 
 /** A frozen agent accepts connections and never answers. */
 const pingTimeoutMs = 10_000;
 
-const targetOf = (route: Route, { params = {}, query = {} }: CallOptions): string => {
-  const path = route.path.replace(/:(\w+)/g, (_, name: string) => encodeURIComponent(params[name] ?? ''));
-  const pairs = Object.entries(query).flatMap(([name, value]) =>
-    value === undefined ? [] : [[name, value]],
-  );
-  return `${apiPrefix[route.api]}${path}?${new URLSearchParams(pairs)}`;
-};
-
-const send = async (directory: string, route: Route, options: CallOptions): Promise<IncomingMessage> => {
+const send = async (
+  directory: string,
+  { method, path, headers, body, signal }: Request,
+): Promise<IncomingMessage> => {
   const folder = openSync(join(directory, adminSocketFolder), 'r');
   try {
     return await new Promise<IncomingMessage>((resolve, reject) => {
@@ -35,15 +25,15 @@ const send = async (directory: string, route: Route, options: CallOptions): Prom
         socketPath: adminSocketPath(folder),
         // No connection pool: the same descriptor number may stand for another directory next time.
         agent: false,
-        method: route.method,
-        path: targetOf(route, options),
+        method,
+        path,
         // The socket accepts any token.
-        headers: { 'x-auth-token': 'local', 'content-type': 'application/json' },
-        signal: options.signal,
+        headers: { 'x-auth-token': 'local', ...headers },
+        signal,
       })
         .on('response', resolve)
         .on('error', reject)
-        .end(JSON.stringify(options.json));
+        .end(body);
     });
   } finally {
     closeSync(folder);
@@ -62,24 +52,27 @@ const unreachable = (directory: string, cause: NodeJS.ErrnoException): ShoalErro
 };
 
 /** Throws UNREACHABLE if no agent answers, FORBIDDEN if this user may not open the socket. */
-export const connectAdminSocket = async (directory: string): Promise<LocalOperator> => {
+export const connectAdminSocket = async (directory: string): Promise<Service<'cluster'>> => {
   const fail = (cause: NodeJS.ErrnoException): never => {
     throw unreachable(directory, cause);
   };
-  const operator: LocalOperator = {
-    async stream(route, options = {}) {
-      const response = await send(directory, route, options).catch(fail);
-      if ((response.statusCode ?? 500) < 400) return response;
-      const { error } = JSON.parse(await text(response).catch(fail)) as {
-        error: { code: ErrorCode; message: string };
-      };
-      throw new ShoalError(error.code in errorTable ? error.code : 'INTERNAL', error.message);
-    },
-    async call(route, options) {
-      const body = await text(await operator.stream(route, options)).catch(fail);
-      return body === '' ? undefined : JSON.parse(body);
-    },
+  async function* bodyOf(response: IncomingMessage): AsyncGenerator<Uint8Array> {
+    try {
+      yield* response;
+    } catch (cause) {
+      fail(cause as Error);
+    }
+  }
+  const transport: Transport = async (asked) => {
+    const response = await send(directory, asked).catch(fail);
+    const headers = response.headers as Record<string, string>;
+    if ((response.statusCode ?? 500) < 400) return new Response(bodyOf(response) as never, { headers });
+    const { error } = JSON.parse(await text(response).catch(fail)) as {
+      error: { code: ErrorCode; message: string };
+    };
+    throw new ShoalError(error.code in errorTable ? error.code : 'INTERNAL', error.message);
   };
-  await operator.call(clusterRoutes.ping, { signal: AbortSignal.timeout(pingTimeoutMs) });
+  const operator = openService(transport, 'cluster');
+  await operator.call('GET /ping', { signal: AbortSignal.timeout(pingTimeoutMs) });
   return operator;
 };

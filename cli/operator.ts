@@ -1,8 +1,10 @@
 /** How an operator's command reaches the cluster: through a local admin socket if there is one, else by logging in. */
+
 import { accessSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Service } from '../proto/client/port.ts';
 import { ShoalError } from '../proto/error.ts';
-import { connectAdminSocket, type LocalOperator, type Operator } from './admin-socket.ts';
+import { connectAdminSocket, type Operator } from './admin-socket.ts';
 import { connect } from './client.ts';
 import { type CloudChoice, installedData } from './clouds.ts';
 import { openRehearsal, type Rehearsal } from './dev/rehearsal.ts';
@@ -22,7 +24,7 @@ export const hostDirectories = (directory: string): string[] => {
 };
 
 /** The first agent in `directory` that answers. Throws NOT_FOUND, UNREACHABLE, FORBIDDEN. */
-export const connectLocal = async (directory: string): Promise<LocalOperator> => {
+export const connectLocal = async (directory: string): Promise<Service<'cluster'>> => {
   let failure: unknown = new ShoalError(
     'NOT_FOUND',
     `Cannot find a host in ${directory}. Run this command on a host of the cluster, with --data DIR if its data is elsewhere`,
@@ -44,11 +46,12 @@ const namesCloud = ({ cloud, data }: CloudChoice): boolean =>
 
 export const connectOperator = async (choice: CloudChoice): Promise<Operator> => {
   const directory = choice.data ?? installedData;
-  if (namesCloud(choice) || hostDirectories(directory).length === 0) return connect(choice);
+  const logIn = async (): Promise<Operator> => (await connect(choice)).cluster;
+  if (namesCloud(choice) || hostDirectories(directory).length === 0) return logIn();
   try {
     return await connectLocal(directory);
   } catch (socketError) {
     // An older agent has no socket, and a user without access to it may have credentials.
-    return connect(choice).catch(() => Promise.reject(socketError));
+    return logIn().catch(() => Promise.reject(socketError));
   }
 };

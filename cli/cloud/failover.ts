@@ -2,10 +2,10 @@
  * Sends requests to one host of a cloud, and moves to another when that one is down. A request is sent again only if
  * it changes nothing or never left this machine.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Answer } from '../../proto/client/port.ts';
 import { ShoalError } from '../../proto/error.ts';
-import { endpointRoutes } from '../../proto/rest/cluster/endpoint.ts';
-import { type AnswerOf, apiPrefix } from '../../proto/rest/route.ts';
 import type { Cloud } from '../clouds.ts';
 import { readKnownHosts, writeKnownHosts } from './known-hosts.ts';
 import { type Fetch, openFetch, unreachable, wasNotSent } from './transport.ts';
@@ -34,12 +34,11 @@ interface Found {
 const toHttps = (url: string): string => url.replace(/^http:/, 'https:');
 
 const probe = async (fetch: Fetch, origin: string, signal: AbortSignal): Promise<Found> => {
-  const route = endpointRoutes.listEndpoints;
-  const response = await fetch(origin + apiPrefix[route.api] + route.path, { signal });
+  const response = await fetch(`${origin}/cluster/v1/endpoints`, { signal });
   const text = await response.text();
   // An older agent has no such route.
   if (!response.ok || !text.startsWith('{"endpoints"')) return { origin };
-  const { endpoints, allowHttp } = JSON.parse(text) as AnswerOf<typeof route>;
+  const { endpoints, allowHttp } = JSON.parse(text) as Answer<'cluster', 'GET /endpoints'>;
   // Before any credentials are sent in the clear, only to be refused.
   return { origin: allowHttp ? origin : toHttps(origin), others: endpoints.map(({ url }) => url) };
 };

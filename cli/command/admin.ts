@@ -5,7 +5,6 @@ import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { parseDocument } from 'yaml';
 import { ShoalError } from '../../proto/error.ts';
-import { adminRoutes } from '../../proto/rest/cluster/admin.ts';
 import { installedData } from '../clouds.ts';
 import { writeCloudsFile } from '../dev/clouds-file.ts';
 import { connectLocal, devClusterIn } from '../operator.ts';
@@ -27,8 +26,8 @@ const resetPassword = async (
 ): Promise<void> => {
   const { format } = settingsOf(command);
   const operator = await connectLocal(options.data);
-  const json = options.passwordStdin ? { password: await readPassword('-') } : {};
-  const { password, file } = await operator.call(adminRoutes.resetAdminPassword, { json });
+  const body = options.passwordStdin ? { password: await readPassword('-') } : {};
+  const { password, file } = await operator.call('POST /admin/password', { body });
   updateDevCluster(options.data, file);
   if (format === 'json') return printOne(format, { password, file });
   process.stderr.write(`The password of admin is reset and saved in ${file}.\n`);
@@ -56,7 +55,7 @@ const withOwnCaFile = async (cloudsYaml: string, file: string): Promise<string> 
 const writeCloudsYaml = async ({ data, file }: { data: string; file?: string }): Promise<void> => {
   const operator = await connectLocal(data);
   const create = async (): Promise<string> => {
-    const { credentialId, cloudsYaml } = await operator.call(adminRoutes.createCloudsYaml);
+    const { credentialId, cloudsYaml } = await operator.call('POST /admin/clouds-yaml');
     process.stderr.write(
       `To revoke these credentials: openstack application credential delete ${credentialId}\n`,
     );

@@ -4,8 +4,7 @@ import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import type { Setting } from '../../proto/rest/cluster/setting.ts';
-import { clusterRoutes } from '../../proto/rest/cluster.ts';
-import type { AnswerOf } from '../../proto/rest/route.ts';
+import type { Answer } from '../../proto/client/port.ts';
 import { decodeText } from '../../proto/text-file.ts';
 import { installedData } from '../clouds.ts';
 import { devClusterIn } from '../operator.ts';
@@ -15,7 +14,7 @@ import { online, settingsOf } from './options.ts';
 
 const valueText = ({ value }: Setting): string => (typeof value === 'string' ? value : JSON.stringify(value));
 
-const printChange = (format: Format, change: AnswerOf<typeof clusterRoutes.setSetting>): void => {
+const printChange = (format: Format, change: Answer<'cluster', 'PUT /settings/:name'>): void => {
   if (format === 'json') {
     printOne(format, change);
     return;
@@ -37,7 +36,7 @@ export const configCommands = (program: Command): void => {
 
   verb('list', 'list the settings in effect on this host').action(async (_, command: Command) => {
     const { operator, format } = settingsOf(command);
-    const { settings } = await operator.call(clusterRoutes.listSettings);
+    const { settings } = await operator.call('GET /settings');
     printList(format, settings, [
       { title: 'NAME', value: (row) => row.name },
       { title: 'SCOPE', value: (row) => row.scope },
@@ -48,7 +47,7 @@ export const configCommands = (program: Command): void => {
 
   verb('get <name>', 'print the value of a setting').action(async (name: string, _, command: Command) => {
     const { operator, format } = settingsOf(command);
-    const { setting } = await operator.call(clusterRoutes.showSetting, { params: { name } });
+    const { setting } = await operator.call('GET /settings/:name', { name });
     if (format === 'json') printOne(format, setting);
     else process.stdout.write(`${valueText(setting)}\n`);
   });
@@ -59,13 +58,13 @@ export const configCommands = (program: Command): void => {
   ).action(async (name: string, given: string, _, command: Command) => {
     const { operator, format } = settingsOf(command);
     const value = given === '-' ? decodeText(await buffer(process.stdin)).trim() : given;
-    printChange(format, await operator.call(clusterRoutes.setSetting, { params: { name }, json: { value } }));
+    printChange(format, await operator.call('PUT /settings/:name', { name, body: { value } }));
   });
 
   verb('unset <name>', "remove a cluster-wide value, so that each host's file or the default applies").action(
     async (name: string, _, command: Command) => {
       const { operator, format } = settingsOf(command);
-      printChange(format, await operator.call(clusterRoutes.unsetSetting, { params: { name } }));
+      printChange(format, await operator.call('DELETE /settings/:name', { name }));
     },
   );
 

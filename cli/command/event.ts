@@ -1,7 +1,6 @@
 /** shoal event list [--follow]: what was done, by whom, on every host. */
 import type { Command } from 'commander';
 import type { Event } from '../../proto/rest/cluster/event.ts';
-import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import { table } from '../output.ts';
 import { online, settingsOf } from './options.ts';
 
@@ -32,7 +31,7 @@ export const eventCommands = (program: Command): void => {
     .option('--follow', 'keep printing new events until Ctrl-C')
     .action(async (options: { limit: string; follow?: boolean }, command: Command) => {
       const { operator, format } = settingsOf(command);
-      const first = await operator.call(clusterRoutes.listEvents, { query: { limit: options.limit } });
+      const first = await operator.call('GET /events', { query: { limit: options.limit } });
       if (!options.follow) {
         process.stdout.write(
           `${format === 'json' ? JSON.stringify(first.events, null, 2) : table(first.events, columns)}\n`,
@@ -44,7 +43,7 @@ export const eventCommands = (program: Command): void => {
       for (
         let page = first;
         ;
-        page = await operator.call(clusterRoutes.listEvents, {
+        page = await operator.call('GET /events', {
           query: { after: page.next, waitSeconds: String(followWaitSeconds) },
         })
       )

@@ -3,7 +3,6 @@ import type { Command } from 'commander';
 import type { Client } from '../client.ts';
 import { find } from '../resource/kind.ts';
 import { findProjectId } from '../resource/project.ts';
-import { callCompute } from '../resource/service.ts';
 import { addCommonVerbs, changing, requireChange, verb } from '../resource/verbs.ts';
 import { flavors } from '../server/flavors.ts';
 import { type Pairs, pairs, repeatable, wholeNumber } from './values.ts';
@@ -16,14 +15,19 @@ interface Changes {
 
 type Sizes = Readonly<Record<'vcpus' | 'ram' | 'disk' | 'ephemeral' | 'swap', number>>;
 
-const apply = async (api: Client, id: string, { spec, unset = [], project = [] }: Changes): Promise<void> => {
-  const path = `/flavors/${encodeURIComponent(id)}`;
+const apply = async (
+  api: Client,
+  flavorId: string,
+  { spec, unset = [], project = [] }: Changes,
+): Promise<void> => {
+  const { compute } = api;
   const tenants = await Promise.all(project.map((each) => findProjectId(api, each)));
-  if (spec) await callCompute(api, 'POST', `${path}/os-extra_specs`, { extra_specs: spec });
+  if (spec)
+    await compute.call('POST /flavors/:flavorId/os-extra_specs', { flavorId, body: { extra_specs: spec } });
   for (const key of unset)
-    await callCompute(api, 'DELETE', `${path}/os-extra_specs/${encodeURIComponent(key)}`);
+    await compute.call('DELETE /flavors/:flavorId/os-extra_specs/:key', { flavorId, key });
   for (const tenant of tenants)
-    await callCompute(api, 'POST', `${path}/action`, { addTenantAccess: { tenant } });
+    await compute.call('POST /flavors/:flavorId/action', { flavorId, body: { addTenantAccess: { tenant } } });
 };
 
 export const flavorCommands = (program: Command): void => {
@@ -44,12 +48,13 @@ export const flavorCommands = (program: Command): void => {
       .option(...specOption)
       .option('--project <project>', 'make it private to this project; repeatable', repeatable),
     flavors,
-    async (api, [name], { vcpus, ram, disk, ephemeral, swap, ...changes }: Sizes & Changes) => {
-      const made = await flavors.create(api, {
+    async (api, [name = ''], { vcpus, ram, disk, ephemeral, swap, ...changes }: Sizes & Changes) => {
+      const fields = {
         ...{ name, vcpus, ram, disk, swap },
         'OS-FLV-EXT-DATA:ephemeral': ephemeral,
         'os-flavor-access:is_public': !changes.project,
-      });
+      };
+      const { flavor: made } = await api.compute.call('POST /flavors', { body: { flavor: fields } });
       await apply(api, made.id, changes).catch(async (error: unknown) => {
         await flavors.remove(api, made);
         throw error;

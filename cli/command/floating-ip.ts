@@ -1,6 +1,8 @@
 /** shoal floating-ip: create, list, show, attach, detach, delete. */
+
 import type { Command } from 'commander';
-import { allocateFloatingIp, associationWith, floatingIps, portOfServer } from '../network/floating-ips.ts';
+import { allocateFloatingIp, associationWith, portOfServer } from '../../proto/client/network.ts';
+import { floatingIps } from '../network/floating-ips.ts';
 import { networks } from '../network/networks.ts';
 import { find, findId } from '../resource/kind.ts';
 import { addCommonVerbs, changing, verb } from '../resource/verbs.ts';

@@ -4,7 +4,6 @@ import type { Command } from 'commander';
 import { hasCode } from '../../proto/error.ts';
 import { findingsIn } from '../../proto/finding.ts';
 import type { Health } from '../../proto/rest/cluster/upkeep.ts';
-import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import { type Format, printOne } from '../output.ts';
 import { online, settingsOf } from './options.ts';
 import { type Wait, waitOption, waitUntil } from './wait.ts';
@@ -44,7 +43,7 @@ export const healthCommands = (program: Command): void => {
     .option('--check', 'exit with 0 for green, 1 for yellow, 2 for red, and 3 if the health is unknown')
     .action(async ({ wait, upgrading, check }: HealthOptions, command: Command) => {
       const { operator, format } = settingsOf(command);
-      const ask = async (): Promise<Health> => (await operator.call(clusterRoutes.showHealth)).health;
+      const ask = async (): Promise<Health> => (await operator.call('GET /health')).health;
       const report = (health: Health): undefined => {
         if (check) process.exitCode = checkStatuses[health.status];
         printHealth(format, health);

@@ -2,7 +2,6 @@
 import type { Command } from 'commander';
 import { asShoalError, ShoalError } from '../../proto/error.ts';
 import type { Host, HostMoves, ServerMoveState } from '../../proto/rest/cluster/host.ts';
-import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import { secondMs } from '../../proto/units.ts';
 import type { Operator } from '../admin-socket.ts';
 import { say } from '../output.ts';
@@ -43,14 +42,14 @@ const watch = (wait: Wait, pending: () => Promise<string | undefined>): Promise<
 };
 
 const movesOf = async (operator: Operator, host: string): Promise<HostMoves> =>
-  (await operator.call(clusterRoutes.showHostMoves, { params: { host } })).moves;
+  (await operator.call('GET /hosts/:host/moves', { host })).moves;
 
 const showHost = async (operator: Operator, host: string): Promise<Host> =>
-  (await operator.call(clusterRoutes.showHost, { params: { host } })).host;
+  (await operator.call('GET /hosts/:host', { host })).host;
 
 /** Undefined once the host has no server that can move, and no data that another host could take. */
 const whyNotDrained = async (operator: Operator, host: string): Promise<string | undefined> => {
-  const { servers } = await operator.call(clusterRoutes.listHostServers, { params: { host } });
+  const { servers } = await operator.call('GET /hosts/:host/servers', { host });
   const movable = servers.filter(({ isMovable }) => isMovable);
   // An older agent cannot say why a server stays.
   const moves = await movesOf(operator, host).catch(() => undefined);
@@ -68,16 +67,16 @@ const whyNotDrained = async (operator: Operator, host: string): Promise<string |
   if (movable.length > 0) return stillToMove(movable);
 
   const { hostId, keepsReplica } = await showHost(operator, host);
-  const { layout } = await operator.call(clusterRoutes.showLayout);
+  const { layout } = await operator.call('GET /layout');
   if (!keepsReplica && layout.members.some((member) => member.hostId === hostId))
-    return (await operator.call(clusterRoutes.planLayout)).plan.hold ?? `${host} is still in the layout`;
+    return (await operator.call('GET /layout/plan')).plan.hold ?? `${host} is still in the layout`;
   return layout.settled ? undefined : `rebalancing to layout ${layout.newest}`;
 };
 
 export const drainHost = async (host: string, { wait }: { wait?: Wait }, command: Command): Promise<void> => {
   const { operator } = settingsOf(command);
   const before = await showHost(operator, host);
-  await operator.call(clusterRoutes.changeHost, { params: { host }, json: { drained: true } });
+  await operator.call('PATCH /hosts/:host', { host, body: { drained: true } });
   const { keepsReplica } = await showHost(operator, host);
   say(
     keepsReplica
@@ -136,7 +135,7 @@ export const maintainHost = async (
 ): Promise<void> => {
   const { operator } = settingsOf(command);
   const isIdle = end && !(await showHost(operator, host)).maintenance;
-  await operator.call(clusterRoutes.changeHost, { params: { host }, json: { maintenance: !end } });
+  await operator.call('PATCH /hosts/:host', { host, body: { maintenance: !end } });
   if (isIdle) say(`${host} is not in maintenance.`);
   else
     say(

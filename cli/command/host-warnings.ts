@@ -1,6 +1,5 @@
 /** What the commands that take a host away tell the operator first. */
 import type { Host, HostServer } from '../../proto/rest/cluster/host.ts';
-import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import type { Operator } from '../admin-socket.ts';
 import { say, table } from '../output.ts';
 
@@ -17,7 +16,7 @@ export const serverColumns = [
 export const serverWarning = async (operator: Operator, host: string, heading: string): Promise<string> => {
   try {
     const signal = AbortSignal.timeout(serversTimeoutMs);
-    const { servers } = await operator.call(clusterRoutes.listHostServers, { params: { host }, signal });
+    const { servers } = await operator.call('GET /hosts/:host/servers', { host, signal });
     const local = servers.filter(({ isMovable }) => !isMovable);
     return local.length === 0 ? '' : `${heading}\n${table(local, serverColumns)}\n`;
   } catch {

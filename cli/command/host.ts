@@ -2,7 +2,6 @@
 import type { Command } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
 import type { Host } from '../../proto/rest/cluster/host.ts';
-import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import { bytes, printList, printOne } from '../output.ts';
 import { drainHost, maintainHost } from './host-moves.ts';
 import { sayRemovalCosts, serverColumns, serverWarning } from './host-warnings.ts';
@@ -18,9 +17,9 @@ const removeHost = async (
   const warning =
     force || abandonServers ? await serverWarning(operator, host, 'These servers are lost with it:') : '';
   // A forced removal that was interrupted names a host that is no longer listed.
-  const before = await operator.call(clusterRoutes.showHost, { params: { host } }).catch(() => undefined);
-  await operator.call(clusterRoutes.removeHost, {
-    params: { host },
+  const before = await operator.call('GET /hosts/:host', { host }).catch(() => undefined);
+  await operator.call('DELETE /hosts/:host', {
+    host,
     query: { force: force && 'true', abandonServers: abandonServers && 'true' },
   });
   process.stderr.write(
@@ -38,7 +37,7 @@ export const hostCommands = (program: Command): void => {
   online(host.command('list').description('list all hosts with their state and load')).action(
     async (_, command: Command) => {
       const { operator, format } = settingsOf(command);
-      const { hosts } = await operator.call(clusterRoutes.listHosts);
+      const { hosts } = await operator.call('GET /hosts');
       printList(format, hosts, [
         { title: 'NAME', value: (row) => row.name },
         { title: 'STATE', value: stateText },
@@ -55,14 +54,14 @@ export const hostCommands = (program: Command): void => {
   online(host.command('show <host>').description('show one host, by name or id')).action(
     async (name: string, _, command: Command) => {
       const { operator, format } = settingsOf(command);
-      printOne(format, (await operator.call(clusterRoutes.showHost, { params: { host: name } })).host);
+      printOne(format, (await operator.call('GET /hosts/:host', { host: name })).host);
     },
   );
 
   online(host.command('servers <host>').description('list the servers on a host, of all projects')).action(
     async (name: string, _, command: Command) => {
       const { operator, format } = settingsOf(command);
-      const { servers } = await operator.call(clusterRoutes.listHostServers, { params: { host: name } });
+      const { servers } = await operator.call('GET /hosts/:host/servers', { host: name });
       printList(format, servers, serverColumns);
     },
   );
@@ -83,7 +82,7 @@ export const hostCommands = (program: Command): void => {
   online(host.command('undrain <host>').description('let a drained host take data and servers again')).action(
     async (name: string, _, command: Command) => {
       const { operator } = settingsOf(command);
-      await operator.call(clusterRoutes.changeHost, { params: { host: name }, json: { drained: false } });
+      await operator.call('PATCH /hosts/:host', { host: name, body: { drained: false } });
       process.stderr.write(`${name} takes data and servers again.\n`);
     },
   );
@@ -105,9 +104,9 @@ export const hostCommands = (program: Command): void => {
       if ((options.in === undefined) === (options.never === undefined))
         throw new ShoalError('BAD_REQUEST', 'Cannot set when the host expires: give --in SECONDS or --never');
       const expiresInSeconds = options.in === undefined ? null : Number(options.in);
-      await operator.call(clusterRoutes.changeHost, {
-        params: { host: name },
-        json: { expiresInSeconds },
+      await operator.call('PATCH /hosts/:host', {
+        host: name,
+        body: { expiresInSeconds },
       });
       process.stderr.write(
         expiresInSeconds === null
@@ -115,6 +114,6 @@ export const hostCommands = (program: Command): void => {
           : `${name} expires in ${expiresInSeconds} s\n`,
       );
       if (expiresInSeconds !== null)
-        sayRemovalCosts((await operator.call(clusterRoutes.showHost, { params: { host: name } })).host);
+        sayRemovalCosts((await operator.call('GET /hosts/:host', { host: name })).host);
     });
 };

@@ -1,8 +1,8 @@
 /** shoal user|project|role list|create|show|delete, shoal role add|remove. */
 
 import type { Command } from 'commander';
+import type { Item } from '../../proto/client/port.ts';
 import { ShoalError } from '../../proto/error.ts';
-import type { Method } from '../../proto/rest/route.ts';
 import type { Client } from '../client.ts';
 import { type Column, printList, printOne } from '../output.ts';
 import { readPassword } from '../user-file.ts';
@@ -10,26 +10,24 @@ import { findByNameOrId } from './find.ts';
 import { online, settingsOf } from './options.ts';
 import { addProjectDelete } from './project-delete.ts';
 
-interface Row {
-  readonly id: string;
-  readonly name: string;
-  readonly description?: string | null;
-  readonly enabled?: boolean;
-  readonly domain_id: string | null;
-}
-
 type Noun = 'user' | 'project' | 'role' | 'group' | 'domain';
+type Managed = 'user' | 'project' | 'role';
+type RowOf<N extends Noun> = Item<'identity', `GET /${N}s`>;
+type Row = RowOf<Noun>;
 
-const listRows = async (api: Client, noun: Noun): Promise<Row[]> =>
-  (await api.json<Record<string, Row[]>>('identity', 'GET', `/v3/${noun}s`))[`${noun}s`] ?? [];
+const listRows = <N extends Noun>(api: Client, noun: N): Promise<RowOf<N>[]> =>
+  api.identity.list<`GET /${Noun}s`>(`GET /${noun}s`) as Promise<never>;
 
 const find = async (api: Client, noun: Noun, wanted: string): Promise<Row> =>
-  findByNameOrId(noun, await listRows(api, noun), wanted);
+  findByNameOrId(noun, await listRows<Noun>(api, noun), wanted);
 
 const id: Column<Row> = { title: 'ID', value: (row) => row.id };
 const name: Column<Row> = { title: 'NAME', value: (row) => row.name };
-const enabled: Column<Row> = { title: 'ENABLED', value: (row) => (row.enabled ? 'yes' : 'no') };
-const domain: Column<Row> = { title: 'DOMAIN', value: (row) => row.domain_id };
+const enabled: Column<RowOf<'user' | 'project'>> = {
+  title: 'ENABLED',
+  value: (row) => (row.enabled ? 'yes' : 'no'),
+};
+const domain: Column<RowOf<Managed>> = { title: 'DOMAIN', value: (row) => row.domain_id };
 const description: Column<Row> = { title: 'DESCRIPTION', value: (row) => row.description };
 
 interface CreateOptions {
@@ -41,7 +39,7 @@ interface CreateOptions {
 }
 
 /** What a new one is sent as; names of others become their ids. */
-const bodyOf = async (api: Client, wanted: string, options: CreateOptions): Promise<object> => ({
+const bodyOf = async (api: Client, wanted: string, options: CreateOptions) => ({
   name: wanted,
   ...(options.description !== undefined && { description: options.description }),
   ...(options.domain !== undefined && { domain_id: (await find(api, 'domain', options.domain)).id }),
@@ -55,12 +53,29 @@ const bodyOf = async (api: Client, wanted: string, options: CreateOptions): Prom
 /** A user with a project also gets the role member there: else the two have nothing in common. */
 const joinProject = async (api: Client, user: Row, projectName: string): Promise<void> => {
   const [project, role] = await Promise.all([find(api, 'project', projectName), find(api, 'role', 'member')]);
-  await api.fetch('identity', 'PUT', `/v3/projects/${project.id}/users/${user.id}/roles/${role.id}`);
+  await api.identity.call('PUT /projects/:projectId/users/:userId/roles/:roleId', {
+    projectId: project.id,
+    userId: user.id,
+    roleId: role.id,
+  });
 };
 
-const fourVerbs = (noun: Command, columns: readonly Column<Row>[], options: (create: Command) => Command) => {
-  const kind = noun.name() as Noun;
+const create = async (
+  { identity }: Client,
+  kind: Managed,
+  fields: Awaited<ReturnType<typeof bodyOf>>,
+): Promise<Row> => {
+  if (kind === 'user') return (await identity.call('POST /users', { body: { user: fields } })).user;
+  if (kind === 'role') return (await identity.call('POST /roles', { body: { role: fields } })).role;
+  return (await identity.call('POST /projects', { body: { project: fields } })).project;
+};
 
+const fourVerbs = <N extends Managed>(
+  noun: Command,
+  kind: N,
+  columns: readonly Column<RowOf<N>>[],
+  options: (create: Command) => Command,
+) => {
   online(noun.command('list').description(`list the ${kind}s`)).action(async (_, command: Command) => {
     const { client, format } = settingsOf(command);
     printList(format, await listRows(await client(), kind), columns);
@@ -72,10 +87,7 @@ const fourVerbs = (noun: Command, columns: readonly Column<Row>[], options: (cre
     .action(async (wanted: string, asked: CreateOptions, command: Command) => {
       const { client, format } = settingsOf(command);
       const api = await client();
-      const json = { [kind]: await bodyOf(api, wanted, asked) };
-      const answer = await api.json<Record<string, Row>>('identity', 'POST', `/v3/${kind}s`, { json });
-      const row = answer[kind];
-      if (!row) throw new ShoalError('INTERNAL', `The answer holds no ${kind}`);
+      const row = await create(api, kind, await bodyOf(api, wanted, asked));
       if (asked.project !== undefined) await joinProject(api, row, asked.project);
       printOne(format, { ...row });
     });
@@ -92,7 +104,9 @@ const fourVerbs = (noun: Command, columns: readonly Column<Row>[], options: (cre
     async (wanted: string, _, command: Command) => {
       const api = await settingsOf(command).client();
       const row = await find(api, kind, wanted);
-      await api.fetch('identity', 'DELETE', `/v3/${kind}s/${row.id}`);
+      await (kind === 'user'
+        ? api.identity.call('DELETE /users/:userId', { userId: row.id })
+        : api.identity.call('DELETE /roles/:roleId', { roleId: row.id }));
     },
   );
 };
@@ -115,39 +129,48 @@ const oneOf = (options: GrantOptions, names: readonly (keyof GrantOptions)[]): k
   return given;
 };
 
-const grant = async (api: Client, method: Method, roleName: string, options: GrantOptions): Promise<void> => {
+const grant = async (
+  api: Client,
+  method: 'PUT' | 'DELETE',
+  roleName: string,
+  options: GrantOptions,
+): Promise<void> => {
   const who = oneOf(options, ['user', 'group']) as 'user' | 'group';
   const where = oneOf(options, ['project', 'onDomain', 'system']);
-  const noun: Noun = where === 'onDomain' ? 'domain' : 'project';
+  const noun = where === 'onDomain' ? 'domain' : 'project';
   const actor = await find(api, who, options[who] ?? '');
   const role = await find(api, 'role', roleName);
   const place =
-    where === 'system'
-      ? 'system'
-      : `${noun}s/${(await find(api, noun, options.project ?? options.onDomain ?? '')).id}`;
-  const path = `${place}/${who}s/${actor.id}/roles/${role.id}`;
-  await api.fetch(
-    'identity',
-    method,
-    options.inherited ? `/v3/OS-INHERIT/${path}/inherited_to_projects` : `/v3/${path}`,
-  );
+    where === 'system' ? '' : (await find(api, noun, options.project ?? options.onDomain ?? '')).id;
+  const params = { projectId: place, domainId: place, userId: actor.id, groupId: actor.id, roleId: role.id };
+  const grantPath = `${who === 'user' ? 'users/:userId' : 'groups/:groupId'}/roles/:roleId` as const;
+  const path = `${noun === 'domain' ? 'domains/:domainId' : 'projects/:projectId'}/${grantPath}` as const;
+  if (where === 'system' && options.inherited)
+    throw new ShoalError(
+      'NOT_FOUND',
+      'Cannot use --inherited with --system: the system has no projects below it',
+    );
+  if (where === 'system') await api.identity.call(`${method} /system/${grantPath}`, params);
+  else if (options.inherited)
+    await api.identity.call(`${method} /OS-INHERIT/${path}/inherited_to_projects`, params);
+  else await api.identity.call(`${method} /${path}`, params);
 };
 
 export const identityCommands = (program: Command): void => {
   const user = program.command('user').description('manage users');
-  fourVerbs(user, [id, name, enabled, domain], (create) =>
+  fourVerbs(user, 'user', [id, name, enabled, domain], (create) =>
     create
       .option('--project <project>', 'default project; the user gets the role member on it')
       .option('--password-file <file>', 'read the password from a file, or from standard input with -'),
   );
 
   const project = program.command('project').description('manage projects');
-  fourVerbs(project, [id, name, enabled, domain, description], (create) =>
+  fourVerbs(project, 'project', [id, name, enabled, domain, description], (create) =>
     create.option('--parent <project>', 'parent project'),
   );
 
   const role = program.command('role').description('manage roles and their assignments');
-  fourVerbs(role, [id, name, domain, description], (create) => create);
+  fourVerbs(role, 'role', [id, name, domain, description], (create) => create);
   for (const [verb, method, about] of [
     ['add', 'PUT', 'assign a role to a user or group'],
     ['remove', 'DELETE', 'remove a role assignment'],

@@ -1,8 +1,6 @@
 /** shoal image: create, upload, download, list, show, set, delete, and sharing. */
 import { pipeline } from 'node:stream/promises';
 import { type Command, Option } from 'commander';
-import type { Method } from '../../proto/rest/route.ts';
-import type { Client } from '../client.ts';
 import { checkFile, createImage, type ImageOptions, showingProgress, uploadImage } from '../image/create.ts';
 import { images, libraryOf } from '../image/images.ts';
 import type { Visibility } from '../library/api.d.ts';
@@ -66,9 +64,6 @@ const offeredImages: typeof images = {
 };
 
 const addSharingVerbs = (image: Command): void => {
-  const callMembers = (api: Client, method: Method, id: string, member: string, json?: object) =>
-    api.fetch('image', method, `/v2/images/${id}/members${member && `/${member}`}`, { json });
-
   changing(
     verb(image, 'share <image> <project>', 'offer an image to a project, by its id'),
     images,
@@ -76,7 +71,7 @@ const addSharingVerbs = (image: Command): void => {
       const [found, member] = [await find(api, images, wanted), await findProjectId(api, project)];
       if (found.visibility === 'private')
         await (await libraryOf(api)).update(found.id, { visibility: 'shared' });
-      await callMembers(api, 'POST', found.id, '', { member });
+      await api.image.call('POST /images/:image/members', { image: found.id, body: { member } });
       return found;
     },
   );
@@ -85,7 +80,8 @@ const addSharingVerbs = (image: Command): void => {
     images,
     async (api, [wanted = '', project = '']) => {
       const found = await find(api, images, wanted);
-      await callMembers(api, 'DELETE', found.id, await findProjectId(api, project));
+      const member = await findProjectId(api, project);
+      await api.image.call('DELETE /images/:image/members/:member', { image: found.id, member });
       return found;
     },
   );
@@ -95,15 +91,19 @@ const addSharingVerbs = (image: Command): void => {
   ] as const)
     changing(verb(image, `${name} <image>`, description), images, async (api, [wanted = '']) => {
       const found = await find(api, offeredImages, wanted);
-      await callMembers(api, 'PUT', found.id, api.projectId, { status });
+      await api.image.call('PUT /images/:image/members/:member', {
+        image: found.id,
+        member: api.projectId,
+        body: { status },
+      });
       return found;
     });
   verb(image, 'members <image>', 'list the projects that an image is shared with').action(
     async (wanted: string, _, command: Command) => {
       const { client, format } = settingsOf(command);
       const api = await client();
-      const answer = await callMembers(api, 'GET', (await find(api, images, wanted)).id, '');
-      printList<Pairs>(format, (await answer.json()).members, [
+      const { id } = await find(api, images, wanted);
+      printList(format, await api.image.list('GET /images/:image/members', { image: id }), [
         { title: 'PROJECT', value: (row) => row.member_id },
         { title: 'STATUS', value: (row) => row.status },
       ]);

@@ -1,11 +1,6 @@
 /** shoal invite, shoal invite list, shoal invite revoke. */
 import { type Command, InvalidArgumentError } from 'commander';
-import {
-  inviteRoutes,
-  inviteSecondsDefault,
-  inviteSecondsMax,
-  inviteUsesMax,
-} from '../../proto/rest/cluster/invite.ts';
+import { inviteSecondsDefault, inviteSecondsMax, inviteUsesMax } from '../../proto/rest/cluster/invite.ts';
 import { printList, printOne } from '../output.ts';
 import { online, settingsOf } from './options.ts';
 
@@ -45,8 +40,8 @@ export const inviteCommands = (program: Command): void => {
     )
     .action(async (options: { uses?: number; expires: number; hostExpires?: number }, command: Command) => {
       const { operator, format } = settingsOf(command);
-      const created = await operator.call(inviteRoutes.createInvite, {
-        json: {
+      const created = await operator.call('POST /invites', {
+        body: {
           expiresInSeconds: options.expires,
           ...(options.uses && { uses: options.uses }),
           ...(options.hostExpires && { hostExpiresInSeconds: options.hostExpires }),
@@ -59,7 +54,7 @@ export const inviteCommands = (program: Command): void => {
   online(invite.command('list').description('list the invites that have not expired')).action(
     async (_, command: Command) => {
       const { operator, format } = settingsOf(command);
-      const { invites } = await operator.call(inviteRoutes.listInvites);
+      const { invites } = await operator.call('GET /invites');
       printList(format, invites, [
         { title: 'ID', value: (row) => row.id },
         { title: 'USED', value: (row) => `${row.usedBy.length} of ${row.uses}` },
@@ -71,7 +66,7 @@ export const inviteCommands = (program: Command): void => {
   online(invite.command('revoke <id>').description('stop further hosts from joining with an invite')).action(
     async (id: string, _, command: Command) => {
       const { operator } = settingsOf(command);
-      await operator.call(inviteRoutes.revokeInvite, { params: { invite: id } });
+      await operator.call('DELETE /invites/:invite', { invite: id });
       process.stderr.write(`Invite ${id} is revoked. Hosts that joined with it remain members.\n`);
     },
   );

@@ -1,9 +1,11 @@
 /** shoal launch: from an empty project to a shell in a new server. */
+
 import type { Command } from 'commander';
+import type { Created, Report } from '../../proto/client/launch.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { type LaunchOptions, launch, needsFixedIp } from '../launch/server.ts';
 import { printOne, say } from '../output.ts';
-import { type Created, type Report, sayCreated } from '../resource/report.ts';
+import { sayCreated } from '../resource/report.ts';
 import { verb } from '../resource/verbs.ts';
 import { runSsh, withSshOptions } from '../server/ssh.ts';
 import { settingsOf } from './options.ts';

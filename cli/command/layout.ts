@@ -1,8 +1,9 @@
 /** shoal layout show|plan|history|pause|resume|replicas|partitions: which host owns what, was and will. */
+
 import type { Command } from 'commander';
+import type { Body } from '../../proto/client/port.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { Layout } from '../../proto/rest/cluster/layout.ts';
-import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import { bytes, duration, printList, printOne } from '../output.ts';
 import { online, settingsOf } from './options.ts';
 
@@ -18,7 +19,7 @@ const movingLine = ({ moving, settled }: Layout): string | undefined => {
 
 const showLayout = async (command: Command): Promise<void> => {
   const { operator, format } = settingsOf(command);
-  const { layout } = await operator.call(clusterRoutes.showLayout);
+  const { layout } = await operator.call('GET /layout');
   if (format === 'json') return printOne(format, layout);
   const wanted = layout.replicasWanted === layout.replicas ? '' : ` of ${layout.replicasWanted} wanted`;
   say(
@@ -43,7 +44,7 @@ const showLayout = async (command: Command): Promise<void> => {
 
 const showPlan = async (command: Command): Promise<void> => {
   const { operator, format } = settingsOf(command);
-  const { plan } = await operator.call(clusterRoutes.planLayout);
+  const { plan } = await operator.call('GET /layout/plan');
   if (format === 'json') return printOne(format, plan);
   const { next, hold, coming } = plan;
   say(next ? `layout ${next.version}: ${next.reason}; ${next.replicas} replicas` : 'no change is due');
@@ -67,7 +68,7 @@ const showPlan = async (command: Command): Promise<void> => {
 
 const showHistory = async (command: Command): Promise<void> => {
   const { operator, format } = settingsOf(command);
-  const { versions } = await operator.call(clusterRoutes.listLayouts);
+  const { versions } = await operator.call('GET /layout/history');
   printList(format, versions, [
     { title: 'VERSION', value: (row) => row.version, right: true },
     { title: 'LIVE', value: (row) => (row.live ? 'yes' : '') },
@@ -81,11 +82,11 @@ const showHistory = async (command: Command): Promise<void> => {
 
 const change = async (
   command: Command,
-  json: { readonly paused?: boolean; readonly replicas?: number; readonly partitions?: number },
+  body: Body<'cluster', 'PATCH /layout'>,
   told: string,
 ): Promise<void> => {
   const { operator } = settingsOf(command);
-  await operator.call(clusterRoutes.changeLayout, { json });
+  await operator.call('PATCH /layout', { body });
   process.stderr.write(`${told}\n`);
 };
 

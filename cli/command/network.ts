@@ -1,15 +1,15 @@
 /** shoal network: create, list, show, set, delete, subnets, and a server's interfaces. */
 
 import { type Command, Option } from 'commander';
+import { attachNetwork, neutron } from '../../proto/client/network.ts';
 import { ShoalError } from '../../proto/error.ts';
+import type { Network } from '../../proto/rest/network/answers.ts';
 import type { Client } from '../client.ts';
-import { addSubnet, freeCidr, type Network, networks, subnets } from '../network/networks.ts';
-import { ports } from '../network/neutron.ts';
-import { attachNetwork, detachNetwork, routers } from '../network/routers.ts';
+import { addSubnet, freeCidr, networks } from '../network/networks.ts';
+import { detachNetwork, routers } from '../network/routers.ts';
 import { find } from '../resource/kind.ts';
-import { callCompute } from '../resource/service.ts';
 import { addCommonVerbs, addRename, changing, verb } from '../resource/verbs.ts';
-import { type Requested, requestOn } from '../server/instance-actions.ts';
+import { follow, type Requested } from '../server/instance-actions.ts';
 import { servers } from '../server/servers.ts';
 import { findByNameOrId } from './find.ts';
 import { repeatable, wholeNumber } from './values.ts';
@@ -27,15 +27,7 @@ interface CreateOptions {
   readonly vlan?: number;
 }
 
-const fieldsOf = ({
-  description,
-  mtu,
-  shared,
-  external,
-  provider,
-  vlan,
-  ...more
-}: CreateOptions): object => ({
+const fieldsOf = ({ description, mtu, shared, external, provider, vlan, ...more }: CreateOptions) => ({
   ...{ description, mtu, shared, 'router:external': external, is_default: more.default },
   'provider:network_type': vlan === undefined ? provider && 'flat' : 'vlan',
   'provider:physical_network': provider,
@@ -69,8 +61,14 @@ const addInterfaceVerbs = (network: Command): void => {
     servers,
     async (api, [wanted = '', server = ''], { fixedIp }: { fixedIp?: string }) => {
       const [{ id: net_id }, { id }] = [await find(api, networks, wanted), await find(api, servers, server)];
-      const interfaceAttachment = { net_id, fixed_ips: fixedIp && [{ ip_address: fixedIp }] };
-      await callCompute(api, 'POST', `/servers/${id}/os-interface`, { interfaceAttachment });
+      const interfaceAttachment = {
+        net_id,
+        fixed_ips: fixedIp === undefined ? undefined : [{ ip_address: fixedIp }],
+      };
+      await api.compute.call('POST /servers/:serverId/os-interface', {
+        serverId: id,
+        body: { interfaceAttachment },
+      });
       return { id };
     },
   );
@@ -82,12 +80,18 @@ const addInterfaceVerbs = (network: Command): void => {
         await find(api, networks, wanted),
         await find(api, servers, server),
       ];
-      const attached = () => ports.query(api, { network_id, device_id: id });
+      const attached = () => neutron.port.query(api, { network_id, device_id: id });
       const found = await attached();
       if (found.length === 0)
         throw new ShoalError('NOT_FOUND', `Server "${server}" is not on network "${wanted}"`);
       const requests: Requested[] = [];
-      for (const port of found) requests.push(await requestOn(api, id, 'DELETE', `/os-interface/${port.id}`));
+      for (const { id: portId } of found) {
+        const sent = api.compute.send('DELETE /servers/:serverId/os-interface/:portId', {
+          serverId: id,
+          portId,
+        });
+        requests.push(await follow(api, id, sent));
+      }
       return {
         id,
         async until() {
@@ -148,8 +152,8 @@ export const networkCommands = (program: Command): void => {
     networks,
     async (api, [wanted = '', subnet = '']) => {
       const found = await find(api, networks, wanted);
-      const all = await subnets.query(api, { network_id: found.id });
-      await subnets.remove(
+      const all = await neutron.subnet.query(api, { network_id: found.id });
+      await neutron.subnet.remove(
         api,
         all.find(({ cidr }) => cidr === subnet) ?? findByNameOrId('subnet', all, subnet),
       );

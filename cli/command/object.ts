@@ -5,18 +5,21 @@ import { pipeline } from 'node:stream/promises';
 import type { Command } from 'commander';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { Client } from '../client.ts';
-import { type Counter, listAll, objectPath, putFile, saveBody } from '../object/store.ts';
+import {
+  accountOf,
+  type Counter,
+  containerAt,
+  getObject,
+  listObjects,
+  objectAt,
+  putFile,
+  saveBody,
+} from '../object/store.ts';
 import { deleteTree, getTree, putTree, type Summary } from '../object/tree.ts';
 import { bytes, type Format, printList, printOne, say } from '../output.ts';
 import { progressLine } from '../progress.ts';
 import { verb } from '../resource/verbs.ts';
 import { settingsOf } from './options.ts';
-
-interface ContainerRow {
-  readonly name: string;
-  readonly count: number;
-  readonly bytes: number;
-}
 
 const withProgress = async (
   label: string,
@@ -39,10 +42,10 @@ const putOne = async (api: Client, container: string, file: string, name: string
       `Cannot put "${file}": it is not a file${found?.isDirectory() ? '. Add --recursive' : ''}`,
     );
   const put = () =>
-    withProgress(file, found.size, (count) => putFile(api, objectPath(api, container, name), file, count));
+    withProgress(file, found.size, (count) => putFile(api, objectAt(api, container, name), file, count));
   await put().catch(async (error) => {
     if (!hasCode(error, 'NOT_FOUND')) throw error;
-    await api.fetch('object', 'PUT', objectPath(api, container));
+    await api.object.call('PUT /:account/:container', containerAt(api, container));
     await put();
   });
   return { container, name, file, bytes: found.size };
@@ -54,7 +57,7 @@ const getOne = async (
   name: string,
   file: string,
 ): Promise<object | undefined> => {
-  const response = await api.fetch('object', 'GET', objectPath(api, container, name));
+  const response = await getObject(api, container, name);
   if (file === '-') return void (await pipeline(response.body ?? [], process.stdout, { end: false }));
   await withProgress(file, Number(response.headers.get('content-length')), (count) =>
     saveBody(response, file, count),
@@ -127,12 +130,16 @@ export const objectCommands = (program: Command): void => {
       const { client, format } = settingsOf(command);
       const api = await client();
       if (container === undefined)
-        return printList(format, await listAll<ContainerRow>(api, undefined, prefix), [
-          { title: 'CONTAINER', value: (row) => row.name },
-          { title: 'OBJECTS', value: (row) => row.count, right: true },
-          { title: 'SIZE', value: (row) => bytes(row.bytes), right: true },
-        ]);
-      printList(format, await listAll(api, container, prefix), [
+        return printList(
+          format,
+          await api.object.list('GET /:account', { ...accountOf(api), query: { prefix } }),
+          [
+            { title: 'CONTAINER', value: (row) => row.name },
+            { title: 'OBJECTS', value: (row) => row.count, right: true },
+            { title: 'SIZE', value: (row) => bytes(row.bytes), right: true },
+          ],
+        );
+      printList(format, await listObjects(api, container, prefix), [
         { title: 'NAME', value: (row) => row.name },
         { title: 'SIZE', value: (row) => bytes(row.bytes), right: true },
         { title: 'MODIFIED', value: (row) => row.last_modified },
@@ -146,9 +153,10 @@ export const objectCommands = (program: Command): void => {
       const { client, format } = settingsOf(command);
       const api = await client();
       // Refuses an empty name, which is more likely an unset variable than a wish to delete everything.
-      const path = objectPath(api, container, name);
+      const at = name === undefined ? undefined : objectAt(api, container, name);
       if (recursive) report(format, 'Deleted', await deleteTree(api, container, name ?? ''));
-      if (!recursive || name === undefined) await api.fetch('object', 'DELETE', path);
+      if (!at) await api.object.call('DELETE /:account/:container', containerAt(api, container));
+      else if (!recursive) await api.object.call('DELETE /:account/:container/*', at);
       if (!recursive) reportOne(format, { container, name });
     });
 };

@@ -39,9 +39,9 @@ export const settingsOf = (command: Command): Settings => {
     format: output,
     client: () => connect(choice),
     operator: {
-      async call(route, callOptions) {
+      async call(line, ...rest) {
         connected ??= await connectOperator(choice);
-        return connected.call(route, callOptions);
+        return connected.call(line, ...rest);
       },
     },
   };

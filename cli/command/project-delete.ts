@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
 import { countsText, countText, runPurge } from '../../proto/project-purge.ts';
-import { projectRoutes, type ResourceGroup } from '../../proto/rest/cluster/project.ts';
+import type { ResourceGroup } from '../../proto/rest/cluster/project.ts';
 import type { Client } from '../client.ts';
 import { say } from '../output.ts';
 import { findByNameOrId } from './find.ts';
@@ -21,18 +21,18 @@ interface Project {
  * keeps its name while it owns something.
  */
 const findProject = async (api: Client, wanted: string, mayBeDeleted: boolean): Promise<Project> => {
-  const { projects } = await api.json<{ projects: Project[] }>('identity', 'GET', '/v3/projects');
+  const projects: Project[] = await api.identity.list('GET /projects');
   if (!mayBeDeleted || projects.some(({ id }) => id === wanted))
     return findByNameOrId('project', projects, wanted);
   const hasName = ({ name }: Project): boolean => name === wanted;
-  const noted = (await api.call(projectRoutes.listDeletedProjects)).projects.map(
+  const noted = (await api.cluster.call('GET /deleted-projects')).projects.map(
     ({ id, name }): Project => ({ id, name, isDeleted: true }),
   );
   const [candidates, deleted] = [projects.filter(hasName), noted.filter(hasName)];
   const isUnnoted = /^[\da-f]{32}$/.test(wanted) && candidates.length + deleted.length === 0;
   if (isUnnoted || noted.some(({ id }) => id === wanted)) return { id: wanted, name: null, isDeleted: true };
   for (const one of deleted) {
-    const { resources } = await api.call(projectRoutes.listProjectResources, { params: { project: one.id } });
+    const { resources } = await api.cluster.call('GET /projects/:project/resources', { project: one.id });
     if (resources.length > 0) candidates.push(one);
   }
   return findByNameOrId('project', candidates.length > 0 ? candidates : deleted.slice(0, 1), wanted);
@@ -54,7 +54,7 @@ const confirm = async (question: string): Promise<void> => {
 const purge = async (api: Client, project: string): Promise<void> => {
   let shown = '';
   await runPurge({
-    pass: () => api.call(projectRoutes.purgeProject, { params: { project } }),
+    pass: () => api.cluster.call('POST /deleted-projects/:project/purge', { project }),
     isTransient: (error) => error instanceof ShoalError && error.retryable,
     onProgress(remaining) {
       const text = countsText(remaining);
@@ -88,8 +88,8 @@ export const addProjectDelete = (noun: Command): void =>
       const api = await settingsOf(command).client();
       const { id, isDeleted } = await findProject(api, wanted, options.purge === true);
       // A domain's manager may delete a project but not see into it, and an older agent has no such route.
-      const listed = await api
-        .call(projectRoutes.listProjectResources, { params: { project: id } })
+      const listed = await api.cluster
+        .call('GET /projects/:project/resources', { project: id })
         .catch((error: unknown) => {
           if (options.purge || !(error instanceof ShoalError)) throw error;
           say(
@@ -111,7 +111,7 @@ export const addProjectDelete = (noun: Command): void =>
             : '';
         await confirm(`Delete project ${JSON.stringify(wanted)}${rest}?`);
       }
-      if (!isDeleted) await api.fetch('identity', 'DELETE', `/v3/projects/${id}`);
+      if (!isDeleted) await api.identity.call('DELETE /projects/:projectId', { projectId: id });
       if (options.purge) await purge(api, id);
       else if (owned.length > 0)
         say(

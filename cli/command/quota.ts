@@ -1,5 +1,7 @@
 /** shoal quota show|set|reset: a project's limits in all services. */
+
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { type Quota, quotaCalls } from '../../proto/client/quotas.ts';
 import { parseSize } from '../../proto/units.ts';
 import type { Client } from '../client.ts';
 import { printList } from '../output.ts';
@@ -11,10 +13,10 @@ import { waitOption } from './wait.ts';
 
 const usageIn = async (api: Client, projectId: string, quotas: Quotas) => {
   const { service, resources } = quotas;
-  const found = await quotas.usage(api, projectId);
-  return Object.entries(found ? resources : {}).map(([resource, [, meaning]]) => {
-    const { limit = -1, usage = 0, used = usage, in_use = used } = found?.[resource] ?? {};
-    return { service, resource, meaning, limit, in_use };
+  const found: Partial<Record<string, Quota>> = await quotaCalls[service].read(api, projectId);
+  return Object.entries(resources).flatMap(([resource, [, meaning]]) => {
+    const quota = found[resource];
+    return quota ? [{ service, resource, meaning, limit: quota.limit, in_use: quota.used }] : [];
   });
 };
 
@@ -72,11 +74,11 @@ export const quotaCommands = (program: Command): void => {
     .action(
       quotaAction(async (api, id, quotas) => {
         const limits = limitsGiven(set, quotas);
-        if (limits.length > 0) await quotas.set(api, id, Object.fromEntries(limits));
+        if (limits.length > 0) await quotaCalls[quotas.service].set(api, id, Object.fromEntries(limits));
       }),
     );
 
   verb(quota, 'reset <project>', 'return to the default limits (admins only)')
     .addOption(waitOption('it is done'))
-    .action(quotaAction((api, id, quotas) => quotas.reset(api, id)));
+    .action(quotaAction((api, id, quotas) => quotaCalls[quotas.service].reset(api, id)));
 };

@@ -1,7 +1,6 @@
 /** shoal repair status|run|disk, shoal scrub status|run: what the hosts mend, and how they read over what they hold. */
 import type { Command } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
-import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import { bytes, duration, printList, printOne } from '../output.ts';
 import { online, settingsOf } from './options.ts';
 
@@ -10,7 +9,7 @@ const time = (atMs: number): string => new Date(atMs).toISOString();
 
 const showRepair = async (command: Command): Promise<void> => {
   const { operator, format } = settingsOf(command);
-  const { hosts } = await operator.call(clusterRoutes.showRepair);
+  const { hosts } = await operator.call('GET /repair');
   printList(format, hosts, [
     { title: 'NAME', value: (row) => row.name },
     { title: 'MISSING', value: (row) => row.state?.missing, right: true },
@@ -31,7 +30,7 @@ const showRepair = async (command: Command): Promise<void> => {
 
 const showScrub = async (command: Command): Promise<void> => {
   const { operator, format } = settingsOf(command);
-  const { hosts } = await operator.call(clusterRoutes.showScrub);
+  const { hosts } = await operator.call('GET /scrub');
   printList(format, hosts, [
     { title: 'NAME', value: (row) => row.name },
     {
@@ -60,7 +59,7 @@ const repairDisk = async (
         'Start a host that the disk waits for instead, or repeat the command with --accept-data-loss',
     );
   const { operator, format } = settingsOf(command);
-  const answer = await operator.call(clusterRoutes.repairDisk, { params: { disk } });
+  const answer = await operator.call('POST /repair/disks/:disk', { disk });
   if (format === 'json') printOne(format, answer);
   else
     process.stderr.write(
@@ -70,17 +69,17 @@ const repairDisk = async (
 
 export const repairCommands = (program: Command): void => {
   const nouns = [
-    { name: 'repair', about: 'restore missing and damaged replicas', show: showRepair, run: 'runRepair' },
-    { name: 'scrub', about: 'verify the checksums of all stored chunks', show: showScrub, run: 'runScrub' },
+    { name: 'repair', about: 'restore missing and damaged replicas', show: showRepair },
+    { name: 'scrub', about: 'verify the checksums of all stored chunks', show: showScrub },
   ] as const;
-  for (const { name, about, show, run } of nouns) {
+  for (const { name, about, show } of nouns) {
     const noun = program.command(name).description(about);
     online(noun.command('status').description('show the progress on each host')).action(
       (_, command: Command) => show(command),
     );
     online(noun.command('run').description('start now on all hosts')).action(async (_, command: Command) => {
       const { operator, format } = settingsOf(command);
-      const told = await operator.call(clusterRoutes[run]);
+      const told = await operator.call(`POST /${name}`);
       if (format === 'json') printOne(format, told);
       else
         process.stderr.write(`Started on ${told.hosts} hosts. "shoal ${name} status" shows the progress.\n`);

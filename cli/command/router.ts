@@ -1,8 +1,10 @@
 /** shoal router: create, list, show, set, attach, detach, delete. */
+
 import type { Command } from 'commander';
+import { attachNetwork, defaultExternalNetwork } from '../../proto/client/network.ts';
 import type { Client } from '../client.ts';
-import { defaultExternalNetwork, networks } from '../network/networks.ts';
-import { attachNetwork, detachNetwork, routers } from '../network/routers.ts';
+import { networks } from '../network/networks.ts';
+import { detachNetwork, routers } from '../network/routers.ts';
 import { find, findId } from '../resource/kind.ts';
 import { addCommonVerbs, changing, requireChange, verb } from '../resource/verbs.ts';
 
@@ -13,7 +15,7 @@ interface Options {
 }
 
 /** Null removes the gateway, and undefined leaves it as it is. */
-const gatewayInfo = async (api: Client, gateway: Options['gateway']): Promise<object | null | undefined> => {
+const gatewayInfo = async (api: Client, gateway: Options['gateway']) => {
   if (gateway === undefined) return undefined;
   return gateway === false ? null : { network_id: await findId(api, networks, gateway) };
 };

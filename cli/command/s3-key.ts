@@ -1,6 +1,7 @@
 /** shoal s3-key: create, list, show, delete. S3 keys are Identity's EC2 credentials. */
+
 import type { Command } from 'commander';
-import { identityRoutes } from '../../proto/rest/identity.ts';
+import type { Ec2Credential } from '../../proto/rest/identity/credential.ts';
 import type { Kind } from '../resource/kind.ts';
 import { addCommonVerbs, changing, verb } from '../resource/verbs.ts';
 
@@ -12,9 +13,9 @@ interface S3Key {
   readonly project_id: string;
 }
 
-const { ec2 } = identityRoutes;
+const keys = '/users/:userId/credentials/OS-EC2';
 
-const rowOf = ({ access, tenant_id }: { access: string; tenant_id: string }): S3Key => ({
+const rowOf = ({ access, tenant_id }: Ec2Credential): S3Key => ({
   id: access,
   access,
   project_id: tenant_id,
@@ -27,12 +28,12 @@ const s3Keys: Kind<S3Key> = {
     { title: 'PROJECT', value: (row) => row.project_id },
   ],
   nameOf: (row) => row.access,
-  list: async (api) => (await api.call(ec2.list, { params: { userId: api.userId } })).credentials.map(rowOf),
+  list: async (api) => (await api.identity.list(`GET ${keys}`, { userId: api.userId })).map(rowOf),
   async show(api, access) {
-    const { credential } = await api.call(ec2.show, { params: { userId: api.userId, access } });
+    const { credential } = await api.identity.call(`GET ${keys}/:access`, { userId: api.userId, access });
     return { ...rowOf(credential), secret: credential.secret };
   },
-  remove: (api, { access }) => api.call(ec2.remove, { params: { userId: api.userId, access } }),
+  remove: (api, { access }) => api.identity.call(`DELETE ${keys}/:access`, { userId: api.userId, access }),
 };
 
 export const s3KeyCommands = (program: Command): void => {
@@ -42,8 +43,8 @@ export const s3KeyCommands = (program: Command): void => {
     verb(key, 'create', 'create a key for your project, and print its secret'),
     s3Keys,
     async (api) => {
-      const request = { params: { userId: api.userId }, json: { tenant_id: api.projectId } };
-      return rowOf((await api.call(ec2.create, request)).credential);
+      const request = { userId: api.userId, body: { tenant_id: api.projectId } };
+      return rowOf((await api.identity.call(`POST ${keys}`, request)).credential);
     },
   );
   addCommonVerbs(key, s3Keys);

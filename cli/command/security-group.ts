@@ -1,11 +1,12 @@
 /** shoal security-group: create, list, show, set, delete, its rules, and its servers. */
+
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { neutron } from '../../proto/client/network.ts';
 import { ShoalError } from '../../proto/error.ts';
-import type { Client } from '../client.ts';
-import { ruleColumns, rules, securityGroups } from '../network/security-groups.ts';
+import { baseCompute, type Client } from '../client.ts';
+import { ruleColumns, securityGroups } from '../network/security-groups.ts';
 import { printList } from '../output.ts';
 import { find, findId } from '../resource/kind.ts';
-import { callBaseCompute } from '../resource/service.ts';
 import { addCommonVerbs, addRename, changing, showing, verb } from '../resource/verbs.ts';
 import { servers } from '../server/servers.ts';
 import { settingsOf } from './options.ts';
@@ -36,7 +37,7 @@ const addRule = async (api: Client, [group = '']: string[], options: RuleOptions
   if (port && protocol.includes('icmp'))
     throw new ShoalError('BAD_REQUEST', 'Cannot use --port with ICMP, which has no ports');
   const { id, project_id } = await find(api, securityGroups, group);
-  return rules.create(api, {
+  return neutron.security_group_rule.create(api, {
     ...{ security_group_id: id, project_id, description },
     direction: options.egress ? 'egress' : 'ingress',
     ethertype: options.ipv6 || remoteIp?.includes(':') ? 'IPv6' : 'IPv4',
@@ -84,7 +85,7 @@ const addRuleVerbs = (group: Command): void => {
       const rule = found.security_group_rules.find(({ id }) => id === ruleId);
       if (!rule)
         throw new ShoalError('NOT_FOUND', `Security group "${wanted}" has no rule with the id "${ruleId}"`);
-      await rules.remove(api, rule);
+      await neutron.security_group_rule.remove(api, rule);
       return found;
     },
   );
@@ -115,7 +116,7 @@ export const securityGroupCommands = (program: Command): void => {
       async (api, [wanted, server = '']) => {
         const found = await find(api, servers, server);
         const body = { [action]: { name: await findId(api, securityGroups, wanted) } };
-        await callBaseCompute(api, 'POST', `/servers/${found.id}/action`, body);
+        await baseCompute(api).call('POST /servers/:serverId/action', { serverId: found.id, body });
         return found;
       },
     );

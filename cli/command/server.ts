@@ -1,21 +1,22 @@
 /** shoal server: create, list, show, set, delete, convert, ssh, the consoles, and the actions. */
+
 import { type Command, Option } from 'commander';
-import type { Client } from '../client.ts';
+import type { Server } from '../../proto/rest/compute/server-answer.ts';
+import { baseCompute, type Client } from '../client.ts';
 import { find } from '../resource/kind.ts';
 import { sayCreated } from '../resource/report.ts';
-import { callBaseCompute, callCompute } from '../resource/service.ts';
 import { addCommonVerbs, changing, requireChange, showing, verb } from '../resource/verbs.ts';
 import { actionCommands } from '../server/actions.ts';
 import { runConsole } from '../server/console.ts';
 import { convertServer } from '../server/convert.ts';
 import { type CreateOptions, createServer } from '../server/create.ts';
 import { plainText } from '../server/plain-text.ts';
-import { type ServerRow, servers } from '../server/servers.ts';
+import { servers } from '../server/servers.ts';
 import { runSsh, type SshOptions, withSshOptions } from '../server/ssh.ts';
 import { settingsOf } from './options.ts';
 import { type Pairs, pairs, repeatable, wholeNumber } from './values.ts';
 
-const one = async (command: Command, wanted: string): Promise<[Client, ServerRow]> => {
+const one = async (command: Command, wanted: string): Promise<[Client, Server]> => {
   const api = await settingsOf(command).client();
   return [api, await find(api, servers, wanted)];
 };
@@ -37,9 +38,10 @@ const addLoginVerbs = (server: Command): void => {
   showing(
     verb(server, 'console-url <server>', 'print the address of its screen, for a browser'),
     async (api, [wanted = '']) => {
-      const path = `/servers/${(await find(api, servers, wanted)).id}/remote-consoles`;
+      const { id: serverId } = await find(api, servers, wanted);
       const body = { remote_console: { protocol: 'vnc', type: 'novnc' } };
-      return (await callCompute<{ remote_console: object }>(api, 'POST', path, body)).remote_console;
+      return (await api.compute.call('POST /servers/:serverId/remote-consoles', { serverId, body }))
+        .remote_console;
     },
   );
 
@@ -50,12 +52,10 @@ const addLoginVerbs = (server: Command): void => {
     .action(async (wanted: string, { lines, raw }: { lines?: number; raw?: boolean }, command: Command) => {
       const [api, { id }] = await one(command, wanted);
       const body = { 'os-getConsoleOutput': { length: lines } };
-      const { output } = await callBaseCompute<{ output: string }>(
-        api,
-        'POST',
-        `/servers/${id}/action`,
+      const { output = '' } = await baseCompute(api).call('POST /servers/:serverId/action', {
+        serverId: id,
         body,
-      );
+      });
       process.stdout.write(raw && !process.stdout.isTTY ? output : plainText(output));
     });
 };
@@ -96,12 +96,14 @@ export const serverCommands = (program: Command): void => {
       { name, metadata, unset }: { name?: string; metadata?: Pairs; unset?: string[] },
     ) => {
       requireChange({ name, metadata, unset });
-      const { id } = await find(api, servers, wanted);
-      const path = `/servers/${id}/metadata`;
-      if (name !== undefined) await servers.update(api, id, { name });
-      if (metadata) await callCompute(api, 'POST', path, { metadata });
-      for (const key of unset ?? []) await callCompute(api, 'DELETE', `${path}/${encodeURIComponent(key)}`);
-      return { id };
+      const { id: serverId } = await find(api, servers, wanted);
+      if (name !== undefined)
+        await baseCompute(api).call('PUT /servers/:serverId', { serverId, body: { server: { name } } });
+      if (metadata)
+        await api.compute.call('POST /servers/:serverId/metadata', { serverId, body: { metadata } });
+      for (const key of unset ?? [])
+        await api.compute.call('DELETE /servers/:serverId/metadata/:key', { serverId, key });
+      return { id: serverId };
     },
   );
 

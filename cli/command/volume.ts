@@ -2,24 +2,24 @@
 
 import { type Command, Option } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
+import type { Volume } from '../../proto/rest/volume/answers.ts';
 import type { Client } from '../client.ts';
 import { installedData } from '../clouds.ts';
 import { images } from '../image/images.ts';
 import { find, findId } from '../resource/kind.ts';
-import { callVolume } from '../resource/service.ts';
 import { addCommonVerbs, addRename, changing, type Started, verb } from '../resource/verbs.ts';
-import { type Requested, requestOn } from '../server/instance-actions.ts';
+import { follow, type Requested } from '../server/instance-actions.ts';
 import { servers } from '../server/servers.ts';
 import { serveVolume } from '../volume/serve.ts';
-import { backups, snapshots, type VolumeRow, volumes } from '../volume/volumes.ts';
+import { backups, snapshots, volumes } from '../volume/volumes.ts';
 import { settingsOf } from './options.ts';
 import { wholeNumber } from './values.ts';
 
 type Names = Readonly<Record<string, string | undefined>>;
 
-const act = async (api: Client, wanted: string, action: object): Promise<VolumeRow> => {
+const act = async (api: Client, wanted: string, body: Readonly<Record<string, unknown>>): Promise<Volume> => {
   const volume = await find(api, volumes, wanted);
-  await callVolume(api, 'POST', `/volumes/${volume.id}/action`, action);
+  await api.volume.call('POST /volumes/:id/action', { id: volume.id, body });
   return volume;
 };
 
@@ -30,8 +30,10 @@ const addSnapshotVerbs = (snapshot: Command): void => {
       'name or id',
     ),
     snapshots,
-    async (api, [name], { volume }: Names) =>
-      snapshots.create(api, { name, volume_id: await findId(api, volumes, volume) }),
+    async (api, [name], { volume = '' }: Names) => {
+      const fields = { name, volume_id: (await find(api, volumes, volume)).id };
+      return (await api.volume.call('POST /snapshots', { body: { snapshot: fields } })).snapshot;
+    },
   );
   addCommonVerbs(snapshot, snapshots);
 };
@@ -43,24 +45,26 @@ const addBackupVerbs = (backup: Command): void => {
       .option('--incremental', 'store only what has changed since the last backup')
       .option('--container <container>', 'where to store it (default: volumebackups)'),
     backups,
-    async (api, [name], { volume, incremental, container }: Names) =>
-      backups.create(api, {
+    async (api, [name], { volume = '', incremental, container }: Names) => {
+      const fields = {
         name,
         incremental,
         container,
         force: true,
-        volume_id: await findId(api, volumes, volume),
-      }),
+        volume_id: (await find(api, volumes, volume)).id,
+      };
+      return (await api.volume.call('POST /backups', { body: { backup: fields } })).backup;
+    },
   );
   changing(
     verb(backup, 'restore <backup>', 'restore a backup to a new volume, or over an existing one')
       .option('--name <name>', 'name of the new volume (default: that of the original)')
       .addOption(new Option('--volume <volume>', 'overwrite this volume').conflicts('name')),
     volumes,
-    async (api, [wanted], { volume, name }: Names) => {
-      const path = `/backups/${await findId(api, backups, wanted)}/restore`;
+    async (api, [wanted = ''], { volume, name }: Names) => {
+      const { id } = await find(api, backups, wanted);
       const body = { restore: { name, volume_id: await findId(api, volumes, volume) } };
-      const { restore } = await callVolume<{ restore: { volume_id: string } }>(api, 'POST', path, body);
+      const { restore } = await api.volume.call('POST /backups/:id/restore', { id, body });
       return { id: restore.volume_id };
     },
   );
@@ -74,7 +78,7 @@ const reaching = (
   id: string,
   status: string,
   action: string,
-): Started<VolumeRow> => ({
+): Started<Volume> => ({
   id,
   async until() {
     const waiting = await request.pending();
@@ -90,17 +94,15 @@ const reaching = (
 });
 
 const addServerVerbs = (volume: Command): void => {
-  const attachments = '/os-volume_attachments';
   changing(
     verb(volume, 'attach <volume> <server>', 'attach a volume to a server'),
     volumes,
     async (api, [wanted = '', server = '']) => {
       const { id } = await find(api, volumes, wanted);
       const serverId = (await find(api, servers, server)).id;
-      const request = await requestOn(api, serverId, 'POST', attachments, {
-        volumeAttachment: { volumeId: id },
-      });
-      return reaching(api, request, id, 'in-use', 'attach');
+      const body = { volumeAttachment: { volumeId: id } };
+      const sent = api.compute.send('POST /servers/:serverId/os-volume_attachments', { serverId, body });
+      return reaching(api, await follow(api, serverId, sent), id, 'in-use', 'attach');
     },
   );
   changing(
@@ -108,16 +110,14 @@ const addServerVerbs = (volume: Command): void => {
     volumes,
     async (api, [wanted = '']) => {
       const found = await find(api, volumes, wanted);
-      const serverId = found.attachments?.[0]?.server_id;
+      const serverId = found.attachments[0]?.server_id;
       if (!serverId)
         throw new ShoalError('CONFLICT', `Cannot detach volume "${wanted}": it is not attached to a server`);
-      const request = await requestOn(
-        api,
-        encodeURIComponent(serverId),
-        'DELETE',
-        `${attachments}/${found.id}`,
-      );
-      return reaching(api, request, found.id, 'available', 'detach');
+      const sent = api.compute.send('DELETE /servers/:serverId/os-volume_attachments/:volumeId', {
+        serverId,
+        volumeId: found.id,
+      });
+      return reaching(api, await follow(api, serverId, sent), found.id, 'available', 'detach');
     },
   );
 };
@@ -133,18 +133,24 @@ export const volumeCommands = (program: Command): void => {
       .addOption(new Option('--snapshot <snapshot>', 'start from this snapshot').conflicts('clone'))
       .option('--clone <volume>', 'start from this volume'),
     volumes,
-    async (api, [name], { size, type, image, snapshot, clone }: Names) =>
-      volumes.create(api, {
+    async (api, [name], { size, type, image, snapshot, clone }: Names) => {
+      const fields = {
         name,
         size,
         volume_type: type,
         imageRef: await findId(api, images, image),
         snapshot_id: await findId(api, snapshots, snapshot),
         source_volid: await findId(api, volumes, clone),
-      }),
+      };
+      return (await api.volume.call('POST /volumes', { body: { volume: fields } })).volume;
+    },
   );
   addCommonVerbs(volume, volumes).option('--cascade', 'also delete their snapshots');
-  addRename(volume, volumes);
+  addRename(volume, {
+    ...volumes,
+    update: async (api, id, fields) =>
+      (await api.volume.call('PUT /volumes/:id', { id, body: { volume: fields } })).volume,
+  });
   changing(
     verb(volume, 'extend <volume>', 'make a volume larger, also an attached one').requiredOption(
       '--size <GiB>',

@@ -1,17 +1,14 @@
 /** The external network `public` of a dev cluster that runs as root. */
+
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { neutron } from '../../proto/client/network.ts';
 import { connect } from '../client.ts';
 import { openPublicBridge, type PublicBridge, writeJson } from './public-bridge.ts';
 import type { Rehearsal, RehearsalHost } from './rehearsal.ts';
 
 const name = 'public';
-
-interface Network {
-  readonly id: string;
-  readonly subnets: readonly string[];
-}
 
 /** Undefined, with the reason said, where there can be no bridge. */
 export const tryPublicBridge = (
@@ -55,14 +52,14 @@ export const connectHost = (host: RehearsalHost, bridge: PublicBridge): void => 
 export const createPublicNetwork = async (rehearsal: Rehearsal, { prefix }: PublicBridge): Promise<void> => {
   const client = await connect({ data: rehearsal.directory });
   const segment = { 'provider:network_type': 'flat', 'provider:physical_network': name };
-  const { networks } = await client.json<{ networks: Network[] }>('network', 'GET', '/v2.0/networks', {
-    query: segment,
-  });
-  const json = { network: { name, 'router:external': true, is_default: true, ...segment } };
-  const network =
-    networks[0] ??
-    (await client.json<{ network: Network }>('network', 'POST', '/v2.0/networks', { json })).network;
+  const [known] = await neutron.network.query(client, segment);
+  const fields = { name, 'router:external': true, is_default: true, ...segment };
+  const network = known ?? (await neutron.network.create(client, fields));
   if (network.subnets.length > 0) return;
-  const subnet = { name: `${name}-subnet`, network_id: network.id, ip_version: 4, cidr: `${prefix}.0/24` };
-  await client.json('network', 'POST', '/v2.0/subnets', { json: { subnet } });
+  await neutron.subnet.create(client, {
+    name: `${name}-subnet`,
+    network_id: network.id,
+    ip_version: 4,
+    cidr: `${prefix}.0/24`,
+  });
 };

@@ -4,7 +4,6 @@
  */
 import { existsSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { identityRoutes } from '../../proto/rest/identity.ts';
 import { connect } from '../client.ts';
 import type { Rehearsal } from './rehearsal.ts';
 
@@ -14,9 +13,9 @@ export const writeS3File = async (rehearsal: Rehearsal): Promise<void> => {
   const [first] = rehearsal.hosts;
   if (!first || existsSync(file)) return;
   const client = await connect({ data: rehearsal.directory });
-  const { credential } = await client.call(identityRoutes.ec2.create, {
-    params: { userId: client.userId },
-    json: { tenant_id: client.projectId },
+  const { credential } = await client.identity.call('POST /users/:userId/credentials/OS-EC2', {
+    userId: client.userId,
+    body: { tenant_id: client.projectId },
   });
   const lines = [
     `AWS_ACCESS_KEY_ID=${credential.access}`,

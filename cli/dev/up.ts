@@ -3,7 +3,6 @@ import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
-import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import { connect } from '../client.ts';
 import { hostArguments, runAgentCommand, startAgent } from './agent-process.ts';
 import { writeCloudsFile } from './clouds-file.ts';
@@ -34,8 +33,8 @@ const onEachCore = async (
 const joinCluster = async (rehearsal: Rehearsal, hosts: readonly RehearsalHost[]): Promise<void> => {
   const { invite } = await patiently(async () => {
     const client = await connect({ data: rehearsal.directory });
-    return client.call(clusterRoutes.createInvite, {
-      json: { expiresInSeconds: inviteSeconds, uses: hosts.length },
+    return client.cluster.call('POST /invites', {
+      body: { expiresInSeconds: inviteSeconds, uses: hosts.length },
     });
   });
   await onEachCore(hosts, (host) =>

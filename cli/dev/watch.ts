@@ -7,7 +7,6 @@ import { ShoalError } from '../../proto/error.ts';
 import { findingsIn } from '../../proto/finding.ts';
 import type { Host } from '../../proto/rest/cluster/host.ts';
 import type { Health } from '../../proto/rest/cluster/upkeep.ts';
-import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import { type Client, connect } from '../client.ts';
 import { pidOf } from './agent-process.ts';
 import type { Rehearsal } from './rehearsal.ts';
@@ -67,7 +66,7 @@ const hostIdOf = (dataDir: string): string | null => {
 };
 
 export const statusOf = async (rehearsal: Rehearsal): Promise<HostStatus[]> => {
-  const seen = await ask(rehearsal, (client) => client.call(clusterRoutes.listHosts));
+  const seen = await ask(rehearsal, (client) => client.cluster.call('GET /hosts'));
   const byId = new Map<string, Host>(seen?.hosts.map((host) => [host.hostId, host]));
   return rehearsal.hosts.map((host) => {
     const hostId = hostIdOf(host.dataDir);
@@ -86,7 +85,7 @@ export const statusOf = async (rehearsal: Rehearsal): Promise<HostStatus[]> => {
 };
 
 export const healthOf = async (rehearsal: Rehearsal): Promise<Health | undefined> =>
-  (await ask(rehearsal, (client) => client.call(clusterRoutes.showHealth)))?.health;
+  (await ask(rehearsal, (client) => client.cluster.call('GET /health')))?.health;
 
 /** Resolves when every host is alive, in the layout, and everything is fully replicated; says what is missing when that takes long. */
 export const waitUntilHealthy = async (rehearsal: Rehearsal, say: (line: string) => void): Promise<void> => {
@@ -95,8 +94,8 @@ export const waitUntilHealthy = async (rehearsal: Rehearsal, say: (line: string)
   let said = '';
   for (;;) {
     const found = await ask(rehearsal, async (client) => ({
-      ...(await client.call(clusterRoutes.showHealth)),
-      ...(await client.call(clusterRoutes.showLayout)),
+      ...(await client.cluster.call('GET /health')),
+      ...(await client.cluster.call('GET /layout')),
     }));
     const pending = found && findingsIn(found.health).find(({ code }) => code !== 'FAILOVER_NO_ROOM')?.text;
     if (found && !pending && found.health.hosts.alive >= wanted && found.layout.members.length >= wanted)

@@ -1,6 +1,6 @@
 /** Images, for the commands that name one. All calls go through the client library. */
 import type { Client } from '../client.ts';
-import type { Image, ImageClient } from '../library/api.d.ts';
+import type { Image, ImageClient, ImageQuery } from '../library/api.d.ts';
 import { openImageClient } from '../library/image.ts';
 import { bytes } from '../output.ts';
 import { idColumn, type Kind, nameColumn, statusColumn } from '../resource/kind.ts';
@@ -18,7 +18,7 @@ export const images: Kind<Image> = {
     { title: 'FORMAT', value: (row) => row.disk_format },
     { title: 'SIZE', value: (row) => row.size && bytes(row.size), right: true },
   ],
-  list: async (api, query) => (await libraryOf(api)).list(query),
+  list: async (api, query) => (await libraryOf(api)).list(query as ImageQuery),
   show: async (api, id) => (await libraryOf(api)).get(id),
   remove: async (api, { id }) => (await libraryOf(api)).delete(id),
 };

@@ -1,7 +1,9 @@
 /** The image and the flavor for `shoal launch`. */
+
 import { basename } from 'node:path';
+import { needsOf, type Report, smallestFlavor } from '../../proto/client/launch.ts';
 import { hasCode, ShoalError } from '../../proto/error.ts';
-import { GiB } from '../../proto/units.ts';
+import type { Flavor } from '../../proto/rest/compute/flavor.ts';
 import type { Client } from '../client.ts';
 import { createImage, isFile, uploadImage } from '../image/create.ts';
 import { formatsOfFile } from '../image/format.ts';
@@ -9,8 +11,7 @@ import { images } from '../image/images.ts';
 import type { Image } from '../library/api.d.ts';
 import { hashOfFile } from '../library/upload.ts';
 import { find } from '../resource/kind.ts';
-import type { Report } from '../resource/report.ts';
-import { type FlavorRow, flavors } from '../server/flavors.ts';
+import { flavors } from '../server/flavors.ts';
 
 /** `web`, or else the first free one of `web-2`, `web-3` and so on. */
 export const unusedName = (base: string, rows: readonly { readonly name: string | null }[]): string => {
@@ -59,25 +60,10 @@ export const ensureImage = async (api: Client, report: Report, imageOrFile: stri
   return image;
 };
 
-/** Distributions' cloud images do not boot with less. */
-const ramMiBMin = 512;
-/** For an installer, and for a packed image, whose size is known only after its first use. */
-const unknownDiskGiB = 10;
-
-/** The smallest that fits. One with extra specs may need special hosts, so it comes last. */
-export const chooseFlavor = async (api: Client, image: Image): Promise<FlavorRow> => {
-  const isSizeKnown = image.virtual_size !== null && image.disk_format !== 'iso';
-  const disk = Math.max(
-    image.min_disk,
-    1,
-    isSizeKnown ? Math.ceil((image.virtual_size ?? 0) / GiB) : unknownDiskGiB,
-  );
-  const ram = Math.max(image.min_ram, ramMiBMin);
-  const specsOf = (flavor: FlavorRow): number => Object.keys(flavor.extra_specs ?? {}).length;
-  const [smallest] = (await flavors.list(api))
-    .filter((flavor) => flavor.disk >= disk && flavor.ram >= ram)
-    .sort((a, b) => specsOf(a) - specsOf(b) || a.ram - b.ram || a.vcpus - b.vcpus || a.disk - b.disk);
+export const chooseFlavor = async (api: Client, image: Image): Promise<Flavor> => {
+  const smallest = smallestFlavor(await flavors.list(api), image);
   if (smallest) return smallest;
+  const { ram, disk } = needsOf(image);
   throw new ShoalError(
     'NOT_FOUND',
     `Cannot find a flavor with ${ram} MiB of memory and ${disk} GiB of disk. Give one with --flavor`,

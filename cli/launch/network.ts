@@ -1,11 +1,12 @@
 /** The network for `shoal launch`: one on which the user can reach the new server. */
+
+import { ensureDefaultNetwork, type Report } from '../../proto/client/launch.ts';
+import { defaultExternalNetwork, gatewayOf } from '../../proto/client/network.ts';
 import { ShoalError } from '../../proto/error.ts';
+import type { Network } from '../../proto/rest/network/answers.ts';
 import type { Client } from '../client.ts';
-import { defaultExternalNetwork, type Network, networks } from '../network/networks.ts';
-import { attachNetwork, gatewayOf, routers } from '../network/routers.ts';
+import { networks } from '../network/networks.ts';
 import { find } from '../resource/kind.ts';
-import type { Report } from '../resource/report.ts';
-import { callNetwork } from '../resource/service.ts';
 
 export interface Placement {
   readonly network: Network;
@@ -28,34 +29,6 @@ export const namedNetwork = async (api: Client, wanted: string): Promise<Placeme
   );
 };
 
-/** The project's auto-allocated network. The API gives it a router only if an external network is the default. */
-const ensureDefaultNetwork = async (
-  api: Client,
-  report: Report,
-  known: readonly Network[],
-): Promise<Placement> => {
-  const routerIds = (await routers.list(api)).map(({ id }) => id);
-  const path = `/auto-allocated-topology/${api.projectId}`;
-  const { id } = (await callNetwork<{ auto_allocated_topology: Network }>(api, 'GET', path))
-    .auto_allocated_topology;
-  const network = await networks.show(api, id);
-  if (!known.some((each) => each.id === id)) report({ kind: networks.noun, name: network.name, id });
-  const external = (await gatewayOf(api, id)) ? undefined : await defaultExternalNetwork(api);
-  if (external) {
-    const fields = { external_gateway_info: { network_id: external.id } };
-    const attached = (await routers.list(api)).find((router) =>
-      router.networks?.some((each) => each.id === id),
-    );
-    const router = await (attached
-      ? routers.update(api, attached.id, fields)
-      : routers.create(api, { name: 'shoal-router', ...fields }));
-    await attachNetwork(api, router.id, network);
-  }
-  for (const router of await routers.list(api))
-    if (!routerIds.includes(router.id)) report({ kind: routers.noun, name: router.name, id: router.id });
-  return { network, isRouted: (await gatewayOf(api, id)) !== undefined };
-};
-
 export const ensureNetwork = async (api: Client, report: Report): Promise<Placement> => {
   const known = await networks.list(api);
   const usable = known.filter((network) => network.subnets.length > 0);
@@ -65,5 +38,7 @@ export const ensureNetwork = async (api: Client, report: Report): Promise<Placem
   const [network] = usable.some((each) => each['router:external'])
     ? []
     : [...usable.filter(({ shared }) => shared), ...own];
-  return network ? { network, isRouted: false } : ensureDefaultNetwork(api, report, known);
+  if (network) return { network, isRouted: false };
+  const made = await ensureDefaultNetwork(api, report);
+  return { network: made, isRouted: (await gatewayOf(api, made.id)) !== undefined };
 };

@@ -1,18 +1,19 @@
 /** The server for `shoal launch`, and the way into it. */
+
 import { accessSync } from 'node:fs';
+import { addFloatingIp, addressesOf, type Report, sshGroupName } from '../../proto/client/launch.ts';
+import { portOfServer } from '../../proto/client/network.ts';
 import { ShoalError } from '../../proto/error.ts';
+import type { Server } from '../../proto/rest/compute/server-answer.ts';
 import type { Client } from '../client.ts';
 import { findByNameOrId } from '../command/find.ts';
-import { portOfServer } from '../network/floating-ips.ts';
 import { networks } from '../network/networks.ts';
 import { say } from '../output.ts';
 import { find, findId } from '../resource/kind.ts';
-import type { Report } from '../resource/report.ts';
-import { createServer, sshGroup } from '../server/create.ts';
+import { createServer } from '../server/create.ts';
 import { flavors } from '../server/flavors.ts';
-import { addFloatingIp } from '../server/floating-ip.ts';
 import { keyPairs } from '../server/key-pairs.ts';
-import { addressesOf, type ServerRow, servers, sshForwardOf, waitForStart } from '../server/servers.ts';
+import { servers, sshForwardOf, waitForStart } from '../server/servers.ts';
 import type { SshOptions } from '../server/ssh.ts';
 import { chooseFlavor, ensureImage, unusedName } from './image.ts';
 import { ensureNetwork, isProviderNetwork, namedNetwork } from './network.ts';
@@ -25,14 +26,14 @@ export interface LaunchOptions extends SshOptions {
   readonly userData?: string;
 }
 
-const hasWayIn = async (api: Client, server: ServerRow): Promise<boolean> =>
+const hasWayIn = async (api: Client, server: Server): Promise<boolean> =>
   addressesOf(server, 'floating').length > 0 || (await sshForwardOf(api, server.id)) !== null;
 
 /** A launch that was interrupted during the boot has left a server in the SSH group, but without its floating IP. */
-const finish = async (api: Client, report: Report, { id }: ServerRow): Promise<ServerRow> => {
+const finish = async (api: Client, report: Report, { id }: Server): Promise<Server> => {
   const server = await waitForStart(api, id);
   const isForSsh =
-    server.status === 'ACTIVE' && server.security_groups?.some(({ name }) => name === sshGroup.name);
+    server.status === 'ACTIVE' && server.security_groups?.some(({ name }) => name === sshGroupName);
   if (!isForSsh || (await hasWayIn(api, server)) || !(await portOfServer(api, id)).externalId) return server;
   await addFloatingIp(api, report, id);
   return servers.show(api, id);
@@ -44,7 +45,7 @@ export const launch = async (
   report: Report,
   imageOrFile: string,
   options: LaunchOptions,
-): Promise<ServerRow> => {
+): Promise<Server> => {
   const { keyName, userData, identity } = options;
   const publicKey = keyName === undefined && identity !== undefined ? `${identity}.pub` : undefined;
   for (const file of [userData, publicKey]) if (file !== undefined) accessSync(file);
@@ -74,7 +75,7 @@ export const launch = async (
 };
 
 /** Whether ssh must use the fixed IP. Throws if there is no way in. */
-export const needsFixedIp = async (api: Client, server: ServerRow): Promise<boolean> => {
+export const needsFixedIp = async (api: Client, server: Server): Promise<boolean> => {
   if (server.status !== 'ACTIVE' || (await hasWayIn(api, server))) return false;
   if (
     (await networks.list(api)).some(

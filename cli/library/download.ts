@@ -4,7 +4,7 @@ import { createReadStream } from 'node:fs';
 import { rename, rm, stat, writeFile } from 'node:fs/promises';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { Image, TransferOptions } from './api.d.ts';
-import { checkHash, imagePath, retries, type Session } from './session.ts';
+import { checkHash, retries, type Session } from './session.ts';
 
 /** `hash` has seen the bytes before `start`. */
 export async function* readImage(
@@ -21,10 +21,9 @@ export async function* readImage(
   for (let bytes = start; bytes < totalBytes; )
     try {
       const headers = bytes > 0 ? { range: `bytes=${bytes}-` } : {};
-      const { body } = await session.send('GET', `${imagePath(id)}/file`, () => ({
-        headers,
-        ...(signal && { signal }),
-      }));
+      const { body } = await session.run((glance) =>
+        glance.send('GET /images/:image/file', { image: id, headers, signal }),
+      );
       for await (const piece of body ?? []) {
         hash.update(piece);
         bytes += piece.length;

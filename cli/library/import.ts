@@ -2,14 +2,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ErrorCode, ShoalError } from '../../proto/error.ts';
 import type { Image, ImportOptions } from './api.d.ts';
-import { imagePath, retries, type Session } from './session.ts';
+import { retries, type Session } from './session.ts';
 
 const pollMs = 250;
-
-interface Task {
-  readonly message: string;
-  readonly result: { readonly error?: ErrorCode } | null;
-}
 
 export const startImport = async (
   session: Session,
@@ -17,8 +12,8 @@ export const startImport = async (
   method: { readonly name: string; readonly uri?: string },
   { sha512, store }: ImportOptions,
 ): Promise<void> => {
-  const json = { method: { ...method, os_hash_value: sha512 }, ...(store && { stores: [store] }) };
-  await session.send('POST', `${imagePath(id)}/import`, () => ({ json }));
+  const body = { method: { ...method, os_hash_value: sha512 }, ...(store && { stores: [store] }) };
+  await session.run((glance) => glance.call('POST /images/:image/import', { image: id, body }));
 };
 
 /** Throws the task's error if it failed. */
@@ -31,6 +26,9 @@ export const awaitImport = async (session: Session, id: string, options: ImportO
     if (image) retry.progressed();
     await sleep(pollMs, undefined, { signal: options.signal });
   }
-  const task = (await session.json<{ tasks: Task[] }>('GET', `${imagePath(id)}/tasks`)).tasks.at(-1);
-  throw new ShoalError(task?.result?.error ?? 'CONFLICT', `Cannot import image ${id}: ${task?.message}`);
+  const task = (await session.run((glance) => glance.list('GET /images/:image/tasks', { image: id }))).at(-1);
+  throw new ShoalError(
+    (task?.result?.error ?? 'CONFLICT') as ErrorCode,
+    `Cannot import image ${id}: ${task?.message}`,
+  );
 };

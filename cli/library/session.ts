@@ -1,33 +1,35 @@
 /** Requests to the Image API that outlast a token, and a connection. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Service } from '../../proto/client/port.ts';
 import { hasCode, ShoalError } from '../../proto/error.ts';
-import type { Method } from '../../proto/rest/route.ts';
+import type { Image as ImageAnswer } from '../../proto/rest/image-answers.ts';
 import { secondMs } from '../../proto/units.ts';
-import type { CallOptions, Client } from '../client.ts';
 import type { Image, TransferOptions } from './api.d.ts';
 
-export type LogIn = () => Promise<Pick<Client, 'fetch'>>;
+export type LogIn = () => Promise<{ readonly image: Service<'image'> }>;
 
 export interface Session {
-  /** `options` is called for each attempt, because a body can be sent only once. */
-  send(method: Method, path: string, options?: () => CallOptions): Promise<Response>;
-  json<T>(method: Method, path: string, options?: CallOptions): Promise<T>;
+  /** `request` runs again after a new login, because a body can be sent only once. */
+  run<T>(request: (glance: Service<'image'>) => Promise<T>): Promise<T>;
   image(id: string): Promise<Image>;
 }
 
-export const imagePath = (id: string): string => `/v2/images/${encodeURIComponent(id)}`;
+/** The public type knows the values of `status` and the formats. The cast fails if a field of it is missing. */
+export const asImage = (answer: ImageAnswer): Image => answer as Image;
 
 export const openSession = async (logIn: LogIn): Promise<Session> => {
   let client = await logIn();
-  const send: Session['send'] = (method, path, options) =>
-    client.fetch('image', method, path, options?.()).catch(async (thrown) => {
+  const run: Session['run'] = (request) =>
+    request(client.image).catch(async (thrown) => {
       if (!hasCode(thrown, 'NOT_AUTHENTICATED')) throw thrown;
       client = await logIn();
-      return client.fetch('image', method, path, options?.());
+      return request(client.image);
     });
-  const json: Session['json'] = async (method, path, options = {}) =>
-    (await send(method, path, () => options)).json();
-  return { send, json, image: (id) => json('GET', imagePath(id)) };
+  return {
+    run,
+    image: (image) => run((glance) => glance.call('GET /images/:image', { image })).then(asImage),
+  };
 };
 
 const retrySecondsDefault = 120;

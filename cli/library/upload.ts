@@ -6,7 +6,7 @@ import { hasCode, ShoalError } from '../../proto/error.ts';
 import { MiB } from '../../proto/units.ts';
 import type { Image, UploadOptions } from './api.d.ts';
 import { awaitImport, startImport } from './import.ts';
-import { checkHash, imagePath, retries, type Session } from './session.ts';
+import { checkHash, retries, type Session } from './session.ts';
 
 const partBytesDefault = 64 * MiB;
 const partsMax = 1000;
@@ -35,11 +35,10 @@ const putWhole = (
   body: () => AsyncIterable<Uint8Array>,
   { store, signal }: UploadOptions,
 ) =>
-  session.send('PUT', `${imagePath(id)}/file`, () => ({
-    body: body(),
-    headers: { ...octets, ...(store && { 'x-image-meta-store': store }) },
-    ...(signal && { signal }),
-  }));
+  session.run((glance) => {
+    const headers = { ...octets, ...(store && { 'x-image-meta-store': store }) };
+    return glance.call('PUT /images/:image/file', { image: id, bytes: body(), headers, signal });
+  });
 
 export const uploadStream = async (
   session: Session,
@@ -67,7 +66,7 @@ export const hashOfFile = async (path: string, signal?: AbortSignal): Promise<st
 
 /** Not during a rolling upgrade from a release without import. */
 const canStage = async (session: Session): Promise<boolean> => {
-  const info = await session.json<{ 'import-methods': { value: string[] } }>('GET', '/v2/info/import');
+  const info = await session.run((glance) => glance.call('GET /info/import'));
   return info['import-methods'].value.includes('glance-direct');
 };
 
@@ -110,16 +109,16 @@ export const uploadFile = async (
     if (start === totalBytes)
       return startImport(session, id, { name: 'glance-direct' }, { ...options, sha512 });
     const end = Math.min(start + partBytes, totalBytes);
-    const range = {
+    const headers = {
+      ...octets,
       'content-range': `bytes ${start}-${end - 1}/${totalBytes}`,
       'content-length': `${end - start}`,
     };
-    const part = () => ({
-      body: read(start, end),
-      headers: { ...octets, ...range },
-      ...(signal && { signal }),
-    });
-    return session.send('PUT', `${imagePath(id)}/stage`, part).catch(busyOnConflict);
+    return session
+      .run((glance) =>
+        glance.call('PUT /images/:image/stage', { image: id, bytes: read(start, end), headers, signal }),
+      )
+      .catch(busyOnConflict);
   };
 
   const retry = retries(options);

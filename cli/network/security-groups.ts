@@ -1,25 +1,9 @@
 /** Security groups and their rules. */
+
+import { neutron } from '../../proto/client/network.ts';
+import type { Rule, SecurityGroup } from '../../proto/rest/network/answers.ts';
 import type { Column } from '../output.ts';
 import { idColumn, type Kind, nameColumn } from '../resource/kind.ts';
-import { neutronCollection, type Owned } from './neutron.ts';
-
-export interface Rule extends Owned {
-  readonly direction: 'ingress' | 'egress';
-  readonly ethertype: string;
-  readonly protocol: string | null;
-  readonly port_range_min: number | null;
-  readonly port_range_max: number | null;
-  readonly remote_ip_prefix: string | null;
-  readonly remote_group_id: string | null;
-}
-
-export interface SecurityGroup extends Owned {
-  readonly name: string;
-  readonly description: string;
-  readonly security_group_rules: readonly Rule[];
-}
-
-export const rules = neutronCollection<Rule>('security_group_rule');
 
 /** For ICMP, the two numbers are a type and a code. */
 const portsOf = ({ protocol, port_range_min: min, port_range_max: max }: Rule): string => {
@@ -42,7 +26,7 @@ export const ruleColumns = (groups: readonly SecurityGroup[]): Column<Rule>[] =>
 ];
 
 export const securityGroups = {
-  ...neutronCollection<SecurityGroup>('security_group'),
+  ...neutron.security_group,
   noun: 'security group',
   columns: [
     idColumn,

@@ -1,51 +1,38 @@
 /** The project's containers and objects, through the Swift API. */
+
 import { randomUUID } from 'node:crypto';
 import { createReadStream, createWriteStream } from 'node:fs';
 import { rename, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { hasCode, ShoalError } from '../../proto/error.ts';
+import type { StoredObject } from '../../proto/rest/object.ts';
 import type { Client } from '../client.ts';
-
-export interface ObjectRow {
-  readonly name: string;
-  readonly bytes: number;
-  readonly hash: string;
-  readonly last_modified: string;
-  readonly content_type: string;
-}
 
 /** Called with the size of each piece that has been transferred. */
 export type Counter = (bytes: number) => void;
 
-/** Swift's largest page. */
-const pageRows = 10_000;
+export const accountOf = (api: Client) => ({ account: `AUTH_${api.projectId}` });
 
-/** URL parsers resolve `.` and `..` between slashes, so such a name is sent with its slashes escaped. */
-export const objectPath = (api: Client, container?: string, name?: string): string => {
-  const account = `/v1/AUTH_${api.projectId}`;
-  if (container === undefined) return account;
+export const containerAt = (api: Client, container: string) => {
   if (/^\.{0,2}$|\//.test(container))
     throw new ShoalError('BAD_REQUEST', `Cannot use "${container}" as the name of a container`);
-  if (name === '') throw new ShoalError('BAD_REQUEST', 'The name of an object cannot be empty');
-  const parts = [container, ...(name?.split('/') ?? [])].map(encodeURIComponent);
-  return `${account}/${parts.join(parts.some((part) => /^\.\.?$/.test(part)) ? '%2F' : '/')}`;
+  return { ...accountOf(api), container };
 };
 
-/** The objects of a container, or without one the containers. */
-export const listAll = async <Row extends { readonly name: string } = ObjectRow>(
-  api: Client,
-  container: string | undefined,
-  prefix?: string,
-): Promise<Row[]> => {
-  const rows: Row[] = [];
-  for (;;) {
-    const query = { format: 'json', limit: String(pageRows), prefix, marker: rows.at(-1)?.name };
-    const page = await api.json<Row[]>('object', 'GET', objectPath(api, container), { query });
-    rows.push(...page);
-    if (page.length < pageRows) return rows;
-  }
+export const objectAt = (api: Client, container: string, name: string) => {
+  const at = containerAt(api, container);
+  if (name === '') throw new ShoalError('BAD_REQUEST', 'The name of an object cannot be empty');
+  return { ...at, '*': name };
 };
+
+export const listObjects = async (api: Client, container: string, prefix?: string): Promise<StoredObject[]> =>
+  (
+    await api.object.list('GET /:account/:container', { ...containerAt(api, container), query: { prefix } })
+  ).filter((entry) => 'name' in entry);
+
+export const getObject = (api: Client, container: string, name: string): Promise<Response> =>
+  api.object.send('GET /:account/:container/*', objectAt(api, container, name));
 
 async function* counted(
   source: AsyncIterable<Uint8Array> | Uint8Array[],
@@ -58,20 +45,25 @@ async function* counted(
 }
 
 export const ensureContainer = async (api: Client, container: string): Promise<void> => {
-  const path = objectPath(api, container);
-  await api.fetch('object', 'HEAD', path).catch((thrown: unknown) => {
+  const at = containerAt(api, container);
+  await api.object.call('HEAD /:account/:container', at).catch((thrown: unknown) => {
     if (!hasCode(thrown, 'NOT_FOUND')) throw thrown;
-    return api.fetch('object', 'PUT', path);
+    return api.object.call('PUT /:account/:container', at);
   });
 };
 
-export const putFile = async (api: Client, path: string, file: string, count: Counter): Promise<void> => {
+export const putFile = async (
+  api: Client,
+  at: ReturnType<typeof objectAt>,
+  file: string,
+  count: Counter,
+): Promise<void> => {
   const headers = { 'content-length': String((await stat(file)).size) };
-  const answer = await api.fetch('object', 'PUT', path, {
-    body: counted(createReadStream(file), count),
+  await api.object.call('PUT /:account/:container/*', {
+    ...at,
+    bytes: counted(createReadStream(file), count),
     headers,
   });
-  await answer.arrayBuffer();
 };
 
 /** The file appears whole or not at all. A link at its place is replaced, not followed. */

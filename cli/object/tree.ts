@@ -1,18 +1,20 @@
 /** Copies a folder to a container and back. What is the same on both sides is skipped, so a second run resumes the first. */
+
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { lstat, mkdir, readdir } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { hasCode, ShoalError } from '../../proto/error.ts';
+import type { StoredObject } from '../../proto/rest/object.ts';
 import type { Client } from '../client.ts';
 import { say } from '../output.ts';
 import { progressLine } from '../progress.ts';
 import {
   type Counter,
   ensureContainer,
-  listAll,
-  type ObjectRow,
-  objectPath,
+  getObject,
+  listObjects,
+  objectAt,
   putFile,
   saveBody,
 } from './store.ts';
@@ -68,7 +70,7 @@ const forEach = async <Item extends { readonly name: string; readonly bytes: num
   return summary;
 };
 
-const isSame = async (file: string, object: ObjectRow | undefined): Promise<boolean> => {
+const isSame = async (file: string, object: StoredObject | undefined): Promise<boolean> => {
   const found = object && (await lstat(file).catch(() => undefined));
   if (!found?.isFile() || found.size !== object?.bytes) return false;
   const hash = createHash('md5');
@@ -93,10 +95,10 @@ export const putTree = async (
     else if (!entry.isDirectory()) say(`Left out ${JSON.stringify(file)}: it is a link or a special file`);
   }
   await ensureContainer(api, container);
-  const stored = new Map((await listAll(api, container, folderOf(prefix))).map((row) => [row.name, row]));
+  const stored = new Map((await listObjects(api, container, folderOf(prefix))).map((row) => [row.name, row]));
   return forEach(folder, files, async ({ file, name }, count) => {
     if (await isSame(file, stored.get(name))) return false;
-    await putFile(api, objectPath(api, container, name), file, count);
+    await putFile(api, objectAt(api, container, name), file, count);
     return true;
   });
 };
@@ -118,8 +120,8 @@ const placeOf = async (folder: string, name: string): Promise<string> => {
   return join(folder, name);
 };
 
-const listTree = async (api: Client, container: string, prefix: string): Promise<ObjectRow[]> => {
-  const objects = await listAll(api, container, folderOf(prefix));
+const listTree = async (api: Client, container: string, prefix: string): Promise<StoredObject[]> => {
+  const objects = await listObjects(api, container, folderOf(prefix));
   if (objects.length > 0 || prefix === '') return objects;
   throw new ShoalError('NOT_FOUND', `Container "${container}" has no objects under "${folderOf(prefix)}"`);
 };
@@ -140,14 +142,14 @@ export const getTree = async (
     if (!isMarker && /(^|\/)$/.test(name)) throw new ShoalError('BAD_REQUEST', 'its name ends with a slash');
     const file = await placeOf(folder, isMarker ? folderOf(name) : name);
     if (isMarker || (await isSame(file, object))) return false;
-    await saveBody(await api.fetch('object', 'GET', objectPath(api, container, object.name)), file, count);
+    await saveBody(await getObject(api, container, object.name), file, count);
     return true;
   });
 };
 
 export const deleteTree = async (api: Client, container: string, prefix: string): Promise<Summary> =>
   forEach(container, await listTree(api, container, prefix), async ({ name, bytes }, count) => {
-    await api.fetch('object', 'DELETE', objectPath(api, container, name));
+    await api.object.call('DELETE /:account/:container/*', objectAt(api, container, name));
     count(bytes);
     return true;
   });

@@ -1,9 +1,9 @@
 /** A kind of resource, as the commands see it: how to list, find, print, delete and wait for one. */
+import type { Query } from '../../proto/client/port.ts';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { Client } from '../client.ts';
 import { findByNameOrId } from '../command/find.ts';
 import type { Column } from '../output.ts';
-import type { Query } from './service.ts';
 
 export interface Resource {
   readonly id: string;

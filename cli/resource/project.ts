@@ -2,14 +2,12 @@
 import { hasCode } from '../../proto/error.ts';
 import type { Client } from '../client.ts';
 import { findByNameOrId } from '../command/find.ts';
-import { callIdentity } from './service.ts';
 
 /** Only admins may list all projects. Others name one of their own, or give any project's id. */
 export const findProjectId = async (api: Client, wanted: string): Promise<string> => {
-  const list = (path: string) => callIdentity<{ projects: { id: string; name: string }[] }>(api, 'GET', path);
-  const all = await list('/projects').catch((thrown: unknown) => {
+  const all = await api.identity.list('GET /projects').catch((thrown: unknown) => {
     if (!hasCode(thrown, 'FORBIDDEN')) throw thrown;
   });
   if (!all && /^[\da-f]{32}$/.test(wanted)) return wanted;
-  return findByNameOrId('project', (all ?? (await list('/auth/projects'))).projects, wanted).id;
+  return findByNameOrId('project', all ?? (await api.identity.list('GET /auth/projects')), wanted).id;
 };

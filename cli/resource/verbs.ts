@@ -1,13 +1,13 @@
 /** The verbs that all kinds of resource share, and the frame of every verb that changes one. */
+
 import type { Command } from 'commander';
+import type { Query } from '../../proto/client/port.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { Client } from '../client.ts';
 import { online, settingsOf } from '../command/options.ts';
 import { type Wait, waitOption, waitUntil } from '../command/wait.ts';
 import { printList, printOne } from '../output.ts';
-import type { Collection } from './collection.ts';
 import { find, type Kind, nameOf, type Resource, unlessMissing } from './kind.ts';
-import type { Query } from './service.ts';
 
 export const verb = (noun: Command, usage: string, description: string): Command =>
   online(noun.command(usage).description(description));
@@ -110,7 +110,13 @@ export const addCommonVerbs = <Row extends Resource>(
 /** Adds `set`, for a kind whose only everyday changes are its name and description. */
 export const addRename = <Row extends Resource>(
   noun: Command,
-  kind: Kind<Row> & Pick<Collection<Row>, 'update'>,
+  kind: Kind<Row> & {
+    update(
+      api: Client,
+      id: string,
+      fields: { name: string | undefined; description: string | undefined },
+    ): Promise<Row>;
+  },
 ): void =>
   void changing(
     verb(noun, `set <${noun.name()}>`, `change a ${kind.noun}'s name or description`)

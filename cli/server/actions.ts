@@ -19,10 +19,12 @@ interface Options {
   readonly cold?: true;
 }
 
+type Action = Readonly<Record<string, unknown>>;
+
 interface Verb {
   readonly description: string;
   addOptions?(command: Command): void;
-  body(options: Options, api: Client): object | Promise<object>;
+  body(options: Options, api: Client): Action | Promise<Action>;
 }
 
 const plain = (action: string, description: string): Verb => ({

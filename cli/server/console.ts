@@ -38,15 +38,10 @@ const forwardInput = (socket: WebSocket): void => {
 
 /** Resolves when the user leaves, the server stops or another session takes over. */
 export const runConsole = async (api: Client, serverId: string): Promise<void> => {
-  const { remote_console } = await api.json<{ remote_console: { url: string } }>(
-    'compute',
-    'POST',
-    `/v2.1/servers/${serverId}/remote-consoles`,
-    {
-      headers: { 'OpenStack-API-Version': 'compute 2.6' },
-      json: { remote_console: { protocol: 'serial', type: 'serial' } },
-    },
-  );
+  const body = { remote_console: { protocol: 'serial', type: 'serial' } };
+  const { remote_console } = await api.compute
+    .at('2.6')
+    .call('POST /servers/:serverId/remote-consoles', { serverId, body });
   const { WebSocket } = await import('ws');
   const socket = new WebSocket(
     remote_console.url,

@@ -1,17 +1,16 @@
 /** `shoal server convert`. */
+
 import { ShoalError } from '../../proto/error.ts';
-import { computeRoutes } from '../../proto/rest/compute.ts';
+import type { Server } from '../../proto/rest/compute/server-answer.ts';
 import type { Client } from '../client.ts';
 import { waitUntil } from '../command/wait.ts';
 import { act } from './instance-actions.ts';
-import type { ServerRow } from './servers.ts';
 
 /** Waits until the copy is complete. After a failure the server has its local disks as before. */
-export const convertServer = async (api: Client, { id, name }: ServerRow): Promise<void> => {
-  const params = { serverId: id };
+export const convertServer = async (api: Client, { id, name }: Server): Promise<void> => {
   await waitUntil(true, (await act(api, id, { 'shoal-convertDisks': null })).pending);
   // Agents of earlier releases do not record the failure.
-  const { disks } = await api.call(computeRoutes.showServerDisks, { params });
+  const { disks } = await api.compute.call('GET /servers/:serverId/shoal-disks', { serverId: id });
   if (disks.some(({ storage }) => storage === 'local'))
     throw new ShoalError(
       'INTERNAL',

@@ -1,41 +1,30 @@
 /** Flavors, for the commands that name one. */
-import type { Pairs } from '../command/values.ts';
-import { collection } from '../resource/collection.ts';
+import type { Service } from '../../proto/client/port.ts';
+import type { Flavor } from '../../proto/rest/compute/flavor.ts';
+import { baseCompute, type Client } from '../client.ts';
 import { idColumn, type Kind, nameColumn } from '../resource/kind.ts';
-import { callBaseCompute, callCompute, type Service } from '../resource/service.ts';
 
-export interface FlavorRow {
-  readonly id: string;
-  readonly name: string;
-  readonly vcpus: number;
-  readonly ram: number;
-  readonly disk: number;
-  readonly extra_specs?: Pairs;
-}
+const flavorsIn = (computeOf: (api: Client) => Service<'compute'>): Kind<Flavor> => ({
+  noun: 'flavor',
+  columns: [
+    idColumn,
+    nameColumn,
+    { title: 'VCPUS', value: (row) => row.vcpus, right: true },
+    { title: 'RAM MiB', value: (row) => row.ram, right: true },
+    { title: 'DISK GiB', value: (row) => row.disk, right: true },
+    {
+      title: 'EXTRA SPECS',
+      value: (row) =>
+        Object.entries(row.extra_specs ?? {})
+          .map((spec) => spec.join('='))
+          .join(' '),
+    },
+  ],
+  list: (api) => computeOf(api).list('GET /flavors/detail', { query: { is_public: 'none' } }),
+  show: async (api, flavorId) => (await computeOf(api).call('GET /flavors/:flavorId', { flavorId })).flavor,
+  remove: (api, { id }) => computeOf(api).call('DELETE /flavors/:flavorId', { flavorId: id }),
+});
 
-const flavorsIn = (service: Service) => {
-  const rows = collection<FlavorRow>(service, 'flavor', '/detail');
-  return {
-    ...rows,
-    noun: 'flavor',
-    columns: [
-      idColumn,
-      nameColumn,
-      { title: 'VCPUS', value: (row) => row.vcpus, right: true },
-      { title: 'RAM MiB', value: (row) => row.ram, right: true },
-      { title: 'DISK GiB', value: (row) => row.disk, right: true },
-      {
-        title: 'EXTRA SPECS',
-        value: (row) =>
-          Object.entries(row.extra_specs ?? {})
-            .map((spec) => spec.join('='))
-            .join(' '),
-      },
-    ],
-    list: (api) => rows.list(api, { is_public: 'none' }),
-  } satisfies Kind<FlavorRow>;
-};
-
-export const flavors = flavorsIn(callCompute);
+export const flavors = flavorsIn((api) => api.compute);
 /** Without extra specs, so that `server create` also works through a host of the first release. */
-export const baseFlavors = flavorsIn(callBaseCompute);
+export const baseFlavors = flavorsIn(baseCompute);

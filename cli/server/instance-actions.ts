@@ -1,25 +1,13 @@
 /** A server's history, and how a command follows its own request in it. */
+
 import { ShoalError } from '../../proto/error.ts';
-import type { Method } from '../../proto/rest/route.ts';
+import type { InstanceAction } from '../../proto/rest/compute/history.ts';
 import type { Client } from '../client.ts';
 import { unlessMissing } from '../resource/kind.ts';
-import { callCompute, fetchCompute } from '../resource/service.ts';
 import { servers } from './servers.ts';
 
-export interface InstanceAction {
-  readonly action: string;
-  readonly request_id: string;
-  readonly start_time: string;
-  /** Null if the cluster acted by itself. */
-  readonly user_id: string | null;
-  readonly message: string | null;
-  readonly events?: readonly { readonly result: string | null; readonly details?: string | null }[];
-}
-
-const pathOf = (serverId: string): string => `/servers/${serverId}/os-instance-actions`;
-
 const showAction = async (api: Client, serverId: string, requestId: string): Promise<InstanceAction> =>
-  (await callCompute<{ instanceAction: InstanceAction }>(api, 'GET', `${pathOf(serverId)}/${requestId}`))
+  (await api.compute.call('GET /servers/:serverId/os-instance-actions/:requestId', { serverId, requestId }))
     .instanceAction;
 
 /** The newest first. Those that failed come with their reason. */
@@ -27,11 +15,9 @@ export const historyOf = async (
   api: Client,
   id: string,
 ): Promise<(InstanceAction & { reason?: string })[]> => {
-  const { instanceActions } = await callCompute<{ instanceActions: InstanceAction[] }>(
-    api,
-    'GET',
-    pathOf(id),
-  );
+  const { instanceActions } = await api.compute.call('GET /servers/:serverId/os-instance-actions', {
+    serverId: id,
+  });
   const rows = [];
   for (const row of instanceActions) {
     const reason = row.message && (await showAction(api, id, row.request_id)).events?.[0]?.details;
@@ -71,15 +57,9 @@ export interface Requested {
   pending(): Promise<string | undefined>;
 }
 
-/** Sends a request to a path below the server's. */
-export const requestOn = async (
-  api: Client,
-  id: string,
-  method: Method,
-  path: string,
-  json?: object,
-): Promise<Requested> => {
-  const response = await fetchCompute(api, method, `/servers/${id}${path}`, json);
+/** Follows a request that was sent for this server. */
+export const follow = async (api: Client, id: string, sent: Promise<Response>): Promise<Requested> => {
+  const response = await sent;
   const requestId = response.headers.get('x-openstack-request-id') ?? 'unknown';
   return {
     answer: JSON.parse((await response.text()) || '{}'),
@@ -87,5 +67,5 @@ export const requestOn = async (
   };
 };
 
-export const act = (api: Client, id: string, action: object): Promise<Requested> =>
-  requestOn(api, id, 'POST', '/action', action);
+export const act = (api: Client, id: string, body: Readonly<Record<string, unknown>>): Promise<Requested> =>
+  follow(api, id, api.compute.send('POST /servers/:serverId/action', { serverId: id, body }));

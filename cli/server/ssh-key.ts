@@ -5,12 +5,11 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
+import type { Report } from '../../proto/client/launch.ts';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import { cleanPublicKey } from '../../proto/public-key.ts';
-import { computeRoutes } from '../../proto/rest/compute.ts';
 import { decodeText } from '../../proto/text-file.ts';
-import type { Client } from '../client.ts';
-import type { Report } from '../resource/report.ts';
+import { baseCompute, type Client } from '../client.ts';
 
 const keyName = 'id_ed25519';
 
@@ -73,7 +72,7 @@ export const ensureKeyPair = async (api: Client, report: Report, publicKeyFile?:
   const publicKey = readPublicKey(publicKeyFile ?? `${privateKeyFile()}.pub`).trim();
   const name = pairNameOf(publicKey);
   try {
-    await api.call(computeRoutes.createKeyPair, { json: { keypair: { name, public_key: publicKey } } });
+    await baseCompute(api).call('POST /os-keypairs', { body: { keypair: { name, public_key: publicKey } } });
     report({ kind: 'key pair', name });
   } catch (thrown) {
     if (!hasCode(thrown, 'CONFLICT')) throw thrown;

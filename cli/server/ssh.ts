@@ -1,4 +1,5 @@
 /** `shoal server ssh`: finds the server's address, waits for its SSH server, and runs OpenSSH's client. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
@@ -6,12 +7,14 @@ import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
+import { addressesOf } from '../../proto/client/launch.ts';
 import { ShoalError } from '../../proto/error.ts';
+import type { Server } from '../../proto/rest/compute/server-answer.ts';
 import { KiB, secondMs } from '../../proto/units.ts';
 import type { Client } from '../client.ts';
 import { wholeNumber } from '../command/values.ts';
 import { plainText } from './plain-text.ts';
-import { addressesOf, type ServerRow, sshForwardOf, waitForStart } from './servers.ts';
+import { sshForwardOf, waitForStart } from './servers.ts';
 import { configFolder, ownKeyFor } from './ssh-key.ts';
 
 export interface SshOptions {
@@ -47,7 +50,7 @@ const isThisMachine = (host: string): boolean =>
     .flat()
     .some((own) => own?.address === host.replace(/^\[|\]$/g, ''));
 
-const findTarget = async (api: Client, server: ServerRow, options: SshOptions): Promise<Target> => {
+const findTarget = async (api: Client, server: Server, options: SshOptions): Promise<Target> => {
   const refusal = (reason: string): ShoalError =>
     new ShoalError('CONFLICT', `Cannot connect to server "${server.name}": ${reason}`);
   // A guest keeps running while its agent is down, so UNKNOWN is worth a try.
@@ -125,7 +128,7 @@ const waitForLogin = async (name: string, args: readonly string[], options: SshO
 /** Returns ssh's exit status. */
 export const runSsh = async (
   api: Client,
-  found: ServerRow,
+  found: Server,
   command: readonly string[],
   options: SshOptions,
 ): Promise<number> => {

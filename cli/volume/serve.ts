@@ -1,13 +1,9 @@
 /** `shoal volume serve`: the local agent exports the volume for as long as this command stays connected. */
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
-import { ShoalError } from '../../proto/error.ts';
-import {
-  type ExportEvent,
-  type ExportedVolume,
-  endExport,
-  exportVolume,
-} from '../../proto/rest/volume/export.ts';
+import { Readable } from 'node:stream';
+import { hasCode, ShoalError } from '../../proto/error.ts';
+import type { ExportEvent, ExportedVolume } from '../../proto/rest/volume/export.ts';
 import { connectLocal } from '../operator.ts';
 import { type Format, printOne } from '../output.ts';
 
@@ -23,12 +19,16 @@ export const serveVolume = async (
   format: Format,
 ): Promise<void> => {
   const socketPath = resolve(socket);
+  const leave = new AbortController();
   const agent = await connectLocal(data);
-  const response = await agent.stream(exportVolume, { json: { volume, socketPath } });
+  const { body } = await agent.send('POST /admin/volume-exports', {
+    body: { volume, socketPath },
+    signal: leave.signal,
+  });
   let reason = 'the agent has stopped';
   let isStopping = false;
   try {
-    for await (const line of createInterface({ input: response })) {
+    for await (const line of createInterface({ input: Readable.from(body ?? []) })) {
       const event = JSON.parse(line) as ExportEvent;
       if ('ended' in event) {
         if (isStopping) return;
@@ -39,12 +39,14 @@ export const serveVolume = async (
       for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
         process.once(signal, () => {
           isStopping = true;
-          agent.call(endExport, { params: { volumeId: event.serving.id } }).catch(() => response.destroy());
+          agent
+            .call('DELETE /admin/volume-exports/:volumeId', { volumeId: event.serving.id })
+            .catch(() => leave.abort());
         });
       announce(format, event.serving, socketPath);
     }
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ECONNRESET') throw error;
+    if (!hasCode(error, 'UNREACHABLE')) throw error;
   }
   throw new ShoalError('UNREACHABLE', `Volume "${volume}" is no longer served: ${reason}`);
 };

@@ -86,6 +86,11 @@ export interface Service<A extends Api> {
 
 export type Services = { readonly [A in Api]: Service<A> };
 
+/** With a token for one project. */
+export interface ProjectServices extends Services {
+  readonly projectId: string;
+}
+
 export interface Request extends SendOptions {
   readonly method: string;
   /** Below a host's address, with the query. */

@@ -6,7 +6,7 @@
 
 import { type Static, Type } from 'typebox';
 import { Bool, each, Int, ListOf, One, optional, Str, Strs } from './answer.ts';
-import type { Method, Route } from './route.ts';
+import type { Method } from './route.ts';
 import { route } from './route.ts';
 
 const account = '/v1/:account';
@@ -18,7 +18,7 @@ const objectRoute = <Name extends string, const M extends Method, Path extends s
   method: M,
   path: Path,
   status: number,
-) => route({ api: 'object', name, method, path, policy: 'public', status } satisfies Route);
+) => route({ api: 'object', name, method, path, policy: 'public', status });
 
 /** Lists are JSON with `format=json`, and by default plain text. */
 const Container = Type.Object({ ...each(Str, 'name', 'last_modified'), ...each(Int, 'count', 'bytes') });

@@ -17,7 +17,6 @@ import { startAgent } from '../../agent/compose.ts';
 import { connectAdminSocket } from '../../cli/admin-socket.ts';
 import { errorTable } from '../../proto/error.ts';
 import { adminRoutes } from '../../proto/rest/cluster/admin.ts';
-import { clusterRoutes } from '../../proto/rest/cluster.ts';
 import { run, shoalBin } from '../e2e/cloud.ts';
 import { receiver } from '../object/events/receiver.ts';
 import { recordingRuntime } from '../peer/cluster.ts';
@@ -42,7 +41,7 @@ test.after.always(async () => {
   await rm(root, { recursive: true });
 });
 
-const set = (name, value) => socket.call(clusterRoutes.setSetting, { params: { name }, json: { value } });
+const set = (name, value) => socket.call('PUT /settings/:name', { name, body: { value } });
 const call = (token, method, path, body) =>
   fetch(agent.apiUrl + path, {
     method,
@@ -192,7 +191,7 @@ test.serial(
     await set('lockoutFailures', '1');
     await logIn('wrong');
     t.is((await logIn()).status, 401);
-    await socket.call(adminRoutes.resetAdminPassword, { json: { password: 'ü: "#new' } });
+    await socket.call('POST /admin/password', { body: { password: 'ü: "#new' } });
     t.is(await savedPassword(), 'ü: "#new');
     t.is((await logIn()).status, 201);
     t.is((await call(id, 'GET', '/cluster/v1/hosts')).status, 401);
@@ -203,7 +202,7 @@ test.serial(
 test.serial(
   'admin: a password reset restores a user, project or role that was disabled or deleted',
   async (t) => {
-    const reset = () => socket.call(adminRoutes.resetAdminPassword, { json: {} });
+    const reset = () => socket.call('POST /admin/password', { body: {} });
     await reset();
     for (const [method, kind] of [
       ['PATCH', 'user'],
@@ -217,7 +216,7 @@ test.serial(
       t.true(
         (await call(token.id, method, `/identity/v3/${kind}s/${id}`, { [kind]: { enabled: false } })).ok,
       );
-      await t.throwsAsync(socket.call(adminRoutes.createCloudsYaml), { message: /reset-password/ });
+      await t.throwsAsync(socket.call('POST /admin/clouds-yaml'), { message: /reset-password/ });
       await reset();
       t.is((await call((await logIn()).id, 'GET', '/cluster/v1/hosts')).status, 200, `${method} ${kind}`);
     }

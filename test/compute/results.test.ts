@@ -3,7 +3,8 @@
 import test from 'ava';
 import { rootOf, snapshotOf } from '../../agent/compute/action/job-files.ts';
 import { fixedFormats } from '../../agent/membership/formats.ts';
-import { act as command, historyOf, requestOn } from '../../cli/server/instance-actions.ts';
+import { act as command, follow, historyOf } from '../../cli/server/instance-actions.ts';
+import { openServices } from '../../proto/client/client.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { until } from '../until.ts';
 import { boot, clientOf, hostOf } from './calls.ts';
@@ -20,14 +21,14 @@ const setUp = async (t, names = ['a', 'b', 'c'], options = {}) => {
   const own = hosts[hostOf(server)];
   const host = Object.values(hosts).find((other) => other !== own) ?? own;
   const user = clientOf(host, 93, 'admin');
-  const api = {
-    async fetch(_service, method, path, { headers, json }) {
-      const answer = await host.call(method, path, { token: 'admin', headers, body: json });
-      if (answer.status >= 400)
-        throw new ShoalError(answer.status === 404 ? 'NOT_FOUND' : 'CONFLICT', answer.text);
-      return new Response(answer.text || null, answer);
-    },
+  const transport = async ({ method, path, headers, body }) => {
+    const options = { token: 'admin', headers, body: body && JSON.parse(body) };
+    const answer = await host.call(method, path.replace('/compute', ''), options);
+    if (answer.status >= 400)
+      throw new ShoalError(answer.status === 404 ? 'NOT_FOUND' : 'CONFLICT', answer.text);
+    return new Response(answer.text || null, answer);
   };
+  const api = openServices(transport, { compute: '2.93' });
   /** As `--wait` does. Resolves with the failure, or with `done`. */
   const waitFor = ({ pending }) =>
     until('the end', () =>
@@ -53,7 +54,15 @@ const setUp = async (t, names = ['a', 'b', 'c'], options = {}) => {
   };
   const volumes = `/servers/${id}/os-volume_attachments`;
   const attach = (volumeId, more) => user.call('POST', volumes, { volumeAttachment: { volumeId, ...more } });
-  const detach = (volumeId) => requestOn(api, id, 'DELETE', `/os-volume_attachments/${volumeId}`);
+  const detach = (volumeId) =>
+    follow(
+      api,
+      id,
+      api.compute.send('DELETE /servers/:serverId/os-volume_attachments/:volumeId', {
+        serverId: id,
+        volumeId,
+      }),
+    );
   const record = () => cloud.records.servers.get('p1', id);
   return {
     cloud,

@@ -146,7 +146,7 @@ test('totp: a command logs in once with v3multifactor, and says why it cannot ou
   const client = await connect({ data });
   const failure = await until('the token is used up', () =>
     connect({ data })
-      .then(() => client.fetch('identity', 'GET', '/v3/auth/projects'))
+      .then(() => client.identity.call('GET /auth/projects'))
       .then(
         () => false,
         (error) => error,

@@ -5,6 +5,7 @@ import { Readable } from 'node:stream';
 import test from 'ava';
 import { formatsByName } from '../../cli/image/format.ts';
 import { openImageClient } from '../../cli/library/image.ts';
+import { openServices } from '../../proto/client/client.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { MiB } from '../../proto/units.ts';
 import { serveImages, temporaryFolder } from './serve.ts';
@@ -17,22 +18,18 @@ const inParts = { partBytes: 4 * MiB };
 const library = async (t, parts = {}) => {
   const served = await serveImages(t, parts);
   const network = { around: (_path, send) => send(), sent: [], logins: 0 };
-  const send = async (method, path, { json, body, headers, query }) => {
-    const search = new URLSearchParams(JSON.parse(JSON.stringify(query ?? {})));
+  const send = async ({ method, path, body, headers }) => {
     const range = headers?.['content-range'] ?? headers?.range;
     if (range) network.sent.push(range);
-    const bytes = body && Buffer.concat(await Array.fromAsync(body));
-    const answer = await served.call(method, `${path}?${search}`, { json, bytes, headers });
+    const bytes = typeof body === 'object' ? Buffer.concat(await Array.fromAsync(body)) : body;
+    const answer = await served.call(method, path.replace('/image', ''), { bytes, headers });
     if (!answer.ok)
       throw new ShoalError(answer.status === 415 ? 'UNSUPPORTED_MEDIA' : 'BAD_REQUEST', await answer.text());
     return answer;
   };
   const images = await openImageClient(async () => {
     network.logins++;
-    return {
-      fetch: async (_api, method, path, options = {}) =>
-        network.around(path, () => send(method, path, options)),
-    };
+    return openServices(async (request) => network.around(request.path, () => send(request)));
   });
   const folder = await temporaryFolder(t);
   const file = join(folder, 'disk');

@@ -27,9 +27,12 @@ if (args.join() === '--full') {
   });
 }
 
+/** See agent/http/check-answer.ts. */
+const checkAnswersOption = `--import=data:text/javascript,${encodeURIComponent('globalThis[Symbol.for("shoal.checkAnswers")]=true')}`;
+
 process.env.SHOAL_TEST_NODE = process.execPath;
 process.env.NODE_COMPILE_CACHE = resolve('node_modules/.cache/node');
-process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} ${markMemoryOption}`;
+process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} ${markMemoryOption} ${checkAnswersOption}`;
 
 // ava forks `process.execPath` once per test file and has no option to fork another program.
 const isolatedNode = join(import.meta.dirname, 'isolated-node');

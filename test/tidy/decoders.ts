@@ -60,7 +60,6 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/object/access-log/spool.ts': 'own store only',
   'agent/object/bucket-policy/condition.ts': 'target "s3 policy"',
   'agent/object/swift/ask.ts': 'words of a query, one comparison each',
-  'agent/panel/page/call.ts': "the panel's own page",
   'agent/http/check-answer.ts': 'own answers, in tests only',
   'proto/client/client.ts': "the cloud's answers, in its clients",
   'proto/client/error-message.ts': 'seeded property test in test/client/client.test.ts',

@@ -1,13 +1,11 @@
 /** Which host the page calls: the one that served it, or another while that one is down. */
+import type { Answer, Item } from '../../../proto/client/port.ts';
 import { createStore } from './ui/store.ts';
 
 /** A host that takes longer to answer a trivial request counts as down. */
 const probeTimeoutMs = 5_000;
 
-export interface Endpoint {
-  readonly name: string;
-  readonly url: string;
-}
+export type Endpoint = Item<'cluster', 'GET /endpoints'>;
 
 interface Reach {
   /** Does any host answer? */
@@ -33,7 +31,8 @@ const probe = async (host?: Endpoint): Promise<Endpoint | undefined> => {
   const signal = AbortSignal.timeout(probeTimeoutMs);
   const response = await fetch(`${host?.url ?? ''}/cluster/v1/endpoints`, { signal });
   // The page's content policy allows only the hosts that its own host named.
-  if (!host && response.ok) others = ((await response.json()) as { endpoints: Endpoint[] }).endpoints;
+  if (!host && response.ok)
+    others = ((await response.json()) as Answer<'cluster', 'GET /endpoints'>).endpoints;
   return host;
 };
 

@@ -1,6 +1,7 @@
 /** Who is logged in, and what they may do. The tokens live in sessionStorage, so closing the tab logs out. */
+import type { AuthRequest } from '../../../proto/rest/identity/auth.ts';
 import { passcodeNeeded } from '../../../proto/rest/identity/passcode.ts';
-import { ApiError, call, hasStatus } from './call.ts';
+import { ApiError, anonymous, hasStatus } from './call.ts';
 import { createStore } from './ui/store.ts';
 
 export interface Named {
@@ -21,7 +22,6 @@ export interface Session {
 
 const storageKey = 'shoal.session';
 const lastProjectKey = 'shoal.project';
-const tokensPath = '/identity/v3/auth/tokens';
 
 const restore = (): Session | undefined => {
   try {
@@ -59,19 +59,12 @@ export const endSession = (notice = ''): void => {
   login.set({ notice });
 };
 
-interface Token extends Pick<Session, 'user' | 'project'> {
-  readonly roles: readonly Named[];
-  readonly is_domain?: boolean;
-  readonly catalog?: readonly { readonly endpoints: readonly { readonly region_id: string }[] }[];
-}
+type Auth = AuthRequest['auth'];
 
-const authenticate = async (identity: unknown, scope: unknown): Promise<Token & { readonly id: string }> => {
-  const response = await call('POST', tokensPath, {
-    json: { auth: { identity, scope } },
-    isRepeatable: true,
-  });
-  const { token } = (await response.json()) as { token: Token };
-  return { ...token, id: response.headers.get('x-subject-token') ?? '' };
+const authenticate = async (identity: Auth['identity'], scope: Auth['scope']) => {
+  const body = { auth: { identity, scope } };
+  const response = await anonymous.identity.send('POST /auth/tokens', { body, isRepeatable: true });
+  return { ...(await response.json()).token, id: response.headers.get('x-subject-token') ?? '' };
 };
 
 const enter = async (key: string, projectId: string): Promise<void> => {
@@ -83,9 +76,9 @@ const enter = async (key: string, projectId: string): Promise<void> => {
     token: token.id,
     key,
     user: token.user,
-    project: token.project,
+    project: token.project ?? { id: projectId, name: '' },
     // On a domain that is named as a project, admin is not the cloud's admin.
-    roles: token.roles.map(({ name }) => name).filter((name) => name !== 'admin' || !token.is_domain),
+    roles: (token.roles ?? []).map(({ name }) => name).filter((name) => name !== 'admin' || !token.is_domain),
     region: token.catalog?.[0]?.endpoints[0]?.region_id ?? '',
   };
   sessionStorage.setItem(storageKey, JSON.stringify(next));
@@ -94,13 +87,12 @@ const enter = async (key: string, projectId: string): Promise<void> => {
 };
 
 const revoke = (token: string): Promise<unknown> =>
-  call('DELETE', tokensPath, { headers: { 'x-auth-token': token, 'x-subject-token': token } }).catch(
-    () => {},
-  );
+  anonymous.identity
+    .call('DELETE /auth/tokens', { headers: { 'x-auth-token': token, 'x-subject-token': token } })
+    .catch(() => {});
 
 export const listOwnProjects = async (key = session().key): Promise<Named[]> => {
-  const response = await call('GET', '/identity/v3/auth/projects', { headers: { 'x-auth-token': key } });
-  const { projects } = (await response.json()) as { projects: Named[] };
+  const projects = await anonymous.identity.list('GET /auth/projects', { headers: { 'x-auth-token': key } });
   return projects.sort((a, b) => a.name.localeCompare(b.name));
 };
 

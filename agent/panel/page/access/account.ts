@@ -1,7 +1,6 @@
 /** The user's identity, a clouds.yaml, and the password change. */
 import { passcodeWrong } from '../../../../proto/rest/identity/passcode.ts';
-import { keystone, path } from '../api.ts';
-import { call, hasStatus } from '../call.ts';
+import { anonymous, hasStatus } from '../call.ts';
 import { logInAgain, prove, session } from '../session.ts';
 import { type Action, buttons } from '../ui/action.ts';
 import { openForm } from '../ui/form.ts';
@@ -26,8 +25,9 @@ const changePassword = async (
     // A wrong code must show before the change ends the session.
     if (passcode) await prove(user.name, user.domain.name, original_password, passcode);
     // Not through `keystone`: a wrong password gives 401, which would end the session.
-    await call('POST', keystone.base + path`/users/${user.id}/password`, {
-      json: { user: { original_password, password } },
+    await anonymous.identity.call('POST /users/:userId/password', {
+      userId: user.id,
+      body: { user: { original_password, password } },
     });
   } catch (error) {
     if (!hasStatus(error, 401) || (error as Error).message === passcodeWrong) throw error;

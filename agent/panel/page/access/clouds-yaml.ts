@@ -1,12 +1,13 @@
 /** A clouds.yaml for the shoal command, the openstack client, OpenTofu and Ansible. */
+import type { Answer } from '../../../../proto/client/port.ts';
 import { apiOrigin } from '../reach.ts';
 import { session } from '../session.ts';
 import { saveFile } from '../ui/copy.ts';
 
-export interface Secret {
-  readonly id: string;
-  readonly secret: string;
-}
+export type Secret = Answer<
+  'identity',
+  'POST /users/:userId/application_credentials'
+>['application_credential'];
 
 /** A JSON string is also a YAML string. */
 const entries = (indent: string, fields: Readonly<Record<string, string>>): string[] =>

@@ -1,6 +1,9 @@
 /** The user's application credentials for this project. */
-import { keystone, path } from '../api.ts';
-import { type Named, session } from '../session.ts';
+
+import type { Body } from '../../../../proto/client/port.ts';
+import type { ApplicationCredential } from '../../../../proto/rest/identity/credential.ts';
+import { keystone } from '../api.ts';
+import { session } from '../session.ts';
 import { type Action, buttons, destructive } from '../ui/action.ts';
 import { copyable } from '../ui/copy.ts';
 import { openNotice } from '../ui/dialog.ts';
@@ -14,17 +17,16 @@ import { facts, mono } from '../ui/parts.ts';
 import { type Secret, saveCloudsYaml } from './clouds-yaml.ts';
 import { accessTabs } from './tabs.ts';
 
-interface Credential extends Named {
-  readonly project_id: string;
-  readonly expires_at: string | null;
-  readonly roles: readonly Named[];
-}
+const credentials = '/users/:userId/application_credentials';
+type Fields = Body<'identity', `POST ${typeof credentials}`>['application_credential'];
 
-const credentialsPath = (): string => path`/users/${session().user.id}/application_credentials`;
-
-export const createCredential = async (application_credential: object): Promise<Secret> =>
-  (await keystone.post<{ application_credential: Secret }>(credentialsPath(), { application_credential }))
-    .application_credential;
+export const createCredential = async (application_credential: Fields): Promise<Secret> =>
+  (
+    await keystone.call(`POST ${credentials}`, {
+      userId: session().user.id,
+      body: { application_credential },
+    })
+  ).application_credential;
 
 const showSecret = (credential: Secret): void =>
   openNotice(
@@ -65,15 +67,15 @@ const createAction: Action = {
     }),
 };
 
-const listCredentials = async (): Promise<Credential[]> =>
-  (await keystone.get<Credential[]>(credentialsPath(), 'application_credentials')).filter(
+const listCredentials = async (): Promise<ApplicationCredential[]> =>
+  (await keystone.list(`GET ${credentials}`, { userId: session().user.id })).filter(
     (each) => each.project_id === session().project.id,
   );
 
 export const CredentialsPage = (): Children =>
   page(
     { title: 'Access', tabs: accessTabs, actions: [createAction] },
-    list<Credential>({
+    list<ApplicationCredential>({
       live: useLive(listCredentials),
       noun: 'credentials',
       keyOf: byId,
@@ -92,7 +94,11 @@ export const CredentialsPage = (): Children =>
           'Delete',
           name,
           'Programs that use it lose access.',
-          () => keystone.delete(`${credentialsPath()}/${id}`),
+          () =>
+            keystone.call(`DELETE ${credentials}/:applicationCredentialId`, {
+              userId: session().user.id,
+              applicationCredentialId: id,
+            }),
           { role: 'reader' },
         ),
       ],

@@ -1,25 +1,24 @@
 /** SSH key pairs. They belong to the user, whatever the project. */
+
 import { cleanPublicKey } from '../../../../proto/public-key.ts';
+import type { KeyPair } from '../../../../proto/rest/compute/key-pair.ts';
 import { compute } from '../api.ts';
 import { session } from '../session.ts';
 import { saveFile } from '../ui/copy.ts';
 
-export interface KeyPair {
-  readonly name: string;
-  readonly type: string;
-  readonly fingerprint: string;
-  readonly public_key: string;
-}
+export type { KeyPair };
 
 const downloadedKey = (name: string): string => `shoal.key-file.${session().user.id}.${name}`;
 
 export const listKeyPairs = async (): Promise<KeyPair[]> =>
-  (await compute.get<{ keypair: KeyPair }[]>('/os-keypairs', 'keypairs')).map(({ keypair }) => keypair);
+  (await compute.list('GET /os-keypairs')).map(({ keypair }) => keypair);
 
 /** Without a public key, the cluster generates the pair and the browser saves the private key. */
 export const createKeyPair = async (name: string, publicKey: string): Promise<void> => {
-  const { keypair } = await compute.post<{ keypair: { private_key?: string } }>('/os-keypairs', {
-    keypair: { name, public_key: cleanPublicKey(publicKey).trim() || undefined },
+  const { keypair } = await compute.call('POST /os-keypairs', {
+    body: {
+      keypair: { name, public_key: cleanPublicKey(publicKey).trim() || undefined },
+    },
   });
   if (keypair.private_key === undefined) return localStorage.removeItem(downloadedKey(name));
   saveFile(`${name}.pem`, keypair.private_key);

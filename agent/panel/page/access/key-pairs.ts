@@ -1,5 +1,5 @@
 /** The user's key pairs. */
-import { compute, path } from '../api.ts';
+import { compute } from '../api.ts';
 import { type Action, destructive } from '../ui/action.ts';
 import { copyable } from '../ui/copy.ts';
 import { openNotice } from '../ui/dialog.ts';
@@ -48,7 +48,8 @@ export const KeyPairsPage = (): Children => {
         { title: 'Name', value: ({ name }) => name },
         {
           title: 'Type',
-          value: ({ type, public_key }) => (type === 'ssh' ? (public_key.split(' ')[0] ?? type) : type),
+          value: ({ type = 'ssh', public_key }) =>
+            type === 'ssh' ? (public_key.split(' ')[0] ?? type) : type,
         },
         {
           title: 'Fingerprint',
@@ -66,7 +67,7 @@ export const KeyPairsPage = (): Children => {
           'Delete',
           name,
           'Servers that already have this key still accept it.',
-          () => compute.delete(path`/os-keypairs/${name}`),
+          () => compute.call('DELETE /os-keypairs/:name', { name }),
           { role: 'reader' },
         ),
       ],

@@ -1,5 +1,5 @@
 /** The card on which users turn their second factor on and off. */
-import { keystone, path } from '../api.ts';
+import { keystone } from '../api.ts';
 import { logInAgain, session } from '../session.ts';
 import { type Action, buttons } from '../ui/action.ts';
 import { copyable } from '../ui/copy.ts';
@@ -9,17 +9,9 @@ import { useLive } from '../ui/live.ts';
 import { badge, card, whenLoaded } from '../ui/parts.ts';
 import { passcodeField } from '../ui/passcode-field.ts';
 
-interface LoginOptions {
-  readonly multi_factor_auth_enabled?: boolean;
-  readonly multi_factor_auth_rules?: readonly (readonly string[])[];
-}
-
 /** Must the user give a code with the password? */
 export const needsPasscode = async (): Promise<boolean> => {
-  const { options } = await keystone.get<{ options: LoginOptions }>(
-    path`/users/${session().user.id}`,
-    'user',
-  );
+  const { options } = (await keystone.call('GET /users/:userId', { userId: session().user.id })).user;
   const rules = (options.multi_factor_auth_enabled && options.multi_factor_auth_rules) || [];
   return rules.flat().includes('totp') && !rules.some((rule) => rule.join() === 'password');
 };
@@ -57,8 +49,11 @@ const openTurnOn = (): void => {
     submitLabel: 'Turn on',
     success: 'One-time codes are on.',
     async submit({ password, passcode }) {
-      await keystone.post(path`/users/${user.id}/shoal-totp/enable`, {
-        totp: { password, secret, passcode: passcode.replaceAll(' ', '') },
+      await keystone.call('POST /users/:userId/shoal-totp/enable', {
+        userId: user.id,
+        body: {
+          totp: { password, secret, passcode: passcode.replaceAll(' ', '') },
+        },
       });
       // A token from a login without a code can no longer switch projects.
       await logInAgain(password, passcode);
@@ -74,8 +69,11 @@ const openTurnOff = (): void =>
     isDestructive: true,
     success: 'One-time codes are off.',
     submit: ({ password, passcode }) =>
-      keystone.post(path`/users/${session().user.id}/shoal-totp/disable`, {
-        totp: { password, passcode: passcode.replaceAll(' ', '') },
+      keystone.call('POST /users/:userId/shoal-totp/disable', {
+        userId: session().user.id,
+        body: {
+          totp: { password, passcode: passcode.replaceAll(' ', '') },
+        },
       }),
   });
 

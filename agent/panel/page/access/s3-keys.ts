@@ -1,5 +1,6 @@
 /** The user's S3 access keys for this project. Keystone calls them EC2 credentials. */
-import { cluster, keystone, path } from '../api.ts';
+import type { Ec2Credential as S3Key } from '../../../../proto/rest/identity/credential.ts';
+import { cluster, keystone } from '../api.ts';
 import { session } from '../session.ts';
 import { type Action, destructive } from '../ui/action.ts';
 import { copyable, shellWord } from '../ui/copy.ts';
@@ -11,19 +12,13 @@ import { page } from '../ui/page.ts';
 import { mono } from '../ui/parts.ts';
 import { accessTabs } from './tabs.ts';
 
-interface S3Key {
-  readonly access: string;
-  readonly secret: string;
-  readonly tenant_id: string;
-}
-
-const keysPath = (): string => path`/users/${session().user.id}/credentials/OS-EC2`;
+const keys = '/users/:userId/credentials/OS-EC2';
 
 const showKey = async ({ access, secret }: S3Key): Promise<void> => {
   const variables = {
     AWS_ACCESS_KEY_ID: access,
     AWS_SECRET_ACCESS_KEY: secret,
-    AWS_ENDPOINT_URL: await cluster.get<string>('/endpoints', 's3Url'),
+    AWS_ENDPOINT_URL: (await cluster.call('GET /endpoints')).s3Url ?? '',
     AWS_DEFAULT_REGION: 'us-east-1',
   };
   const script = Object.entries(variables).map(([name, value]) => `export ${name}=${shellWord(value)}`);
@@ -39,13 +34,17 @@ const createAction: Action = {
   isPrimary: true,
   run: async () =>
     showKey(
-      (await keystone.post<{ credential: S3Key }>(keysPath(), { tenant_id: session().project.id }))
-        .credential,
+      (
+        await keystone.call(`POST ${keys}`, {
+          userId: session().user.id,
+          body: { tenant_id: session().project.id },
+        })
+      ).credential,
     ),
 };
 
 const listKeys = async (): Promise<S3Key[]> =>
-  (await keystone.get<S3Key[]>(keysPath(), 'credentials')).filter(
+  (await keystone.list(`GET ${keys}`, { userId: session().user.id })).filter(
     (key) => key.tenant_id === session().project.id,
   );
 
@@ -63,7 +62,7 @@ export const S3KeysPage = (): Children =>
       actions: (key) => [
         { label: 'Show secret', role: 'reader', run: () => showKey(key) },
         destructive('Delete', 'this S3 key', 'Programs that use it lose access.', () =>
-          keystone.delete(keysPath() + path`/${key.access}`),
+          keystone.call(`DELETE ${keys}/:access`, { userId: session().user.id, access: key.access }),
         ),
       ],
       empty: {

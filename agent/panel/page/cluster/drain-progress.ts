@@ -1,7 +1,9 @@
 /** How far the drain of a host is: its servers, its data, and then its removal. */
+
 import { useRef } from 'preact/hooks';
-import type { Host, HostServer } from '../../../../proto/rest/cluster/host.ts';
-import type { Layout, LayoutPlan } from '../../../../proto/rest/cluster/layout.ts';
+import type { Item } from '../../../../proto/client/port.ts';
+import type { Host } from '../../../../proto/rest/cluster/host.ts';
+import type { Layout } from '../../../../proto/rest/cluster/layout.ts';
 import { all, cluster, compute } from '../api.ts';
 import { listServerNames } from '../servers/server.ts';
 import { nameIn, plural } from '../ui/format.ts';
@@ -16,27 +18,24 @@ const movesShown = 5;
 /** Older moves away from the host are taken to have had another reason. */
 const recentMs = 3_600_000;
 
-interface Migration {
-  readonly id: number;
-  readonly instance_uuid: string;
-  readonly dest_compute: string | null;
-  readonly status: string;
-}
-
 const load = (host: Host) =>
   all({
-    left: cluster.get<HostServer[]>(`/hosts/${host.hostId}/servers`, 'servers'),
-    moves: compute.get<Migration[]>('/os-migrations', 'migrations', {
-      source_compute: host.name,
-      'changes-since': new Date(Date.now() - recentMs).toISOString(),
-      limit: movesShown,
-    }),
+    left: cluster.list('GET /hosts/:host/servers', { host: host.hostId }),
+    moves: compute
+      .call('GET /os-migrations', {
+        query: {
+          source_compute: host.name,
+          'changes-since': new Date(Date.now() - recentMs).toISOString(),
+          limit: movesShown,
+        },
+      })
+      .then(({ migrations }) => migrations),
     // An older agent cannot say why a server stays.
     report: showMoves(host).catch(() => undefined),
-    plan: cluster.get<LayoutPlan>('/layout/plan', 'plan'),
+    plan: cluster.call('GET /layout/plan').then(({ plan }) => plan),
   });
 
-const moveStatus = ({ status: word }: Migration): string =>
+const moveStatus = ({ status: word }: Item<'compute', 'GET /os-migrations'>): string =>
   ['completed', 'confirmed', 'done'].includes(word) ? 'done' : word === 'running' ? 'moving' : word;
 
 export const DrainProgress = ({

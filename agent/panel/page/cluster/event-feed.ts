@@ -1,8 +1,9 @@
 /** The newest events, kept current by a long poll, and older ones on request. */
+
 import { useEffect, useState } from 'preact/hooks';
+import type { Options } from '../../../../proto/client/port.ts';
 import type { Event } from '../../../../proto/rest/cluster/event.ts';
 import { cluster } from '../api.ts';
-import type { Query } from '../call.ts';
 import type { Live } from '../ui/live.ts';
 
 const eventsPerRequest = 500;
@@ -12,12 +13,6 @@ const waitSeconds = 20;
 /** Between two polls, so that a busy cluster's events arrive in batches. */
 const pauseMs = 1_000;
 
-interface EventPage {
-  readonly events: readonly Event[];
-  readonly next: string;
-  readonly previous?: string;
-}
-
 export interface EventFeed extends Live<readonly Event[]> {
   /** Undefined if there is nothing older. */
   readonly loadOlder: (() => Promise<void>) | undefined;
@@ -26,13 +21,11 @@ export interface EventFeed extends Live<readonly Event[]> {
 /** `except` lists the kinds of event to leave out, with commas. The events come newest first. */
 export const useEventFeed = (except: string): EventFeed => {
   const [feed, setFeed] = useState<Live<readonly Event[]> & { readonly previous?: string | undefined }>({});
-  const fetchPage = async (query: Query, signal?: AbortSignal): Promise<EventPage> => {
-    const options = {
+  const fetchPage = (query: Options<'cluster', 'GET /events'>['query'], signal?: AbortSignal) =>
+    cluster.call('GET /events', {
       query: { limit: eventsPerRequest, except: except || undefined, ...query },
-      ...(signal && { signal }),
-    };
-    return (await cluster.call('GET', '/events', options)).json();
-  };
+      signal,
+    });
 
   useEffect(() => {
     const stop = new AbortController();

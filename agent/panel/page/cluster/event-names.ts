@@ -1,7 +1,9 @@
 /** Names for the ids that events contain. */
+
 import { useRef } from 'preact/hooks';
 import type { Event } from '../../../../proto/rest/cluster/event.ts';
-import { type Api, cinder, compute, glance, keystone, neutron } from '../api.ts';
+import { cinder, compute, keystone, neutron } from '../api.ts';
+import { listImages } from '../images/image.ts';
 import { useLive } from '../ui/live.ts';
 import { listHosts } from './host.ts';
 
@@ -11,43 +13,44 @@ export interface Known {
   readonly page?: string | undefined;
 }
 
-interface Listed {
-  readonly id: string;
-  readonly name?: string | null;
-  readonly floating_ip_address?: string;
-  readonly cidr?: string;
-}
-
 type Source = () => Promise<(readonly [id: string, Known])[]>;
 
 const source =
-  (api: Api, collection: string, page?: string, query = {}): Source =>
+  (
+    list: () => Promise<readonly { readonly id: string; readonly name: string | null }[]>,
+    page?: string,
+  ): Source =>
   async () =>
-    (await api.list<Listed>(`/${collection}`, collection.replace('-', '_'), query)).flatMap((each) => {
-      const name = each.name || each.floating_ip_address || each.cidr;
-      return name ? [[each.id, { name, page }] as const] : [];
-    });
+    (await list()).flatMap(({ id, name }) => (name ? [[id, { name, page }] as const] : []));
 
-const everywhere = { all_tenants: true };
+const listSubnets = async () =>
+  (await neutron.list('GET /subnets')).map(({ id, name, cidr }) => ({ id, name: name || cidr }));
+const listAddresses = async () =>
+  (await neutron.list('GET /floatingips')).map(({ id, floating_ip_address }) => ({
+    id,
+    name: floating_ip_address,
+  }));
+
+const everywhere = { query: { all_tenants: true } };
 
 /** Each source, after the actions whose events may need it. */
 const sources: readonly (readonly [RegExp, Source])[] = [
   [/./, async () => (await listHosts()).map(({ hostId, name }) => [hostId, { name, page: 'hosts' }])],
-  [/./, source(keystone, 'projects', 'projects')],
-  [/./, source(keystone, 'users', 'users')],
-  [/^(role|grant|assignment)/, source(keystone, 'roles')],
-  [/^(group|role|grant)/, source(keystone, 'groups')],
-  [/^(server|volume|attachment)/, source(compute, 'servers', 'servers', everywhere)],
-  [/^flavor/, source(compute, 'flavors', undefined, { is_public: 'none' })],
-  [/^(image|server)/, source(glance, 'images', 'images', { visibility: 'all' })],
-  [/volume|^snapshot|^backup/i, source(cinder, 'volumes', 'volumes', everywhere)],
-  [/^snapshot/, source(cinder, 'snapshots', undefined, everywhere)],
-  [/^backup/, source(cinder, 'backups', undefined, everywhere)],
-  [/^network/, source(neutron, 'networks', 'networks')],
-  [/^(subnet|router)/, source(neutron, 'subnets')],
-  [/^router/, source(neutron, 'routers', 'routers')],
-  [/^security_group/, source(neutron, 'security-groups', 'security-groups')],
-  [/^floatingip/, source(neutron, 'floatingips')],
+  [/./, source(() => keystone.list('GET /projects'), 'projects')],
+  [/./, source(() => keystone.list('GET /users'), 'users')],
+  [/^(role|grant|assignment)/, source(() => keystone.list('GET /roles'))],
+  [/^(group|role|grant)/, source(() => keystone.list('GET /groups'))],
+  [/^(server|volume|attachment)/, source(() => compute.list('GET /servers', everywhere), 'servers')],
+  [/^flavor/, source(() => compute.list('GET /flavors', { query: { is_public: 'none' } }))],
+  [/^(image|server)/, source(() => listImages({ visibility: 'all' }), 'images')],
+  [/volume|^snapshot|^backup/i, source(() => cinder.list('GET /volumes', everywhere), 'volumes')],
+  [/^snapshot/, source(() => cinder.list('GET /snapshots', everywhere))],
+  [/^backup/, source(() => cinder.list('GET /backups', everywhere))],
+  [/^network/, source(() => neutron.list('GET /networks'), 'networks')],
+  [/^(subnet|router)/, source(listSubnets)],
+  [/^router/, source(() => neutron.list('GET /routers'), 'routers')],
+  [/^security_group/, source(() => neutron.list('GET /security-groups'), 'security-groups')],
+  [/^floatingip/, source(listAddresses)],
 ];
 
 /** UUIDs, Keystone's ids and host ids. */

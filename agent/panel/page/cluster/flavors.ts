@@ -1,5 +1,5 @@
 /** The flavors: the sizes that servers can have. */
-import { all, compute, path } from '../api.ts';
+import { all, compute } from '../api.ts';
 import { listProjects } from '../identity/directory.ts';
 import { type Flavor, listFlavors } from '../servers/server.ts';
 import { type Action, destructive } from '../ui/action.ts';
@@ -14,10 +14,9 @@ import { page } from '../ui/page.ts';
 import { lines, mono, twoLines } from '../ui/parts.ts';
 import { numberColumn } from '../ui/table.ts';
 
-const flavorPath = ({ id }: Flavor): string => path`/flavors/${id}`;
 const isPublic = (flavor: Flavor): boolean => flavor['os-flavor-access:is_public'];
 const specLines = (flavor: Flavor): string[] =>
-  Object.entries(flavor.extra_specs).map((pair) => pair.join('='));
+  Object.entries(flavor.extra_specs ?? {}).map((pair) => pair.join('='));
 const linesOf = (text: string): string[] =>
   text
     .split('\n')
@@ -39,17 +38,22 @@ const createAction: Action = {
       ],
       submitLabel: 'Create',
       submit: ({ name, vcpus, ram, disk, is_public }) =>
-        compute.post('/flavors', {
-          flavor: { name, vcpus, ram, disk, 'os-flavor-access:is_public': is_public !== '' },
+        compute.call('POST /flavors', {
+          body: {
+            flavor: { name, vcpus, ram, disk, 'os-flavor-access:is_public': is_public !== '' },
+          },
         }),
     }),
 };
 
 const saveSpecs = async (flavor: Flavor, text: string): Promise<void> => {
   const extra_specs = Object.fromEntries(linesOf(text).map((line) => line.split(/\s*=\s*(.*)/, 2)));
-  await compute.post(`${flavorPath(flavor)}/os-extra_specs`, { extra_specs });
-  for (const key of Object.keys(flavor.extra_specs).filter((each) => !Object.hasOwn(extra_specs, each)))
-    await compute.delete(flavorPath(flavor) + path`/os-extra_specs/${key}`);
+  await compute.call('POST /flavors/:flavorId/os-extra_specs', {
+    flavorId: flavor.id,
+    body: { extra_specs },
+  });
+  for (const key of Object.keys(flavor.extra_specs ?? {}).filter((each) => !Object.hasOwn(extra_specs, each)))
+    await compute.call('DELETE /flavors/:flavorId/os-extra_specs/:key', { flavorId: flavor.id, key });
 };
 
 const openEdit = (flavor: Flavor): void =>
@@ -71,14 +75,17 @@ const openEdit = (flavor: Flavor): void =>
     submitLabel: 'Save',
     async submit({ description, specs }) {
       await saveSpecs(flavor, specs).catch(atField('specs'));
-      await compute.put(flavorPath(flavor), { flavor: { description: description || null } });
+      await compute.call('PUT /flavors/:flavorId', {
+        flavorId: flavor.id,
+        body: { flavor: { description: description || null } },
+      });
     },
   });
 
 const openAccess = async (flavor: Flavor): Promise<void> => {
   const { projects, access } = await all({
     projects: listProjects(),
-    access: compute.get<{ tenant_id: string }[]>(`${flavorPath(flavor)}/os-flavor-access`, 'flavor_access'),
+    access: compute.list('GET /flavors/:flavorId/os-flavor-access', { flavorId: flavor.id }),
   });
   const before = new Set(access.map(({ tenant_id }) => tenant_id));
   openForm(`Projects that can use ${flavor.name}`, {
@@ -95,8 +102,11 @@ const openAccess = async (flavor: Flavor): Promise<void> => {
     submitLabel: 'Save',
     async submit({ ids }) {
       for (const tenant of before.symmetricDifference(new Set(splitValues(ids))))
-        await compute.post(`${flavorPath(flavor)}/action`, {
-          [before.has(tenant) ? 'removeTenantAccess' : 'addTenantAccess']: { tenant },
+        await compute.call('POST /flavors/:flavorId/action', {
+          flavorId: flavor.id,
+          body: {
+            [before.has(tenant) ? 'removeTenantAccess' : 'addTenantAccess']: { tenant },
+          },
         });
     },
   });
@@ -126,7 +136,7 @@ export const FlavorsPage = (): Children =>
         { label: 'Edit', run: () => openEdit(flavor) },
         { label: 'Choose projects', when: !isPublic(flavor), run: () => openAccess(flavor) },
         destructive('Delete', flavor.name, 'Servers of this size keep running.', () =>
-          compute.delete(flavorPath(flavor)),
+          compute.call('DELETE /flavors/:flavorId', { flavorId: flavor.id }),
         ),
       ],
       empty: {

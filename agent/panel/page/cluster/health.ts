@@ -9,7 +9,7 @@ import { useLive } from '../ui/live.ts';
 import { page } from '../ui/page.ts';
 import { banner, link, tile, whenLoaded } from '../ui/parts.ts';
 
-const showHealth = (): Promise<Health> => cluster.get('/health', 'health');
+const showHealth = (): Promise<Health> => cluster.call('GET /health').then(({ health }) => health);
 
 const summaries = {
   green: ['good', 'The cluster is healthy.', 'All data is fully replicated.'],

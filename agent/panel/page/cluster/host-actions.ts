@@ -8,10 +8,10 @@ import { href, navigate } from '../ui/router.ts';
 import { costText, isUp } from './host.ts';
 
 const setDrained = (host: Host, drained: boolean): Promise<unknown> =>
-  cluster.patch(`/hosts/${host.hostId}`, { drained });
+  cluster.call('PATCH /hosts/:host', { host: host.hostId, body: { drained } });
 
 const setMaintenance = (host: Host, maintenance: boolean): Promise<unknown> =>
-  cluster.patch(`/hosts/${host.hostId}`, { maintenance });
+  cluster.call('PATCH /hosts/:host', { host: host.hostId, body: { maintenance } });
 
 const openMaintain = (host: Host): void =>
   openForm(`Maintain ${host.name}?`, {
@@ -52,7 +52,10 @@ const openRemove = (host: Host): void =>
     success: `${host.name} is removed.`,
     async submit({ abandonServers, force }) {
       await cluster
-        .delete(`/hosts/${host.hostId}`, { abandonServers: abandonServers !== '', force: force !== '' })
+        .call('DELETE /hosts/:host', {
+          host: host.hostId,
+          query: { abandonServers: abandonServers !== '', force: force !== '' },
+        })
         .catch((error: Error) => {
           throw new FieldError(
             error.message.includes('--abandon-servers') ? 'abandonServers' : '',

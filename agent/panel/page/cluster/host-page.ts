@@ -1,6 +1,6 @@
 /** The page of one host: its capacity, its servers and its graphs. */
 import type { Host } from '../../../../proto/rest/cluster/host.ts';
-import { all, cluster, path } from '../api.ts';
+import { all, cluster } from '../api.ts';
 import { listServers } from '../servers/server.ts';
 import { serverList } from '../servers/server-list.ts';
 import { type Children, element, html } from '../ui/html.ts';
@@ -51,7 +51,11 @@ const capacity = (host: Host): Children =>
 
 export const HostPage = ({ name }: { readonly name: string }): Children => {
   const live = useLive(
-    () => all({ host: cluster.get<Host>(path`/hosts/${name}`, 'host'), layout: showLayout() }),
+    () =>
+      all({
+        host: cluster.call('GET /hosts/:host', { host: name }).then(({ host }) => host),
+        layout: showLayout(),
+      }),
     { periodMs },
   );
   return detailPage(live, { label: 'Hosts', href: href('hosts') }, ({ host, layout }) => [
@@ -69,7 +73,7 @@ export const HostPage = ({ name }: { readonly name: string }): Children => {
     section('Servers', [], element(Servers, { host })),
     isUp(host) &&
       usageCharts({
-        load: () => cluster.get(`/hosts/${host.hostId}/usage`, 'samples'),
+        load: () => cluster.list('GET /hosts/:host/usage', { host: host.hostId }),
         memoryBytes: (host.vitals?.memoryTotalMiB ?? 0) * 2 ** 20,
       }),
   ]);

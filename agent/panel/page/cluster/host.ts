@@ -12,10 +12,10 @@ export const hostTabs: readonly Link[] = [
   { label: 'Invites', href: href('invites') },
 ];
 
-export const listHosts = (): Promise<Host[]> => cluster.get('/hosts', 'hosts');
+export const listHosts = (): Promise<Host[]> => cluster.list('GET /hosts');
 export const showMoves = ({ hostId }: Host): Promise<HostMoves> =>
-  cluster.get(`/hosts/${hostId}/moves`, 'moves');
-export const showLayout = (): Promise<Layout> => cluster.get('/layout', 'layout');
+  cluster.call('GET /hosts/:host/moves', { host: hostId }).then(({ moves }) => moves);
+export const showLayout = (): Promise<Layout> => cluster.call('GET /layout').then(({ layout }) => layout);
 
 export const isUp = ({ state }: Host): boolean => state !== 'dead' && state !== 'left';
 

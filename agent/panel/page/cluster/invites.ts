@@ -1,7 +1,7 @@
 /** Invites, with which new hosts join the cluster. */
 import type { Host } from '../../../../proto/rest/cluster/host.ts';
 import type { Invite } from '../../../../proto/rest/cluster/invite.ts';
-import { all, cluster, path } from '../api.ts';
+import { all, cluster } from '../api.ts';
 import { type Action, destructive } from '../ui/action.ts';
 import { copyable, shellWord } from '../ui/copy.ts';
 import { openNotice } from '../ui/dialog.ts';
@@ -15,7 +15,7 @@ import { banner, lines, link, mono } from '../ui/parts.ts';
 import { timeColumn } from '../ui/table.ts';
 import { hostTabs, listHosts, movingText, showLayout } from './host.ts';
 
-const listInvites = (): Promise<Invite[]> => cluster.get('/invites', 'invites');
+const listInvites = (): Promise<Invite[]> => cluster.list('GET /invites');
 
 const usersOf = (invite: Invite | undefined, hosts: readonly Host[]): Host[] =>
   hosts.filter(({ hostId }) => invite?.usedBy.includes(hostId));
@@ -66,7 +66,7 @@ export const inviteAction: Action = {
       submitLabel: 'Create invite',
       async submit({ uses, seconds }) {
         const body = { uses: Number(uses), expiresInSeconds: Number(seconds) };
-        const { invite } = await cluster.post<{ invite: Invite & { token: string } }>('/invites', body);
+        const { invite } = await cluster.call('POST /invites', { body });
         openNotice(
           'Add the host',
           html`<p>Run this as root on the new machine, in a copy of shoal. The token is shown only this once.</p>
@@ -97,7 +97,7 @@ export const InvitesPage = (): Children => {
       ],
       actions: ({ id }) => [
         destructive('Revoke', 'this invite', 'Hosts that have already joined remain members.', () =>
-          cluster.delete(path`/invites/${id}`),
+          cluster.call('DELETE /invites/:invite', { invite: id }),
         ),
       ],
       empty: {

@@ -1,6 +1,6 @@
 /** Where the data is, what is moving, and what is being repaired. */
 import type { Layout, LayoutPlan, LayoutVersion } from '../../../../proto/rest/cluster/layout.ts';
-import type { RepairState, ScrubState } from '../../../../proto/rest/cluster/upkeep.ts';
+import type { ScrubState } from '../../../../proto/rest/cluster/upkeep.ts';
 import { all, cluster } from '../api.ts';
 import type { Action } from '../ui/action.ts';
 import { bytes, count, duration, plural, timeAgo } from '../ui/format.ts';
@@ -16,28 +16,20 @@ import { conditionOf, type Placement, placementMap } from './placement-map.ts';
 
 type Row = Placement & { readonly scrub: ScrubState | null };
 
-const statesOf = async <State>(what: string): Promise<Map<string, State | null>> =>
-  new Map(
-    (await cluster.get<{ hostId: string; state: State | null }[]>(`/${what}`, 'hosts')).map((each) => [
-      each.hostId,
-      each.state,
-    ]),
-  );
-
 const load = async () => {
   const { hosts, repairs, scrubs, ...rest } = await all({
     layout: showLayout(),
-    plan: cluster.get<LayoutPlan>('/layout/plan', 'plan'),
-    versions: cluster.get<LayoutVersion[]>('/layout/history', 'versions'),
+    plan: cluster.call('GET /layout/plan').then(({ plan }) => plan),
+    versions: cluster.list('GET /layout/history'),
     hosts: listHosts(),
-    repairs: statesOf<RepairState>('repair'),
-    scrubs: statesOf<ScrubState>('scrub'),
+    repairs: cluster.list('GET /repair'),
+    scrubs: cluster.list('GET /scrub'),
   });
   const rows = hosts.map(
     (host): Row => ({
       host,
-      repair: repairs.get(host.hostId) ?? null,
-      scrub: scrubs.get(host.hostId) ?? null,
+      repair: repairs.find(({ hostId }) => hostId === host.hostId)?.state ?? null,
+      scrub: scrubs.find(({ hostId }) => hostId === host.hostId)?.state ?? null,
     }),
   );
   return { ...rest, rows };
@@ -46,7 +38,7 @@ const load = async () => {
 const start = (label: string, what: 'repair' | 'scrub'): Action => ({
   label,
   async run() {
-    const { hosts } = await cluster.post<{ hosts: number }>(`/${what}`);
+    const { hosts } = await cluster.call(`POST /${what}`);
     showSuccess(`The ${what} has started on ${plural(hosts, 'host')}.`);
   },
 });
@@ -124,7 +116,7 @@ export const LayoutPage = (): Children => {
   const isPaused = Boolean(live.value?.layout.paused);
   const pause: Action = {
     label: isPaused ? 'Resume layout' : 'Pause layout',
-    run: () => cluster.patch('/layout', { paused: !isPaused }),
+    run: () => cluster.call('PATCH /layout', { body: { paused: !isPaused } }),
   };
   return page(
     { title: 'Data placement', actions: [pause] },

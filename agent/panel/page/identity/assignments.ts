@@ -1,9 +1,11 @@
 /** The roles on one project, or those of one user. */
+
 import { all, keystone } from '../api.ts';
 import { session } from '../session.ts';
 import { type Action, destructive } from '../ui/action.ts';
 import { optionsOf } from '../ui/field.ts';
 import { openForm } from '../ui/form.ts';
+import { nameOf } from '../ui/format.ts';
 import type { Children } from '../ui/html.ts';
 import { list } from '../ui/list.ts';
 import { useLive } from '../ui/live.ts';
@@ -24,8 +26,15 @@ interface AssignmentsProps {
   readonly id: string;
 }
 
-const pathOf = ({ scope, user, group, role }: Assignment): string =>
-  `/projects/${scope.project?.id}/${user ? `users/${user.id}` : `groups/${group?.id}`}/roles/${role.id}`;
+const revoke = ({ scope, user, group, role }: Assignment): Promise<unknown> => {
+  const grant = { projectId: scope.project?.id ?? '', roleId: role.id };
+  return user
+    ? keystone.call('DELETE /projects/:projectId/users/:userId/roles/:roleId', { ...grant, userId: user.id })
+    : keystone.call('DELETE /projects/:projectId/groups/:groupId/roles/:roleId', {
+        ...grant,
+        groupId: group?.id ?? '',
+      });
+};
 
 const holderOf = ({ user, group }: Assignment): string => user?.name ?? `Group ${group?.name}`;
 
@@ -58,27 +67,27 @@ export const Assignments = (props: AssignmentsProps): Children => {
       live: useLive(() => listAssignments({ [isProject ? 'scope.project.id' : 'user.id']: props.id })),
       noun: 'roles',
       isPart: true,
-      keyOf: pathOf,
+      keyOf: ({ links }) => links.assignment,
       columns: [
         isProject
           ? {
               title: 'User',
               value: holderOf,
-              cell: (each) => (each.user ? link(each.user.name, 'users', each.user.id) : holderOf(each)),
+              cell: (each) => (each.user ? link(nameOf(each.user), 'users', each.user.id) : holderOf(each)),
             }
           : {
               title: 'Project',
               value: ({ scope }) => scope.project?.name ?? '',
-              cell: ({ scope }) => scope.project && link(scope.project.name, 'projects', scope.project.id),
+              cell: ({ scope }) => scope.project && link(nameOf(scope.project), 'projects', scope.project.id),
             },
-        { title: 'Role', value: ({ role }) => role.name },
+        { title: 'Role', value: ({ role }) => nameOf(role) },
       ],
       actions: (each) => [
         destructive(
           'Revoke',
           `the role ${each.role.name}`,
           `${holderOf(each)} loses it on the project ${each.scope.project?.name}.`,
-          () => keystone.delete(pathOf(each)),
+          () => revoke(each),
           { when: !isInUse(each) },
         ),
       ],

@@ -1,6 +1,10 @@
 /** Projects, users, roles and their assignments, as the Identity API describes them. */
+
+import type { Query } from '../../../../proto/client/port.ts';
+import type { Assignment } from '../../../../proto/rest/identity/grant.ts';
+import type { Role, User } from '../../../../proto/rest/identity/people.ts';
+import type { Project } from '../../../../proto/rest/identity/resource.ts';
 import { keystone } from '../api.ts';
-import type { Query } from '../call.ts';
 import type { Named } from '../session.ts';
 import { optionsOf } from '../ui/field.ts';
 import type { Children } from '../ui/html.ts';
@@ -8,48 +12,31 @@ import type { Link } from '../ui/page.ts';
 import { badge } from '../ui/parts.ts';
 import { href } from '../ui/router.ts';
 
-export interface Project extends Named {
-  readonly description?: string;
-  readonly domain_id: string;
-  readonly enabled: boolean;
-}
-
-export interface User extends Project {
-  readonly email?: string | null;
-}
-
-export interface Role extends Named {
-  readonly description?: string | null;
-}
-
-export interface Assignment {
-  readonly role: Named;
-  readonly user?: Named;
-  readonly group?: Named;
-  readonly scope: { readonly project?: Named };
-}
+export type { Assignment, Project, Role, User };
 
 export const userTabs: readonly Link[] = [
   { label: 'Users', href: href('users') },
   { label: 'Roles', href: href('roles') },
 ];
 
-export const listProjects = (): Promise<Project[]> => keystone.list('/projects', 'projects');
-export const listUsers = (): Promise<User[]> => keystone.list('/users', 'users');
-export const listRoles = (): Promise<Role[]> => keystone.list('/roles', 'roles');
-export const listDomains = (): Promise<Named[]> => keystone.list('/domains', 'domains');
+export const listProjects = (): Promise<Project[]> => keystone.list('GET /projects');
+export const listUsers = (): Promise<User[]> => keystone.list('GET /users');
+export const listRoles = (): Promise<Role[]> => keystone.list('GET /roles');
+export const listDomains = (): Promise<Named[]> => keystone.list('GET /domains');
 
 /** Only those on projects. */
 export const listAssignments = async (query?: Query): Promise<Assignment[]> =>
   (
-    await keystone.get<Assignment[]>('/role_assignments', 'role_assignments', {
-      ...query,
-      include_names: true,
+    await keystone.list('GET /role_assignments', {
+      query: {
+        ...query,
+        include_names: true,
+      },
     })
   ).filter(({ scope }) => scope.project);
 
 export const grant = (projectId: string, userId: string, roleId: string): Promise<unknown> =>
-  keystone.put(`/projects/${projectId}/users/${userId}/roles/${roleId}`);
+  keystone.call('PUT /projects/:projectId/users/:userId/roles/:roleId', { projectId, userId, roleId });
 
 export const roleField = (roles: readonly Named[]) =>
   ({
@@ -70,6 +57,6 @@ export const domainField = (domains: readonly Named[]) =>
     isShown: () => domains.length > 1,
   }) as const;
 
-export const enabledText = ({ enabled }: Project): string => (enabled ? 'Enabled' : 'Disabled');
-export const enabledBadge = (each: Project): Children =>
+export const enabledText = ({ enabled }: Project | User): string => (enabled ? 'Enabled' : 'Disabled');
+export const enabledBadge = (each: Project | User): Children =>
   badge(enabledText(each), each.enabled ? 'good' : 'neutral');

@@ -5,7 +5,7 @@ import { optionsOf } from '../ui/field.ts';
 
 /** Only admins may list projects in which they have no role. */
 export const listKnownProjects = (): Promise<Named[]> =>
-  hasRole('admin') ? keystone.list('/projects', 'projects') : listOwnProjects();
+  hasRole('admin') ? keystone.list('GET /projects') : listOwnProjects();
 
 /** The fields of a sharing form: a known project, or the id of any other. */
 export const projectFields = (projects: readonly Named[]) =>

@@ -1,7 +1,7 @@
 /** Deleting a project with what it owns, and the deleted projects that have left something. */
 import { countsText, countText, runPurge } from '../../../../proto/project-purge.ts';
-import type { DeletedProject, PurgePass, ResourceGroup } from '../../../../proto/rest/cluster/project.ts';
-import { cluster, keystone, path } from '../api.ts';
+import type { DeletedProject, ResourceGroup } from '../../../../proto/rest/cluster/project.ts';
+import { cluster, keystone } from '../api.ts';
 import { ApiError, hasStatus, ignoreNotFound } from '../call.ts';
 import type { Action } from '../ui/action.ts';
 import { openForm } from '../ui/form.ts';
@@ -15,7 +15,7 @@ import { createStore, type Store, useStore } from '../ui/store.ts';
 
 const purge = (id: string, progress: Store<string>): Promise<void> =>
   runPurge({
-    pass: () => cluster.post<PurgePass>(path`/deleted-projects/${id}/purge`),
+    pass: () => cluster.call('POST /deleted-projects/:project/purge', { project: id }),
     isTransient: (error) => error instanceof ApiError && [0, 429, 502, 503, 504].includes(error.status),
     onProgress: (remaining) => progress.set(countsText(remaining)),
     nowMs: () => performance.now(),
@@ -36,7 +36,7 @@ const resourceList = (groups: readonly ResourceGroup[]): Children =>
 const openDeletion = async (id: string, name: string, isDeleted: boolean): Promise<void> => {
   // A domain's manager may delete a project but not see into it.
   const owned = await cluster
-    .get<ResourceGroup[]>(path`/projects/${id}/resources`, 'resources')
+    .list('GET /projects/:project/resources', { project: id })
     .catch((error: unknown) => {
       if (isDeleted || !hasStatus(error, 403)) throw error;
     });
@@ -61,7 +61,8 @@ const openDeletion = async (id: string, name: string, isDeleted: boolean): Promi
     isDestructive: true,
     async submit(values) {
       // After a purge that failed, the project is gone already.
-      if (!isDeleted) await keystone.delete(path`/projects/${id}`).catch(ignoreNotFound);
+      if (!isDeleted)
+        await keystone.call('DELETE /projects/:projectId', { projectId: id }).catch(ignoreNotFound);
       if (isDeleted || values.purge) await purge(id, progress);
       navigate(href('projects'));
     },
@@ -79,7 +80,7 @@ export const deleteAction = (
 });
 
 export const DeletedProjects = (): Children => {
-  const live = useLive(() => cluster.get<DeletedProject[]>('/deleted-projects', 'projects'));
+  const live = useLive(() => cluster.list('GET /deleted-projects'));
   const withLeftovers = select(live, (projects) => projects.filter(({ left }) => left.length > 0));
   if (!withLeftovers.value?.length) return null;
   return section(

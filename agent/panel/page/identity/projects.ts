@@ -1,5 +1,6 @@
 /** All projects, and the page of one with its members and quotas. */
-import { all, keystone, path } from '../api.ts';
+import type { Body } from '../../../../proto/client/port.ts';
+import { all, keystone } from '../api.ts';
 import { loadUsage, openQuotaForm, usageTiles } from '../overview/quota.ts';
 import { session } from '../session.ts';
 import { type Action, destructive } from '../ui/action.ts';
@@ -39,8 +40,10 @@ const createAction: Action = {
       fields: [...fieldsOf(), domainField(await listDomains())],
       submitLabel: 'Create',
       async submit({ domain, ...values }) {
-        const { project } = await keystone.post<{ project: Project }>('/projects', {
-          project: { ...values, domain_id: domain || 'default' },
+        const { project } = await keystone.call('POST /projects', {
+          body: {
+            project: { ...values, domain_id: domain || 'default' },
+          },
         });
         navigate(href('projects', project.id));
       },
@@ -49,8 +52,8 @@ const createAction: Action = {
 
 const projectActions = (project: Project): Action[] => {
   const { id, name, enabled } = project;
-  const update = (changes: object): Promise<unknown> =>
-    keystone.patch(`/projects/${id}`, { project: changes });
+  const update = (changes: Body<'identity', 'PATCH /projects/:projectId'>['project']): Promise<unknown> =>
+    keystone.call('PATCH /projects/:projectId', { projectId: id, body: { project: changes } });
   const isOther = id !== session().project.id;
   return [
     {
@@ -88,7 +91,7 @@ const ProjectList = (): Children => {
           cell: (project) => twoLines(link(project.name, 'projects', project.id), project.description),
         },
         { title: 'Status', value: enabledText, cell: enabledBadge },
-        { title: 'Domain', value: (project) => nameIn(live.value?.domains ?? [], project.domain_id) },
+        { title: 'Domain', value: (project) => nameIn(live.value?.domains ?? [], project.domain_id ?? '') },
         numberColumn(
           'Members',
           ({ id }) => new Set(members.get(id)?.map(({ user, group }) => (user ?? group)?.id)).size,
@@ -109,7 +112,10 @@ const ProjectList = (): Children => {
 
 const ProjectPage = ({ id }: { readonly id: string }): Children => {
   const live = useLive(() =>
-    all({ project: keystone.get<Project>(path`/projects/${id}`, 'project'), usage: loadUsage(id) }),
+    all({
+      project: keystone.call('GET /projects/:projectId', { projectId: id }).then(({ project }) => project),
+      usage: loadUsage(id),
+    }),
   );
   return detailPage(live, { label: 'Projects', href: href('projects') }, ({ project, usage }) => [
     {

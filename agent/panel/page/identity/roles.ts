@@ -31,7 +31,7 @@ const createAction: Action = {
         { name: 'description', label: 'Description', isOptional: true },
       ],
       submitLabel: 'Create',
-      submit: (role) => keystone.post('/roles', { role }),
+      submit: (role) => keystone.call('POST /roles', { body: { role } }),
     }),
 };
 
@@ -54,7 +54,7 @@ export const RolesPage = (): Children => {
           'Delete',
           name,
           'Everyone who has this role loses it.',
-          () => keystone.delete(`/roles/${id}`),
+          () => keystone.call('DELETE /roles/:roleId', { roleId: id }),
           { when: !builtIn.has(name) },
         ),
       ],

@@ -1,5 +1,6 @@
 /** All users, and the page of one with their roles. */
-import { all, keystone, path } from '../api.ts';
+import type { Body } from '../../../../proto/client/port.ts';
+import { all, keystone } from '../api.ts';
 import { session } from '../session.ts';
 import { type Action, destructive } from '../ui/action.ts';
 import { optionsOf } from '../ui/field.ts';
@@ -50,7 +51,7 @@ const openCreate = async (): Promise<void> => {
     submitLabel: 'Create',
     async submit({ name, email, password, domain, project, role }) {
       const body = { name, password, email: email || undefined, domain_id: domain || 'default' };
-      const { user } = await keystone.post<{ user: directory.User }>('/users', { user: body });
+      const { user } = await keystone.call('POST /users', { body: { user: body } });
       if (project)
         await directory
           .grant(project, user.id, role)
@@ -63,9 +64,10 @@ const createAction: Action = { label: 'Create user', icon: 'plus', isPrimary: tr
 
 const userActions = (user: directory.User): Action[] => {
   const { id, name, enabled } = user;
-  const update = (changes: object): Promise<unknown> => keystone.patch(`/users/${id}`, { user: changes });
+  const update = (changes: Body<'identity', 'PATCH /users/:userId'>['user']): Promise<unknown> =>
+    keystone.call('PATCH /users/:userId', { userId: id, body: { user: changes } });
   const remove = async (): Promise<void> => {
-    await keystone.delete(`/users/${id}`);
+    await keystone.call('DELETE /users/:userId', { userId: id });
     navigate(href('users'));
   };
   const isOther = id !== session().user.id;
@@ -149,7 +151,7 @@ const UserList = (): Children => {
 
 const UserPage = ({ id }: { readonly id: string }): Children =>
   detailPage(
-    useLive(() => keystone.get<directory.User>(path`/users/${id}`, 'user')),
+    useLive(() => keystone.call('GET /users/:userId', { userId: id }).then(({ user }) => user)),
     { label: 'Users', href: href('users') },
     (user) => [
       {

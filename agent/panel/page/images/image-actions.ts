@@ -1,12 +1,11 @@
 /** What can be done to an image. */
 import { glance } from '../api.ts';
-import { urlOf } from '../call.ts';
 import { mayChange, session } from '../session.ts';
 import { type Action, destructive } from '../ui/action.ts';
 import { nameOf } from '../ui/format.ts';
 import { currentLocation, href, navigate } from '../ui/router.ts';
 import { download } from '../ui/transfer.ts';
-import { type Image, imagePath, isBootable, showsCommunity } from './image.ts';
+import { fileUrl, type Image, isBootable, showsCommunity } from './image.ts';
 import { openEdit } from './image-forms.ts';
 import { shareAction } from './sharing.ts';
 
@@ -22,7 +21,7 @@ export const launchFromAction = (image: Image): Action => ({
 
 export const deleteImageAction = (image: Image): Action => {
   const remove = async (): Promise<void> => {
-    await glance.delete(imagePath(image));
+    await glance.call('DELETE /images/:image', { image: image.id });
     if (currentLocation.get().segments[1] === image.id) navigate(href('images'));
   };
   return destructive('Delete', nameOf(image), 'Servers that were launched from it keep running.', remove, {
@@ -32,7 +31,8 @@ export const deleteImageAction = (image: Image): Action => {
 
 export const imageActions = (image: Image): Action[] => {
   const [isOwn, isActive] = [mayChange(image.owner), image.status === 'active'];
-  const act = (name: string) => () => glance.post(`${imagePath(image)}/actions/${name}`);
+  const act = (name: 'deactivate' | 'reactivate') => () =>
+    glance.call(`POST /images/:image/actions/${name}`, { image: image.id });
   return [
     launchFromAction(image),
     { label: 'Edit', when: isOwn, run: () => openEdit(image) },
@@ -41,8 +41,7 @@ export const imageActions = (image: Image): Action[] => {
       label: 'Download',
       role: 'reader',
       when: isActive,
-      run: () =>
-        download(`${nameOf(image)}.${image.disk_format}`, urlOf(`${glance.base}${imagePath(image)}/file`)),
+      run: () => download(`${nameOf(image)}.${image.disk_format}`, fileUrl(image)),
     },
     { label: 'Deactivate', when: isOwn && isActive, run: act('deactivate') },
     { label: 'Reactivate', when: isOwn && image.status === 'deactivated', run: act('reactivate') },

@@ -1,6 +1,5 @@
 /** The dialogs that upload, import and edit an image. */
 import { glance } from '../api.ts';
-import { urlOf } from '../call.ts';
 import { hasRole } from '../session.ts';
 import type { Action } from '../ui/action.ts';
 import { choices, type Values } from '../ui/field.ts';
@@ -11,7 +10,7 @@ import { html } from '../ui/html.ts';
 import { refreshAll } from '../ui/live.ts';
 import { href, navigate } from '../ui/router.ts';
 import { Transfers, upload } from '../ui/transfer.ts';
-import { type Image, imagePath, updateImage } from './image.ts';
+import { fileUrl, type Image, updateImage } from './image.ts';
 
 const formats = ['qcow2', 'raw', 'iso', 'vmdk', 'vdi', 'vhd', 'vhdx', 'ova'];
 const formatOptions = formats.map((format) => ({ value: format, label: format }));
@@ -56,10 +55,10 @@ const createImage = async (
     disk_format === 'ova'
       ? { disk_format: 'vmdk', container_format: 'ova' }
       : { disk_format, container_format: 'bare' };
-  const image = await glance.post<Image>('/images', { name, visibility, ...format });
+  const image = await glance.call('POST /images', { body: { name, visibility, ...format } });
   refreshAll();
   await fill(image).catch(async (error: unknown) => {
-    await glance.delete(imagePath(image)).catch(() => {});
+    await glance.call('DELETE /images/:image', { image: image.id }).catch(() => {});
     throw error;
   });
   return image;
@@ -90,7 +89,7 @@ const openUpload = (): void =>
       const disk_format = values.disk_format || (await formatOfFile(file));
       const data = file.slice(0, file.size, 'application/octet-stream');
       await createImage({ ...values, disk_format }, (image) =>
-        upload(values.name, urlOf(`${glance.base}${imagePath(image)}/file`), data).catch(atField('file')),
+        upload(values.name, fileUrl(image), data).catch(atField('file')),
       );
     },
   });
@@ -115,7 +114,9 @@ const openImport = (): void =>
     async submit(values) {
       const method = { name: 'web-download', uri: values.uri };
       const { id } = await createImage(values, (image) =>
-        glance.post(`${imagePath(image)}/import`, { method }).catch(atField('uri')),
+        glance
+          .call('POST /images/:image/import', { image: image.id, body: { method } })
+          .catch(atField('uri')),
       );
       navigate(href('images', id));
     },

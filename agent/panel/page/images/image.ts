@@ -1,34 +1,23 @@
 /** Images, as the Image API describes them. */
-import { glance, path } from '../api.ts';
-import type { Query } from '../call.ts';
+
+import { patchImage } from '../../../../proto/client/image-patch.ts';
+import type { Query } from '../../../../proto/client/port.ts';
+import type { Image } from '../../../../proto/rest/image-answers.ts';
+import { glance } from '../api.ts';
+import { urlOf } from '../call.ts';
 import { createStore } from '../ui/store.ts';
 
-export interface Image {
-  readonly id: string;
-  readonly name: string | null;
-  readonly status: string;
-  readonly visibility: 'private' | 'shared' | 'community' | 'public';
-  readonly owner: string;
-  readonly protected: boolean;
-  readonly size: number | null;
-  readonly virtual_size: number | null;
-  readonly disk_format: string | null;
-  readonly min_disk: number;
-  readonly min_ram: number;
-  readonly os_hash_value: string | null;
-  readonly created_at: string;
-  readonly os_distro?: string;
-  readonly os_admin_user?: string;
-  /** The server that it is a snapshot of. */
-  readonly instance_uuid?: string;
-  /** The stores into which its last import failed. */
-  readonly os_glance_failed_import?: string;
-}
+export type { Image };
 
-export const imagePath = ({ id }: Pick<Image, 'id'>): string => path`/images/${id}`;
+/** The API's largest page. */
+const pageImages = 1_000;
+
+export const fileUrl = ({ id }: Image): string =>
+  urlOf(glance.path('GET /images/:image/file', { image: id }));
 
 /** Newest first. */
-export const listImages = (query?: Query): Promise<Image[]> => glance.list('/images', 'images', query);
+export const listImages = (query?: Query): Promise<Image[]> =>
+  glance.list('GET /images', { query: { ...query, limit: pageImages } });
 
 /** Kernels and ramdisks cannot be booted by themselves. */
 export const isBootable = ({ status, disk_format }: Image): boolean =>
@@ -50,9 +39,10 @@ export const listBootImages = async (): Promise<Image[]> => (await listVisibleIm
 
 /** `undefined` removes a property. */
 export const updateImage = (image: Image, changes: Partial<Record<keyof Image, unknown>>): Promise<unknown> =>
-  glance.call('PATCH', imagePath(image), {
-    headers: { 'content-type': 'application/openstack-images-v2.1-json-patch' },
-    json: Object.entries(changes)
-      .filter(([name, value]) => value !== image[name as keyof Image])
-      .map(([name, value]) => ({ op: value === undefined ? 'remove' : 'add', path: `/${name}`, value })),
-  });
+  patchImage(
+    glance,
+    image.id,
+    Object.fromEntries(
+      Object.entries(changes).filter(([name, value]) => value !== image[name as keyof Image]),
+    ),
+  );

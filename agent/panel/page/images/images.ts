@@ -10,7 +10,7 @@ import { banner, card, facts, link, mono, status, twoLines } from '../ui/parts.t
 import { href, type PageProps } from '../ui/router.ts';
 import { useStore } from '../ui/store.ts';
 import { numberColumn, timeColumn } from '../ui/table.ts';
-import { type Image, imagePath, listVisibleImages, showsCommunity } from './image.ts';
+import { type Image, listVisibleImages, showsCommunity } from './image.ts';
 import { imageActions } from './image-actions.ts';
 import { importAction, uploadAction } from './image-forms.ts';
 import { Members, Offers } from './sharing.ts';
@@ -67,10 +67,10 @@ const ImageList = (): Children =>
   );
 
 const load = async (id: string) => {
-  const image = await glance.get<Image>(imagePath({ id }));
+  const image = await glance.call('GET /images/:image', { image: id });
   const tasks =
     image.status === 'queued'
-      ? await glance.get<{ message: string }[]>(`${imagePath(image)}/tasks`, 'tasks').catch(() => [])
+      ? await glance.list('GET /images/:image/tasks', { image: image.id }).catch(() => [])
       : [];
   return { image, problem: tasks.find(({ message }) => message)?.message };
 };

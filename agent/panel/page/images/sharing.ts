@@ -1,5 +1,6 @@
 /** Sharing an image with other projects, and answering their offers. */
-import { all, glance, path } from '../api.ts';
+import type { Member } from '../../../../proto/rest/image-answers.ts';
+import { all, glance } from '../api.ts';
 import { listKnownProjects, projectFields } from '../identity/known-projects.ts';
 import { hasRole, mayChange, session } from '../session.ts';
 import { type Action, buttons, destructive } from '../ui/action.ts';
@@ -10,12 +11,7 @@ import { list } from '../ui/list.ts';
 import { select, useLive } from '../ui/live.ts';
 import { section } from '../ui/page.ts';
 import { banner, status } from '../ui/parts.ts';
-import { type Image, imagePath, updateImage } from './image.ts';
-
-interface Member {
-  readonly member_id: string;
-  readonly status: string;
-}
+import { type Image, updateImage } from './image.ts';
 
 const openShare = async (image: Image): Promise<void> =>
   openForm(`Share ${nameOf(image)}`, {
@@ -25,7 +21,10 @@ const openShare = async (image: Image): Promise<void> =>
     success: 'The image is offered to the project.',
     async submit({ project, projectId }) {
       if (image.visibility === 'private') await updateImage(image, { visibility: 'shared' });
-      await glance.post(`${imagePath(image)}/members`, { member: project || projectId });
+      await glance.call('POST /images/:image/members', {
+        image: image.id,
+        body: { member: project || projectId },
+      });
     },
   });
 
@@ -38,7 +37,7 @@ export const shareAction = (image: Image): Action => ({
 export const Members = ({ image }: { readonly image: Image }): Children => {
   const live = useLive(() =>
     all({
-      members: glance.get<Member[]>(`${imagePath(image)}/members`, 'members'),
+      members: glance.list('GET /images/:image/members', { image: image.id }),
       projects: listKnownProjects(),
     }),
   );
@@ -47,7 +46,7 @@ export const Members = ({ image }: { readonly image: Image }): Children => {
   const remove =
     ({ member_id }: Member) =>
     () =>
-      glance.delete(path`/images/${image.id}/members/${member_id}`);
+      glance.call('DELETE /images/:image/members/:member', { image: image.id, member: member_id });
   return section(
     'Shared with',
     [],
@@ -87,12 +86,17 @@ export const Offers = (): Children => {
   const offered = useLive(async () => {
     const query = { visibility: 'shared', member_status: 'pending', limit: offersShownMax };
     // An admin's listing has every image, and so says nothing about offers.
-    const images = hasRole('admin') ? [] : await glance.get<Image[]>('/images', 'images', query);
+    const images = hasRole('admin') ? [] : (await glance.call('GET /images', { query })).images;
     return images.filter(({ owner }) => owner !== projectId);
   });
-  const answer = (image: Image, label: string, word: string): Action => ({
+  const answer = (image: Image, label: string, word: 'accepted' | 'rejected'): Action => ({
     label,
-    run: () => glance.put(path`/images/${image.id}/members/${projectId}`, { status: word }),
+    run: () =>
+      glance.call('PUT /images/:image/members/:member', {
+        image: image.id,
+        member: projectId,
+        body: { status: word },
+      }),
   });
   return offered.value?.map((image) =>
     banner(

@@ -58,8 +58,10 @@ export const FloatingIpsPage = (): Children => {
         ],
         submitLabel: 'Allocate',
         submit: ({ network, port }) =>
-          neutron.post('/floatingips', {
-            floatingip: { floating_network_id: network, port_id: port || null },
+          neutron.call('POST /floatingips', {
+            body: {
+              floatingip: { floating_network_id: network, port_id: port || null },
+            },
           }),
       }),
   };
@@ -106,7 +108,7 @@ export const FloatingIpsPage = (): Children => {
         { label: 'Associate', when: ip.port_id === null, run: () => openAssociate(ip) },
         api.disassociateAction(ip),
         destructive('Release', ip.floating_ip_address, 'You may not get this address again.', () =>
-          neutron.delete(`/floatingips/${ip.id}`),
+          neutron.call('DELETE /floatingips/:id', { id: ip.id }),
         ),
       ],
       empty: {

@@ -1,4 +1,5 @@
 /** The dialogs that create networks and subnets. */
+import { rangeFields } from '../../../../proto/client/network.ts';
 import { all, neutron } from '../api.ts';
 import { hasRole } from '../session.ts';
 import type { Action } from '../ui/action.ts';
@@ -36,18 +37,13 @@ const createSubnet = async (
   values: Values<'name' | 'cidr' | 'dns_nameservers'>,
 ): Promise<Subnet> => {
   const { name, cidr } = values;
-  const mode = cidr.endsWith('/64') ? 'slaac' : 'dhcpv6-stateful';
-  const version = cidr.includes(':')
-    ? { ip_version: 6, ipv6_ra_mode: mode, ipv6_address_mode: mode }
-    : { ip_version: 4 };
   const subnet = {
     network_id: networkId,
     name,
-    cidr,
+    ...rangeFields(cidr),
     dns_nameservers: splitValues(values.dns_nameservers),
-    ...version,
   };
-  return (await neutron.post<{ subnet: Subnet }>('/subnets', { subnet })).subnet;
+  return (await neutron.call('POST /subnets', { body: { subnet } })).subnet;
 };
 
 const openCreate = async (): Promise<void> => {
@@ -99,16 +95,16 @@ const openCreate = async (): Promise<void> => {
         'provider:segmentation_id': Number(values.segmentation_id) || undefined,
       };
       const body = { name: values.name, ...(values.kind === 'shared' && { shared: true }), ...provider };
-      const { network } = await neutron.post<{ network: Network }>('/networks', { network: body });
+      const { network } = await neutron.call('POST /networks', { body: { network: body } });
       try {
         const { id } = await createSubnet(network.id, values);
         if (values.router)
           await neutron
-            .put(`/routers/${values.router}/add_router_interface`, { subnet_id: id })
+            .call('PUT /routers/:id/add_router_interface', { id: values.router, body: { subnet_id: id } })
             .catch(atField('router'));
       } catch (error) {
         // The corrected form starts from nothing again.
-        await neutron.delete(`/networks/${network.id}`).catch(() => {});
+        await neutron.call('DELETE /networks/:id', { id: network.id }).catch(() => {});
         throw error;
       }
     },

@@ -1,5 +1,5 @@
 /** The networks that the project can use, and the page of one. */
-import { all, neutron, path } from '../api.ts';
+import { all, neutron } from '../api.ts';
 import { listServerNames } from '../servers/server.ts';
 import { mayChange, type Named } from '../session.ts';
 import { type Action, destructive } from '../ui/action.ts';
@@ -26,12 +26,15 @@ const addSubnetAction = (network: api.Network): Action => ({
 
 /** Neutron refuses while a router is connected. That is undone first, unless servers make it pointless. */
 const deleteNetwork = async ({ id }: api.Network): Promise<void> => {
-  const ports = await neutron.list<api.Port>('/ports', 'ports', { network_id: id });
+  const ports = await neutron.list('GET /ports', { query: { network_id: id } });
   if (ports.some(api.isServerPort))
     throw new Error('Servers still use this network. Detach or delete them first.');
   for (const port of ports.filter(api.isRouterInterface))
-    await neutron.put(`/routers/${port.device_id}/remove_router_interface`, { port_id: port.id });
-  await neutron.delete(`/networks/${id}`);
+    await neutron.call('PUT /routers/:id/remove_router_interface', {
+      id: port.device_id,
+      body: { port_id: port.id },
+    });
+  await neutron.call('DELETE /networks/:id', { id });
   navigate(href('networks'));
 };
 
@@ -101,7 +104,7 @@ const subnetList = (subnets: readonly api.Subnet[]): Children =>
         'Delete',
         subnet.cidr,
         'No server or router may be using it.',
-        () => neutron.delete(`/subnets/${subnet.id}`),
+        () => neutron.call('DELETE /subnets/:id', { id: subnet.id }),
         {
           when: mayChange(subnet.project_id),
         },
@@ -147,7 +150,7 @@ const portList = (ports: readonly api.Port[], devices: readonly Named[]): Childr
         'Delete',
         'this port',
         'Its addresses become free.',
-        () => neutron.delete(`/ports/${port.id}`),
+        () => neutron.call('DELETE /ports/:id', { id: port.id }),
         { when: port.device_owner === '' },
       ),
     ],
@@ -162,9 +165,9 @@ const portList = (ports: readonly api.Port[], devices: readonly Named[]): Childr
 const NetworkPage = ({ id }: { readonly id: string }): Children => {
   const live = useLive(() =>
     all({
-      network: neutron.get<api.Network>(path`/networks/${id}`, 'network'),
-      subnets: neutron.list<api.Subnet>('/subnets', 'subnets', { network_id: id }),
-      ports: neutron.list<api.Port>('/ports', 'ports', { network_id: id }),
+      network: neutron.call('GET /networks/:id', { id }).then(({ network }) => network),
+      subnets: neutron.list('GET /subnets', { query: { network_id: id } }),
+      ports: neutron.list('GET /ports', { query: { network_id: id } }),
       servers: listServerNames(),
       routers: api.listRouters(),
     }),

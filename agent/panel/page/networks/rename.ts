@@ -1,5 +1,6 @@
 /** The dialog that changes the name and description of a network, a router or a security group. */
-import { neutron } from '../api.ts';
+import { neutron } from '../../../../proto/client/network.ts';
+import { cloud } from '../api.ts';
 import { mayChange } from '../session.ts';
 import type { Action } from '../ui/action.ts';
 import { openForm } from '../ui/form.ts';
@@ -19,6 +20,6 @@ export const editAction = (
         { name: 'description', label: 'Description', value: resource.description, isOptional: true },
       ],
       submitLabel: 'Save',
-      submit: (values) => neutron.put(`/${kind.replace('_', '-')}s/${resource.id}`, { [kind]: values }),
+      submit: (values) => neutron[kind].update(cloud, resource.id, values),
     }),
 });

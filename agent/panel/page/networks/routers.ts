@@ -1,5 +1,5 @@
 /** The routers of the project, and the page of one. */
-import { all, neutron, path } from '../api.ts';
+import { all, neutron } from '../api.ts';
 import { mayChange } from '../session.ts';
 import { type Action, destructive } from '../ui/action.ts';
 import { optionsOf } from '../ui/field.ts';
@@ -35,15 +35,19 @@ const createAction: Action = {
     openForm('Create a router', {
       fields: [{ name: 'name', label: 'Name' }, await gatewayField()],
       submitLabel: 'Create',
-      submit: ({ name, gateway }) => neutron.post('/routers', { router: { name, ...gatewayOf(gateway) } }),
+      submit: ({ name, gateway }) =>
+        neutron.call('POST /routers', { body: { router: { name, ...gatewayOf(gateway) } } }),
     }),
 };
 
 const interfacesOf = async (id: string): Promise<api.Port[]> =>
-  (await neutron.list<api.Port>('/ports', 'ports', { device_id: id })).filter(api.isRouterInterface);
+  (await neutron.list('GET /ports', { query: { device_id: id } })).filter(api.isRouterInterface);
 
 const disconnect = (port: api.Port): Promise<unknown> =>
-  neutron.put(`/routers/${port.device_id}/remove_router_interface`, { port_id: port.id });
+  neutron.call('PUT /routers/:id/remove_router_interface', {
+    id: port.device_id,
+    body: { port_id: port.id },
+  });
 
 const openConnect = async (router: api.Router): Promise<void> => {
   const { networks, subnets, ports } = await all({
@@ -62,7 +66,8 @@ const openConnect = async (router: api.Router): Promise<void> => {
   openForm(`Connect a subnet to ${nameOf(router)}`, {
     fields: [{ name: 'subnet_id', label: 'Subnet', options }],
     submitLabel: 'Connect',
-    submit: (values) => neutron.put(`/routers/${router.id}/add_router_interface`, values),
+    submit: (values) =>
+      neutron.call('PUT /routers/:id/add_router_interface', { id: router.id, body: values }),
   });
 };
 
@@ -74,7 +79,8 @@ const routerActions = (router: api.Router): Action[] => [
       openForm(`Set the gateway of ${nameOf(router)}`, {
         fields: [await gatewayField(router.external_gateway_info?.network_id ?? '')],
         submitLabel: 'Save',
-        submit: ({ gateway }) => neutron.put(`/routers/${router.id}`, { router: gatewayOf(gateway) }),
+        submit: ({ gateway }) =>
+          neutron.call('PUT /routers/:id', { id: router.id, body: { router: gatewayOf(gateway) } }),
       }),
   },
   editAction('router', router),
@@ -84,7 +90,7 @@ const routerActions = (router: api.Router): Action[] => [
     'Its networks lose their routes to each other and to the outside.',
     async () => {
       for (const port of await interfacesOf(router.id)) await disconnect(port);
-      await neutron.delete(`/routers/${router.id}`);
+      await neutron.call('DELETE /routers/:id', { id: router.id });
       navigate(href('routers'));
     },
   ),
@@ -132,7 +138,7 @@ const RouterList = (): Children => {
 const RouterPage = ({ id }: { readonly id: string }): Children => {
   const live = useLive(() =>
     all({
-      router: neutron.get<api.Router>(path`/routers/${id}`, 'router'),
+      router: neutron.call('GET /routers/:id', { id }).then(({ router }) => router),
       ports: interfacesOf(id),
       networks: api.listNetworks(),
     }),

@@ -61,12 +61,15 @@ export const openAddRule = (group: SecurityGroup, groups: readonly SecurityGroup
     submit({ service, ports, direction, remote, cidr, description }) {
       const [protocol, port = ports] = service.split(' ');
       const [port_range_min, port_range_max] = port ? portRange(port) : [];
-      return neutron.post('/security-group-rules', {
-        security_group_rule: {
-          ...{ security_group_id: group.id, direction, description, port_range_min, port_range_max },
-          ethertype: cidr.includes(':') ? 'IPv6' : 'IPv4',
-          protocol: protocol === 'any' ? null : protocol,
-          ...(remote ? { remote_group_id: remote } : { remote_ip_prefix: cidr }),
+      return neutron.call('POST /security-group-rules', {
+        body: {
+          security_group_rule: {
+            ...{ security_group_id: group.id, description, port_range_min, port_range_max },
+            direction: direction === 'egress' ? 'egress' : 'ingress',
+            ethertype: cidr.includes(':') ? 'IPv6' : 'IPv4',
+            protocol: protocol === 'any' ? null : protocol,
+            ...(remote ? { remote_group_id: remote } : { remote_ip_prefix: cidr }),
+          },
         },
       });
     },

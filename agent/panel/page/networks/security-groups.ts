@@ -1,5 +1,5 @@
 /** The security groups of the project, and the rules of one. */
-import { all, neutron, path } from '../api.ts';
+import { all, neutron } from '../api.ts';
 import { type Action, destructive } from '../ui/action.ts';
 import { openForm } from '../ui/form.ts';
 import { count, nameIn, nameOf } from '../ui/format.ts';
@@ -38,8 +38,10 @@ const createAction: Action = {
       ],
       submitLabel: 'Create',
       async submit(security_group) {
-        const created = await neutron.post<{ security_group: SecurityGroup }>('/security-groups', {
-          security_group,
+        const created = await neutron.call('POST /security-groups', {
+          body: {
+            security_group,
+          },
         });
         navigate(href('security-groups', created.security_group.id));
       },
@@ -48,7 +50,7 @@ const createAction: Action = {
 
 const groupActions = (group: SecurityGroup, groups: readonly SecurityGroup[]): Action[] => {
   const remove = async (): Promise<void> => {
-    await neutron.delete(`/security-groups/${group.id}`);
+    await neutron.call('DELETE /security-groups/:id', { id: group.id });
     navigate(href('security-groups'));
   };
   return [
@@ -101,7 +103,7 @@ const GroupList = (): Children => {
 const GroupPage = ({ id }: { readonly id: string }): Children => {
   const live = useLive(() =>
     all({
-      group: neutron.get<SecurityGroup>(path`/security-groups/${id}`, 'security_group'),
+      group: neutron.call('GET /security-groups/:id', { id }).then(({ security_group }) => security_group),
       groups: listSecurityGroups(),
     }),
   );
@@ -130,7 +132,7 @@ const GroupPage = ({ id }: { readonly id: string }): Children => {
             'Delete',
             `the rule for ${trafficOf(rule)}`,
             'Connections that only this rule allows are cut.',
-            () => neutron.delete(`/security-group-rules/${rule.id}`),
+            () => neutron.call('DELETE /security-group-rules/:id', { id: rule.id }),
           ),
         ],
         empty: {

@@ -1,6 +1,7 @@
 /** How the project's networks, routers and servers are connected. */
+import { addressesOf } from '../../../../proto/client/launch.ts';
 import { all } from '../api.ts';
-import { addressesOf, isIn, listServers } from '../servers/server.ts';
+import { isIn, listServers } from '../servers/server.ts';
 import { nameOf, plural } from '../ui/format.ts';
 import { type Children, html } from '../ui/html.ts';
 import { lazy } from '../ui/lazy.ts';

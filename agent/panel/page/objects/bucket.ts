@@ -1,13 +1,12 @@
 /** Buckets and objects, through the Swift API, where a bucket is called a container. */
+
+import type { Item, Query } from '../../../../proto/client/port.ts';
+import type { Container, StoredObject } from '../../../../proto/rest/object.ts';
 import { swift } from '../api.ts';
 import { urlOf } from '../call.ts';
 import { session } from '../session.ts';
 
-export interface Bucket {
-  readonly name: string;
-  readonly count: number;
-  readonly bytes: number;
-}
+export type Bucket = Omit<Container, 'last_modified'>;
 
 export interface BucketDetails extends Bucket {
   readonly policy: string;
@@ -18,51 +17,32 @@ export interface BucketDetails extends Bucket {
   readonly linkKey: string | null;
 }
 
-export interface StoredObject {
-  readonly name: string;
-  readonly bytes: number;
-  readonly last_modified: string;
-  readonly content_type: string;
-  /** These two only in a listing of versions. */
-  readonly version_id?: string;
-  readonly is_latest?: boolean;
-}
-
-export type Entry = StoredObject | { readonly subdir: string };
+export type Entry = Item<'object', 'GET /:account/:container'>;
+export type { StoredObject };
 
 export const isObject = (entry: Entry): entry is StoredObject => 'name' in entry;
 export const entryName = (entry: Entry): string => (isObject(entry) ? entry.name : entry.subdir);
 
-/** The API's limit for a listing. */
-const bucketsPerPage = 10_000;
 /** Small enough for the answer to come well within the timeout. */
 const deletionsPerRequest = 200;
 
-export const accountPath = (projectId = session().project.id): string => `/AUTH_${projectId}`;
-export const bucketPath = (bucket: string): string => `${accountPath()}/${encodeURIComponent(bucket)}`;
+export const ownAccount = () => ({ account: `AUTH_${session().project.id}` });
+export const bucketAt = (container: string) => ({ ...ownAccount(), container });
+export const objectAt = (bucket: string, name: string) => ({ ...bucketAt(bucket), '*': name });
 
-/** Browsers resolve `.` and `..` in a path, so a name with such a segment has its slashes encoded too. */
-export const objectPath = (bucket: string, name: string): string => {
-  const encoded = encodeURIComponent(name);
-  if (/^\.\.?$/.test(name)) throw new Error(`A browser cannot address an object named "${name}".`);
-  return `${bucketPath(bucket)}/${/(^|\/)\.\.?(\/|$)/.test(name) ? encoded : encoded.replaceAll('%2F', '/')}`;
-};
-
+export const bucketUrl = (bucket: string): string =>
+  urlOf(swift.path('GET /:account/:container', bucketAt(bucket)));
 export const objectUrl = (bucket: string, name: string, versionId?: string): string =>
-  urlOf(swift.base + objectPath(bucket, name), { 'version-id': versionId });
+  urlOf(swift.path('GET /:account/:container/*', objectAt(bucket, name), { 'version-id': versionId }));
 
-export const listBuckets = async (): Promise<Bucket[]> => {
-  const buckets: Bucket[] = [];
-  for (;;) {
-    const query = { format: 'json', limit: bucketsPerPage, marker: buckets.at(-1)?.name };
-    const page = await swift.get<Bucket[]>(accountPath(), undefined, query);
-    buckets.push(...page);
-    if (page.length < bucketsPerPage) return buckets;
-  }
-};
+export const listBuckets = (): Promise<Bucket[]> => swift.list('GET /:account', ownAccount());
+
+/** One page. */
+export const listEntries = (bucket: string, query: Query): Promise<Entry[]> =>
+  swift.call('GET /:account/:container', { ...bucketAt(bucket), query: { format: 'json', ...query } });
 
 export const showBucket = async (name: string): Promise<BucketDetails> => {
-  const { headers } = await swift.call('HEAD', bucketPath(name));
+  const { headers } = await swift.send('HEAD /:account/:container', bucketAt(name));
   const entries = (header: string): string[] =>
     headers
       .get(header)
@@ -82,27 +62,24 @@ export const showBucket = async (name: string): Promise<BucketDetails> => {
 
 /** An empty value removes the header. */
 export const updateBucket = (name: string, headers: Readonly<Record<string, string>>): Promise<unknown> =>
-  swift.call('POST', bucketPath(name), { headers });
+  swift.call('POST /:account/:container', { ...bucketAt(name), headers });
 
 const deleteObjects = async (bucket: string, names: readonly string[]): Promise<void> => {
-  const response = await swift.call('POST', accountPath(), {
+  const report = await swift.call('POST /:account', {
+    ...ownAccount(),
     query: { 'bulk-delete': true },
     headers: { accept: 'application/json', 'content-type': 'text/plain' },
-    body: names.map((name) => `${encodeURIComponent(bucket)}/${encodeURIComponent(name)}`).join('\n'),
+    bytes: names.map((name) => `${encodeURIComponent(bucket)}/${encodeURIComponent(name)}`).join('\n'),
   });
-  const report = (await response.json()) as {
-    Errors: [name: string, status: string][];
-    'Response Status': string;
-  };
   const [first] = report.Errors;
-  if (first) throw new Error(`Cannot delete ${decodeURIComponent(first[0])}: ${first[1]}`);
+  if (first) throw new Error(`Cannot delete ${decodeURIComponent(first[0] ?? '')}: ${first[1]}`);
   if (!report['Response Status'].startsWith('2')) throw new Error(report['Response Status']);
 };
 
 export const deletePrefix = async (bucket: string, prefix: string): Promise<void> => {
   for (let marker: string | undefined; ; ) {
-    const query = { format: 'json', limit: deletionsPerRequest, prefix, marker };
-    const names = (await swift.get<StoredObject[]>(bucketPath(bucket), undefined, query)).map(entryName);
+    const query = { limit: deletionsPerRequest, prefix, marker };
+    const names = (await listEntries(bucket, query)).map(entryName);
     if (names.length === 0) return;
     await deleteObjects(bucket, names);
     marker = names.at(-1);

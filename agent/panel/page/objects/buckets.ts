@@ -1,6 +1,6 @@
 /** The buckets of the project. */
 import { swift } from '../api.ts';
-import { call, hasStatus, ignoreNotFound } from '../call.ts';
+import { hasStatus, ignoreNotFound } from '../call.ts';
 import { type Action, destructive } from '../ui/action.ts';
 import { openForm } from '../ui/form.ts';
 import { FieldError } from '../ui/form-errors.ts';
@@ -12,7 +12,7 @@ import { page } from '../ui/page.ts';
 import { link } from '../ui/parts.ts';
 import { href, navigate, type PageProps } from '../ui/router.ts';
 import { numberColumn } from '../ui/table.ts';
-import { type Bucket, bucketPath, deletePrefix, listBuckets, showBucket } from './bucket.ts';
+import { type Bucket, bucketAt, deletePrefix, listBuckets, showBucket } from './bucket.ts';
 import { BucketPage } from './bucket-page.ts';
 
 const policyLabel = (name: string): string => {
@@ -21,9 +21,7 @@ const policyLabel = (name: string): string => {
 };
 
 const openCreate = async (): Promise<void> => {
-  const info = (await (await call('GET', '/object-store/info')).json()) as {
-    swift: { policies: { name: string }[] };
-  };
+  const info = await swift.call('GET ../info');
   openForm('Create a bucket', {
     fields: [
       {
@@ -45,7 +43,7 @@ const openCreate = async (): Promise<void> => {
       if (await showBucket(name).catch(ignoreNotFound))
         throw new FieldError('name', 'A bucket with this name already exists.');
       const headers = { 'x-storage-policy': policy, ...(versions && { 'x-versions-enabled': 'true' }) };
-      await swift.call('PUT', bucketPath(name), { headers });
+      await swift.call('PUT /:account/:container', { ...bucketAt(name), headers });
       navigate(href('objects', name));
     },
   });
@@ -54,7 +52,7 @@ const openCreate = async (): Promise<void> => {
 const createAction: Action = { label: 'Create bucket', icon: 'plus', isPrimary: true, run: openCreate };
 
 const deleteBucket = (name: string): Promise<unknown> =>
-  swift.delete(bucketPath(name)).catch((error: unknown) => {
+  swift.call('DELETE /:account/:container', bucketAt(name)).catch((error: unknown) => {
     throw hasStatus(error, 409)
       ? new Error('The bucket is not empty. Delete its objects and their old versions first.')
       : error;

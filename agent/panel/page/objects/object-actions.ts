@@ -1,5 +1,5 @@
 /** What can be done in a folder, to an object, and to one of its versions. */
-import { path, swift } from '../api.ts';
+import { swift } from '../api.ts';
 import { ignoreNotFound } from '../call.ts';
 import { type Action, destructive, forEach, perform } from '../ui/action.ts';
 import { confirm, openForm } from '../ui/form.ts';
@@ -39,7 +39,8 @@ export const uploadFiles = async (bucket: string, folder: string, files: readonl
   const existing: string[] = [];
   if (!(await store.showBucket(bucket)).isVersioned)
     await forEach([...named.keys()], String, async (name) => {
-      if (await swift.call('HEAD', store.objectPath(bucket, name)).catch(ignoreNotFound)) existing.push(name);
+      if (await swift.send('HEAD /:account/:container/*', store.objectAt(bucket, name)).catch(ignoreNotFound))
+        existing.push(name);
     });
   if (existing.length === 0) return send(bucket, named);
   const subject = existing.length === 1 ? baseName(existing.join()) : plural(existing.length, 'object');
@@ -72,9 +73,10 @@ const openCreateFolder = (bucket: string, folder: string): void =>
     ],
     submitLabel: 'Create',
     submit: ({ name }) =>
-      swift.call('PUT', store.objectPath(bucket, `${folder}${name}/`), {
+      swift.call('PUT /:account/:container/*', {
+        ...store.objectAt(bucket, `${folder}${name}/`),
         headers: { 'content-type': 'application/directory' },
-        body: '',
+        bytes: '',
       }),
   });
 
@@ -122,12 +124,16 @@ export const versionActions = (
   const request =
     (method: 'PUT' | 'DELETE', headers = {}) =>
     async () =>
-      swift.call(method, store.objectPath(bucket, entry.name), {
+      swift.call(`${method} /:account/:container/*`, {
+        ...store.objectAt(bucket, entry.name),
         query: { 'version-id': entry.version_id },
         headers,
       });
   // What was stored before versioning began can only be copied, not made current.
-  const source = entry.version_id === 'null' ? { 'x-copy-from': path`${bucket}/${entry.name}` } : {};
+  const source =
+    entry.version_id === 'null'
+      ? { 'x-copy-from': [bucket, entry.name].map(encodeURIComponent).join('/') }
+      : {};
   const effect = `The version of ${baseName(entry.name)} from ${dateTime(entry.last_modified)} is erased for good.`;
   return [
     { ...downloadAction(bucket, entry), when: !isDeleteMarker(entry) },

@@ -3,7 +3,6 @@
  * the name, sorts by name, and pages from a marker.
  */
 import { useState } from 'preact/hooks';
-import { swift } from '../api.ts';
 import { hasRole } from '../session.ts';
 import { perform } from '../ui/action.ts';
 import { bytes, dateTime, plural, timeAgo } from '../ui/format.ts';
@@ -17,10 +16,10 @@ import { href, setQuery, useQuery } from '../ui/router.ts';
 import { type Column, pager, searchBox, table } from '../ui/table.ts';
 import {
   type BucketDetails,
-  bucketPath,
   type Entry,
   entryName,
   isObject,
+  listEntries,
   type StoredObject,
 } from './bucket.ts';
 import {
@@ -110,14 +109,11 @@ export const ObjectList = (props: ObjectListProps): Children => {
   const [isDropping, setDropping] = useState(false);
   const live = useLive(
     async () => {
-      const entries = await swift.get<Entry[]>(bucketPath(bucket.name), undefined, {
-        ...{
-          format: 'json',
-          delimiter: '/',
-          prefix: folder + search,
-          marker: after,
-          version_marker: version,
-        },
+      const entries = await listEntries(bucket.name, {
+        delimiter: '/',
+        prefix: folder + search,
+        marker: after,
+        version_marker: version,
         // One more tells whether a next page exists, and another allows for the folder's own object.
         limit: pageRows + 2,
         reverse: sort === '-Name' || undefined,

@@ -5,7 +5,7 @@ import { choices } from '../ui/field.ts';
 import { openForm } from '../ui/form.ts';
 import { dateTime } from '../ui/format.ts';
 import { html } from '../ui/html.ts';
-import { accountPath, objectUrl, showBucket, updateBucket } from './bucket.ts';
+import { objectUrl, ownAccount, showBucket, updateBucket } from './bucket.ts';
 
 const keyBytes = 24;
 
@@ -22,7 +22,7 @@ export const replaceLinkKey = async (bucket: string): Promise<string> => {
 const presign = async (bucket: string, name: string, expiresSeconds: number): Promise<string> => {
   const key = (await showBucket(bucket)).linkKey ?? (await replaceLinkKey(bucket));
   const { sign } = await import('./sign.ts');
-  const signature = hex(sign(key, `GET\n${expiresSeconds}\n/v1${accountPath()}/${bucket}/${name}`));
+  const signature = hex(sign(key, `GET\n${expiresSeconds}\n/v1/${ownAccount().account}/${bucket}/${name}`));
   return `${objectUrl(bucket, name)}?temp_url_sig=${signature}&temp_url_expires=${expiresSeconds}`;
 };
 

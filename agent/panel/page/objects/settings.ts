@@ -1,6 +1,4 @@
 /** Who can use a bucket, and whether it keeps versions. */
-import { swift } from '../api.ts';
-import { urlOf } from '../call.ts';
 import { listKnownProjects, projectFields } from '../identity/known-projects.ts';
 import { type Named, session } from '../session.ts';
 import { type Action, buttons, destructive } from '../ui/action.ts';
@@ -12,7 +10,7 @@ import { list } from '../ui/list.ts';
 import { useLive } from '../ui/live.ts';
 import { section } from '../ui/page.ts';
 import { card } from '../ui/parts.ts';
-import { type BucketDetails, bucketPath, showBucket, updateBucket } from './bucket.ts';
+import { type BucketDetails, bucketUrl, showBucket, updateBucket } from './bucket.ts';
 import { replaceLinkKey } from './presign.ts';
 
 const everyone = '.r:*';
@@ -42,7 +40,7 @@ const publicAccess = (bucket: BucketDetails): Children => {
   if (isPublic(bucket))
     return setting(
       'Public access',
-      html`<p>Anyone can download objects from this address.</p>${copyable('the address', urlOf(`${swift.base}${bucketPath(name)}/`))}`,
+      html`<p>Anyone can download objects from this address.</p>${copyable('the address', `${bucketUrl(name)}/`)}`,
       { label: 'Make private', run: () => setAccess(name, everyone, 'none') },
     );
   const effect = 'Anyone who knows or guesses the name of an object can download it without logging in.';
@@ -126,7 +124,7 @@ export const Settings = ({ bucket }: { readonly bucket: BucketDetails }): Childr
           },
         }),
         entries.length > 0 &&
-          html`<p class="hint">They use this Swift URL with their own token.</p>${copyable('the URL', urlOf(swift.base + bucketPath(name)))}`,
+          html`<p class="hint">They use this Swift URL with their own token.</p>${copyable('the URL', bucketUrl(name))}`,
       ],
     )}`;
 };

@@ -3,7 +3,6 @@ import { compute } from '../api.ts';
 import { HealthNotice } from '../cluster/health.ts';
 import { listBootImages } from '../images/image.ts';
 import { uploadAction } from '../images/image-forms.ts';
-import type { Server } from '../servers/server.ts';
 import { launchAction, noServers, serverList } from '../servers/server-list.ts';
 import { hasRole, session } from '../session.ts';
 import { buttons } from '../ui/action.ts';
@@ -38,7 +37,7 @@ export const OverviewPage = (): Children => {
   const { project } = session();
   const usage = useLive(() => loadUsage(project.id));
   const servers = useLive(() =>
-    compute.get<Server[]>('/servers/detail', 'servers', { limit: newestServers }),
+    compute.call('GET /servers/detail', { query: { limit: newestServers } }).then(({ servers }) => servers),
   );
   const showAll = { label: 'All servers', role: 'reader', run: () => navigate(href('servers')) } as const;
   return page(

@@ -8,7 +8,7 @@ import { choices, optionsOf } from '../ui/field.ts';
 import { openForm } from '../ui/form.ts';
 import { atField } from '../ui/form-errors.ts';
 import { html } from '../ui/html.ts';
-import { act, flavorOption, hostOf, isIn, listFlavors, type Server, serverPath } from './server.ts';
+import { act, flavorOption, hostOf, isIn, listFlavors, type Server } from './server.ts';
 
 const imageIdOf = ({ image }: Server): string => (image === '' ? '' : image.id);
 
@@ -20,17 +20,22 @@ export const openEdit = (server: Server): void =>
       {
         name: 'tags',
         label: 'Tags',
-        value: server.tags.join(', '),
+        value: (server.tags ?? []).join(', '),
         isOptional: true,
         hint: 'Separated by commas.',
       },
     ],
     submitLabel: 'Save',
     async submit({ name, description, tags }) {
-      await compute.put(serverPath(server), { server: { name, description: description || null } });
-      if (tags === server.tags.join(', ')) return;
+      await compute.call('PUT /servers/:serverId', {
+        serverId: server.id,
+        body: { server: { name, description: description || null } },
+      });
+      if (tags === (server.tags ?? []).join(', ')) return;
       const list = tags.split(/\s*,\s*/).filter(Boolean);
-      await compute.put(`${serverPath(server)}/tags`, { tags: list }).catch(atField('tags'));
+      await compute
+        .call('PUT /servers/:serverId/tags', { serverId: server.id, body: { tags: list } })
+        .catch(atField('tags'));
     },
   });
 
@@ -54,7 +59,7 @@ export const openSnapshot = (server: Server): void =>
   });
 
 export const openResize = async (server: Server): Promise<void> => {
-  const { original_name: current, disk } = server.flavor;
+  const { original_name: current, disk = 0 } = server.flavor;
   const flavors = (await listFlavors()).filter(
     (flavor) => flavor.name !== current && (server.image === '' || flavor.disk >= disk),
   );
@@ -69,10 +74,9 @@ export const openResize = async (server: Server): Promise<void> => {
 
 /** Also restores a snapshot. From microversion 2.93, a root volume is overwritten too. */
 export const rebuild = (server: Server, imageRef: string): Promise<unknown> =>
-  compute.call('POST', `${serverPath(server)}/action`, {
-    headers: { 'openstack-api-version': 'compute 2.93' },
-    json: { rebuild: { imageRef } },
-  });
+  compute
+    .at('2.93')
+    .call('POST /servers/:serverId/action', { serverId: server.id, body: { rebuild: { imageRef } } });
 
 export const openRebuild = async (server: Server): Promise<void> => {
   const options = optionsOf(await listBootImages());
@@ -93,11 +97,7 @@ export const openRescue = async (server: Server): Promise<void> => {
     fields: [{ name: 'image', label: 'Rescue image', options }],
     submitLabel: 'Rescue',
     async submit({ image }) {
-      const { adminPass } = await act<{ adminPass: string }>(
-        server,
-        'rescue',
-        image ? { rescue_image_ref: image } : {},
-      );
+      const { adminPass = '' } = await act(server, 'rescue', image ? { rescue_image_ref: image } : {});
       openNotice(
         'Rescue password',
         html`<p>Images that read a password from the config drive use this one.</p>${copyable('the password', adminPass)}`,

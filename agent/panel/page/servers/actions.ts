@@ -1,11 +1,12 @@
 /** Everything that can be done to a server, and the states in which the API allows it. */
-import { compute, neutron } from '../api.ts';
+import { deleteServer } from '../../../../proto/client/launch.ts';
+import { cloud, compute } from '../api.ts';
 import { hasRole } from '../session.ts';
 import { type Action, destructive, forEach } from '../ui/action.ts';
 import { nameOf, plural } from '../ui/format.ts';
 import { currentLocation, href, navigate } from '../ui/router.ts';
 import * as forms from './action-forms.ts';
-import { act, addressesOf, isIn, isRunning, ownFloatingIpKey, type Server, serverPath } from './server.ts';
+import { act, isIn, isRunning, type Server } from './server.ts';
 
 export const isUnlocked = (server: Server): boolean => !server.locked || hasRole('admin');
 
@@ -18,18 +19,6 @@ const simple = (server: Server, label: string, name: string, ...from: readonly s
   when: isReady(server, ...from),
   run: () => act(server, name),
 });
-
-const deleteServer = async (server: Server): Promise<void> => {
-  const own = addressesOf(server, 'floating').find(
-    (address) => address === server.metadata[ownFloatingIpKey],
-  );
-  await compute.delete(serverPath(server));
-  if (own === undefined) return;
-  for (const { id } of await neutron.list<{ id: string }>('/floatingips', 'floatingips', {
-    floating_ip_address: own,
-  }))
-    await neutron.delete(`/floatingips/${id}`);
-};
 
 const deleteEffect =
   'Its disks are erased, and a floating IP from its launch is released. Volumes that you attached are kept.';
@@ -68,10 +57,10 @@ export const snapshotAction = (server: Server): Action => ({
 
 export const mayRebuild = (server: Server): boolean => isReady(server, 'ACTIVE', 'SHUTOFF', 'ERROR');
 
-const migrationPath = async (server: Server): Promise<string> => {
-  const [migration] = await compute.get<{ id: number }[]>(`${serverPath(server)}/migrations`, 'migrations');
+const migrationOf = async (server: Server) => {
+  const [migration] = await compute.list('GET /servers/:serverId/migrations', { serverId: server.id });
   if (!migration) throw new Error('The migration has already ended.');
-  return `${serverPath(server)}/migrations/${migration.id}`;
+  return { serverId: server.id, migrationId: String(migration.id) };
 };
 
 const adminActions = (server: Server): Action[] =>
@@ -84,12 +73,17 @@ const adminActions = (server: Server): Action[] =>
     {
       label: 'Abort migration',
       when: isIn(server, 'MIGRATING'),
-      run: async () => compute.delete(await migrationPath(server)),
+      run: async () =>
+        compute.call('DELETE /servers/:serverId/migrations/:migrationId', await migrationOf(server)),
     },
     {
       label: 'Pause to finish migration',
       when: isIn(server, 'MIGRATING'),
-      run: async () => compute.post(`${await migrationPath(server)}/action`, { force_complete: null }),
+      run: async () =>
+        compute.call('POST /servers/:serverId/migrations/:migrationId/action', {
+          ...(await migrationOf(server)),
+          body: { force_complete: null },
+        }),
     },
     { label: 'Evacuate', when: isIn(server, 'UNKNOWN'), run: () => forms.openMove(server) },
     {
@@ -102,7 +96,7 @@ const adminActions = (server: Server): Action[] =>
 export const otherActions = (server: Server): Action[] => {
   const { name } = server;
   const remove = async (): Promise<void> => {
-    await deleteServer(server);
+    await deleteServer(cloud, server);
     if (currentLocation.get().segments[1] === server.id) navigate(href('servers'));
   };
   const mayReset = isIn(server, 'ACTIVE', 'SHUTOFF', 'PAUSED', 'SUSPENDED', 'ERROR', 'REBOOT', 'HARD_REBOOT');
@@ -113,7 +107,7 @@ export const otherActions = (server: Server): Action[] => {
     simple(server, 'Pause', 'pause', 'ACTIVE'),
     simple(server, 'Suspend', 'suspend', 'ACTIVE'),
     { label: 'Lock', when: !server.locked, run: () => forms.openLock(server) },
-    { label: 'Unlock', when: server.locked, run: () => act(server, 'unlock') },
+    { label: 'Unlock', when: !!server.locked, run: () => act(server, 'unlock') },
     { label: 'Rescue', when: mayRebuild(server), run: () => forms.openRescue(server) },
     ...adminActions(server),
     destructive(
@@ -162,7 +156,12 @@ export const bulkActions = (servers: readonly Server[]): Action[] => {
   const stopped = servers.filter((server) => isReady(server, 'SHUTOFF'));
   const running = servers.filter((server) => isReady(server, 'ACTIVE'));
   const unlocked = servers.filter(isUnlocked);
-  const ask = (verb: string, some: readonly Server[], effect: string, work: typeof deleteServer): Action =>
+  const ask = (
+    verb: string,
+    some: readonly Server[],
+    effect: string,
+    work: (server: Server) => Promise<unknown>,
+  ): Action =>
     destructive(
       verb,
       plural(some.length, 'server'),
@@ -179,6 +178,6 @@ export const bulkActions = (servers: readonly Server[]): Action[] => {
       run: () => forEach(stopped, nameOf, (each) => act(each, 'os-start')),
     },
     ask('Stop', running, stopEffect, (each) => act(each, 'os-stop')),
-    ask('Delete', unlocked, deleteEffect, deleteServer),
+    ask('Delete', unlocked, deleteEffect, (each) => deleteServer(cloud, each)),
   ];
 };

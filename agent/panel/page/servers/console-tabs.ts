@@ -10,7 +10,7 @@ import { useLive } from '../ui/live.ts';
 import { emptyState } from '../ui/page.ts';
 import { badge, whenLoaded } from '../ui/parts.ts';
 import type { Connect, Connection } from './console-connection.ts';
-import { act, hostOf, isRunning, type Server, serverPath } from './server.ts';
+import { act, hostOf, isRunning, type Server } from './server.ts';
 
 interface TabProps {
   readonly server: Server;
@@ -33,12 +33,12 @@ type Protocol = keyof typeof kinds;
 
 /** The API's URL may name another address of the cluster. The page may only call the one that it uses. */
 const socketUrlOf = async (server: Server, protocol: Protocol): Promise<string> => {
-  const { remote_console } = await compute.post<{ remote_console: { url: string } }>(
-    `${serverPath(server)}/remote-consoles`,
-    { remote_console: { protocol, type: kinds[protocol].type } },
-  );
+  const { remote_console } = await compute.call('POST /servers/:serverId/remote-consoles', {
+    serverId: server.id,
+    body: { remote_console: { protocol, type: kinds[protocol].type } },
+  });
   const token = new URL(remote_console.url).searchParams.get('token') ?? '';
-  return urlOf('/console/socket', { token }).replace(/^http/, 'ws');
+  return urlOf(`/console/socket?${new URLSearchParams({ token })}`).replace(/^http/, 'ws');
 };
 
 const unavailable = (title: string, text: string, retry?: () => void): Children =>
@@ -112,7 +112,7 @@ const controlCodes = /\p{Cc}(?<![\t\n])(?:\[[0-?]*[ -/]*[@-~])?/gu;
 
 export const ConsoleLog = ({ server }: TabProps): Children => {
   const live = useLive(async () =>
-    (await act<{ output: string }>(server, 'os-getConsoleOutput', {})).output.replace(controlCodes, ''),
+    ((await act(server, 'os-getConsoleOutput', {})).output ?? '').replace(controlCodes, ''),
   );
   const log = useRef<HTMLElement>(null);
   const isAtEnd = useRef(true);

@@ -1,6 +1,6 @@
 /** What was done to a server, by whom, and how it ended. */
 import { all, keystone } from '../api.ts';
-import { hasRole, type Named, session } from '../session.ts';
+import { hasRole, session } from '../session.ts';
 import { dateTime, nameIn, toMs } from '../ui/format.ts';
 import type { Children } from '../ui/html.ts';
 import { list } from '../ui/list.ts';
@@ -13,7 +13,7 @@ const load = async (server: Server) => {
   const { entries, users } = await all({
     entries: listHistory(server),
     // Only admins may look up other users.
-    users: hasRole('admin') ? keystone.list<Named>('/users', 'users') : [session().user],
+    users: hasRole('admin') ? keystone.list('GET /users') : [session().user],
   });
   const userOf = (id: string): string =>
     users.some((user) => user.id === id) ? nameIn(users, id) : `User ${id.slice(0, 8)}`;

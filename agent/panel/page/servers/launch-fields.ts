@@ -1,4 +1,5 @@
 /** The fields of the launch form. Their defaults give a server that the user can reach with SSH. */
+import { smallestFlavor, sshGroupName } from '../../../../proto/client/launch.ts';
 import { freeKeyName, listKeyPairs, publicKeyField } from '../access/key-pair.ts';
 import { all } from '../api.ts';
 import { type Image, listBootImages } from '../images/image.ts';
@@ -7,17 +8,12 @@ import { routersByNetwork } from '../networks/routing.ts';
 import { type Field, optionsOf } from '../ui/field.ts';
 import { nameOf } from '../ui/format.ts';
 import { listVolumes } from '../volumes/volume.ts';
-import { sshGroupName } from './launch.ts';
 import { type Flavor, flavorOption, listFlavors, listServerNames } from './server.ts';
 
 /** Values of the key field that cannot be the name of a key pair. */
 const [generateKey, pasteKey] = [':generate', ':paste'];
 /** The API takes 65,535 characters of base64. */
 const userDataBytesMax = 49_149;
-/** Distributions' cloud images do not boot with less. */
-const defaultMemoryMiBMin = 512;
-/** For an installer, and for a packed image, whose size is known only after its first use. */
-const unknownDiskGiB = 10;
 
 export const loadChoices = () =>
   all({
@@ -54,13 +50,9 @@ const fits = (flavor: Flavor | undefined, image: Image | undefined): boolean =>
     (flavor.disk === 0 ||
       flavor.disk >= Math.max(image.min_disk, (image.virtual_size ?? image.size ?? 0) / 2 ** 30)));
 
-/** The smallest that the image is likely to work with. One with extra specs may need special hosts. */
-const defaultFlavor = (flavors: readonly Flavor[], image: Image | undefined): Flavor | undefined => {
-  const fitting = flavors.filter((flavor) => fits(flavor, image));
-  const diskGiB = image && (image.virtual_size === null || image.disk_format === 'iso') ? unknownDiskGiB : 0;
-  const roomy = fitting.filter(({ ram, disk }) => ram >= defaultMemoryMiBMin && disk >= diskGiB);
-  return roomy.find((flavor) => Object.keys(flavor.extra_specs).length === 0) ?? roomy[0] ?? fitting.at(-1);
-};
+/** If none is likely to be large enough, the largest that the API takes. */
+const defaultFlavor = (flavors: readonly Flavor[], image: Image | undefined): Flavor | undefined =>
+  smallestFlavor(flavors, image) ?? flavors.findLast((flavor) => fits(flavor, image));
 
 const machineFields = (
   { images, volumes, flavors, servers }: Choices,

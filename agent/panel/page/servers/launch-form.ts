@@ -1,32 +1,65 @@
 /** The page on which a server is launched. */
+
 import { useState } from 'preact/hooks';
+import {
+  connectFloatingIp,
+  createServer,
+  ensureDefaultNetwork,
+  ensureSshGroup,
+  type Report,
+} from '../../../../proto/client/launch.ts';
+import { allocateFloatingIp } from '../../../../proto/client/network.ts';
+import { createKeyPair, listKeyPairs } from '../access/key-pair.ts';
+import { cloud } from '../api.ts';
 import { uploadAction } from '../images/image-forms.ts';
 import { hasRole } from '../session.ts';
 import { splitValues, type Values } from '../ui/field.ts';
 import { form } from '../ui/form.ts';
+import { atField } from '../ui/form-errors.ts';
 import { type Children, html } from '../ui/html.ts';
 import { useLive } from '../ui/live.ts';
 import { type Empty, emptyState, page } from '../ui/page.ts';
 import { whenLoaded } from '../ui/parts.ts';
 import { href, navigate, useQuery } from '../ui/router.ts';
-import { type LaunchRequest, launch } from './launch.ts';
+import { showFailure } from '../ui/toast.ts';
 import { type Choices, launchFields, loadChoices, type Name } from './launch-fields.ts';
 
-const requestOf = ({ volumes }: Choices, values: Values<Name>): LaunchRequest => ({
-  name: values.name,
-  source: volumes.some(({ id }) => id === values.source)
-    ? { volumeId: values.source }
-    : { imageId: values.source },
-  flavorId: values.flavor,
-  networkId: values.network || undefined,
-  groupIds: splitValues(values.groups),
-  allowsSsh: values.ssh !== '',
-  externalId: values.floating || undefined,
-  key: values.key
-    ? { name: values.keyName || values.key, isNew: values.keyName !== '', publicKey: values.publicKey }
-    : undefined,
-  userData: values.user_data,
-});
+const quietly: Report = () => {};
+
+/** An earlier try of the same form may have created it. Without a public key, it is generated. */
+const ensureKeyPair = async (name: string, publicKey: string): Promise<void> => {
+  if (!(await listKeyPairs()).some((pair) => pair.name === name)) await createKeyPair(name, publicKey);
+};
+
+const base64 = (text: string): string =>
+  btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(''));
+
+/** Returns the server's id. A failure keeps the key pair and the group for the next try, and releases the address. */
+const launch = async ({ volumes }: Choices, values: Values<Name>): Promise<string> => {
+  const { name, source, floating, keyName, publicKey, user_data } = values;
+  const networkId =
+    values.network ||
+    (floating && (await ensureDefaultNetwork(cloud, quietly, floating).catch(atField('network'))).id);
+  if (keyName) await ensureKeyPair(keyName, publicKey).catch(atField(publicKey ? 'publicKey' : 'keyName'));
+  const groups = splitValues(values.groups);
+  if (values.ssh) groups.push(await ensureSshGroup(cloud, quietly).catch(atField('ssh')));
+  const ip = floating ? await allocateFloatingIp(cloud, floating).catch(atField('floating')) : undefined;
+  const spec = {
+    name,
+    groups,
+    flavorRef: values.flavor,
+    ...(volumes.some(({ id }) => id === source) ? { volumeId: source } : { imageRef: source }),
+    networkIds: networkId ? [networkId] : undefined,
+    key_name: keyName || values.key || undefined,
+    user_data: user_data ? base64(user_data) : undefined,
+  };
+  const id = await createServer(cloud, spec, ip);
+  if (ip)
+    await connectFloatingIp(cloud, id, ip).catch((error) =>
+      showFailure('The server was launched without a floating IP', error),
+    );
+  return id;
+};
 
 const obstacleOf = ({ images, volumes }: Choices): Empty | false => {
   if (!hasRole('member'))
@@ -54,7 +87,7 @@ const LaunchForm = ({ choices }: { readonly choices: Choices }): Children => {
   return form({
     fields: launchFields(opened, source),
     submitLabel: 'Launch',
-    submit: async (values) => navigate(href('servers', await launch(requestOf(opened, values)))),
+    submit: async (values) => navigate(href('servers', await launch(opened, values))),
   });
 };
 

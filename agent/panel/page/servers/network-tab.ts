@@ -1,4 +1,5 @@
 /** A server's network interfaces, with their floating IPs and security groups. */
+import { addressesOf } from '../../../../proto/client/launch.ts';
 import { all, compute, neutron } from '../api.ts';
 import * as network from '../networks/network.ts';
 import { session } from '../session.ts';
@@ -12,10 +13,10 @@ import { useLive } from '../ui/live.ts';
 import { section } from '../ui/page.ts';
 import { lines, link, mono, whenLoaded } from '../ui/parts.ts';
 import { isReady } from './actions.ts';
-import { addressesOf, type Server, serverPath } from './server.ts';
+import type { Server } from './server.ts';
 
 const portsOf = (server: Server): Promise<network.Port[]> =>
-  neutron.list('/ports', 'ports', { device_id: server.id });
+  neutron.list('GET /ports', { query: { device_id: server.id } });
 
 const openAddFloatingIp = async (server: Server): Promise<void> => {
   const { ports, ips, networks } = await all({
@@ -45,8 +46,10 @@ const openAddFloatingIp = async (server: Server): Promise<void> => {
     submit: ({ address, port_id }) =>
       unused.some(({ id }) => id === address)
         ? network.associate(address, port_id)
-        : neutron.post('/floatingips', {
-            floatingip: { floating_network_id: address, port_id, project_id: server.tenant_id },
+        : neutron.call('POST /floatingips', {
+            body: {
+              floatingip: { floating_network_id: address, port_id, project_id: server.tenant_id },
+            },
           }),
   });
 };
@@ -62,7 +65,11 @@ const openAttach = (server: Server, networks: readonly network.Network[]): void 
   openForm(`Attach ${server.name} to a network`, {
     fields: [{ name: 'net_id', label: 'Network', options: optionsOf(networks.filter(network.isUsable)) }],
     submitLabel: 'Attach',
-    submit: (values) => compute.post(`${serverPath(server)}/os-interface`, { interfaceAttachment: values }),
+    submit: (values) =>
+      compute.call('POST /servers/:serverId/os-interface', {
+        serverId: server.id,
+        body: { interfaceAttachment: values },
+      }),
   });
 
 const openGroups = (port: network.Port, groups: readonly network.SecurityGroup[]): void =>
@@ -80,7 +87,10 @@ const openGroups = (port: network.Port, groups: readonly network.SecurityGroup[]
     ],
     submitLabel: 'Save',
     submit: (values) =>
-      neutron.put(`/ports/${port.id}`, { port: { security_groups: splitValues(values.groups) } }),
+      neutron.call('PUT /ports/:id', {
+        id: port.id,
+        body: { port: { security_groups: splitValues(values.groups) } },
+      }),
   });
 
 export const Networking = ({ server }: { readonly server: Server }): Children => {
@@ -139,7 +149,11 @@ export const Networking = ({ server }: { readonly server: Server }): Children =>
             'Detach',
             `from ${networkOf(port)}`,
             'The server loses this interface and its addresses.',
-            () => compute.delete(`${serverPath(server)}/os-interface/${port.id}`),
+            () =>
+              compute.call('DELETE /servers/:serverId/os-interface/:portId', {
+                serverId: server.id,
+                portId: port.id,
+              }),
             { when: mayPlug },
           ),
         ],

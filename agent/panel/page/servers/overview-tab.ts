@@ -1,7 +1,10 @@
 /** A server's details, how to log in to it, and its graphs. */
+
+import { addressesOf } from '../../../../proto/client/launch.ts';
+import type { Answer } from '../../../../proto/client/port.ts';
 import type { SshForward } from '../../../../proto/rest/compute/interface.ts';
 import { keyFileOf } from '../access/key-pair.ts';
-import { all, compute, glance, path } from '../api.ts';
+import { all, compute, glance } from '../api.ts';
 import { ignoreNotFound } from '../call.ts';
 import type { Image } from '../images/image.ts';
 import { hasRole } from '../session.ts';
@@ -14,7 +17,7 @@ import { card, facts, lines, link, mono, twoLines, whenLoaded } from '../ui/part
 import { usageCharts } from '../ui/usage-charts.ts';
 import { isReady } from './actions.ts';
 import { addFloatingIpAction } from './network-tab.ts';
-import { act, addressesOf, hostOf, isIn, isRunning, type Server, serverPath, sizeText } from './server.ts';
+import { act, hostOf, isIn, isRunning, type Server, sizeText } from './server.ts';
 
 /** The default users of common cloud images. */
 const distributionUsers = /ubuntu|debian|fedora|centos|rocky|almalinux|alpine|cirros|freebsd/;
@@ -27,7 +30,7 @@ const userOf = (image: Image | undefined): string =>
 interface Access {
   readonly image: Image | undefined;
   readonly forward: SshForward | null;
-  readonly storage: { readonly failover: boolean; readonly disks: readonly { readonly storage: string }[] };
+  readonly storage: Answer<'compute', 'GET /servers/:serverId/shoal-disks'>;
 }
 
 const sshCommand = (server: Server, { image, forward }: Access, address: string): string => {
@@ -87,7 +90,7 @@ const details = (server: Server, { image, storage }: Partial<Access> = {}): Chil
     Addresses: lines(addressesOf(server).map(mono)),
     Host: hasRole('admin') && hostOf(server) && link(hostOf(server), 'hosts', hostOf(server)),
     Zone: server['OS-EXT-AZ:availability_zone'],
-    Tags: server.tags.length > 0 && server.tags.join(', '),
+    Tags: !!server.tags?.length && server.tags.join(', '),
     Created: dateTime(server.created),
     ID: mono(server.id),
   });
@@ -97,11 +100,14 @@ export const Overview = ({ server }: { readonly server: Server }): Children => {
   const access = useLive<Access>(
     () =>
       all({
-        image: imageId ? glance.get<Image>(path`/images/${imageId}`).catch(ignoreNotFound) : undefined,
-        storage: compute.get<Access['storage']>(`${serverPath(server)}/shoal-disks`),
+        image: imageId
+          ? glance.call('GET /images/:image', { image: imageId }).catch(ignoreNotFound)
+          : undefined,
+        storage: compute.call('GET /servers/:serverId/shoal-disks', { serverId: server.id }),
         forward: isRunning(server)
           ? compute
-              .get<SshForward | null>(`${serverPath(server)}/shoal-ssh-forward`, 'ssh_forward')
+              .call('GET /servers/:serverId/shoal-ssh-forward', { serverId: server.id })
+              .then(({ ssh_forward }) => ssh_forward)
               .catch(() => null)
           : null,
       }),
@@ -116,9 +122,9 @@ export const Overview = ({ server }: { readonly server: Server }): Children => {
     ${
       isRunning(server) &&
       usageCharts({
-        load: () => compute.get(`${serverPath(server)}/shoal-usage`, 'samples'),
+        load: () => compute.list('GET /servers/:serverId/shoal-usage', { serverId: server.id }),
         memoryLabel: 'Taken on the host',
-        memoryBytes: server.flavor.ram * 2 ** 20,
+        memoryBytes: (server.flavor.ram ?? 0) * 2 ** 20,
       })
     }`;
 };

@@ -1,4 +1,5 @@
 /** A list of servers, for a project, a host or the whole cluster. */
+import { addressesOf } from '../../../../proto/client/launch.ts';
 import type { Action } from '../ui/action.ts';
 import { type Children, html } from '../ui/html.ts';
 import { icon } from '../ui/icon.ts';
@@ -8,7 +9,7 @@ import { lines, link, mono, twoLines } from '../ui/parts.ts';
 import { href, navigate } from '../ui/router.ts';
 import { type Column, timeColumn } from '../ui/table.ts';
 import { bulkActions, rowActions } from './actions.ts';
-import { addressesOf, hostOf, type Server, serverStatus, sizeText, statusText } from './server.ts';
+import { hostOf, type Server, serverStatus, sizeText, statusText } from './server.ts';
 
 export const launchAction: Action = {
   label: 'Launch server',
@@ -34,7 +35,7 @@ const nameCell = (server: Server): Children =>
   twoLines(
     html`<span class="with-icon">${link(server.name, 'servers', server.id)}
       ${server.locked && html`${icon('lock')}<span class="hidden">locked</span>`}</span>`,
-    server.tags.join(', '),
+    server.tags?.join(', '),
   );
 
 type Options = Pick<ListProps<Server>, 'live' | 'empty' | 'isPart' | 'sort'>;
@@ -55,7 +56,7 @@ export const serverList = (options: Options, extra: readonly Column<Server>[] = 
       },
       {
         title: 'Size',
-        value: ({ flavor }) => flavor.original_name,
+        value: ({ flavor }) => flavor.original_name ?? '',
         cell: ({ flavor }) => html`<span title=${sizeText(flavor)}>${flavor.original_name}</span>`,
       },
       ...extra,

@@ -12,7 +12,7 @@ import { actionText, listHistory } from './history.ts';
 import { History } from './history-tab.ts';
 import { Networking } from './network-tab.ts';
 import { Overview } from './overview-tab.ts';
-import { isIn, type Server, serverPath, serverStatus } from './server.ts';
+import { isIn, type Server, serverStatus } from './server.ts';
 import { Snapshots, Volumes } from './storage-tabs.ts';
 
 const periodMs = 2_000;
@@ -51,7 +51,10 @@ const notice = (server: Server): Children => {
 };
 
 export const ServerPage = ({ id, tab }: { readonly id: string; readonly tab: string }): Children => {
-  const live = useLive(() => compute.get<Server>(serverPath({ id }), 'server'), { periodMs });
+  const live = useLive(
+    () => compute.call('GET /servers/:serverId', { serverId: id }).then(({ server }) => server),
+    { periodMs },
+  );
   const visible = tabs.filter(([, , , role = 'reader']) => hasRole(role));
   const content = visible.find(([path]) => path === tab)?.[2] ?? Overview;
   return detailPage(live, { label: 'Servers', href: href('servers') }, (server) => [

@@ -1,5 +1,5 @@
 /** A server's volumes, and the snapshots that were taken of it. */
-import { cinder, path } from '../api.ts';
+import { cinder } from '../api.ts';
 import { type Image, listImages } from '../images/image.ts';
 import { deleteImageAction, launchFromAction } from '../images/image-actions.ts';
 import { session } from '../session.ts';
@@ -54,7 +54,7 @@ const openAttach = async (server: Server): Promise<void> => {
 export const Volumes = ({ server }: { readonly server: Server }): Children => {
   const ids = server['os-extended-volumes:volumes_attached'].map(byId);
   const live = useLive(
-    () => Promise.all(ids.map((id) => cinder.get<Volume>(path`/volumes/${id}`, 'volume'))),
+    () => Promise.all(ids.map((id) => cinder.call('GET /volumes/:id', { id }).then(({ volume }) => volume))),
     {
       inputs: [ids.join()],
     },

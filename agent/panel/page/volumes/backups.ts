@@ -11,9 +11,7 @@ import { listVolumes, type VolumeCopy, volumeTabs } from './volume.ts';
 import { openCreateFrom } from './volume-actions.ts';
 
 export const BackupsPage = (): Children => {
-  const live = useLive(() =>
-    all({ backups: cinder.list<VolumeCopy>('/backups/detail', 'backups'), volumes: listVolumes() }),
-  );
+  const live = useLive(() => all({ backups: cinder.list('GET /backups/detail'), volumes: listVolumes() }));
   return page(
     { title: 'Volumes', tabs: volumeTabs },
     list<VolumeCopy>({
@@ -29,7 +27,7 @@ export const BackupsPage = (): Children => {
           run: () => openCreateFrom(backup, 'backup_id'),
         },
         destructive('Delete', nameOf(backup), 'The backup is erased for good.', () =>
-          cinder.delete(`/backups/${backup.id}`),
+          cinder.call('DELETE /backups/:id', { id: backup.id }),
         ),
       ],
       empty: {

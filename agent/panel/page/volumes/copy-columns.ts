@@ -8,8 +8,7 @@ import { type Column, numberColumn, timeColumn } from '../ui/table.ts';
 import type { Volume, VolumeCopy } from './volume.ts';
 
 const Failure = ({ copy }: { readonly copy: VolumeCopy }): Children => {
-  const load = () =>
-    cinder.get<{ user_message: string }[]>('/messages', 'messages', { resource_uuid: copy.id });
+  const load = () => cinder.list('GET /messages', { query: { resource_uuid: copy.id } });
   const { value } = useLive(load, { inputs: [copy.id], periodMs: Infinity });
   return twoLines(status(copy.status), value?.[0]?.user_message);
 };

@@ -13,7 +13,7 @@ import { openCreateFrom } from './volume-actions.ts';
 export const SnapshotList = ({ volumeId }: { readonly volumeId?: string }): Children => {
   const live = useLive(() =>
     all({
-      snapshots: cinder.list<VolumeCopy>('/snapshots/detail', 'snapshots', { volume_id: volumeId }),
+      snapshots: cinder.list('GET /snapshots/detail', { query: { volume_id: volumeId } }),
       volumes: listVolumes(),
     }),
   );
@@ -41,11 +41,15 @@ export const SnapshotList = ({ volumeId }: { readonly volumeId?: string }): Chil
         'Revert',
         `to ${nameOf(snapshot)}`,
         'All changes to the volume since this snapshot are lost.',
-        () => cinder.post(`/volumes/${snapshot.volume_id}/action`, { revert: { snapshot_id: snapshot.id } }),
+        () =>
+          cinder.call('POST /volumes/:id/action', {
+            id: snapshot.volume_id,
+            body: { revert: { snapshot_id: snapshot.id } },
+          }),
         { when: mayRevert(snapshot) },
       ),
       destructive('Delete', nameOf(snapshot), 'The volume itself is kept.', () =>
-        cinder.delete(`/snapshots/${snapshot.id}`),
+        cinder.call('DELETE /snapshots/:id', { id: snapshot.id }),
       ),
     ],
     empty: {

@@ -1,5 +1,5 @@
 /** What can be done to a volume. */
-import { cinder, compute, path } from '../api.ts';
+import { cinder, compute } from '../api.ts';
 import { listBootImages } from '../images/image.ts';
 import { listServerNames } from '../servers/server.ts';
 import { type Action, destructive } from '../ui/action.ts';
@@ -12,7 +12,7 @@ import { attachVolume, createVolume, sizeField, type Volume, type VolumeCopy } f
 const today = (): string => new Date().toISOString().slice(0, 10);
 
 const act = ({ id }: Volume, name: string, value: object): Promise<unknown> =>
-  cinder.post(path`/volumes/${id}/action`, { [name]: value });
+  cinder.call('POST /volumes/:id/action', { id, body: { [name]: value } });
 
 const openCreate = async (): Promise<void> => {
   const images = optionsOf(await listBootImages());
@@ -69,7 +69,7 @@ const openEdit = (volume: Volume): void =>
       { name: 'description', label: 'Description', value: volume.description, isOptional: true },
     ],
     submitLabel: 'Save',
-    submit: (values) => cinder.put(path`/volumes/${volume.id}`, { volume: values }),
+    submit: (values) => cinder.call('PUT /volumes/:id', { id: volume.id, body: { volume: values } }),
   });
 
 const openExtend = (volume: Volume): void =>
@@ -88,7 +88,12 @@ const openCopy = (volume: Volume, kind: 'snapshot' | 'backup'): void =>
     fields: [{ name: 'name', label: 'Name', value: `${nameOf(volume)}-${today()}` }],
     submitLabel: 'Create',
     success: `The ${kind} is being created.`,
-    submit: ({ name }) => cinder.post(`/${kind}s`, { [kind]: { name, volume_id: volume.id, force: true } }),
+    submit({ name }) {
+      const fields = { name, volume_id: volume.id, force: true };
+      return kind === 'backup'
+        ? cinder.call('POST /backups', { body: { backup: fields } })
+        : cinder.call('POST /snapshots', { body: { snapshot: fields } });
+    },
   });
 
 const openSaveAsImage = (volume: Volume): void =>
@@ -106,14 +111,17 @@ export const isDeletable = ({ status }: Volume): boolean =>
   status === 'available' || status.startsWith('error');
 
 export const deleteVolume = ({ id }: Volume): Promise<unknown> =>
-  cinder.delete(path`/volumes/${id}`, { cascade: true });
+  cinder.call('DELETE /volumes/:id', { id, query: { cascade: true } });
 
 export const volumeActions = (volume: Volume): Action[] => {
   const [name, isFree] = [nameOf(volume), volume.status === 'available'];
   const isSettled = isFree || volume.status === 'in-use';
   const serverId = volume.attachments[0]?.server_id ?? '';
   const detach = (): Promise<unknown> =>
-    compute.delete(path`/servers/${serverId}/os-volume_attachments/${volume.id}`);
+    compute.call('DELETE /servers/:serverId/os-volume_attachments/:volumeId', {
+      serverId,
+      volumeId: volume.id,
+    });
   const remove = async (): Promise<void> => {
     await deleteVolume(volume);
     if (currentLocation.get().segments[1] === volume.id) navigate(href('volumes'));

@@ -1,25 +1,12 @@
 /** Volumes, as the Block Storage API describes them. */
-import { cinder, compute, path } from '../api.ts';
+import type { Body } from '../../../../proto/client/port.ts';
+import type { Backup, Snapshot, Volume } from '../../../../proto/rest/volume/answers.ts';
+import { cinder, compute } from '../api.ts';
 import type { Link } from '../ui/page.ts';
 import { href } from '../ui/router.ts';
 
-export interface Volume {
-  readonly id: string;
-  readonly name: string | null;
-  readonly description: string | null;
-  readonly status: string;
-  /** GiB. */
-  readonly size: number;
-  readonly bootable: 'true' | 'false';
-  readonly volume_type: string;
-  readonly created_at: string;
-  readonly attachments: readonly { readonly server_id: string; readonly device: string }[];
-}
-
-/** A snapshot or a backup. */
-export interface VolumeCopy extends Pick<Volume, 'id' | 'name' | 'status' | 'size' | 'created_at'> {
-  readonly volume_id: string;
-}
+export type { Volume };
+export type VolumeCopy = Snapshot | Backup;
 
 const sizeGiBMax = 16_384;
 const creationPollMs = 300;
@@ -41,19 +28,22 @@ export const sizeField = (value: number, min: number) =>
     errors: /size|gigabytes|quota|limit/i,
   }) as const;
 
-export const listVolumes = (): Promise<Volume[]> => cinder.list('/volumes/detail', 'volumes');
+export const listVolumes = (): Promise<Volume[]> => cinder.list('GET /volumes/detail');
 
 /** Returns its id. */
-export const createVolume = async (volume: object): Promise<string> =>
-  (await cinder.post<{ volume: Volume }>('/volumes', { volume })).volume.id;
+export const createVolume = async (volume: Body<'volume', 'POST /volumes'>['volume']): Promise<string> =>
+  (await cinder.call('POST /volumes', { body: { volume } })).volume.id;
 
 export const waitUntilAvailable = async (id: string): Promise<void> => {
   for (let polls = 0; polls < creationPollsMax; polls++) {
-    const { status } = await cinder.get<Volume>(path`/volumes/${id}`, 'volume');
+    const { status } = (await cinder.call('GET /volumes/:id', { id })).volume;
     if (status !== 'creating') return;
     await new Promise((resolve) => setTimeout(resolve, creationPollMs));
   }
 };
 
 export const attachVolume = (serverId: string, volumeId: string): Promise<unknown> =>
-  compute.post(path`/servers/${serverId}/os-volume_attachments`, { volumeAttachment: { volumeId } });
+  compute.call('POST /servers/:serverId/os-volume_attachments', {
+    serverId,
+    body: { volumeAttachment: { volumeId } },
+  });

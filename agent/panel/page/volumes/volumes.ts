@@ -1,5 +1,5 @@
 /** The volumes of the project, and the page of one. */
-import { all, cinder, path } from '../api.ts';
+import { all, cinder } from '../api.ts';
 import { listServerNames } from '../servers/server.ts';
 import type { Named } from '../session.ts';
 import { type Action, destructive, forEach } from '../ui/action.ts';
@@ -17,11 +17,9 @@ import { createAction, deleteVolume, isDeletable, volumeActions } from './volume
 
 const attachments = (volume: Volume, servers: readonly Named[]): Children =>
   lines(
-    volume.attachments
-      .filter(({ server_id }) => server_id)
-      .map(({ server_id, device }) =>
-        twoLines(link(nameIn(servers, server_id), 'servers', server_id), device),
-      ),
+    volume.attachments.flatMap(({ server_id, device }) =>
+      server_id ? [twoLines(link(nameIn(servers, server_id), 'servers', server_id), device)] : [],
+    ),
   );
 
 const bulkActions = (volumes: readonly Volume[]): Action[] => {
@@ -75,9 +73,9 @@ const VolumeList = (): Children => {
 const VolumePage = ({ id }: { readonly id: string }): Children => {
   const live = useLive(() =>
     all({
-      volume: cinder.get<Volume>(path`/volumes/${id}`, 'volume'),
+      volume: cinder.call('GET /volumes/:id', { id }).then(({ volume }) => volume),
       servers: listServerNames(),
-      messages: cinder.get<{ user_message: string }[]>('/messages', 'messages', { resource_uuid: id }),
+      messages: cinder.list('GET /messages', { query: { resource_uuid: id } }),
     }),
   );
   return detailPage(live, { label: 'Volumes', href: href('volumes') }, ({ volume, servers, messages }) => [
