@@ -4,11 +4,13 @@
  * The build is a copy of the source folders with a `.js` file beside each `.ts` file. Workers, child scripts and assets
  * therefore stay where the code expects them, and stack traces keep the source's file names and line numbers.
  */
+
 import { cpSync, existsSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { dirname, join } from 'node:path';
 import manifest from '../../package.json' with { type: 'json' };
 import { bundleLibraries } from './bundle-libraries.ts';
+import { writeClientTypes } from './client-types.ts';
 
 export const sourceRoot = join(import.meta.dirname, '../..');
 
@@ -34,5 +36,6 @@ export const build = (dist: string): void => {
     writeFileSync(join(dist, file.replace(/ts$/, 'js')), text);
     modules.push(text);
   }
+  writeClientTypes(sourceRoot, join(dist, 'types'));
   bundleLibraries(modules, join(dist, 'vendor'));
 };

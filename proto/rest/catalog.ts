@@ -46,4 +46,7 @@ export type RouteOf<Api extends keyof typeof tables> = RoutesIn<(typeof tables)[
 const routesIn = (table: object): Route[] =>
   'method' in table ? [table as Route] : Object.values(table).flatMap(routesIn);
 
-export const allRoutes: readonly Route[] = routesIn(tables);
+export const allRoutes: readonly Route[] = routesIn(tables).filter(
+  // A rule cannot be changed.
+  ({ api, name }) => `${api}.${name}` !== 'network.updateSecurityGroupRule',
+);

@@ -1,6 +1,8 @@
 /** Every call that the agent serves, by every kind of caller, on the real resources of a victim project. */
+
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
+import { allRoutes, socketRoutes } from '../../proto/rest/catalog.ts';
 import { until } from '../until.ts';
 import { callsOf, requestOf } from './calls.ts';
 import { addCallers, startCloud } from './cloud.ts';
@@ -94,6 +96,12 @@ test.serial('every call has an expectation, and every expectation a call', (t) =
       .filter((title) => !calls.has(title))
       .map((title) => `${title}: not served, so remove its expectation`),
   ]);
+});
+
+test('the catalog, from which the client and the OpenAPI document are made, has just the served routes', (t) => {
+  const namesOf = (routes) => [...new Set(routes.map(({ api, name }) => `${api} ${name}`))].sort();
+  const served = cloud.agent.served().filter(({ name }) => name && !name.includes('Absent'));
+  t.deepEqual(namesOf(allRoutes), namesOf([...served, ...socketRoutes]));
 });
 
 test.serial('all other callers are refused, learn nothing and change nothing', async (t) => {

@@ -5,6 +5,7 @@ import { referenceText } from '../cluster/settings/reference.ts';
 import { featureMatrix } from '../hypervisors/matrix.ts';
 import { cliReference } from './cli.ts';
 import { findingsReference } from './findings.ts';
+import { openApiReference } from './openapi.ts';
 import { operatorApiReference } from './operator-api.ts';
 import { serverStatesReference } from './server-states.ts';
 
@@ -14,6 +15,7 @@ export const generatedPages = {
   'docs/reference/findings.md': findingsReference,
   'docs/reference/hypervisors.md': featureMatrix,
   'docs/reference/server-states.md': serverStatesReference,
+  'docs/reference/openapi.json': openApiReference,
   'docs/reference/operator-api.md': operatorApiReference,
 };
 

@@ -72,14 +72,24 @@ test.serial(
   },
 );
 
-test.serial('build: another project can import the image library, with its types', async (t) => {
+test.serial('build: another project can import the libraries, with their types', async (t) => {
   copyFileSync(join(sourceRoot, 'package.json'), join(dist, '../package.json'));
   const program = `import { connectImages } from 'shoal/image';
     const images = await connectImages({ data: 'none' }).catch((error) => console.log(error.code));
     // @ts-expect-error
-    await images?.create({ disk_format: 'floppy' });`;
+    await images?.create({ disk_format: 'floppy' });
+    import { openServices } from 'shoal/client';
+    const { compute } = openServices(async ({ path }) => Response.json({ servers: [{ name: path }] }));
+    for (const server of await compute.list('GET /servers')) {
+      console.log(server.name.toUpperCase());
+      // @ts-expect-error
+      server.status;
+    }`;
   writeFileSync(join(work, 'user.mts'), program);
-  t.like(await run(process.execPath, ['user.mts'], {}, work), { status: 0, out: 'NOT_FOUND\n' });
+  t.like(await run(process.execPath, ['user.mts'], {}, work), {
+    status: 0,
+    out: 'NOT_FOUND\n/COMPUTE/V2.1/SERVERS\n',
+  });
   const check = ['--noEmit', '--strict', '--module', 'nodenext', 'user.mts'];
   t.like(await run(join(sourceRoot, 'node_modules/.bin/tsc'), check, {}, work), { status: 0, out: '' });
 });

@@ -1,0 +1,36 @@
+import test from 'ava';
+import { answersWithoutSchema, describedRoutes, openApiDocument, operationIdOf } from './openapi.ts';
+
+const document = openApiDocument();
+
+test('openapi: each route is one operation, with an id of its own', (t) => {
+  const ids = Object.values(document.paths).flatMap((item) =>
+    Object.values(item).map(({ operationId }) => operationId),
+  );
+  t.is(new Set(ids).size, describedRoutes.length);
+});
+
+test('openapi: no two paths differ only in the names of their parameters', (t) => {
+  const byShape = Map.groupBy(Object.keys(document.paths), (path) => path.replaceAll(/\{\w+\}/g, '{}'));
+  t.deepEqual(
+    [...byShape.values()].filter((paths) => paths.length > 1),
+    [],
+  );
+});
+
+test('openapi: every reference leads to a component', (t) => {
+  const references = [...JSON.stringify(document).matchAll(/"\$ref":"#\/components\/(\w+)\/([^"]*)"/g)];
+  t.true(references.length > 100);
+  t.deepEqual(
+    references.filter(([, kind, name]) => !/^[\w.-]+$/.test(name) || !document.components[kind][name]),
+    [],
+  );
+});
+
+test('openapi: a call that reads or creates has a schema for its answer, or a reason', (t) => {
+  const answersInHeaders = ['object.signIn'];
+  const lacking = describedRoutes
+    .filter(({ method, status, answer }) => ['GET', 'POST'].includes(method) && status <= 201 && !answer)
+    .map(operationIdOf);
+  t.deepEqual(lacking.sort(), [...Object.keys(answersWithoutSchema), ...answersInHeaders].sort());
+});
