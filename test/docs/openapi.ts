@@ -125,7 +125,9 @@ const operationOf = (route: Route, share): object => {
       [route.status]:
         route.status === 204 || !content ? bodyless : { description: why ?? bodyless.description, content },
       // The status of some calls depends on the microversion, or on the request.
-      ...(content && { '2XX': { description: 'Another success.', ...(route.status === 204 && { content }) } }),
+      ...(content && {
+        '2XX': { description: 'Another success.', ...(route.status === 204 && { content }) },
+      }),
       default: { $ref: '#/components/responses/Error' },
     },
   };

@@ -21,7 +21,8 @@ const library = async (t, parts = {}) => {
   const send = async ({ method, path, body, headers }) => {
     const range = headers?.['content-range'] ?? headers?.range;
     if (range) network.sent.push(range);
-    const bytes = typeof body === 'object' ? Buffer.concat(await Array.fromAsync(body)) : body;
+    const bytes =
+      typeof body === 'object' ? Buffer.concat(await Array.fromAsync(body)) : body && Buffer.from(body);
     const answer = await served.call(method, path.replace('/image', ''), { bytes, headers });
     if (!answer.ok)
       throw new ShoalError(answer.status === 415 ? 'UNSUPPORTED_MEDIA' : 'BAD_REQUEST', await answer.text());
