@@ -3,8 +3,8 @@
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
-import type { Setting } from '../../proto/rest/cluster/setting.ts';
 import type { Answer } from '../../proto/client/port.ts';
+import type { Setting } from '../../proto/rest/cluster/setting.ts';
 import { decodeText } from '../../proto/text-file.ts';
 import { installedData } from '../clouds.ts';
 import { devClusterIn } from '../operator.ts';
