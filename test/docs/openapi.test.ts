@@ -28,9 +28,10 @@ test('openapi: every reference leads to a component', (t) => {
 });
 
 test('openapi: a call that reads or creates has a schema for its answer, or a reason', (t) => {
-  const answersInHeaders = ['object.signIn'];
+  // The first answers in headers, and the second is always refused.
+  const bodyless = ['object.signIn', 'volume.createTypeEncryption'];
   const lacking = describedRoutes
     .filter(({ method, status, answer }) => ['GET', 'POST'].includes(method) && status <= 201 && !answer)
     .map(operationIdOf);
-  t.deepEqual(lacking.sort(), [...Object.keys(answersWithoutSchema), ...answersInHeaders].sort());
+  t.deepEqual(lacking.sort(), [...Object.keys(answersWithoutSchema), ...bodyless].sort());
 });
