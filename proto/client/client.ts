@@ -90,7 +90,9 @@ export const openService = <A extends Api>(
   const call = async (line: string, options?: Options) => {
     const response = await send(line, options);
     const text = await response.text();
-    return text && response.headers.get('content-type')?.includes('json') ? JSON.parse(text) : undefined;
+    // Swift answers some changes with a page of HTML.
+    const isJson = response.headers.get('content-type')?.includes('json') ?? true;
+    return text && isJson ? JSON.parse(text) : undefined;
   };
 
   const list = async (line: string, options: Options = {}): Promise<unknown[]> => {
