@@ -10,7 +10,7 @@ interface S3Key {
   readonly access: string;
   /** Only of a single key, so that a list on the screen reveals nothing. */
   readonly secret?: string;
-  readonly project_id: string;
+  readonly project_id: string | null;
 }
 
 const keys = '/users/:userId/credentials/OS-EC2';

@@ -37,6 +37,14 @@ test('ec2: a key is made for one’s project, listed, shown and deleted by its o
   t.is((await host.call('GET', `${keys}/${access}`, { token })).status, 404);
 });
 
+test('ec2: a key whose project was removed is shown without one, and opens nothing', async (t) => {
+  const { host, keys, token, access } = await openAnn(t);
+  const path = `/v3/credentials/${createHash('sha256').update(access).digest('hex')}`;
+  t.is((await host.call('PATCH', path, { token, body: { credential: { project_id: null } } })).status, 200);
+  t.like((await host.call('GET', `${keys}/${access}`, { token })).body, { credential: { tenant_id: null } });
+  t.is(await host.identity.ec2Secret(access), undefined);
+});
+
 test('ec2: the S3 door gets the secret and who calls, until the key, the role or the user is gone', async (t) => {
   const { world, host, keys, token, access, secret, userId, projectId, roleId, asAdmin } = await openAnn(t);
   const other = await world.host();

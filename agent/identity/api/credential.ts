@@ -199,7 +199,7 @@ export const serveCredential = (context: IdentityContext): void => {
       access,
       secret: seesSecret(principalOf(request), row) ? secret : '',
       user_id: row.userId,
-      tenant_id: row.projectId as string,
+      tenant_id: row.projectId,
       trust_id: trustId,
       ...selfOf(request.origin, `users/${row.userId}/credentials/OS-EC2/${access}`),
     };

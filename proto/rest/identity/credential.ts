@@ -74,7 +74,8 @@ const Ec2Credential = Type.Object({
   access: Type.String(),
   secret: Type.String(),
   user_id: Type.String(),
-  tenant_id: Type.String(),
+  /** Null after an update that removed the project. Such a key opens nothing. */
+  tenant_id: Nullable(Type.String()),
   trust_id: Nullable(Type.String()),
   links: Links,
 });
