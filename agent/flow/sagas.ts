@@ -7,7 +7,7 @@
  * An undo has no way out but to succeed, so it is tried until it does (rejected: giving up after some tries, which
  * would turn a quorum lost for a minute into a leak for ever).
  */
-import { asShoalError, type ErrorCode, errorTable, ShoalError } from '../../proto/error.ts';
+import { asShoalError, type ErrorCode, errorTable, isTransient, ShoalError } from '../../proto/error.ts';
 import { backoffMs } from '../base/backoff.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { KeyValue } from '../store/key-value.ts';
@@ -72,7 +72,7 @@ export const openSagas = (parts: {
   };
   const never = (): boolean => false;
   const hopeless = (thrown: unknown, failures: number): boolean =>
-    !asShoalError(thrown).retryable || failures >= actionAttemptsMax;
+    !isTransient(thrown) || failures >= actionAttemptsMax;
 
   const act = async (id: string, kind: AnyKind, record: SagaRecord): Promise<SagaRecord> => {
     const index = indexAt(kind, record);

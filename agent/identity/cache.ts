@@ -6,7 +6,7 @@
  * who wait but not kept.
  */
 
-import { asShoalError } from '../../proto/error.ts';
+import { isTransient } from '../../proto/error.ts';
 import { boundedMap } from '../base/bounded-map.ts';
 import type { Clock } from '../runtime/ports.ts';
 import { cacheEntriesMax, freshMs, staleMs } from './limits.ts';
@@ -75,7 +75,7 @@ export const openCache = <Value>(
       } catch (error) {
         // The failed load may have taken seconds, which count towards the age.
         const isUsable = entry && clock.monotonicMs() - entry.loadedAtMs < staleMs;
-        if (isUsable && entries.get(key) === entry && asShoalError(error).retryable) return entry.value;
+        if (isUsable && entries.get(key) === entry && isTransient(error)) return entry.value;
         throw error;
       }
     },

@@ -3,7 +3,7 @@
  * nothing, so kill -9 anywhere after it leaves garbage and no access. Only a domain goes last, after all it holds:
  * it is disabled by then, and a half-deleted one can be deleted again.
  */
-import { asShoalError, ShoalError } from '../../proto/error.ts';
+import { isTransient, ShoalError } from '../../proto/error.ts';
 import { mapLimit } from '../base/map-limit.ts';
 import type { IdentityContext } from './context.ts';
 import { type Directory, everywhere } from './directory.ts';
@@ -92,7 +92,7 @@ export const removeRole = async (
 /** Taking access away must not depend on the note. Without it, the search for owners finds what was left. */
 const noteDeletion = (deleted: Parts['deletedProjects'], { id, name }: ProjectRow): Promise<void> =>
   deleted.note(id, name).catch((thrown: unknown) => {
-    if (!asShoalError(thrown).retryable) throw thrown;
+    if (!isTransient(thrown)) throw thrown;
   });
 
 /** Throws NOT_FOUND, and FORBIDDEN while other projects are below it. `whole`: they go, too, and nothing is asked. */

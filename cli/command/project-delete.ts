@@ -2,7 +2,7 @@
 import { createInterface } from 'node:readline/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { ShoalError } from '../../proto/error.ts';
+import { isTransient, ShoalError } from '../../proto/error.ts';
 import { countsText, countText, runPurge } from '../../proto/project-purge.ts';
 import type { ResourceGroup } from '../../proto/rest/cluster/project.ts';
 import type { Client } from '../client.ts';
@@ -55,7 +55,7 @@ const purge = async (api: Client, project: string): Promise<void> => {
   let shown = '';
   await runPurge({
     pass: () => api.cluster.call('POST /deleted-projects/:project/purge', { project }),
-    isTransient: (error) => error instanceof ShoalError && error.retryable,
+    isTransient,
     onProgress(remaining) {
       const text = countsText(remaining);
       if (text !== shown && text !== '') say(`Left: ${text}`);

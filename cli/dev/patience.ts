@@ -1,6 +1,6 @@
 /** Machines that are busy with something else stall for seconds: what may succeed a little later is tried again. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ShoalError } from '../../proto/error.ts';
+import { isTransient } from '../../proto/error.ts';
 import { minuteMs, secondMs } from '../../proto/units.ts';
 
 const patienceMs = 2 * minuteMs;
@@ -12,7 +12,7 @@ export const patiently = async <T>(work: () => Promise<T>): Promise<T> => {
     try {
       return await work();
     } catch (thrown) {
-      if (!(thrown instanceof ShoalError && thrown.retryable) || performance.now() > untilMs) throw thrown;
+      if (!isTransient(thrown) || performance.now() > untilMs) throw thrown;
       await sleep(secondMs);
     }
   }

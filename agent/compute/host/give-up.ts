@@ -1,5 +1,5 @@
 /** When a host stops trying. A failure that may pass is tried again, but not for ever: its request must get an end. */
-import { asShoalError } from '../../../proto/error.ts';
+import { isTransient } from '../../../proto/error.ts';
 import type { Hypervisor } from '../../hypervisor/port.ts';
 import type { Clock, Runtime } from '../../runtime/ports.ts';
 import { deviceGiveUpMs, taskGiveUpMs } from '../limits.ts';
@@ -19,7 +19,7 @@ export const shouldGiveUpAttach = (
   server: Server,
   deviceId: string,
   thrown: unknown,
-): boolean => !asShoalError(thrown).retryable || isOverdue(parts, server, `attach:${deviceId}`);
+): boolean => !isTransient(thrown) || isOverdue(parts, server, `attach:${deviceId}`);
 
 /** A paused guest cannot answer, so its detach waits. So does one without a request that could show the failure. */
 export const shouldGiveUpDetach = async (
@@ -29,7 +29,7 @@ export const shouldGiveUpDetach = async (
   thrown: unknown,
 ): Promise<boolean> => {
   if (!openRequestFor(server, `detach:${deviceId}`)) return false;
-  if (!asShoalError(thrown).retryable) return true;
+  if (!isTransient(thrown)) return true;
   return (
     isOverdue(parts, server, `detach:${deviceId}`) && (await parts.hypervisor.power(server.id)) === 'running'
   );

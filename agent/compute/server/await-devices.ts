@@ -1,5 +1,5 @@
 /** Lets a request wait for the server's host to plug or unplug devices, which usually takes a moment. */
-import { asShoalError } from '../../../proto/error.ts';
+import { isTransient } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import type { Members } from '../../membership/port.ts';
 import type { HostCalls } from '../host/host-calls.ts';
@@ -13,7 +13,7 @@ export const awaitDevices = async (
 ): Promise<Server> => {
   if (hostStatusOf(parts.members, server) !== 'up') return server;
   await parts.hosts.reconcile(server.host as HostId, server.id).catch((thrown: unknown) => {
-    if (!asShoalError(thrown).retryable) throw thrown;
+    if (!isTransient(thrown)) throw thrown;
   });
   return (await parts.records.servers.get(server.projectId, server.id)) ?? server;
 };
