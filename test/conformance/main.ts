@@ -67,8 +67,9 @@ const main = async () => {
   if (options.cloud) return test(image, {});
   if (process.env.SHOAL_IS_ISOLATED) return testDevCluster(image);
   // The dev cluster and its guests get a network namespace with no route out.
+  const isolatedNode = join(import.meta.dirname, '../runner/isolated-node');
   const env = { ...process.env, SHOAL_TEST_NODE: process.execPath, SHOAL_IS_ISOLATED: 'true' };
-  return spawnSync('test/runner/isolated-node', process.argv.slice(1), { env, stdio: 'inherit' }).status ?? 2;
+  return spawnSync(isolatedNode, process.argv.slice(1), { env, stdio: 'inherit' }).status ?? 2;
 };
 
 // Ctrl-C ends Tempest, and this process then deletes what it made.
