@@ -24,6 +24,7 @@ const options = new Command('npm run conformance --')
   .option('--no-ssh', 'do not log in to guests, which skips some tests')
   .option('--concurrency <count>', "Tempest's workers", count, 6)
   .option('--out <dir>', "a new folder for Tempest's configuration and logs", path)
+  .exitOverride(({ exitCode }) => process.exit(exitCode && 2))
   .parse()
   .opts();
 
