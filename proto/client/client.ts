@@ -54,7 +54,11 @@ interface Page {
 const linkedPage = (answer: Readonly<Record<string, unknown>>): Page => {
   const lists = Object.entries(answer).filter((entry): entry is [string, never[]] => Array.isArray(entry[1]));
   const links: { rel: string; href: string }[] = lists.find(([key]) => key.endsWith('links'))?.[1] ?? [];
-  const next = answer.next ?? links.find(({ rel }) => rel === 'next')?.href;
+  // Glance has its link in the answer, Keystone in `links`, and the others in a list of links.
+  const next =
+    answer.next ??
+    (answer.links as { next?: unknown } | undefined)?.next ??
+    links.find(({ rel }) => rel === 'next')?.href;
   return {
     items: lists.find(([key]) => !key.endsWith('links'))?.[1] ?? [],
     marker: new URLSearchParams(String(next).replace(/^[^?]*/, '')).get('marker') ?? undefined,

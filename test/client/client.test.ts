@@ -77,6 +77,12 @@ test('client: lists follow the pages of each API, and stay on the host in use', 
   const cases = [
     ['compute', 'GET /servers', { servers_links: next, servers: [1] }, { servers: [2] }],
     [
+      'identity',
+      'GET /users',
+      { users: [1], links: { next: next[0].href } },
+      { users: [2], links: { next: null } },
+    ],
+    [
       'network',
       'GET /ports',
       { ports: [1], ports_links: next },
