@@ -51,9 +51,10 @@ export const addResources = async (host, admin, tenant) => {
       const ports = (await list(through, 'port')).filter((port) => port.network_id === network_id);
       const addresses = ports.flatMap((port) => port.fixed_ips.map((ip) => ip.ip_address));
       t.is(new Set(addresses).size, addresses.length);
-      await waitFor('all volumes are available', async () =>
-        (await list(through, 'volume')).every(({ status }) => status === 'available'),
-      );
+      await waitFor('all volumes are available', async () => {
+        const { volumes } = await call(through, token, 'GET', `${paths.volume}/detail`);
+        return volumes.every(({ status }) => status === 'available');
+      });
       t.is((await call(through, token, 'GET', '/compute/v2.1/os-keypairs/kept')).keypair.name, 'kept');
     },
   };
