@@ -153,7 +153,7 @@ const upgrade = async (t, { format, commit, refusal }) => {
   await checkAllHosts();
   t.true(image.equals(await call(third, tenant.token, 'GET', `/image/v2/images/${imageRef}/file`)));
 
-  if (format === newestFormat - 1) {
+  if (isWriting) {
     t.log('The next upgrade replaces the disk processes, which have outlived their agent');
     const host = hosts.find(({ name }) => name === hostName);
     const before = host.diskProcessIds();
