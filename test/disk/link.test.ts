@@ -160,3 +160,19 @@ test('direct chunks: a dead or hanging owner is passed over, and only good piece
   t.is(await chunks.readPiece({ id: put(reader, plain, 'a'.repeat(64)), length }), undefined);
   t.is(await chunks.readPiece({ id, length, isStripe: true }), undefined);
 });
+
+test('own chunks: a long read gives the same bytes past the page cache and through it, at any offset', async (t) => {
+  await using home = await mkdtempDisposable(join(tmpdir(), 'shoal-own-'));
+  const stored = randomBytes(2 ** 20 + 17);
+  const id = chunkIdOf(stored);
+  mkdirSync(join(home.path, 'v1/chunk', id.slice(0, 2)), { recursive: true });
+  writeFileSync(join(home.path, 'v1/chunk', id.slice(0, 2), id), stored);
+  const read = openOwnChunks({ clock: steadyClock, timers: steadyTimers }, () => ['/absent', home.path]);
+  const length = 300_000;
+  for (const at of [0, 0, 4_100, 4_100, 4_096, stored.length - length]) {
+    const into = Buffer.alloc(length);
+    t.true(await read(id, at, into));
+    t.true(into.equals(stored.subarray(at, at + length)));
+  }
+  t.false(await read(id, stored.length - length + 1, Buffer.alloc(length)));
+});

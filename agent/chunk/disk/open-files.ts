@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 
 const openAsync = promisify(open);
 const keepOpenMs = 1_000;
-const openFilesMax = 256;
+const openFilesMax = 4_096;
 
 interface OpenFile {
   readonly opening: Promise<number>;

@@ -18,7 +18,8 @@ import {
 import { promisify } from 'node:util';
 import { crc32 } from 'node:zlib';
 import { boundedMap } from '../../base/bounded-map.ts';
-import { directBytesMin, recentReadsMax } from '../limits.ts';
+import { copyBytes } from '../../base/bytes.ts';
+import { blockBytes, directBytesMin, recentReadsMax } from '../limits.ts';
 import { type BufferPool, wholeBlocks } from '../pacing/buffer-pool.ts';
 
 // The callback calls cost a third of what FileHandle costs (no promise, object and event per step).
@@ -87,19 +88,45 @@ const read = (path: string, bytes: Uint8Array, blocks?: Uint8Array): Promise<Uin
     return bytes.subarray(0, length);
   });
 
+/** Most large chunks are read once. Filling the page cache with them costs more CPU than all the rest of a download. */
+export const recentReads = (): ((name: string) => boolean) => {
+  const recent = boundedMap<number, true>(recentReadsMax);
+  return (name) => {
+    const key = crc32(name);
+    const wasRead = recent.has(key);
+    recent.set(key, true);
+    return wasRead;
+  };
+};
+
+/** Fills `into` from byte `at` on, past the page cache. False if the file ends before. Throws where that cannot be done. */
+export const readPartDirectly = async (
+  path: string,
+  at: number,
+  into: Uint8Array,
+  buffers: BufferPool,
+): Promise<boolean> => {
+  const skip = at % blockBytes;
+  const bytes = buffers.take(skip + into.length).subarray(0, skip + into.length);
+  try {
+    const blocks = wholeBlocks(bytes) ?? bytes;
+    const { bytesRead } = await withFile(path, O_RDONLY | O_DIRECT, (file) =>
+      readAsync(file, blocks, 0, blocks.length, at - skip),
+    );
+    if (bytesRead < skip + into.length) return false;
+    copyBytes(bytes.subarray(skip), into, 0);
+    return true;
+  } finally {
+    buffers.give(bytes);
+  }
+};
+
 /** Reads a file into one of the buffers, or as much of it as fits. Undefined: there is no such file. */
 export const wholeFileReader = (): ((
   path: string,
   buffers: BufferPool,
 ) => Promise<Uint8Array | undefined>) => {
-  const recent = boundedMap<number, true>(recentReadsMax);
-  /** Most large chunks are read once. Filling the page cache with them costs more CPU than all the rest of a download. */
-  const wasReadRecently = (path: string): boolean => {
-    const key = crc32(path);
-    const wasRead = recent.has(key);
-    recent.set(key, true);
-    return wasRead;
-  };
+  const wasReadRecently = recentReads();
   return async (path, buffers) => {
     const size = await fileSize(path);
     if (size === undefined) return undefined;

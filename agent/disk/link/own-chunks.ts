@@ -3,12 +3,16 @@
  *
  * A read from the page cache takes a tenth of the CPU time of a trip to the thread pool, so reads are synchronous while
  * they are fast. Those that wait for the device use up an allowance, and without one reads go to the thread pool.
+ * Long reads bypass the page cache until they are repeated.
  */
 import { closeSync, openSync, readSync } from 'node:fs';
 import type { ChunkId } from '../../../proto/ids.ts';
 import { MiB } from '../../../proto/units.ts';
 import { partOfFile } from '../../chunk/disk/open-files.ts';
 import { partReads } from '../../chunk/disk/pool-share.ts';
+import { readPartDirectly, recentReads } from '../../chunk/disk/whole-file.ts';
+import { directBytesMin } from '../../chunk/limits.ts';
+import { bufferPool } from '../../chunk/pacing/buffer-pool.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 
 /** Fills `into` from byte `at` on. False if this host has no such file, or it is shorter or cannot be read. */
@@ -29,6 +33,7 @@ export const openOwnChunks = (
   /** Null: the chunk is not here. */
   const files = new Map<ChunkId, number | null>();
   let [allowanceMs, countedMs] = [allowanceMsMax, clock.monotonicMs()];
+  const [buffers, wasReadRecently] = [bufferPool(), recentReads()];
 
   const pathsOf = (id: ChunkId): string[] =>
     directories().map((directory) => `${directory}/v1/chunk/${id.slice(0, 2)}/${id}`);
@@ -63,10 +68,18 @@ export const openOwnChunks = (
       if (await partReads.run(() => partOfFile(path, at, into)).catch(() => false)) return true;
     return false;
   };
+  const readPastCache = async (id: ChunkId, at: number, into: Uint8Array): Promise<boolean> => {
+    for (const path of pathsOf(id))
+      if (await partReads.run(() => readPartDirectly(path, at, into, buffers)).catch(() => false))
+        return true;
+    // The file system may not be able to.
+    return readLater(id, at, into);
+  };
 
   return (id, at, into) => {
     const known = files.get(id);
     if (known === null) return false;
+    if (into.length >= directBytesMin && !wasReadRecently(`${id}/${at}`)) return readPastCache(id, at, into);
     const startMs = clock.monotonicMs();
     allowanceMs = Math.min(allowanceMsMax, allowanceMs + (startMs - countedMs) * blockedShareMax);
     countedMs = startMs;
