@@ -20,6 +20,8 @@ const floors: readonly (readonly string[])[] = [
   ['agent/network'],
   ['agent/hypervisor'],
   ['agent/compute'],
+  ['agent/rewind'],
+  ['agent/backup'],
   ['agent/cluster'],
 ];
 

@@ -34,6 +34,11 @@ const releases = [
     commit: '3990000',
     refusal: /its data has format \d+, and this release reads formats up to 5/,
   },
+  {
+    format: 6,
+    commit: 'fb56b4a',
+    refusal: /its data has format \d+, and this release reads formats up to 6/,
+  },
 ];
 
 const uploadImage = async (host, token, bytes) => {
@@ -145,9 +150,10 @@ const upgrade = async (t, { format, commit, refusal }) => {
     [newestFormat, newestFormat, newestFormat],
   );
   await load.finish();
-  await waitFor('the rows have moved', async () =>
-    hosts.some((host) => /wide tables are in place.*format\W+6/.test(host.log())),
-  );
+  if (format < 6)
+    await waitFor('the rows have moved', async () =>
+      hosts.some((host) => /wide tables are in place.*format\W+6/.test(host.log())),
+    );
   const resources = oldResources ?? (await addResources(second, admin, tenant));
   for (const host of hosts) await resources.check(t, host);
   await checkAllHosts();
