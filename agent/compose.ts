@@ -14,6 +14,7 @@ import { retryUntilDone } from './compose/retry.ts';
 import { openServices } from './compose/services.ts';
 import type { Served } from './http/port.ts';
 import type { Runtime } from './runtime/ports.ts';
+import { startReconciler } from './runtime/reconciler.ts';
 
 /** How often the agent looks at its own load; what others hear of it is decided in membership. */
 const vitalsEveryMs = 2_000;
@@ -56,7 +57,7 @@ export const startAgent = async (
   tables.start();
   chunks.start();
   closing('background work', () => stopping.abort());
-  const publishVitals = (): void => {
+  const publishVitals = async (): Promise<void> => {
     const { usedBytes, freeBytes } = chunks.status();
     members.setVitals({
       ...compute.vitals(),
@@ -66,9 +67,11 @@ export const startAgent = async (
       storageFreeBytes: freeBytes,
     });
   };
-  publishVitals();
-  const vitals = setInterval(publishVitals, vitalsEveryMs);
-  closing('vitals', () => clearInterval(vitals));
+  const vitals = startReconciler(
+    { runtime, reconcile: publishVitals },
+    { name: 'vitals', periodMs: vitalsEveryMs },
+  );
+  closing('vitals', vitals.stop);
   // After the API has ended and before anything else does: from then on nobody asks this host.
   closing('membership', () => members.leave());
   const leftovers = openLeftovers(core, services);

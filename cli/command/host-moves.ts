@@ -1,6 +1,6 @@
 /** shoal host drain|maintain: the two commands that empty a host, and how they wait. */
 import type { Command } from 'commander';
-import { asShoalError, ShoalError } from '../../proto/error.ts';
+import { asShoalError, isTransient, ShoalError } from '../../proto/error.ts';
 import type { Host, HostMoves, ServerMoveState } from '../../proto/rest/cluster/host.ts';
 import { secondMs } from '../../proto/units.ts';
 import type { Operator } from '../admin-socket.ts';
@@ -11,7 +11,6 @@ import { type Wait, waitUntil } from './wait.ts';
 
 /** Long enough for an agent to restart and catch up. */
 const troubleMsMax = 45 * secondMs;
-const transientCodes = ['UNREACHABLE', 'TIMEOUT', 'BUSY', 'QUORUM_MISSED'];
 
 const inState = (
   servers: readonly ServerMoveState[],
@@ -33,8 +32,8 @@ const watch = (wait: Wait, pending: () => Promise<string | undefined>): Promise<
       wellMs = performance.now();
       return reason;
     } catch (thrown) {
-      const { code, message } = asShoalError(thrown);
-      if (!transientCodes.includes(code)) throw thrown;
+      if (!isTransient(thrown, { except: ['NO_CAPACITY', 'DAMAGED'] })) throw thrown;
+      const { message } = asShoalError(thrown);
       if (performance.now() - wellMs < troubleMsMax) return message;
       throw new ShoalError('TIMEOUT', `Gave up: ${message}. You can repeat the command on any host`);
     }
