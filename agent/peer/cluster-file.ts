@@ -20,6 +20,7 @@ import { toBase64Url } from '../base/bytes.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { checker } from './check.ts';
 import { openHostKey } from './host-key.ts';
+import type { PortableKeys } from './keys/portable-keys.ts';
 import { emptyRoster, signStep } from './roster/roster-chain.ts';
 import { writeRoster } from './roster/roster-file.ts';
 
@@ -76,7 +77,13 @@ export const prepareDirectory = async (directory: string): Promise<void> => {
 /** `shoal init`: a cluster of one host. Throws CONFLICT when the directory belongs to a cluster. */
 export const createCluster = async (
   world: { readonly runtime: Pick<Runtime, 'chance' | 'clock' | 'log'> },
-  settings: { readonly directory: string; readonly name: string; readonly hostName: string },
+  settings: {
+    readonly directory: string;
+    readonly name: string;
+    readonly hostName: string;
+    /** Those of a backup. Default: new ones. */
+    readonly keys?: PortableKeys | undefined;
+  },
 ): Promise<{ readonly cluster: ClusterFacts; readonly hostId: HostId }> => {
   const { chance, clock } = world.runtime;
   const { directory } = settings;
@@ -88,7 +95,7 @@ export const createCluster = async (
     clusterId: newClusterId(),
     name,
     founder: key.hostId,
-    secret: toBase64Url(chance.bytes(32)),
+    secret: settings.keys?.secret ?? toBase64Url(chance.bytes(32)),
     topic: toBase64Url(chance.bytes(32)),
     format: newestFormat,
     foundedFormat: newestFormat,
