@@ -45,6 +45,13 @@ export interface Snapshot {
   readonly imageMetadata: Metadata;
 }
 
+/** A volume as it was at one instant, without its content. Plain data. */
+export interface SavedVolume extends Omit<Volume, 'status'> {
+  readonly description: string | null;
+  readonly metadata: Metadata;
+  readonly typeId: string;
+}
+
 export interface Reservation {
   readonly serverId: string;
   /** What `terminate` does with the volume. */

@@ -1,0 +1,26 @@
+/** A server as it was at one instant: what a restore point or a backup keeps beside the content of its disks. */
+import type { SnapshotRef } from '../../disk/port.ts';
+import type { SavedVolume } from '../../volume/port.ts';
+import type { Server, ServerBoot } from '../records.ts';
+
+export interface SavedNic {
+  readonly networkId: string;
+  readonly securityGroupIds: readonly string[];
+  /** A copy gets new addresses, unless the caller asks for this one. */
+  readonly fixedIp?: string | undefined;
+}
+
+/** Plain data. */
+export interface SavedServer {
+  readonly record: Server;
+  /** Holds the admin password and the user data. */
+  readonly boot: ServerBoot;
+  /** Deflated, in base64. */
+  readonly uefiVariables: string | null;
+  readonly nics: readonly SavedNic[];
+  /** The attached ones. An admin may have attached one of another project. */
+  readonly volumes: readonly SavedVolume[];
+}
+
+/** The content of a server's disks, by the id that each has in `record.disks`. */
+export type DiskContents = Readonly<Record<string, SnapshotRef>>;

@@ -1,0 +1,92 @@
+/**
+ * Restore points, as backups use them (docs/design/rewind.md). Every call works from any host, and may throw a
+ * retryable error such as QUORUM_MISSED.
+ */
+import type { DiskContents, SavedNic, SavedServer } from '../compute/rewind/saved-server.ts';
+import type { SnapshotRef } from '../disk/port.ts';
+import type { Caller, SavedVolume } from '../volume/port.ts';
+
+/** What has restore points. */
+export interface Subject {
+  readonly kind: 'server' | 'volume';
+  readonly id: string;
+  readonly projectId: string;
+}
+
+export interface CaptureRef {
+  readonly subject: Subject;
+  readonly pointId: string;
+}
+
+export interface ServerCapture extends CaptureRef {
+  readonly atMs: number;
+  /** The guest's file systems were frozen. */
+  readonly isQuiesced: boolean;
+  readonly server: SavedServer;
+  /** Its own disks, local ones included, and its volumes, all at one instant. A rescue disk is left out. */
+  readonly disks: DiskContents;
+}
+
+export interface VolumeCapture extends CaptureRef {
+  readonly atMs: number;
+  readonly volume: SavedVolume;
+  readonly disk: SnapshotRef;
+}
+
+export interface CaptureOptions {
+  /** It is released by itself after this long, so a run that dies leaks nothing. Default: a day. */
+  readonly keepMs?: number;
+  readonly signal?: AbortSignal;
+}
+
+/**
+ * Points for backups. Users do not see them, and they count against no quota. The caller chooses `pointId` (letters,
+ * digits and `-`, at most 64), and may use one id for many subjects. Repeating a capture gives the first one again.
+ *
+ * A capture throws NOT_FOUND if the subject is gone, CONFLICT if it has no data (it was never built), and BUSY while
+ * its disks are being replaced.
+ */
+export interface Captures {
+  captureServer(
+    serverId: string,
+    pointId: string,
+    options?: CaptureOptions & { readonly quiesce?: boolean },
+  ): Promise<ServerCapture>;
+  captureVolume(volumeId: string, pointId: string, options?: CaptureOptions): Promise<VolumeCapture>;
+  /**
+   * Keeps it for this long from now. False if it is gone. A capture outlives its subject, so that a running backup can
+   * finish, unless `isBase` says that it is only kept to compare the next one with.
+   */
+  keep(capture: CaptureRef, keepMs: number, options?: { readonly isBase?: boolean }): Promise<boolean>;
+  /** Idempotent. */
+  release(capture: CaptureRef): Promise<void>;
+}
+
+export interface ServerCopy {
+  /** A fresh UUID. If that server exists, nothing else is created. */
+  readonly id: string;
+  readonly name: string;
+  readonly saved: SavedServer;
+  /** A volume that has no entry here is left out. */
+  readonly disks: DiskContents;
+  /** Default: new addresses on the saved networks. */
+  readonly nics?: readonly SavedNic[] | undefined;
+}
+
+export interface VolumeCopy {
+  /** A fresh UUID. If that volume exists, nothing else is created. */
+  readonly id: string;
+  readonly name: string | null;
+  readonly saved: SavedVolume;
+  readonly disk: SnapshotRef;
+}
+
+/**
+ * New resources in the caller's project, with its quotas checked. The caller must have checked that this project may
+ * read the snapshots. They are cloned, and may be deleted once the call has resolved.
+ */
+export interface Copies {
+  /** Its own disks are replicated, its volumes are new ones that go with it, and it starts. It is still building. */
+  createServer(caller: Caller, copy: ServerCopy, signal?: AbortSignal): Promise<void>;
+  createVolume(caller: Caller, copy: VolumeCopy, signal?: AbortSignal): Promise<void>;
+}
