@@ -6,9 +6,12 @@
  * Sizes and offsets are bytes. Disk sizes are multiples of `blockBytes`.
  */
 import type { HostId } from '../../proto/ids.ts';
-import type { Content } from '../chunk/port.ts';
+import type { Content, Piece } from '../chunk/port.ts';
+import type { Root } from './record.ts';
 
 export const blockBytes = 4096;
+/** Restore points of one disk. Every 5 minutes for 2 hours, hourly for a day and daily for a month are 79. */
+export const pointsMax = 192;
 
 export interface SnapshotRef {
   readonly diskId: string;
@@ -44,6 +47,7 @@ export interface DiskInfo {
   readonly sizeBytes: number;
   /** Null while nobody has it exported for writing. */
   readonly writer: (Writer & { readonly hostId: HostId }) | null;
+  /** Without restore points. */
   readonly snapshotIds: readonly string[];
 }
 
@@ -85,8 +89,69 @@ export interface ExportStatus {
   readonly reason?: string | undefined;
 }
 
+/**
+ * A restore point is a snapshot with a limit of its own. It shares the ids of the disk's snapshots, and every call that
+ * takes a `SnapshotRef` works on it. Like a snapshot it outlives its disk, until `deleteSnapshot`.
+ */
+export interface DiskPoints {
+  /**
+   * Takes a point of each disk, all at one instant. They hold every write that was acknowledged before the call.
+   * `onCut` is called once, when later writes can no longer get in and before the slow part. It may be left out if the
+   * call throws. A repeat keeps the points if all exist, and otherwise takes all of them anew.
+   *
+   * If it throws or its host dies, some of the disks may keep their point: repeat the call, or delete every one.
+   * Throws NOT_FOUND, DISK_FULL, CONFLICT at `pointsMax`, and BUSY while a disk is stalled or is being taken over.
+   */
+  points(refs: readonly SnapshotRef[], options?: { onCut?(): void }): Promise<void>;
+  /** Oldest first, with those that were never finished. Also of a deleted disk. */
+  pointIds(diskId: string): Promise<string[]>;
+  /** Bytes that only the disk's points keep, before replication, as of the last sweep. One register read. */
+  pointBytes(diskId: string): Promise<number>;
+}
+
+/** One state of a disk, as plain data for MessagePack. Its chunks last as long as the snapshot or point. */
+export interface PortableDisk {
+  readonly projectId: string;
+  readonly sizeBytes: number;
+  /** Opaque to callers. */
+  readonly root: Root;
+}
+
+export interface AdoptedDisk {
+  /** Gives the disk its project, size and content. Null: the disk was deleted, and only its snapshots are left. */
+  readonly current: PortableDisk | null;
+  readonly snapshots: readonly { readonly id: string; readonly disk: PortableDisk }[];
+  /** All that `chunksOf` gave for these states, with repeats or not. Without it their block maps are read to find out. */
+  readonly chunks?: AsyncIterable<Piece> | Iterable<Piece> | undefined;
+}
+
+/** Gives a chunk's bytes as they are stored, so still compressed or encrypted. A stripe's are its decoded bytes. */
+export type ReadStoredChunk = (piece: Piece) => Promise<Uint8Array>;
+
+/** For backups, which copy chunks as they are stored. A `PortableDisk` or block map that is malformed throws DAMAGED. */
+export interface PortableDisks {
+  describe(ref: SnapshotRef): Promise<PortableDisk>;
+  /**
+   * The packs and image chunks that it needs, each once. Reads only the block map. With `since`, it leaves out nearly
+   * all that `since` needs too, and does not read the parts of the map that they share.
+   */
+  chunksOf(disk: PortableDisk, since?: PortableDisk, signal?: AbortSignal): AsyncIterable<Piece>;
+  /**
+   * Creates a disk from chunks that this cluster has or will get, and refers to them. Does nothing if the disk exists.
+   * Throws CONFLICT if the id belongs to another project.
+   */
+  adopt(diskId: string, disk: AdoptedDisk): Promise<void>;
+  /** As `read`, from chunks outside this cluster. `dataKey` is that of the cluster which wrote them. */
+  readPortable(
+    disk: PortableDisk,
+    readChunk: ReadStoredChunk,
+    dataKey: Uint8Array,
+    signal?: AbortSignal,
+  ): AsyncIterable<Extent>;
+}
+
 /** Calls that work from any host. */
-export interface DiskCatalog {
+export interface DiskCatalog extends DiskPoints, PortableDisks {
   /**
    * Copies no data. Throws CONFLICT if the id belongs to another project, NOT_FOUND for a missing snapshot, and
    * BAD_REQUEST for a size below the source's or an image that cannot be used.
@@ -98,13 +163,16 @@ export interface DiskCatalog {
    * Throws BAD_REQUEST for a smaller size.
    */
   grow(diskId: string, sizeBytes: number): Promise<void>;
-  /** Its snapshots and clones stay. A writer is fenced and its export becomes `lost`. A missing disk is no error. */
+  /** Its snapshots, points and clones stay. A writer is fenced and its export becomes `lost`. A missing disk is no error. */
   delete(diskId: string): Promise<void>;
   /** Also while in use: it holds every write that was acknowledged before the call. Resolves with its size. */
   snapshot(snapshot: SnapshotRef): Promise<{ readonly sizeBytes: number }>;
   /** Its clones stay. A missing snapshot is no error. */
   deleteSnapshot(snapshot: SnapshotRef): Promise<void>;
-  /** To any of the disk's own snapshots; the disk keeps its size. Throws CONFLICT while the disk has a writer. */
+  /**
+   * To any of the disk's own snapshots. A disk that has grown since keeps its size, and reads zeros in the added part.
+   * Throws CONFLICT while the disk has a writer.
+   */
   revert(snapshot: SnapshotRef): Promise<void>;
   /** In ascending order, at most 4 MiB each. What lies between them is zeros. */
   read(snapshot: SnapshotRef, signal?: AbortSignal): AsyncIterable<Extent>;

@@ -5,6 +5,7 @@ import {
   type Disks,
   type ExportState,
   type ExportStatus,
+  pointsMax,
   type SnapshotRef,
   type Writer,
 } from '../../agent/disk/port.ts';
@@ -22,7 +23,7 @@ interface Disk extends Data {
 }
 interface Shared {
   readonly disks: Map<string, Disk>;
-  readonly snapshots: Map<string, Data>;
+  readonly snapshots: Map<string, Data & { readonly projectId: string; readonly isPoint?: true }>;
   readonly hosts: Map<HostId, FakeDisks>;
 }
 
@@ -61,6 +62,12 @@ export const fakeDisks = (
     disk.writer = null;
     holder?.setState(id, 'lost');
   };
+  const idsOf = (diskId: string, arePoints: boolean): string[] =>
+    [...snapshots]
+      .filter(([key, { isPoint = false }]) => key.startsWith(`${diskId}/`) && isPoint === arePoints)
+      .map(([key]) => key.slice(diskId.length + 1));
+  /** A fake root holds the blocks themselves, so it needs no chunks. */
+  const dataOf = ({ sizeBytes, root }): Data => ({ sizeBytes, blocks: new Map(root.blocks) });
   const self: FakeDisks = {
     onHost: (other) => hosts.get(other as HostId) ?? fakeDisks(other, shared),
     stored: () => [...disks.keys(), ...snapshots.keys()],
@@ -79,8 +86,7 @@ export const fakeDisks = (
     },
     async get(id) {
       const disk = disks.get(id);
-      const own = [...snapshots.keys()].filter((key) => key.startsWith(`${id}/`));
-      const snapshotIds = own.map((key) => key.slice(id.length + 1));
+      const snapshotIds = idsOf(id, false);
       return (
         disk && { id, projectId: disk.projectId, sizeBytes: disk.sizeBytes, writer: disk.writer, snapshotIds }
       );
@@ -95,9 +101,44 @@ export const fakeDisks = (
       disks.delete(id);
     },
     async snapshot(ref) {
-      const { sizeBytes, blocks } = snapshots.get(keyOf(ref)) ?? found(disks, ref.diskId);
-      snapshots.set(keyOf(ref), { sizeBytes, blocks: new Map(blocks) });
+      const { projectId, sizeBytes, blocks } = snapshots.get(keyOf(ref)) ?? found(disks, ref.diskId);
+      if (!snapshots.has(keyOf(ref)))
+        snapshots.set(keyOf(ref), { projectId, sizeBytes, blocks: new Map(blocks) });
       return { sizeBytes };
+    },
+    async points(refs, { onCut } = {}) {
+      if (refs.every((ref) => snapshots.has(keyOf(ref)))) return onCut?.();
+      for (const ref of refs) {
+        found(disks, ref.diskId);
+        if (!snapshots.has(keyOf(ref)) && idsOf(ref.diskId, true).length >= pointsMax)
+          throw new ShoalError('CONFLICT', `Disk ${ref.diskId} has ${pointsMax} restore points`);
+      }
+      for (const ref of refs) {
+        const { projectId, sizeBytes, blocks } = found(disks, ref.diskId);
+        snapshots.set(keyOf(ref), { projectId, sizeBytes, blocks: new Map(blocks), isPoint: true });
+      }
+      onCut?.();
+    },
+    pointIds: async (diskId) => idsOf(diskId, true),
+    async pointBytes(diskId) {
+      const blocksOf = (arePoints: boolean): Uint8Array[] =>
+        idsOf(diskId, arePoints).flatMap((id) => [...found(snapshots, `${diskId}/${id}`).blocks.values()]);
+      const others = new Set([...blocksOf(false), ...(disks.get(diskId)?.blocks.values() ?? [])]);
+      return new Set(blocksOf(true)).difference(others).size * blockBytes;
+    },
+    async describe(ref) {
+      const { projectId, sizeBytes, blocks } = found(snapshots, keyOf(ref));
+      return { projectId, sizeBytes, root: { blocks: [...blocks].sort(([a], [b]) => a - b) } as never };
+    },
+    async *chunksOf() {},
+    async adopt(id, { current, snapshots: saved }) {
+      if (current && disks.has(id)) return self.create({ ...current, id });
+      if (current) disks.set(id, { projectId: current.projectId, ...dataOf(current), writer: null });
+      for (const { id: snapshotId, disk } of saved)
+        snapshots.set(keyOf({ diskId: id, snapshotId }), { projectId: disk.projectId, ...dataOf(disk) });
+    },
+    async *readPortable(disk) {
+      for (const [offset, bytes] of dataOf(disk).blocks) yield { offset, bytes };
     },
     deleteSnapshot: async (ref) => void snapshots.delete(keyOf(ref)),
     async revert(ref) {
