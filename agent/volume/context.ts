@@ -1,13 +1,13 @@
 /** What the API, the port for Compute and the exports share. */
 
 import type { Disks } from '../disk/port.ts';
+import type { Runner } from '../flow/job-runner.ts';
 import type { Images } from '../image/port.ts';
 import type { Zones } from '../membership/availability-zones.ts';
 import type { Formats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { Store } from '../table/transaction/port.ts';
-import type { Runner } from './jobs/runner.ts';
 import type { Attachment } from './records.ts';
 
 export interface Context {

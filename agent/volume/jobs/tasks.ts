@@ -2,6 +2,7 @@
 import { ShoalError } from '../../../proto/error.ts';
 import { keyedSerial } from '../../base/serial.ts';
 import type { Disks, NewDisk, SnapshotRef } from '../../disk/port.ts';
+import type { Commit, Perform } from '../../flow/job-runner.ts';
 import type { Images } from '../../image/port.ts';
 import type { Store } from '../../table/transaction/port.ts';
 import { readArchive, writeArchive } from '../backup/archive.ts';
@@ -14,7 +15,6 @@ import { backups, snapshots, volumes } from '../model/collections.ts';
 import { addMessage, amend } from '../model/job-outcomes.ts';
 import { backupFolder, discard, isBeingRead, newDiskId } from '../model/jobs.ts';
 import type { Archive, DiskSource, FillSource, Garbage, Job, Task, VolumeRecord } from '../records.ts';
-import type { Commit, Perform } from './runner.ts';
 
 /** After that many attempts an extension succeeds even if the guest was not told. */
 const resizeAttemptsMax = 6;
@@ -41,7 +41,7 @@ type Performers = {
 
 const noChange: Commit = async () => {};
 
-export const performTasks = (parts: TaskParts): Perform => {
+export const performTasks = (parts: TaskParts): Perform<Job> => {
   const { store, disks, images, folders } = parts;
   /** A project gets one bulk copy at a time on each host. */
   const copies = keyedSerial('volume copies of', queuedCopiesMax);
@@ -172,5 +172,5 @@ export const performTasks = (parts: TaskParts): Perform => {
     },
   };
 
-  return (job, attemptId, signal) => (performers[job.task.kind] as Perform)(job, attemptId, signal);
+  return (job, attemptId, signal) => (performers[job.task.kind] as Perform<Job>)(job, attemptId, signal);
 };
