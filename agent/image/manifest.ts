@@ -2,10 +2,15 @@
 import type { Uuid } from '../../proto/ids.ts';
 import type { Content } from '../chunk/port.ts';
 import { walkRows } from '../table/rows/walk-rows.ts';
+import { keyOf } from './blobs.ts';
 import { manifestChunksMax, manifestRowsMax } from './limits.ts';
 import type { Records } from './records.ts';
 
 const pageKey = (upload: Uuid, page: number): string => `${upload}/${String(page).padStart(6, '0')}`;
+
+/** The key of the blob that a manifest's row belongs to. */
+export const manifestBlobKey = (id: string, sortKey: string): string =>
+  keyOf(id as Uuid, sortKey.slice(0, sortKey.indexOf('/')) as Uuid);
 
 const pagesOf = (content: Content): readonly Content[] => {
   if (content.kind === 'inline' || content.chunks.length <= manifestChunksMax) return [content];

@@ -151,3 +151,14 @@ export interface LedKeys {
   /** Partition keys of a table without ranges of whose owners this host is the first that seems to be there. */
   keysLed(table: string): AsyncIterable<string>;
 }
+
+export type DeclaredTable =
+  | { readonly kind: 'rows'; readonly table: Rows<unknown> }
+  | { readonly kind: 'registers'; readonly table: Registers<unknown> };
+
+/** For backups, which read the tables that other modules have opened. */
+export interface DeclaredTables {
+  declared(name: string): DeclaredTable | undefined;
+  /** By table, for wide tables: every partition key written before the call. Each host scans its whole store. */
+  partitionKeys(names: readonly string[]): Promise<ReadonlyMap<string, ReadonlySet<string>>>;
+}

@@ -27,7 +27,16 @@ import { type Overdue, overdueTombstones } from './gc/overdue.ts';
 import { openReindexer, type ReindexSettings } from './growth/reindexer.ts';
 import { rowRing } from './growth/row-ring.ts';
 import { stampReportMs } from './limits.ts';
-import type { LedKeys, RegisterSchema, Registers, RowSchema, Rows, Tables } from './port.ts';
+import type {
+  DeclaredTable,
+  DeclaredTables,
+  LedKeys,
+  RegisterSchema,
+  Registers,
+  RowSchema,
+  Rows,
+  Tables,
+} from './port.ts';
 import { outbox } from './quorum/outbox.ts';
 import { owner } from './quorum/owner.ts';
 import { type Perform, performer } from './quorum/performer.ts';
@@ -69,7 +78,7 @@ interface TablesStatus extends HealStatus {
   readonly overdue: Overdue | null;
 }
 
-export interface OpenTables extends Tables, LedKeys {
+export interface OpenTables extends Tables, LedKeys, DeclaredTables {
   /** Begins to compare with the other owners. Answers are given from `openTables` on. */
   start(): void;
   /** Compares with all reachable owners now. */
@@ -286,9 +295,20 @@ export const openTables = (
   const wideWorld = { ...coordinator, rpc, keyValue, chance, log, lead, leaders: first, isWhole };
   const { foundedFormat = world.formats ? firstFormat : newestFormat } = world;
   const wide = openWideTables({ ...wideWorld, foundedFormat, stopping: stopping.signal }, plain);
+  const declared = new Map<string, DeclaredTable>();
   return {
-    rows: (schema) => (schema.wide ? wide : plain).rows(schema),
-    registers: (schema) => (schema.wide ? wide : plain).registers(schema),
+    rows<Row>(schema: RowSchema<Row>) {
+      const table = (schema.wide ? wide : plain).rows(schema);
+      declared.set(schema.name, { kind: 'rows', table });
+      return table;
+    },
+    registers<Row>(schema: RegisterSchema) {
+      const table = (schema.wide ? wide : plain).registers<Row>(schema);
+      declared.set(schema.name, { kind: 'registers', table });
+      return table;
+    },
+    declared: (name) => declared.get(name),
+    partitionKeys: wide.partitionKeys,
     isMoving: wide.isMoving,
     keysLed: wide.keysLed,
     start() {

@@ -3,6 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
+import { droppedTables, savedTables } from '../../agent/backup/records/saved-tables.ts';
 import { openContext } from '../../agent/compose/context.ts';
 import { openCore } from '../../agent/compose/core.ts';
 import { initHost } from '../../agent/compose/host.ts';
@@ -32,7 +33,7 @@ const firstMove = `compute-fleet, compute-quota-class, flavor, flavor-name, host
 const ordinary = `object, object-event, object-event-queue, object-expiry, object-guard, object-lifecycle,
   object-lock, object-multipart, object-part, object-post, object-reservation, object/version`.split(/,\s+/);
 
-test('tables: all are wide, except those of objects', async (t) => {
+test('tables: all are wide, except those of objects, and a backup knows each', async (t) => {
   await using parts = new AsyncDisposableStack();
   const directory = await mkdtemp(join(tmpdir(), 'shoal-tables-'));
   parts.defer(() => rm(directory, { recursive: true }));
@@ -50,7 +51,7 @@ test('tables: all are wide, except those of objects', async (t) => {
   for (const kind of ['rows', 'registers']) {
     const open = core.tables[kind];
     core.tables[kind] = (schema) => {
-      declared.push(schema);
+      declared.push({ ...schema, kind });
       return open(schema);
     };
   }
@@ -70,4 +71,17 @@ test('tables: all are wide, except those of objects', async (t) => {
     'block-storage.transaction',
   ])
     t.true(namesOf(6).includes(name), name);
+
+  t.deepEqual(
+    declared.map(({ name }) => name).sort(),
+    [...savedTables.keys(), ...droppedTables].sort(),
+    'Each table must be listed once in agent/backup/records/saved-tables.ts',
+  );
+  for (const { name, kind, wide, weight, migrations } of declared) {
+    const saved = savedTables.get(name);
+    if (!saved || saved.kind === 'bucket') continue;
+    t.is(kind, saved.kind === 'rows' ? 'rows' : 'registers', name);
+    // A restore opens these tables by name, and writes the rows in the shape in which they were read.
+    t.truthy(wide && !weight && !migrations, name);
+  }
 });

@@ -43,16 +43,19 @@ export interface GroupListWorld {
 }
 
 /** Includes every group written before the call. Throws QUORUM_MISSED unless a quorum of each partition answers. */
-export type ListGroups = (tables: string[]) => Promise<readonly Group[]>;
+export type ListGroups = (
+  tables: string[],
+  options?: { readonly withWide?: boolean },
+) => Promise<readonly Group[]>;
 
 export const openGroupList = (world: GroupListWorld): ListGroups => {
   const { rpc, ring, stopping } = world;
 
   const answer = (asker: HostId, { layout, tables, from }: Static<typeof Request>): Static<typeof Answer> => {
-    world.formats.require(firstMove.format, 'list the records to move');
+    world.formats.require(firstMove.format, 'list the records');
     ring.checkVersion(asker, layout);
     if (stopping.aborted || !world.isWhole())
-      throw new ShoalError('BUSY', 'Cannot list the records to move: this host is recovering or stopping');
+      throw new ShoalError('BUSY', 'Cannot list the records: this host is recovering or stopping');
     const page = listGroups(world.keyValue, Buffer.concat([groupsPrefix, Buffer.from(from, 'hex')]));
     const last = page.at(-1);
     return {
@@ -71,10 +74,10 @@ export const openGroupList = (world: GroupListWorld): ListGroups => {
     return answer(host, request);
   };
 
-  return async (tables) => {
+  return async (tables, { withWide = false } = {}) => {
     const layout = ring.newest;
     const sets = ring.partitions.flatMap((partition) =>
-      ring.isWide(partition) ? [] : ring.ownerSets(partition),
+      ring.isWide(partition) && !withWide ? [] : ring.ownerSets(partition),
     );
     const groups = new Map<string, Group>();
     const answered = new Set<HostId>();
@@ -90,6 +93,6 @@ export const openGroupList = (world: GroupListWorld): ListGroups => {
       scan(host).catch((error: unknown) => world.log.debug('groups not listed', { host, error })),
     );
     if (hasQuorum(sets, answered)) return [...groups.values()];
-    throw new ShoalError('QUORUM_MISSED', 'Cannot list the records to move: too few hosts answered');
+    throw new ShoalError('QUORUM_MISSED', 'Cannot list the records: too few hosts answered');
   };
 };

@@ -3,7 +3,7 @@
  * one in the wide partitions. `stage.ts` chooses between them.
  */
 import { migratingCodec } from '../../membership/migrations.ts';
-import type { LedKeys, RegisterSchema, Registers, RowSchema, Rows, Tables } from '../port.ts';
+import type { DeclaredTables, LedKeys, RegisterSchema, Registers, RowSchema, Rows, Tables } from '../port.ts';
 import { isSubTable, wideName } from '../storage/keys.ts';
 import { type CopyWorld, lwwCopier, registerCopier } from './copy-row.ts';
 import { openGroupList } from './list-groups.ts';
@@ -18,7 +18,7 @@ const stageTable = 'table-move';
 export const openWideTables = (
   world: MoverWorld & CopyWorld,
   plain: Tables & LedKeys,
-): Tables & LedKeys & Mover => {
+): Tables & LedKeys & Mover & Pick<DeclaredTables, 'partitionKeys'> => {
   const listGroups = openGroupList(world);
   const registers = {
     frozen: plain.registers<true>({ name: stageTable }),
@@ -56,6 +56,19 @@ export const openWideTables = (
     },
     stopped: () => Promise.all(moves.map(({ mover }) => mover.stopped())),
     isMoving: () => moves.some(({ mover }) => mover.isMoving()),
+
+    async partitionKeys(names) {
+      const found = new Map(names.map((name) => [name, new Set<string>()]));
+      const scan = async (placeOf: (name: string) => string): Promise<void> => {
+        const byPlace = new Map(names.map((name) => [placeOf(name), found.get(name)]));
+        for (const { table, partitionKey } of await listGroups([...byPlace.keys()], { withWide: true }))
+          byPlace.get(table)?.add(partitionKey);
+      };
+      // The old place comes first, so that a key which moves meanwhile is not missed.
+      if (!moves.every(({ stage }) => stage.isKnownMoved())) await scan((name) => name);
+      await scan(wideName);
+      return found;
+    },
 
     async *keysLed(name) {
       const stage = moves.find(({ tables }) => tables.has(name))?.stage;

@@ -1,0 +1,107 @@
+/** Reads the rows of a backup from the running cluster. */
+import assert from 'node:assert/strict';
+import type { Content } from '../../chunk/port.ts';
+import { usedBlobs } from '../../image/blobs.ts';
+import { manifestBlobKey } from '../../image/manifest.ts';
+import type { ImageRow } from '../../image/records.ts';
+import { openRecords as openObjectRecords } from '../../object/records.ts';
+import { bucketRows } from '../../object/saved-bucket.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import type { DeclaredTables, Entry, Registers, Rows, Tables } from '../../table/port.ts';
+import { walkRows } from '../../table/rows/walk-rows.ts';
+import { type Cell, Cells } from '../../table/transaction/cells.ts';
+import { shards } from '../../table/transaction/keys.ts';
+import type { ExportedRow, RowExport, SavedRow } from './port.ts';
+import { savedTables } from './saved-tables.ts';
+
+/** Rows of images and servers can have a megabyte. */
+const pageRows = 100;
+const containerTable = 'object-container';
+
+/** No tables: the cluster-wide settings by name, and the names of all buckets, also those that the backup lacks. */
+export const settingsTable = 'settings';
+export const bucketListTable = 'bucket-list';
+
+export interface ExportParts {
+  readonly runtime: Runtime;
+  readonly tables: DeclaredTables;
+  /** The cluster-wide settings that are in effect, by name. */
+  settings(): Readonly<Record<string, unknown>>;
+}
+
+/** The chunks that a row keeps alive. */
+export const contentOf = ({ table, row }: SavedRow): Content | undefined =>
+  table === 'image-manifest' || table === 'server-base' ? (row as { content: Content }).content : undefined;
+
+const exported = (saved: SavedRow, content = contentOf(saved)): ExportedRow => ({
+  saved,
+  pieces: content?.kind === 'chunks' ? content.chunks : [],
+});
+
+export const openRowExport = ({ runtime, tables, settings }: ExportParts): RowExport => {
+  const tableOf = (name: string): Rows<unknown> | Registers<unknown> => {
+    const found = tables.declared(name);
+    assert(found, `table ${name} is not open`);
+    return found.table;
+  };
+  const opened = { rows: ({ name }) => tableOf(name), registers: ({ name }) => tableOf(name) } as Tables;
+  const walk = (table: string, partitionKey: string): AsyncIterable<Entry<unknown>> =>
+    walkRows(tableOf(table), partitionKey, { limit: pageRows });
+
+  async function* committed(table: string, partitionKey: string): AsyncGenerator<Entry<unknown>, void> {
+    const [name = '', own = ''] = table.split('.');
+    const cells = new Cells(runtime, opened, { name, tableNames: [own] });
+    for await (const { sortKey, row } of walk(table, partitionKey)) {
+      const version = await cells.visible([own, partitionKey, sortKey], row as Cell);
+      if (version) yield { sortKey, row: version.value };
+    }
+  }
+
+  async function* bucketsIn(projects: Iterable<string> = [], signal: AbortSignal) {
+    for (const projectId of [...projects].sort())
+      for await (const { sortKey: name } of walk(containerTable, projectId)) {
+        signal.throwIfAborted();
+        yield { kind: 'bucket', projectId, name } as const;
+      }
+  }
+
+  async function* records(signal: AbortSignal): AsyncGenerator<ExportedRow, void> {
+    for (const [sortKey, row] of Object.entries(settings()).sort(([a], [b]) => (a < b ? -1 : 1)))
+      yield exported({ table: settingsTable, partitionKey: '', sortKey, row });
+    const saved = [...savedTables].filter(([, { kind, isDerived }]) => kind !== 'bucket' && !isDerived);
+    const listed = saved.flatMap(([name, { isIndexed, belongsTo }]) => (isIndexed || belongsTo ? [] : name));
+    const partitionKeys = await tables.partitionKeys([...listed, containerTable]);
+    const owners = new Map(saved.map(([, { belongsTo }]) => [belongsTo, [] as string[]]));
+    /** Other manifests are garbage, or belong to an upload that is not complete. */
+    const usedImageKeys = new Set<string>();
+
+    for (const [table, { kind, isIndexed, belongsTo }] of saved) {
+      const keys = isIndexed ? shards : belongsTo ? owners.get(belongsTo) : partitionKeys.get(table);
+      for (const partitionKey of [...(keys ?? [])].sort())
+        for await (const entry of (kind === 'transactional' ? committed : walk)(table, partitionKey)) {
+          signal.throwIfAborted();
+          owners.get(table)?.push(entry.sortKey);
+          if (table === 'image' && (entry.row as ImageRow).status !== 'deleted')
+            for (const { key } of usedBlobs(entry.row as ImageRow)) usedImageKeys.add(key);
+          if (table !== 'image-manifest' || usedImageKeys.has(manifestBlobKey(partitionKey, entry.sortKey)))
+            yield exported({ table, partitionKey, ...entry });
+        }
+    }
+    for await (const { projectId, name } of bucketsIn(partitionKeys.get(containerTable), signal))
+      yield exported({ table: bucketListTable, partitionKey: projectId, sortKey: name, row: true });
+  }
+
+  return {
+    async *buckets(signal) {
+      yield* bucketsIn((await tables.partitionKeys([containerTable])).get(containerTable), signal);
+    },
+    async *exportRows(scope, signal) {
+      if (scope.kind === 'records') return yield* records(signal);
+      const rows = bucketRows(openObjectRecords(opened), scope.projectId, scope.name);
+      for await (const { content, ...saved } of rows) {
+        signal.throwIfAborted();
+        yield exported(saved, content);
+      }
+    },
+  };
+};

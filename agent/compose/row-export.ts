@@ -1,0 +1,15 @@
+/** The rows and settings of this cluster, for its backups. */
+import { openRowExport } from '../backup/records/export-rows.ts';
+import type { RowExport } from '../backup/records/port.ts';
+import { ClusterSettings } from '../cluster/settings/cluster-schema.ts';
+import type { Core } from './core.ts';
+
+export const openClusterRows = ({ runtime, tables, settings }: Core): RowExport =>
+  openRowExport({
+    runtime,
+    tables,
+    settings: () =>
+      Object.fromEntries(
+        Object.entries(settings.current()).filter(([name]) => name in ClusterSettings.properties),
+      ),
+  });
