@@ -3,6 +3,7 @@
  * uses: context, node, core, services, operator API. They close in reverse order.
  */
 
+import { openBackup } from './compose/backup.ts';
 import { openContext } from './compose/context.ts';
 import { openCore } from './compose/core.ts';
 import { readAdminPassword } from './compose/credentials.ts';
@@ -52,7 +53,8 @@ export const startAgent = async (
   const apiUrl = apiUrlOf(core.config);
   let isReady = false;
 
-  const adminSocket = openOperatorListeners(core, services, () => isReady);
+  const { adminSocket, operatorApi } = openOperatorListeners(core, services, () => isReady);
+  const backup = openBackup(core, services, operatorApi);
   ring.start();
   tables.start();
   chunks.start();
@@ -96,6 +98,7 @@ export const startAgent = async (
       services.volumes.start();
       compute.start();
       leftovers.start();
+      backup.start();
     },
   );
   identity.tend(stopping.signal);

@@ -3,6 +3,7 @@
 import manifest from '../package.json' with { type: 'json' };
 import { adminCommands } from './command/admin.ts';
 import { agentCommands } from './command/agent.ts';
+import { backupCommands } from './command/backup.ts';
 import { completionCommand } from './command/completion.ts';
 import { configCommands } from './command/config.ts';
 import { devCommands } from './command/dev.ts';
@@ -54,6 +55,7 @@ const groups = {
     configCommands,
     layoutCommands,
     repairCommands,
+    backupCommands,
     eventCommands,
     identityCommands,
   ],

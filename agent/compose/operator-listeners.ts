@@ -1,6 +1,7 @@
 /** Serves the operator API on the network port and on the admin socket, each with the routes that only it has. */
 import { type AdminSocket, openAdminSocket } from '../cluster/admin-socket.ts';
 import { serveReadiness } from '../cluster/readiness.ts';
+import { type Api, frame } from '../http/frame.ts';
 import type { Http } from '../http/port.ts';
 import { serveAdminCredentials } from './admin-credentials.ts';
 import type { Core } from './core.ts';
@@ -13,7 +14,7 @@ export const openOperatorListeners = (
   core: Core,
   services: Services,
   isReady: () => boolean,
-): AdminSocket => {
+): { readonly adminSocket: AdminSocket; readonly operatorApi: Api } => {
   const { http, identity } = services;
   const socket = openAdminSocket(core, core.directory);
   const both: Http = {
@@ -30,5 +31,5 @@ export const openOperatorListeners = (
   openMetrics(core, services, readiness);
   serveAdminCredentials(core, socket, identity.adminAccess);
   services.volumes.serveAdminSocket(socket);
-  return socket;
+  return { adminSocket: socket, operatorApi: frame(both, core.journal) };
 };

@@ -1,0 +1,45 @@
+/** The targets of a running cluster, and the archives at them. */
+import type { Retention } from '../../proto/rest/cluster/backup-target.ts';
+import type { Archive, ArchiveWriter, Pruned, PruneOptions, TargetAccess } from './archive/port.ts';
+
+/** Holds secrets: never log, show or journal it. */
+export interface Target extends TargetAccess {
+  /** Random. A target that is removed and added again has another. */
+  readonly id: string;
+  readonly name: string;
+  readonly createdAtMs: number;
+  /** The time between two backups. null: only on request. */
+  readonly everyMs: number | null;
+  readonly retention: Retention;
+  /** For all hosts together. null: no limit. */
+  readonly bytesPerSecond: number | null;
+  /** The buckets to back up: `PROJECT_ID/BUCKET`, `PROJECT_ID/*`, `BUCKET` (in any project) or `*`. See `isBucketChosen`. */
+  readonly buckets: readonly string[];
+  /** No scheduled backup starts. */
+  readonly isPaused: boolean;
+}
+
+export const isBucketChosen = (
+  { buckets }: Pick<Target, 'buckets'>,
+  projectId: string,
+  bucket: string,
+): boolean =>
+  ['*', bucket, `${projectId}/*`, `${projectId}/${bucket}`].some((pattern) => buckets.includes(pattern));
+
+export interface Targets {
+  list(): Promise<Target[]>;
+  get(name: string): Promise<Target | undefined>;
+  /** Without a name, the only target. Throws NOT_FOUND, or BAD_REQUEST if there are several. */
+  choose(name?: string): Promise<Target>;
+}
+
+export interface Archives {
+  /** Checks the key and the format. Reads are not limited by the target's bandwidth. */
+  open(target: Target, signal?: AbortSignal): Promise<Archive>;
+  /** All writers of all hosts share the target's bandwidth. The signal ends all of the writer's work. */
+  writer(target: Target, signal: AbortSignal): Promise<ArchiveWriter>;
+  /** When verify or prune last found an object missing or damaged, or 0. */
+  damageFoundAtMs(target: Target): Promise<number>;
+  /** Applies the retention and deletes what nothing needs. Safe to repeat. A target that refuses deletes is no error. */
+  prune(target: Target, options: PruneOptions): Promise<Pruned>;
+}

@@ -1,0 +1,108 @@
+/** The options that say where a target is and how to open it, for `backup target add` and for restoring with `--from`. */
+import { randomBytes } from 'node:crypto';
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  linkSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import type { Command } from 'commander';
+import {
+  parseCredentials,
+  parseRecoveryKey,
+  parseTargetUrl,
+  recoveryKeyFile,
+  type TargetAddress,
+} from '../../proto/backup-target.ts';
+import { ShoalError } from '../../proto/error.ts';
+import { decodeText } from '../../proto/text-file.ts';
+
+export interface TargetOptions {
+  readonly endpoint?: string;
+  readonly region?: string;
+  readonly credentialsFile?: string;
+  readonly caFile?: string;
+  readonly keyFile?: string;
+}
+
+/** All but the URL and the key file. */
+export const s3Options = (command: Command): Command =>
+  command
+    .option('--endpoint <url>', "the S3 server (default: Amazon's)")
+    .option('--region <name>', "the bucket's region (default: what the server says)")
+    .option('--credentials-file <file>', 'has the lines AWS_ACCESS_KEY_ID= and AWS_SECRET_ACCESS_KEY=')
+    .option('--ca-file <file>', "certificate of the private CA that signed the S3 server's certificate");
+
+const readWith = <Value>(what: string, file: string, parse: (bytes: Uint8Array) => Value): Value => {
+  try {
+    return parse(readFileSync(file));
+  } catch (cause) {
+    const { code, message } = cause as NodeJS.ErrnoException;
+    const [error, why] = code === 'ENOENT' ? ['NOT_FOUND' as const, 'there is no such file'] : [];
+    throw new ShoalError(error ?? 'BAD_REQUEST', `Cannot read the ${what} "${file}": ${why ?? message}`);
+  }
+};
+
+/** Without anything else that the file holds, such as a private key. */
+const parseCertificates = (bytes: Uint8Array): string => {
+  const found = decodeText(bytes).match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g);
+  if (!found) throw new Error('it has no certificate in PEM format');
+  return `${found.join('\n')}\n`;
+};
+
+export const readS3Options = (options: TargetOptions): Omit<TargetAddress, 'url'> => {
+  const { endpoint, region, credentialsFile, caFile } = options;
+  return {
+    ...(endpoint !== undefined && { endpoint }),
+    ...(region !== undefined && { region }),
+    ...(credentialsFile !== undefined && {
+      credentials: readWith('credentials file', credentialsFile, parseCredentials),
+    }),
+    ...(caFile !== undefined && { caCertificate: readWith('CA file', caFile, parseCertificates) }),
+  };
+};
+
+/** A relative path is made absolute. Throws BAD_REQUEST or NOT_FOUND. */
+export const readTargetAddress = (typedUrl: string, options: TargetOptions): TargetAddress => {
+  const url = typedUrl === '' || /^[a-z][a-z0-9]*:/i.test(typedUrl) ? typedUrl : resolve(typedUrl);
+  if (parseTargetUrl(url).kind === 's3' && options.credentialsFile === undefined)
+    throw new ShoalError('BAD_REQUEST', 'An S3 target needs --credentials-file');
+  return { url, ...readS3Options(options) };
+};
+
+export const readRecoveryKey = (file: string | undefined): string => {
+  if (file === undefined) throw new ShoalError('BAD_REQUEST', 'Name the recovery key with --key-file');
+  return readWith('key file', file, parseRecoveryKey);
+};
+
+/** False if the file exists. Otherwise it is whole and on disk when this returns. */
+export const createRecoveryKey = (file: string): boolean => {
+  if (existsSync(file)) return false;
+  const temporary = `${file}.${randomBytes(4).toString('hex')}.tmp`;
+  try {
+    const text = recoveryKeyFile(randomBytes(32).toString('hex'));
+    writeFileSync(temporary, text, { flag: 'wx', mode: 0o600, flush: true });
+    try {
+      // Unlike a rename, a link never replaces a file.
+      linkSync(temporary, file);
+    } catch {
+      // A USB stick's file system has no links.
+      writeFileSync(file, text, { flag: 'wx', mode: 0o600, flush: true });
+    } finally {
+      rmSync(temporary);
+    }
+    const folder = openSync(dirname(file), 'r');
+    fsyncSync(folder);
+    closeSync(folder);
+    return true;
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException;
+    if (code === 'EEXIST') return false;
+    throw new ShoalError('BAD_REQUEST', `Cannot create the key file "${file}": ${code}`, { cause });
+  }
+};
