@@ -3,6 +3,7 @@
  * uses: context, node, core, services, operator API. They close in reverse order.
  */
 
+import { withAlerts } from './compose/alerts.ts';
 import { openBackup } from './compose/backup.ts';
 import { openContext } from './compose/context.ts';
 import { openCore } from './compose/core.ts';
@@ -46,7 +47,7 @@ export const startAgent = async (
     await node.setAside();
     return startAgent({ runtime }, directory, { isHalting });
   }
-  const core = await openCore(node);
+  const core = await withAlerts(await openCore(node));
   const services = await openServices(core);
   const { closing, peer, members, ring, tables, chunks, sagas } = core;
   const { http, s3, identity, compute } = services;
@@ -76,6 +77,8 @@ export const startAgent = async (
   closing('vitals', vitals.stop);
   // After the API has ended and before anything else does: from then on nobody asks this host.
   closing('membership', () => members.leave());
+  // Before this host leaves, so that the next watcher knows what it has sent.
+  closing('alert delivery', core.alerts.stop);
   const leftovers = openLeftovers(core, services);
   await s3.start();
   closing('s3', () => s3.stop());

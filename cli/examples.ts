@@ -161,6 +161,7 @@ host maintain node2 --wait
 host maintain node2 --end --wait
 host expire node2 --in 86400
 health --wait 300
+alert test
 admin reset-password
 admin clouds-yaml --file clouds.yaml
 config list

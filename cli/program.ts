@@ -3,6 +3,7 @@
 import manifest from '../package.json' with { type: 'json' };
 import { adminCommands } from './command/admin.ts';
 import { agentCommands } from './command/agent.ts';
+import { alertCommands } from './command/alert.ts';
 import { backupCommands } from './command/backup.ts';
 import { completionCommand } from './command/completion.ts';
 import { configCommands } from './command/config.ts';
@@ -51,6 +52,7 @@ const groups = {
     inviteCommands,
     hostCommands,
     healthCommands,
+    alertCommands,
     adminCommands,
     configCommands,
     layoutCommands,

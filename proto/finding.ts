@@ -77,6 +77,10 @@ export const findingTable = {
     'A setting is unknown, unusable or waits for a restart',
     'Run "shoal config check" on the host, correct the setting, and restart or upgrade the agent.',
   ),
+  ALERTS_UNDELIVERED: warning(
+    'A destination does not take alerts',
+    'Repair the destination or its settings, and check it with "shoal alert test".',
+  ),
   CERTIFICATE_PROBLEM: warning(
     'A TLS certificate expires soon, or cannot be loaded or renewed',
     'Replace the certificate or its key on the host.',

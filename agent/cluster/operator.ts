@@ -20,7 +20,8 @@ export interface OperatorParts extends Omit<HostParts, 'askHealth'> {
   isReady(): boolean;
 }
 
-export const serveOperator = (parts: OperatorParts): void => {
+/** Returns the function that answers for health. */
+export const serveOperator = (parts: OperatorParts): HostParts['askHealth'] => {
   const { http, members, layout, roster } = parts;
   const facts = (): Facts => {
     const [newest] = layout.history();
@@ -48,4 +49,5 @@ export const serveOperator = (parts: OperatorParts): void => {
   }));
 
   http.serve(clusterRoutes.listEvents, (request) => listEvents(parts.events, request));
+  return askHealth;
 };

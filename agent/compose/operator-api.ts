@@ -1,5 +1,6 @@
 /** Connects the operator API to the modules that it reports on and controls. */
 
+import { serveAlerts } from '../cluster/alerts/serve-alerts.ts';
 import { startHostEvents } from '../cluster/host-events.ts';
 import { serveState } from '../cluster/host-state.ts';
 import { startHostUsage } from '../cluster/host-usage.ts';
@@ -10,12 +11,12 @@ import { serveInvites } from '../cluster/serve-invites.ts';
 import { serveSettings } from '../cluster/serve-settings.ts';
 import { startWaitingDisks } from '../cluster/waiting-disks.ts';
 import { frame } from '../http/frame.ts';
-import type { Core } from './core.ts';
+import type { AlertingCore } from './alerts.ts';
 import type { Services } from './services.ts';
 import { stateOf } from './state.ts';
 
 export const openOperatorApi = (
-  core: Core,
+  core: AlertingCore,
   { http: listener, compute, disks, identity, projectResources }: Services,
   isReady: () => boolean,
 ): void => {
@@ -31,7 +32,7 @@ export const openOperatorApi = (
   serveState(health);
   core.closing('host usage', startHostUsage({ runtime, rpc, http, members }).stop);
   serveSettings({ ...core, http });
-  serveOperator({
+  const askHealth = serveOperator({
     ...{ http, members, health },
     upkeep: {
       rpc,
@@ -54,6 +55,8 @@ export const openOperatorApi = (
     events: { journal, runtime },
     isReady,
   });
+  core.alerts.start(askHealth);
+  serveAlerts(http, core.alerts);
   const waitingDisks = startWaitingDisks({ ...core, http, disks });
   core.closing('waiting disks', waitingDisks.stop);
   core.addHealthCheck(waitingDisks.findings);

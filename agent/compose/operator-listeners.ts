@@ -4,14 +4,14 @@ import { serveReadiness } from '../cluster/readiness.ts';
 import { type Api, frame } from '../http/frame.ts';
 import type { Http } from '../http/port.ts';
 import { serveAdminCredentials } from './admin-credentials.ts';
-import type { Core } from './core.ts';
+import type { AlertingCore } from './alerts.ts';
 import { openMetrics } from './metrics.ts';
 import { openOperatorApi } from './operator-api.ts';
 import type { Services } from './services.ts';
 
 /** The socket does not listen yet. */
 export const openOperatorListeners = (
-  core: Core,
+  core: AlertingCore,
   services: Services,
   isReady: () => boolean,
 ): { readonly adminSocket: AdminSocket; readonly operatorApi: Api } => {

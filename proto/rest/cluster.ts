@@ -1,4 +1,5 @@
 /** The operator API: hosts, layout, health, invites, events. shoal's own; JSON with camelCase names. */
+import { alertRoutes } from './cluster/alert.ts';
 import { endpointRoutes } from './cluster/endpoint.ts';
 import { eventRoutes } from './cluster/event.ts';
 import { hostRoutes } from './cluster/host.ts';
@@ -18,5 +19,6 @@ export const clusterRoutes = {
   ...upkeepRoutes,
   ...eventRoutes,
   ...settingRoutes,
+  ...alertRoutes,
   ...projectRoutes,
 } as const;

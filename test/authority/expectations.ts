@@ -272,7 +272,7 @@ const cluster = [
     admin,
     `listHostServers listHosts showHost showHostMoves changeHost removeHost showHostUsage createInvite listInvites revokeInvite showLayout
      planLayout listLayouts changeLayout showHealth showRepair runRepair repairDisk showScrub runScrub listEvents listSettings showSetting
-     setSetting unsetSetting listProjectResources listDeletedProjects purgeProject`,
+     setSetting unsetSetting testAlerts listProjectResources listDeletedProjects purgeProject`,
   ),
 ];
 

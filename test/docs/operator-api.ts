@@ -19,6 +19,7 @@ const notes = {
   runRepair: 'Starts repair on every reachable host.',
   repairDisk:
     'Starts a disk without the hosts that its log waits for. Flushed writes may be lost. 409 if it does not wait, or one of them is up.',
+  testAlerts: 'Sends a test alert to every destination, and returns the result of each. 409 if none is set.',
   runScrub: 'Starts a scrub on every reachable host.',
   listEvents:
     'Returns the newest events, or those after the cursor `after`, waiting up to `waitSeconds`. For older ones, pass `previous` as `before`. `except=token,object` leaves out those kinds.',

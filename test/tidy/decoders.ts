@@ -21,6 +21,8 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/chunk/limits.ts': 'a name that begins so',
   'agent/chunk/repair/scrub.ts': 'own store only',
   'agent/chunk/stripe/coding.ts': 'target "fragments"',
+  'agent/cluster/alerts/courier.ts': 'one schema over each message',
+  'agent/cluster/alerts/replica.ts': 'one schema over the message and the file',
   'agent/cluster/settings/config-file.ts': 'target "config.json"',
   'agent/cluster/settings/json-file.ts': 'target "config.json"',
   'agent/cluster/settings/open-settings.ts': 'JSON that is checked like config.json, and ignored if wrong',

@@ -9,6 +9,7 @@
 import { Type } from 'typebox';
 import { guessesPerMinuteDefault } from '../../identity/limits.ts';
 import { ImageSettings } from '../../image/settings.ts';
+import { AlertSettings } from '../alerts/settings.ts';
 import { frontendSettings } from './frontend-schema.ts';
 
 /** Each needs a wildcard DNS record. */
@@ -93,6 +94,7 @@ export const ClusterSettings = Type.Object({
       description: 'Bearer token with which Prometheus reads `/metrics`: 16 to 256 characters, no spaces.',
     }),
   ),
+  alerts: Type.Optional(AlertSettings),
   journalRetentionDays: Type.Optional(
     Type.Number({
       minimum: 0,

@@ -62,6 +62,14 @@ interface FailoverParts extends TargetParts, RecordParts {
   readonly formats: Pick<Formats, 'level'>;
 }
 
+const tellOfFailover = (parts: FailoverParts, server: Server, outcome: 'accepted' | 'failed'): void => {
+  const { id, projectId, name, host } = server;
+  parts.journal.append({
+    ...{ requestId: null, actor: null, action: 'server.failover', target: id, outcome },
+    detail: { projectId, name, from: host, fromName: parts.members.get(host as HostId)?.name ?? host },
+  });
+};
+
 const markEvacuating = async (
   parts: FailoverParts,
   seen: Server,
@@ -84,6 +92,7 @@ const markEvacuating = async (
     }),
   );
   if (!after) return undefined;
+  tellOfFailover(parts, seen, 'accepted');
   await listAction(parts, request, after, 'evacuate', openRequestFor(after, 'evacuation')?.requestId);
   parts.runtime.log.warn('failing a server over', { server: seen.id, from: seen.host });
   await parts.migrations.begin(after);
@@ -109,6 +118,7 @@ const rescue = async (parts: FailoverParts, seen: Server, revokedTerm: number): 
         ...current,
         move: current.move && { ...current.move, problem },
       }));
+    if (!server.move.problem) tellOfFailover(parts, server, 'failed');
   }
 };
 

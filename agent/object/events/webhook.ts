@@ -12,6 +12,7 @@ export interface Webhook {
   readonly url: string;
   /** Sent as `Authorization: Bearer`. */
   readonly token?: string | undefined;
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
 /** taken: 2xx. refused: it looked at this event and does not want it, now or later. failed: try again. */
@@ -23,7 +24,7 @@ export type Delivery =
 const refusals: readonly number[] = [400, 413, 415, 422];
 
 export const sendEvent = async (
-  { url, token }: Webhook,
+  { url, token, headers }: Webhook,
   text: string,
   signal: AbortSignal,
 ): Promise<Delivery> => {
@@ -31,6 +32,7 @@ export const sendEvent = async (
     const answer = await fetch(url, {
       method: 'POST',
       headers: {
+        ...headers,
         'content-type': 'application/json',
         'user-agent': 'shoal',
         ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),

@@ -1,0 +1,35 @@
+/** Bounds of alerting. */
+import { dayMs, hourMs, minuteMs, secondMs } from '../../../proto/units.ts';
+
+/** Longer than the restart of an agent. */
+export const delaySecondsDefault = 20;
+/** Longer than the upgrade or reboot of a host. */
+export const plannedSecondsDefault = 600;
+/** How often a quiet cluster is looked at. A change of membership is looked at at once. */
+export const lookPeriodMs = 30 * secondMs;
+export const exchangeTimeoutMs = 3 * secondMs;
+export const exchangesParallelMax = 32;
+
+/** A problem that returns within this time is flapping. It is also the longest wait for its recovery. */
+export const flapWindowMs = hourMs;
+/** After `burstAlertsMax` alerts within `burstWindowMs`, changes are collected for `stormGapMs` each time. */
+export const burstAlertsMax = 10;
+export const burstWindowMs = hourMs;
+export const stormGapMs = 10 * minuteMs;
+
+/** These keep the ledger, which hosts exchange whole, under about 2 MiB. */
+export const entriesMax = 1_000;
+export const problemsMax = 500;
+export const alertsMax = 50;
+export const changesListedMax = 20;
+export const textCharsMax = 400;
+/** Records expire, so that a host that returns after a long time brings back none that the others have dropped. */
+export const keepMs = 7 * dayMs;
+export const renewMs = dayMs;
+
+export const mailTimeoutMs = 15 * secondMs;
+export const relayTimeoutMs = mailTimeoutMs + 5 * secondMs;
+/** Other hosts that try a destination after this one has failed. Each retry draws others. */
+export const relaysMax = 2;
+export const retryBaseMs = 10 * secondMs;
+export const retryCapMs = 5 * minuteMs;

@@ -1,0 +1,74 @@
+/** Works off the queue, oldest first. Each destination has its own loop, so one that is down holds up no other. */
+import { type CheckResult, clusterFinding } from '../../../proto/finding.ts';
+import type { Alert } from '../../../proto/message/alerts.ts';
+import { backoffMs } from '../../base/backoff.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
+import { plural } from '../wording.ts';
+import type { Attempt, Courier } from './courier.ts';
+import { retryBaseMs, retryCapMs } from './limits.ts';
+import type { LedgerReplica } from './replica.ts';
+
+interface OutboxParts {
+  readonly runtime: Runtime;
+  readonly replica: LedgerReplica;
+  readonly courier: Courier;
+  isWatcher(): boolean;
+}
+
+export interface Outbox extends Reconciler {
+  findings(): CheckResult[];
+  /** Forgets the last failure and tries again now, because the destination was changed or has passed a test. */
+  retry(): void;
+}
+
+export const startOutbox = (parts: OutboxParts, name: string): Outbox => {
+  const { runtime, replica, courier } = parts;
+  const { clock } = runtime;
+  let failure: Exclude<Attempt, { kind: 'taken' }> | undefined;
+  let [failures, retryAtMs] = [0, 0];
+  const owed = (): Alert[] =>
+    replica.current().queue.flatMap(({ alert, owedTo }) => (owedTo.includes(name) ? alert : []));
+
+  const reconcile = async (signal: AbortSignal): Promise<number | undefined> => {
+    if (!parts.isWatcher() || owed().length === 0) return undefined;
+    if (clock.monotonicMs() < retryAtMs) return retryAtMs - clock.monotonicMs();
+    // Others must have the alert in case this host dies, and one of them may have sent it.
+    await replica.exchangeWithAll();
+    const [alert] = owed();
+    if (!alert || signal.aborted) return undefined;
+    const attempts = await courier(name, alert, signal);
+    const [first, last] = [attempts[0], attempts.at(-1)];
+    // This host's reason says more than that a relay did not answer.
+    const result = last?.kind === 'failed' ? first : last;
+    failure = result?.kind === 'taken' ? undefined : result;
+    if (failure) runtime.log.warn('Cannot send an alert', { destination: name, why: failure.why });
+    if (failure?.kind !== 'failed') {
+      failures = 0;
+      await replica.exchangeWithAll();
+      return 0;
+    }
+    const random = (): number => (1 + runtime.chance.random()) / 2;
+    retryAtMs =
+      clock.monotonicMs() + backoffMs(failures++, { baseMs: retryBaseMs, capMs: retryCapMs, random });
+    return 0;
+  };
+
+  const loop = startReconciler({ runtime, reconcile }, { name: `alerts to ${name}`, periodMs: retryCapMs });
+  return {
+    ...loop,
+    retry() {
+      [failure, failures, retryAtMs] = [undefined, 0, 0];
+      loop.poke();
+    },
+    findings() {
+      const waiting = owed().length;
+      if (!failure || !parts.isWatcher() || (failure.kind === 'failed' && waiting === 0)) return [];
+      const text =
+        failure.kind === 'refused'
+          ? `The destination ${name} refused the last alert: ${failure.why}`
+          : `Cannot send ${plural(waiting, 'alert')} to the destination ${name}: ${failure.why}`;
+      return [clusterFinding('ALERTS_UNDELIVERED', text, { type: 'destination', id: name })];
+    },
+  };
+};

@@ -1,0 +1,98 @@
+/** This host's copy of the ledger: its file, and the exchange with other hosts. */
+import { createHash } from 'node:crypto';
+import { join } from 'node:path';
+import type { HostId } from '../../../proto/ids.ts';
+import { Ledger, LedgerOffer } from '../../../proto/message/alerts.ts';
+import { readFileIfExists, writeFileAtomic } from '../../base/atomic-file.ts';
+import { coalesce } from '../../base/coalesce.ts';
+import { mapLimit } from '../../base/map-limit.ts';
+import type { Members } from '../../membership/port.ts';
+import { checker } from '../../peer/check.ts';
+import type { Rpc } from '../../peer/port.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { emptyLedger, mergeLedgers } from './ledger.ts';
+import { exchangesParallelMax, exchangeTimeoutMs } from './limits.ts';
+
+const method = 'alerts.exchange';
+const checkLedger = checker('the alert ledger', Ledger);
+const checkOffer = checker('the alert ledger', LedgerOffer);
+
+interface ReplicaParts {
+  readonly runtime: Runtime;
+  readonly rpc: Rpc;
+  readonly members: Members;
+  canWatch(): boolean;
+  onChange(): void;
+}
+
+export interface LedgerReplica {
+  current(): Ledger;
+  /** Takes effect at once, and resolves when it is on disk. Never throws: a full disk must not stop its own alert. */
+  merge(news: Partial<Ledger>): Promise<void>;
+  /** Afterwards both hosts have the same ledger. Resolves with whether the other can watch. Throws what rpc throws. */
+  exchange(host: HostId): Promise<boolean>;
+  /** With every host that answers. */
+  exchangeWithAll(): Promise<void>;
+  /** The other hosts that are thought to be up, by id. */
+  others(): HostId[];
+}
+
+const digestOf = ({ entries, queue }: Ledger): string =>
+  createHash('sha256')
+    .update(JSON.stringify([entries, queue.map(({ alert, owedTo }) => [alert.id, owedTo])]))
+    .digest('base64url');
+
+export const openLedgerReplica = async (parts: ReplicaParts, directory: string): Promise<LedgerReplica> => {
+  const { runtime, rpc, members } = parts;
+  const file = join(directory, 'alerts.json');
+  let held = await readFileIfExists(file)
+    .then((bytes) => (bytes ? checkLedger(JSON.parse(Buffer.from(bytes).toString())) : emptyLedger))
+    .catch((error: unknown) => {
+      runtime.log.warn('Cannot read the alert ledger, copying it from the other hosts', { file, error });
+      return emptyLedger;
+    });
+  let digest = digestOf(held);
+
+  const save = coalesce((path: string) =>
+    writeFileAtomic(path, JSON.stringify(held), { mode: 0o600 }).catch((error: unknown) =>
+      runtime.log.warn('Cannot store the alert ledger', { error }),
+    ),
+  );
+
+  const merge = async (news: Partial<Ledger>): Promise<void> => {
+    const before = digest;
+    held = mergeLedgers(held, news, runtime.clock.wallMs());
+    digest = digestOf(held);
+    if (digest === before) return;
+    parts.onChange();
+    await save(file);
+  };
+
+  rpc.handle(method, async (_from, body): Promise<LedgerOffer> => {
+    const offer = checkOffer(body);
+    if (offer.ledger) await merge(offer.ledger);
+    return { digest, canWatch: parts.canWatch(), ...(offer.digest !== digest && { ledger: held }) };
+  });
+
+  const exchange = async (host: HostId): Promise<boolean> => {
+    const ask = async (offer: LedgerOffer): Promise<LedgerOffer> =>
+      checkOffer(await rpc.request(host, method, offer, { timeoutMs: exchangeTimeoutMs }));
+    const answer = await ask({ digest });
+    if (answer.ledger) await merge(answer.ledger);
+    if (answer.digest !== digest) await ask({ digest, ledger: held });
+    return answer.canWatch === true;
+  };
+
+  const others = (): HostId[] =>
+    members
+      .list()
+      .flatMap(({ hostId }) => (hostId !== members.self && members.isReachable(hostId) ? hostId : []))
+      .sort();
+
+  return {
+    ...{ current: () => held, merge, exchange, others },
+    async exchangeWithAll() {
+      await mapLimit(others(), exchangesParallelMax, (host) => exchange(host).catch(() => false));
+    },
+  };
+};

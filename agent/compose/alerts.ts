@@ -1,0 +1,21 @@
+/** Opens alerting below the services, so that it sees the events that they write to the journal. */
+import { type Alerts, openAlerts } from '../cluster/alerts/open-alerts.ts';
+import type { Journal } from '../journal/port.ts';
+import type { Core } from './core.ts';
+
+export type AlertingCore = Core & { readonly alerts: Alerts };
+
+export const withAlerts = async (core: Core): Promise<AlertingCore> => {
+  const { rpc, cluster } = core.peer;
+  const alerts = await openAlerts(
+    { ...core, rpc, cluster: { id: cluster.clusterId, name: cluster.name } },
+    core.directory,
+  );
+  core.closing('alerts', alerts.stop);
+  core.addHealthCheck(alerts.findings);
+  const append: Journal['append'] = (event) => {
+    core.journal.append(event);
+    alerts.follow(event);
+  };
+  return { ...core, alerts, journal: { ...core.journal, append } };
+};

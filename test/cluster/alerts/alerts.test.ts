@@ -1,0 +1,187 @@
+/** Whole hosts in one process, on a fast clock, against real receivers. */
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test from 'ava';
+import { openAlerts } from '../../../agent/cluster/alerts/open-alerts.ts';
+import { ShoalError } from '../../../proto/error.ts';
+import { finding, hostSubject } from '../../../proto/finding.ts';
+import { fakeRuntime } from '../../fake/http.ts';
+import { steadyClock, steadyTimers } from '../../fake/steady-time.ts';
+import { until } from '../../until.ts';
+import { startMailServer, startReceiver } from './receivers.ts';
+
+const speed = 400;
+const monotonicMs = () => steadyClock.monotonicMs() * speed;
+const fast = {
+  clock: { monotonicMs, wallMs: () => 1.8e12 + monotonicMs() },
+  timers: {
+    after: (ms, work) => steadyTimers.after(ms / speed, work),
+    sleep: (ms, signal) => steadyTimers.sleep(ms / speed, signal),
+  },
+};
+/** Long enough for any host to repeat an alert. */
+const quiet = () => fast.timers.sleep(150_000);
+
+const startHosts = async (t, ids, alerts) => {
+  const root = await mkdtemp(join(tmpdir(), 'shoal-alerts-'));
+  const hosts = new Map();
+  const world = { hosts, root, findings: [], cutOff: [], askedBy: new Set(), requests: 0, own: {} };
+  const reaches = (a, b) =>
+    hosts.has(a) && hosts.has(b) && world.cutOff.includes(a) === world.cutOff.includes(b);
+  world.start = async (self) => {
+    const handlers = new Map();
+    const request = async (to, method, body) => {
+      world.requests += 1;
+      if (!reaches(self, to)) throw new ShoalError('UNREACHABLE', 'no route');
+      return structuredClone(await hosts.get(to).handlers.get(method)(self, structuredClone(body)));
+    };
+    const notify = (...args) => void request(...args).catch(() => {});
+    const members = {
+      ...{ self, list: () => ids.map((hostId) => ({ hostId })), get: (name) => ({ name }) },
+      ...{ isReachable: (id) => reaches(self, id), onChange: () => () => {} },
+    };
+    await mkdir(join(root, self), { recursive: true });
+    const host = await openAlerts(
+      {
+        ...{ runtime: { ...fakeRuntime(), ...fast }, members, cluster: { id: 'id', name: 'prod' } },
+        rpc: { self, request, notify, handle: (method, handler) => handlers.set(method, handler) },
+        settings: { current: () => ({ alerts: world.own[self] ?? alerts }), onChange() {} },
+      },
+      join(root, self),
+    );
+    hosts.set(self, { ...host, handlers });
+    host.start(async () => {
+      world.askedBy.add(self);
+      const down = ids.filter((id) => !reaches(self, id));
+      const details = [
+        ...(2 * down.length > ids.length ? [finding('QUORUM_LOST', 'No quorum')] : []),
+        ...down.map((id) => finding('HOST_DEAD', `Host ${id} is dead`, hostSubject(id, id))),
+        ...world.findings,
+      ];
+      return { status: 'yellow', details, hosts: { alive: ids.length - down.length, total: ids.length } };
+    });
+  };
+  world.stop = async (id) => {
+    await hosts.get(id).stop();
+    hosts.delete(id);
+  };
+  t.teardown(async () => {
+    await Promise.all([...hosts.keys()].map(world.stop));
+    await rm(root, { recursive: true });
+  });
+  await Promise.all(ids.map(world.start));
+  return world;
+};
+
+const hooked = async (t, ids) => {
+  const hook = await startReceiver(t);
+  const world = await startHosts(t, [...ids], { webhooks: [{ name: 'chat', url: hook.url }] });
+  const told = () =>
+    hook.alerts.flatMap(({ seenBy, changes }) =>
+      changes.map(({ state, code, subject }) => `${seenBy}: ${state} ${subject.name ?? code}`),
+    );
+  return { hook, world, told, hears: (count) => until(`${count} changes`, () => told().length >= count) };
+};
+const filling = finding('STORAGE_FILLING', '19% left');
+
+test('alerts: one host of many reports a finding, and neither a takeover nor a lost ledger repeats it', async (t) => {
+  const { world, told, hears } = await hooked(t, 'abcdefghijkl');
+  world.findings = [filling];
+  await hears(1);
+  await world.stop('a');
+  await hears(2);
+  await writeFile(join(world.root, 'a', 'alerts.json'), '{"version":');
+  await world.start('a');
+  await hears(3);
+  await quiet();
+  t.deepEqual(
+    told().map((line) => line.slice(3)),
+    ['firing STORAGE_FILLING', 'firing a', 'resolved a'],
+  );
+  world.askedBy.clear();
+  await quiet();
+  t.deepEqual([...world.askedBy], ['a']);
+});
+
+test('alerts: both sides of a partition say what they see, and each problem ends once', async (t) => {
+  const { world, told, hears } = await hooked(t, 'abc');
+  world.cutOff = ['c'];
+  await hears(4);
+  t.deepEqual(told().sort(), ['a: firing c', 'c: firing QUORUM_LOST', 'c: firing a', 'c: firing b']);
+  world.cutOff = [];
+  await hears(8);
+  await quiet();
+  t.deepEqual(
+    told().slice(4).sort(),
+    ['QUORUM_LOST', 'a', 'b', 'c'].map((name) => `a: resolved ${name}`),
+  );
+});
+
+test('alerts: a destination that is down shows in health, holds up no other, and is served after a restart', async (t) => {
+  const [hook, smtp] = [await startReceiver(t), await startMailServer(t)];
+  hook.status = 503;
+  const world = await startHosts(t, ['a'], {
+    mail: smtp.settings,
+    webhooks: [{ name: 'chat', url: hook.url }],
+  });
+  world.findings = [filling];
+  await until('the mail and a retry', () => smtp.mails.length === 1 && hook.requests.length > 1);
+  t.is(world.hosts.get('a').findings()[0].text, 'Cannot send 1 alert to the destination chat: status 503');
+  await world.stop('a');
+  hook.status = 200;
+  await world.start('a');
+  await until('the webhook', () => hook.alerts.length > 0);
+  await quiet();
+  t.deepEqual([hook.alerts.length, smtp.mails.length, world.hosts.get('a').findings()], [1, 1, []]);
+  t.is(new Set(hook.requests.map(({ body }) => body)).size, 1);
+});
+
+test('alerts: another host sends what the watcher cannot', async (t) => {
+  const { world, hook, told, hears } = await hooked(t, 'abc');
+  const blocked = Object.assign(await startReceiver(t), { status: 502 });
+  world.own.a = { webhooks: [{ name: 'chat', url: blocked.url }] };
+  world.findings = [filling];
+  await hears(1);
+  await quiet();
+  t.deepEqual([told(), blocked.requests.length], [['a: firing STORAGE_FILLING'], 1]);
+  const [result] = await world.hosts.get('a').test(new AbortController().signal);
+  t.like(result, { isDelivered: true, attempts: [{ host: 'a', error: 'status 502' }, { error: null }] });
+  t.true(hook.alerts[1].isTest);
+});
+
+test('alerts: failovers are summarised, and each failed backup is an alert', async (t) => {
+  const { world, hook } = await hooked(t, 'abc');
+  const { follow } = world.hosts.get('c');
+  for (let n = 0; n < 30; n++)
+    follow({ action: 'server.failover', target: `s${n}`, outcome: 'accepted', detail: { name: 'web' } });
+  follow({ action: 'server.create', target: 's', outcome: 'failed' });
+  await until('the failovers', () => hook.alerts.length === 1);
+  t.deepEqual(hook.alerts[0].omitted, [{ code: 'SERVER_FAILOVER', state: 'event', count: 10 }]);
+  for (const count of [2, 3]) {
+    follow({ action: 'backup.run', target: 'offsite', outcome: 'failed', detail: { error: 'it is full' } });
+    await until('the backup', () => hook.alerts.length === count);
+    world.findings = [{ ...filling, code: 'BACKUP_FAILED', subject: { type: 'target', id: 'offsite' } }];
+  }
+  await quiet();
+  t.deepEqual(
+    hook.alerts.slice(1).map(({ changes }) => changes.map(({ text }) => text)),
+    Array(2).fill(['The backup to offsite has failed: it is full']),
+  );
+});
+
+test('alerts: a host that cannot store its ledger still sends, once', async (t) => {
+  const { world, told, hears } = await hooked(t, 'a');
+  await rm(join(world.root, 'a'), { recursive: true });
+  world.findings = [filling];
+  await hears(1);
+  await quiet();
+  t.is(told().length, 1);
+});
+
+test('alerts: nothing runs without a destination', async (t) => {
+  const world = await startHosts(t, [...'ab'], {});
+  await quiet();
+  t.deepEqual([world.requests, world.askedBy.size], [0, 0]);
+  await t.throwsAsync(world.hosts.get('a').test(), { message: /no destination/ });
+});

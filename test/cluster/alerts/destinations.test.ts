@@ -1,0 +1,84 @@
+import { createHmac } from 'node:crypto';
+import test from 'ava';
+import { findingOfEvent } from '../../../agent/cluster/alerts/events.ts';
+import { sendMail } from '../../../agent/cluster/alerts/mail.ts';
+import { changeOf, messageOf } from '../../../agent/cluster/alerts/message.ts';
+import { postAlert } from '../../../agent/cluster/alerts/webhook.ts';
+import { findKey, hideSecrets, planChange } from '../../../agent/cluster/settings/setting-key.ts';
+import { issueCertificate } from '../../../agent/http/tls/cluster-certificate.ts';
+import { startMailServer, startReceiver } from './receivers.ts';
+
+const name = 'é\r\nBcc: x@example.org\r\n.\r\n<!channel> @all [a](b) "';
+const found = findingOfEvent({ action: 'server.failover', target: 's1', detail: { name, fromName: 'a' } });
+const view = { seenBy: 'b', status: 'yellow', hosts: { alive: 2, total: 3 } };
+const message = messageOf(
+  { id: 'abc', atMs: 0, ...view, changes: [changeOf(found, 'event', 0)], omitted: [] },
+  { id: 'id', name: 'prod' },
+);
+const login = { user: 'shoal', password: 'right' };
+
+test('mail: STARTTLS and TLS log in only to a server that the CA vouches for', async (t) => {
+  const { ca, cert, key } = await issueCertificate(
+    { secret: 'A'.repeat(43), names: ['127.0.0.1'] },
+    Date.now(),
+  );
+  for (const security of ['starttls', 'tls']) {
+    const smtp = await startMailServer(t, { cert, key, secure: security === 'tls' });
+    const mail = { ...smtp.settings, ...login, security };
+    t.regex((await sendMail(mail, message)).why, /certificate/);
+    t.deepEqual(smtp.logins, []);
+    t.deepEqual(await sendMail({ ...mail, ca }, message), { kind: 'taken' });
+    t.deepEqual([smtp.logins, smtp.mails[0].secure], [[{ password: 'right', secure: true }], true]);
+    t.regex((await sendMail({ ...mail, ca, password: 'wrong' }, message)).why, /535/);
+  }
+});
+
+test('mail: by default, a server without STARTTLS gets neither password nor mail', async (t) => {
+  const smtp = await startMailServer(t, { disabledCommands: ['STARTTLS'] });
+  t.like(await sendMail({ ...smtp.settings, ...login, security: undefined }, message), { kind: 'failed' });
+  t.deepEqual([smtp.logins, smtp.mails], [[], []]);
+});
+
+test("mail: a server's name reaches no header, and a refused recipient is reported", async (t) => {
+  const smtp = await startMailServer(t);
+  const result = await sendMail({ ...smtp.settings, to: ['b@example.org', 'nobody@example.org'] }, message);
+  t.deepEqual(result, { kind: 'refused', why: 'the server refused nobody@example.org' });
+  const [{ raw, to }] = smtp.mails;
+  t.deepEqual(to, ['b@example.org']);
+  t.regex(raw, /^Subject: \[prod\] warning: A server is failing over\r$/m);
+  t.notRegex(raw.split('\r\n\r\n')[0], /Bcc|channel/);
+});
+
+test('webhook: the body is signed, its text has no markup, and a redirect is a failure', async (t) => {
+  const hook = await startReceiver(t);
+  const webhook = { name: 'chat', url: hook.url, token: 'token', secret: 'key' };
+  t.deepEqual(await postAlert(webhook, message), { kind: 'taken' });
+  const [{ body, headers }] = hook.requests;
+  const signature = `sha256=${createHmac('sha256', 'key').update(body).digest('hex')}`;
+  t.like(headers, {
+    authorization: 'Bearer token',
+    'x-shoal-alert-id': 'abc',
+    'x-shoal-signature': signature,
+  });
+  t.notRegex(hook.alerts[0].text, /<!channel>|@all|\]\(|^Bcc/m);
+  hook.status = 307;
+  t.deepEqual(await postAlert(webhook, message), { kind: 'failed', why: 'status 307' });
+  t.is(hook.requests.length, 2);
+});
+
+test('alert settings: what cannot work or would leak is refused, and secrets are hidden', (t) => {
+  const mail = { host: 'mx', from: 'a@example.org', to: ['b@example.org'], ...login };
+  const hook = { name: 'chat', url: 'https://example.org/right', token: 'right', secret: 'right' };
+  const key = findKey('alerts');
+  for (const [value, message] of [
+    [{ mail: { ...mail, security: 'none' } }, /password unencrypted/],
+    [{ mail: { ...mail, to: ['b@example.org\r\nBcc: c@example.org'] } }, /mail address/],
+    [{ mail: { ...mail, ca: '/etc/ca.pem' } }, /PEM/],
+    [{ webhooks: [hook, hook] }, /different names/],
+    [{ webhooks: [{ ...hook, url: 'https://a:b@example.org' }] }, /without a user name/],
+  ])
+    t.throws(() => planChange({}, key, value), { message });
+  const alerts = JSON.parse(planChange({}, key, { mail, webhooks: [hook] }));
+  t.throws(() => planChange({ alerts }, findKey('alerts.mail.security'), 'none'), { message: /unencrypted/ });
+  t.notRegex(JSON.stringify(hideSecrets(key, alerts)), /right/);
+});

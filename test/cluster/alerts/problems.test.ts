@@ -1,0 +1,86 @@
+import test from 'ava';
+import { alertDueInMs, planAlert } from '../../../agent/cluster/alerts/batch.ts';
+import { emptyLedger, mergeLedgers } from '../../../agent/cluster/alerts/ledger.ts';
+import { trackProblems } from '../../../agent/cluster/alerts/problems.ts';
+import { finding, hostSubject } from '../../../proto/finding.ts';
+import { dayMs } from '../../../proto/units.ts';
+
+const delays = { delayMs: 20_000, plannedMs: 600_000 };
+
+/** Looks at `healthAt(second)` until `seconds`. Returns the alerts as [second, ...changes]. */
+const watch = (seconds, healthAt, step = 5) => {
+  const [tracker, alerts] = [trackProblems(), []];
+  let ledger = emptyLedger;
+  for (let second = 0; second <= seconds; second += step) {
+    const nowMs = second * 1000;
+    tracker.see(healthAt(second).filter(Boolean), ledger.entries, delays, nowMs);
+    ledger = mergeLedgers(ledger, { entries: tracker.plan(ledger.entries, delays, nowMs).writes }, nowMs);
+    if (alertDueInMs(ledger, delays.delayMs, nowMs) > 0) continue;
+    ledger = mergeLedgers(ledger, planAlert(ledger, {}, ['mail'], nowMs), nowMs);
+    alerts.push([second, ...ledger.queue.at(-1).alert.changes.map(({ state, code }) => `${state} ${code}`)]);
+  }
+  return Object.defineProperty(alerts, 'ledger', { value: ledger });
+};
+const on = (host, code, text = '') => finding(code, text, hostSubject(host, host));
+
+test('problems: a finding whose text changes is one problem, also after weeks', (t) => {
+  const health = (second) => [
+    second < 100 && on('a', 'STORAGE_FILLING', `${second}%`),
+    on('a', 'CHUNKS_TO_COPY'),
+  ];
+  t.deepEqual(watch(400, health), [
+    [20, 'firing STORAGE_FILLING'],
+    [180, 'resolved STORAGE_FILLING'],
+  ]);
+  t.is(watch(20 * 86_400, () => [on('a', 'DISK_FULL')], 3600).length, 1);
+});
+
+test('problems: a host that is suspect, dead and stopped has one problem, and its others do not end meanwhile', (t) => {
+  const codes = ['DISK_FULL', 'HOST_SUSPECT', 'HOST_DEAD', 'HOST_STOPPED'];
+  t.deepEqual(
+    watch(900, (second) => [on('a', codes[Math.min(3, Math.floor(second / 30))])]),
+    [
+      [20, 'firing DISK_FULL'],
+      [60, 'firing HOST_DEAD'],
+    ],
+  );
+});
+
+test('problems: a rolling upgrade and maintenance are silent, but a host that stays stopped is not', (t) => {
+  const rolling = (second) => [
+    on('last', 'HOST_NOT_UPGRADED'),
+    second % 120 < 90 && on(`h${Math.floor(second / 120)}`, 'HOST_STOPPED'),
+    second < 1800 && on('m', 'HOST_DOWN_IN_MAINTENANCE'),
+  ];
+  t.deepEqual(watch(7200, rolling), []);
+  t.deepEqual(
+    watch(900, () => [on('a', 'HOST_STOPPED')]),
+    [[600, 'firing HOST_STOPPED']],
+  );
+});
+
+test('problems: flapping at any pace is reported, a few times', (t) => {
+  for (const period of [10, 60, 300]) {
+    const { length } = watch(6 * 3600, (second) => [second % (2 * period) < period && on('a', 'HOST_DEAD')]);
+    t.true(length >= 1 && length <= 9, `${length} alerts at ${period} s`);
+  }
+});
+
+test('problems: a storm is bounded, and does not hold back the loss of the quorum', (t) => {
+  const alerts = watch(3000, (second) => [
+    ...Array.from({ length: second / 30 }, (_, n) => on(`h${n}`, 'DISK_FULL')),
+    second >= 1000 && finding('QUORUM_LOST', ''),
+  ]);
+  t.is(alerts.length, 15);
+  t.deepEqual(alerts[11].slice(0, 2), [1020, 'firing QUORUM_LOST']);
+});
+
+test('ledger: the queue is bounded, a delivery is never forgotten, and an old copy brings nothing back', (t) => {
+  const { ledger } = watch(60 * 3600, (second) => [on(`h${Math.floor(second / 3600)}`, 'DISK_FULL')], 900);
+  t.is(ledger.queue.length, 50);
+  const nowMs = 3 * dayMs;
+  const sent = { ...ledger, queue: ledger.queue.map(({ alert }) => ({ alert, owedTo: [] })) };
+  t.deepEqual(mergeLedgers(ledger, sent, nowMs), sent);
+  t.deepEqual(mergeLedgers(sent, ledger, nowMs), sent);
+  t.deepEqual(mergeLedgers(emptyLedger, ledger, 10 * dayMs), emptyLedger);
+});
