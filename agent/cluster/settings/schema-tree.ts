@@ -64,5 +64,8 @@ export const nearestPath = (schema: SchemaNode, path: Path): Path => {
       distance(name, spelling(known.slice(-1))) + 1,
       spelling(known).startsWith(whole) ? 2 : Number.POSITIVE_INFINITY,
     );
-  return pathsIn(schema).reduce((best, known) => (cost(known) < cost(best) ? known : best));
+  // `alerts.mail.t` is as near to `alerts.mail` as to `alerts.mail.to`, but means the second.
+  const isBetter = (known: Path, best: Path): boolean =>
+    cost(known) < cost(best) || (cost(known) === 1 && cost(best) === 1 && known.length > best.length);
+  return pathsIn(schema).reduce((best, known) => (isBetter(known, best) ? known : best));
 };
