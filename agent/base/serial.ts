@@ -73,6 +73,7 @@ export const keyedSerial = (name: string, waitersMax: number) => {
         if (lock.isIdle() && locks.get(key) === lock) locks.delete(key);
       }
     },
+    isIdle: (key: string): boolean => !locks.has(key),
     get size() {
       return locks.size;
     },

@@ -1,12 +1,13 @@
 /** The calls on disks and snapshots that work from any host. */
 import { ShoalError } from '../../proto/error.ts';
+import { applyChange, lengthOf } from './apply-change.ts';
 import { blocksOf, extendRuns, isZeroBlock, type Run } from './blocks.ts';
 import { checkId, checkSize, createDisk } from './create-disk.ts';
 import { callWaitMs, leafBlocks, snapshotsMax } from './limits.ts';
 import { dropCopies } from './log/placement.ts';
 import { recoverLog } from './log/recover.ts';
 import type { Parts } from './parts.ts';
-import { blockBytes, type DiskCatalog, type Extent, type SnapshotRef } from './port.ts';
+import { blockBytes, type Change, type DiskCatalog, type Extent, type SnapshotRef } from './port.ts';
 import {
   type DiskRecord,
   emptyRoot,
@@ -59,8 +60,9 @@ async function* readSnapshot(
 const writeExtents = async (
   parts: Parts,
   id: string,
-  extents: AsyncIterable<Extent>,
+  extents: AsyncIterable<Change>,
   signal = parts.stopping,
+  keepsGaps = false,
 ): Promise<void> => {
   const { records, store } = parts;
   await settle(parts, requireIdle(id, await records.get(id)));
@@ -68,18 +70,21 @@ const writeExtents = async (
     const idle = requireIdle(id, record);
     return nextVersion(idle, { loadingVersion: idle.version + 1 });
   });
-  const root = await store.edit({ ...begun, root: emptyRoot }, signal, async (editor) => {
+  const from = keepsGaps ? begun.root : emptyRoot;
+  const root = await store.edit({ ...begun, root: from }, signal, async (editor) => {
     let end = 0;
-    for await (const { offset, bytes } of extents) {
+    for await (const change of extents) {
+      const [{ offset }, length] = [change, lengthOf(change)];
       signal.throwIfAborted();
-      const isAligned = offset % blockBytes === 0 && bytes.length % blockBytes === 0;
-      if (!isAligned || offset < end || offset + bytes.length > begun.sizeBytes)
+      const isAligned = offset % blockBytes === 0 && length % blockBytes === 0;
+      if (!isAligned || offset < end || offset + length > begun.sizeBytes)
         throw new ShoalError(
           'BAD_REQUEST',
-          `Cannot write ${bytes.length} bytes at ${offset} of disk ${id}: extents must be whole blocks, ascend, and end within ${begun.sizeBytes} bytes`,
+          `Cannot write ${length} bytes at ${offset} of disk ${id}: extents must be whole blocks, ascend, and end within ${begun.sizeBytes} bytes`,
         );
-      await editor.write(offset / blockBytes, bytes);
-      end = offset + bytes.length;
+      if (!keepsGaps && 'bytes' in change) await editor.write(offset / blockBytes, change.bytes);
+      else await applyChange(store, from, editor, change);
+      end = offset + length;
     }
   });
   await records.change(id, (record) =>
@@ -178,6 +183,7 @@ export const openCatalog = (parts: Parts, poke: (diskId: string) => void): DiskC
     },
     read: (ref, signal) => readSnapshot(parts, ref, signal),
     write: (id, extents, signal) => poking(id, writeExtents(parts, id, extents, signal)),
+    update: (id, changes, signal) => poking(id, writeExtents(parts, id, changes, signal, true)),
     async detach(id, writerId) {
       const record = await evict(parts, id, (holder) => holder.id === writerId);
       // If this fails, the next writer or the janitor does it.

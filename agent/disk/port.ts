@@ -57,6 +57,8 @@ export interface Extent {
   readonly bytes: Uint8Array;
 }
 
+export type Change = Extent | { readonly offset: number; readonly zeroBytes: number };
+
 export interface ExportRequest {
   readonly diskId: string;
   readonly writer: Writer;
@@ -181,6 +183,8 @@ export interface DiskCatalog extends DiskPoints, PortableDisks {
    * memory may be reused once the next is asked for. Throws CONFLICT while the disk has a writer, and DISK_FULL.
    */
   write(diskId: string, extents: AsyncIterable<Extent>, signal?: AbortSignal): Promise<void>;
+  /** As `write`, but gaps keep their content, and a block is stored only if it differs from what the disk has. */
+  update(diskId: string, changes: AsyncIterable<Change>, signal?: AbortSignal): Promise<void>;
   /**
    * Ends the claim of this writer id wherever it is, also on a dead host. Flushed writes are kept. An export that is
    * still there becomes `lost`. Does nothing if another id, or none, is the writer.

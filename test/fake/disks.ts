@@ -159,6 +159,15 @@ export const fakeDisks = (
       }
       idle(id).blocks = blocks;
     },
+    async update(id, changes) {
+      const blocks = new Map(idle(id).blocks);
+      for await (const { offset, bytes, zeroBytes = bytes.length } of changes) {
+        for (const at of blocks.keys()) if (at >= offset && at < offset + zeroBytes) blocks.delete(at);
+        for (let at = 0; at < bytes?.length; at += blockBytes)
+          blocks.set(offset + at, Uint8Array.from(bytes.subarray(at, at + blockBytes)));
+      }
+      idle(id).blocks = new Map([...blocks].sort(([a], [b]) => a - b));
+    },
     async detach(id, writerId) {
       if (disks.get(id)?.writer?.id === writerId) evict(id);
     },
