@@ -156,6 +156,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
   /** What a token stands for when it is checked again later. */
   const changedTokens = new Map();
   const deletedProjects = new Set();
+  const events = [];
   const images = new Map<string, { record: BootImage; content: Content }>();
   const hosts = new Map<HostId, { handlers: Map<string, RpcHandler>; compute?: Compute; member: Member }>();
 
@@ -303,7 +304,10 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
     let volumes: VolumeService;
     const api = await startApi(async (server) => {
       const http = through(server, 'http');
-      const journal = { append: () => undefined, read: async () => ({ records: [], next: {} }) };
+      const journal = {
+        append: (event) => void events.push(event),
+        read: async () => ({ records: [], next: {} }),
+      };
       serveNetworkApi({ http, store: network.store, journal, members: members(id) });
       const storage = {
         runtime,
@@ -378,6 +382,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
 
   const guest = new TextEncoder().encode('a disk image of a guest '.repeat(2000));
   return {
+    events,
     records: openRecords(allTables),
     tables: allTables,
     image: await addImage({}, guest),

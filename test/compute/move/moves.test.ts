@@ -1,5 +1,6 @@
 /** Migration, evacuation and failover through Nova's API, on fake hypervisors and disks. */
 import test from 'ava';
+import { findingOfEvent } from '../../../agent/cluster/alerts/events.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import { until } from '../../until.ts';
 import { createServer, showServer, startCloud, untilGone, untilStatus } from '../cloud.ts';
@@ -175,6 +176,15 @@ test('failover: without room the server says so, starts when there is some, and 
   t.is((await reaches('ACTIVE')).fault, undefined);
   t.like(await c.network.ports.ofDevice(id), [{ hostId: c.id }]);
   await until('the record', async () => String(await history()) === 'evacuation a to c: done');
+  t.deepEqual(
+    cloud.events
+      .flatMap((event) => findingOfEvent(event) ?? [])
+      .map(({ code, subject }) => [code, subject.id]),
+    [
+      ['SERVER_FAILOVER', id],
+      ['SERVER_FAILOVER_BLOCKED', id],
+    ],
+  );
   await cloud.addHost('a', { hypervisor: a.hypervisor, keyValue: a.keyValue, directory: a.directory });
   await until('the old copy is gone', () => !guestOn(a));
   await api.call('DELETE', `/v2.1/servers/${id}`);
