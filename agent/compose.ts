@@ -59,6 +59,7 @@ export const startAgent = async (
   ring.start();
   tables.start();
   chunks.start();
+  core.keys.start();
   closing('background work', () => stopping.abort());
   const publishVitals = async (): Promise<void> => {
     const { usedBytes, freeBytes } = chunks.status();

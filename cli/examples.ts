@@ -164,6 +164,7 @@ health --wait 300
 alert test
 admin reset-password
 admin clouds-yaml --file clouds.yaml
+admin rotate-keys --overlap 7d
 config list
 config get imageUrls
 config set imageUrls '["https://cloud.debian.org/images"]'

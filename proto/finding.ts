@@ -85,6 +85,10 @@ export const findingTable = {
     'A TLS certificate expires soon, or cannot be loaded or renewed',
     'Replace the certificate or its key on the host.',
   ),
+  KEYS_PROBLEM: warning(
+    'A host cannot fetch, store or use the rotated keys',
+    'Start the hosts that are down, and check that this host has free space. It keeps trying.',
+  ),
 
   DISK_FAILED: warning(
     'A chunk directory has failed',

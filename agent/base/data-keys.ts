@@ -6,12 +6,19 @@ import { ShoalError } from '../../proto/error.ts';
 
 export const dataKeyBytes = 32;
 
+export interface RotatingDataKeys {
+  readonly keys: Uint8Array;
+  /** The index for new data. During a rotation it is not the last, which other hosts may lack. */
+  readonly current: number;
+}
+
 /** A function, where the keys can be rotated while they are in use. */
-export type DataKeys = Uint8Array | (() => Uint8Array);
+export type DataKeys = Uint8Array | (() => RotatingDataKeys);
 
-const bytesOf = (keys: DataKeys): Uint8Array => (typeof keys === 'function' ? keys() : keys);
+const bytesOf = (keys: DataKeys): Uint8Array => (typeof keys === 'function' ? keys().keys : keys);
 
-export const newestDataKey = (keys: DataKeys): number => bytesOf(keys).length / dataKeyBytes - 1;
+export const currentDataKey = (keys: DataKeys): number =>
+  typeof keys === 'function' ? keys().current : keys.length / dataKeyBytes - 1;
 
 /** Throws BUSY if this host does not have that key yet. */
 export const dataKeyAt = (keys: DataKeys, index: number): Uint8Array => {

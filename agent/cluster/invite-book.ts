@@ -24,12 +24,15 @@ interface InviteRow {
 
 export interface InviteBook {
   readonly consume: JoinHooks['consume'];
+  /** Throws INVITE_REFUSED if it is revoked or unknown. */
+  check(inviteId: string): Promise<void>;
   /** Call this before the token is handed out. */
   add(invite: IssuedInvite, terms?: Pick<InviteRow, 'uses' | 'hostLifeMs'>): Promise<Invite>;
   /** The invites that have not expired, the next to expire first. Deletes the expired ones. */
   list(): Promise<Invite[]>;
   /** Throws NOT_FOUND. */
   revoke(id: string): Promise<void>;
+  revokeAll(): Promise<void>;
 }
 
 /** Partition key of the index. No invite id is this short. */
@@ -47,8 +50,14 @@ const viewOf = (inviteId: string, row: InviteRow): Invite => ({
   usedBy: usersOf(row),
 });
 
+const revoked = (): ShoalError =>
+  new ShoalError(
+    'INVITE_REFUSED',
+    'Cannot join with this invite: it is revoked or unknown. A key rotation revokes all invites. Create another with `shoal invite`.',
+  );
+
 const withUser = (row: InviteRow | undefined, hostId: HostId): InviteRow => {
-  if (!row) throw new ShoalError('INVITE_REFUSED', 'Cannot join with this invite: it is revoked or unknown');
+  if (!row) throw revoked();
   const users = usersOf(row);
   if (users.includes(hostId)) return row;
   if (users.length >= (row.uses ?? 1))
@@ -86,6 +95,12 @@ export const openInviteBook = (world: {
     async consume(inviteId, hostId) {
       const row = await invites.change(inviteId, '', (current) => withUser(current, hostId));
       return { expiresAtMs: row?.hostLifeMs ? Math.floor(clock.wallMs() + row.hostLifeMs) : null };
+    },
+    async check(inviteId) {
+      if (!(await invites.get(inviteId, ''))) throw revoked();
+    },
+    async revokeAll() {
+      await mapLimit(readIndex(), readsAtOnce, ({ sortKey }) => remove(sortKey));
     },
     async list() {
       const found = await mapLimit(readIndex(), readsAtOnce, async ({ sortKey: inviteId, row }) => {

@@ -1,20 +1,26 @@
-/** The routes of the admin socket that hand out credentials. */
+/** The routes of the admin socket that hand out credentials and rotate keys. */
 
 import { adminRoutes } from '../../proto/rest/cluster/admin.ts';
 import { serial } from '../base/serial.ts';
 import type { AdminSocket } from '../cluster/admin-socket.ts';
+import { serveKeys } from '../cluster/keys/serve-keys.ts';
 import { explainQuorum } from '../cluster/quorum-advice.ts';
 import { frame } from '../http/frame.ts';
-import type { AdminAccess } from '../identity/admin-access.ts';
 import type { Core } from './core.ts';
 import { type CloudAddress, cloudsYaml, newPassword, writeCredentials } from './credentials.ts';
 import { otherEndpoints } from './frontend.ts';
 import { cloudOf } from './host.ts';
+import type { Services } from './services.ts';
 
 /** People run this by hand. */
 const resetsWaitingMax = 8;
 
-export const serveAdminCredentials = (core: Core, socket: AdminSocket, access: AdminAccess): void => {
+export const serveAdminCredentials = (
+  core: Core,
+  socket: AdminSocket,
+  { identity, addCaCopy }: Services,
+): void => {
+  const access = identity.adminAccess;
   const { config, directory } = core;
   const { serve } = frame(socket, core.journal);
   const cloud = (): CloudAddress => {
@@ -46,4 +52,11 @@ export const serveAdminCredentials = (core: Core, socket: AdminSocket, access: A
     const text = await cloudsYaml(cloud(), credential);
     return { body: { credentialId: credential.id, cloudsYaml: text } };
   });
+
+  serve(adminRoutes.addCaCopy, async ({ body }) => {
+    await addCaCopy(body.path, body.text);
+    return {};
+  });
+
+  serveKeys({ serve }, core.keys);
 };

@@ -5,18 +5,22 @@ import { join } from 'node:path';
 import { hostFinding } from '../../proto/finding.ts';
 import type { ClusterId } from '../../proto/ids.ts';
 import { type Chunks, openChunks } from '../chunk/chunks.ts';
+import { type InviteBook, openInviteBook } from '../cluster/invite-book.ts';
+import type { Keys } from '../cluster/keys/open-keys.ts';
 import { openSagas, type RunningSagas } from '../flow/sagas.ts';
 import { type OpenJournal, openJournal } from '../journal/open-journal.ts';
 import type { Formats } from '../membership/formats.ts';
 import { type OwnMembers, openMembers } from '../membership/members.ts';
 import type { MemberCard } from '../membership/port.ts';
 import { verifySignature } from '../peer/host-key.ts';
+import type { Keyring } from '../peer/keys/keyring.ts';
 import { type OwnRing, openRing } from '../ring/open-ring.ts';
 import { sub } from '../store/namespace.ts';
 import { type OpenTables, openTables } from '../table/tables.ts';
 import { openFirstLife } from './first-life.ts';
 import { cardVersion, openHostFormats } from './formats.ts';
 import { apiUrlOf, s3UrlOf } from './host.ts';
+import { openHostKeys } from './keys.ts';
 import type { Node } from './node.ts';
 import { profiles } from './profiles.ts';
 
@@ -25,6 +29,9 @@ export interface Core extends Node {
   readonly formats: Formats;
   readonly ring: OwnRing;
   readonly tables: OpenTables;
+  readonly invites: InviteBook;
+  readonly keyring: Keyring;
+  readonly keys: Keys;
   readonly chunks: Chunks;
   readonly chunkDirectories: readonly string[];
   /** Compute opens later, and then says here how much of each file system it has promised to servers. */
@@ -97,6 +104,8 @@ export const openCore = async (node: Node): Promise<Core> => {
         ]
       : [],
   );
+  const invites = openInviteBook({ tables, clock: runtime.clock });
+  const { keyring, keys } = openHostKeys(node, { rpc, members, formats, tables }, invites);
   const ownChunks = join(directory, 'chunks');
   await mkdir(ownChunks, { recursive: true, mode: 0o700 });
   const chunkDirectories = config.chunkDirectories ?? [ownChunks];
@@ -141,6 +150,9 @@ export const openCore = async (node: Node): Promise<Core> => {
     members,
     ring,
     tables,
+    invites,
+    keyring,
+    keys,
     chunks,
     chunkDirectories,
     serverDisks,

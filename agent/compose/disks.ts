@@ -3,7 +3,8 @@
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { checkOf } from '../../proto/finding.ts';
-import { fromBase64Url } from '../base/bytes.ts';
+import { toBase64Url } from '../base/bytes.ts';
+import { dataKeyAt } from '../base/data-keys.ts';
 import { openCipher } from '../disk/cipher.ts';
 import { openHosts } from '../disk/hosts.ts';
 import { openChunkCache } from '../disk/image/chunk-cache.ts';
@@ -19,8 +20,9 @@ import { sub } from '../store/namespace.ts';
 import type { Core } from './core.ts';
 import { openLinkDetails } from './disk-links.ts';
 
-const detailsOf = ({ cluster, settings, chunks, formats }: Core): Omit<Details, 'links'> => ({
-  secret: cluster.secret,
+const detailsOf = ({ keyring, settings, chunks, formats }: Core): Omit<Details, 'links'> => ({
+  secret: toBase64Url(dataKeyAt(keyring.dataKeys, 0)),
+  dataKeys: { ...keyring.dataKeys(), keys: toBase64Url(keyring.dataKeys().keys) },
   isEncrypted: settings.current().encryptAtRest ?? false,
   hasRoom: chunks.status().freeBytes > 0,
   outlivesAgent: formats.level() >= 6,
@@ -41,7 +43,7 @@ export const openVolumeDisks = async (core: Core): Promise<OpenDisks> => {
     hosts: { ...hosts, leads: (key) => formats.level() >= 2 && hosts.leads(key) },
     chunks: chunks.single,
     keyValue: sub(core.keyValue, 'disks'),
-    cipher: openCipher(fromBase64Url(core.cluster.secret), runtime.chance, () => detailsOf(core).isEncrypted),
+    cipher: openCipher(core.keyring.dataKeys, runtime.chance, () => detailsOf(core).isEncrypted),
     readImageChunk: await openChunkCache(
       { content, hasRoom: () => detailsOf(core).hasRoom },
       join(directory, 'disk-cache'),

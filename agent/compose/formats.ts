@@ -4,7 +4,7 @@ import type { ClusterFacts } from '../../proto/message/peer.ts';
 import { fenceOldHosts } from '../membership/format-fence.ts';
 import { type Formats, openFormats } from '../membership/formats.ts';
 import type { OwnMembers } from '../membership/members.ts';
-import { writeClusterFile } from '../peer/cluster-file.ts';
+import { saveClusterFile } from '../peer/cluster-file.ts';
 import type { Peer } from '../peer/open-peer.ts';
 import type { Rpc } from '../peer/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
@@ -22,11 +22,8 @@ export const openHostFormats = async (
   }: { readonly runtime: Runtime; readonly peer: Peer; readonly members: OwnMembers },
   directory: string,
 ): Promise<{ readonly formats: Formats & { stop(): void }; readonly rpc: Rpc }> => {
-  const save = async (format: number): Promise<void> => {
-    await writeClusterFile(directory, { ...peer.cluster, format });
-    // Joining hosts are checked against these facts and receive a copy of them.
-    peer.cluster.format = format;
-  };
+  // Joining hosts are checked against these facts and receive a copy of them.
+  const save = (format: number): Promise<void> => saveClusterFile(directory, peer.cluster, { format });
   const formats = await openFormats({ runtime, members, save });
   return { formats, rpc: fenceOldHosts(peer.rpc, members, formats) };
 };

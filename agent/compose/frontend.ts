@@ -6,7 +6,8 @@ import { endpointRoutes } from '../../proto/rest/cluster/endpoint.ts';
 import type { Frontend } from '../http/frontend.ts';
 import { certificateCheckMs, endpointsMax } from '../http/limits.ts';
 import type { Http } from '../http/port.ts';
-import { openCertificates } from '../http/tls/certificates.ts';
+import { type HostCertificates, openCertificates } from '../http/tls/certificates.ts';
+import { subjectOf } from '../http/tls/cluster-certificate.ts';
 import { openPanel } from '../panel/serve.ts';
 import { startReconciler } from '../runtime/reconciler.ts';
 import { certificateNames } from './certificate-names.ts';
@@ -16,6 +17,7 @@ import { portsOf } from './host-config.ts';
 export interface Frontends {
   readonly api: Frontend;
   readonly s3: Frontend;
+  readonly addCaCopy: HostCertificates['addCopy'];
   /** Serves the panel, the CA certificate and the list of other hosts. */
   serve(http: Http): void;
 }
@@ -56,11 +58,10 @@ const isPanelOrigin = ({ members, settings }: Core, origin: string): boolean => 
 };
 
 export const openFrontends = async (core: Core): Promise<Frontends> => {
-  const { runtime, directory, cluster, settings } = core;
+  const { runtime, directory, keyring, settings } = core;
   const certificateSettings = () => ({
     ...settings.current().tls,
-    secret: cluster.secret,
-    names: certificateNames(settings.current()),
+    ...subjectOf(keyring.accepted(), certificateNames(settings.current())),
   });
   const certificates = await openCertificates(
     { clock: runtime.clock, settings: certificateSettings },
@@ -72,6 +73,11 @@ export const openFrontends = async (core: Core): Promise<Frontends> => {
     { name: 'certificates', periodMs: certificateCheckMs },
   );
   settings.onChange(reconciler.poke);
+  core.keys.follow(async () => {
+    await certificates.refresh();
+    if (!certificates.isUpToDate())
+      throw new ShoalError('BUSY', 'Cannot issue a certificate with the rotated keys');
+  });
   core.closing('certificates', reconciler.stop);
   core.addHealthCheck(checkOf('CERTIFICATE_PROBLEM', certificates.findings));
   const forS3 = settings.track(({ trustedProxies, allowHttp, requestsPerProject }) => ({
@@ -88,6 +94,7 @@ export const openFrontends = async (core: Core): Promise<Frontends> => {
       isPanelOrigin: (origin) => isPanelOrigin(core, origin),
     },
     s3: { settings: () => forS3, certificates },
+    addCaCopy: certificates.addCopy,
     serve(http) {
       const panel = openPanel();
       http.serveRaw('/', async ({ path, headers, origin }) => {

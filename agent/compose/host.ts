@@ -1,7 +1,10 @@
 /** What makes a data directory a host of a cluster: done by short commands while no agent runs. */
-import { caFileOf, issueCertificate, writeCertificate } from '../http/tls/cluster-certificate.ts';
+import type { ClusterFacts } from '../../proto/message/peer.ts';
+import { caFileOf, issueCertificate, subjectOf, writeCertificate } from '../http/tls/cluster-certificate.ts';
 import { createCluster, readClusterFile } from '../peer/cluster-file.ts';
 import { openHostKey } from '../peer/host-key.ts';
+import { heldKeysOf } from '../peer/keys/key-set.ts';
+import { acceptedSecrets } from '../peer/keys/keyring.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { certificateNames } from './certificate-names.ts';
 import { type CloudAddress, writeCredentials } from './credentials.ts';
@@ -44,13 +47,12 @@ export const cloudOf = (directory: string, config: HostConfig): CloudAddress => 
 export const createCertificate = async (
   { clock }: Runtime,
   directory: string,
-  secret: string,
+  cluster: ClusterFacts,
   config: HostConfig,
-): Promise<void> =>
-  writeCertificate(
-    directory,
-    await issueCertificate({ secret, names: certificateNames(config) }, clock.wallMs()),
-  );
+): Promise<void> => {
+  const subject = subjectOf(acceptedSecrets(heldKeysOf(cluster), clock.wallMs()), certificateNames(config));
+  await writeCertificate(directory, await issueCertificate(subject, clock.wallMs()));
+};
 
 export const describeHost = (config: HostConfig): ClusterHost => ({
   hostId: config.hostId,
@@ -72,7 +74,7 @@ export const initHost = async (
     ? { hostId: (await openHostKey(options.data)).hostId, cluster: begun }
     : await createCluster(world, { directory: options.data, name: clusterName, hostName: planned.name });
   const config = { ...planned, hostId };
-  await createCertificate(world.runtime, options.data, cluster.secret, config);
+  await createCertificate(world.runtime, options.data, cluster, config);
   const credentials = await writeCredentials(options.data, cloudOf(options.data, config));
   await writeConfig(options.data, config);
   return { host: describeHost(config), credentials };

@@ -108,7 +108,7 @@ export const joinHost = async (
     return { ...planConfig({ ...options, hostName, address }), hostId };
   };
   const config = stored ? { ...updatedConfig(stored, planned, options), hostId } : await newConfig();
-  await createCertificate(world.runtime, directory, cluster.secret, config);
+  await createCertificate(world.runtime, directory, cluster, config);
   await writeConfig(directory, { ...config, ...(bootstrap.length > 0 && { bootstrap: [...bootstrap] }) });
   return describeHost(config);
 };

@@ -4,7 +4,6 @@ import { serveAlerts } from '../cluster/alerts/serve-alerts.ts';
 import { startHostEvents } from '../cluster/host-events.ts';
 import { serveState } from '../cluster/host-state.ts';
 import { startHostUsage } from '../cluster/host-usage.ts';
-import { openInviteBook } from '../cluster/invite-book.ts';
 import { serveOperator } from '../cluster/operator.ts';
 import { serveProjects } from '../cluster/project/serve-projects.ts';
 import { serveInvites } from '../cluster/serve-invites.ts';
@@ -21,9 +20,9 @@ export const openOperatorApi = (
   isReady: () => boolean,
 ): void => {
   const { runtime, directory, peer, members, ring, tables, chunks, chunkDirectories, journal } = core;
+  const { invites } = core;
   const { rpc, roster } = peer;
   const http = frame(listener, journal);
-  const invites = openInviteBook({ tables, clock: runtime.clock });
   const directories = [directory, ...chunkDirectories];
   const state = stateOf({ ring, tables, chunks, clock: runtime.clock, directories, findings: core.findings });
   const health = { rpc, state: () => ({ ...state(), servers: compute.vitals().machines }) };
@@ -63,5 +62,5 @@ export const openOperatorApi = (
   const kinds = projectResources.flatMap((service) => service.kinds);
   serveProjects({ runtime, http, deleted: identity.deletedProjects, kinds });
   serveInvites({ ...core, http, issuer: peer.invites, book: invites });
-  peer.invites.serve({ consume: invites.consume, welcome: async () => null });
+  peer.invites.serve({ check: invites.check, consume: invites.consume, welcome: async () => null });
 };

@@ -15,7 +15,7 @@ export const openOperatorListeners = (
   services: Services,
   isReady: () => boolean,
 ): { readonly adminSocket: AdminSocket; readonly operatorApi: Api } => {
-  const { http, identity } = services;
+  const { http } = services;
   const socket = openAdminSocket(core, core.directory);
   const both: Http = {
     ...http,
@@ -29,7 +29,7 @@ export const openOperatorListeners = (
   const readiness = { ...core, isReady, isInMaintenance };
   serveReadiness(http, readiness);
   openMetrics(core, services, readiness);
-  serveAdminCredentials(core, socket, identity.adminAccess);
+  serveAdminCredentials(core, socket, services);
   services.volumes.serveAdminSocket(socket);
   return { adminSocket: socket, operatorApi: frame(both, core.journal) };
 };

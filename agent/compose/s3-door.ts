@@ -8,6 +8,7 @@ import { openSignForm } from '../object/s3/sign/form.ts';
 import { openSignIn } from '../object/s3/sign-in.ts';
 import { openSts } from '../object/s3/sts/service.ts';
 import { openSessions } from '../object/s3/sts/session.ts';
+import type { Core } from './core.ts';
 import { type HostConfig, portsOf } from './host-config.ts';
 
 interface S3DoorParts {
@@ -17,14 +18,14 @@ interface S3DoorParts {
   readonly secretOf: Parameters<typeof openSessions>[0]['secretOf'];
 }
 
-/** It does not listen yet. `sealSecret` is the cluster's, so that any host takes the temporary keys of any other. */
+/** It does not listen yet. The keys are the cluster's, so that any host takes the temporary keys of any other. */
 export const openS3Door = (
   { objects, accessLog, frontend, secretOf }: S3DoorParts,
   config: HostConfig,
-  sealSecret: Uint8Array,
+  { keyring, keys: { checked } }: Pick<Core, 'keyring' | 'keys'>,
 ): Listener => {
   const { clock, chance } = objects.runtime;
-  const sessions = openSessions({ clock, chance, secretOf }, sealSecret);
+  const sessions = openSessions({ clock, chance, secretOf }, keyring, checked);
   const keys = { clock, holderOf: sessions.holderOf };
   const sts = openSts({ clock, journal: objects.journal, sessions });
   return openS3(

@@ -1,6 +1,5 @@
 /** The services that tenants use, and their listeners. Nothing listens yet. */
 
-import { fromBase64Url } from '../base/bytes.ts';
 import { startStorageFindings } from '../cluster/storage-findings.ts';
 import { type Compute, openCompute } from '../compute/open-compute.ts';
 import type { OpenDisks } from '../disk/open-disks.ts';
@@ -9,6 +8,7 @@ import type { Listener } from '../http/listener.ts';
 import type { Http } from '../http/port.ts';
 import { openHttp } from '../http/server.ts';
 import { type Identity, openIdentity } from '../identity/open-identity.ts';
+import { rotatingSigner } from '../identity/rotating-signer.ts';
 import { openImages } from '../image/open-images.ts';
 import type { Zones } from '../membership/availability-zones.ts';
 import { recentHosts } from '../membership/storage-room.ts';
@@ -26,7 +26,7 @@ import { openVolumes, type VolumeService } from '../volume/open-volumes.ts';
 import type { Core } from './core.ts';
 import { openDataPlane } from './data-plane.ts';
 import { openVolumeDisks } from './disks.ts';
-import { openFrontends } from './frontend.ts';
+import { type Frontends, openFrontends } from './frontend.ts';
 import { portsOf } from './host-config.ts';
 import { profiles } from './profiles.ts';
 import { openS3Door } from './s3-door.ts';
@@ -34,6 +34,7 @@ import { openS3Door } from './s3-door.ts';
 export interface Services {
   readonly http: Http;
   readonly s3: Listener;
+  readonly addCaCopy: Frontends['addCaCopy'];
   readonly identity: Identity;
   readonly network: NetworkService;
   readonly disks: OpenDisks;
@@ -44,7 +45,7 @@ export interface Services {
 }
 
 export const openServices = async (core: Core): Promise<Services> => {
-  const { runtime, directory, config, closing, cluster, keyValue, peer } = core;
+  const { runtime, directory, config, closing, keyring, keyValue, peer } = core;
   const { members, tables, journal, sagas, formats } = core;
   const { rpc, gossip, roster, key } = peer;
   const { content } = core.chunks;
@@ -58,12 +59,11 @@ export const openServices = async (core: Core): Promise<Services> => {
     { runtime },
     { listen: `${config.address}:${portsOf(config).api}`, frontend: frontends.api },
   );
-  const signer = {
-    hostId: peer.self,
-    sign: key.sign,
-    verify: verifySignature,
-    isHost: roster.has,
-  };
+  const signer = rotatingSigner(
+    { hostId: peer.self, sign: key.sign, verify: verifySignature, isHost: roster.has },
+    keyring,
+    core.keys.checked,
+  );
   const identity = await openIdentity(
     { runtime, tables, gossip, signer, journal, http },
     core.settings.track((current) => ({
@@ -81,10 +81,9 @@ export const openServices = async (core: Core): Promise<Services> => {
       ] as const,
     })),
   );
-  const sealSecret = fromBase64Url(cluster.secret);
   const objects = openObjects(
     {
-      ...{ runtime, tables, content, journal, http, sealSecret },
+      ...{ runtime, tables, content, journal, http, sealSecret: keyring.dataKeys },
       members: recentHosts(members, runtime.clock),
       domainOf: identity.domainOf,
       standingOf: identity.standingOf,
@@ -101,7 +100,7 @@ export const openServices = async (core: Core): Promise<Services> => {
   const s3 = openS3Door(
     { objects, accessLog, frontend: frontends.s3, secretOf: identity.ec2Secret },
     liveConfig,
-    sealSecret,
+    core,
   );
   const images = openImages(
     {
@@ -172,5 +171,15 @@ export const openServices = async (core: Core): Promise<Services> => {
     objectResources(objects, tables),
     identity.projectResources,
   ];
-  return { http, s3, identity, network, disks, volumes, compute, projectResources };
+  return {
+    http,
+    s3,
+    addCaCopy: frontends.addCaCopy,
+    identity,
+    network,
+    disks,
+    volumes,
+    compute,
+    projectResources,
+  };
 };

@@ -1,6 +1,7 @@
 /** Encryption at rest: AES-256-CTR with a key per project, and a random salt per pack or log segment. */
 import { createCipheriv, hkdfSync } from 'node:crypto';
 import { crc32 } from 'node:zlib';
+import { currentDataKey, type DataKeys, dataKeyAt } from '../base/data-keys.ts';
 import type { Chance } from '../runtime/ports.ts';
 
 export const saltBytes = 12;
@@ -8,7 +9,7 @@ export const saltBytes = 12;
 export interface Salted {
   /** Also seeds the checksums, so that a block from another place never passes. */
   readonly salt: Uint8Array;
-  /** The project whose key encrypts the blocks. Null: they are not encrypted. */
+  /** `PROJECT`, or `PROJECT/N` for the cluster's data key N after a rotation. Null: the blocks are not encrypted. */
   readonly key: string | null;
 }
 
@@ -23,16 +24,24 @@ export interface Cipher {
 export const checksumSeed = ({ salt }: Salted): number => crc32(salt);
 export const checksum = (bytes: Uint8Array, seed: number): number => crc32(bytes, seed >>> 0);
 
-/** `secret` is the cluster's. Positions count in units of 16 bytes. */
-export const openCipher = (secret: Uint8Array, chance: Chance, isOn: () => boolean): Cipher => {
+/** Positions count in units of 16 bytes. */
+export const openCipher = (dataKeys: DataKeys, chance: Chance, isOn: () => boolean): Cipher => {
   const keys = new Map<string, Uint8Array>();
-  const keyOf = (project: string): Uint8Array => {
-    const key = keys.get(project) ?? new Uint8Array(hkdfSync('sha256', secret, project, 'shoal disk', 32));
-    keys.set(project, key);
+  const derive = (name: string): Uint8Array => {
+    const [project = '', index = 0] = name.split('/');
+    return new Uint8Array(hkdfSync('sha256', dataKeyAt(dataKeys, Number(index)), project, 'shoal disk', 32));
+  };
+  const keyOf = (name: string): Uint8Array => {
+    const key = keys.get(name) ?? derive(name);
+    keys.set(name, key);
     return key;
   };
+  const nameOf = (projectId: string): string => {
+    const index = currentDataKey(dataKeys);
+    return index === 0 ? projectId : `${projectId}/${index}`;
+  };
   return {
-    salted: (projectId) => ({ salt: chance.bytes(saltBytes), key: isOn() ? projectId : null }),
+    salted: (projectId) => ({ salt: chance.bytes(saltBytes), key: isOn() ? nameOf(projectId) : null }),
     apply({ salt, key }, position, bytes) {
       if (key === null) return bytes;
       const counter = Buffer.alloc(16);

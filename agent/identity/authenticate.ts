@@ -96,17 +96,20 @@ export const openAuthenticator = ({
   readonly directory: Directory;
   readonly signer: Signer;
 }): Authenticator => {
-  const verified = boundedMap<string, SignedToken>(tokensCachedMax);
+  const verified = boundedMap<string, SignedToken & { readonly oldestKey: number | undefined }>(
+    tokensCachedMax,
+  );
 
   const read = async (token: string): Promise<TokenPayload> => {
     const known = verified.get(token);
-    if (known) {
+    const oldestKey = signer.oldestKey?.();
+    if (known && known.oldestKey === oldestKey) {
       // A host that was taken off the roster signs for nobody, however well its tokens are remembered.
       if (!signer.isHost(known.host)) throw unauthorized();
       return known.payload;
     }
     const signed = await readToken(signer, token);
-    verified.set(token, signed);
+    verified.set(token, { ...signed, oldestKey });
     return signed.payload;
   };
 

@@ -44,6 +44,8 @@ export interface Signer {
   verify(hostId: HostId, bytes: Uint8Array, signature: Uint8Array): boolean | Promise<boolean>;
   /** Is it on the roster? A host that was removed has no valid tokens. */
   isHost(hostId: HostId): boolean;
+  /** The generation of the oldest key that `verify` accepts. When it changes, tokens must be verified again. */
+  oldestKey?(): number;
 }
 
 const [signatureBytes, hostKeyBytes, idBytes] = [64, 32, 16];

@@ -1,6 +1,8 @@
 /** Object Storage v1: joins records, use cases and routes. */
+
 import { objectRoutes } from '../../proto/rest/object.ts';
 import type { Route } from '../../proto/rest/route.ts';
+import type { DataKeys } from '../base/data-keys.ts';
 import type { ContentStore } from '../chunk/port.ts';
 import { openReservations } from '../flow/reservations.ts';
 import type { ApiServer } from '../http/port.ts';
@@ -44,7 +46,7 @@ export interface ObjectParts {
   /** Their vitals tell when the cluster is full. Without them it never is. */
   readonly members?: Context['members'];
   /** The cluster's, 32 bytes: what encrypts objects stands on it. */
-  readonly sealSecret: Uint8Array;
+  readonly sealSecret: DataKeys;
 }
 
 /** The first three are read at each use, so they may change while the agent runs. */

@@ -3,7 +3,7 @@
  * check is kept, or with one of the cluster's.
  *
  *     the caller's key --HMAC(nonce)--> key of the object --HMAC(part)--> key of a part --AES-256-CTR--> bytes
- *     the cluster's secret --HKDF(project, name)--> vault of the project (`chunk/content/vault.ts`) --> chunks
+ *     a data key of the cluster --HKDF(project, name)--> vault of the project (`chunk/content/vault.ts`) --> chunks
  *
  * A project has one vault that has no name (SSE-S3) and as many as it names (SSE-KMS: the id of a key is the name). Keys are
  * derived and not kept, so none can be lost, and none disabled: who may read an object is said by its bucket.
@@ -14,6 +14,7 @@
  */
 import { createCipheriv, createHmac, hkdfSync, timingSafeEqual } from 'node:crypto';
 import { ShoalError } from '../../proto/error.ts';
+import { currentDataKey, type DataKeys, dataKeyAt } from '../base/data-keys.ts';
 import { openVault, type Vault } from '../chunk/content/vault.ts';
 import { openDigests } from '../chunk/digest/digest.ts';
 import type { Chance } from '../runtime/ports.ts';
@@ -26,6 +27,8 @@ interface ManagedSeal {
   /** Whose vault it lies in, and in which. */
   readonly project: string;
   readonly keyName?: string | undefined;
+  /** Which of the cluster's data keys. Absent: the first. */
+  readonly dataKey?: number;
 }
 
 interface CustomerSeal {
@@ -55,10 +58,10 @@ export type SealWish =
 
 const derive = (key: Uint8Array, text: string): Buffer => createHmac('sha256', key).update(text).digest();
 
-/** From the cluster's secret: every host has it, and none stores it beside the objects. */
-const vaultOf = (secret: Uint8Array, { project, keyName }: Omit<ManagedSeal, 'kind'>): Vault => {
+/** From a data key: every host has it, and none stores it beside the objects. */
+const vaultOf = (dataKeys: DataKeys, { project, keyName, dataKey = 0 }: Omit<ManagedSeal, 'kind'>): Vault => {
   const info = `shoal object seal${keyName === undefined ? '' : ` by ${keyName}`}`;
-  return openVault(new Uint8Array(hkdfSync('sha256', secret, project, info, 32)));
+  return openVault(new Uint8Array(hkdfSync('sha256', dataKeyAt(dataKeys, dataKey), project, info, 32)));
 };
 
 const checkOf = (key: Uint8Array, nonce: string): Buffer => derive(key, `check ${nonce}`);
@@ -76,9 +79,8 @@ export interface Seals {
   open(seal: Seal, customerKey: Uint8Array | undefined): Opener;
 }
 
-/** `secret`: the cluster's, 32 bytes. */
 export const openSeals = (
-  secret: Uint8Array,
+  dataKeys: DataKeys,
   chance: Pick<Chance, 'bytes'>,
   sealAll: () => boolean,
 ): Seals => ({
@@ -88,14 +90,20 @@ export const openSeals = (
   make(wish, project) {
     if (wish.kind === 'managed') {
       const { keyName } = wish;
-      return { kind: 'managed', project, ...(keyName === undefined ? {} : { keyName }) };
+      const dataKey = currentDataKey(dataKeys);
+      return {
+        kind: 'managed',
+        project,
+        ...(keyName === undefined ? {} : { keyName }),
+        ...(dataKey > 0 && { dataKey }),
+      };
     }
     const nonce = Buffer.from(chance.bytes(16)).toString('base64');
     const { key, keyMd5 } = wish;
     return { kind: 'customer', nonce, keyMd5, check: checkOf(key, nonce).toString('base64') };
   },
   open(seal, customerKey) {
-    if (seal.kind === 'managed') return { seal, vault: vaultOf(secret, seal) };
+    if (seal.kind === 'managed') return { seal, vault: vaultOf(dataKeys, seal) };
     const isRight =
       customerKey !== undefined &&
       timingSafeEqual(checkOf(customerKey, seal.nonce), Buffer.from(seal.check, 'base64'));
@@ -140,7 +148,7 @@ export interface Sealing {
 /** One content only: what lies in a vault can be shared by all of its project. */
 export const isOneVault = (a: Seal | undefined, b: Seal | undefined): boolean =>
   a?.kind === 'managed' && b?.kind === 'managed'
-    ? a.project === b.project && a.keyName === b.keyName
+    ? a.project === b.project && a.keyName === b.keyName && a.dataKey === b.dataKey
     : a === undefined && b === undefined;
 
 /** `upload`: of a part, '' for a whole object. */

@@ -5,7 +5,7 @@
  *   roster.json     who is allowed in, voted and signed              openRoster
  *   addresses.json  where they were last found                       openAddressBook
  *   welcome         what the composition gave to the new host        readWelcome
- *   cluster.json    id, name, founder, secret, topic (mode 0600)     written last: without it nothing was joined
+ *   cluster.json    id, name, founder, keys, topic (mode 0600)       written last: without it nothing was joined
  */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -17,10 +17,11 @@ import { ClusterFacts } from '../../proto/message/peer.ts';
 import { HostName } from '../../proto/message/roster.ts';
 import { readFileIfExists, writeFileAtomic } from '../base/atomic-file.ts';
 import { toBase64Url } from '../base/bytes.ts';
+import { keyedSerial } from '../base/serial.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { checker } from './check.ts';
 import { openHostKey } from './host-key.ts';
-import type { PortableKeys } from './keys/portable-keys.ts';
+import { type PortableKeys, restoredKeys } from './keys/portable-keys.ts';
 import { emptyRoster, signStep } from './roster/roster-chain.ts';
 import { writeRoster } from './roster/roster-file.ts';
 
@@ -53,6 +54,19 @@ export const readClusterFile = async (directory: string): Promise<ClusterFacts |
 
 export const writeClusterFile = (directory: string, facts: ClusterFacts): Promise<void> =>
   writeFileAtomic(join(directory, 'cluster.json'), `${JSON.stringify(facts, null, 2)}\n`, { mode: 0o600 });
+
+const saves = keyedSerial('the cluster file', 8);
+
+/** For a running agent: writes `facts` with `change`, and then changes them in place. Writers take turns. */
+export const saveClusterFile = (
+  directory: string,
+  facts: ClusterFacts,
+  change: Partial<ClusterFacts> = {},
+): Promise<void> =>
+  saves.run(directory, async () => {
+    await writeClusterFile(directory, { ...facts, ...change });
+    Object.assign(facts, change);
+  });
 
 export const writeWelcome = (directory: string, welcome: unknown): Promise<void> =>
   writeFileAtomic(join(directory, 'welcome'), welcomes.encode(welcome), { mode: 0o600 });
@@ -95,7 +109,7 @@ export const createCluster = async (
     clusterId: newClusterId(),
     name,
     founder: key.hostId,
-    secret: settings.keys?.secret ?? toBase64Url(chance.bytes(32)),
+    ...(settings.keys ? restoredKeys(settings.keys) : { secret: toBase64Url(chance.bytes(32)) }),
     topic: toBase64Url(chance.bytes(32)),
     format: newestFormat,
     foundedFormat: newestFormat,

@@ -51,7 +51,7 @@ export interface Peer {
   readonly rpc: Rpc;
   readonly gossip: Gossip;
   readonly bulk: Bulk;
-  readonly roster: Roster & RosterChanges & Pick<OwnRoster, 'isOver' | 'setNeeded'>;
+  readonly roster: Roster & RosterChanges & Pick<OwnRoster, 'isOver' | 'setNeeded' | 'tale'>;
   readonly invites: Invites;
   readonly connections: Pick<Connections, 'connected'>;
   /** The hosts that this one stays connected to. Undefined if the cluster is small enough to connect to all. */

@@ -1,16 +1,18 @@
-/** shoal admin reset-password|clouds-yaml. They work only on a host, through its admin socket. */
+/** shoal admin reset-password|clouds-yaml|rotate-keys. They work only on a host, through its admin socket. */
 import { copyFileSync } from 'node:fs';
-import { constants, copyFile, type FileHandle, open, rm } from 'node:fs/promises';
+import { constants, copyFile, type FileHandle, open, readFile, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { parseDocument } from 'yaml';
-import { ShoalError } from '../../proto/error.ts';
+import { hasCode, ShoalError } from '../../proto/error.ts';
+import type { Operator } from '../admin-socket.ts';
 import { installedData } from '../clouds.ts';
 import { writeCloudsFile } from '../dev/clouds-file.ts';
 import { connectLocal, devClusterIn } from '../operator.ts';
 import { printOne } from '../output.ts';
 import { readPassword } from '../user-file.ts';
 import { settingsOf } from './options.ts';
+import { rotateKeysCommand } from './rotate-keys.ts';
 
 /** A dev cluster derives its clouds.yaml from that of its first host. */
 const updateDevCluster = (directory: string, file: string): void => {
@@ -42,12 +44,16 @@ const createPrivateFile = (file: string): Promise<FileHandle> =>
   });
 
 /** Other users may not enter the data directory, so the CA certificate is copied to `NAME-ca.pem` beside `file`. */
-const withOwnCaFile = async (cloudsYaml: string, file: string): Promise<string> => {
+const withOwnCaFile = async (operator: Operator, cloudsYaml: string, file: string): Promise<string> => {
   const document = parseDocument(cloudsYaml, { compat: 'yaml-1.1' });
   const key = ['clouds', 'shoal', 'cacert'];
   const copy = resolve(`${file.replace(/\.ya?ml$/, '')}-ca.pem`);
   await rm(copy, { force: true });
   await copyFile(String(document.getIn(key)), copy, constants.COPYFILE_EXCL);
+  // The agent updates the copy when the keys are rotated, unless it is of a release that cannot rotate them.
+  await operator
+    .call('POST /admin/ca-copies', { body: { path: copy, text: await readFile(copy, 'utf8') } })
+    .catch((error: unknown) => hasCode(error, 'NOT_FOUND') || Promise.reject(error));
   document.setIn(key, copy);
   return String(document);
 };
@@ -65,7 +71,7 @@ const writeCloudsYaml = async ({ data, file }: { data: string; file?: string }):
   // The file comes first, so that a wrong path leaves no credential behind.
   await using handle = await createPrivateFile(file);
   try {
-    await handle.writeFile(await withOwnCaFile(await create(), file));
+    await handle.writeFile(await withOwnCaFile(operator, await create(), file));
   } catch (error) {
     await rm(file);
     throw error;
@@ -73,7 +79,9 @@ const writeCloudsYaml = async ({ data, file }: { data: string; file?: string }):
 };
 
 export const adminCommands = (program: Command): void => {
-  const admin = program.command('admin').description('get admin credentials on a host, without logging in');
+  const admin = program
+    .command('admin')
+    .description('get admin credentials and rotate keys on a host, without logging in');
   const verb = (name: string, description: string): Command =>
     admin.command(name).description(description).option('--data <dir>', 'data directory', installedData);
 
@@ -84,4 +92,7 @@ export const adminCommands = (program: Command): void => {
   verb('clouds-yaml', 'print a clouds.yaml with a new application credential of the user admin')
     .option('--file <path>', 'write it to a new file that only you can read')
     .action(writeCloudsYaml);
+  rotateKeysCommand(
+    verb('rotate-keys', 'replace the cluster secret, the token keys and the CA while the cloud runs'),
+  );
 };

@@ -6,7 +6,7 @@ import { online, settingsOf } from './options.ts';
 
 const secondsPerUnit: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600, d: 86_400 };
 
-const parseSeconds = (text: string): number => {
+export const parseSeconds = (text: string): number => {
   const unit = secondsPerUnit[text.slice(-1)];
   const seconds = unit ? Number(text.slice(0, -1)) * unit : Number(text);
   if (Number.isSafeInteger(seconds) && seconds > 0) return seconds;

@@ -4,6 +4,7 @@
  * the value is used. Signatures and keys are base64url text.
  */
 import { type Static, Type } from 'typebox';
+import { HeldKeys } from './keys.ts';
 import { HostName, RosterPosition, RosterSteps, RosterTale } from './roster.ts';
 
 const HostId = Type.String({ pattern: '^12D3Koo[1-9A-HJ-NP-Za-km-z]{45}$' });
@@ -88,6 +89,8 @@ export const ClusterFacts = Type.Object({
   founder: HostId,
   /** Known to rostered hosts only; invites' secrets are derived from it. */
   secret: Bytes32,
+  /** Absent until the keys are rotated or restored. `secret` is then that of `keys.current`. */
+  keys: Type.Optional(HeldKeys),
   topic: Bytes32,
   /** The level that the cluster writes. */
   format: FormatLevel,

@@ -73,6 +73,8 @@ export const savedTables: ReadonlyMap<string, SavedTable> = new Map([
 export const droppedTables: readonly string[] = [
   // They are about the old hosts.
   ...['invite', 'host-liveness', 'network.host', 'server-migration', 'server-displaced'],
+  // The keys travel in the manifest.
+  'key-rotation',
   // Work in progress. Undelivered bucket events stay with the cluster that may still send them.
   ...['network.transaction', 'block-storage.transaction', 'block-storage.job', 'block-storage.message'],
   ...['image-reservation', 'object-reservation', 'object-guard', 'object-multipart'],

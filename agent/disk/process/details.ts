@@ -2,8 +2,10 @@
 import type { LinkDetails } from '../link/view.ts';
 
 export interface Details {
-  /** The cluster's, in base64url. */
+  /** The first data key, in base64url. A process of an earlier release reads only this. */
   readonly secret: string;
+  /** All of them in base64url, and the index for new data. Absent if the agent is of an earlier release. */
+  readonly dataKeys?: { readonly keys: string; readonly current: number };
   readonly isEncrypted: boolean;
   /** The chunk store has free space, so images may be cached. */
   readonly hasRoom: boolean;

@@ -4,6 +4,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { minuteMs, secondMs } from '../../../proto/units.ts';
 import { fromBase64Url } from '../../base/bytes.ts';
+import type { RotatingDataKeys } from '../../base/data-keys.ts';
 import type { LogLevel } from '../../runtime/system/log.ts';
 import { systemRuntime } from '../../runtime/system/runtime.ts';
 import { openCipher } from '../cipher.ts';
@@ -60,6 +61,10 @@ let viewChanged = (): void => {};
 
 const equip: ProcessWorld['equip'] = async ({ view, count, relayed }) => {
   const details = (): Details => view().details as Details;
+  const dataKeys = (): RotatingDataKeys => {
+    const { keys = details().secret, current = 0 } = details().dataKeys ?? {};
+    return { keys: fromBase64Url(keys), current };
+  };
   const isOwn = (name: string): boolean => slotOf(diskOfCopy(name), count) === slot;
   const logFiles = openLogFiles(runtime.clock, logDirectoryOf(dataDirectory), logReserveBytes, isOwn);
   const wanted = (): void => {
@@ -75,7 +80,7 @@ const equip: ProcessWorld['equip'] = async ({ view, count, relayed }) => {
     problems: direct.problems,
     mayPatch: () => details().mayPatch,
     openTurns: () => openTurns(turnShareMs),
-    cipher: openCipher(fromBase64Url(details().secret), runtime.chance, () => details().isEncrypted),
+    cipher: openCipher(dataKeys, runtime.chance, () => details().isEncrypted),
     readImageChunk: await openChunkCache(
       { content: direct.content, hasRoom: () => details().hasRoom && logFiles.hasRoom() },
       join(dataDirectory, 'disk-cache', String(slot)),

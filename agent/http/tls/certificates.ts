@@ -8,9 +8,11 @@ import { readFile, stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { decodeText } from '../../../proto/text-file.ts';
+import { serial } from '../../base/serial.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import type { Certificates } from '../frontend.ts';
 import { certificateFileBytesMax, certificateWarnMs } from '../limits.ts';
+import { openCaCopies } from './ca-copies.ts';
 import {
   type ClusterCertificate,
   isCurrent,
@@ -31,8 +33,14 @@ export interface HostCertificates extends Certificates {
   ca(): string | undefined;
   /** Renews and reloads what is due. What fails stays as it was, and shows in `findings`. */
   refresh(): Promise<void>;
+  /** The certificate in use is the one that the settings ask for. */
+  isUpToDate(): boolean;
+  /** Keeps a copy of `ca.pem`, which now holds `text`, up to date. */
+  addCopy(path: string, text: string): Promise<void>;
   findings(): string[];
 }
+
+const refreshesWaitingMax = 64;
 
 interface Loaded {
   readonly pem: { readonly cert: string; readonly key: string };
@@ -68,17 +76,23 @@ export const openCertificates = async (
   let issued: ClusterCertificate | undefined = await readCertificate(directory);
   let saved = issued;
   let cluster = issued && load(issued.cert, issued.key);
+  let copied: ClusterCertificate | undefined;
+  const copies = openCaCopies(directory);
+  const turns = serial('certificates', refreshesWaitingMax);
   let own: Loaded | undefined;
   let failures: string[] = [];
 
-  const renew = async ({ secret, names }: Subject): Promise<void> => {
-    if (!issued || !isCurrent(issued, { secret, names }, clock.wallMs())) {
-      issued = await issueCertificate({ secret, names }, clock.wallMs());
+  const renew = async ({ secret, newer = [], names }: Subject): Promise<void> => {
+    const subject = { secret, newer, names };
+    if (!issued || !isCurrent(issued, subject, clock.wallMs())) {
+      issued = await issueCertificate(subject, clock.wallMs());
       cluster = load(issued.cert, issued.key);
     }
     // It is in use already, so a full disk does not stop HTTPS.
     if (saved !== issued) await writeCertificate(directory, issued);
     saved = issued;
+    if (copied !== issued) await copies.update(issued.ca);
+    copied = issued;
   };
 
   const reload = async ({ certificateFile, keyFile }: CertificateSettings): Promise<void> => {
@@ -103,12 +117,19 @@ export const openCertificates = async (
     // Clients send no server name when they connect to an IP address.
     fallback: () => (own?.leaf.subjectAltName?.includes('IP Address:') ? own : cluster)?.pem,
     forName: (name) => (!name.includes('\0') && own?.leaf.checkHost(name) ? own : cluster)?.context,
-    async refresh() {
-      failures = [
-        ...(await failureOf('renew the TLS certificate', renew(settings()))),
-        ...(await failureOf('load tls.certificateFile and tls.keyFile', reload(settings()))),
-      ];
-    },
+    refresh: () =>
+      turns.run(async () => {
+        failures = [
+          ...(await failureOf('renew the TLS certificate', renew(settings()))),
+          ...(await failureOf('load tls.certificateFile and tls.keyFile', reload(settings()))),
+        ];
+      }),
+    isUpToDate: () => issued !== undefined && isCurrent(issued, settings(), clock.wallMs()),
+    addCopy: (path, text) =>
+      turns.run(async () => {
+        await copies.add(path, text);
+        copied = undefined;
+      }),
     findings: () => [...failures, (own && expiryFinding(own, clock.wallMs())) ?? []].flat(),
   };
 };

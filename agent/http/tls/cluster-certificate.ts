@@ -1,7 +1,7 @@
 /**
  * This host's certificate from the cluster's CA. In the data directory:
  *
- *   ca.pem      the CA certificate, for clients
+ *   ca.pem      the CA certificate, for clients; during a key rotation and its overlap, several
  *   tls.json    the host's certificate and key, and what they were issued for (mode 0600)
  *
  * Both are made again when they are missing or damaged.
@@ -19,6 +19,8 @@ import { certificateBackdateMs, certificateLifeMs, certificateRenewMs, issueTime
 export interface IssueRequest {
   /** The cluster secret, in base64url. */
   readonly secret: string;
+  /** Newer secrets, oldest first, whose CAs clients should trust too. */
+  readonly newer?: readonly string[];
   /** IP addresses and DNS names. */
   readonly names: readonly string[];
   readonly notBeforeMs: number;
@@ -32,7 +34,16 @@ export interface Issued {
   readonly key: string;
 }
 
-export type Subject = Pick<IssueRequest, 'secret' | 'names'>;
+export type Subject = Pick<IssueRequest, 'secret' | 'newer' | 'names'>;
+
+/** The oldest CA that still counts issues the certificate, because every client trusts that one. */
+export const subjectOf = (
+  accepted: readonly { readonly secret: string }[],
+  names: readonly string[],
+): Subject => {
+  const [secret = '', ...newer] = accepted.map((each) => each.secret);
+  return { secret, newer, names };
+};
 
 export interface ClusterCertificate extends Issued {
   readonly version: 1;
@@ -44,9 +55,9 @@ export interface ClusterCertificate extends Issued {
 export const caFileOf = (directory: string): string => resolve(directory, 'ca.pem');
 const fileOf = (directory: string): string => join(directory, 'tls.json');
 
-const hashOf = ({ secret, names }: Subject): string =>
+const hashOf = ({ secret, newer = [], names }: Subject): string =>
   createHash('sha256')
-    .update(JSON.stringify([secret, names]))
+    .update(JSON.stringify([secret, names, ...newer]))
     .digest('hex');
 
 /** False also for one that is not valid yet, because the clock was set back. */

@@ -18,41 +18,48 @@ const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 const { subtle } = crypto;
 const request = (await json(process.stdin)) as IssueRequest;
 
-// Clients have stored this CA: nothing that goes into its key or subject may ever change.
-const seed = hkdfSync('sha256', Buffer.from(request.secret, 'base64url'), '', 'shoal cluster CA 1', 48);
-const caSecret = p256.utils.randomSecretKey(new Uint8Array(seed));
-const caPoint = Uint8Array.from(p256.getPublicKey(caSecret, false));
-const caKey = await subtle.importKey('raw', caPoint, algorithm, true, ['verify']);
-const caId = createHash('sha256').update(caPoint).digest('hex').slice(0, 16);
-const caName = `CN=shoal cluster CA ${caId}`;
+const authorityOf = async (secret: string) => {
+  // Clients have stored this CA: nothing that goes into its key or subject may ever change.
+  const seed = hkdfSync('sha256', Buffer.from(secret, 'base64url'), '', 'shoal cluster CA 1', 48);
+  const caSecret = p256.utils.randomSecretKey(new Uint8Array(seed));
+  const caPoint = Uint8Array.from(p256.getPublicKey(caSecret, false));
+  const caKey = await subtle.importKey('raw', caPoint, algorithm, true, ['verify']);
+  const caId = createHash('sha256').update(caPoint).digest('hex').slice(0, 16);
+  const caName = `CN=shoal cluster CA ${caId}`;
 
-/** The library signs through Web Crypto, whose ECDSA signatures are random. */
-const signer = {
-  getRandomValues: crypto.getRandomValues.bind(crypto),
-  subtle: {
-    exportKey: subtle.exportKey.bind(subtle),
-    sign: async (_algorithm: unknown, _key: unknown, data: ArrayBuffer) =>
-      Uint8Array.from(p256.sign(new Uint8Array(data), caSecret)).buffer,
-  },
-} as unknown as Crypto;
-const signedByCa = { issuer: caName, signingKey: caKey, signingAlgorithm: algorithm };
+  /** The library signs through Web Crypto, whose ECDSA signatures are random. */
+  const signer = {
+    getRandomValues: crypto.getRandomValues.bind(crypto),
+    subtle: {
+      exportKey: subtle.exportKey.bind(subtle),
+      sign: async (_algorithm: unknown, _key: unknown, data: ArrayBuffer) =>
+        Uint8Array.from(p256.sign(new Uint8Array(data), caSecret)).buffer,
+    },
+  } as unknown as Crypto;
+  const signedByCa = { issuer: caName, signingKey: caKey, signingAlgorithm: algorithm };
 
-const ca = await x509.X509CertificateGenerator.create(
-  {
-    ...signedByCa,
-    subject: caName,
-    serialNumber: `01${caId}`,
-    publicKey: caKey,
-    notBefore: new Date('2020-01-01T00:00:00Z'),
-    notAfter: new Date('2120-01-01T00:00:00Z'),
-    extensions: [
-      new x509.BasicConstraintsExtension(true, 0, true),
-      new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),
-      await x509.SubjectKeyIdentifierExtension.create(caKey),
-    ],
-  },
-  signer,
-);
+  const ca = await x509.X509CertificateGenerator.create(
+    {
+      ...signedByCa,
+      subject: caName,
+      serialNumber: `01${caId}`,
+      publicKey: caKey,
+      notBefore: new Date('2020-01-01T00:00:00Z'),
+      notAfter: new Date('2120-01-01T00:00:00Z'),
+      extensions: [
+        new x509.BasicConstraintsExtension(true, 0, true),
+        new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),
+        await x509.SubjectKeyIdentifierExtension.create(caKey),
+      ],
+    },
+    signer,
+  );
+
+  return { caKey, signer, signedByCa, pem: `${ca.toString('pem')}\n` };
+};
+
+const { caKey, signer, signedByCa, pem } = await authorityOf(request.secret);
+const newer = await Promise.all((request.newer ?? []).map(authorityOf));
 
 const keys = await subtle.generateKey(algorithm, true, ['sign', 'verify']);
 const certificate = await x509.X509CertificateGenerator.create(
@@ -77,7 +84,8 @@ const certificate = await x509.X509CertificateGenerator.create(
 );
 
 const issued: Issued = {
-  ca: `${ca.toString('pem')}\n`,
+  // The issuer comes first, for programs that read only one certificate.
+  ca: [pem, ...newer.map((each) => each.pem)].join(''),
   cert: `${certificate.toString('pem')}\n`,
   key: String(KeyObject.from(keys.privateKey).export({ type: 'pkcs8', format: 'pem' })),
 };

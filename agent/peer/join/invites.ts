@@ -87,6 +87,11 @@ export const startInvites = async (
         );
       if (!roster.has(self))
         throw new ShoalError('FORBIDDEN', 'Cannot issue an invite: this host is not on the roster');
+      if (cluster.keys?.next)
+        throw new ShoalError(
+          'BUSY',
+          'Cannot issue an invite while the keys are being rotated. Try again in a moment',
+        );
       const inviteId = toBase64Url(chance.bytes(12));
       const expiresAtMs = Math.floor(clock.wallMs() + lifeMs);
       const invite = signInvite(key, cluster, {

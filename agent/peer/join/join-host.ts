@@ -30,6 +30,8 @@ export interface JoinHooks {
    * `expiresAtMs`: until when the host is let in; null: until it is removed.
    */
   consume(inviteId: string, hostId: HostId): Promise<{ readonly expiresAtMs: number | null }>;
+  /** Throws INVITE_REFUSED for one that is revoked. Without this, one from before a key rotation just fails its proof. */
+  check?(inviteId: string): Promise<void>;
   /** Plain data that the new host needs besides roster and cluster facts. */
   welcome(hostId: HostId): Promise<unknown>;
 }
@@ -91,6 +93,10 @@ export const serveJoin = async (
         'CONFLICT',
         `Cannot join as ${JSON.stringify(name)}: host ${namesake.hostId} has that name. Give another --host-name, or remove that host.`,
       );
+
+    await hooks.check?.(body.inviteId);
+    if (cluster.keys?.next)
+      throw new ShoalError('BUSY', 'Cannot take new hosts now: the keys are being rotated');
 
     const secret = inviteSecret(cluster, body);
     const hostNonce = toBase64Url(chance.bytes(32));

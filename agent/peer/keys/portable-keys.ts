@@ -1,6 +1,9 @@
 /** The cluster's keys as a backup carries them. They are not wrapped: the backup's own encryption protects them. */
+import type { FormerSecret } from '../../../proto/message/keys.ts';
 import type { ClusterFacts } from '../../../proto/message/peer.ts';
-import { fromBase64Url } from '../../base/bytes.ts';
+import { fromBase64Url, toBase64Url } from '../../base/bytes.ts';
+import { dataKeyAt } from '../../base/data-keys.ts';
+import { heldKeysOf, unwrapKeys, wrapKeys } from './key-set.ts';
 
 /** Plain data: all that a restored cluster needs to have the same CA, and to read encrypted packs and objects. */
 export interface PortableKeys {
@@ -8,13 +11,19 @@ export interface PortableKeys {
   readonly secret: string;
   /** In base64url, oldest first. */
   readonly dataKeys: readonly string[];
+  /** Secrets in their overlap, for clients that trust only an earlier CA. */
+  readonly former?: readonly FormerSecret[];
 }
 
-/** A rotation changes the result, so take it after the last chunk of a backup was listed. */
-export const portableKeys = (cluster: ClusterFacts): PortableKeys => ({
-  secret: cluster.secret,
-  dataKeys: [cluster.secret],
-});
+/** A rotation changes the result. Take it after the last chunk of a backup was listed, and after `keys.sync()`. */
+export const portableKeys = (cluster: Pick<ClusterFacts, 'secret' | 'keys'>): PortableKeys => {
+  const { current, next, former } = heldKeysOf(cluster);
+  // Another host may be writing with the next key already.
+  const newest = next ?? current;
+  const keys = unwrapKeys(newest);
+  const dataKeys = Array.from({ length: newest.generation + 1 }, (_, at) => toBase64Url(dataKeyAt(keys, at)));
+  return { secret: current.secret, dataKeys, ...(former.length > 0 && { former }) };
+};
 
 /** What `openCipher` and `openSeals` take. */
 export const dataKeyOf = ({ dataKeys }: PortableKeys): Uint8Array =>
@@ -23,3 +32,9 @@ export const dataKeyOf = ({ dataKeys }: PortableKeys): Uint8Array =>
 /** Can a cluster with the keys `own` read, as it is stored, what was encrypted under `other`? */
 export const hasDataKeys = (own: PortableKeys, other: PortableKeys): boolean =>
   other.dataKeys.every((key, index) => key === own.dataKeys[index]);
+
+/** The keys of a cluster that is restored from a backup. */
+export const restoredKeys = (portable: PortableKeys): Pick<ClusterFacts, 'secret' | 'keys'> => {
+  const { secret, former = [] } = portable;
+  return { secret, keys: { current: wrapKeys(secret, dataKeyOf(portable)), former: [...former] } };
+};

@@ -1,6 +1,7 @@
-/** Credentials for the admin. These routes exist on the admin socket only, never on a network port. */
+/** Credentials for the admin, and key rotation. These routes exist on the admin socket only, never on a network port. */
 import { Type } from 'typebox';
 import { route } from '../route.ts';
+import { keyRoutes } from './keys.ts';
 
 export const adminRoutes = {
   /** Sets the admin's password, a random one by default, and writes it to this host's `clouds.yaml`. */
@@ -27,4 +28,21 @@ export const adminRoutes = {
     answer: Type.Object({ credentialId: Type.String(), cloudsYaml: Type.String() }),
     status: 201,
   }),
+  /** Has this host keep a copy of its `ca.pem` up to date, for as long as nobody else changes the copy. */
+  addCaCopy: route({
+    api: 'cluster',
+    name: 'addCaCopy',
+    method: 'POST',
+    path: '/v1/admin/ca-copies',
+    policy: 'admin',
+    body: Type.Object(
+      {
+        path: Type.String({ pattern: '^/[^\\u0000]*$', maxLength: 4096 }),
+        text: Type.String({ minLength: 1, maxLength: 16_384 }),
+      },
+      { additionalProperties: false },
+    ),
+    status: 204,
+  }),
+  ...keyRoutes,
 } as const;

@@ -9,6 +9,7 @@ import { parseClaim } from '../../../agent/object/s3/sign/claim.ts';
 import { rawAsk } from '../../../agent/object/s3/sign/raw-ask.ts';
 import { scopeOf, signingKey } from '../../../agent/object/s3/sign/signature-v4.ts';
 import { openSessions } from '../../../agent/object/s3/sts/session.ts';
+import { fixedKeyring } from '../../fake/keyring.ts';
 import { access, incoming, principal, secret, signInAt } from '../../object/s3/sign.ts';
 import { signChunks } from '../../object/s3/sign-chunks.ts';
 import { bytesTarget, jsonTarget, type Target, textTarget } from '../target.ts';
@@ -58,7 +59,7 @@ const sessions = openSessions(
     chance: { bytes: (length) => new Uint8Array(length).fill(length) },
     secretOf: async () => ({ secret, principal }),
   },
-  new Uint8Array(32),
+  fixedKeyring(new Uint8Array(32)),
 );
 const session = sessions.make(access, { secret, principal }, 900, undefined);
 

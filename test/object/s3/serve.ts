@@ -1,4 +1,5 @@
 /** The S3 door on fakes behind real HTTP. Callers name their token in place of a signature, `member:p1`, or sign. */
+
 import { createHash } from 'node:crypto';
 import type { ExecutionContext } from 'ava';
 import type { Frontend } from '../../../agent/http/frontend.ts';
@@ -19,6 +20,7 @@ import { memoryKeyValue } from '../../../agent/store/memory-key-value.ts';
 import type { Tables } from '../../../agent/table/port.ts';
 import { fakeContent } from '../../fake/content.ts';
 import { fakePrincipal, fakeRuntime, fakeSignIn, startApi } from '../../fake/http.ts';
+import { fixedKeyring } from '../../fake/keyring.ts';
 import { fakeTables } from '../../fake/tables.ts';
 import { fakeJournal } from '../serve.ts';
 import { access, principal, secret } from './sign.ts';
@@ -105,7 +107,7 @@ export const serveS3 = async (
       ...{ clock, chance: runtime.chance },
       secretOf: async (key) => (key === access ? { secret, principal } : undefined),
     },
-    Buffer.alloc(32, 7),
+    fixedKeyring(Buffer.alloc(32, 7)),
   );
   const signForm = openSignForm(sessions);
   const strictSignIn = openSignIn({ clock, holderOf: sessions.holderOf });

@@ -13,6 +13,7 @@ import {
 } from '../../../agent/object/s3/sign/signature-v4.ts';
 import { openSessions } from '../../../agent/object/s3/sts/session.ts';
 import { fakeRuntime } from '../../fake/http.ts';
+import { fixedKeyring } from '../../fake/keyring.ts';
 import { serveS3, text } from './serve.ts';
 import { access, principal, secret } from './sign.ts';
 
@@ -99,7 +100,7 @@ test('sts: a key that is gone takes those along that were made with it', async (
   let holder = { secret, principal };
   const { clock, chance } = fakeRuntime();
   const secretOf = async () => holder;
-  const sessions = openSessions({ clock, chance, secretOf }, Buffer.alloc(32, 1));
+  const sessions = openSessions({ clock, chance, secretOf }, fixedKeyring(Buffer.alloc(32, 1)));
   const key = sessions.make(access, holder, 900, undefined);
   t.is((await sessions.holderOf(key.access, key.token))?.principal, principal);
   const successors = [
@@ -108,7 +109,7 @@ test('sts: a key that is gone takes those along that were made with it', async (
     { secret, principal: { ...principal, scope: { kind: 'project', id: 'another' } } },
   ];
   for (holder of [undefined, ...successors]) t.is(await sessions.holderOf(key.access, key.token), undefined);
-  const foreign = openSessions({ clock, chance, secretOf }, Buffer.alloc(32, 2));
+  const foreign = openSessions({ clock, chance, secretOf }, fixedKeyring(Buffer.alloc(32, 2)));
   await t.throwsAsync(foreign.holderOf(key.access, key.token), undefined, 'of another cluster');
 });
 

@@ -9,6 +9,7 @@
  */
 import { createCipheriv, createDecipheriv, hash, hkdfSync } from 'node:crypto';
 import type { Principal } from '../../../http/port.ts';
+import type { Keyring, Secret } from '../../../peer/keys/keyring.ts';
 import type { Chance, Clock } from '../../../runtime/ports.ts';
 import { statementsOf } from '../../bucket-policy/decide.ts';
 import type { Statement } from '../../bucket-policy/document.ts';
@@ -66,18 +67,30 @@ export const openSessions = (
     /** Identity's `ec2Secret`. */
     secretOf(access: string): Promise<{ readonly secret: string; readonly principal: Principal } | undefined>;
   },
-  /** The cluster's, 32 bytes. */
-  clusterSecret: Uint8Array,
+  keyring: Pick<Keyring, 'held' | 'accepted'>,
+  /** Resolves when the keyring can be trusted. */
+  checked: () => Promise<void> = async () => {},
 ): Sessions => {
-  const key = new Uint8Array(hkdfSync('sha256', clusterSecret, '', 'shoal temporary keys', 32));
+  const keys = new WeakMap<Secret, Uint8Array>();
+  const keyOf = (from: Secret): Uint8Array => {
+    const key =
+      keys.get(from) ??
+      new Uint8Array(
+        hkdfSync('sha256', Buffer.from(from.secret, 'base64url'), '', 'shoal temporary keys', 32),
+      );
+    keys.set(from, key);
+    return key;
+  };
 
   const seal = (session: Session): string => {
     const nonce = chance.bytes(nonceBytes);
-    const cipher = createCipheriv(algorithm, key, nonce, { authTagLength: tagBytes });
+    const cipher = createCipheriv(algorithm, keyOf(keyring.held().current), nonce, {
+      authTagLength: tagBytes,
+    });
     const sealed = [cipher.update(JSON.stringify(session)), cipher.final()];
     return Buffer.concat([nonce, cipher.getAuthTag(), ...sealed]).toString('base64url');
   };
-  const unseal = (token: string): Session | undefined => {
+  const unsealWith = (key: Uint8Array, token: string): Session | undefined => {
     const bytes = Buffer.from(token, 'base64url');
     const [nonce, tag] = [bytes.subarray(0, nonceBytes), bytes.subarray(nonceBytes, nonceBytes + tagBytes)];
     if (tag.length < tagBytes) return undefined;
@@ -90,6 +103,16 @@ export const openSessions = (
     } catch {
       return undefined;
     }
+  };
+  const unseal = (token: string): Session | undefined => {
+    for (const secret of keyring.accepted().toReversed()) {
+      const session = unsealWith(keyOf(secret), token);
+      if (!session) continue;
+      // Without a fingerprint, a replaced secret would be enough to make up a session for any access key.
+      const isReplaced = secret.generation < keyring.held().current.generation;
+      return isReplaced && !session.fingerprint ? undefined : session;
+    }
+    return undefined;
   };
 
   return {
@@ -106,6 +129,7 @@ export const openSessions = (
     },
     async holderOf(access, token) {
       if (token === undefined) return secretOf(access);
+      await checked();
       const session = unseal(token);
       if (session?.access !== access) throw s3Error('InvalidToken');
       if (clock.wallMs() >= session.endsAtMs) throw s3Error('ExpiredToken');

@@ -1,0 +1,107 @@
+/** Key rotation on one host (docs/design/keys.md). */
+import type { KeyStatus } from '../../../proto/rest/cluster/keys.ts';
+import { secondMs } from '../../../proto/units.ts';
+import type { OwnRoster } from '../../peer/roster/roster.ts';
+import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
+import { type KeySync, type KeySyncParts, openKeySync, rotationFormat } from './key-sync.ts';
+import { inOverlap } from './rotation.ts';
+import { openRotator, type Rotator, type RotatorParts } from './rotator.ts';
+
+/** Hosts are told of each step. They also read the record this often, in case they were cut off. */
+const periodMs = 5 * secondMs;
+/** In a large cluster the period grows, so that all hosts together read the record ten times a second. */
+const periodPerHostMs = 100;
+const uncheckedPeriodMs = 500;
+/** How long a request waits for the first check. Without a quorum it fails later anyway. */
+const checkWaitMs = 2 * secondMs;
+
+export interface KeysParts extends KeySyncParts, Pick<RotatorParts, 'stopping' | 'revokeInvites'> {
+  readonly roster: Pick<OwnRoster, 'list' | 'position' | 'tale'>;
+}
+
+export interface Keys extends Pick<KeySync, 'sync' | 'follow' | 'problems'>, Omit<Rotator, 'takeOver'> {
+  /** Wait for this before trusting the keyring: a host that has just started may have missed a rotation. */
+  checked(): Promise<void>;
+  /** Brings all hosts that answer up to date, and reports on them. Throws QUORUM_MISSED. */
+  status(): Promise<KeyStatus>;
+  /** Call it once the tables are started. */
+  start(): void;
+  stop(): Promise<void>;
+}
+
+const removedAfter = ({ roster }: KeysParts, version: number): string[] => {
+  const { base, steps } = roster.tale();
+  const added = steps.flatMap(({ change }) => (change.kind === 'add' ? [change] : []));
+  const names = new Map([...base.members, ...added].map(({ hostId, name }) => [hostId, name]));
+  return steps
+    .filter((step) => step.version > version && step.change.kind === 'remove')
+    .map(({ change: { hostId } }) => names.get(hostId) ?? hostId);
+};
+
+export const openKeys = (parts: KeysParts): Keys => {
+  const { runtime, roster, formats, keyring } = parts;
+  const keys = openKeySync(parts);
+  const rotator = openRotator({ ...parts, keys });
+  let reconciler: Reconciler | undefined;
+  let checking: Promise<void> | undefined;
+
+  const check = (): Promise<void> => {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const cancel = runtime.timers.after(checkWaitMs, resolve);
+    const done = (): void => {
+      checking = undefined;
+      cancel();
+      resolve();
+    };
+    keys.sync().then(done, done);
+    return promise;
+  };
+
+  const reconcile = async (): Promise<number> => {
+    try {
+      await rotator.takeOver(await keys.sync());
+    } catch (error) {
+      // Health reports a missing quorum, and through `problems` what else has failed.
+      runtime.log.debug('keys not checked', { error });
+    }
+    if (!keys.isChecked()) return uncheckedPeriodMs;
+    const endsInMs = keyring.held().former.map(({ endsAtMs }) => endsAtMs - runtime.clock.wallMs());
+    const usualMs = Math.max(periodMs, roster.list().length * periodPerHostMs);
+    return Math.min(usualMs, ...endsInMs.filter((ms) => ms > 0));
+  };
+
+  return {
+    sync: keys.sync,
+    follow: keys.follow,
+    problems: keys.problems,
+    rotate: rotator.rotate,
+    endOverlap: rotator.endOverlap,
+    async checked() {
+      if (keys.isChecked()) return;
+      checking ??= check();
+      await checking;
+    },
+    async status() {
+      formats.require(rotationFormat, 'show the state of the keys');
+      const rotation = await keys.sync();
+      const reports = await keys.syncAll();
+      const isOverlap = inOverlap(rotation, runtime.clock.wallMs()).length > 0;
+      return {
+        state: rotation.next ? 'rotating' : isOverlap ? 'overlap' : 'settled',
+        generation: rotation.current.generation,
+        rotatedAtMs: rotation.rotatedAtMs,
+        overlapEndsAtMs: rotation.former.at(-1)?.endsAtMs ?? null,
+        hosts: roster.list().map(({ hostId, name }) => {
+          const report = reports.get(hostId);
+          return { hostId, name, keys: !report ? 'down' : report.isCurrent ? 'current' : 'behind' };
+        }),
+        removedSince: removedAfter(parts, rotation.rosterVersion),
+      };
+    },
+    start() {
+      reconciler = startReconciler({ runtime, reconcile }, { name: 'keys', periodMs });
+      formats.onChange(reconciler.poke);
+    },
+    stop: async () => reconciler?.stop(),
+  };
+};
