@@ -67,5 +67,13 @@ export const openVolumeDisks = async (core: Core): Promise<OpenDisks> => {
       formats.require(2, 'create a replicated disk');
       await disks.create(disk);
     },
+    async points(refs, options) {
+      formats.require(7, 'take a restore point');
+      await disks.points(refs, options);
+    },
+    async adopt(id, disk) {
+      formats.require(7, 'restore a disk');
+      await disks.adopt(id, disk);
+    },
   };
 };

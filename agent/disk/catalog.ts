@@ -1,13 +1,16 @@
 /** The calls on disks and snapshots that work from any host. */
 import { ShoalError } from '../../proto/error.ts';
 import { applyChange, lengthOf } from './apply-change.ts';
-import { blocksOf, extendRuns, isZeroBlock, type Run } from './blocks.ts';
 import { checkId, checkSize, createDisk } from './create-disk.ts';
-import { callWaitMs, leafBlocks, snapshotsMax } from './limits.ts';
+import { callWaitMs, snapshotsMax } from './limits.ts';
 import { dropCopies } from './log/placement.ts';
 import { recoverLog } from './log/recover.ts';
 import type { Parts } from './parts.ts';
+import { isCounted, isPoint, withoutSnapshot } from './point/entries.ts';
+import { takePoints } from './point/take-points.ts';
 import { blockBytes, type Change, type DiskCatalog, type Extent, type SnapshotRef } from './port.ts';
+import { openPortableDisks } from './portable.ts';
+import { readExtents } from './read-extents.ts';
 import {
   type DiskRecord,
   emptyRoot,
@@ -19,8 +22,6 @@ import {
 } from './record.ts';
 import { retry } from './retry.ts';
 import { evict } from './takeover.ts';
-
-const extentBlocks = 1024;
 
 const requireIdle = (id: string, record: DiskRecord | undefined): DiskRecord => {
   const ready = requireReady(id, record);
@@ -34,27 +35,10 @@ async function* readSnapshot(
   ref: SnapshotRef,
   signal = parts.stopping,
 ): AsyncGenerator<Extent, void> {
-  const { runtime, store } = parts;
-  const { root, sizeBytes } = findSnapshot(ref, await parts.records.get(ref.diskId));
-  const patiently = <T>(work: () => Promise<T>): Promise<T> =>
-    retry(runtime, { signal, forMs: callWaitMs }, work);
-  const end = sizeBytes / blockBytes;
-  for (let leaf = 0; leaf * leafBlocks < end; leaf++) {
-    if (!(await patiently(() => store.hasData(root, leaf)))) continue;
-    for (
-      let first = leaf * leafBlocks;
-      first < Math.min(end, (leaf + 1) * leafBlocks);
-      first += extentBlocks
-    ) {
-      const bytes = Buffer.allocUnsafe(Math.min(extentBlocks, end - first) * blockBytes);
-      await patiently(() => store.read(root, first, bytes));
-      const runs: Run[] = [];
-      for (let index = 0; index * blockBytes < bytes.length; index++)
-        if (!isZeroBlock(blocksOf(bytes, index))) extendRuns(runs, index);
-      for (const { block, count } of runs)
-        yield { offset: (first + block) * blockBytes, bytes: blocksOf(bytes, block, count) };
-    }
-  }
+  const snapshot = findSnapshot(ref, await parts.records.get(ref.diskId));
+  yield* readExtents(parts.store, snapshot, (work) =>
+    retry(parts.runtime, { signal, forMs: callWaitMs }, work),
+  );
 }
 
 const writeExtents = async (
@@ -112,7 +96,7 @@ const takeSnapshot = async (
     if (has(current)) return current;
     const record = requireReady(diskId, current);
     const { snapshots, sizeBytes, root } = record;
-    if (snapshots.length >= snapshotsMax)
+    if (snapshots.filter((each) => !isPoint(each)).length >= snapshotsMax)
       throw new ShoalError(
         'CONFLICT',
         `Cannot take a snapshot of disk ${diskId}: it has ${snapshotsMax}, the limit`,
@@ -129,13 +113,15 @@ export const openCatalog = (parts: Parts, poke: (diskId: string) => void): DiskC
   const poking = (id: string, work: Promise<unknown>): Promise<void> =>
     work.then(() => {}).finally(() => poke(id));
   return {
+    ...openPortableDisks(parts),
     create: (disk) => poking(disk.id, createDisk(parts, disk)),
     async get(id) {
       const record = await records.get(id);
       if (record?.state !== 'ready') return undefined;
       const { projectId, sizeBytes, holder, snapshots } = record;
       const writer = holder && { id: holder.id, epoch: holder.epoch, hostId: holder.hostId };
-      return { id, projectId, sizeBytes, writer, snapshotIds: snapshots.map((snapshot) => snapshot.id) };
+      const snapshotIds = snapshots.flatMap((snapshot) => (isPoint(snapshot) ? [] : snapshot.id));
+      return { id, projectId, sizeBytes, writer, snapshotIds };
     },
     async grow(id, sizeBytes) {
       await records.change(id, (current) => {
@@ -149,7 +135,14 @@ export const openCatalog = (parts: Parts, poke: (diskId: string) => void): DiskC
       const next = (record: DiskRecord | undefined): DiskRecord | undefined => {
         segments = record?.segments ?? [];
         if (!record || record.state === 'deleted') return record;
-        return nextEpoch(record, { state: 'deleted', holder: null, root: emptyRoot, segments: [] });
+        const snapshots = record.snapshots.filter(({ isPending }) => !isPending);
+        return nextEpoch(record, {
+          state: 'deleted',
+          holder: null,
+          root: emptyRoot,
+          segments: [],
+          snapshots,
+        });
       };
       await poking(id, records.change(id, next));
       dropCopies(
@@ -161,17 +154,19 @@ export const openCatalog = (parts: Parts, poke: (diskId: string) => void): DiskC
       checkId(ref.snapshotId);
       return { sizeBytes: findSnapshot(ref, await patiently(() => takeSnapshot(parts, ref))).sizeBytes };
     },
+    points: (refs, options) => takePoints(parts, refs, options),
+    pointIds: async (id) =>
+      ((await records.get(id))?.snapshots ?? []).filter(isPoint).map((point) => point.id),
+    async pointBytes(id) {
+      const record = await records.get(id);
+      if (!record?.snapshots.some(isCounted)) return { bytes: 0, isCurrent: true };
+      const { bytes = 0, changes = 0 } = record.pointSpace ?? {};
+      return { bytes, isCurrent: changes >= (record.deletedAtChange ?? 0) };
+    },
     deleteSnapshot: ({ diskId, snapshotId }) =>
       poking(
         diskId,
-        records.change(diskId, (record) => {
-          if (!record?.snapshots.some(({ id }) => id === snapshotId)) return record;
-          return {
-            ...record,
-            snapshots: record.snapshots.filter(({ id }) => id !== snapshotId),
-            changes: record.changes + 1,
-          };
-        }),
+        records.change(diskId, (record) => withoutSnapshot(record, snapshotId)),
       ),
     async revert(ref) {
       const { diskId } = ref;

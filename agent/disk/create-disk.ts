@@ -105,26 +105,28 @@ const blankRecord = ({ id, projectId, sizeBytes }: NewDisk, uid: string): DiskRe
   swept: 0,
 });
 
-export const createDisk = async (parts: Parts, wanted: NewDisk): Promise<void> => {
-  const { records, runtime } = parts;
-  const { id, projectId, sizeBytes, source } = wanted;
-  const exists = (record: DiskRecord | undefined): record is DiskRecord & { state: 'ready' } => {
-    if (record?.state === 'ready' && record.projectId !== projectId)
-      throw new ShoalError('CONFLICT', `Cannot create disk ${id}: another project has one with this id`);
-    return record?.state === 'ready';
-  };
-  checkId(id);
-  if (exists(await records.get(id))) return;
-  const neededBytes = await sourceBytes(parts, wanted);
-  checkSize(id, sizeBytes, neededBytes);
+const existsAs = (
+  { id, projectId }: NewDisk,
+  record: DiskRecord | undefined,
+): record is DiskRecord & { state: 'ready' } => {
+  if (record?.state === 'ready' && record.projectId !== projectId)
+    throw new ShoalError('CONFLICT', `Cannot create disk ${id}: another project has one with this id`);
+  return record?.state === 'ready';
+};
 
+/** Takes the references that the disk needs, and resolves with what completes its record. */
+type Fill = (begun: DiskRecord, token: string) => Promise<(record: DiskRecord) => Partial<DiskRecord>>;
+
+/** Without `fill` the disk is blank. Does nothing if it exists. */
+export const buildDisk = async ({ records, runtime }: Parts, wanted: NewDisk, fill?: Fill): Promise<void> => {
+  const { id, projectId, sizeBytes, source } = wanted;
   const token = toHex(runtime.chance.bytes(12));
   const loans = source && 'snapshot' in source ? [{ pinId: token, diskId: source.snapshot.diskId }] : [];
   const begun = await records.change(id, (current) => {
-    if (exists(current)) return current;
+    if (existsAs(wanted, current)) return current;
     const record: DiskRecord = current ?? blankRecord(wanted, token);
     const parents = [...record.parents, ...loans];
-    const state = source ? 'creating' : 'ready';
+    const state = fill ? 'creating' : 'ready';
     return nextEpoch(record, {
       state,
       projectId,
@@ -134,19 +136,34 @@ export const createDisk = async (parts: Parts, wanted: NewDisk): Promise<void> =
       createdVersion: record.version + 1,
     });
   });
-  if (!source || begun.state === 'ready') return;
+  if (!fill || begun.state === 'ready') return;
   try {
-    const root =
-      'snapshot' in source
-        ? await pinSnapshot(parts, source.snapshot, id, token)
-        : await shareImage(parts, begun, source.image, neededBytes);
-    await records.change(id, (record) =>
-      exists(record) ? record : nextVersion(requireVersion(begun, record), { state: 'ready', root }),
-    );
+    const complete = await fill(begun, token);
+    await records.change(id, (record) => {
+      if (existsAs(wanted, record)) return record;
+      const own = requireVersion(begun, record);
+      return nextVersion(own, complete(own));
+    });
   } catch (error) {
     await records
       .change(id, (record) => nextVersion(requireVersion(begun, record), { state: 'deleted' }))
       .catch(() => {});
     throw error;
   }
+};
+
+export const createDisk = async (parts: Parts, wanted: NewDisk): Promise<void> => {
+  const { id, sizeBytes, source } = wanted;
+  checkId(id);
+  if (existsAs(wanted, await parts.records.get(id))) return;
+  const neededBytes = await sourceBytes(parts, wanted);
+  checkSize(id, sizeBytes, neededBytes);
+  if (!source) return buildDisk(parts, wanted);
+  await buildDisk(parts, wanted, async (begun, token) => {
+    const root =
+      'snapshot' in source
+        ? await pinSnapshot(parts, source.snapshot, id, token)
+        : await shareImage(parts, begun, source.image, neededBytes);
+    return () => ({ state: 'ready', root });
+  });
 };

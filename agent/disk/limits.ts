@@ -15,6 +15,15 @@ export const foldBlocksMin = 256;
 export const diskBytesMax = 64 * 1024 * GiB;
 /** Snapshots are kept in the disk's register, which every checkpoint rewrites: about 100 KiB. */
 export const snapshotsMax = 256;
+/** A hold for a restore point lasts one round trip. It ends after this long if the host that asked for it dies or hangs. */
+export const holdMs = 500;
+/** Times that one call may hold its disks before it gives up. */
+export const holdsMax = 4;
+/** Restore points that wait in one segment. More than one or two pile up only while the log is stuck. */
+export const cutsMax = 8;
+/** Chunks that are kept, and fetched at once, while one disk is read from a backup. */
+export const outsideCacheBytesMax = 96 * MiB;
+export const outsideFetchesMax = 4;
 /** Clones of one disk that have not taken their own references yet, which takes seconds. */
 export const pinsMax = 256;
 
@@ -45,6 +54,8 @@ export const turnShareMs = 1;
 /** Packs with fewer slots are merged once a disk has `smallPacksMax` of them. An idle guest makes two a minute. */
 export const smallPackSlots = 64;
 export const smallPacksMax = 64;
+/** Entries of changed nodes that wait for the end of an edit, so that nodes get packs of their own. */
+export const waitingEntriesMax = 32_768;
 /** Live blocks that one round of cleaning moves, 32 MiB. Compaction waits meanwhile. */
 export const cleanSlotsMax = 8192;
 /** A leaf is fragmented when this many packs each hold fewer than `scatteredBlocksMax` of its blocks. */

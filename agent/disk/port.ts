@@ -10,8 +10,8 @@ import type { Content, Piece } from '../chunk/port.ts';
 import type { Root } from './record.ts';
 
 export const blockBytes = 4096;
-/** Restore points of one disk. Every 5 minutes for 2 hours, hourly for a day and daily for a month are 79. */
-export const pointsMax = 192;
+/** Restore points of one disk: 256 each for a server's and a volume's timeline, and room for backups. */
+export const pointsMax = 600;
 
 export interface SnapshotRef {
   readonly diskId: string;
@@ -91,6 +91,12 @@ export interface ExportStatus {
   readonly reason?: string | undefined;
 }
 
+export interface PointOptions {
+  onCut?(): void;
+  /** Left out of `pointBytes`, as for a backup. */
+  readonly isUncounted?: boolean | undefined;
+}
+
 /**
  * A restore point is a snapshot with a limit of its own. It shares the ids of the disk's snapshots, and every call that
  * takes a `SnapshotRef` works on it. Like a snapshot it outlives its disk, until `deleteSnapshot`.
@@ -104,11 +110,14 @@ export interface DiskPoints {
    * If it throws or its host dies, some of the disks may keep their point: repeat the call, or delete every one.
    * Throws NOT_FOUND, DISK_FULL, CONFLICT at `pointsMax`, and BUSY while a disk is stalled or is being taken over.
    */
-  points(refs: readonly SnapshotRef[], options?: { onCut?(): void }): Promise<void>;
+  points(refs: readonly SnapshotRef[], options?: PointOptions): Promise<void>;
   /** Oldest first, with those that were never finished. Also of a deleted disk. */
   pointIds(diskId: string): Promise<string[]>;
-  /** Bytes that only the disk's points keep, before replication, as of the last sweep. One register read. */
-  pointBytes(diskId: string): Promise<number>;
+  /**
+   * Bytes that the disk's points keep and neither it nor a snapshot needs, before replication, as of the last sweep.
+   * `isCurrent` is false from a `deleteSnapshot` until the next sweep. One register read. Also of a deleted disk.
+   */
+  pointBytes(diskId: string): Promise<{ readonly bytes: number; readonly isCurrent: boolean }>;
 }
 
 /** One state of a disk, as plain data for MessagePack. Its chunks last as long as the snapshot or point. */

@@ -64,6 +64,17 @@ export interface Loan {
   readonly diskId: string;
 }
 
+export interface Snapshot {
+  readonly id: string;
+  readonly sizeBytes: number;
+  readonly root: Root;
+  /** Only a restore point has it. Random, and the same on all disks whose points are one instant. */
+  readonly cut?: string;
+  /** The point is being taken, and has no root yet. */
+  readonly isPending?: true;
+  readonly isUncounted?: true;
+}
+
 export interface DiskRecord {
   readonly id: string;
   /** Random, so that a later disk with the same id is never taken for this one. */
@@ -86,12 +97,16 @@ export interface DiskRecord {
   readonly root: Root;
   /** What was written after `root`, oldest first. */
   readonly segments: readonly Segment[];
-  readonly snapshots: readonly { readonly id: string; readonly sizeBytes: number; readonly root: Root }[];
+  readonly snapshots: readonly Snapshot[];
   readonly pins: readonly (Loan & { readonly root: Root })[];
   readonly parents: readonly Loan[];
   /** Counts the changes that may have left garbage, and how many of them were swept. */
   readonly changes: number;
   readonly swept: number;
+  /** What only restore points keep, and `changes` when a sweep found that. */
+  readonly pointSpace?: { readonly bytes: number; readonly changes: number };
+  /** `changes` after a snapshot or point was last deleted. */
+  readonly deletedAtChange?: number;
 }
 
 export const nextVersion = (record: DiskRecord, change: Partial<DiskRecord>): DiskRecord => ({
@@ -143,8 +158,8 @@ export const openRecords = (tables: Pick<Tables, 'registers'>): Records => {
 export const findSnapshot = (
   { diskId, snapshotId }: SnapshotRef,
   record: DiskRecord | undefined,
-): DiskRecord['snapshots'][number] => {
-  const snapshot = record?.snapshots.find(({ id }) => id === snapshotId);
+): Snapshot => {
+  const snapshot = record?.snapshots.find(({ id, isPending }) => id === snapshotId && !isPending);
   if (!snapshot) throw new ShoalError('NOT_FOUND', `Cannot find snapshot ${snapshotId} of disk ${diskId}`);
   return snapshot;
 };

@@ -8,6 +8,7 @@ import type { Logged } from './log/format.ts';
 import { type LiveLog, openLiveLog } from './log/live-log.ts';
 import type { SegmentWriter } from './log/segment-writer.ts';
 import type { EngineParts } from './parts.ts';
+import { type Holds, openHolds } from './point/holds.ts';
 import { blockBytes } from './port.ts';
 import { openReadAhead } from './read-ahead.ts';
 import type { DiskRecord } from './record.ts';
@@ -15,6 +16,9 @@ import { canWaitOut, retry, within } from './retry.ts';
 
 export interface DiskWriter {
   readonly log: LiveLog;
+  readonly holds: Holds;
+  /** Changes with every write, and with the writer. */
+  mark(): string;
   /** Throws DAMAGED if no good copy of a block is left. */
   read(block: number, into: Uint8Array): Promise<void>;
   /** Undefined if `write` and `zero` may be called now. Otherwise ask again when it resolves. Throws DISK_FULL. */
@@ -68,6 +72,8 @@ export const openWriter = (
   const { signal } = life;
   const log = openLiveLog(parts, taken, life, changed);
   const ahead = openReadAhead(runtime.timers, store.windows, store.read);
+  const holds = openHolds(runtime.timers);
+  let appends = 0;
   let wasRefused = false;
   let [usedBytes, busyMs] = [0, runtime.clock.monotonicMs()];
 
@@ -88,6 +94,7 @@ export const openWriter = (
   };
   const append = (work: (segment: SegmentWriter) => void): void => {
     signal.throwIfAborted();
+    appends += 1;
     try {
       work(log.active());
     } catch (error) {
@@ -131,6 +138,8 @@ export const openWriter = (
 
   return {
     log,
+    holds,
+    mark: () => `${taken.uid}/${taken.epoch}/${appends}`,
     whyFull,
     isQuiet: () => runtime.clock.monotonicMs() - busyMs >= 2 * parts.settings.refreshEveryMs,
     read: (block, into) => persistently(() => readOnce(block, into)),
@@ -138,7 +147,7 @@ export const openWriter = (
       signal.throwIfAborted();
       wasRefused = !copies.hasRoom();
       refuseIfFull();
-      return log.isBacklogged() ? log.progress() : undefined;
+      return log.isBacklogged() ? log.progress() : holds.wait();
     },
     write(block, bytes) {
       noteUse(bytes);

@@ -7,6 +7,7 @@ export const diskIdPattern = /^[\w.-]{1,128}$/;
 
 const DiskId = Type.String({ pattern: diskIdPattern.source });
 const Name = Type.String({ maxLength: 255 });
+const NameOrNull = Type.Union([Name, Type.Null()]);
 const Position = Type.Integer({ minimum: 0 });
 const Length = Type.Integer({ minimum: 0, maximum: 4 * MiB });
 
@@ -34,6 +35,11 @@ export const diskMethods = {
   wake: { request: Type.Object({ diskId: Type.Literal('') }), answer: Type.Null() },
   /** To the writer: compact every write that was acknowledged so far. Throws BUSY if it does not serve the disk. */
   checkpoint: { request: Type.Object({ diskId: DiskId }), answer: Type.Null() },
+  /** To the writer: take no writes until `cut` or `resume`, or for half a second. Without a cut it only answers. */
+  hold: { request: Type.Object({ diskId: DiskId, cut: NameOrNull }), answer: Type.Object({ mark: Name }) },
+  /** To the writer: the pending restore point of this cut is the disk as it is now. Throws BUSY if it was written since `mark`. */
+  cut: { request: Type.Object({ diskId: DiskId, cut: Name, mark: NameOrNull }), answer: Type.Null() },
+  resume: { request: Type.Object({ diskId: DiskId, cut: Name }), answer: Type.Null() },
   /** To the writer, from a migration target. Throws BUSY likewise. */
   read: {
     request: Type.Object({ diskId: DiskId, offset: Position, length: Length }),

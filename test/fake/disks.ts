@@ -23,7 +23,10 @@ interface Disk extends Data {
 }
 interface Shared {
   readonly disks: Map<string, Disk>;
-  readonly snapshots: Map<string, Data & { readonly projectId: string; readonly isPoint?: true }>;
+  readonly snapshots: Map<
+    string,
+    Data & { readonly projectId: string; readonly isPoint?: true; readonly isUncounted?: boolean }
+  >;
   readonly hosts: Map<HostId, FakeDisks>;
 }
 
@@ -106,7 +109,7 @@ export const fakeDisks = (
         snapshots.set(keyOf(ref), { projectId, sizeBytes, blocks: new Map(blocks) });
       return { sizeBytes };
     },
-    async points(refs, { onCut } = {}) {
+    async points(refs, { onCut, isUncounted = false } = {}) {
       if (refs.every((ref) => snapshots.has(keyOf(ref)))) return onCut?.();
       for (const ref of refs) {
         found(disks, ref.diskId);
@@ -115,16 +118,24 @@ export const fakeDisks = (
       }
       for (const ref of refs) {
         const { projectId, sizeBytes, blocks } = found(disks, ref.diskId);
-        snapshots.set(keyOf(ref), { projectId, sizeBytes, blocks: new Map(blocks), isPoint: true });
+        snapshots.set(keyOf(ref), {
+          projectId,
+          sizeBytes,
+          blocks: new Map(blocks),
+          isPoint: true,
+          isUncounted,
+        });
       }
       onCut?.();
     },
     pointIds: async (diskId) => idsOf(diskId, true),
     async pointBytes(diskId) {
       const blocksOf = (arePoints: boolean): Uint8Array[] =>
-        idsOf(diskId, arePoints).flatMap((id) => [...found(snapshots, `${diskId}/${id}`).blocks.values()]);
+        idsOf(diskId, arePoints)
+          .map((id) => found(snapshots, `${diskId}/${id}`))
+          .flatMap(({ blocks, isUncounted }) => (isUncounted ? [] : [...blocks.values()]));
       const others = new Set([...blocksOf(false), ...(disks.get(diskId)?.blocks.values() ?? [])]);
-      return new Set(blocksOf(true)).difference(others).size * blockBytes;
+      return { bytes: new Set(blocksOf(true)).difference(others).size * blockBytes, isCurrent: true };
     },
     async describe(ref) {
       const { projectId, sizeBytes, blocks } = found(snapshots, keyOf(ref));

@@ -135,6 +135,26 @@ export const openExports = async (parts: EngineParts, world: ExportsWorld): Prom
       return null;
     }),
   );
+  calls.answer('hold', ({ diskId, cut }) => {
+    const writer = writerOf(diskId);
+    const full = writer.whyFull();
+    if (full) throw new ShoalError('DISK_FULL', `Cannot take a restore point of disk ${diskId}: ${full}`);
+    if (cut !== null) writer.holds.begin(cut);
+    return { mark: writer.mark() };
+  });
+  calls.answer('cut', ({ diskId, cut, mark }) => {
+    const writer = writerOf(diskId);
+    writer.holds.end(cut);
+    if (mark !== null && mark !== writer.mark())
+      throw new ShoalError('BUSY', `Cannot take a restore point of disk ${diskId}: its hosts were too slow`);
+    writer.log.active().cut(cut);
+    writer.log.appended();
+    return null;
+  });
+  calls.answer('resume', ({ diskId, cut }) => {
+    exported.get(diskId)?.writer()?.holds.end(cut);
+    return null;
+  });
   calls.answer('read', ({ diskId, offset, length }) =>
     asWriter(diskId, async () => ({
       bytes: await (exported.get(diskId) as Export).device.read(offset, length),

@@ -1,5 +1,6 @@
 /** Images as read-only bases of disks. They are read in place, so a new disk copies nothing. */
 import { codec } from '../../../proto/codec.ts';
+import { ShoalError } from '../../../proto/error.ts';
 import { type Content, contentLength } from '../../chunk/port.ts';
 import { openLru } from '../lru.ts';
 import { blobKey } from '../map/block-map.ts';
@@ -76,8 +77,14 @@ const openRaw = (content: Content, readChunk: ReadImageChunk): ImageBytes => {
 
 export const openBaseImages = (packs: PackReader, readChunk: ReadImageChunk): BaseImages => {
   const opened = openLru<ImageBytes>(openImagesMax);
-  const content: BaseImages['content'] = async (base) =>
-    manifestCodec.decode(await packs.blob(base.manifest));
+  const content: BaseImages['content'] = async ({ manifest }) => {
+    const found = manifestCodec.decode(await packs.blob(manifest));
+    if (found?.kind === 'inline' || found?.kind === 'chunks') return found;
+    throw new ShoalError(
+      'DAMAGED',
+      `Cannot read the base image in pack ${manifest.pack.id}: it is malformed`,
+    );
+  };
   const inspect: BaseImages['inspect'] = async (image) => {
     const file = openRaw(image.content, readChunk);
     return image.format === 'qcow2' ? openQcow2(file) : file;

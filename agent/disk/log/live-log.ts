@@ -11,7 +11,8 @@ import { serial } from '../../base/serial.ts';
 import { segmentsMax } from '../limits.ts';
 import type { MapEditor } from '../map/map-editor.ts';
 import type { EngineParts } from '../parts.ts';
-import { type DiskRecord, nextVersion, segmentName } from '../record.ts';
+import { withFilledPoints } from '../point/entries.ts';
+import { type DiskRecord, nextVersion, type Root, segmentName } from '../record.ts';
 import { canWaitOut, retry } from '../retry.ts';
 import { fenced } from '../takeover.ts';
 import { openBacklog } from './backlog.ts';
@@ -42,6 +43,12 @@ export interface LiveLog {
   rewrite(work: (editor: MapEditor) => Promise<void>): Promise<void>;
 }
 
+/** One edit of the root, and the restore point that is its result. */
+interface Step {
+  work(editor: MapEditor): Promise<void>;
+  readonly cut?: string | undefined;
+}
+
 const tickMs = 1_000;
 
 /** `life` ends the log. The log aborts it with GONE when it is fenced or cannot go on. */
@@ -62,6 +69,8 @@ export const openLiveLog = (
   let [committed, latest] = [taken, taken];
   let [rolledMs, refreshedMs] = [nowMs(), nowMs()];
   let firstWriteMs: number | undefined;
+  /** Points of a compaction that failed later. Storing them again at each attempt would leave packs that no sweep may take. */
+  let built = { version: taken.version, points: new Map<string, Root>() };
   let toClose: SegmentWriter | undefined;
   let waiting: PromiseWithResolvers<void> | undefined;
 
@@ -116,15 +125,25 @@ export const openLiveLog = (
     naps.compact.wake();
   };
 
-  const commit = (work: (editor: MapEditor) => Promise<void>, drained?: SegmentWriter): Promise<void> =>
+  const build = async (base: DiskRecord, steps: readonly Step[]): Promise<Root> => {
+    if (built.version !== base.version) built = { version: base.version, points: new Map() };
+    let { root } = base;
+    for (const { work, cut } of steps) {
+      root = built.points.get(cut ?? '') ?? (await parts.store.edit({ ...base, root }, signal, work));
+      if (cut) built.points.set(cut, root);
+    }
+    return root;
+  };
+  /** The steps are committed together: a root with part of a segment could be newer than the log that a takeover finds. */
+  const commit = (steps: readonly Step[], drained?: SegmentWriter): Promise<void> =>
     commits.run(async () => {
       const base = committed;
-      const root = await parts.compactions.run(() => parts.store.edit(base, signal, work), signal);
+      const root = await parts.compactions.run(() => build(base, steps), signal);
       const name = drained && segmentName(drained.segment);
       const next = (record: DiskRecord | undefined): DiskRecord => {
         const own = requireOwn(record);
         if (own.version > base.version) return own;
-        return nextVersion(own, {
+        return nextVersion(withFilledPoints(own, built.points), {
           root,
           segments: own.segments.filter((each) => segmentName(each) !== name),
         });
@@ -148,7 +167,10 @@ export const openLiveLog = (
         throw cause;
       }
     };
-    return commit((editor) => oldest.overlay.applyTo(editor, read), oldest);
+    return commit(
+      oldest.stages().map(({ overlay, cut }) => ({ cut, work: (editor) => overlay.applyTo(editor, read) })),
+      oldest,
+    );
   };
 
   const loop = async (
@@ -198,7 +220,7 @@ export const openLiveLog = (
     committed: () => committed,
     latest: () => latest,
     problem: () => problems.compact ?? problems.roll,
-    rewrite: (work) => commit(work),
+    rewrite: (work) => commit([{ work }]),
     isBacklogged: backlog.mustWait,
     appended() {
       firstWriteMs ??= nowMs();

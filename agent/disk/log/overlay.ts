@@ -13,6 +13,7 @@ export interface Overlay extends LogVisitor {
   find(block: number): Logged | null | undefined;
   hasData(leaf: number): boolean;
   applyTo(editor: MapEditor, read: ReadLogged): Promise<void>;
+  copy(): Overlay;
 }
 
 export const openOverlay = (): Overlay => {
@@ -66,6 +67,12 @@ export const openOverlay = (): Overlay => {
       return (zeros[zerosAfter(block)]?.start ?? Number.POSITIVE_INFINITY) <= block ? null : undefined;
     },
     hasData: (leaf) => leaves.has(leaf),
+    copy() {
+      const copy = openOverlay();
+      for (const { start, end } of zeros) copy.zero(start, end - start);
+      for (const [block, logged] of blocks) copy.write(block, logged);
+      return copy;
+    },
     async applyTo(editor, read) {
       let zeroedTo = 0;
       const zeroUpTo = async (limit: number): Promise<void> => {

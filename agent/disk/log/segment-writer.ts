@@ -4,6 +4,7 @@ import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { blocksOf } from '../blocks.ts';
 import { takeBuffer } from '../buffers.ts';
 import { checksumSeed } from '../cipher.ts';
+import { cutsMax } from '../limits.ts';
 import type { EngineParts } from '../parts.ts';
 import { blockBytes } from '../port.ts';
 import { type Segment, segmentName } from '../record.ts';
@@ -11,16 +12,27 @@ import { dataOffset, encodeHead, encodeWriteHead, isIntact, type Logged, loggedB
 import { type Overlay, openOverlay, type ReadLogged } from './overlay.ts';
 import { openReplicator, type Replicator } from './replicator.ts';
 
+/** The writes between two cuts. */
+export interface Stage {
+  readonly overlay: Overlay;
+  /** The restore point that follows them. */
+  readonly cut?: string;
+}
+
 /** The appending calls throw GONE once the local copy is sealed, and DISK_FULL. They change nothing then. */
 export interface SegmentWriter {
   readonly segment: Segment;
   readonly overlay: Overlay;
   readonly replicator: Replicator;
-  /** Bytes written. A zero record counts as a block, which bounds the overlay. */
+  /** Bytes written. A zero record counts as a block, which bounds the overlay. So does a cut, which needs a compaction. */
   weight(): number;
   /** At most `recordBlocksMax` blocks. */
   write(block: number, bytes: Uint8Array): void;
   zero(block: number, count: number): void;
+  /** Notes a restore point after the writes so far, in memory only. Throws BUSY if too many wait. */
+  cut(cut: string): void;
+  /** All writes, in order. */
+  stages(): Stage[];
   /** Says that the log continues in the next segment. */
   end(): void;
   /** Synchronous unless the local copy is damaged. Throws DAMAGED if no copy is good. */
@@ -33,6 +45,9 @@ export const openSegmentWriter = (parts: EngineParts, segment: Segment): Segment
   const seed = checksumSeed(segment);
   const overlay = openOverlay();
   const replicator = openReplicator(parts, segment);
+  const cuts: Stage[] = [];
+  /** The writes since the last cut. */
+  let tail: Overlay | undefined;
   let [length, zeroRecords] = [0, 0];
 
   const append = (...record: Uint8Array[]): void => {
@@ -63,19 +78,31 @@ export const openSegmentWriter = (parts: EngineParts, segment: Segment): Segment
     segment,
     overlay,
     replicator,
-    weight: () => length + zeroRecords * blockBytes,
+    weight: () => length + (zeroRecords + cuts.length) * blockBytes,
     write(block, bytes) {
       const at = length;
       const data = cipher.apply(segment, (at + dataOffset(bytes.length / blockBytes)) / 16, bytes);
       const head = encodeWriteHead(seed, at, block, data);
       append(head, data);
-      for (const [index, logged] of loggedBlocks(head, at).entries()) overlay.write(block + index, logged);
+      for (const [index, logged] of loggedBlocks(head, at).entries()) {
+        overlay.write(block + index, logged);
+        tail?.write(block + index, logged);
+      }
     },
     zero(block, count) {
       append(encodeHead(seed, length, 'zero', block, count));
       zeroRecords += 1;
       overlay.zero(block, count);
+      tail?.zero(block, count);
     },
+    cut(cut) {
+      if (cuts.some((stage) => stage.cut === cut)) return;
+      if (cuts.length >= cutsMax)
+        throw new ShoalError('BUSY', `Cannot take a restore point: ${cutsMax} are waiting for log ${name}`);
+      cuts.push({ cut, overlay: tail ?? overlay.copy() });
+      tail = openOverlay();
+    },
+    stages: () => [...cuts, { overlay: tail ?? overlay }],
     end: () => append(encodeHead(seed, length, 'end')),
     read(run) {
       const at = run[0]?.position ?? 0;

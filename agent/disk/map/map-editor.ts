@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { blocksOf, isZeroBlock } from '../blocks.ts';
 import { giveBuffer, takeBuffer } from '../buffers.ts';
-import { leafBlocks, nodeChildren, packSlotsMax } from '../limits.ts';
+import { leafBlocks, nodeChildren, packSlotsMax, waitingEntriesMax } from '../limits.ts';
 import type { PackReader } from '../pack/pack-reader.ts';
 import type { PackWriter } from '../pack/pack-writer.ts';
 import { blockBytes } from '../port.ts';
@@ -46,6 +46,9 @@ export const mapEditor = (
   let top: Map<number, BlobRef> | undefined;
   let open: { readonly group: LeafGroup; readonly directory: Map<number, BlobRef> } | undefined;
   let lastLeaf = -1;
+  /** Nodes are soon replaced and blocks are not. Mixed in one pack, dead nodes would be kept and backed up with the blocks. */
+  const waiting: Parameters<typeof place>[] = [];
+  let waitingEntries = 0;
 
   const place = async (parent: Map<number, BlobRef>, index: number, entries: readonly Entry[]) => {
     if (entries.length === 0) return void parent.delete(index);
@@ -53,11 +56,22 @@ export const mapEditor = (
     parent.set(index, ref);
     await (writer.drain() ?? takeTurns());
   };
+  const placeWaiting = async (): Promise<void> => {
+    writer.separate();
+    waitingEntries = 0;
+    for (const node of waiting.splice(0)) await place(...node);
+  };
   const closeGroup = async (): Promise<void> => {
     if (!open) return;
     const { group, directory } = open;
     open = undefined;
-    await group.close((child, entries) => place(directory, child, entries));
+    await group.close(async (child, entries) => {
+      waiting.push([directory, child, entries]);
+      waitingEntries += entries.length + 1;
+    });
+    if (waitingEntries < waitingEntriesMax) return;
+    await placeWaiting();
+    writer.separate();
   };
   const groupOf = async (leaf: number): Promise<LeafGroup> => {
     assert(leaf >= lastLeaf, 'edits must ascend');
@@ -132,6 +146,7 @@ export const mapEditor = (
     async finish() {
       await closeGroup();
       if (!top) return root;
+      await placeWaiting();
       for (const [index, children] of directories) await place(top, index, innerEntries(children));
       const entries = innerEntries(top);
       return { ...root, map: entries.length > 0 ? writer.addBlob(() => encodeNode(entries)) : null };

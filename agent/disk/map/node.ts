@@ -3,10 +3,12 @@
  * node it is one child, and `count` is the child's length in slots.
  */
 import { codec } from '../../../proto/codec.ts';
+import { ShoalError } from '../../../proto/error.ts';
 import type { ChunkId } from '../../../proto/ids.ts';
 import { boundedMap } from '../../base/bounded-map.ts';
 import { toHex } from '../../base/bytes.ts';
 import { asBuffer } from '../blocks.ts';
+import { saltBytes } from '../cipher.ts';
 import { knownPacksMax } from '../limits.ts';
 import { openPackId } from '../pack/pack-writer.ts';
 import type { PackRef } from '../record.ts';
@@ -54,11 +56,32 @@ export const encodeNode = (entries: readonly Entry[]): Uint8Array => {
   return stored.encode([packs, bytes]);
 };
 
+const isPack = (pack: unknown): boolean =>
+  pack === null ||
+  (Array.isArray(pack) &&
+    pack[0] instanceof Uint8Array &&
+    pack[0].length === 32 &&
+    pack[1] instanceof Uint8Array &&
+    pack[1].length === saltBytes &&
+    Number.isInteger(pack[2]) &&
+    (pack[3] === null || typeof pack[3] === 'string'));
+
+/** Checksums cover the encrypted bytes, so a root from a backup with a wrong key or slot leads to other bytes that pass. */
+const isNode = (node: unknown): boolean =>
+  Array.isArray(node) &&
+  Array.isArray(node[0]) &&
+  node[0].every(isPack) &&
+  node[1] instanceof Uint8Array &&
+  node[1].length % entryBytes === 0;
+
 /** The nodes that one decoder makes share their packs, because each leaf of a fragmented disk names hundreds. */
 export const openNodeDecoder = (): ((bytes: Uint8Array, own: PackRef) => MapNode) => {
   const known = boundedMap<string, PackRef>(knownPacksMax);
   return (bytes, own) => {
-    const [storedPacks, entries] = stored.decode(bytes);
+    const decoded = stored.decode(bytes);
+    if (!isNode(decoded))
+      throw new ShoalError('DAMAGED', `Cannot read a block map node in pack ${own.id}: it is malformed`);
+    const [storedPacks, entries] = decoded;
     let weight = 512 + entries.length + 16 * storedPacks.length;
     const packs = storedPacks.map((each): PackRef => {
       if (!each) return own;

@@ -5,6 +5,7 @@
  */
 
 import { ShoalError } from '../../../proto/error.ts';
+import type { ChunkId } from '../../../proto/ids.ts';
 import type { SingleChunks } from '../../chunk/port.ts';
 import { allEnded, asBuffer } from '../blocks.ts';
 import { giveBuffer, takeBuffer } from '../buffers.ts';
@@ -30,7 +31,9 @@ export interface PackPart {
   readonly into: Uint8Array;
 }
 
-export interface PackChunks extends Pick<SingleChunks, 'read' | 'readPart'> {
+export interface PackChunks extends Pick<SingleChunks, 'readPart'> {
+  /** As `SingleChunks.read`. A source outside the cluster needs the length. */
+  read(id: ChunkId, signal: AbortSignal, length: number): Promise<Uint8Array>;
   /** Asked before `readPart`. Without it nothing is known to be remote, and no blocks are cached. */
   readonly readOwn?: ReadOwnChunk;
 }
@@ -90,7 +93,7 @@ export const openPackReader = (chunks: PackChunks, cipher: Cipher, signal: Abort
   };
   const readWhole = async (batch: Batch): Promise<void> => {
     const { pack, first, end } = batch;
-    const whole = await wholes.get(pack.id, () => chunks.read(pack.id, signal));
+    const whole = await wholes.get(pack.id, () => chunks.read(pack.id, signal, packBytes(pack.slots)));
     if (whole.length < end * slotBytes || !unpack(batch, asBuffer(whole).subarray(first * slotBytes)))
       throw new ShoalError('DAMAGED', `Cannot read slot ${first} of pack ${pack.id}: its checksum is wrong`);
   };

@@ -5,7 +5,7 @@ import type { ChunkId } from '../../../proto/ids.ts';
 import { blocksOf } from '../blocks.ts';
 import { giveBuffer, takeBuffer } from '../buffers.ts';
 import { type Cipher, checksum, checksumSeed, type Salted } from '../cipher.ts';
-import { packSlotsMax, packsInFlightMax } from '../limits.ts';
+import { packSlotsMax, packsInFlightMax, smallPackSlots } from '../limits.ts';
 import { blockBytes } from '../port.ts';
 import type { BlobRef, DiskRecord, PackRef } from '../record.ts';
 import { drawPackId } from './draw-id.ts';
@@ -26,6 +26,8 @@ export interface PackWriter {
   addBlock(block: Uint8Array): { readonly pack: PackRef; readonly slot: number };
   /** `encode` is called again if the blob needs a new pack, because it may name the old one. */
   addBlob(encode: () => Uint8Array): BlobRef;
+  /** What follows starts a new pack, unless the open one holds next to nothing. */
+  separate(): void;
   /** Undefined if there is no need to wait. */
   drain(): Promise<void> | undefined;
 }
@@ -90,11 +92,15 @@ export const writePacks = async <T>(
     for (let index = 1; index < count; index++) addBlock(blocksOf(padded, index));
     return { ...first, count };
   };
+  const separate = (): void => {
+    // With less, the pack is small or soon under a quarter live, and either way it is cleaned.
+    if ((open?.ref.slots ?? 0) > smallPackSlots / 4) close();
+  };
   const drain = (): Promise<void> | undefined =>
     storing.length >= packsInFlightMax ? storing.shift() : undefined;
 
   try {
-    const result = await fill({ addBlock, addBlob, drain });
+    const result = await fill({ addBlock, addBlob, separate, drain });
     close();
     await Promise.all(storing);
     return result;

@@ -9,6 +9,7 @@ import { referencesInFlightMax } from '../limits.ts';
 import type { MapEditor } from '../map/map-editor.ts';
 import type { Item } from '../pack/inventory.ts';
 import type { Parts } from '../parts.ts';
+import { isCounted } from '../point/entries.ts';
 import { type DiskRecord, type Loan, nextVersion, requireVersion } from '../record.ts';
 import type { DiskWriter } from '../writer.ts';
 import {
@@ -110,6 +111,17 @@ const cleanIdle = async (parts: Parts, seen: DiskRecord, rounds: readonly Cleani
   }
 };
 
+const notePointBytes = async ({ records }: Parts, seen: DiskRecord, bytes: number): Promise<void> => {
+  const { pointSpace: known = { bytes: 0, changes: 0 }, deletedAtChange = 0, changes } = seen;
+  const isStale = known.changes < deletedAtChange && seen.snapshots.some(isCounted);
+  if (known.bytes === bytes && !isStale) return;
+  await records.change(seen.id, (record) =>
+    record?.uid === seen.uid && (record.pointSpace?.changes ?? 0) <= changes
+      ? { ...record, pointSpace: { bytes, changes } }
+      : record,
+  );
+};
+
 const finish = ({ records }: Parts, seen: DiskRecord): Promise<unknown> =>
   records.change(seen.id, (record) => {
     if (record?.uid !== seen.uid) return record;
@@ -151,6 +163,7 @@ export const reclaim = async (parts: Parts, id: string, written: Written | undef
       (item) => parts.store.inventory.release(record, item),
       parts.stopping,
     );
+    await notePointBytes(parts, record, survey.pointBytes);
     return { record, rounds: planCleaning(survey), gatherings: planGathering(survey) };
   };
 

@@ -1,5 +1,4 @@
-/** Finds the chunks that a disk, its snapshots and its pins still need. It throws if any node cannot be read. */
-import { chunksOfImage } from '../image/base-images.ts';
+/** Finds the chunks that a disk, its snapshots, points and pins still need. It throws if any node cannot be read. */
 import {
   cleanSlotsMax,
   groupLeaves,
@@ -9,17 +8,21 @@ import {
   smallPackSlots,
   smallPacksMax,
 } from '../limits.ts';
-import { blobKey, patchEntries, patchNumber } from '../map/block-map.ts';
+import { patchEntries, patchNumber } from '../map/block-map.ts';
 import { layOver } from '../map/extents.ts';
+import { openMarker } from '../map/marker.ts';
 import { type Entry, entriesOf } from '../map/node.ts';
 import type { UsedChunk } from '../pack/inventory.ts';
 import { packBytes } from '../pack/pack-reader.ts';
+import { isCounted, isPoint } from '../point/entries.ts';
 import type { BlobRef, DiskRecord, PackRef, Root } from '../record.ts';
 import type { Store } from '../store.ts';
 
 interface PackUse {
   readonly id: string;
   readonly slots: number;
+  /** A restore point uses it too, so rewriting it frees nothing until that point is deleted. */
+  readonly isInPoint: boolean;
   live: number;
   /** Rewriting these leaves frees the pack. */
   readonly leaves: number[];
@@ -34,10 +37,12 @@ export interface Scattered {
 
 export interface Survey {
   readonly chunks: ReadonlyMap<string, UsedChunk>;
-  /** Packs that only the disk itself uses. Rewriting any other would take more space, not less. */
+  /** Packs of the disk itself that no snapshot or pin uses. Rewriting those would take more space, not less. */
   readonly ownPacks: readonly PackUse[];
   /** The first ones, ascending. */
   readonly scattered: readonly Scattered[];
+  /** Of the packs that counted points use, and neither the disk nor a snapshot or pin. */
+  readonly pointBytes: number;
 }
 
 /** Bounds the memory of a survey. The next one finds more. */
@@ -55,75 +60,83 @@ const blocksByPack = (entries: readonly Entry[]): Map<string, { readonly pack: P
 
 /** `inherited` names the packs that a clone shares with other disks. They never count as scattered. */
 export const surveyDisk = async (
-  { maps, images, openTurns }: Store,
+  store: Store,
   record: DiskRecord,
   signal: AbortSignal,
   inherited: ReadonlySet<string> = new Set(),
 ): Promise<Survey> => {
-  const takeTurns = openTurns();
+  const { maps } = store;
+  const takeTurns = store.openTurns();
   const chunks = new Map<string, UsedChunk>();
   const ownPacks = new Map<string, PackUse>();
   const scattered: Scattered[] = [];
-  const visited = new Set<string>();
+  const mark = openMarker(store, signal);
 
-  /** Without a leaf, the pack stays where it is. */
-  const use = ({ id, slots }: PackRef, count: number, leaf?: number): void => {
-    if (!chunks.has(id)) {
+  /** Resolves with the packs that no earlier root had. */
+  const keep = async (roots: readonly { readonly root: Root }[]): Promise<Set<string>> => {
+    const added = new Set<string>();
+    for (const { root } of roots)
+      for await (const chunk of mark(root)) {
+        chunks.set(chunk.id, chunk);
+        if (!chunk.isImage) added.add(chunk.id);
+      }
+    return added;
+  };
+  const { snapshots, pins, root } = record;
+  const image = { root: { map: null, base: root.base } };
+  const fixed = await keep([image, ...snapshots.filter((each) => !isPoint(each)), ...pins]);
+  const onlyInPoints = await keep(snapshots.filter(isCounted));
+  await keep(snapshots);
+
+  const use = ({ id, slots }: PackRef, count: number, leaf: number): void => {
+    if (fixed.has(id)) return;
+    let own = ownPacks.get(id);
+    if (!own) {
+      own = { id, slots, isInPoint: chunks.has(id), live: 0, leaves: [] };
+      ownPacks.set(id, own);
       chunks.set(id, { id, length: packBytes(slots) });
-      if (leaf !== undefined) ownPacks.set(id, { id, slots, live: 0, leaves: [] });
+      onlyInPoints.delete(id);
     }
-    const own = ownPacks.get(id);
-    if (!own || leaf === undefined) return;
     own.live += count;
     if (own.leaves.at(-1) !== leaf) own.leaves.push(leaf);
   };
-  const useEntries = (entries: readonly Entry[], leaf: number | undefined): void => {
+  const useEntries = (entries: readonly Entry[], leaf: number): void => {
     const uses = [...blocksByPack(entries).values()];
     for (const { pack, count } of uses) use(pack, count, leaf);
-    if (leaf === undefined || scattered.length >= scatteredLeavesMax) return;
+    if (scattered.length >= scatteredLeavesMax) return;
     const small = uses.filter(
-      ({ pack: { id }, count }) => count < scatteredBlocksMax && ownPacks.has(id) && !inherited.has(id),
+      ({ pack: { id }, count }) =>
+        count < scatteredBlocksMax && ownPacks.get(id)?.isInPoint === false && !inherited.has(id),
     );
     if (small.length < scatteredPacksMin) return;
     const blocks = small.reduce((sum, { count }) => sum + count, 0);
     scattered.push({ leaf, blocks, packIds: new Set(small.map(({ pack }) => pack.id)) });
   };
-  const isNew = (key: string): boolean => !visited.has(key) && Boolean(visited.add(key));
-  /** Entries that a patch hides keep nothing alive, so a leaf is visited again under each patch. */
-  const walkGroup = async (children: Map<number, BlobRef>, first: number, isOwn: boolean): Promise<void> => {
+  /** Entries that a patch hides keep nothing alive. */
+  const walkGroup = async (children: Map<number, BlobRef>, first: number): Promise<void> => {
     const patchRef = children.get(patchNumber(first));
     const patch = patchRef && (await maps.node(patchRef));
-    if (patchRef) use(patchRef.pack, patchRef.count, isOwn ? first : undefined);
+    if (patchRef) use(patchRef.pack, patchRef.count, first);
     for (let leaf = first; leaf < first + groupLeaves; leaf++) {
       const ref = children.get(leaf % nodeChildren);
       const newer = patchEntries(patch, leaf);
-      const patchKey = patchRef && newer.length > 0 ? `${blobKey(patchRef)}/${leaf}` : '';
-      if (!(ref || patchKey) || !isNew(`${ref ? blobKey(ref) : ''}+${patchKey}`)) continue;
-      if (ref) use(ref.pack, ref.count, isOwn ? leaf : undefined);
-      useEntries(layOver(ref ? entriesOf(await maps.node(ref)) : [], newer), isOwn ? leaf : undefined);
+      if (!ref && newer.length === 0) continue;
+      if (ref) use(ref.pack, ref.count, leaf);
+      useEntries(layOver(ref ? entriesOf(await maps.node(ref)) : [], newer), leaf);
       await takeTurns();
       signal.throwIfAborted();
     }
   };
-  const walk = async ({ map, base }: Root, isOwn: boolean): Promise<void> => {
-    if (base && isNew(blobKey(base.manifest))) {
-      use(base.manifest.pack, base.manifest.count);
-      for (const chunk of chunksOfImage(await images.content(base))) chunks.set(chunk.id, chunk);
-    }
-    if (!map || !isNew(blobKey(map))) return;
-    use(map.pack, map.count, isOwn ? 0 : undefined);
-    for (const [number, directory] of await maps.children(map)) {
-      if (!isNew(blobKey(directory))) continue;
-      const first = number * nodeChildren;
-      use(directory.pack, directory.count, isOwn ? first : undefined);
-      const children = await maps.children(directory);
-      for (let leaf = first; leaf < first + nodeChildren; leaf += groupLeaves)
-        await walkGroup(children, leaf, isOwn);
-    }
-  };
-  for (const { root } of [...record.snapshots, ...record.pins]) await walk(root, false);
-  await walk(record.root, true);
-  return { chunks, ownPacks: [...ownPacks.values()], scattered };
+  if (root.map) use(root.map.pack, root.map.count, 0);
+  for (const [number, directory] of await maps.children(root.map)) {
+    const first = number * nodeChildren;
+    use(directory.pack, directory.count, first);
+    const children = await maps.children(directory);
+    for (let leaf = first; leaf < first + nodeChildren; leaf += groupLeaves) await walkGroup(children, leaf);
+  }
+  let pointBytes = 0;
+  for (const id of onlyInPoints) pointBytes += chunks.get(id)?.length ?? 0;
+  return { chunks, ownPacks: [...ownPacks.values()], scattered, pointBytes };
 };
 
 /** Rounds that gather the scattered blocks of each leaf in new packs. */
@@ -146,16 +159,23 @@ export interface Cleaning {
   readonly leaves: Set<number>;
 }
 
-/** Rounds that rewrite the packs that are under half live, emptiest first, and merge small ones when there are many. */
+/**
+ * A disk with a policy always has a point that uses its packs, so they must be cleaned too or one live block would keep
+ * each for ever. Under a quarter live, the copy adds at most a third to what the points keep and a backup sends.
+ */
+const isSparse = ({ live, slots, isInPoint }: PackUse): boolean => (isInPoint ? 4 : 2) * live < slots;
+
+/** Rounds that rewrite sparse packs, and merge small ones when there are many. What frees the most space now goes first. */
 export const planCleaning = ({ ownPacks }: Survey): Cleaning[] => {
   const isSmall = ({ slots }: PackUse): boolean => slots < smallPackSlots;
   const mergesSmall = ownPacks.filter(isSmall).length > smallPacksMax;
-  const chosen = ownPacks.filter((pack) => 2 * pack.live < pack.slots || (mergesSmall && isSmall(pack)));
+  const chosen = ownPacks.filter((pack) => isSparse(pack) || (mergesSmall && isSmall(pack)));
   if (!mergesSmall && chosen.reduce((sum, { slots, live }) => sum + slots - live, 0) < smallPackSlots)
     return [];
   const rounds: Cleaning[] = [];
   let slots = Number.POSITIVE_INFINITY;
-  for (const { id, live, leaves } of chosen.sort((a, b) => a.live / a.slots - b.live / b.slots)) {
+  const rank = (pack: PackUse): number => Number(pack.isInPoint) + pack.live / pack.slots;
+  for (const { id, live, leaves } of chosen.sort((a, b) => rank(a) - rank(b))) {
     if (slots + live > cleanSlotsMax) {
       rounds.push({ packIds: new Set(), leaves: new Set() });
       slots = 0;

@@ -1,0 +1,190 @@
+/** Restore points: one instant across disks, whatever stops between two steps, and the space that they keep. */
+
+import { holdMs } from '../../agent/disk/limits.ts';
+import { blockBytes } from '../../agent/disk/port.ts';
+import { ShoalError } from '../../proto/error.ts';
+import { disk, scripted } from './script.ts';
+
+const refsOf = (snapshotId, diskIds = ['d', 'e']) => diskIds.map((diskId) => ({ diskId, snapshotId }));
+
+/** The first byte of the first blocks of each. */
+const contentsOf = async (host, refs, count = 1) => {
+  const contents = [];
+  for (const ref of refs) {
+    const bytes = Buffer.alloc(disk.sizeBytes);
+    for await (const extent of host.disks.read(ref)) bytes.set(extent.bytes, extent.offset);
+    contents.push(...Array.from({ length: count }, (_, index) => bytes[index * blockBytes]));
+  }
+  return contents;
+};
+
+/** Adds disk `e`, written by `host`. Both disks begin with a 1. */
+const withSecond = async ({ guest }, host) => {
+  await host.disks.create({ ...disk, id: 'e' });
+  const second = await host.attach(1, { diskId: 'e' });
+  await guest.write(0, 1);
+  await second.write(0, 1);
+  return second;
+};
+
+scripted(
+  'a point holds the writes before its cut and none after, also within one segment',
+  async (t, scene) => {
+    const { a, b, c, guest, hold, waits } = scene;
+    const second = await withSecond(scene, b);
+    const cut = hold({ kind: 'cut', name: 'e' });
+    const compaction = hold({ kind: 'checkpoint', name: 'd' });
+    let cuts = 0;
+    const taking = c.disks.points(refsOf('p'), { onCut: () => cuts++ });
+    await cut.reached;
+    const writing = guest.write(0, 2).then(() => second.write(0, 2));
+    t.true(await waits(writing, holdMs / 2), 'the second disk is still held');
+    cut.release();
+    t.false(await waits(writing, 50));
+    await compaction.reached;
+    t.is(cuts, 1);
+    await guest.write(1, 3);
+    compaction.release();
+    await taking;
+    t.deepEqual(await contentsOf(a, refsOf('p'), 2), [1, 0, 1, 0]);
+    t.deepEqual(await guest.read(2), [2, 3]);
+
+    await a.disks.points(refsOf('p'), { onCut: () => cuts++ });
+    t.deepEqual([cuts, await contentsOf(a, refsOf('p'))], [2, [1, 1]], 'a repeat keeps it');
+    t.deepEqual([await a.disks.pointIds('d'), (await a.disks.get('d')).snapshotIds], [['p'], []]);
+  },
+);
+
+scripted('a hold ends by itself, and the cut that comes too late is taken again', async (t, scene) => {
+  const { a, b, c, guest, hold, waits } = scene;
+  const second = await withSecond(scene, b);
+  const cut = hold({ kind: 'cut', name: 'e' });
+  const taking = c.disks.points(refsOf('p'));
+  await cut.reached;
+  t.false(
+    await waits(
+      guest.write(0, 2).then(() => second.write(0, 2)),
+      1.5 * holdMs,
+    ),
+  );
+  cut.release();
+  await taking;
+  t.deepEqual(await contentsOf(a, refsOf('p')), [2, 2]);
+});
+
+scripted('after a crash between two disks, a repeat takes both points anew', async (t, scene) => {
+  const { a, b, c, guest, hold, until } = scene;
+  const second = await withSecond(scene, b);
+  const cut = hold({ kind: 'cut', name: 'e' });
+  c.disks.points(refsOf('p')).catch(() => {});
+  await cut.reached;
+  await until('the first point exists', () => a.disks.describe(refsOf('p')[0]).catch(() => false));
+  c.killAgent();
+  await guest.write(0, 2);
+  await second.write(0, 2);
+  await t.throwsAsync(a.disks.describe(refsOf('p')[1]), { code: 'NOT_FOUND' });
+  await a.disks.points(refsOf('p'));
+  t.deepEqual(await contentsOf(a, refsOf('p')), [2, 2]);
+});
+
+scripted('a takeover after the cut fails the point on every disk', async (t, scene) => {
+  const { a, b, c, hold } = scene;
+  await withSecond(scene, a);
+  const compaction = hold({ kind: 'checkpoint', name: 'e' });
+  const taking = c.disks.points(refsOf('p'), { onCut() {} });
+  await compaction.reached;
+  await b.attach(2, { diskId: 'e' });
+  compaction.release();
+  await t.throwsAsync(taking, { code: 'BUSY' });
+  t.deepEqual([await a.disks.pointIds('d'), await a.disks.pointIds('e')], [[], []]);
+});
+
+scripted('a disk that gets a writer during the point is taken again with the others', async (t, scene) => {
+  const { a, b, c, guest, hold } = scene;
+  await a.disks.create({ ...disk, id: 'e' });
+  const cut = hold({ kind: 'cut', name: 'd' });
+  const taking = c.disks.points(refsOf('p'));
+  await cut.reached;
+  await (await b.attach(1, { diskId: 'e' })).write(0, 5);
+  await guest.write(0, 5);
+  cut.release();
+  await taking;
+  t.deepEqual(await contentsOf(a, refsOf('p')), [5, 5]);
+});
+
+scripted('a writer that does not answer holds up no other disk, and leaves no point', async (t, scene) => {
+  const { a, b, c, guest, waits, sleep } = scene;
+  await withSecond(scene, b);
+  scene.intercept({ kind: 'hold', name: 'e' }, async () => {
+    await sleep(2_000);
+    throw new ShoalError('TIMEOUT', 'no answer');
+  });
+  const taking = t.throwsAsync(c.disks.points(refsOf('p')), { code: 'TIMEOUT' });
+  for (let value = 0; value < 10; value++)
+    t.false(
+      await waits(
+        sleep(200).then(() => guest.write(0, value)),
+        300,
+      ),
+    );
+  await taking;
+  t.deepEqual(await a.disks.pointIds('d'), []);
+});
+
+scripted(
+  'a point that is deleted while it is pending does not come back',
+  async (t, { a, c, guest, hold }) => {
+    const refs = refsOf('p', ['d']);
+    await guest.write(0, 1);
+    const compaction = hold({ kind: 'checkpoint' });
+    const taking = c.disks.points(refs, { onCut() {} });
+    await compaction.reached;
+    await a.disks.deleteSnapshot(refs[0]);
+    compaction.release();
+    await t.throwsAsync(taking, { code: 'BUSY' });
+    t.deepEqual(await a.disks.pointIds('d'), []);
+  },
+);
+
+scripted('two callers of one point both get it', async (t, scene) => {
+  const { a, b, c } = scene;
+  await withSecond(scene, a);
+  await Promise.all([b, c].map(({ disks }) => disks.points(refsOf('p'))));
+  t.deepEqual(await contentsOf(a, refsOf('p')), [1, 1]);
+  await t.throwsAsync(a.disks.points(refsOf('q', ['d', 'd'])), { code: 'BAD_REQUEST' });
+  await t.throwsAsync(a.disks.points(refsOf('q', ['d', 'none'])), { code: 'NOT_FOUND' });
+  await a.disks.snapshot({ diskId: 'e', snapshotId: 'q' });
+  await t.throwsAsync(a.disks.points(refsOf('q')), { code: 'CONFLICT' });
+  t.deepEqual([await a.disks.pointIds('d'), (await a.disks.get('e')).snapshotIds], [['p'], ['q']]);
+});
+
+scripted('points report their space, outlive their disk, and give it back', async (t, scene) => {
+  const { a, guest, until, chunks } = scene;
+  const untilBlocks = (count) =>
+    until(`points keep ${count} blocks`, async () => {
+      const { bytes, isCurrent } = await a.disks.pointBytes('d');
+      return isCurrent && bytes >= count * blockBytes && bytes <= (count + 8) * 1.01 * blockBytes;
+    });
+  for (const [index, id] of ['first', 'second', 'backup', 'last'].entries()) {
+    await guest.write(0, index + 1, 40);
+    await a.disks.points(refsOf(id, ['d']), { isUncounted: id === 'backup' });
+  }
+  await untilBlocks(80);
+  await a.disks.deleteSnapshot({ diskId: 'd', snapshotId: 'second' });
+  t.false((await a.disks.pointBytes('d')).isCurrent);
+  await untilBlocks(40);
+
+  await a.disks.grow('d', 2 * disk.sizeBytes);
+  await guest.write(disk.sizeBytes / blockBytes, 9);
+  await a.disks.release('d');
+  await a.disks.revert({ diskId: 'd', snapshotId: 'first' });
+  const again = await a.attach(1);
+  t.deepEqual([await again.read(1), await again.read(1, disk.sizeBytes / blockBytes)], [[1], [0]]);
+
+  await a.disks.delete('d');
+  await untilBlocks(80);
+  t.deepEqual(await contentsOf(a, refsOf('backup', ['d'])), [3]);
+  for (const snapshotId of await a.disks.pointIds('d'))
+    await a.disks.deleteSnapshot({ diskId: 'd', snapshotId });
+  await until('nothing is left', async () => chunks().length === 0 && !(await scene.record()));
+});
