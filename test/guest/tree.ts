@@ -98,12 +98,13 @@ export const buildRoot = async (kernel: Kernel, busybox: string, tree: string): 
   for (const path of hostPrograms) await place(path, join(tree, 'bin', basename(path)));
   await cp('/usr/bin/setpriv', join(tree, 'usr/sbin/as-root'));
   await copyLibraries([...hostPrograms, '/usr/bin/setpriv', program], tree);
-  for (const name of ['sudo', 'nc', 'ping']) await place(name, join(tree, 'bin', name));
+  for (const name of ['sudo', 'nc', 'ping', 'chpasswd']) await place(name, join(tree, 'bin', name));
   await place('ping', join(tree, 'bin/ping6'));
   await place('dhclient', join(tree, 'sbin/dhclient'));
   await symlink('../run', join(tree, 'var/run'));
   await copyModules(kernel, lateModules, (name) => join(tree, 'lib/modules', kernel.version, `${name}.ko`));
-  for (const name of ['rc', 'cloud', 'udhcpc', 'inittab']) await place(name, join(tree, 'etc', name));
+  for (const name of ['rc', 'cloud', 'udhcpc', 'inittab', 'guest-agent'])
+    await place(name, join(tree, 'etc', name));
   await place('power-button', join(tree, 'etc/acpi/PWRF/00000080'));
   const texts = {
     passwd: 'root:x:0:0:root:/root:/bin/sh\ncloud:x:1000:1000:cloud:/home/cloud:/bin/sh\n',
@@ -117,6 +118,13 @@ export const buildRoot = async (kernel: Kernel, busybox: string, tree: string): 
   };
   for (const [name, text] of Object.entries(texts)) await writeFile(join(tree, 'etc', name), text);
   await chmod(join(tree, 'etc/shadow'), 0o600);
+};
+
+/** `agent`: the unpacked qemu-guest-agent. Its libraries are those that the build host has for qemu-img. */
+export const addGuestAgent = async (agent: string, tree: string): Promise<void> => {
+  const program = join(agent, 'usr/sbin/qemu-ga');
+  await place(program, join(tree, 'bin/qemu-ga'));
+  await copyLibraries([program], tree);
 };
 
 /** Turns the root tree into a file system image, about two thirds full, and gives its path. */
