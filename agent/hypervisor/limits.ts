@@ -31,3 +31,22 @@ export const nbdReconnectSeconds = 24 * 60 * 60;
 export const migrationDowntimeMs = 50;
 /** The guest is paused while the agent waits for the end of a migration. */
 export const migrationPollMs = 2;
+/** For a guest agent to answer a command that does little. libvirt waits 5 s for the first, which a busy guest can miss. */
+export const agentTimeoutMs = 10 * secondMs;
+/** One answer of a guest agent. Those to the commands that are used have under 200 bytes. */
+export const agentLineBytesMax = 1024;
+/** What one exchange with a guest agent may read, old answers included. Its pipe holds 64 KiB. */
+export const agentBytesMax = 256 * 1024;
+export const agentLinesMax = 2048;
+/** A freeze first writes the guest's dirty pages, and runs its hooks. */
+export const freezeTimeoutMs = 25 * secondMs;
+/** A guest's file systems are thawed after this time, whether or not the work is done. */
+export const frozenMsMax = 30 * secondMs;
+/** From sending the freeze until the watchdog thaws: the two above, and a margin. */
+export const thawWatchdogMs = 60 * secondMs;
+/** A guest with both local and replicated disks is paused while the latter are cut, normally for milliseconds. */
+export const pausedMsMax = 10 * secondMs;
+/** A copy of local disks waits this long for another change of the machine. The guest may be frozen meanwhile. */
+export const copyWaitMs = 3 * secondMs;
+/** What a copy of local disks leaves free, for the writes of the host's guests. */
+export const copyReserveBytes = 256 * MiB;

@@ -102,6 +102,8 @@ export interface MachineDefinition {
   readonly keptDisks?: readonly Disk[];
   readonly nics: readonly Nic[];
   readonly hasConfigDrive: boolean;
+  /** It has a channel for QEMU's guest agent. Hosts before format level 7 cannot take over its memory. */
+  readonly hasAgentChannel?: boolean | undefined;
   /** The server's last rebuild before this config drive was made. */
   readonly rebuiltAtMs?: number | undefined;
   /** What a Linux guest calls each disk and the config drive now, by id. Absent if the driver does not know. */

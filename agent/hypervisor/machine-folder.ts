@@ -21,6 +21,11 @@ export const machineFiles = {
   memory: 'memory.state',
   /** While a snapshot is taken. */
   diskCopy: 'copy.qcow2',
+  /** Named pipes. QEMU adds the endings to the name of its character device. */
+  toAgent: 'agent.in',
+  fromAgent: 'agent.out',
+  /** The guest's file systems may be frozen. */
+  frozenMark: 'frozen',
   console: 'console.log',
   oldConsole: 'console.old.log',
   /** The process's own output since its last start. */

@@ -9,6 +9,7 @@
  *       └── destroy, from any state          └── setPower ──> paused
  */
 import type { Duplex } from 'node:stream';
+import type { Change } from '../disk/port.ts';
 import type { Fabric } from '../network/fabric/port.ts';
 import type { UserFirewall } from '../network/user-firewall.ts';
 import type { Runtime } from '../runtime/ports.ts';
@@ -177,9 +178,61 @@ interface MachineBootFiles {
 interface MachineSnapshots {
   /**
    * A local disk at one moment, as a qcow2 file that needs no other, or as a tar archive for a container. The guest may
-   * run meanwhile.
+   * run meanwhile. A driver with `freezeGuest` lets `atInstant` call `cut`, which fixes the moment of a running guest.
    */
-  exportDisk(id: string, diskId: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
+  exportDisk(
+    id: string,
+    diskId: string,
+    signal: AbortSignal,
+    atInstant?: AtInstant,
+  ): AsyncIterable<Uint8Array>;
+}
+
+export type AtInstant = (cut: () => Promise<void>) => Promise<unknown>;
+
+export interface CopyRequest {
+  readonly diskIds: readonly string[];
+  /** By disk id: the `mark` of the copy that the caller has. */
+  readonly since: Readonly<Record<string, string | undefined>>;
+  /** Called once the instant is fixed. */
+  onCut(): Promise<void>;
+  /** The guest is paused from the instant until `onCut` resolves. If that takes too long, the copy throws TIMEOUT. */
+  readonly pauses: boolean;
+}
+
+export interface DiskCopy {
+  readonly diskId: string;
+  readonly sizeBytes: number;
+  /** Names this state of the disk. */
+  readonly mark: string;
+  /** The changes leave out some of what is as in the caller's copy. Otherwise they cover the whole disk. */
+  readonly isIncremental: boolean;
+  /** They count only if the iteration ends without an error. */
+  changes(): AsyncIterable<Change>;
+}
+
+export interface DiskCopies extends AsyncDisposable {
+  readonly copies: readonly DiskCopy[];
+}
+
+interface MachineCopies {
+  /** Local disks at one instant. Throws BUSY if the machine is being changed, or is stopped or paused meanwhile. */
+  copyDisks(id: string, request: CopyRequest, signal: AbortSignal): Promise<DiskCopies>;
+}
+
+/**
+ * A refusal's message says why, as in "it is not running". Its code is NOT_IMPLEMENTED if the guest runs no agent, TIMEOUT
+ * if that does not answer, and otherwise CONFLICT.
+ */
+interface MachineGuestAgent {
+  /**
+   * Freezes the guest's file systems, or joins the freeze of another holder. The driver thaws them by itself after
+   * `frozenMsMax`, before the machine is paused, shut down or moved, and if the agent dies. If it throws, they are thawed.
+   */
+  freezeGuest(id: string, holder: string): Promise<void>;
+  /** Resolves with whether they have been frozen ever since that holder's `freezeGuest`. The last holder thaws them. */
+  thawGuest(id: string, holder: string): Promise<boolean>;
+  setGuestPassword(id: string, user: string, password: string): Promise<void>;
 }
 
 interface MachineSuspension {
@@ -249,6 +302,8 @@ export interface OptionalParts
     MachineLimits,
     MachineBootFiles,
     MachineSnapshots,
+    MachineCopies,
+    MachineGuestAgent,
     MachineSuspension,
     MachineDiagnostics,
     MachineMigration,

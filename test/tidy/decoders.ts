@@ -33,6 +33,7 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/compute/disk/image-devices.ts': 'one schema over the JSON of an image property',
   'agent/compute/host/claims.ts': 'own store only',
   'agent/hypervisor/console-log.ts': 'gives bytes as they are',
+  'agent/hypervisor/qemu/agent-answers.ts': 'seeded property test in test/hypervisors/guest-agent.test.ts',
   'agent/hypervisor/qemu/boot.ts': 'gives bytes as they are',
   'agent/hypervisor/local/files.ts': 'own store only',
   'agent/hypervisor/qemu/definition.ts': 'own store only',

@@ -2,6 +2,7 @@
 
 import { firstSharedFd } from '../confine/launcher.ts';
 import { machineFiles } from '../machine-folder.ts';
+import { agentChardev } from './agent-channel.ts';
 import { bootArguments } from './boot.ts';
 import {
   baseFilesOf,
@@ -20,6 +21,16 @@ import { hasDiskBridge, pciSlots } from './slots.ts';
  * memory. The fault is in a fast path that is taken only if the memory is a multiple of 256 KiB.
  */
 const emulationExtraKiB = 8;
+
+/** A second function in the slot of the random number generator, so that no device moves and no slot is lost. */
+const agentArguments = [
+  ...[
+    '-device',
+    `virtio-serial-pci,id=ports,max_ports=2,bus=${pciBus},addr=${pciSlots.random.toString(16)}.1`,
+  ],
+  ...['-chardev', `pipe,id=${agentChardev},path=${agentChardev}`],
+  ...['-device', `virtserialport,bus=ports.0,nr=1,chardev=${agentChardev},name=org.qemu.guest_agent.0`],
+];
 
 export const qemuArguments = (
   { accel }: Pick<QemuPrograms, 'accel'>,
@@ -56,7 +67,9 @@ export const qemuArguments = (
   ...bootArguments(machine.hardware),
   ...devices.flatMap(({ option }) => option),
   ...(machine.hasConfigDrive ? configDriveComponents(machine).flatMap(({ option }) => option) : []),
-  ...pciDevice('virtio-rng-pci', pciSlots.random).option,
+  ...pciDevice('virtio-rng-pci', pciSlots.random, machine.hasAgentChannel ? { multifunction: 'on' } : {})
+    .option,
+  ...(machine.hasAgentChannel ? agentArguments : []),
   '-chardev',
   // In append mode, so that the log can be trimmed while QEMU has it open.
   `socket,id=serial,path=${machineFiles.serial},server=on,wait=off,logfile=${machineFiles.console},logappend=on`,

@@ -1,4 +1,5 @@
 /** Creates, changes and removes a machine's folder. */
+import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -92,13 +93,19 @@ const essenceOf = (machine: QemuDefinition): string => {
   ]);
 };
 
+const layoutOf = ({ slots, diskNames, hasAgentChannel = false }: QemuDefinition) => [
+  slots,
+  diskNames,
+  hasAgentChannel,
+];
+
 /** For a machine that is otherwise as it should be. It can start on a full disk, with its disks where they are. */
 const rearrange = async (
   folder: string,
   known: QemuDefinition,
   wanted: QemuDefinition,
 ): Promise<QemuDefinition> => {
-  if (isDeepStrictEqual([known.slots, known.diskNames], [wanted.slots, wanted.diskNames])) return known;
+  if (isDeepStrictEqual(layoutOf(known), layoutOf(wanted))) return known;
   try {
     await saveDefinition(folder, wanted);
     return wanted;
@@ -117,7 +124,12 @@ export const define = async (
   const known = await loadDefinition(folder);
   if (known && (await findMachineProcess(folder, id))) return known;
   checkDevices(machine.capabilities, spec);
-  const definition = redefined(known, spec);
+  // Saved memory fits only the devices that it was saved with.
+  const isSuspended = known && existsSync(join(folder, machineFiles.memory));
+  const definition = redefined(
+    known,
+    isSuspended ? { ...spec, hasAgentChannel: known.hasAgentChannel } : spec,
+  );
   if (spec.configDrive === 'keep' && known && essenceOf(definition) === essenceOf(known))
     return rearrange(folder, known, definition);
   if (!known) await createFolder(machine);

@@ -8,20 +8,24 @@ import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
 import { MiB } from '../../../proto/units.ts';
+import { deadline } from '../../base/deadline.ts';
 import { keyedSerial } from '../../base/serial.ts';
 import { startReconciler } from '../../runtime/reconciler.ts';
 import { openLauncher } from '../confine/launcher.ts';
 import { readConsoleLog, trimLogs } from '../console-log.ts';
 import { openGuard } from '../guard.ts';
-import { maintenancePeriodMs, qmpPendingMax } from '../limits.ts';
+import { copyWaitMs, maintenancePeriodMs, qmpPendingMax } from '../limits.ts';
 import { diskSocketFile, isMachineId, machineFolder } from '../machine-folder.ts';
 import { findMachineProcess, isSuspended } from '../machine-process.ts';
 import type { Capabilities, ConsoleKind, Driver, DriverParts, Hypervisor, QemuSettings } from '../port.ts';
+import { clearCopies, copyFilesIn } from './block-jobs.ts';
 import { readFirmware, setBootFile, writeFirmware } from './boot.ts';
 import { isLegacyProcess, openConnections } from './connections.ts';
 import { define, destroy, recordInferredNames, recordReset } from './define.ts';
 import { loadDefinition } from './definition.ts';
 import { diagnose } from './diagnostics.ts';
+import { copyDisks } from './disk-copies.ts';
+import { openGuestAgent } from './guest-agent.ts';
 import { attach, detach, growDisk, hasLiveGuest } from './hot-plug.ts';
 import { fillDisk, readDiskFile, writeDiskFile } from './local-disks.ts';
 import { grant, type Machine, requireDefinition } from './machine.ts';
@@ -71,11 +75,13 @@ const sshPort = async ({ id, folder, qemu }: Machine): Promise<number | undefine
 };
 
 /** Uses local state only, so it goes on while the host is cut off from the cluster. */
-const maintain = async ({ id, folder, qemu }: Machine, inferNames: () => void): Promise<void> => {
+const maintain = async ({ id, folder, qemu, guest }: Machine, inferNames: () => void): Promise<void> => {
   await trimLogs(folder);
   const definition = await loadDefinition(folder);
   const found = await findMachineProcess(folder, id);
   if (!definition || !found || (await isSuspended(found))) return;
+  // A silent guest must not hold up the other machines. The next pass tries again.
+  guest.recover().catch(() => undefined);
   await qemu.relayFrames(definition);
   if (!definition.diskNames && !isLegacyProcess(folder)) inferNames();
 };
@@ -89,6 +95,8 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
   const listeners = new Set<(id: string) => void>();
   const machines = new Map<string, Machine>();
   const queuedRenames = new Set<string>();
+  /** The copies of local disks that hold their machine's lock or wait for it. */
+  const copying = new Map<string, AbortController>();
   const locks = keyedSerial('machine', qmpPendingMax);
 
   const folderOf = (id: string): string => machineFolder(directory, id);
@@ -120,16 +128,31 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
       () => tell(id),
       () => renameSoon(id, recordReset),
     );
-    const machine = { ...parts, id, folder, qemu, programs, launcher, capabilities };
+    const guest = openGuestAgent(runtime, { id, folder, qemu });
+    const machine = { ...parts, id, folder, qemu, guest, programs, launcher, capabilities };
     machines.set(id, machine);
     return machine;
   };
   const list = async (): Promise<string[]> => (await readdir(directory).catch(() => [])).filter(isMachineId);
+  /** A copy's files are gone before it lets go of the lock, so any that are found under the lock are a dead agent's. */
+  const clearLeftovers = async (id: string): Promise<void> => {
+    if ((await copyFilesIn(folderOf(id))).length > 0 && locks.isIdle(id))
+      await locks.run(id, () => clearCopies(machineOf(id)));
+  };
   const maintainAll = async (): Promise<void> => {
     for (const id of await list())
-      await maintain(machineOf(id), () => renameSoon(id, recordInferredNames)).catch((error: unknown) =>
-        runtime.log.warn('machine maintenance failed', { machine: id, error: String(error) }),
-      );
+      await maintain(machineOf(id), () => renameSoon(id, recordInferredNames))
+        .then(() => clearLeftovers(id))
+        .catch((error: unknown) =>
+          runtime.log.warn('machine maintenance failed', { machine: id, error: String(error) }),
+        );
+  };
+  /** For changes that a user waits for. A copy can be repeated. */
+  const beforeCopies = <T>(id: string, work: () => Promise<T>): Promise<T> => {
+    copying
+      .get(id)
+      ?.abort(new ShoalError('BUSY', `Cannot copy the disks of machine ${id}: its state is changing`));
+    return locks.run(id, work);
   };
   const maintenance = startReconciler(
     { runtime, reconcile: maintainAll },
@@ -144,9 +167,10 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
     define: (spec, signal) => locks.run(spec.id, () => define(machineOf(spec.id), spec, signal)),
     definition: async (id) => loadDefinition(folderOf(id)),
     power: async (id) => (await loadDefinition(folderOf(id))) && powerOf(machineOf(id)),
-    setPower: (id, power, options = {}) => locks.run(id, () => setPower(machineOf(id), power, options)),
+    setPower: (id, power, options = {}) =>
+      (power === 'running' ? locks.run : beforeCopies)(id, () => setPower(machineOf(id), power, options)),
     destroy: (id) =>
-      locks.run(id, async () => {
+      beforeCopies(id, async () => {
         await destroy(machineOf(id));
         machines.delete(id);
       }),
@@ -162,12 +186,26 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
     setBootFile: (id, kind, path) => locks.run(id, () => setBootFile(machineOf(id), kind, path)),
     readFirmware: async (id) => readFirmware(folderOf(id)),
     writeFirmware: (id, bytes) => locks.run(id, () => writeFirmware(machineOf(id), bytes)),
-    async *exportDisk(id, diskId, signal) {
-      const path = await locks.run(id, () => copyDisk(machineOf(id), diskId, signal));
-      await using file = await open(path).finally(() => rm(path));
+    async *exportDisk(id, diskId, signal, atInstant) {
+      await using file = await locks.run(id, async () => {
+        const path = await copyDisk(machineOf(id), diskId, signal, atInstant);
+        return open(path).finally(() => rm(path));
+      });
       yield* file.createReadStream({ autoClose: false, highWaterMark: MiB });
     },
-    suspend: (id, signal) => locks.run(id, () => suspend(machineOf(id), signal)),
+    async copyDisks(id, request, signal) {
+      if (copying.has(id))
+        throw new ShoalError('BUSY', `The disks of machine ${id} are being copied already`);
+      const stop = new AbortController();
+      copying.set(id, stop);
+      using limit = deadline(`copy the disks of machine ${id} while it is being changed`, copyWaitMs);
+      const copy = () => copyDisks(machineOf(id), request, AbortSignal.any([signal, stop.signal]));
+      return await locks.run(id, copy, limit.signal).finally(() => copying.delete(id));
+    },
+    freezeGuest: async (id, holder) => machineOf(id).guest.freeze(holder),
+    thawGuest: async (id, holder) => (await machines.get(id)?.guest.thaw(holder)) ?? false,
+    setGuestPassword: async (id, user, password) => machineOf(id).guest.setPassword(user, password),
+    suspend: (id, signal) => beforeCopies(id, () => suspend(machineOf(id), signal)),
     restore: (id, signal) => locks.run(id, () => restore(machineOf(id), signal)),
     diagnose: async (id) => diagnose(machineOf(id)),
     interrupt: async (id) => void (await machineOf(id).qemu.execute('inject-nmi')),
@@ -190,6 +228,7 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
     async close() {
       listeners.clear();
       await maintenance.stop();
+      await Promise.allSettled([...machines.values()].map(({ guest }) => guest.close()));
       for (const { qemu } of machines.values()) await qemu.close();
     },
   };

@@ -3,6 +3,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import { checkDevices, findDevice, isNic, withDevice, withoutDevice } from '../devices.ts';
 import { detachTimeoutMs, processPollMs } from '../limits.ts';
 import type { Device, Disk } from '../port.ts';
+import { blockNodesOf } from './block-jobs.ts';
 import { nbdNode, rawNode, removeBackendCommands, slotIds } from './components.ts';
 import { isLegacyProcess } from './connections.ts';
 import { layOut, type QemuDefinition, saveDefinition } from './definition.ts';
@@ -30,10 +31,8 @@ const isOccupied = async ({ qemu }: Machine, slot: number): Promise<boolean> => 
   return devices.some(({ name }) => name === slotIds(slot).device);
 };
 
-const blockNodes = async ({ qemu }: Machine): Promise<string[]> => {
-  const nodes = (await qemu.execute('query-named-block-nodes', { flat: true })) as { 'node-name': string }[];
-  return nodes.map((node) => node['node-name']);
-};
+const blockNodes = async (machine: Machine): Promise<string[]> =>
+  (await blockNodesOf(machine)).map((node) => node['node-name']);
 
 /** Removes the NBD nodes that growing a disk has added, except the one in use, for which QEMU refuses. */
 const removeGrownNodes = async (machine: Machine, slot: number): Promise<void> => {

@@ -10,6 +10,7 @@ import type { Capabilities, Device, DriverParts } from '../port.ts';
 import { type Component, diskComponents, tapComponents, userComponents } from './components.ts';
 import type { Connections } from './connections.ts';
 import { diskFile, loadDefinition, type QemuDefinition } from './definition.ts';
+import type { GuestAgent } from './guest-agent.ts';
 import type { QemuPrograms } from './probe.ts';
 import { slotOf } from './slots.ts';
 
@@ -17,6 +18,7 @@ export interface Machine extends DriverParts {
   readonly id: string;
   readonly folder: string;
   readonly qemu: Connections;
+  readonly guest: GuestAgent;
   readonly programs: QemuPrograms;
   readonly launcher: Launcher;
   readonly capabilities: Capabilities;

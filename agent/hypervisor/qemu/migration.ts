@@ -107,7 +107,7 @@ export const sendMemory = async (
 ): Promise<AsyncIterable<Uint8Array>> => {
   const socket = addAbortSignal(
     signal,
-    (await startSending(machine, signal)).on('error', () => undefined),
+    (await machine.guest.thawedFor(() => startSending(machine, signal))).on('error', () => undefined),
   );
   return (async function* () {
     yield* socket;

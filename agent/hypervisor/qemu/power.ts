@@ -11,6 +11,7 @@ import { machineEndTimeoutMs, machineStartTimeoutMs, powerButtonRepeatMs, proces
 import { machineFiles } from '../machine-folder.ts';
 import { findMachineProcess, isSuspended, killMachine, waitGone } from '../machine-process.ts';
 import type { Power, PowerOptions } from '../port.ts';
+import { agentPipes, createAgentPipes } from './agent-channel.ts';
 import { qemuArguments } from './arguments.ts';
 import { prepareFirmware } from './boot.ts';
 import { baseFilesOf, type Component } from './components.ts';
@@ -71,8 +72,10 @@ const launch = async (
   await rm(join(folder, machineFiles.legacyMonitor), { force: true });
   await symlink(machineFiles.monitor, join(folder, machineFiles.legacyMonitor));
   await appendFile(join(folder, machineFiles.console), '');
+  if (definition.hasAgentChannel) await createAgentPipes(folder);
   await grant(machine, [
     machineFiles.console,
+    ...(definition.hasAgentChannel ? agentPipes : []),
     ...(definition.hasConfigDrive ? [machineFiles.configDrive] : []),
   ]);
   await prepareFirmware(machine, definition.hardware);
@@ -104,7 +107,9 @@ export const start = async (
   const { id, folder, qemu } = machine;
   const { clock, timers } = machine.runtime;
   await endProcess(machine);
-  if (!extra.includes('-incoming')) await rm(join(folder, machineFiles.memory), { force: true });
+  if (!extra.includes('-incoming'))
+    for (const name of [machineFiles.memory, machineFiles.frozenMark])
+      await rm(join(folder, name), { force: true });
   const child = await launch(machine, definition, extra);
   const endMs = clock.monotonicMs() + machineStartTimeoutMs;
   while (clock.monotonicMs() < endMs) {
@@ -147,6 +152,8 @@ export const setPower = async (
 ): Promise<void> => {
   const definition = await requireDefinition(machine);
   if (wanted === 'stopped') {
+    // A frozen guest cannot shut down.
+    if (options.graceMs) await machine.guest.thawedFor(async () => undefined);
     await shutDownGuest(machine, options);
     return endProcess(machine, options.isForced);
   }
@@ -154,7 +161,7 @@ export const setPower = async (
   if (power === wanted) return;
   if (power === 'frozen' || power === 'incoming')
     throw new ShoalError('BUSY', `Cannot change the power of machine ${machine.id}: it is ${power}`);
-  if (power === 'running') await machine.qemu.execute('stop');
+  if (power === 'running') await machine.guest.thawedFor(() => machine.qemu.execute('stop'));
   else if (wanted === 'running' && (power === 'paused' || power === 'migrated'))
     await machine.qemu.execute('cont');
   else if (wanted === 'running') await start(machine, definition);

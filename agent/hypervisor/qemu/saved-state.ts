@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
 import { MiB } from '../../../proto/units.ts';
 import { syncFolder } from '../../base/atomic-file.ts';
-import { migrationPollMs } from '../limits.ts';
 import { machineFiles } from '../machine-folder.ts';
-import { slotIds } from './components.ts';
+import type { AtInstant } from '../port.ts';
+import { clearCopies, runBackups } from './block-jobs.ts';
 import { saveDefinition } from './definition.ts';
 import { convertConfined, createQcow2 } from './local-disks.ts';
 import { grant, type Machine, requireDefinition } from './machine.ts';
@@ -23,7 +23,7 @@ export const suspend = async (machine: Machine, signal: AbortSignal): Promise<vo
   if (!(await exists(path)) && power !== 'stopped' && power !== 'off') {
     // An attempt that was cut short may have left it migrated, and QEMU does not send its memory twice.
     if (power === 'migrated') await machine.qemu.execute('cont');
-    await machine.qemu.execute('stop');
+    await machine.guest.thawedFor(() => machine.qemu.execute('stop'));
     // With the exact machine type, which an upgrade of QEMU would otherwise change.
     await saveDefinition(machine.folder, (await describe(machine)).definition);
     using stop = new DisposableStack();
@@ -52,73 +52,24 @@ export const restore = async (machine: Machine, signal: AbortSignal): Promise<vo
   await syncFolder(machine.folder);
 };
 
-const copyId = 'copy';
-
-interface BlockJob {
-  readonly id: string;
-  readonly status: string;
-  readonly error?: string;
-}
-
-/** Resolves when there is no job or it has concluded. */
-const awaitCopy = async ({ qemu, runtime }: Machine, signal?: AbortSignal): Promise<BlockJob | undefined> => {
-  for (;;) {
-    const job = ((await qemu.execute('query-jobs')) as BlockJob[]).find(({ id }) => id === copyId);
-    if (!job || job.status === 'concluded') return job;
-    await runtime.timers.sleep(4 * migrationPollMs, signal);
-  }
-};
-
-/** Also of a copy that an earlier agent left. The commands for what does not exist fail harmlessly. */
-const endCopy = async (machine: Machine): Promise<void> => {
-  const attempt = (name: string, parameters: Record<string, string>) =>
-    machine.qemu.execute(name, parameters).catch(() => undefined);
-  await attempt('job-cancel', { id: copyId });
-  await awaitCopy(machine).catch(() => undefined);
-  await attempt('job-dismiss', { id: copyId });
-  await attempt('blockdev-del', { 'node-name': copyId });
-};
-
-/** QEMU's backup job copies the disk as it was at the start, while the guest goes on writing. */
-const copyLive = async (machine: Machine, slot: number, signal: AbortSignal): Promise<void> => {
-  const { qemu } = machine;
-  const file = { driver: 'file', filename: machineFiles.diskCopy };
-  try {
-    await qemu.execute('blockdev-add', {
-      'node-name': copyId,
-      driver: 'qcow2',
-      file,
-      backing: null,
-      'detect-zeroes': 'on',
-    });
-    const job = {
-      'job-id': copyId,
-      device: slotIds(slot).backend,
-      target: copyId,
-      sync: 'full',
-      'auto-dismiss': false,
-    };
-    await qemu.execute('blockdev-backup', job);
-    const { error } = (await awaitCopy(machine, signal)) ?? { error: 'the job vanished' };
-    if (error) throw new ShoalError('INTERNAL', `Cannot copy the disk of machine ${machine.id}: ${error}`);
-  } finally {
-    await endCopy(machine);
-  }
-};
-
 /** Resolves with the path of the copy. The caller removes it. */
-export const copyDisk = async (machine: Machine, diskId: string, signal: AbortSignal): Promise<string> => {
+export const copyDisk = async (
+  machine: Machine,
+  diskId: string,
+  signal: AbortSignal,
+  atInstant: AtInstant = (cut) => cut(),
+): Promise<string> => {
   const definition = await requireDefinition(machine);
   const disk = definition.disks.find(({ id }) => id === diskId);
   if (!disk) throw new ShoalError('NOT_FOUND', `Machine ${machine.id} has no disk ${diskId}`);
   const path = join(machine.folder, machineFiles.diskCopy);
   const isLive = (await powerOf(machine)) !== 'stopped';
-  if (isLive) await endCopy(machine);
-  await rm(path, { force: true });
+  await clearCopies(machine);
   try {
     await createQcow2(machine, path, disk.source.sizeBytes);
     await grant(machine, [machineFiles.diskCopy]);
-    if (isLive) await copyLive(machine, slotOf(definition, disk), signal);
+    const backup = { slot: slotOf(definition, disk), file: machineFiles.diskCopy, scope: { sync: 'full' } };
+    if (isLive) await runBackups(machine, [backup], atInstant, signal);
     else
       await convertConfined(
         machine,

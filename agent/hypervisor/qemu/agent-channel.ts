@@ -1,0 +1,103 @@
+/**
+ * The channel to QEMU's guest agent: a virtio serial port that QEMU connects to two named pipes. Unlike a socket, a pipe
+ * keeps a command whose writer has died, and a shell can write to it. It also keeps old answers, so every exchange begins
+ * with `guest-sync-delimited`. https://www.qemu.org/docs/master/interop/qemu-ga-ref.html
+ */
+import { randomInt } from 'node:crypto';
+import { closeSync, constants, existsSync, openSync, writeSync } from 'node:fs';
+import { Socket } from 'node:net';
+import { join } from 'node:path';
+import { ShoalError } from '../../../proto/error.ts';
+import { deadline } from '../../base/deadline.ts';
+import type { Timers } from '../../runtime/ports.ts';
+import { agentBytesMax, agentLinesMax, agentTimeoutMs, programTimeoutMs } from '../limits.ts';
+import { machineFiles } from '../machine-folder.ts';
+import { runProgram } from '../program.ts';
+import { type AgentAnswer, type AgentLine, agentAnswerReader, delimiter } from './agent-answers.ts';
+
+export const agentChardev = 'agent';
+export const agentPipes = [machineFiles.toAgent, machineFiles.fromAgent];
+
+export const createAgentPipes = async (folder: string): Promise<void> => {
+  const missing = agentPipes.filter((name) => !existsSync(join(folder, name)));
+  if (missing.length === 0) return;
+  const { status, stderr } = await runProgram('mkfifo', ['-m', '600', ...missing], {
+    timeoutMs: programTimeoutMs,
+    cwd: folder,
+  });
+  if (status !== 0) throw new ShoalError('INTERNAL', `Cannot create the guest agent's channel: ${stderr}`);
+};
+
+export interface AgentCommand {
+  readonly execute: string;
+  readonly arguments?: Readonly<Record<string, unknown>>;
+}
+
+export interface AskOptions {
+  readonly timeoutMs?: number;
+  /** The command is sent at once. Otherwise it is sent only to an agent that has just answered, and cannot surprise a slow one. */
+  readonly isUnconditional?: boolean;
+  /** Runs just before the command is sent. */
+  readonly beforeSending?: () => void;
+}
+
+const openPipe = (folder: string, name: string): number =>
+  openSync(join(folder, name), constants.O_RDWR | constants.O_NONBLOCK | constants.O_NOFOLLOW);
+
+async function* linesOf(socket: Socket): AsyncGenerator<AgentLine, never> {
+  const read = agentAnswerReader();
+  let [bytes, lines] = [0, 0];
+  for await (const piece of socket) {
+    // In slices, so that a flood of short lines is cut off before all of it has been parsed.
+    for (let at = 0; at < piece.length && lines <= agentLinesMax; at += agentLinesMax)
+      for (const line of read(piece.subarray(at, at + agentLinesMax)))
+        if (++lines <= agentLinesMax) yield line;
+    bytes += piece.length;
+    if (bytes > agentBytesMax || lines > agentLinesMax) break;
+  }
+  throw new ShoalError('TIMEOUT', 'The guest agent sends too much');
+}
+
+/** One call at a time for each folder. Throws TIMEOUT without an answer, and the command may then still be carried out. */
+export const askAgent = async (
+  { folder, timers }: { readonly folder: string; readonly timers: Pick<Timers, 'after'> },
+  command: AgentCommand,
+  { timeoutMs = agentTimeoutMs, isUnconditional = false, beforeSending }: AskOptions = {},
+): Promise<AgentAnswer> => {
+  using open = new DisposableStack();
+  const input = open.adopt(openPipe(folder, machineFiles.toAgent), closeSync);
+  const output = new Socket({
+    fd: openPipe(folder, machineFiles.fromAgent),
+    readable: true,
+    writable: false,
+  });
+  open.adopt(output, (socket) => socket.destroy()).on('error', () => undefined);
+  const lines = linesOf(output);
+  /** Less than PIPE_BUF, so it is written whole or not at all. */
+  const send = (message: AgentCommand, ...prefix: number[]): void => {
+    try {
+      writeSync(input, Buffer.concat([Buffer.from(prefix), Buffer.from(`${JSON.stringify(message)}\n`)]));
+    } catch (cause) {
+      throw new ShoalError('TIMEOUT', 'The guest agent does not read its channel', { cause });
+    }
+  };
+  const receive = async (withinMs: number, isWanted: (line: AgentLine) => boolean): Promise<AgentAnswer> => {
+    using limit = deadline('get an answer from the guest agent', withinMs, undefined, timers.after);
+    limit.signal.addEventListener('abort', () => output.destroy(limit.signal.reason));
+    for (;;) {
+      const { value } = await lines.next();
+      if (isWanted(value)) return value.answer;
+    }
+  };
+
+  const id = randomInt(1, 2 ** 31);
+  send({ execute: 'guest-sync-delimited', arguments: { id } }, delimiter);
+  if (isUnconditional) send(command);
+  await receive(
+    agentTimeoutMs,
+    ({ isDelimited, answer }) => isDelimited && 'value' in answer && answer.value === id,
+  );
+  beforeSending?.();
+  if (!isUnconditional) send(command);
+  return await receive(timeoutMs, () => true);
+};
