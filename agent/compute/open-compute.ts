@@ -30,6 +30,10 @@ import { openConsoles } from './console/consoles.ts';
 import { forgetVolume, growVolume, openAttachments, reportAttachments } from './disk/attachments.ts';
 import { openBootVolumes } from './disk/boot-volumes.ts';
 import { openFlavors } from './flavors.ts';
+import { openAgentCalls, serveAgentCalls } from './guest/agent-calls.ts';
+import { openGuests } from './guest/open-guests.ts';
+import type { Guests } from './guest/port.ts';
+import { serveCopies } from './guest/serve-copies.ts';
 import { openClaims, type Room } from './host/claims.ts';
 import { hasLocalDisks } from './host/description.ts';
 import { type DiskSpace, openDiskSpace } from './host/disk-space.ts';
@@ -116,6 +120,7 @@ export interface Compute extends Pick<DiskSpace, 'promisedBytes'>, Pick<Host, 'h
   /** The servers of any host, dead ones included. Throws QUORUM_MISSED. */
   serversOn(hostId: string): Promise<{ id: string; name: string; status: string; isMovable: boolean }[]>;
   readonly upkeep: HostUpkeep;
+  readonly guests: Guests;
   readonly projectResources: ProjectResources;
   hasServer(id: string): Promise<boolean>;
   /** Machines run on. */
@@ -134,6 +139,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
   };
   const shared = {
     ...base,
+    agentCalls: openAgentCalls(base),
     baseImages: openBaseImages(base),
     bootVolumes: openBootVolumes(base),
     attachments: reportAttachments(base),
@@ -143,6 +149,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
   };
   shared.volumes.onGrown((volume, serverId) => growVolume(shared, volume, serverId));
   shared.volumes.onTaken((attachmentId, serverId) => forgetVolume(shared, attachmentId, serverId));
+  shared.volumes.onSnapshot(shared.agentCalls.quiesceWriter);
   const claims = openClaims(parts.keyValue);
   const disk = openDiskSpace({ clock: runtime.clock, claims }, settings);
   const ownRoom = (): Room => settings.capacity ?? measureRoom(disk, settings);
@@ -154,6 +161,8 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
   const promises = openPromises({ clock: runtime.clock, members });
   const imageFiles = openImageFiles(parts, { directory: join(directory, 'images') });
   const host = openHost({ ...shared, claims, capacity, promises, imageFiles }, hypervisor);
+  if (!('refusal' in hypervisor)) serveAgentCalls(shared, hypervisor);
+  const copies = 'refusal' in hypervisor ? undefined : serveCopies({ ...shared, hypervisor, directory });
   let sweeper: Reconciler | undefined;
 
   parts.fabric?.serveMetadata(openMetadataService(shared));
@@ -198,6 +207,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
       ...host.findings(),
     ],
     upkeep: openHostUpkeep({ ...shared, listHost: serverUses.listHost, report: host.report }),
+    guests: openGuests(shared),
     haltGuests: host.haltGuests,
     projectResources: computeResources({ ...shared, ...uses }),
     hasServer: async (id) => isUuid(id) && (await findServer(shared.records, id)) !== undefined,
@@ -216,7 +226,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
     },
     async stop() {
       consoles.close();
-      await usage.stop();
+      await Promise.all([usage.stop(), copies?.stop()]);
       await Promise.all([sweeper?.stop(), host.stop(), shared.maintenance.stop()]);
     },
   };

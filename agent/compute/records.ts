@@ -5,6 +5,7 @@
  *   server-boot      rows       pk server id         sk "boot"      user data, files, password, image properties: large
  *   server-base      rows       pk server id         sk "boot"      the chunks of its image, which it keeps alive
  *   server-uefi      rows       pk server id         sk "boot"      a copy of its UEFI variables
+ *   server-copy      registers  pk server id         sk "copies"    the hidden copies of its local disks, for backups
  *   server-index     rows       pk first 2 digits    sk server id   which project: for admins, over all projects
  *   server-by-host   rows       pk host              sk server id   which project: what a host that lost its disk had
  *   flavor           registers  pk "flavor"          sk flavor id
@@ -20,6 +21,7 @@ import type { Hardware } from '../hypervisor/port.ts';
 import type { Registers, Rows, Tables } from '../table/port.ts';
 import { walkRows } from '../table/rows/walk-rows.ts';
 import type { Job, Mode } from './action/job.ts';
+import type { CopyRecord } from './guest/copy-record.ts';
 import type { MachineDescription } from './host/description.ts';
 import type { StoredImage } from './host/image-files.ts';
 import { walkPageRows } from './limits.ts';
@@ -199,6 +201,7 @@ export interface Records {
   readonly boots: Rows<ServerBoot>;
   readonly bases: Rows<StoredImage & { readonly isRetained: boolean }>;
   readonly uefiVariables: Rows<{ readonly deflated: string }>;
+  readonly copies: Registers<CopyRecord>;
   readonly index: Rows<ServerRef>;
   readonly byHost: Rows<ServerRef>;
   readonly flavors: Registers<Flavor>;
@@ -220,6 +223,7 @@ export const openRecords = (tables: Tables): Records => ({
   boots: tables.rows({ name: 'server-boot', wide: 6 }),
   bases: tables.rows({ name: 'server-base', wide: 6 }),
   uefiVariables: tables.rows({ name: 'server-uefi', wide: 6 }),
+  copies: tables.registers({ name: 'server-copy', wide: 6 }),
   index: tables.rows({ name: indexTable, wide: 6 }),
   byHost: tables.rows({ name: 'server-by-host', wide: 6 }),
   flavors: tables.registers({ name: 'flavor', wide: true }),

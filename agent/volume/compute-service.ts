@@ -58,7 +58,7 @@ export const asVolume = (volume: VolumeRecord): Volume => {
   };
 };
 
-export const openComputeService = (context: Context): Omit<Volumes, 'onGrown' | 'onTaken'> => {
+export const openComputeService = (context: Context): Omit<Volumes, 'onGrown' | 'onTaken' | 'onSnapshot'> => {
   const { runtime, store, runner, images, zones } = context;
 
   const newVolume = async (caller: Caller, request: VolumeRequest): Promise<NewVolume> => {

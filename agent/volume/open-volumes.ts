@@ -48,6 +48,7 @@ export const openVolumes = (parts: VolumeParts): VolumeService => {
   } = parts;
   let resize: Parameters<Volumes['onGrown']>[0] | undefined;
   let forget: Parameters<Volumes['onTaken']>[0] | undefined;
+  let quiesce: Parameters<Volumes['onSnapshot']>[0] = (_writerId, work) => work();
   const store = openStore(parts, (jobIds) => {
     for (const id of jobIds) runner.launch(id);
   });
@@ -57,6 +58,7 @@ export const openVolumes = (parts: VolumeParts): VolumeService => {
     images,
     folders: openFolders(parts.objects),
     serveExport: (job, signal) => localExports.perform(job, signal),
+    quiesce: (writerId, work) => quiesce(writerId, work),
     async resizeGuest(volume) {
       const { attachment } = volume;
       if (attachment?.owner === 'compute' && attachment.serverId)
@@ -78,6 +80,9 @@ export const openVolumes = (parts: VolumeParts): VolumeService => {
     ...openComputeService(context),
     onGrown(listener) {
       resize = listener;
+    },
+    onSnapshot(listener) {
+      quiesce = listener;
     },
     onTaken(listener) {
       forget = listener;

@@ -192,6 +192,8 @@ export interface Volumes {
    * It is called again until it resolves; the volume is `extending` until then.
    */
   onGrown(resize: (volume: Volume, serverId: string) => Promise<void>): void;
+  /** `quiesce` must run `work`, which takes a snapshot of a disk that this writer has open. */
+  onSnapshot(quiesce: (writerId: string, work: () => Promise<unknown>) => Promise<unknown>): void;
   /** `forget` runs once a forced detach has freed a server's volume, before its writer is evicted. It must end within seconds. */
   onTaken(forget: (attachmentId: string, serverId: string) => Promise<void>): void;
 }

@@ -42,6 +42,9 @@ const ConsoleRequest = Type.Object({
   ),
 });
 
+const Hold = Type.Object({ serverId: Text, holder: Text });
+const LocalCopy = Type.Object({ ownDiskId: Text, ref: Type.Object({ diskId: Text, snapshotId: Text }) });
+
 export const computeMethods = {
   'compute.claim': call(Claim, Nothing),
   'compute.release': call(OfServer, Nothing),
@@ -65,6 +68,20 @@ export const computeMethods = {
   'compute.progress': call(Move, OrNull(Progress)),
   'compute.forceComplete': call(Move, Nothing),
   'compute.takeOver': call(Type.Object({ server: Server, revokedTerm: Count }), Nothing),
+
+  /** Answers with the reason if the guest was not frozen. */
+  'guest.freeze': call(Hold, OrNull(Text)),
+  'guest.thaw': call(Hold, Type.Boolean()),
+  'guest.setPassword': call(Type.Object({ serverId: Text, user: Text, password: Text }), Nothing),
+  /** Answers once the instant is fixed. The next three take its `attemptId`. */
+  'guest.beginCopy': call(
+    Type.Object({ serverId: Text, pointId: Text, attemptId: Text, pauses: Type.Boolean() }),
+    Nothing,
+  ),
+  'guest.resume': call(Text, Nothing),
+  /** Null if it has not ended yet. */
+  'guest.awaitCopy': call(Text, OrNull(Type.Array(LocalCopy))),
+  'guest.endCopy': call(Text, Nothing),
 
   /** Answers with a token, for which `open` gives the session id that the other three take. */
   'console.token': call(ConsoleRequest, Text),

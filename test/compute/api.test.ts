@@ -286,8 +286,8 @@ test("api: what is not served says so: 501, 400, 404 and 405 in Nova's shape", a
   const host = await cloud.addHost('one');
   const id = await createServer(host, cloud);
   const act = (body: unknown, server = id) => host.call('POST', `/v2.1/servers/${server}/action`, { body });
-  t.is((await act({ changePassword: {} })).status, 501);
-  t.truthy((await act({ changePassword: {} })).body.notImplemented);
+  t.is((await act({ resetNetwork: {} })).status, 501);
+  t.truthy((await act({ resetNetwork: {} })).body.notImplemented);
   t.is((await act({ dance: {} })).status, 400);
   t.regex((await act({ dance: {} })).text, /There is no such action: dance/);
   t.is((await act({ constructor: {} })).status, 400);

@@ -33,6 +33,8 @@ export interface FakeMachine {
   /** Stands for the guest's memory: new at each boot, and carried by a migration. */
   memory?: string;
   isSuspended?: boolean;
+  /** A test sets it to give the guest an agent. */
+  agent?: { holders: Set<string>; passwords: Record<string, string> };
   firmware?: Uint8Array;
   /** The content of local disks, by id. */
   files: Record<string, string>;
@@ -98,6 +100,11 @@ export const fakeHypervisor = (
     if (!machine?.definition) throw new ShoalError('NOT_FOUND', `Machine ${id} is not defined here`);
     return { machine, definition: machine.definition, isLive: ['running', 'paused'].includes(machine.power) };
   };
+  const agentOf = (id: string) => {
+    const { agent } = defined(id).machine;
+    if (!agent) throw new ShoalError('NOT_IMPLEMENTED', 'it runs no guest agent');
+    return agent;
+  };
   const plug = async ({ nics }: MachineDefinition) => {
     for (const { id, link } of nics)
       if (link.kind === 'fabric')
@@ -152,9 +159,33 @@ export const fakeHypervisor = (
     async writeFirmware(id, bytes) {
       defined(id).machine.firmware = bytes;
     },
-    async *exportDisk(id, diskId) {
-      await fake.onStep?.('export', id);
+    async *exportDisk(id, diskId, _signal, atInstant = (cut) => cut()) {
+      await atInstant(async () => fake.onStep?.('export', id));
       yield Buffer.from(defined(id).machine.files[diskId]);
+    },
+    /** A disk has one block, with its text. The text is also its mark. */
+    async copyDisks(id, { diskIds, since, onCut }) {
+      const files = { ...defined(id).machine.files };
+      await onCut();
+      const copies = diskIds.map((diskId) => ({
+        ...{ diskId, sizeBytes: 4096, mark: files[diskId], isIncremental: since[diskId] === files[diskId] },
+        async *changes() {
+          await fake.onStep?.('copy', id);
+          if (!this.isIncremental) yield { offset: 0, bytes: Buffer.from(files[diskId].padEnd(4096, '\0')) };
+        },
+      }));
+      return { copies, [Symbol.asyncDispose]: async () => undefined };
+    },
+    async freezeGuest(id, holder) {
+      agentOf(id).holders.add(holder);
+      await fake.onStep?.('freeze', id);
+    },
+    async thawGuest(id, holder) {
+      await fake.onStep?.('thaw', id);
+      return disk.get(id)?.agent?.holders.delete(holder) ?? false;
+    },
+    async setGuestPassword(id, user, password) {
+      agentOf(id).passwords[user] = password;
     },
     async suspend(id) {
       await fake.onStep?.('suspend', id);

@@ -71,6 +71,8 @@ export const savedTables: ReadonlyMap<string, SavedTable> = new Map([
 ]);
 
 export const droppedTables: readonly string[] = [
+  // The hidden copies of local disks, which the next backup makes anew.
+  'server-copy',
   // They are about the old hosts.
   ...['invite', 'host-liveness', 'network.host', 'server-migration', 'server-displaced'],
   // The keys travel in the manifest.

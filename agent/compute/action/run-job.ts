@@ -5,6 +5,7 @@ import type { Images } from '../../image/port.ts';
 import { qcow2Stream } from '../../volume/image/qcow2-stream.ts';
 import type { Volumes } from '../../volume/port.ts';
 import { trustedCaller } from '../disk/volume-disks.ts';
+import type { AgentCalls } from '../guest/agent-calls.ts';
 import { hasLocalDisks } from '../host/description.ts';
 import { type DiskParts, exportDisks, releaseExports } from '../host/machine-disks.ts';
 import type { MachineParts } from '../host/machines.ts';
@@ -20,6 +21,7 @@ import type { Job } from './job.ts';
 import { cleanUpJob, rootOf, snapshotOf } from './job-files.ts';
 
 export interface JobParts extends MachineParts {
+  readonly agentCalls: Pick<AgentCalls, 'withFrozen'>;
   readonly images: DiskParts['images'] & Pick<Images, 'find' | 'fill' | 'discard'>;
   readonly volumes: Pick<Volumes, 'recordImage'>;
 }
@@ -33,19 +35,22 @@ type Run<Kind extends Job['kind']> = (
 ) => Promise<Partial<Server>>;
 
 const upload = async (
-  { disks, hypervisor, images }: JobParts,
+  { agentCalls, disks, hypervisor, images }: JobParts,
   server: Server,
   imageId: string,
   signal: AbortSignal,
 ): Promise<void> => {
   const root = rootOf(server);
+  const frozen = <T>(work: () => Promise<T>) => agentCalls.withFrozen(server, {}, work);
   if (root.storage === 'local') {
-    await images.fill(imageId, { source: hypervisor.exportDisk(server.id, root.id, signal), signal });
+    // The other drivers freeze nothing, which the image may forbid.
+    if (server.driver) await frozen(async () => undefined);
+    await images.fill(imageId, { source: hypervisor.exportDisk(server.id, root.id, signal, frozen), signal });
     return;
   }
   const ref = snapshotOf(root.id);
   await disks.deleteSnapshot(ref);
-  const { sizeBytes } = await disks.snapshot(ref);
+  const { sizeBytes } = (await frozen(() => disks.snapshot(ref))).value;
   await images.fill(imageId, { source: qcow2Stream(() => disks.read(ref, signal), sizeBytes), signal });
 };
 

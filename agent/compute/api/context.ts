@@ -20,6 +20,7 @@ import type { Destination } from '../action/unshelve.ts';
 import type { Consoles } from '../console/consoles.ts';
 import type { Attachments } from '../disk/attachments.ts';
 import type { Flavors } from '../flavors.ts';
+import type { AgentCalls } from '../guest/agent-calls.ts';
 import type { HostCalls } from '../host/host-calls.ts';
 import type { KeyPairs } from '../key-pair/key-pairs.ts';
 import type { Moves } from '../move/moves.ts';
@@ -62,6 +63,7 @@ export interface Context {
   readonly volumes: Volumes;
   readonly serverQuota: ServerQuota;
   readonly probes: Probes;
+  readonly agentCalls: AgentCalls;
   readonly usage: ServerUsage;
   unshelve(request: Call, server: Server, destination: Destination): Promise<void>;
   hasProject(projectId: string): Promise<boolean>;

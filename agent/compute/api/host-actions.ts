@@ -2,7 +2,7 @@
 
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import { type HostId, newUuid } from '../../../proto/ids.ts';
-import { Rescue, Resize, Unshelve } from '../../../proto/rest/compute/action.ts';
+import { ChangePassword, Rescue, Resize, Unshelve } from '../../../proto/rest/compute/action.ts';
 import { textOf } from '../../base/text.ts';
 import type { Call } from '../../http/frame.ts';
 import { principalOf } from '../../http/port.ts';
@@ -151,7 +151,17 @@ const triggerCrashDump: Act = async (context, request) => {
   return {};
 };
 
+const changePassword: Act<ChangePassword> = async (context, request, { adminPass }) => {
+  const server = await serverIn(context, request);
+  requireAllowed(context.members, request, server, 'changePassword');
+  await context.agentCalls.setPassword(server, adminPass);
+  await listAction(context, request, server, 'changePassword');
+  request.record('server.changePassword', server.id);
+  return {};
+};
+
 export const hostActions: Readonly<Record<string, Action>> = {
+  changePassword: { run: changePassword, body: ChangePassword },
   rescue: { run: rescue, body: Rescue },
   unrescue: { run: simple('unrescue', beginUnrescue) },
   suspend: { run: simple('suspend', beginSuspend) },

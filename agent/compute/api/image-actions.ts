@@ -5,33 +5,19 @@ import { newUuid } from '../../../proto/ids.ts';
 import { CreateBackup, CreateImage } from '../../../proto/rest/compute/action.ts';
 import type { Call } from '../../http/frame.ts';
 import { principalOf } from '../../http/port.ts';
-import { rootOf } from '../action/job-files.ts';
 import { beginShelve, type NewId } from '../action/transitions.ts';
 import { asNovaQuotaError, trustedCaller, volumesOf } from '../disk/volume-disks.ts';
 import { checkLimit } from '../quota/quotas.ts';
-import { bootKey, type Server } from '../records.ts';
-import { factsOfImage, factsOfVolume, type ImageFacts } from '../server/image-facts.ts';
+import type { Server } from '../records.ts';
 import { callerFrom } from '../server/servers.ts';
 import { copyProperties, inheritedFields, mappingProperties } from '../server/snapshot-fields.ts';
-import { findSourceImage } from '../server/source-image.ts';
 import type { ActionName } from '../server/state-table.ts';
+import { imageFactsOf } from '../server/stored-facts.ts';
 import { listAction, requireAllowed } from '../server/submit.ts';
 import type { Act, Action, Context } from './context.ts';
 import { beginTask, serverIn } from './host-actions.ts';
 
 type Properties = Readonly<Record<string, string>>;
-
-/** A server of an earlier release has no copy, and gets what its image or root volume has now. */
-const imageFactsOf = async (context: Context, server: Server): Promise<ImageFacts> => {
-  const { records, volumes } = context;
-  const stored = (await records.boots.get(server.id, bootKey))?.image;
-  if (stored) return stored;
-  const root = rootOf(server);
-  if (root.storage === 'volume')
-    return factsOfVolume((await volumes.get(trustedCaller(server), root.volumeId)).imageMetadata);
-  const image = await findSourceImage(context, server);
-  return image ? factsOfImage(image) : factsOfVolume();
-};
 
 /** Creates the image's record. Its bytes come later. An admin's image of another project's server is shared with it. */
 const queueImage = async (
@@ -132,12 +118,11 @@ const snapshotVolumes = async (
   );
   const { id } = await queueImage(context, request, server, { ...asked, metadata }, own, 'raw');
   try {
-    for (const { snapshotId, volumeId } of disks)
-      await volumes.createSnapshot(caller, {
-        id: snapshotId,
-        volumeId,
-        name: `snapshot for ${asked.name}`.slice(0, 255),
-      });
+    const name = `snapshot for ${asked.name}`.slice(0, 255);
+    await context.agentCalls.withFrozen(server, {}, async () => {
+      for (const { snapshotId, volumeId } of disks)
+        await volumes.createSnapshot(caller, { id: snapshotId, volumeId, name });
+    });
     await images.fill(id, { source: (async function* () {})(), bytes: 0, signal: request.signal });
   } catch (thrown) {
     await images.discard(id);

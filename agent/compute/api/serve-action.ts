@@ -103,7 +103,7 @@ const featureOf: Readonly<Record<string, string>> = {
 };
 
 /** Nova's other actions. */
-const unserved: ReadonlySet<string> = new Set(['changePassword', 'resetNetwork']);
+const unserved: ReadonlySet<string> = new Set(['resetNetwork']);
 
 export const serverActionNames = (): readonly string[] => [...Object.keys(actions), ...unserved];
 

@@ -127,7 +127,9 @@ export const openMachines = (parts: MachineParts): Machines => {
     const spec = {
       id,
       epoch,
-      ...(server.driver && { driver: server.driver }),
+      ...(server.driver
+        ? { driver: server.driver }
+        : parts.formats.level() >= 7 && { hasAgentChannel: true }),
       vcpus,
       memoryMiB,
       hardware,

@@ -1,6 +1,7 @@
 /** Removes everything that the cluster stores for a deleted server. Any host may do it, any number of times. */
 import { cleanUpJob, type JobFileParts } from '../action/job-files.ts';
 import { releaseDisks, type StorageParts } from '../disk/release-disks.ts';
+import { deleteCopies } from '../guest/copy-record.ts';
 import type { ServerQuota } from '../quota/server-quota.ts';
 import { bootKey, indexPartition, type Records, type Server } from '../records.ts';
 import type { BaseImages } from './base-images.ts';
@@ -34,6 +35,7 @@ export const purgeServer = async (
     await parts.history.keepDeleted(server);
   }
   await parts.serverQuota.release({ id, projectId });
+  await deleteCopies(parts, id);
   await baseImages.release(id);
   await records.boots.delete(id, bootKey);
   await records.uefiVariables.delete(id, bootKey);

@@ -125,6 +125,7 @@ export const rules = {
     ...{ title: 'Crash dump', name: 'trigger_crash_dump', host: 'up' },
     from: ['active', 'paused', 'rescued', 'resized', 'error'],
   },
+  changePassword: { title: 'Change the password', name: 'changePassword', from: ['active'], host: 'up' },
   attachVolume: volumeChange('Attach a volume', 'attach_volume'),
   detachVolume: volumeChange('Detach a volume', 'detach_volume'),
   updateVolume: edit('Set `delete_on_termination`', 'update_volume', { during: untilDeleted }),

@@ -28,6 +28,8 @@ interface TaskParts {
   readonly folders: Folders;
   /** Tells the server that has the volume, if there is one. */
   resizeGuest(volume: VolumeRecord): Promise<void>;
+  /** Runs `work` while the file systems of that writer's guest are frozen, if they can be. */
+  quiesce(writerId: string, work: () => Promise<unknown>): Promise<unknown>;
   serveExport(job: Job<'export'>, signal: AbortSignal): Promise<Commit>;
 }
 
@@ -63,7 +65,8 @@ export const performTasks = (parts: TaskParts): Perform<Job> => {
   const freeze = async (source: DiskSource, attemptId: string): Promise<SnapshotRef> => {
     if (source.kind === 'snapshot') return source.ref;
     const ref = { diskId: source.diskId, snapshotId: attemptId };
-    await disks.snapshot(ref);
+    const writer = (await disks.get(source.diskId))?.writer;
+    await (writer ? parts.quiesce(writer.id, () => disks.snapshot(ref)) : disks.snapshot(ref));
     return ref;
   };
 

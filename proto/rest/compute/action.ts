@@ -42,6 +42,9 @@ export const CreateBackup = Type.Object(
 );
 export type CreateBackup = Static<typeof CreateBackup>;
 
+export const ChangePassword = Type.Object({ adminPass: Type.String() }, Strict);
+export type ChangePassword = Static<typeof ChangePassword>;
+
 export const Rescue = Nullable(
   Type.Object({ adminPass: Type.Optional(Text), rescue_image_ref: Type.Optional(Uuid) }, Strict),
 );
