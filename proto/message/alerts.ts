@@ -62,6 +62,8 @@ export const LedgerOffer = Type.Object({
   ledger: Type.Optional(Ledger),
   /** In an answer: is the host ready to be the watcher? */
   canWatch: Type.Optional(Type.Boolean()),
+  /** In an answer: the destinations to which the host is sending. */
+  sending: Type.Optional(Type.Array(Type.String())),
 });
 export type LedgerOffer = Static<typeof LedgerOffer>;
 

@@ -31,5 +31,7 @@ export const mailTimeoutMs = 15 * secondMs;
 export const relayTimeoutMs = mailTimeoutMs + 5 * secondMs;
 /** Other hosts that try a destination after this one has failed. Each retry draws others. */
 export const relaysMax = 2;
+/** The wait while the previous watcher is still sending. */
+export const handoverWaitMs = 2 * secondMs;
 export const retryBaseMs = 10 * secondMs;
 export const retryCapMs = 5 * minuteMs;

@@ -47,6 +47,8 @@ export const openAlerts = async (parts: AlertParts, directory: string): Promise<
   const { runtime, members, settings } = parts;
   const { clock } = runtime;
   const outboxes = new Map<string, Outbox>();
+  /** With those that are stopping, and may still finish an alert. */
+  const everyOutbox = new Map<Outbox, string>();
   let running: { askHealth(): Promise<Health>; readonly sinceMs: number } | undefined;
   let watcher: Reconciler | undefined;
   let isWatcher = false;
@@ -73,7 +75,9 @@ export const openAlerts = async (parts: AlertParts, directory: string): Promise<
     isWatcher = isElected;
     if (isElected) pokeOutboxes();
   };
-  const replica = await openLedgerReplica({ ...parts, canWatch, onChange }, directory);
+  const sending = (): string[] =>
+    [...everyOutbox].flatMap(([outbox, name]) => (outbox.isSending() ? name : []));
+  const replica = await openLedgerReplica({ ...parts, canWatch, sending, onChange }, directory);
   const courier = openCourier({ ...parts, replica, destinations });
 
   /** Starts and stops the loops to match the settings. */
@@ -82,12 +86,13 @@ export const openAlerts = async (parts: AlertParts, directory: string): Promise<
     for (const [name, outbox] of outboxes) {
       if (names.includes(name)) continue;
       outboxes.delete(name);
-      ending = Promise.all([ending, outbox.stop()]);
+      ending = Promise.all([ending, outbox.stop().then(() => everyOutbox.delete(outbox))]);
     }
     for (const name of names) {
       if (outboxes.has(name)) outboxes.get(name)?.retry();
       else outboxes.set(name, startOutbox({ runtime, replica, courier, isWatcher: () => isWatcher }, name));
     }
+    for (const [name, outbox] of outboxes) everyOutbox.set(outbox, name);
     if (running && names.length > 0) {
       const { askHealth } = running;
       watcher ??= startWatcher({

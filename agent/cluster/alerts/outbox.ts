@@ -6,7 +6,7 @@ import type { Runtime } from '../../runtime/ports.ts';
 import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
 import { plural } from '../wording.ts';
 import type { Attempt, Courier } from './courier.ts';
-import { retryBaseMs, retryCapMs } from './limits.ts';
+import { handoverWaitMs, retryBaseMs, retryCapMs } from './limits.ts';
 import type { LedgerReplica } from './replica.ts';
 
 interface OutboxParts {
@@ -18,6 +18,7 @@ interface OutboxParts {
 
 export interface Outbox extends Reconciler {
   findings(): CheckResult[];
+  isSending(): boolean;
   /** Forgets the last failure and tries again now, because the destination was changed or has passed a test. */
   retry(): void;
 }
@@ -26,15 +27,15 @@ export const startOutbox = (parts: OutboxParts, name: string): Outbox => {
   const { runtime, replica, courier } = parts;
   const { clock } = runtime;
   let failure: Exclude<Attempt, { kind: 'taken' }> | undefined;
+  let isSending = false;
   let [failures, retryAtMs] = [0, 0];
   const owed = (): Alert[] =>
     replica.current().queue.flatMap(({ alert, owedTo }) => (owedTo.includes(name) ? alert : []));
 
-  const reconcile = async (signal: AbortSignal): Promise<number | undefined> => {
-    if (!parts.isWatcher() || owed().length === 0) return undefined;
-    if (clock.monotonicMs() < retryAtMs) return retryAtMs - clock.monotonicMs();
+  const sendOldest = async (signal: AbortSignal): Promise<number | undefined> => {
     // Others must have the alert in case this host dies, and one of them may have sent it.
-    await replica.exchangeWithAll();
+    const busy = await replica.exchangeWithAll();
+    if (busy.includes(name)) return (1 + runtime.chance.random()) * handoverWaitMs;
     const [alert] = owed();
     if (!alert || signal.aborted) return undefined;
     const attempts = await courier(name, alert, signal);
@@ -54,9 +55,22 @@ export const startOutbox = (parts: OutboxParts, name: string): Outbox => {
     return 0;
   };
 
+  /** Around a takeover there are two watchers. Each sets its flag before it asks for the other's, so only one sends. */
+  const reconcile = async (signal: AbortSignal): Promise<number | undefined> => {
+    if (!parts.isWatcher() || owed().length === 0) return undefined;
+    if (clock.monotonicMs() < retryAtMs) return retryAtMs - clock.monotonicMs();
+    isSending = true;
+    try {
+      return await sendOldest(signal);
+    } finally {
+      isSending = false;
+    }
+  };
+
   const loop = startReconciler({ runtime, reconcile }, { name: `alerts to ${name}`, periodMs: retryCapMs });
   return {
     ...loop,
+    isSending: () => isSending,
     retry() {
       [failure, failures, retryAtMs] = [undefined, 0, 0];
       loop.poke();

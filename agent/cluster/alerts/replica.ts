@@ -22,6 +22,7 @@ interface ReplicaParts {
   readonly rpc: Rpc;
   readonly members: Members;
   canWatch(): boolean;
+  sending(): string[];
   onChange(): void;
 }
 
@@ -29,10 +30,10 @@ export interface LedgerReplica {
   current(): Ledger;
   /** Takes effect at once, and resolves when it is on disk. Never throws: a full disk must not stop its own alert. */
   merge(news: Partial<Ledger>): Promise<void>;
-  /** Afterwards both hosts have the same ledger. Resolves with whether the other can watch. Throws what rpc throws. */
-  exchange(host: HostId): Promise<boolean>;
-  /** With every host that answers. */
-  exchangeWithAll(): Promise<void>;
+  /** Afterwards both hosts have the same ledger. Throws what rpc throws. */
+  exchange(host: HostId): Promise<Pick<LedgerOffer, 'canWatch' | 'sending'>>;
+  /** With every host that answers. Resolves with the destinations to which they are sending. */
+  exchangeWithAll(): Promise<string[]>;
   /** The other hosts that are thought to be up, by id. */
   others(): HostId[];
 }
@@ -71,16 +72,17 @@ export const openLedgerReplica = async (parts: ReplicaParts, directory: string):
   rpc.handle(method, async (_from, body): Promise<LedgerOffer> => {
     const offer = checkOffer(body);
     if (offer.ledger) await merge(offer.ledger);
-    return { digest, canWatch: parts.canWatch(), ...(offer.digest !== digest && { ledger: held }) };
+    const [canWatch, sending] = [parts.canWatch(), parts.sending()];
+    return { digest, canWatch, sending, ...(offer.digest !== digest && { ledger: held }) };
   });
 
-  const exchange = async (host: HostId): Promise<boolean> => {
+  const exchange = async (host: HostId): Promise<LedgerOffer> => {
     const ask = async (offer: LedgerOffer): Promise<LedgerOffer> =>
       checkOffer(await rpc.request(host, method, offer, { timeoutMs: exchangeTimeoutMs }));
     const answer = await ask({ digest });
     if (answer.ledger) await merge(answer.ledger);
     if (answer.digest !== digest) await ask({ digest, ledger: held });
-    return answer.canWatch === true;
+    return answer;
   };
 
   const others = (): HostId[] =>
@@ -92,7 +94,10 @@ export const openLedgerReplica = async (parts: ReplicaParts, directory: string):
   return {
     ...{ current: () => held, merge, exchange, others },
     async exchangeWithAll() {
-      await mapLimit(others(), exchangesParallelMax, (host) => exchange(host).catch(() => false));
+      const answers = await mapLimit(others(), exchangesParallelMax, (host) =>
+        exchange(host).catch(() => undefined),
+      );
+      return answers.flatMap((answer) => answer?.sending ?? []);
     },
   };
 };

@@ -51,7 +51,7 @@ export const startWatcher = (parts: WatcherParts): Reconciler => {
     let isAnySilent = false;
     for (const host of replica.others().filter((other) => other < members.self)) {
       try {
-        if (!(await replica.exchange(host))) continue;
+        if (!(await replica.exchange(host)).canWatch) continue;
         if (!isAnySilent) silentSinceMs = undefined;
         return true;
       } catch (error) {

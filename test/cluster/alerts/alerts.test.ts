@@ -104,6 +104,24 @@ test('alerts: one host of many reports a finding, and neither a takeover nor a l
   t.deepEqual([...world.askedBy], ['a']);
 });
 
+test('alerts: a host that takes over does not repeat the alert that is being sent', async (t) => {
+  const { world, hook, hears } = await hooked(t, 'abc');
+  const answer = Promise.withResolvers();
+  hook.held = answer.promise;
+  await world.stop('a');
+  await until('the attempt', () => hook.requests.length > 0);
+  world.askedBy.clear();
+  await world.start('a');
+  await until('the takeover', () => world.askedBy.has('a'));
+  await quiet();
+  answer.resolve();
+  await hears(2);
+  t.deepEqual(
+    hook.alerts.map(({ changes }) => changes[0].state),
+    ['firing', 'resolved'],
+  );
+});
+
 test('alerts: both sides of a partition say what they see, and each problem ends once', async (t) => {
   const { world, told, hears } = await hooked(t, 'abc');
   world.cutOff = ['c'];

@@ -38,6 +38,7 @@ export const startReceiver = async (t) => {
   const server = createServer(async (request, response) => {
     const body = await text(request);
     hook.requests.push({ body, headers: request.headers });
+    await hook.held;
     if (hook.status === 200) hook.alerts.push(JSON.parse(body));
     response.writeHead(hook.status, { location: '/elsewhere' }).end();
   });
