@@ -1,4 +1,4 @@
-/** The files behind a machine's local disks. Only a confined process ever parses one that a guest has used. */
+/** The files behind a machine's local disks. QEMU's programs parse one that a guest has used only when confined. */
 import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
 import { access, chmod, constants, copyFile, open, rm } from 'node:fs/promises';
