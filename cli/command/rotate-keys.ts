@@ -51,8 +51,8 @@ const adviceOf = (keys: KeyStatus, hasRotated: boolean): string[] =>
       `Removed since these keys were made, and may know them: ${keys.removedSince.join(', ')}.`,
     hasRotated &&
       'Every host listed gets the new keys, one that is down as soon as it returns. If one of them was compromised, ' +
-        'remove it and rotate again.\nPasswords, S3 keys and the secrets in your settings have not changed: see ' +
-        'docs/operate/keys.md.',
+        'remove it and rotate again.\nPasswords, S3 keys, secret settings and the recovery keys of backups have not ' +
+        'changed. Whoever has a recovery key can read the new keys in the next backup. See docs/operate/keys.md.',
   ].filter((line) => line !== false);
 
 const rotateKeys = async (options: RotateOptions, command: Command): Promise<void> => {
