@@ -68,6 +68,12 @@ export const preparePollMs = secondMs;
 
 /** A server outside the cluster may be silent this long. */
 export const outsideIdleMs = 60 * secondMs;
+/** For each of a server's addresses. Node's default gives up on a distant server after one lost packet. */
+export const connectAttemptMs = 5 * secondMs;
+/** A request to an outside S3 is repeated with waits of up to 0.2, 0.4, 0.8 and 1.6 s, but not after it has taken this long. */
+export const s3AttemptsMax = 5;
+export const s3BackoffMs = 200;
+export const s3RetryForMs = 45 * secondMs;
 export const redirectsMax = 10;
 /** A token with its catalog, or an XML answer. */
 export const answerBytesMax = MiB;

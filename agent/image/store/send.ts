@@ -1,9 +1,9 @@
 /** One HTTP request to a server outside the cluster. Unlike `fetch`, it follows no redirect and decodes no body. */
-import type { ClientRequest, IncomingMessage } from 'node:http';
+import type { Agent, ClientRequest, IncomingMessage } from 'node:http';
 import { getBuiltinModule } from 'node:process';
 import type { SecureContext } from 'node:tls';
 import { ShoalError } from '../../../proto/error.ts';
-import { answerBytesMax, outsideIdleMs } from '../limits.ts';
+import { answerBytesMax, connectAttemptMs, outsideIdleMs } from '../limits.ts';
 import type { ByteRange } from './port.ts';
 
 export interface Request {
@@ -12,6 +12,13 @@ export interface Request {
   /** A stream is sent chunked, and what it throws comes out of `send`. */
   readonly body?: Uint8Array | AsyncIterable<Uint8Array>;
   readonly signal: AbortSignal;
+}
+
+/** For many requests to one server. */
+export interface Connection {
+  readonly agent: Agent;
+  /** How long the server may be silent. */
+  readonly idleMs: number;
 }
 
 export interface Answer {
@@ -33,7 +40,11 @@ const failureOf = (url: URL, signal: AbortSignal, cause: unknown): unknown => {
   if (signal.aborted) return signal.reason;
   return cause instanceof ShoalError
     ? cause
-    : serverFailure(url, `failed: ${(cause as Error).message}`, cause);
+    : serverFailure(
+        url,
+        `failed: ${(cause as Error).message || (cause as NodeJS.ErrnoException).code}`,
+        cause,
+      );
 };
 
 const answerOf = (url: URL, message: IncomingMessage, signal: AbortSignal): Answer => {
@@ -82,27 +93,52 @@ const writeBody = async (request: ClientRequest, body: AsyncIterable<Uint8Array>
 let trust: SecureContext | undefined;
 
 /** Node's own certificate authorities and the host's, to which an operator can add a private one. */
-const trusted = (): SecureContext => {
+const trusting = (...more: string[]): SecureContext => {
   const { createSecureContext, getCACertificates } = getBuiltinModule('node:tls');
-  trust ??= createSecureContext({ ca: [...getCACertificates('default'), ...getCACertificates('system')] });
+  return createSecureContext({
+    ca: [...getCACertificates('default'), ...getCACertificates('system'), ...more],
+  });
+};
+
+const trusted = (): SecureContext => {
+  trust ??= trusting();
   return trust;
 };
 
-export const send = (url: URL, { method, headers, body, signal }: Request): Promise<Answer> =>
+/** Keeps sockets open between requests. Idle ones close by themselves, and keep no process alive. */
+export const keptConnection = (isSecure: boolean, idleMs: number, caCertificate?: string): Connection => {
+  const options = { keepAlive: true, timeout: idleMs };
+  if (!isSecure) return { idleMs, agent: new (getBuiltinModule('node:http').Agent)(options) };
+  const secureContext = caCertificate === undefined ? trusted() : trusting(caCertificate);
+  return { idleMs, agent: new (getBuiltinModule('node:https').Agent)({ ...options, secureContext }) };
+};
+
+export const send = (
+  url: URL,
+  { method, headers, body, signal }: Request,
+  connection?: Connection,
+): Promise<Answer> =>
   new Promise((resolve, reject) => {
     const isSecure = url.protocol === 'https:';
     const client = isSecure ? getBuiltinModule('node:https') : getBuiltinModule('node:http');
     const request = client.request(url, {
       method,
       headers: { 'user-agent': 'shoal', ...headers },
-      agent: false,
-      ...(isSecure && { secureContext: trusted() }),
-      timeout: outsideIdleMs,
+      agent: connection?.agent ?? false,
+      ...(isSecure && !connection && { secureContext: trusted() }),
+      ...{ autoSelectFamilyAttemptTimeout: connectAttemptMs },
+      timeout: connection?.idleMs ?? outsideIdleMs,
       signal,
     });
-    request.on('timeout', () => request.destroy(serverFailure(url, 'stopped answering')));
+    let response: IncomingMessage | undefined;
+    request.on('timeout', () => (response ?? request).destroy(serverFailure(url, 'stopped answering')));
     request.on('error', (cause) => reject(failureOf(url, signal, cause)));
-    request.on('response', (message) => resolve(answerOf(url, message, signal)));
+    request.on('response', (message) => {
+      response = message;
+      // The server has refused early. The rest of the body must not be sent, for its caller may now reuse the memory.
+      message.on('close', () => request.writableFinished || request.destroy());
+      resolve(answerOf(url, message, signal));
+    });
     if (body === undefined || body instanceof Uint8Array) request.end(body);
     else writeBody(request, body).catch((thrown) => request.destroy(thrown));
   });

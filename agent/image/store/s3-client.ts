@@ -1,0 +1,163 @@
+/** Signed requests to one bucket of an outside S3, addressed by path. Image stores and backup targets both use it. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { hasCode, ShoalError } from '../../../proto/error.ts';
+import { backoffMs } from '../../base/backoff.ts';
+import { quoteUri } from '../../base/quote-uri.ts';
+import { hmacSha256Hex } from '../../object/s3/sign/hmac.ts';
+import { scopeOf, signingKey, stringToSign } from '../../object/s3/sign/signature-v4.ts';
+import { parseXml, textOf, type XmlNode } from '../../object/s3/xml-reader.ts';
+import type { Clock } from '../../runtime/ports.ts';
+import { s3AttemptsMax, s3BackoffMs, s3RetryForMs } from '../limits.ts';
+import { bodyDigests } from './body-digests.ts';
+import { type Answer, type Connection, type Request, send, serverFailure } from './send.ts';
+
+export const defaultRegion = 'us-east-1';
+
+export interface S3Bucket {
+  /** Default: Amazon's, for the region. */
+  readonly endpoint?: string | undefined;
+  readonly bucket: string;
+  /** Default: what the server says. */
+  readonly region?: string | undefined;
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  readonly sessionToken?: string | undefined;
+  readonly connection?: Connection;
+}
+
+export interface S3Call extends Request {
+  readonly query?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array;
+}
+
+/** The `details` of an error that the server answered with. */
+export interface S3Refusal {
+  readonly status?: number;
+  readonly s3Code?: string;
+  readonly region?: string;
+}
+
+export interface S3Client {
+  /**
+   * Gives a 2xx answer to `read`. The request is repeated after a server error, a reset or a stall, also one during `read`.
+   * Throws NOT_FOUND for a 404 and UNREACHABLE otherwise, with S3's error code in the message and an S3Refusal as details.
+   */
+  call<Result>(
+    key: string,
+    call: S3Call,
+    read: (answer: Answer) => Result | Promise<Result>,
+  ): Promise<Result>;
+  /** For a call that is answered in XML. */
+  xml(key: string, call: S3Call): Promise<XmlNode>;
+  /** For a call whose answer does not matter. */
+  run(key: string, call: S3Call): Promise<void>;
+  region(): string;
+}
+
+const xmlOrNothing = (text: string): XmlNode | undefined => {
+  try {
+    return parseXml(text.trim());
+  } catch {
+    return undefined;
+  }
+};
+
+const word = (text: string | undefined): string | undefined => text?.match(/^[\w.-]{1,64}$/)?.[0];
+
+const refusalOf = (url: URL, answer: Answer, body: XmlNode | undefined): ShoalError => {
+  const { status } = answer;
+  const s3Code = word(body && textOf(body, 'Code'));
+  const region = word(answer.header('x-amz-bucket-region') ?? (body && textOf(body, 'Region')));
+  const message = `The server ${url.origin} answered with status ${status}${s3Code ? ` (${s3Code})` : ''}`;
+  return new ShoalError(status === 404 ? 'NOT_FOUND' : 'UNREACHABLE', message, {
+    details: { status, ...(s3Code && { s3Code }), ...(region && { region }) },
+  });
+};
+
+/** 200 is an error in the body of an answer that had begun well. */
+const passingStatuses = [200, 408, 429, 500, 502, 503, 504];
+
+const mayPass = (error: ShoalError): boolean => {
+  const { status, s3Code }: S3Refusal = error.details;
+  if (status === undefined) return !/certificate/i.test(error.message);
+  return passingStatuses.includes(status) || s3Code === 'RequestTimeout';
+};
+
+export const openS3Client = (clock: Pick<Clock, 'wallMs'>, settings: S3Bucket): S3Client => {
+  const { bucket, accessKeyId, secretAccessKey, sessionToken, connection } = settings;
+  let region = settings.region ?? defaultRegion;
+
+  const urlOf = (key: string, query: S3Call['query'] = {}): URL => {
+    const endpoint = settings.endpoint?.replace(/\/+$/, '') ?? `https://s3.${region}.amazonaws.com`;
+    const path = [bucket, ...(key ? key.split('/') : [])].map(quoteUri).join('/');
+    const pairs = Object.entries(query).map(([name, value]) => `${name}=${quoteUri(value)}`);
+    return new URL(`${endpoint}/${path}${pairs.length > 0 ? '?' : ''}${pairs.sort().join('&')}`);
+  };
+
+  const headersOf = (url: URL, { method, body }: S3Call, digests: { md5: string; sha256: string }) => {
+    const time = new Date(clock.wallMs()).toISOString().replace(/[-:]|\.\d+/g, '');
+    const scope = { time, day: time.slice(0, 8), region };
+    const signed = {
+      // A bucket with Object Lock takes no upload without it.
+      ...(body && { 'content-md5': digests.md5 }),
+      host: url.host,
+      'x-amz-content-sha256': digests.sha256,
+      'x-amz-date': time,
+      ...(sessionToken && { 'x-amz-security-token': sessionToken }),
+    };
+    const names = Object.keys(signed).join(';');
+    const lines = Object.entries(signed).map(([name, value]) => `${name}:${value}`);
+    const canonical = [method, url.pathname, url.search.slice(1), ...lines, '', names, digests.sha256].join(
+      '\n',
+    );
+    const signature = hmacSha256Hex(signingKey(secretAccessKey, scope), stringToSign(scope, canonical));
+    const authorization = `AWS4-HMAC-SHA256 Credential=${accessKeyId}/${scopeOf(scope)}, SignedHeaders=${names}, Signature=${signature}`;
+    return { ...signed, authorization };
+  };
+
+  const call: S3Client['call'] = async (key, request, read) => {
+    const digests = await bodyDigests(request.body ?? new Uint8Array());
+    const startMs = clock.wallMs();
+    for (let attempt = 1; ; attempt++) {
+      const [url, signedFor] = [urlOf(key, request.query), region];
+      const headers = { ...request.headers, ...headersOf(url, request, digests) };
+      let answer: Answer | undefined;
+      try {
+        answer = await send(url, { ...request, headers }, connection);
+        if (answer.status >= 200 && answer.status < 300) return await read(answer);
+        throw refusalOf(url, answer, xmlOrNothing(await answer.text().catch(() => '')));
+      } catch (thrown) {
+        answer?.discard();
+        request.signal.throwIfAborted();
+        if (!hasCode(thrown, 'UNREACHABLE') || attempt >= s3AttemptsMax) throw thrown;
+        region = settings.region ?? (thrown.details as S3Refusal).region ?? region;
+        if (region !== signedFor) continue;
+        if (!mayPass(thrown) || clock.wallMs() - startMs > s3RetryForMs) throw thrown;
+      }
+      const waitMs = backoffMs(attempt - 1, {
+        baseMs: s3BackoffMs,
+        capMs: s3RetryForMs,
+        random: Math.random,
+      });
+      await sleep(waitMs, undefined, { signal: request.signal }).catch(() => request.signal.throwIfAborted());
+    }
+  };
+
+  return {
+    call,
+    region: () => region,
+    // Reading to the end lets the connection be used again.
+    run: (key, request) => call(key, request, async (answer) => void (await answer.text())),
+    xml: (key, request) =>
+      call(key, request, async (answer) => {
+        const node = xmlOrNothing(await answer.text());
+        if (!node) throw serverFailure(urlOf(''), "does not answer in S3's XML");
+        if (node.name === 'Error') throw refusalOf(urlOf(''), answer, node);
+        return node;
+      }),
+  };
+};
+
+/** Undefined in place of NOT_FOUND. */
+export const unlessMissing = <Result>(work: Promise<Result>): Promise<Result | undefined> =>
+  work.catch((thrown) => (hasCode(thrown, 'NOT_FOUND') ? undefined : Promise.reject(thrown)));
