@@ -124,6 +124,11 @@ export const findingTable = {
     'Start the hosts that are down. Complete or abort old multipart uploads.',
   ),
 
+  BACKUP_DAMAGED: warning(
+    'An object of a backup is missing or altered',
+    'Find out what changed the target. Then "shoal backup run" sends the data again, and "shoal backup verify" checks it.',
+  ),
+
   PROJECT_LEFTOVERS: warning(
     'A deleted project has left resources',
     'Save what you still need, then run "shoal project delete ID --purge".',

@@ -38,7 +38,9 @@ export interface Archives {
   open(target: Target, signal?: AbortSignal): Promise<Archive>;
   /** All writers of all hosts share the target's bandwidth. The signal ends all of the writer's work. */
   writer(target: Target, signal: AbortSignal): Promise<ArchiveWriter>;
-  /** When verify or prune last found an object missing or damaged, or 0. */
+  /** For the start of a run: notices objects that are gone from the target, so that they are sent again. Deletes nothing. */
+  checkObjects(target: Target, signal: AbortSignal): Promise<void>;
+  /** When verify, prune or `checkObjects` last found an object missing or damaged, or 0. */
   damageFoundAtMs(target: Target): Promise<number>;
   /** Applies the retention and deletes what nothing needs. Safe to repeat. A target that refuses deletes is no error. */
   prune(target: Target, options: PruneOptions): Promise<Pruned>;

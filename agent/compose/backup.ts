@@ -1,5 +1,5 @@
 /** Opens the parts of backup, which stand on all services. */
-import { openTargets } from '../backup/targets.ts';
+import { openBackupTargets } from '../backup/open-targets.ts';
 import type { Api } from '../http/frame.ts';
 import type { Core } from './core.ts';
 import type { Services } from './services.ts';
@@ -10,9 +10,13 @@ export interface Backup {
 }
 
 /** `operatorApi` serves a route on the API port and on the admin socket. */
-export const openBackup = (core: Core, _services: Services, _operatorApi: Api): Backup => {
+export const openBackup = (core: Core, _services: Services, operatorApi: Api): Backup => {
   const starts: (() => void)[] = [];
-  openTargets(core.tables);
+  const { clusterId } = core.cluster;
+  const backupTargets = openBackupTargets({ ...core, rpc: core.peer.rpc, http: operatorApi, clusterId });
+  core.closing('backup targets', backupTargets.stop);
+  core.addHealthCheck(backupTargets.findings);
+  starts.push(backupTargets.start);
 
   return {
     start() {

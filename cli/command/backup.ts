@@ -1,6 +1,12 @@
 /** shoal backup: copies of the cloud at a target outside it. */
 import type { Command } from 'commander';
+import { backupTargetCommands } from './backup-target.ts';
+import { backupVerifyCommands } from './backup-verify.ts';
 
 export const backupCommands = (program: Command): void => {
-  program.command('backup').description('back the cloud up to a bucket or a directory, and restore from it');
+  const backup = program
+    .command('backup')
+    .description('back the cloud up to a bucket or a directory, and restore from it');
+  backupTargetCommands(backup);
+  backupVerifyCommands(backup);
 };

@@ -1,5 +1,6 @@
 /** The operator API: hosts, layout, health, invites, events. shoal's own; JSON with camelCase names. */
 import { alertRoutes } from './cluster/alert.ts';
+import { backupTargetRoutes } from './cluster/backup-target.ts';
 import { endpointRoutes } from './cluster/endpoint.ts';
 import { eventRoutes } from './cluster/event.ts';
 import { hostRoutes } from './cluster/host.ts';
@@ -21,4 +22,5 @@ export const clusterRoutes = {
   ...settingRoutes,
   ...alertRoutes,
   ...projectRoutes,
+  ...backupTargetRoutes,
 } as const;

@@ -274,6 +274,11 @@ const cluster = [
      planLayout listLayouts changeLayout showHealth showRepair runRepair repairDisk showScrub runScrub listEvents listSettings showSetting
      setSetting unsetSetting testAlerts listProjectResources listDeletedProjects purgeProject`,
   ),
+  allow(
+    admin,
+    `addBackupTarget listBackupTargets showBackupTarget changeBackupTarget removeBackupTarget listBackups verifyBackup
+     showBackupVerification`,
+  ),
 ];
 
 const raw = [allow(anyone, '/ /ca.pem /console'), allow(admin, '/metrics')];

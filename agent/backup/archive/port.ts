@@ -62,6 +62,7 @@ export interface BackupFacts {
   readonly startedAtMs: number;
   readonly endedAtMs: number;
   readonly keys: PortableKeys;
+  /** What was left out. A backup with warnings is incomplete. */
   readonly warnings: readonly string[];
   /** For lists: all data that the backup needs, and what its run sent. */
   readonly totalBytes?: number;
@@ -89,6 +90,12 @@ export interface Archive {
   readPart<Item>(clusterId: string, part: BlobTree, signal?: AbortSignal): AsyncIterable<Item>;
   /** A chunk's bytes as they were put, with one request at most. They are the caller's. */
   getChunk(clusterId: string, chunk: Pick<StoredChunk, 'place'>, signal?: AbortSignal): Promise<Uint8Array>;
+  /** Throws DAMAGED for the first chunk whose object is missing or too short. It lists the folder, and reads no data. */
+  checkPresent(
+    clusterId: string,
+    chunks: AsyncIterable<Pick<StoredChunk, 'place'>>,
+    signal?: AbortSignal,
+  ): Promise<void>;
   /**
    * Keeps every cluster's prune from removing a backup's data for at least two days. A restore calls it before it reads, and
    * again at least daily; further calls on one day write nothing. It writes only to the folder of `holder.clusterId`.

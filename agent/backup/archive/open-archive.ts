@@ -1,0 +1,100 @@
+/** Reads an archive. It needs nothing of a cluster. */
+import { hasCode, ShoalError } from '../../../proto/error.ts';
+import { boundedMap } from '../../base/bounded-map.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { openStore } from '../target/open-store.ts';
+import { walkTree } from './blob-tree.ts';
+import { noBackup, openHolds } from './holds.ts';
+import { takeInventory } from './inventory.ts';
+import { readCacheBytes } from './limits.ts';
+import { clustersAt, findBackups, getManifest, readable } from './manifests.ts';
+import { checkMarker } from './marker.ts';
+import { dataName, manifestName } from './names.ts';
+import type { Archive, BackupListing, BlobTree, Manifest, TargetAccess } from './port.ts';
+import { damaged, type SealedStore, sealedStore } from './sealed-store.ts';
+
+/** Requests end by their own timeouts. */
+const never = (): AbortSignal => new AbortController().signal;
+
+export const archiveIn = ({ clock }: Pick<Runtime, 'clock'>, store: SealedStore): Archive => {
+  const holds = openHolds(clock, store);
+  const sharedObjects = boundedMap<string, Uint8Array>(readCacheBytes, ({ length }) => length);
+  const fetching = new Map<string, Promise<Uint8Array>>();
+
+  const fetchObject = async (name: string, signal: AbortSignal): Promise<Uint8Array> => {
+    // The archive's format is known by now, so another one in a data object is damage.
+    const bytes = await store
+      .get(name, signal)
+      .catch((thrown) =>
+        Promise.reject(
+          hasCode(thrown, 'NOT_ACCEPTABLE')
+            ? damaged(store, name, 'is damaged: its header was altered')
+            : thrown,
+        ),
+      );
+    if (!bytes) throw damaged(store, name, 'is missing');
+    return bytes;
+  };
+
+  const getChunk: Archive['getChunk'] = async (clusterId, { place }, signal = never()) => {
+    const name = dataName(clusterId, place.object);
+    // Another caller's failure may be its own abort.
+    const early = await fetching.get(name)?.catch(() => undefined);
+    let object = sharedObjects.get(name) ?? (early && early.length > place.bytes ? early : undefined);
+    if (!object) {
+      const fetched = fetchObject(name, signal);
+      fetching.set(name, fetched);
+      object = await fetched.finally(() => fetching.delete(name));
+      if (place.offset === 0 && object.length === place.bytes) return object;
+      sharedObjects.set(name, object);
+    }
+    if (place.offset + place.bytes > object.length)
+      throw damaged(store, name, 'is shorter than the backup says');
+    return Buffer.from(object.subarray(place.offset, place.offset + place.bytes));
+  };
+
+  const readPart = <Item>(clusterId: string, part: BlobTree, signal?: AbortSignal): AsyncIterable<Item> =>
+    walkTree(part, (place) => getChunk(clusterId, { place }, signal));
+
+  return {
+    getChunk,
+    readPart,
+    parts: (manifest, signal) => readPart(manifest.clusterId, manifest.parts, signal),
+    hold: (manifest, holder, signal = never()) => holds.hold(manifest, holder, signal),
+    release: (holder, signal = never()) => holds.release(holder, signal),
+    async checkPresent(clusterId, chunks, signal = never()) {
+      const faultAt = await takeInventory(store, clusterId, signal);
+      for await (const { place } of chunks) {
+        const fault = faultAt(place);
+        if (fault) throw damaged(store, dataName(clusterId, place.object), fault);
+      }
+    },
+    async backup(clusterId, id, signal = never()) {
+      const manifest = await getManifest(store, manifestName(clusterId, id), signal);
+      if (!manifest) throw noBackup(store, id);
+      return manifest;
+    },
+    async backups(only, signal = never()) {
+      const backups: Manifest[] = [];
+      const unreadable: BackupListing['unreadable'][number][] = [];
+      for (const clusterId of only === undefined ? await clustersAt(store, signal) : [only]) {
+        const found = await findBackups(store, clusterId, signal);
+        backups.push(...readable(found));
+        for (const { id, manifest } of found)
+          if (manifest instanceof ShoalError) unreadable.push({ clusterId, id, error: manifest.message });
+      }
+      return { backups: backups.sort((a, b) => b.startedAtMs - a.startedAtMs), unreadable };
+    },
+  };
+};
+
+/** Checks the key and the format. */
+export const openArchive = async (
+  runtime: Pick<Runtime, 'clock'>,
+  access: TargetAccess,
+  signal = never(),
+): Promise<Archive> => {
+  const store = openStore(runtime.clock, access);
+  await checkMarker(store, access.key, signal);
+  return archiveIn(runtime, sealedStore(store, access.key));
+};

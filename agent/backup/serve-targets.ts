@@ -1,0 +1,151 @@
+/** The operator API for backup targets, the lists of their backups, and verification. */
+import { ShoalError } from '../../proto/error.ts';
+import { newHexId } from '../../proto/ids.ts';
+import {
+  backupTargetRoutes as routes,
+  type ShownTarget,
+  type TargetChanges,
+} from '../../proto/rest/cluster/backup-target.ts';
+import { dayMs } from '../../proto/units.ts';
+import type { Api, Call } from '../http/frame.ts';
+import type { Formats } from '../membership/formats.ts';
+import type { Runtime } from '../runtime/ports.ts';
+import type { Checks } from './checks.ts';
+import type { Archives, Target } from './port.ts';
+import type { ProbeTarget } from './probe-target.ts';
+import { nameTaken, type TargetRecords } from './targets.ts';
+import type { Verifier } from './verify.ts';
+
+const defaults = {
+  everyMs: dayMs,
+  retention: { last: 3, daily: 7, weekly: 4, monthly: 6 },
+  bytesPerSecond: null,
+  buckets: [],
+  isPaused: false,
+};
+
+const changed = (target: Target, changes: TargetChanges): Target => ({
+  ...target,
+  ...changes,
+  retention: { ...target.retention, ...changes.retention },
+});
+
+/** Names each field, so that no secret is shown by accident. */
+const targetView = (target: Target): ShownTarget => {
+  const { name, url, endpoint, region, everyMs, retention, bytesPerSecond, buckets, isPaused, createdAtMs } =
+    target;
+  return {
+    ...{ name, url, ...(endpoint && { endpoint }), ...(region && { region }) },
+    ...{ everyMs, retention, bytesPerSecond, buckets: [...buckets], isPaused, createdAtMs },
+  };
+};
+
+export const serveTargets = (parts: {
+  readonly runtime: Runtime;
+  readonly http: Api;
+  readonly formats: Pick<Formats, 'require'>;
+  readonly clusterId: string;
+  readonly targets: TargetRecords;
+  readonly checks: Checks;
+  readonly archives: Archives;
+  readonly verifier: Verifier;
+  readonly probe: ProbeTarget;
+  targetRemoved(): Promise<unknown>;
+}): void => {
+  const { http, formats, targets, checks, verifier, probe } = parts;
+  const requireLevel = (): void => formats.require(7, 'use backups');
+  const targetOf = ({ params }: Call): Promise<Target> => {
+    requireLevel();
+    return targets.choose(params.target ?? '');
+  };
+  const othersThan = async ({ id }: Target): Promise<Target[]> =>
+    (await targets.list()).filter((other) => other.id !== id);
+
+  http.serve(routes.addBackupTarget, async ({ body: { name, url, key, ...settings }, record }) => {
+    requireLevel();
+    if (!/^[a-z0-9][\w.-]*$/i.test(name))
+      throw new ShoalError(
+        'BAD_REQUEST',
+        `Cannot name a target ${JSON.stringify(name)}: use letters, digits, ".", "-" and "_"`,
+      );
+    if (await targets.get(name)) throw nameTaken(name);
+    const createdAtMs = parts.runtime.clock.wallMs();
+    const asked = changed({ ...defaults, id: newHexId(), name, url, key, createdAtMs }, settings);
+    const { warnings, region } = await probe(asked, await othersThan(asked), { isNew: true });
+    const target = { ...asked, ...(region && { region }) };
+    await targets.add(target);
+    record('backup_target.add', name, { url });
+    return { body: { target: targetView(target), warnings } };
+  });
+
+  http.serve(routes.listBackupTargets, async () => {
+    requireLevel();
+    return { body: { targets: (await targets.list()).map(targetView) } };
+  });
+
+  http.serve(routes.showBackupTarget, async (call) => ({
+    body: { target: targetView(await targetOf(call)) },
+  }));
+
+  http.serve(routes.changeBackupTarget, async (call) => {
+    const { body } = call;
+    const before = await targetOf(call);
+    const changesAccess = body.endpoint ?? body.region ?? body.credentials ?? body.caCertificate;
+    const probed = changesAccess
+      ? await probe(changed(before, body), await othersThan(before), { isNew: false })
+      : undefined;
+    const target = await targets.change(before, (current) => changed(current, body));
+    call.record('backup_target.set', target.name, { fields: Object.keys(body).join(', ') });
+    return { body: { target: targetView(target), warnings: probed?.warnings ?? [] } };
+  });
+
+  http.serve(routes.removeBackupTarget, async (call) => {
+    const target = await targetOf(call);
+    // A check without a target is what tells the upkeep to delete the target's rows.
+    await checks.change(target.id, (check) => ({ ...check }));
+    await targets.remove(target);
+    call.record('backup_target.remove', target.name, { url: target.url });
+    await parts.targetRemoved();
+    return {};
+  });
+
+  http.serve(routes.listBackups, async (call) => {
+    const target = await targetOf(call);
+    const archive = await parts.archives.open(target, call.signal);
+    const { backups, unreadable } = await archive.backups(undefined, call.signal);
+    const { intactIds = [], damagedIds = [] } = await checks.get(target.id);
+    const stateOf = (id: string) =>
+      damagedIds.includes(id) ? 'damaged' : intactIds.includes(id) ? 'intact' : 'unverified';
+    const views = backups.map(
+      ({ id, clusterId, clusterName, release, startedAtMs, endedAtMs, ...rest }) =>
+        ({
+          ...{
+            id,
+            clusterId,
+            clusterName,
+            isOwn: clusterId === parts.clusterId,
+            release,
+            startedAtMs,
+            endedAtMs,
+          },
+          ...{
+            totalBytes: rest.totalBytes ?? null,
+            sentBytes: rest.sentBytes ?? null,
+            warnings: [...rest.warnings],
+          },
+          state: stateOf(id),
+        }) as const,
+    );
+    return { body: { backups: views, unreadable: [...unreadable] } };
+  });
+
+  http.serve(routes.verifyBackup, async (call) => {
+    const verification = await verifier.start(await targetOf(call), call.body.backupId, call.signal);
+    call.record('backup.verify', verification.backupId, { target: verification.target }, 'accepted');
+    return { body: { verification } };
+  });
+
+  http.serve(routes.showBackupVerification, async (call) => ({
+    body: { verification: await verifier.show(await targetOf(call)) },
+  }));
+};

@@ -1,0 +1,23 @@
+import { parseTargetUrl, type TargetAddress } from '../../../proto/backup-target.ts';
+import { ShoalError } from '../../../proto/error.ts';
+import type { Clock } from '../../runtime/ports.ts';
+import { openDirectoryTarget } from './directory-store.ts';
+import { targetIdleMs } from './limits.ts';
+import type { TargetStore } from './port.ts';
+import { openS3Target } from './s3-store.ts';
+
+/** Makes no request. Throws BAD_REQUEST. */
+export const openStore = (
+  clock: Pick<Clock, 'wallMs'>,
+  address: TargetAddress,
+  idleMs = targetIdleMs,
+): TargetStore => {
+  const location = parseTargetUrl(address.url);
+  if (location.kind === 's3') return openS3Target(clock, address, { ...location, idleMs });
+  if (address.endpoint ?? address.region ?? address.credentials ?? address.caCertificate)
+    throw new ShoalError(
+      'BAD_REQUEST',
+      `The target ${location.path} is a directory, and takes no endpoint, region, credentials or CA. A bucket is s3://BUCKET/PREFIX`,
+    );
+  return openDirectoryTarget(location.path, idleMs);
+};

@@ -1,0 +1,34 @@
+/**
+ * Named byte strings at a target. A name is a path of plain ASCII below the target's URL, and is written once.
+ * Every call may throw FORBIDDEN, UNREACHABLE, or NOT_FOUND for a bucket or directory that is not there.
+ */
+
+export interface Listed {
+  readonly name: string;
+  readonly bytes: number;
+  readonly modifiedAtMs: number;
+  /** Of a bucket with versions: all of them, and then its delete markers. */
+  readonly versions?: readonly string[];
+}
+
+export interface TargetStore {
+  /** The URL, for messages. */
+  readonly label: string;
+  /** Whole and durable when it resolves. Throws DISK_FULL. */
+  put(name: string, bytes: Uint8Array, signal: AbortSignal): Promise<void>;
+  /** Reads into `into`, and cuts off what does not fit. Undefined if there is no such object. */
+  get(name: string, into: Uint8Array, signal: AbortSignal): Promise<Uint8Array | undefined>;
+  /** As `get`, but the oldest version of an object that was overwritten or hidden by a delete marker. */
+  getOriginal(name: string, into: Uint8Array, signal: AbortSignal): Promise<Uint8Array | undefined>;
+  /** All objects below a folder such as `a/b/`, also hidden ones, in bounded memory. */
+  list(folder: string, signal: AbortSignal): AsyncIterable<Listed>;
+  /** The names of the folders in a folder. */
+  folders(folder: string, signal: AbortSignal): Promise<string[]>;
+  /** Deletes every version. False if the target refuses. Idempotent. */
+  delete(object: Listed, signal: AbortSignal): Promise<boolean>;
+  /** The region that a bucket turned out to be in. */
+  region?(): string;
+}
+
+/** At the top of every target. In a directory it also shows that the file system is mounted. */
+export const markerName = 'shoal-archive.json';

@@ -1,0 +1,200 @@
+/** Reads a backup back, on the host that was asked. Its progress is in the target's register, so any host can show it. */
+import { hasCode, ShoalError } from '../../proto/error.ts';
+import { newHexId } from '../../proto/ids.ts';
+import type { Verification } from '../../proto/rest/cluster/backup-target.ts';
+import { secondMs } from '../../proto/units.ts';
+import { boundedMap } from '../base/bounded-map.ts';
+import { gate } from '../chunk/pacing/gate.ts';
+import type { Runtime } from '../runtime/ports.ts';
+import { startReconciler } from '../runtime/reconciler.ts';
+import { readsMax, seenPlacesMax } from './archive/limits.ts';
+import type { Archive, Manifest, Place } from './archive/port.ts';
+import { neededChunks, placeKey } from './archive/walk-backup.ts';
+import type { OwnArchives } from './archives.ts';
+import { type Check, type Checks, withDamage, withIntact } from './checks.ts';
+import type { Target } from './port.ts';
+
+const renewMs = secondMs;
+/** Without a renewal for this long, its host is taken for dead. */
+const leaseMs = 30 * secondMs;
+const errorsMax = 10;
+
+export interface Verifier {
+  /** Default: this cluster's newest backup. Joins a verification of the same backup. Throws NOT_FOUND and CONFLICT. */
+  start(target: Target, backupId: string | undefined, signal: AbortSignal): Promise<Verification>;
+  /** The last one. Throws NOT_FOUND. */
+  show(target: Target): Promise<Verification>;
+  /** Resolves when those of this host have ended, after `stopping` has aborted. */
+  stopped(): Promise<unknown>;
+}
+
+const shown = ({ verification }: Check, nowMs: number): Verification | undefined => {
+  if (!verification) return undefined;
+  const { renewedAtMs, ...rest } = verification;
+  if (rest.state !== 'running' || nowMs - renewedAtMs < leaseMs) return rest;
+  return {
+    ...rest,
+    state: 'failed',
+    endedAtMs: renewedAtMs,
+    errors: ['Its host has stopped. Verify again', ...rest.errors],
+  };
+};
+
+export const openVerifier = (parts: {
+  readonly runtime: Runtime;
+  readonly clusterId: string;
+  readonly archives: OwnArchives;
+  readonly checks: Checks;
+  readonly stopping: AbortSignal;
+}): Verifier => {
+  const { runtime, archives, checks } = parts;
+  const { clock } = runtime;
+  const running = new Set<Promise<void>>();
+
+  /** Goes on after damage, to find all that must be sent again. */
+  const readAll = async (
+    target: Target,
+    archive: Archive,
+    manifest: Manifest,
+    state: Verification,
+    signal: AbortSignal,
+  ) => {
+    const seen = boundedMap<string, true>(seenPlacesMax);
+    const bad = boundedMap<string, true>(seenPlacesMax);
+    const read = async (place: Place): Promise<Uint8Array | undefined> => {
+      if (bad.has(place.object) || seen.get(placeKey(place))) return undefined;
+      seen.set(placeKey(place), true);
+      await archives.pace(target, place.bytes, signal);
+      try {
+        const bytes = await archive.getChunk(manifest.clusterId, { place }, signal);
+        state.readBytes += bytes.length;
+        return bytes;
+      } catch (thrown) {
+        if (!hasCode(thrown, 'DAMAGED')) throw thrown;
+        if (bad.has(place.object)) return undefined;
+        bad.set(place.object, true);
+        if (manifest.clusterId === parts.clusterId) await archives.indexOf(target.id).forget(place.object);
+        if (state.damagedObjects++ < errorsMax) state.errors.push(thrown.message);
+        return undefined;
+      }
+    };
+    const failures: unknown[] = [];
+    const reads = gate(readsMax);
+    try {
+      for await (const { place } of neededChunks(manifest, read)) {
+        const leave = await reads.enter();
+        read(place)
+          .catch((thrown) => failures.push(thrown))
+          .finally(leave);
+        if (failures.length > 0) break;
+      }
+    } finally {
+      for (let place = 0; place < readsMax; place++) await reads.enter();
+    }
+    if (failures.length > 0) throw failures[0];
+  };
+
+  const verify = async (
+    target: Target,
+    archive: Archive,
+    state: Verification,
+    signal: AbortSignal,
+  ): Promise<void> => {
+    const { clusterId, backupId } = state;
+    const isNewest = async (): Promise<boolean> => (await checks.get(target.id)).newestId === backupId;
+    try {
+      const manifest = await archive.backup(clusterId, backupId, signal);
+      state.totalBytes = manifest.totalBytes ?? null;
+      await readAll(target, archive, manifest, state, signal);
+      // Objects are missing with good reason if the backup has expired meanwhile.
+      if (state.damagedObjects > 0) await archive.backup(clusterId, backupId, signal);
+    } catch (thrown) {
+      const isGone = hasCode(thrown, 'NOT_FOUND') && thrown.details.backupId === backupId;
+      if (isGone) [state.damagedObjects, state.errors] = [0, []];
+      if (hasCode(thrown, 'DAMAGED') || (isGone && (await isNewest()))) state.damagedObjects++;
+      state.errors.unshift(thrown instanceof Error ? thrown.message : String(thrown));
+    }
+    state.state = state.damagedObjects > 0 ? 'damaged' : state.errors.length > 0 ? 'failed' : 'intact';
+    state.endedAtMs = clock.wallMs();
+  };
+
+  const run = async (target: Target, archive: Archive, first: Verification): Promise<void> => {
+    const state = structuredClone(first);
+    const replaced = new AbortController();
+    const save = async (): Promise<void> => {
+      const verification = { ...structuredClone(state), renewedAtMs: clock.wallMs() };
+      const { backupId, errors, renewedAtMs } = verification;
+      const saved = await checks.change(target.id, (old) => {
+        const check = old.verification?.id === state.id ? { ...old, verification } : old;
+        if (verification.state === 'damaged')
+          return withDamage(check, backupId, errors[0] ?? '', renewedAtMs);
+        return verification.state === 'intact' ? withIntact(check, backupId) : check;
+      });
+      if (saved.verification?.id !== state.id)
+        replaced.abort(new ShoalError('GONE', 'The verification was replaced'));
+    };
+    const renewal = startReconciler(
+      { runtime, reconcile: save },
+      { name: 'backup verify', periodMs: renewMs, firstAfterMs: renewMs },
+    );
+    await verify(target, archive, state, AbortSignal.any([parts.stopping, replaced.signal])).finally(
+      renewal.stop,
+    );
+    await save();
+  };
+
+  const choose = async (
+    target: Target,
+    archive: Archive,
+    wanted: string | undefined,
+    signal: AbortSignal,
+  ) => {
+    const { newestId } = await checks.get(target.id);
+    if (newestId !== undefined && (wanted ?? newestId) === newestId)
+      return { clusterId: parts.clusterId, id: newestId };
+    const { backups, unreadable } = await archive.backups(undefined, signal);
+    const all = [...backups, ...unreadable];
+    const own = all.filter(({ clusterId }) => clusterId === parts.clusterId);
+    const backup = [...own, ...all].find(({ id }) => id === (wanted ?? id));
+    if (backup) return backup;
+    const what =
+      wanted === undefined ? 'no backup yet. Make one with "shoal backup run"' : `no backup "${wanted}"`;
+    throw new ShoalError('NOT_FOUND', `The target "${target.name}" has ${what}`);
+  };
+
+  return {
+    stopped: () => Promise.all(running),
+    async start(target, wanted, signal) {
+      const archive = await archives.open(target, signal);
+      const { clusterId, id: backupId } = await choose(target, archive, wanted, signal);
+      const nowMs = clock.wallMs();
+      const first: Verification = {
+        ...{ id: newHexId(), target: target.name, clusterId, backupId, state: 'running', startedAtMs: nowMs },
+        ...{ endedAtMs: null, readBytes: 0, totalBytes: null, damagedObjects: 0, errors: [] },
+      };
+      const check = await checks.change(target.id, (old) =>
+        shown(old, nowMs)?.state === 'running'
+          ? old
+          : { ...old, verification: { ...first, renewedAtMs: nowMs } },
+      );
+      const current = shown(check, nowMs) ?? first;
+      if (current.backupId !== backupId)
+        throw new ShoalError(
+          'CONFLICT',
+          `Backup ${current.backupId} is being verified. Try again when that has ended`,
+        );
+      if (current.id !== first.id) return current;
+      const task: Promise<void> = run(target, archive, first)
+        .catch((error) => runtime.log.warn('Cannot record the verification of a backup', { backupId, error }))
+        .finally(() => running.delete(task));
+      running.add(task);
+      return first;
+    },
+    async show(target) {
+      const verification = shown(await checks.get(target.id), clock.wallMs());
+      if (!verification)
+        throw new ShoalError('NOT_FOUND', `No backup at the target "${target.name}" was verified yet`);
+      return verification;
+    },
+  };
+};

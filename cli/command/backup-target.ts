@@ -1,0 +1,176 @@
+/** shoal backup target add|list|show|set|remove. */
+import { type Command, InvalidArgumentError } from 'commander';
+import { ShoalError } from '../../proto/error.ts';
+import type { Retention, ShownTarget, TargetChanges } from '../../proto/rest/cluster/backup-target.ts';
+import { dayMs, hourMs, KiB, minuteMs, parseSize, secondMs } from '../../proto/units.ts';
+import {
+  createRecoveryKey,
+  readRecoveryKey,
+  readS3Options,
+  readTargetAddress,
+  s3Options,
+  type TargetOptions,
+} from '../backup/target-options.ts';
+import { bytes, type Format, printList, printOne, say } from '../output.ts';
+import { parseSeconds } from './invite.ts';
+import { online, settingsOf } from './options.ts';
+import { repeatable, wholeNumber } from './values.ts';
+
+/** Commander cannot carry null as a value. */
+type OrNone = number | 'none';
+
+interface SettingOptions extends TargetOptions {
+  readonly every?: OrNone;
+  readonly bandwidth?: OrNone;
+  readonly keepLast?: number;
+  readonly keepDaily?: number;
+  readonly keepWeekly?: number;
+  readonly keepMonthly?: number;
+  readonly bucket?: string[] | false;
+  readonly pause?: true;
+  readonly resume?: true;
+}
+
+const parseEvery = (text: string): OrNone => {
+  if (text === 'never') return 'none';
+  const everyMs = parseSeconds(text) * secondMs;
+  if (everyMs >= minuteMs && everyMs <= 366 * dayMs) return everyMs;
+  throw new InvalidArgumentError('Expected a duration from 1m to 366d, or "never".');
+};
+
+const parseBandwidth = (text: string): OrNone => {
+  const rate = text === 'unlimited' ? 0 : parseSize(text.replace(/\/s$/, ''));
+  if (rate === 0) return 'none';
+  if (rate !== undefined && rate >= 64 * KiB) return rate;
+  throw new InvalidArgumentError('Expected at least 64K bytes per second, such as 20M, or "unlimited".');
+};
+
+const settingOptions = (command: Command): Command =>
+  s3Options(online(command))
+    .option('--every <duration>', 'time between backups, such as 6h, or "never" (at first: 1d)', parseEvery)
+    .option('--keep-last <count>', 'keep the newest backups (at first: 3)', wholeNumber)
+    .option('--keep-daily <count>', 'also keep the newest of so many days (at first: 7)', wholeNumber)
+    .option('--keep-weekly <count>', 'also keep the newest of so many weeks (at first: 4)', wholeNumber)
+    .option('--keep-monthly <count>', 'also keep the newest of so many months (at first: 6)', wholeNumber)
+    .option(
+      '--bandwidth <size>',
+      'bytes per second for all hosts together, such as 20M, or "unlimited"',
+      parseBandwidth,
+    )
+    .option(
+      '--bucket <name>',
+      'back up the objects of BUCKET, PROJECT_ID/BUCKET, PROJECT_ID/* or * (repeatable)',
+      repeatable,
+    )
+    .option('--pause', 'start no scheduled backups');
+
+const changesOf = (options: SettingOptions): TargetChanges => {
+  const { every, bandwidth, bucket, pause, resume } = options;
+  if (pause && resume) throw new ShoalError('BAD_REQUEST', 'Give --pause or --resume, not both');
+  const kept = {
+    last: options.keepLast,
+    daily: options.keepDaily,
+    weekly: options.keepWeekly,
+    monthly: options.keepMonthly,
+  };
+  const retention = Object.entries(kept).filter(([, count]) => count !== undefined);
+  return {
+    ...(every !== undefined && { everyMs: every === 'none' ? null : every }),
+    ...(bandwidth !== undefined && { bytesPerSecond: bandwidth === 'none' ? null : bandwidth }),
+    ...(retention.length > 0 && { retention: Object.fromEntries(retention) }),
+    ...(bucket !== undefined && { buckets: bucket || [] }),
+    ...((pause || resume) && { isPaused: pause === true }),
+  };
+};
+
+const scheduleText = ({ everyMs, isPaused }: ShownTarget): string => {
+  if (everyMs === null) return 'on request';
+  const units = Object.entries({ d: dayMs, h: hourMs, m: minuteMs });
+  const [unit, unitMs] = units.find(([, ms]) => everyMs % ms === 0) ?? ['s', secondMs];
+  return `every ${everyMs / unitMs}${unit}${isPaused ? ', paused' : ''}`;
+};
+
+const retentionText = ({ last, daily, weekly, monthly }: Retention): string =>
+  `${last} last, ${daily} daily, ${weekly} weekly, ${monthly} monthly`;
+
+const printTarget = (format: Format, target: ShownTarget, warnings: readonly string[] = []): void => {
+  const { name, url, endpoint, region, retention, bytesPerSecond, buckets } = target;
+  const forPeople = {
+    ...{ name, url, ...(endpoint && { endpoint }), ...(region && { region }) },
+    schedule: scheduleText(target),
+    keeps: retentionText(retention),
+    bandwidth: bytesPerSecond === null ? 'unlimited' : `${bytes(bytesPerSecond)}/s`,
+    buckets: buckets.join(', ') || 'none (choose them with --bucket)',
+  };
+  printOne(format, format === 'json' ? target : forPeople);
+  for (const warning of warnings) say(`Warning: ${warning}.`);
+};
+
+const add = async (
+  name: string,
+  options: SettingOptions & { url: string; keyFile: string },
+  command: Command,
+): Promise<void> => {
+  const { operator, format } = settingsOf(command);
+  const settings = { ...readTargetAddress(options.url, options), ...changesOf(options) };
+  // A new key file stays after a failure too: the target may have been marked with it.
+  if (createRecoveryKey(options.keyFile))
+    say(
+      `Created the recovery key ${options.keyFile}. No backup can be read without it. Keep a copy away from the cluster.`,
+    );
+  const body = { name, key: readRecoveryKey(options.keyFile), ...settings };
+  const { target, warnings } = await operator.call('POST /backup/targets', { body });
+  printTarget(format, target, warnings);
+};
+
+const set = async (name: string, options: SettingOptions, command: Command): Promise<void> => {
+  const { operator, format } = settingsOf(command);
+  const body = { ...readS3Options(options), ...changesOf(options) };
+  if (Object.keys(body).length === 0)
+    throw new ShoalError('BAD_REQUEST', 'Give at least one option to change');
+  const { target, warnings } = await operator.call('PATCH /backup/targets/:target', { target: name, body });
+  printTarget(format, target, warnings);
+};
+
+export const backupTargetCommands = (backup: Command): void => {
+  const noun = backup.command('target').description('the places that receive backups');
+
+  settingOptions(
+    noun
+      .command('add <name>')
+      .description('add a bucket or a shared directory, after checking that every host can use it')
+      .requiredOption('--url <url>', 's3://BUCKET/PREFIX, or a directory that every host has mounted')
+      .requiredOption('--key-file <file>', 'the recovery key, which is created if it does not exist'),
+  ).action(add);
+
+  online(noun.command('list').description('list the targets')).action(async (_, command: Command) => {
+    const { operator, format } = settingsOf(command);
+    printList(format, (await operator.call('GET /backup/targets')).targets, [
+      { title: 'NAME', value: (row) => row.name },
+      { title: 'URL', value: (row) => row.url },
+      { title: 'SCHEDULE', value: scheduleText },
+      { title: 'KEEPS', value: (row) => retentionText(row.retention) },
+    ]);
+  });
+
+  online(noun.command('show <name>').description('show a target, without its secrets')).action(
+    async (name: string, _, command: Command) => {
+      const { operator, format } = settingsOf(command);
+      printTarget(format, (await operator.call('GET /backup/targets/:target', { target: name })).target);
+    },
+  );
+
+  settingOptions(
+    noun.command('set <name>').description("change a target's schedule, retention or credentials"),
+  )
+    .option('--resume', 'start scheduled backups again')
+    .option('--no-bucket', 'back up no objects')
+    .action(set);
+
+  online(
+    noun.command('remove <name>').description('forget a target, and leave its backups where they are'),
+  ).action(async (name: string, _, command: Command) => {
+    await settingsOf(command).operator.call('DELETE /backup/targets/:target', { target: name });
+    say(`Removed the target ${name}. Its backups stay, and the recovery key still opens them.`);
+  });
+};

@@ -1,0 +1,119 @@
+/** shoal backup list, shoal backup verify. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Command } from 'commander';
+import { isTransient, ShoalError } from '../../proto/error.ts';
+import type { Verification } from '../../proto/rest/cluster/backup-target.ts';
+import type { Operator } from '../admin-socket.ts';
+import { bytes, printList, printOne, say } from '../output.ts';
+import { progressLine } from '../progress.ts';
+import { online, settingsOf } from './options.ts';
+
+const pollMs = 300;
+/** The command waits through about a minute without a quorum. */
+const failedPollsMax = 200;
+
+const targetNames = async (operator: Operator, only: string | undefined): Promise<string[]> =>
+  only === undefined ? (await operator.call('GET /backup/targets')).targets.map(({ name }) => name) : [only];
+
+/** Shows what the other targets have when one fails, and then fails. */
+const list = async (options: { target?: string }, command: Command): Promise<void> => {
+  const { operator, format } = settingsOf(command);
+  const failures: unknown[] = [];
+  const backupsAt = async (target: string) => {
+    const { backups, unreadable } = await operator.call('GET /backup/targets/:target/backups', { target });
+    for (const { id, error } of unreadable) say(`Warning: backup ${id} cannot be read. ${error}.`);
+    return backups.map((backup) => ({ ...backup, target }));
+  };
+  const names = await targetNames(operator, options.target);
+  const lists = names.map((name) =>
+    backupsAt(name).catch((thrown) => {
+      failures.push(thrown);
+      return [];
+    }),
+  );
+  const rows = (await Promise.all(lists)).flat();
+  if (rows.length > 0 || failures.length === 0)
+    printList(format, rows, [
+      { title: 'ID', value: (row) => row.id },
+      { title: 'TARGET', value: (row) => row.target },
+      {
+        title: 'CLUSTER',
+        value: (row) => (row.isOwn ? 'this one' : `${row.clusterName} (${row.clusterId.slice(0, 8)})`),
+      },
+      { title: 'STARTED', value: (row) => new Date(row.startedAtMs).toISOString() },
+      {
+        title: 'SIZE',
+        value: (row) => (row.totalBytes === null ? null : bytes(row.totalBytes)),
+        right: true,
+      },
+      { title: 'SENT', value: (row) => (row.sentBytes === null ? null : bytes(row.sentBytes)), right: true },
+      { title: 'STATE', value: (row) => `${row.state}${row.warnings.length > 0 ? ', incomplete' : ''}` },
+    ]);
+  if (failures.length > 0) throw failures[0];
+};
+
+const follow = async (operator: Operator, first: Verification): Promise<Verification> => {
+  using progress = progressLine(`Verifying backup ${first.backupId}`);
+  let current = first;
+  for (let failedPolls = 0; current.state === 'running'; ) {
+    await sleep(pollMs);
+    try {
+      current = (await operator.call('GET /backup/targets/:target/verification', { target: first.target }))
+        .verification;
+      failedPolls = 0;
+    } catch (thrown) {
+      if (!isTransient(thrown) || ++failedPolls > failedPollsMax) throw thrown;
+    }
+    if (current.backupId !== first.backupId)
+      throw new ShoalError(
+        'CONFLICT',
+        'Another verification has begun. "shoal backup list" shows the result of this one',
+      );
+    progress.show(
+      current.readBytes,
+      current.totalBytes ? Math.max(current.totalBytes, current.readBytes) : undefined,
+    );
+  }
+  return current;
+};
+
+const verify = async (
+  backupId: string | undefined,
+  options: { target?: string },
+  command: Command,
+): Promise<void> => {
+  const { operator, format } = settingsOf(command);
+  const names = await targetNames(operator, options.target);
+  const [target] = names;
+  if (target === undefined)
+    throw new ShoalError('NOT_FOUND', 'There is no backup target. Add one with "shoal backup target add"');
+  if (names.length > 1)
+    throw new ShoalError('BAD_REQUEST', `Choose one of ${names.join(', ')} with --target`);
+  const body = backupId === undefined ? {} : { backupId };
+  const started = await operator.call('POST /backup/targets/:target/verification', { target, body });
+  const result = await follow(operator, started.verification);
+  if (format === 'json') printOne(format, result);
+  const what = `${result.backupId} at the target "${target}"`;
+  if (result.state === 'failed')
+    throw new ShoalError('UNREACHABLE', `Cannot verify backup ${what}. ${result.errors[0]}`);
+  if (result.state === 'damaged') {
+    for (const error of result.errors) say(`${error}.`);
+    const count = result.damagedObjects === 1 ? '1 object is' : `${result.damagedObjects} objects are`;
+    throw new ShoalError(
+      'DAMAGED',
+      `Backup ${what} is damaged: ${count} lost. Make a new one with "shoal backup run"`,
+    );
+  }
+  if (format !== 'json') process.stdout.write(`Backup ${what} is intact. Read ${bytes(result.readBytes)}.\n`);
+};
+
+export const backupVerifyCommands = (backup: Command): void => {
+  online(backup.command('list').description('list the backups at the targets'))
+    .option('--target <name>', 'only those of this target')
+    .action(list);
+  online(
+    backup.command('verify [backup]').description('read a backup back and check it (default: the newest)'),
+  )
+    .option('--target <name>', 'needed if there are several targets')
+    .action(verify);
+};
