@@ -1,5 +1,6 @@
 /** shoal admin rotate-keys. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { hasCode, ShoalError } from '../../proto/error.ts';
 import { type KeyStatus, overlapSecondsMax } from '../../proto/rest/cluster/keys.ts';
 import { connectLocal } from '../operator.ts';
 import { printOne, say } from '../output.ts';
@@ -55,15 +56,25 @@ const adviceOf = (keys: KeyStatus, hasRotated: boolean): string[] =>
         'changed. Whoever has a recovery key can read the new keys in the next backup. See docs/operate/keys.md.',
   ].filter((line) => line !== false);
 
+const explainOldAgent = (cause: unknown): never => {
+  if (!hasCode(cause, 'NOT_FOUND')) throw cause;
+  throw new ShoalError(
+    'CONFLICT',
+    'Cannot rotate keys: the agent on this host is of an earlier release. Upgrade every host first',
+    { cause },
+  );
+};
+
 const rotateKeys = async (options: RotateOptions, command: Command): Promise<void> => {
   const { format } = settingsOf(command);
   const operator = await connectLocal(options.data);
   const body = options.overlap === undefined ? {} : { overlapSeconds: options.overlap };
-  const { keys } = options.status
-    ? await operator.call('GET /admin/keys')
+  const answer = options.status
+    ? operator.call('GET /admin/keys')
     : options.endOverlap
-      ? await operator.call('DELETE /admin/keys/overlap')
-      : await operator.call('POST /admin/keys', { body });
+      ? operator.call('DELETE /admin/keys/overlap')
+      : operator.call('POST /admin/keys', { body });
+  const { keys } = await answer.catch(explainOldAgent);
   printOne(format, format === 'json' ? keys : summaryOf(keys));
   for (const line of adviceOf(keys, !options.status && !options.endOverlap)) say(line);
 };

@@ -1,3 +1,4 @@
+import { createCipheriv, hkdfSync } from 'node:crypto';
 import test from 'ava';
 import { openCipher } from '../../../agent/disk/cipher.ts';
 import { openSessions } from '../../../agent/object/s3/sts/session.ts';
@@ -12,6 +13,7 @@ import {
 import { systemChance as chance } from '../../../agent/runtime/system/chance.ts';
 import { formerSecretsMax, generationMax } from '../../../proto/message/keys.ts';
 import { hourMs, minuteMs, secondMs } from '../../../proto/units.ts';
+import { fakeSigner } from '../../fake/signer.ts';
 import { foundingSecret, issueAt, openRig } from './rig.ts';
 
 const rotate = (rig, host, overlapMs) => rig.run(host.keys.rotate(overlapMs).then(host.keys.status));
@@ -280,7 +282,14 @@ test('keys: objects get the new data key, and S3 sessions last until the overlap
   });
   const old = issue();
   t.deepEqual(old.seal, { kind: 'managed', project: 'project' }, 'as earlier releases wrote it');
+  const key = hkdfSync('sha256', Buffer.from(foundingSecret, 'base64url'), '', 'shoal temporary keys', 32);
+  const cipher = createCipheriv('aes-256-gcm', new Uint8Array(key), Buffer.alloc(12));
+  const session = { access: 'bare', secret: 'own', madeWith: 'access', endsAtMs: rig.nowMs() + hourMs };
+  const sealed = [cipher.update(JSON.stringify(session)), cipher.final()];
+  const bare = Buffer.concat([Buffer.alloc(12), cipher.getAuthTag(), ...sealed]).toString('base64url');
+  t.truthy(await sessions.holderOf('bare', bare), 'as format 4 made them');
   await rotate(rig, a, minuteMs);
+  await t.throwsAsync(sessions.holderOf('bare', bare), undefined, 'the old secret alone opens nothing');
   const fresh = issue();
   t.is(fresh.seal.dataKey, 1);
   t.false(isOneVault(old.seal, fresh.seal));
@@ -288,4 +297,16 @@ test('keys: objects get the new data key, and S3 sessions last until the overlap
   await rig.pass(minuteMs);
   await t.throwsAsync(sessions.holderOf(old.access, old.token));
   t.truthy(await sessions.holderOf(fresh.access, fresh.token));
+});
+
+test('keys: a cluster that has never rotated encrypts and signs as the earlier releases did', async (t) => {
+  const [a] = openRig(1).hosts;
+  const key = hkdfSync('sha256', Buffer.from(foundingSecret, 'base64url'), 'project', 'shoal disk', 32);
+  const text = Buffer.from('sixteen bytes...');
+  t.deepEqual(
+    a.cipher.apply({ salt: Buffer.alloc(12), key: 'project' }, 0, text),
+    createCipheriv('aes-256-ctr', new Uint8Array(key), Buffer.alloc(16)).update(text),
+  );
+  t.deepEqual(await a.signer.sign(text), fakeSigner(a.hostId).sign(text));
+  t.deepEqual(a.disk, { secret: foundingSecret });
 });
