@@ -163,11 +163,18 @@ export const openCatalog = (parts: Parts, poke: (diskId: string) => void): DiskC
       const { bytes = 0, changes = 0 } = record.pointSpace ?? {};
       return { bytes, isCurrent: changes >= (record.deletedAtChange ?? 0) };
     },
-    deleteSnapshot: ({ diskId, snapshotId }) =>
-      poking(
-        diskId,
-        records.change(diskId, (record) => withoutSnapshot(record, snapshotId)),
-      ),
+    async deleteSnapshot({ diskId, snapshotId }) {
+      let isLeftToWriter = false;
+      const next = (record: DiskRecord | undefined): DiskRecord | undefined => {
+        // Points expire every few minutes. The writer has the block map cached, and paces its sweeps.
+        const isOfPoint = record?.snapshots.some((each) => each.id === snapshotId && isPoint(each));
+        isLeftToWriter = Boolean(
+          isOfPoint && record?.holder && parts.hosts.isReachable(record.holder.hostId),
+        );
+        return withoutSnapshot(record, snapshotId);
+      };
+      await records.change(diskId, next).finally(() => isLeftToWriter || poke(diskId));
+    },
     async revert(ref) {
       const { diskId } = ref;
       // A log that is left is sealed first, so that its old writer cannot acknowledge a flush afterwards.

@@ -40,7 +40,7 @@ const calls = {
     return (
       settled &&
       members.length === size &&
-      formats.level() >= 6 &&
+      formats.level() >= 7 &&
       !tables.isMoving() &&
       tables.status().whole
     );

@@ -1,8 +1,14 @@
 /** Restore points: one instant across disks, whatever stops between two steps, and the space that they keep. */
 
-import { holdMs } from '../../agent/disk/limits.ts';
-import { blockBytes } from '../../agent/disk/port.ts';
+import test from 'ava';
+import { holdMs, pinsMax, snapshotsMax } from '../../agent/disk/limits.ts';
+import { withFilledPoints, withPendingPoint } from '../../agent/disk/point/entries.ts';
+import { blockBytes, pointsMax } from '../../agent/disk/port.ts';
+import { recordCodec } from '../../agent/disk/process/protocol.ts';
+import { rowBytesMax } from '../../agent/table/limits.ts';
 import { ShoalError } from '../../proto/error.ts';
+import { until } from '../until.ts';
+import { startRig } from './rig.ts';
 import { disk, scripted } from './script.ts';
 
 const refsOf = (snapshotId, diskIds = ['d', 'e']) => diskIds.map((diskId) => ({ diskId, snapshotId }));
@@ -188,3 +194,57 @@ scripted('points report their space, outlive their disk, and give it back', asyn
     await a.disks.deleteSnapshot({ diskId: 'd', snapshotId });
   await until('nothing is left', async () => chunks().length === 0 && !(await scene.record()));
 });
+
+test('limit: a disk with the most points, snapshots and pins fits its register', (t) => {
+  const blob = {
+    pack: { id: 'a'.repeat(64), salt: new Uint8Array(12), slots: 1000, key: 'p'.repeat(40) },
+    slot: 999,
+    count: 1,
+  };
+  const root = { map: blob, base: { format: 'qcow2', manifest: blob, sizeBytes: 2 ** 40 } };
+  const idOf = (index) => String(index).padStart(128, '0');
+  const others = (length) =>
+    Array.from({ length }, (_, index) => ({ id: `s${idOf(index)}`, sizeBytes: 2 ** 40, root }));
+  let record = { id: 'd', sizeBytes: 2 ** 40, snapshots: others(snapshotsMax), pins: others(pinsMax) };
+  for (let index = 0; index < pointsMax; index++)
+    record = withPendingPoint(record, { id: idOf(index), cut: 'c'.repeat(16) });
+  record = withFilledPoints(record, new Map([['c'.repeat(16), root]]));
+  t.true(recordCodec.encode(record).length < 0.7 * rowBytesMax);
+  t.throws(() => withPendingPoint(record, { id: 'more', cut: 'other' }), { code: 'CONFLICT' });
+});
+
+test('points do not count as snapshots, and a full disk refuses one at once', async (t) => {
+  await using rig = await startRig(1);
+  const [host] = rig.hosts;
+  await host.disks.create(disk);
+  for (let index = 0; index < snapshotsMax; index++) await host.disks.points(refsOf(`p${index}`, ['d']));
+  await host.disks.snapshot({ diskId: 'd', snapshotId: 's' });
+
+  const device = await host.attach('d');
+  rig.faults.isFull = true;
+  await device.write(0, Buffer.alloc(2 ** 20, 1));
+  await until('the disk is full', () => host.stateOf('d') === 'full');
+  await t.throwsAsync(host.disks.points(refsOf('full', ['d'])), { code: 'DISK_FULL' });
+  t.is((await host.disks.pointIds('d')).length, snapshotsMax);
+});
+
+scripted(
+  'a disk that fills up between the cut and its compaction fails the point at once',
+  async (t, scene) => {
+    const { a, c, guest, hold, intercept, waits } = scene;
+    await guest.write(0, 1);
+    let puts = 0;
+    const mend = intercept({ kind: 'put chunk' }, (proceed) =>
+      puts++ === 0 ? proceed() : Promise.reject(new ShoalError('DISK_FULL', 'full')),
+    );
+    const compaction = hold({ kind: 'checkpoint' });
+    const taking = t.throwsAsync(c.disks.points(refsOf('p', ['d']), { onCut() {} }));
+    await compaction.reached;
+    await guest.write(0, 2);
+    compaction.release();
+    t.false(await waits(taking));
+    t.is((await taking).code, 'DISK_FULL');
+    mend();
+    t.deepEqual([await a.disks.pointIds('d'), await guest.read(1)], [[], [2]]);
+  },
+);

@@ -14,6 +14,7 @@ import { flowBugs } from './bugs/flow.ts';
 import { growthBugs } from './bugs/growth.ts';
 import { membershipBugs } from './bugs/membership.ts';
 import { outageBugs } from './bugs/outage.ts';
+import { pointBugs } from './bugs/points.ts';
 import { registerBugs } from './bugs/register.ts';
 import { ringBugs } from './bugs/ring.ts';
 import { addressesScenario } from './scenario/addresses.ts';
@@ -27,6 +28,7 @@ import { lossScenario } from './scenario/loss.ts';
 import { membershipScenario } from './scenario/membership.ts';
 import { namesScenario } from './scenario/names.ts';
 import { outageScenario } from './scenario/outage.ts';
+import { pointsScenario } from './scenario/points.ts';
 import { registerScenario } from './scenario/register.ts';
 import { ringScenario } from './scenario/ring.ts';
 import { splitScenario } from './scenario/split.ts';
@@ -86,6 +88,12 @@ const inDisks = (bug: keyof typeof diskBugs, seed: number): Planted => ({
   seed,
   seen: /a flushed write is lost|two histories|stale epoch|reading clone.*no replica is intact/,
 });
+const inPoints = (bug: keyof typeof pointBugs, [seed, seen]: readonly [number, RegExp]): Planted => ({
+  broken: pointsScenario(pointBugs[bug]),
+  sound: pointsScenario(),
+  seed,
+  seen,
+});
 const inSplit = (bug: keyof typeof clusterBugs, seed: number): Planted => ({
   broken: splitScenario(clusterBugs[bug]),
   sound: splitScenario(),
@@ -138,6 +146,11 @@ const disks: Readonly<Record<keyof typeof diskBugs, number>> = {
   'a sweep that ignores pins': 4,
   'a writer with a stale epoch that is accepted': 3,
   'a log that is trimmed before its packs are committed': 3,
+};
+const points: Readonly<Record<keyof typeof pointBugs, readonly [number, RegExp]>> = {
+  'a cut that is accepted after its hold has ended': [1, /is not one instant/],
+  'a sweep that ignores older restore points': [1, /reading point.*no replica is intact/],
+  'a sweep that ignores the point of a running backup': [1, /copying backup.*no replica is intact/],
 };
 const names: Readonly<Record<keyof typeof clearingBugs, number>> = {
   'registers cleared where an owner still lacks a value': 6,
@@ -236,6 +249,7 @@ const planted: Readonly<Record<string, Planted>> = {
   ...Object.fromEntries(entries(names).map(([bug, seed]) => [bug, inNames(bug, seed)])),
   ...Object.fromEntries(entries(cluster).map(([bug, seed]) => [bug, inCluster(bug, seed)])),
   ...Object.fromEntries(entries(flow).map(([bug, seed]) => [bug, inFlow(bug, seed)])),
+  ...Object.fromEntries(entries(points).map(([bug, found]) => [bug, inPoints(bug, found)])),
   ...Object.fromEntries(entries(disks).map(([bug, seed]) => [bug, inDisks(bug, seed)])),
   ...Object.fromEntries(entries(split).map(([bug, seed]) => [bug, inSplit(bug, seed)])),
   ...Object.fromEntries(entries(watch).map(([bug, seed]) => [bug, inWatch(bug, seed)])),

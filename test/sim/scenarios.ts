@@ -11,6 +11,7 @@ import { lossScenario } from './scenario/loss.ts';
 import { membershipScenario } from './scenario/membership.ts';
 import { namesScenario } from './scenario/names.ts';
 import { outageScenario } from './scenario/outage.ts';
+import { pointsScenario } from './scenario/points.ts';
 import { registerScenario } from './scenario/register.ts';
 import { ringScenario } from './scenario/ring.ts';
 import { rowsScenario } from './scenario/rows.ts';
@@ -36,6 +37,7 @@ export const scenarios: readonly Scenario[] = [
   admissionScenario(),
   failoverScenario(),
   disksScenario(),
+  pointsScenario(),
   outageScenario(),
 ];
 

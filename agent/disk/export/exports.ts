@@ -127,18 +127,20 @@ export const openExports = async (parts: EngineParts, world: ExportsWorld): Prom
       writerOf(diskId);
       throw error;
     });
+  const refuseIfFull = (diskId: string, writer: DiskWriter): void => {
+    const full = writer.whyFull();
+    if (full) throw new ShoalError('DISK_FULL', `Cannot take a snapshot of disk ${diskId}: ${full}`);
+  };
   calls.answer('checkpoint', ({ diskId }) =>
     asWriter(diskId, async (writer) => {
-      const full = writer.whyFull();
-      if (full) throw new ShoalError('DISK_FULL', `Cannot take a snapshot of disk ${diskId}: ${full}`);
-      await writer.log.checkpoint();
+      refuseIfFull(diskId, writer);
+      await writer.log.checkpoint(false, () => refuseIfFull(diskId, writer));
       return null;
     }),
   );
   calls.answer('hold', ({ diskId, cut }) => {
     const writer = writerOf(diskId);
-    const full = writer.whyFull();
-    if (full) throw new ShoalError('DISK_FULL', `Cannot take a restore point of disk ${diskId}: ${full}`);
+    refuseIfFull(diskId, writer);
     if (cut !== null) writer.holds.begin(cut);
     return { mark: writer.mark() };
   });

@@ -37,8 +37,8 @@ export interface LiveLog {
   progress(): Promise<void>;
   /** Why compaction does not advance. */
   problem(): ShoalError | undefined;
-  /** Resolves when the root holds all writes so far. `always` also replaces an empty segment. */
-  checkpoint(always?: boolean): Promise<void>;
+  /** Resolves when the root holds all writes so far. `always` also replaces an empty segment. `check` may throw to end the wait. */
+  checkpoint(always?: boolean, check?: () => void): Promise<void>;
   /** Changes the root without changing what the disk holds. */
   rewrite(work: (editor: MapEditor) => Promise<void>): Promise<void>;
 }
@@ -227,11 +227,14 @@ export const openLiveLog = (
       weigh();
       if (active().weight() >= settings.segmentBytes) naps.roll.wake();
     },
-    async checkpoint(always = false) {
+    async checkpoint(always = false, check = () => {}) {
       const last = always || active().weight() > 0 ? active() : segments.at(-2);
       if (last === active()) toClose = last;
       naps.roll.wake();
-      while (last && segments.includes(last)) await progress();
+      while (last && segments.includes(last)) {
+        check();
+        await progress();
+      }
     },
   };
 };

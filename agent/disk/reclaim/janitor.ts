@@ -94,7 +94,9 @@ export const startJanitor = (parts: Parts, writers: () => readonly Written[]): J
     const last = lastRuns.get(log);
     if (last?.isScattered && isQuiet()) return true;
     if (!last || !needsReclaim(record)) return needsReclaim(record);
-    const isBusy = (record.changes - record.swept) * chunksPerCheckpoint >= last.chunkCount || log.problem();
+    const { changes, swept, deletedAtChange = 0 } = record;
+    const isBusy =
+      (changes - swept) * chunksPerCheckpoint >= last.chunkCount || deletedAtChange > swept || log.problem();
     return runtime.clock.monotonicMs() - last.atMs >= last.surveyMs * restFactors[isBusy ? 'busy' : 'quiet'];
   };
   const pokeWriters = async (): Promise<void> => {

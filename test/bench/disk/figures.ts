@@ -1,9 +1,9 @@
 /** What a guest sees of restarts and neighbours, and what disks cost. Each case gives rows of name, value and target. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { GiB } from '../../../proto/units.ts';
+import { GiB, minuteMs } from '../../../proto/units.ts';
 import { runProgram } from '../../disk/rig.ts';
 import { sized } from '../size.ts';
-import { forSeconds, nbdTarget, runFio } from './fio.ts';
+import { type FioResult, forSeconds, nbdTarget, runFio } from './fio.ts';
 import type { DiskHosts } from './hosts.ts';
 
 type Figure = readonly [name: string, value: number, target?: number];
@@ -157,6 +157,64 @@ const clone: Case = async (hosts) => {
   return figures;
 };
 
+/** Turns with and without points alternate on one aged disk. Points come far more often than a policy takes them. */
+const points: Case = async (hosts, seconds) => {
+  const diskIds = ['points-a', 'points-b'];
+  const uris = [await hosts.attachNew('points-a'), await hosts.attachNew('points-b')];
+  const [disks, caller] = [nbdTarget(sizeMiB, ...uris), hosts.agents[1]];
+  const [everyMs, kept, policyMs] = [seconds * 250, 6, 5 * minuteMs];
+  const ids: string[] = [];
+  const refsOf = (snapshotId: string) => diskIds.map((diskId) => ({ diskId, snapshotId }));
+  const expire = async (left: number): Promise<void> => {
+    for (const ref of ids.splice(0, Math.max(0, ids.length - left)).flatMap(refsOf))
+      await caller.call('deleteSnapshot', ref);
+  };
+  const takenMs: number[] = [];
+  const withPoints = async (load: Promise<FioResult>, intervalMs: number): Promise<FioResult> => {
+    const ended = load.then(
+      () => true,
+      () => true,
+    );
+    for (
+      let dueMs = performance.now();
+      !(await Promise.race([ended, sleep(Math.max(0, dueMs - performance.now()), false)]));
+      dueMs += intervalMs
+    ) {
+      const id = `point-${takenMs.length}`;
+      ids.push(id);
+      takenMs.push(await timeMs(() => caller.call('points', refsOf(id))));
+      await expire(kept);
+    }
+    return load;
+  };
+  const write = (): Promise<FioResult> => runFio(disks, `${randomWrites} ${forSeconds(seconds)}`);
+  await runFio(disks, fill);
+  await write();
+  let [without, withThem] = [0, 0];
+  for (const hasPoints of sized([false, true, true, false], [false, true])) {
+    if (hasPoints) withThem += (await withPoints(write(), everyMs)).iops;
+    else without += await expire(0).then(async () => (await write()).iops);
+  }
+  const [count, lossPercent] = [takenMs.length, 100 * (1 - withThem / without)];
+  const meanMs = takenMs.reduce((sum, each) => sum + each, 0) / count;
+  const steady = () =>
+    runFio(disks, `--rw=randwrite --bs=4k --rate_iops=1000 --time_based ${forSeconds(seconds / 2)}`);
+  await sleep(everyMs);
+  const [calm, held] = [await steady(), await withPoints(steady(), everyMs / 4)];
+  return [
+    ['random writes to two disks without points, IOPS', without / sized(2, 1)],
+    [`their loss with a point every ${everyMs / 1000} s, %`, lossPercent],
+    [
+      'that loss, scaled to a point every 5 minutes, %',
+      (lossPercent * seconds * 1000 * sized(2, 1)) / count / policyMs,
+      5,
+    ],
+    ['time until such a point is stored, ms', meanMs],
+    ['longest write at 1,000 a second without points, ms', calm.longestMs],
+    ['the same with points, ms', held.longestMs, 100],
+  ];
+};
+
 export const figureCases: Readonly<Record<string, Case>> = {
   restart,
   replace,
@@ -166,4 +224,5 @@ export const figureCases: Readonly<Record<string, Case>> = {
   thin,
   twenty,
   clone,
+  points,
 };

@@ -31,7 +31,7 @@ export interface Machines extends Moments {
 
 /** Each block is one number over and over. */
 export const contentOf = (bytes: Uint8Array): string =>
-  Array.from({ length: blocks }, (_, index) => {
+  Array.from({ length: bytes.length / blockBytes }, (_, index) => {
     const block = Buffer.from(bytes.subarray(index * blockBytes, (index + 1) * blockBytes));
     return block.equals(Buffer.alloc(blockBytes, block.subarray(0, 4))) ? block.readUInt32BE() : 'garbage';
   }).join();

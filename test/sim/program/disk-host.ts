@@ -5,6 +5,7 @@ import { openHosts } from '../../../agent/disk/hosts.ts';
 import type { LogFile, LogFiles } from '../../../agent/disk/log/files.ts';
 import type { Device } from '../../../agent/disk/nbd/port.ts';
 import { type DiskWorld, type OpenDisks, openDisks } from '../../../agent/disk/open-disks.ts';
+import type { ReadStoredChunk } from '../../../agent/disk/port.ts';
 import { sub } from '../../../agent/store/namespace.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import { KiB, secondMs } from '../../../proto/units.ts';
@@ -61,6 +62,7 @@ const simLogFiles = (host: Host): LogFiles => {
 
 export interface DiskService {
   readonly disks: OpenDisks;
+  readonly readChunk: ReadStoredChunk;
   /** By socket path. They outlive this agent. */
   readonly devices: Map<string, Device>;
 }
@@ -96,5 +98,6 @@ export const openDiskService = async (
     name: 'disk',
     sync: (_version, signal) => disks.moveLogs(signal),
   });
-  return { devices, disks };
+  const { signal } = new AbortController();
+  return { devices, disks, readChunk: async ({ id }) => Buffer.from(await chunks.single.read(id, signal)) };
 };
