@@ -7,7 +7,7 @@
  */
 import type { HostId } from '../../proto/ids.ts';
 import type { Content, Piece } from '../chunk/port.ts';
-import type { Root } from './record.ts';
+import type { Root } from './root.ts';
 
 export const blockBytes = 4096;
 /** Restore points of one disk: 256 each for a server's and a volume's timeline, and room for backups. */

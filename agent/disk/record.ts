@@ -1,36 +1,15 @@
 /** The register of a disk: the one place that decides who writes, and what the disk and its snapshots hold. */
 import { crc32 } from 'node:zlib';
 import { ShoalError } from '../../proto/error.ts';
-import type { ChunkId, HostId } from '../../proto/ids.ts';
+import type { HostId } from '../../proto/ids.ts';
 import type { Tables } from '../table/port.ts';
 import { walkRows } from '../table/rows/walk-rows.ts';
 import type { Salted } from './cipher.ts';
-import type { ImageSource, SnapshotRef, Writer } from './port.ts';
+import type { SnapshotRef, Writer } from './port.ts';
+import type { Root } from './root.ts';
 
-export interface PackRef extends Salted {
-  readonly id: ChunkId;
-  readonly slots: number;
-}
+export type { BaseImage, BlobRef, PackRef, Root } from './root.ts';
 
-/** Consecutive slots of a pack that hold a node of the block map, or an image's list of chunks. */
-export interface BlobRef {
-  readonly pack: PackRef;
-  readonly slot: number;
-  readonly count: number;
-}
-
-export interface BaseImage {
-  readonly format: ImageSource['format'];
-  readonly manifest: BlobRef;
-  /** Of the disk that the image describes. */
-  readonly sizeBytes: number;
-}
-
-/** An immutable state of a disk. Blocks that the map lacks come from the image, or are zeros. */
-export interface Root {
-  readonly map: BlobRef | null;
-  readonly base: BaseImage | null;
-}
 export const emptyRoot: Root = { map: null, base: null };
 
 export interface Copy {
