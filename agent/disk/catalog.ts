@@ -21,6 +21,7 @@ import {
   requireVersion,
 } from './record.ts';
 import { retry } from './retry.ts';
+import { revertDisk } from './revert.ts';
 import { evict } from './takeover.ts';
 
 const requireIdle = (id: string, record: DiskRecord | undefined): DiskRecord => {
@@ -175,13 +176,15 @@ export const openCatalog = (parts: Parts, poke: (diskId: string) => void): DiskC
       };
       await records.change(diskId, next).finally(() => isLeftToWriter || poke(diskId));
     },
-    async revert(ref) {
-      const { diskId } = ref;
-      // A log that is left is sealed first, so that its old writer cannot acknowledge a flush afterwards.
-      await patiently(async () => settle(parts, requireIdle(diskId, await records.get(diskId))));
-      const next = (record: DiskRecord | undefined): DiskRecord =>
-        nextVersion(requireIdle(diskId, record), { root: findSnapshot(ref, record).root, segments: [] });
-      await poking(diskId, records.change(diskId, next));
+    async revert(ref, { into = ref.diskId, confirm } = {}) {
+      const attempt = async (): Promise<void> => {
+        // A log that is left is sealed first, so that its old writer cannot acknowledge a flush afterwards.
+        await settle(parts, requireIdle(into, await records.get(into)));
+        const seen = requireIdle(into, await records.get(into));
+        await confirm?.();
+        await revertDisk(parts, seen, ref);
+      };
+      await poking(into, patiently(attempt));
     },
     read: (ref, signal) => readSnapshot(parts, ref, signal),
     write: (id, extents, signal) => poking(id, writeExtents(parts, id, extents, signal)),

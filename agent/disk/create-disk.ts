@@ -47,7 +47,7 @@ const sourceBytes = async ({ records, store }: Parts, { source }: NewDisk): Prom
   }
 };
 
-const pinSnapshot = async (
+export const pinSnapshot = async (
   { records }: Parts,
   snapshot: SnapshotRef,
   diskId: string,

@@ -161,6 +161,13 @@ export interface PortableDisks {
   ): AsyncIterable<Extent>;
 }
 
+export interface RevertOptions {
+  /** The disk that changes. Default: the snapshot's own. */
+  readonly into?: string;
+  /** Throws if the caller has lost its right to revert. The disk changes only if nobody has used it since this began. */
+  confirm?(): Promise<void>;
+}
+
 /** Calls that work from any host. */
 export interface DiskCatalog extends DiskPoints, PortableDisks {
   /**
@@ -181,10 +188,10 @@ export interface DiskCatalog extends DiskPoints, PortableDisks {
   /** Its clones stay. A missing snapshot is no error. */
   deleteSnapshot(snapshot: SnapshotRef): Promise<void>;
   /**
-   * To any of the disk's own snapshots. A disk that has grown since keeps its size, and reads zeros in the added part.
+   * To any snapshot that is not larger than the disk. A larger disk keeps its size, and reads zeros in the added part.
    * Throws CONFLICT while the disk has a writer.
    */
-  revert(snapshot: SnapshotRef): Promise<void>;
+  revert(snapshot: SnapshotRef, options?: RevertOptions): Promise<void>;
   /** In ascending order, at most 4 MiB each. What lies between them is zeros. */
   read(snapshot: SnapshotRef, signal?: AbortSignal): AsyncIterable<Extent>;
   /**

@@ -36,6 +36,8 @@ export interface FakeDisks extends Disks {
   setState(diskId: string, state: ExportState): void;
   /** Ids of the disks and `DISK/SNAPSHOT` of the snapshots that exist. */
   stored(): string[];
+  /** By offset. A test writes here in place of a guest. */
+  blocksOf(diskId: string): Map<number, Uint8Array>;
 }
 
 const keyOf = ({ diskId, snapshotId }: SnapshotRef): string => `${diskId}/${snapshotId}`;
@@ -73,6 +75,7 @@ export const fakeDisks = (
   const dataOf = ({ sizeBytes, root }): Data => ({ sizeBytes, blocks: new Map(root.blocks) });
   const self: FakeDisks = {
     onHost: (other) => hosts.get(other as HostId) ?? fakeDisks(other, shared),
+    blocksOf: (id) => found(disks, id).blocks,
     stored: () => [...disks.keys(), ...snapshots.keys()],
     setState(diskId, state) {
       const status = { ...found(exported, diskId), state };
@@ -152,8 +155,9 @@ export const fakeDisks = (
       for (const [offset, bytes] of dataOf(disk).blocks) yield { offset, bytes };
     },
     deleteSnapshot: async (ref) => void snapshots.delete(keyOf(ref)),
-    async revert(ref) {
-      idle(ref.diskId).blocks = new Map(found(snapshots, keyOf(ref)).blocks);
+    async revert(ref, { into = ref.diskId, confirm } = {}) {
+      await confirm?.();
+      idle(into).blocks = new Map(found(snapshots, keyOf(ref)).blocks);
     },
     async *read(ref) {
       const { blocks } = found(snapshots, keyOf(ref));

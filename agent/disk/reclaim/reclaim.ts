@@ -54,12 +54,13 @@ const adopt = async (parts: Parts, record: DiskRecord, { chunks }: Survey): Prom
     (chunk) => parts.store.inventory.share(record, { ...chunk, version }),
     parts.stopping,
   );
-  await parts.records.change(record.id, (now) =>
-    now?.uid === record.uid
+  // After a revert to another disk's snapshot, this survey does not show what the loans are needed for.
+  const after = await parts.records.change(record.id, (now) =>
+    now?.uid === record.uid && now.createdVersion === version
       ? { ...now, parents: now.parents.filter((loan) => !lists(parents, loan)), changes: now.changes + 1 }
       : now,
   );
-  for (const loan of parents) await unpin(parts, loan.diskId, loan);
+  for (const loan of parents) if (!lists(after?.parents ?? [], loan)) await unpin(parts, loan.diskId, loan);
 };
 
 const surveyWithGarbage = async (
