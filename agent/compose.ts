@@ -101,6 +101,7 @@ export const startAgent = async (
       services.network.start();
       services.volumes.start();
       compute.start();
+      services.rewind.start();
       leftovers.start();
       backup.start();
     },

@@ -33,6 +33,12 @@ server migrate web --host node2 --wait
 server evacuate web --wait
 server snapshot web --name web-monday --wait
 server history web
+server rewind web --to 10m
+server rewind web --to 2026-03-01T14:30 --as web-before
+server point list web
+server point create web --keep 30d
+server point delete web 5f0c2a9be1d4
+server point policy web 5m:2h,1h:1d,1d:30d
 server ssh web
 server ssh web -l debian -- df -h
 server console web
@@ -61,6 +67,11 @@ volume delete data --cascade --wait
 volume set data --name logs
 volume extend data --size 20 --wait
 volume revert data before-upgrade --wait
+volume rewind data --to 2h --as data-before
+volume point list data
+volume point create data
+volume point delete data 5f0c2a9be1d4
+volume point policy data off
 volume attach data web --wait
 volume detach data --wait
 volume serve data --socket /run/data.sock
@@ -125,6 +136,7 @@ keypair list
 keypair show laptop
 keypair delete laptop
 
+rewind-policy 1h:1d,1d:30d
 quota show
 quota set research --servers 50 --gigabytes 20000 --floating-ips unlimited
 quota set research --images 100 --image-size 512000 --object-bytes 2T

@@ -23,6 +23,7 @@ import { networkCommands } from './command/network.ts';
 import { objectCommands } from './command/object.ts';
 import { quotaCommands } from './command/quota.ts';
 import { repairCommands } from './command/repair.ts';
+import { rewindPolicyCommand } from './command/rewind.ts';
 import { routerCommands } from './command/router.ts';
 import { s3KeyCommands } from './command/s3-key.ts';
 import { securityGroupCommands } from './command/security-group.ts';
@@ -37,6 +38,7 @@ const groups = {
     serverCommands,
     imageCommands,
     volumeCommands,
+    rewindPolicyCommand,
     networkCommands,
     routerCommands,
     securityGroupCommands,

@@ -138,6 +138,10 @@ export const findingTable = {
     'A replicated disk is stalled or paused, or cannot be cleaned up, or a disk process is failing',
     "Start the hosts that are down, and check that the cluster has free space. For a disk process, read the host's log.",
   ),
+  RESTORE_POINTS_OVERDUE: warning(
+    'Scheduled restore points are more than five minutes late',
+    'Start the hosts that are down, and check that the cluster has free space. "shoal server point list NAME" gives the reason.',
+  ),
   DISK_LOG_UNREACHABLE: critical(
     'A replicated disk cannot start, because its last flushed writes may be only on hosts that are down',
     'Start one of the hosts. Otherwise run "shoal repair disk ID --accept-data-loss", which may lose flushed writes.',

@@ -21,6 +21,7 @@ import { openObjects } from '../object/open-objects.ts';
 import { objectResources } from '../object/project-resources.ts';
 import { quotaSums } from '../object/write/room.ts';
 import { verifySignature } from '../peer/host-key.ts';
+import { openRewind, type Rewind } from '../rewind/open-rewind.ts';
 import { sub } from '../store/namespace.ts';
 import { openVolumes, type VolumeService } from '../volume/open-volumes.ts';
 import type { Core } from './core.ts';
@@ -40,6 +41,7 @@ export interface Services {
   readonly disks: OpenDisks;
   readonly volumes: VolumeService;
   readonly compute: Compute;
+  readonly rewind: Rewind;
   /** In the order of a purge: a service comes before those whose resources it uses. */
   readonly projectResources: readonly ProjectResources[];
 }
@@ -160,6 +162,12 @@ export const openServices = async (core: Core): Promise<Services> => {
   closing('compute', () => compute.stop());
   core.addHealthCheck(compute.findings);
   core.serverDisks.promisedBytes = compute.promisedBytes;
+  const rewind = openRewind({
+    ...{ runtime, tables, members, formats, disks, journal, http, domainOf: identity.domainOf },
+    ...{ servers: compute.rewinds, guests: compute.guests, volumes: volumes.rewinds },
+  });
+  closing('restore points', rewind.stop);
+  core.addHealthCheck(rewind.findings);
 
   frontends.serve(http);
   const { hasServer } = compute;
@@ -167,6 +175,7 @@ export const openServices = async (core: Core): Promise<Services> => {
     compute.projectResources,
     networkResources({ store: network.store, tables, hasServer }),
     volumes.projectResources(tables, hasServer),
+    rewind.projectResources,
     images.projectResources,
     objectResources(objects, tables),
     identity.projectResources,
@@ -180,6 +189,7 @@ export const openServices = async (core: Core): Promise<Services> => {
     disks,
     volumes,
     compute,
+    rewind,
     projectResources,
   };
 };

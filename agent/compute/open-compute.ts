@@ -59,6 +59,7 @@ import { openPlacer } from './place/placer.ts';
 import { openPromises } from './place/promises.ts';
 import { computeResources } from './project-resources.ts';
 import { findServer } from './records.ts';
+import { openServerRewinds, type ServerRewinds } from './rewind/server-rewinds.ts';
 import { openBaseImages } from './server/base-images.ts';
 import { createSaga } from './server/create-saga.ts';
 import { openCreateServer } from './server/create-server.ts';
@@ -122,6 +123,7 @@ export interface Compute extends Pick<DiskSpace, 'promisedBytes'>, Pick<Host, 'h
   readonly upkeep: HostUpkeep;
   readonly guests: Guests;
   readonly projectResources: ProjectResources;
+  readonly rewinds: ServerRewinds;
   hasServer(id: string): Promise<boolean>;
   /** Machines run on. */
   stop(): Promise<void>;
@@ -158,16 +160,17 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
   const capacity = (driver: Room['driver']): Room => capacityOf(hypervisor, ownRoom, settings, driver);
   if ('refusal' in hypervisor) runtime.log.warn('this host runs no machines', { why: hypervisor.refusal });
 
+  const recordings = openRecordings();
+  const { prepare: prepareRewind, ...rewinds } = openServerRewinds({ ...shared, recordings });
   const promises = openPromises({ clock: runtime.clock, members });
   const imageFiles = openImageFiles(parts, { directory: join(directory, 'images') });
-  const host = openHost({ ...shared, claims, capacity, promises, imageFiles }, hypervisor);
+  const host = openHost({ ...shared, claims, capacity, promises, prepareRewind, imageFiles }, hypervisor);
   if (!('refusal' in hypervisor)) serveAgentCalls(shared, hypervisor);
   const copies = 'refusal' in hypervisor ? undefined : serveCopies({ ...shared, hypervisor, directory });
   let sweeper: Reconciler | undefined;
 
   parts.fabric?.serveMetadata(openMetadataService(shared));
 
-  const recordings = openRecordings();
   const { sagas } = parts;
   sagas.define(createSaga({ ...shared, promises, recorded: recordings.settle }));
 
@@ -210,6 +213,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
     guests: openGuests(shared),
     haltGuests: host.haltGuests,
     projectResources: computeResources({ ...shared, ...uses }),
+    rewinds,
     hasServer: async (id) => isUuid(id) && (await findServer(shared.records, id)) !== undefined,
     vitals: () => vitalsOf(claims, ownRoom(), hypervisor, capacity),
     serverSamples: usage.latest,

@@ -122,6 +122,10 @@ export interface Server extends MachineDescription<Flavor, TaskState> {
   readonly launchedAtMs: number | null;
   /** When the last rebuild was requested. Absent before format 5. */
   readonly rebuiltAtMs?: number;
+  /** When the last rewind was requested. */
+  readonly rewoundAtMs?: number;
+  /** Only some of its disks may be rewound, so it must not start. */
+  readonly isHalfRewound?: true | undefined;
   /** Its id is empty if the server boots from a volume. */
   readonly image: { readonly id: string; readonly name: string | null };
   /** As it was: a flavor that is deleted later does not change its servers. */

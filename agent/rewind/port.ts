@@ -2,9 +2,9 @@
  * Restore points, as backups use them (docs/design/rewind.md). Every call works from any host, and may throw a
  * retryable error such as QUORUM_MISSED.
  */
-import type { DiskContents, SavedNic, SavedServer } from '../compute/rewind/saved-server.ts';
+import type { DiskContents, SavedServer, ServerCopy } from '../compute/rewind/saved-server.ts';
 import type { SnapshotRef } from '../disk/port.ts';
-import type { Caller, SavedVolume } from '../volume/port.ts';
+import type { Caller, SavedVolume, VolumeCopy } from '../volume/port.ts';
 
 /** What has restore points. */
 export interface Subject {
@@ -62,24 +62,7 @@ export interface Captures {
   release(capture: CaptureRef): Promise<void>;
 }
 
-export interface ServerCopy {
-  /** A fresh UUID. If that server exists, nothing else is created. */
-  readonly id: string;
-  readonly name: string;
-  readonly saved: SavedServer;
-  /** A volume that has no entry here is left out. */
-  readonly disks: DiskContents;
-  /** Default: new addresses on the saved networks. */
-  readonly nics?: readonly SavedNic[] | undefined;
-}
-
-export interface VolumeCopy {
-  /** A fresh UUID. If that volume exists, nothing else is created. */
-  readonly id: string;
-  readonly name: string | null;
-  readonly saved: SavedVolume;
-  readonly disk: SnapshotRef;
-}
+export type { ServerCopy, VolumeCopy };
 
 /**
  * New resources in the caller's project, with its quotas checked. The caller must have checked that this project may

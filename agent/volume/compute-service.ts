@@ -58,12 +58,14 @@ export const asVolume = (volume: VolumeRecord): Volume => {
   };
 };
 
-export const openComputeService = (context: Context): Omit<Volumes, 'onGrown' | 'onTaken' | 'onSnapshot'> => {
+export const openComputeService = (
+  context: Context,
+): Omit<Volumes, 'onGrown' | 'onTaken' | 'onSnapshot' | 'rewinds'> => {
   const { runtime, store, runner, images, zones } = context;
 
   const newVolume = async (caller: Caller, request: VolumeRequest): Promise<NewVolume> => {
     const { source } = request;
-    if (source.kind === 'blank') return { ...request, source };
+    if (source.kind === 'blank' || source.kind === 'saved') return { ...request, source };
     if (source.kind === 'snapshot') return { ...request, source: { kind: 'snapshot', id: source.id } };
     return {
       ...request,

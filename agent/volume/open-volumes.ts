@@ -1,4 +1,5 @@
 /** The Block Storage service: one store of records, used by the API, by Compute and by this host's jobs. */
+import { ShoalError } from '../../proto/error.ts';
 import type { ProjectResources } from '../flow/project-resources.ts';
 import type { ApiServer } from '../http/port.ts';
 import type { Journal } from '../journal/port.ts';
@@ -16,6 +17,7 @@ import { openLocalExports } from './local-exports.ts';
 import { openStore } from './model/store.ts';
 import type { Volumes } from './port.ts';
 import { volumeResources } from './project-resources.ts';
+import { openRewindService } from './rewind-service.ts';
 
 interface VolumeParts extends Omit<Context, 'store' | 'runner' | 'tellTaken' | 'zones'> {
   /** Compute's, which has the aggregates. Without Compute there are none. */
@@ -49,6 +51,8 @@ export const openVolumes = (parts: VolumeParts): VolumeService => {
   let resize: Parameters<Volumes['onGrown']>[0] | undefined;
   let forget: Parameters<Volumes['onTaken']>[0] | undefined;
   let quiesce: Parameters<Volumes['onSnapshot']>[0] = (_writerId, work) => work();
+  let keepPresent: Parameters<Volumes['rewinds']['onRewind']>[0] = () =>
+    Promise.reject(new ShoalError('BUSY', 'This host cannot take restore points yet'));
   const store = openStore(parts, (jobIds) => {
     for (const id of jobIds) runner.launch(id);
   });
@@ -57,6 +61,7 @@ export const openVolumes = (parts: VolumeParts): VolumeService => {
     disks,
     images,
     folders: openFolders(parts.objects),
+    keepPresent: (...point) => keepPresent(...point),
     serveExport: (job, signal) => localExports.perform(job, signal),
     quiesce: (writerId, work) => quiesce(writerId, work),
     async resizeGuest(volume) {
@@ -78,6 +83,12 @@ export const openVolumes = (parts: VolumeParts): VolumeService => {
 
   return {
     ...openComputeService(context),
+    rewinds: {
+      ...openRewindService(context),
+      onRewind(listener) {
+        keepPresent = listener;
+      },
+    },
     onGrown(listener) {
       resize = listener;
     },

@@ -68,7 +68,15 @@ export interface ServerAttachment extends Reservation {
 
 export type VolumeSource =
   | { readonly kind: 'blank' }
-  | { readonly kind: 'image' | 'snapshot'; readonly id: string };
+  | { readonly kind: 'image' | 'snapshot'; readonly id: string }
+  | SavedSource;
+
+/** Whoever names it has checked that the project may read `disk`. */
+export interface SavedSource {
+  readonly kind: 'saved';
+  readonly saved: SavedVolume;
+  readonly disk: SnapshotRef;
+}
 
 export interface VolumeRequest {
   /** A fresh UUID. */
@@ -161,7 +169,37 @@ export interface VolumeProxy {
   >;
 }
 
+export interface VolumeCopy extends Omit<SavedSource, 'kind'> {
+  /** A fresh UUID. If that volume exists, nothing else is created. */
+  readonly id: string;
+  readonly name: string | null;
+}
+
+export interface VolumeRewind extends Omit<SavedSource, 'kind'> {
+  readonly pointId: string;
+  /** The id that the present gets. */
+  readonly undoPointId: string;
+}
+
+/** For restore points and backups. */
+export interface VolumeRewinds {
+  /** In any project. Its `diskId` is empty while it has no data. */
+  find(id: string): Promise<SavedVolume | undefined>;
+  list(projectId: string): Promise<SavedVolume[]>;
+  /** The two points of a rewind that is under way. */
+  pointsInUse(id: string): Promise<string[]>;
+  /** Throws BAD_REQUEST unless the volume is available. Resolves with a wait for the end, which throws if it has failed. */
+  begin(caller: Caller, id: string, rewind: VolumeRewind): Promise<(signal?: AbortSignal) => Promise<void>>;
+  /** `keepPresent` runs on any host before the volume changes, and may run again afterwards. */
+  onRewind(keepPresent: (volumeId: string, undoPointId: string) => Promise<void>): void;
+  /** Gives the volume the image metadata that it had, after Compute has rewound its disk. */
+  restoreImage(saved: SavedVolume): Promise<void>;
+  /** Resolves when the volume is available. If that fails, it throws and the volume is gone. */
+  createCopy(caller: Caller, copy: VolumeCopy, signal?: AbortSignal): Promise<void>;
+}
+
 export interface Volumes {
+  readonly rewinds: VolumeRewinds;
   readonly proxy: VolumeProxy;
   readonly attachments: Attachments;
   /** Throws NOT_FOUND unless the caller may see it. */

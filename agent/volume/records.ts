@@ -156,6 +156,14 @@ export type Task =
       readonly unmetSpec?: string;
     }
   | { readonly kind: 'extend' }
+  /** Changes the volume's own disk, so that its restore points go on sharing their data with it. */
+  | {
+      readonly kind: 'rewind';
+      readonly source: DiskSource & { kind: 'snapshot' };
+      readonly changes: BootFacts;
+      readonly pointId: string;
+      readonly undoPointId: string;
+    }
   | { readonly kind: 'snapshot'; readonly source: DiskSource & { kind: 'disk' } }
   | {
       readonly kind: 'upload';

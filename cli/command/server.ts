@@ -14,6 +14,7 @@ import { plainText } from '../server/plain-text.ts';
 import { servers } from '../server/servers.ts';
 import { runSsh, type SshOptions, withSshOptions } from '../server/ssh.ts';
 import { settingsOf } from './options.ts';
+import { addRewindVerbs } from './rewind.ts';
 import { type Pairs, pairs, repeatable, wholeNumber } from './values.ts';
 
 const one = async (command: Command, wanted: string): Promise<[Client, Server]> => {
@@ -118,5 +119,6 @@ export const serverCommands = (program: Command): void => {
   );
 
   actionCommands(server);
+  addRewindVerbs(server, 'server');
   addLoginVerbs(server);
 };

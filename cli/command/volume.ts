@@ -13,6 +13,7 @@ import { servers } from '../server/servers.ts';
 import { serveVolume } from '../volume/serve.ts';
 import { backups, snapshots, volumes } from '../volume/volumes.ts';
 import { settingsOf } from './options.ts';
+import { addRewindVerbs } from './rewind.ts';
 import { wholeNumber } from './values.ts';
 
 type Names = Readonly<Record<string, string | undefined>>;
@@ -166,6 +167,7 @@ export const volumeCommands = (program: Command): void => {
     async (api, [wanted = '', snapshot]) =>
       act(api, wanted, { revert: { snapshot_id: await findId(api, snapshots, snapshot) } }),
   );
+  addRewindVerbs(volume, 'volume');
   addServerVerbs(volume);
 
   volume

@@ -52,6 +52,12 @@ export const allQuotas: readonly Quotas[] = [
     },
   },
   {
+    service: 'cluster',
+    resources: {
+      restore_point_gigabytes: ['--restore-point-gigabytes <GiB>', 'space that only restore points keep'],
+    },
+  },
+  {
     service: 'object',
     resources: { object_bytes: ['--object-bytes <size>', 'bytes of all objects, with backups of volumes'] },
   },

@@ -1,4 +1,5 @@
 /** A project's quotas in each service, behind one interface. */
+import { GiB } from '../units.ts';
 import type { Answer, Services } from './port.ts';
 
 /** A limit of -1 is none. */
@@ -62,11 +63,21 @@ const setAccountQuota = ({ object }: Services, projectId: string, bytes: number)
     headers: bytes < 0 ? { 'x-remove-account-quota-bytes': 'x' } : { 'x-account-quota-bytes': String(bytes) },
   });
 
+/** An older agent has no quotas on images or restore points. */
+const noneOnOlderAgent = (error: { readonly status?: number }): Record<never, Quota> => {
+  if (error.status !== 404) throw error;
+  return {};
+};
+
+const setRewindQuota = ({ cluster }: Services, project: string, quotaGiB: number | null): Promise<unknown> =>
+  cluster.call('PUT /projects/:project/rewind-quota', { project, body: { quotaGiB } });
+
 export interface QuotaNames {
   readonly compute: keyof Answer<'compute', 'GET /os-quota-sets/:projectId/detail'>['quota_set'];
   readonly volume: keyof Answer<'volume', 'GET /os-quota-sets/:id'>['quota_set'];
   readonly network: keyof Answer<'network', 'GET /quotas/:id/details'>['quota'];
   readonly image: keyof Answer<'image', 'GET /info/usage'>['usage'];
+  readonly cluster: 'restore_point_gigabytes';
   readonly object: 'object_bytes';
 }
 
@@ -96,19 +107,26 @@ export const quotaCalls: { readonly [Api in keyof QuotaNames]: QuotaCalls<QuotaN
   },
   image: {
     read: ({ image }, project_id) =>
-      image.call('GET /info/usage', { query: { project_id } }).then(
-        (answer) => quotasIn(answer.usage, ({ usage }) => usage),
-        (error: { readonly status?: number }) => {
-          // An older agent has no quotas on images.
-          if (error.status !== 404) throw error;
-          return {};
-        },
-      ),
+      image
+        .call('GET /info/usage', { query: { project_id } })
+        .then((answer) => quotasIn(answer.usage, ({ usage }) => usage), noneOnOlderAgent),
     set: setImageLimits,
     async reset(api, projectId) {
       for (const { id } of (await findImageLimits(api, projectId)).limits)
         await api.identity.call('DELETE /limits/:limitId', { limitId: id });
     },
+  },
+  cluster: {
+    read: ({ cluster }, project) =>
+      cluster.call('GET /projects/:project/rewind', { project }).then(
+        ({ quotaGiB, usedBytes }) => ({
+          restore_point_gigabytes: { limit: quotaGiB, used: Math.ceil(usedBytes / GiB) },
+        }),
+        noneOnOlderAgent,
+      ),
+    set: (api, projectId, { restore_point_gigabytes = null }) =>
+      setRewindQuota(api, projectId, restore_point_gigabytes),
+    reset: (api, projectId) => setRewindQuota(api, projectId, null).catch(noneOnOlderAgent),
   },
   object: {
     async read({ object }, projectId) {

@@ -1,5 +1,6 @@
 /** The routes of all APIs, from which the client's types and the OpenAPI document are made. */
 import { adminRoutes } from './cluster/admin.ts';
+import { rewindRoutes } from './cluster/rewind.ts';
 import { clusterRoutes } from './cluster.ts';
 import { computeRoutes } from './compute.ts';
 import { identityRoutes } from './identity.ts';
@@ -32,7 +33,7 @@ const tables = {
     Object.keys(createBodies).map((kind) => resourceRoutes(kind as never) as object as ResourceRoutes),
   ],
   object: objectRoutes,
-  cluster: [clusterRoutes, socketRoutes],
+  cluster: [clusterRoutes, rewindRoutes, socketRoutes],
 } as const;
 
 type RoutesIn<Table> = Table extends { readonly method: string }

@@ -267,6 +267,15 @@ const s3 = [
 ];
 
 const cluster = [
+  allow(readers, 'listServerPoints listVolumePoints showProjectRewind'),
+  allow(writers, 'takeServerPoint takeVolumePoint'),
+  allow(writers, 'deleteServerPoint', { after: { 'restore-points': 'serverPoint' } }),
+  allow(writers, 'deleteVolumePoint', { after: { 'restore-points': 'volumePoint' } }),
+  allow(writers, 'setServerRewindPolicy setVolumeRewindPolicy setProjectRewindPolicy', {
+    body: { policy: 'off' },
+  }),
+  allow(writers, 'rewindServer rewindVolume', { body: { to: '1d ago' } }),
+  allow(admin, 'setProjectRewindQuota', { body: { quotaGiB: null } }),
   allow(anyone, 'ping checkReady listEndpoints'),
   allow(
     admin,

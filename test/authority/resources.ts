@@ -182,6 +182,9 @@ const makersOf = ({ must, admin }, owner, mark, fill) => {
         async () => (await call('GET', `${volume}/volumes/${id}`)).volume.status === 'in-use',
       );
     }),
+    /** A server on one host has local disks, and so no points. */
+    serverPoint: () => 'mark',
+    volumePoint: async () => (await call('POST', '/cluster/v1/volumes/$volume/restore-points', {})).id,
     serverRequest: async () =>
       (await call('GET', `${compute}/servers/$server/os-instance-actions`)).instanceActions[0].request_id,
     serverGroup: () =>

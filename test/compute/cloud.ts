@@ -16,6 +16,7 @@ import type { Member, MemberState, Members } from '../../agent/membership/port.t
 import { serveNetworkApi } from '../../agent/network/api/serve.ts';
 import { openNetwork } from '../../agent/network/open-network.ts';
 import type { Rpc, RpcHandler } from '../../agent/peer/port.ts';
+import { openRewind, type Rewind } from '../../agent/rewind/open-rewind.ts';
 import type { Runtime } from '../../agent/runtime/ports.ts';
 import type { KeyValue } from '../../agent/store/key-value.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
@@ -149,6 +150,7 @@ const hostIdOf = (name: string): HostId =>
 export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
   const allTables = sharedTables();
   const { skip, ...time } = skippableTime();
+  const { skip: skipRewindTime, ...rewindTime } = skippableTime();
   const root = mkdtempSync(join(tmpdir(), 'shoal-compute-'));
   t.teardown(() => rmSync(root, { recursive: true, force: true }));
   const content = fakeContent();
@@ -302,6 +304,8 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
     const network = openNetwork({ runtime, tables, gossip, members: members(id), formats });
     let compute: Compute | undefined;
     let volumes: VolumeService;
+    /** Its scheduler waits for the test to start it. */
+    let rewind: Rewind;
     const api = await startApi(async (server) => {
       const http = through(server, 'http');
       const journal = {
@@ -347,6 +351,13 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
           capacity: options.capacity ?? { vcpus: 8, memoryMiB: 4096, diskGiB: 100 },
         },
       );
+      rewind = openRewind({
+        ...storage,
+        runtime: options.runtime ?? { ...runtime, ...rewindTime },
+        members: members(id),
+        ...{ servers: compute.rewinds, guests: compute.guests, volumes: volumes.rewinds },
+        domainOf: async () => 'default',
+      });
     });
     if (!compute) throw new Error('compute did not open');
     const opened = compute;
@@ -361,7 +372,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
       if (isStopped) return;
       isStopped = true;
       if (hosts.get(id) === host) hosts.set(id, { ...host, member: { ...host.member, state: 'dead' } });
-      await Promise.all([sagas.stop(), opened.stop(), volumes.stop(), api.stop()]);
+      await Promise.all([sagas.stop(), opened.stop(), volumes.stop(), rewind.stop(), api.stop()]);
     };
     t.teardown(kill);
     return {
@@ -370,6 +381,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
       compute: opened,
       network,
       volumes,
+      rewind,
       fabric,
       sagas,
       keyValue,
@@ -399,6 +411,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
     },
     removeHost: (id) => void hosts.delete(id),
     skipTime: skip,
+    skipRewindTime,
     fastForwardUntil: (what, holds) =>
       until(what, () => {
         skip(30_000);

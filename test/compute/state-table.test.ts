@@ -29,7 +29,7 @@ const nova = {
   rebootHard: 'active stopped paused suspended error',
   unpause: 'paused',
   resume: 'suspended',
-  'rescue rebuild': 'active stopped error',
+  'rescue rebuild rewind': 'active stopped error',
   unrescue: 'rescued',
   'resize migrate': 'active stopped',
   'confirmResize revertResize': 'resized',

@@ -347,6 +347,36 @@ test('volumes are created, attached, extended, copied and deleted', async (t) =>
   await see(row(page, 'nightly'), 'Available');
 });
 
+test('a server has a timeline of restore points, with a policy and both ways to rewind', async (t) => {
+  const page = await panels.as('admin');
+  const shoal = (words) => panels.cloud.shoalOk(...words.split(' '));
+  const file = join(panels.cloud.directory, 'tiny.raw');
+  await writeFile(file, Buffer.alloc(4096, 1));
+  await shoal(`image create tiny --file ${file}`);
+  await shoal('server create past --image tiny --flavor 42 --wait');
+  await openRow(page, 'servers', 'past');
+  await openTab(page, 'Rewind');
+  await see(page, /shoal server convert/);
+  for (const words of ['stop past --wait', 'convert past']) await shoal(`server ${words}`);
+  await click(page, 'Change policy');
+  t.regex(
+    await tryDialog(page, { 'Take points': 'By its own policy', Policy: '1s:1h' }),
+    /shortest interval/,
+  );
+  await finishDialog(page, { Policy: '1h:1d' });
+  await see(page.locator('tbody'), 'Scheduled');
+  await click(page, 'Take a point');
+  await see(page.locator('tbody'), 'Manual');
+  await page.locator('.timeline button').first().click();
+  await finishDialog(page);
+  await see(page.locator('tbody'), 'Before a rewind');
+  t.deepEqual(await inspect(page, 'timeline'), []);
+  await page.locator('.timeline button').first().click();
+  await finishDialog(page, { 'Make a new server': true, Name: 'past-copy' });
+  await shoal('server delete past past-copy --wait');
+  await shoal('image delete tiny');
+});
+
 test('the keys and the clouds.yaml that the panel gives out work, and the password can be changed', async (t) => {
   const page = await panels.as('marlin');
   await visit(page, 'key-pairs');

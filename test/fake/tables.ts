@@ -124,8 +124,9 @@ export const fakeTables = (): Tables & LedKeys => {
     async *keysLed(table) {
       for (const [key, rows] of groups.get(table) ?? []) if (rows.size > 0) yield key;
     },
-    registers<Row>(): Registers<Row> {
+    registers<Row>(schema): Registers<Row> {
       const parts = new Map<string, Map<string, Row>>();
+      groups.set(schema?.name, parts);
       return {
         get: async (partitionKey, sortKey) => structuredClone(parts.get(partitionKey)?.get(sortKey)),
         async change(partitionKey, sortKey, next) {

@@ -16,6 +16,9 @@ export const fuzzedFiles = (): ReadonlySet<string> =>
 /** The others, and what reaches them, or why nothing need. */
 export const elsewhere: Readonly<Record<string, string>> = {
   'agent/base/atomic-file.ts': 'gives bytes as they are',
+  'agent/rewind/read-point.ts': 'own rows only',
+  'agent/rewind/records.ts': 'own rows only',
+  'proto/rewind.ts': 'the seeded test in test/rewind/policies.test.ts',
   'agent/chunk/disk/whole-file.ts': 'gives bytes as they are',
   'agent/chunk/gc/debt.ts': 'own store only',
   'agent/chunk/limits.ts': 'a name that begins so',

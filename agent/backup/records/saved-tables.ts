@@ -39,6 +39,8 @@ export const savedTables: ReadonlyMap<string, SavedTable> = new Map([
   ...all(derived(rows), ['server-index', 'server-by-host', 'server-group-index']),
   ...all(derived(registers), ['flavor-name', 'compute-ledger', 'host-lease']),
 
+  ['rewind-policy', registers],
+
   ...all(indexed, prefixed('block-storage.', ['backup', 'snapshot', 'volume'])),
   ...all(transactional, prefixed('block-storage.', ['default-type', 'type', 'qos', 'quota'])),
   ['block-storage.usage', derived(transactional)],
@@ -85,6 +87,8 @@ export const droppedTables: readonly string[] = [
   ...['identity.revoked', 'identity.request token', 'identity.lockout'],
   // The services build these by themselves.
   ...['image-index', 'image-index-build', 'image-change', 'network.rebuilt-index'],
+  // A backup has no restore points. Their policies make new ones.
+  ...['rewind-timeline', 'rewind-saved', 'rewind-usage'],
   // Disks are saved by their roots, and adopted.
   ...['disk', 'disk.chunk'],
 ];

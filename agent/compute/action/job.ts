@@ -1,5 +1,16 @@
 import type { SnapshotRef } from '../../disk/port.ts';
 
+/** Gives disks the content that they had at a restore point. */
+export interface RewindJob {
+  readonly kind: 'rewind';
+  readonly pointId: string;
+  /** The id that the present gets. */
+  readonly undoPointId: string;
+  readonly disks: readonly { readonly diskId: string; readonly source: SnapshotRef }[];
+  /** What the server is to be afterwards. */
+  readonly wanted: 'running' | 'stopped';
+}
+
 /**
  * Work that a server's host does once, on request. The record holds the job until it is done, so a restarted agent or
  * the server's next host does it again from the start.
@@ -14,6 +25,7 @@ export type Job =
       readonly snapshot?: SnapshotRef | undefined;
       readonly scratchId: string;
     }
+  | RewindJob
   /** `offload` gives up the host of a shelved server, once the server's task has ended. */
   | { readonly kind: 'suspend' | 'resume' | 'offload' };
 

@@ -8,10 +8,10 @@ import { trustedCaller } from '../disk/volume-disks.ts';
 import type { AgentCalls } from '../guest/agent-calls.ts';
 import { hasLocalDisks } from '../host/description.ts';
 import { type DiskParts, exportDisks, releaseExports } from '../host/machine-disks.ts';
-import type { MachineParts } from '../host/machines.ts';
 import { requireHeld } from '../host/taken-volumes.ts';
 import { nextEpoch } from '../move/transitions.ts';
 import type { Server } from '../records.ts';
+import { failedRewind, type RewindParts, runRewind } from '../rewind/rewind-job.ts';
 import { changeServer, isStillHere } from '../server/change-server.ts';
 import { failTask } from '../server/outcomes.ts';
 import { bindingOf } from '../server/server-ports.ts';
@@ -20,10 +20,10 @@ import { saveUefiVariables } from '../server/uefi-variables.ts';
 import type { Job } from './job.ts';
 import { cleanUpJob, rootOf, snapshotOf } from './job-files.ts';
 
-export interface JobParts extends MachineParts {
+export interface JobParts extends RewindParts {
   readonly agentCalls: Pick<AgentCalls, 'withFrozen'>;
   readonly images: DiskParts['images'] & Pick<Images, 'find' | 'fill' | 'discard'>;
-  readonly volumes: Pick<Volumes, 'recordImage'>;
+  readonly volumes: Pick<Volumes, 'recordImage' | 'rewinds'>;
 }
 
 /** Resolves with the fields of the record that change. */
@@ -143,6 +143,7 @@ const offload: Run<'offload'> = async (parts, server, _job, signal) => {
 const runners: { readonly [Kind in Job['kind']]: Run<Kind> } = {
   snapshot,
   reimage,
+  rewind: runRewind,
   suspend,
   resume,
   offload,
@@ -174,10 +175,12 @@ export const runJob = async (parts: JobParts, seen: Server, job: Job, signal: Ab
   await endJob(parts, seen, job, (server) => ({ ...server, ...changes }));
 };
 
-/** Only overwriting its root volume can have harmed the server. */
+/** Only overwriting its disks can have harmed the server. */
 export const failJob = (parts: JobParts, seen: Server, job: Job, reason: string): Promise<void> =>
-  endJob(parts, seen, job, (server) =>
-    job.kind === 'reimage'
-      ? failed(server, reason, parts.runtime.clock.wallMs())
-      : { ...failTask(server, reason), taskState: null },
-  );
+  endJob(parts, seen, job, (server) => {
+    const nowMs = parts.runtime.clock.wallMs();
+    if (job.kind === 'rewind') return failedRewind(server, job, reason, nowMs);
+    return job.kind === 'reimage'
+      ? failed(server, reason, nowMs)
+      : { ...failTask(server, reason), taskState: null };
+  });

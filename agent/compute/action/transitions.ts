@@ -88,6 +88,7 @@ export const beginRebuild = (
     disks: disksOf(server).flatMap(renew),
     wanted,
     mode: undefined,
+    isHalfRewound: undefined,
     taskState: 'rebuilding',
   };
 };

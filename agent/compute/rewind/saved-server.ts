@@ -24,3 +24,14 @@ export interface SavedServer {
 
 /** The content of a server's disks, by the id that each has in `record.disks`. */
 export type DiskContents = Readonly<Record<string, SnapshotRef>>;
+
+export interface ServerCopy {
+  /** A fresh UUID. If that server exists, nothing else is created. */
+  readonly id: string;
+  readonly name: string;
+  readonly saved: SavedServer;
+  /** A volume that has no entry here is left out. */
+  readonly disks: DiskContents;
+  /** Default: new addresses on the saved networks. */
+  readonly nics?: readonly SavedNic[] | undefined;
+}

@@ -3,6 +3,7 @@
  *
  * record   writes the server's rows, in state BUILD
  * admit    counts it against the quotas, adds it to its group, and reserves its existing volumes
+ * copies   clones the own disks of a server that is made from a restore point or a backup
  * ports    creates or claims its ports; after this the request is answered
  * volumes  creates its new volumes
  * choose   ranks the hosts and stores the list, so that a resumed saga asks the same ones
@@ -14,6 +15,7 @@
  */
 
 import { hasCode, ShoalError } from '../../../proto/error.ts';
+import type { DiskCatalog, SnapshotRef } from '../../disk/port.ts';
 import type { SagaKind } from '../../flow/port.ts';
 import type { Member, Members } from '../../membership/port.ts';
 import type { NicPlan } from '../../network/port.ts';
@@ -44,6 +46,9 @@ export interface CreateState {
   readonly volumes?: readonly VolumePlan[];
   readonly isAdmin?: boolean;
   readonly hints?: HostHints;
+  /** Own disks that are clones, and the variables that go with them. */
+  readonly copies?: readonly { readonly diskId: string; readonly source: SnapshotRef }[];
+  readonly uefiVariables?: string | null;
   /** The client may know of the server, so an undo keeps its record. */
   readonly isRecorded: boolean;
   readonly candidates: readonly string[];
@@ -86,6 +91,7 @@ export const createSaga = (parts: {
   readonly serverQuota: ServerQuota;
   readonly bootVolumes: BootVolumes;
   readonly volumes: Volumes;
+  readonly disks: Pick<DiskCatalog, 'create' | 'delete' | 'describe'>;
   /** Told when clients may see the server, or never will. */
   recorded(serverId: string, failure: Error | undefined): void;
 }): SagaKind<CreateState> => {
@@ -117,6 +123,12 @@ export const createSaga = (parts: {
       if (ranking.candidates.length > 0 || isComplete || waitedMs >= vitalsWaitMs) return ranking;
       await runtime.timers.sleep(vitalsPollMs, signal);
     }
+  };
+
+  const deleteCopies = async ({ server, copies }: CreateState): Promise<void> => {
+    if (!copies) return;
+    for (const { diskId } of copies) await parts.disks.delete(diskId);
+    await records.uefiVariables.delete(server.id, bootKey);
   };
 
   return {
@@ -152,6 +164,26 @@ export const createSaga = (parts: {
         async undo({ server, volumes = [], isRecorded }) {
           // A server that stays in ERROR keeps its volumes until it is deleted.
           if (!isRecorded && volumes.length > 0) await parts.volumes.attachments.terminate(server.id);
+        },
+      },
+      {
+        name: 'copies',
+        async act(state) {
+          const { server, copies, uefiVariables } = state;
+          if (!copies) return state;
+          const { id, projectId } = server;
+          for (const { diskId, source } of copies) {
+            const { sizeBytes } = await parts.disks.describe(source);
+            await parts.disks.create({ id: diskId, projectId, sizeBytes, source: { snapshot: source } });
+          }
+          if (uefiVariables) await records.uefiVariables.put(id, bootKey, { deflated: uefiVariables });
+          // A deletion may have looked for the disks before they existed.
+          const now = await records.servers.get(projectId, id);
+          if (!now || now.wanted === 'deleted') await deleteCopies(state);
+          return state;
+        },
+        async undo(state) {
+          if (!state.isRecorded) await deleteCopies(state);
         },
       },
       {

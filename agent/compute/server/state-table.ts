@@ -86,6 +86,7 @@ export const rules = {
     note: 'Also in `ERROR` after a rescue. Nova needs a hard reboot there.',
   }),
   rebuild: diskTask('Rebuild', 'rebuild', ['active', 'stopped', 'error']),
+  rewind: diskTask('Rewind', 'rewind', ['active', 'stopped', 'error'], { note: "shoal's own." }),
   resize: diskTask('Resize', 'resize', ['active', 'stopped']),
   migrate: diskTask('Cold migration', 'migrate', ['active', 'stopped']),
   confirmResize: {
@@ -152,6 +153,9 @@ export const rules = {
 
 export type ActionName = keyof typeof rules;
 
+/** The tasks that cannot start a guest on disks of two different instants. */
+const halfRewoundTasks: readonly ActionName[] = ['rewind', 'rebuild', 'stop', 'delete'];
+
 /** What a decision depends on beside the record. */
 export interface Circumstances {
   readonly isAdmin: boolean;
@@ -187,6 +191,8 @@ export const refusalOf = (
     return cannot(' while it is in task_state deleting');
   if (!allowsState(rule, server)) return cannot(` while it is in vm_state ${vmStateOf(server)}`);
   if (current && !allowsTask(rule, current)) return cannot(` while it is in task_state ${current}`);
+  if (server.isHalfRewound && rule.isTask && !halfRewoundTasks.includes(action))
+    return cannot(': a rewind has stopped halfway. Rewind it again');
   if (rule.needsLaunch && server.launchedAtMs === null) return cannot(': it has never run');
   if (rule.needsSettledDevices && hasChangingDevices(server) && server.vmState !== 'error')
     return cannot(' while its devices are being changed');

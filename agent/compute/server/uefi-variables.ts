@@ -31,3 +31,14 @@ export const restoreUefiVariables = async (
   if (saved)
     await hypervisor.writeFirmware(id, await promisify(inflate)(Buffer.from(saved.deflated, 'base64')));
 };
+
+/** For a stopped machine, or one that is not defined here. */
+export const replaceUefiVariables = async (
+  { records, hypervisor }: VariableParts,
+  { id }: Server,
+  deflated: string,
+): Promise<void> => {
+  await records.uefiVariables.put(id, bootKey, { deflated });
+  if (await hypervisor.readFirmware(id))
+    await hypervisor.writeFirmware(id, await promisify(inflate)(Buffer.from(deflated, 'base64')));
+};

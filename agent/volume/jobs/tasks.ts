@@ -13,7 +13,7 @@ import { rawStream } from '../image/raw-stream.ts';
 import { gibBytes } from '../limits.ts';
 import { backups, snapshots, volumes } from '../model/collections.ts';
 import { addMessage, amend } from '../model/job-outcomes.ts';
-import { backupFolder, discard, isBeingRead, newDiskId } from '../model/jobs.ts';
+import { backupFolder, discard, isBeingRead, jobs, newDiskId } from '../model/jobs.ts';
 import type { Archive, DiskSource, FillSource, Garbage, Job, Task, VolumeRecord } from '../records.ts';
 
 /** After that many attempts an extension succeeds even if the guest was not told. */
@@ -30,6 +30,7 @@ interface TaskParts {
   resizeGuest(volume: VolumeRecord): Promise<void>;
   /** Runs `work` while the file systems of that writer's guest are frozen, if they can be. */
   quiesce(writerId: string, work: () => Promise<unknown>): Promise<unknown>;
+  keepPresent(volumeId: string, undoPointId: string): Promise<void>;
   serveExport(job: Job<'export'>, signal: AbortSignal): Promise<Commit>;
 }
 
@@ -125,6 +126,16 @@ export const performTasks = (parts: TaskParts): Perform<Job> => {
         if (!isResized)
           await addMessage(tx, job, 'VOLUME', 'The server will see the new size after a hard reboot.');
       };
+    },
+
+    async rewind({ id, task }, attemptId) {
+      const confirm = async (): Promise<void> => {
+        if ((await jobs.get(store.reader(), id))?.attempt?.id !== attemptId)
+          throw new ShoalError('ABORTED', `This host no longer rewinds volume ${id}`);
+      };
+      await parts.keepPresent(id, task.undoPointId);
+      await disks.revert(task.source.ref, { into: (await volumeOf(id)).diskId ?? '', confirm });
+      return (tx) => amend(tx, volumes, id, { ...task.changes, state: null });
     },
 
     async snapshot({ id, task }, attemptId) {

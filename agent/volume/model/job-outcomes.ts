@@ -60,6 +60,9 @@ export const recordFailure = async (tx: Transaction, job: Job, reason: string): 
     case 'extend':
       await amend(tx, volumes, id, { state: 'error_extending' });
       return addMessage(tx, job, 'VOLUME', `Cannot extend the volume: ${reason}`);
+    case 'rewind':
+      await amend(tx, volumes, id, { state: null });
+      return addMessage(tx, job, 'VOLUME', `Cannot rewind the volume: ${reason}`);
     case 'upload':
       await amend(tx, volumes, id, { state: null });
       await discard(tx, job, [{ kind: 'image', imageId: task.imageId }]);

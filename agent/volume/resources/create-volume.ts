@@ -11,15 +11,17 @@ import { snapshots, volumes } from '../model/collections.ts';
 import { enqueue } from '../model/jobs.ts';
 import { checkVolumeSize } from '../model/quotas.ts';
 import { requireDisk, requireSnapshotRef } from '../model/status.ts';
+import type { SavedSource } from '../port.ts';
 import type { Attachment, BootFacts, FillSource, VolumeRecord } from '../records.ts';
 import { type Actor, type Labels, newResource } from './actor.ts';
 import { beginReading } from './backups.ts';
-import { allTypes, defaultType, requireType, unmetSpec } from './types.ts';
+import { allTypes, defaultType, isOpenTo, requireType, unmetSpec } from './types.ts';
 
 export type Source =
   | { readonly kind: 'blank' }
   | { readonly kind: 'image'; readonly image: Image }
-  | { readonly kind: 'snapshot' | 'volume' | 'backup'; readonly id: string };
+  | { readonly kind: 'snapshot' | 'volume' | 'backup'; readonly id: string }
+  | SavedSource;
 
 export interface NewVolume extends Labels {
   readonly id: string;
@@ -123,6 +125,12 @@ export const openSource = async (tx: Transaction, actor: Actor, source: Source):
       const snapshot = await snapshots.require(tx, actor, source.id);
       const zone = (await volumes.get(tx, snapshot.volumeId))?.zone;
       return { ...snapshot, zone, fill: { kind: 'snapshot', ref: requireSnapshotRef(snapshot) } };
+    }
+    case 'saved': {
+      const { saved, disk } = source;
+      const type = (await allTypes(tx)).find(({ id }) => id === saved.typeId);
+      const typeId = type && isOpenTo(type, actor.projectId) ? type.id : '';
+      return { ...saved, typeId, labels: saved, fill: { kind: 'snapshot', ref: disk } };
     }
     case 'volume': {
       const volume = await volumes.require(tx, actor, source.id);

@@ -8,6 +8,7 @@ import { mayUse, snapshots, volumes } from '../model/collections.ts';
 import { cancelJob } from '../model/job-outcomes.ts';
 import { discard, enqueue, isBeingRead, jobs } from '../model/jobs.ts';
 import { requireDisk, requireSnapshotRef, requireStatus, statusOf } from '../model/status.ts';
+import type { VolumeRewind } from '../port.ts';
 import type { Task, VolumeRecord } from '../records.ts';
 import { type Actor, originOf } from './actor.ts';
 import { beginReading } from './backups.ts';
@@ -95,6 +96,32 @@ export const revertVolume = async (
     actor,
     { ...volume, state: 'reverting' },
     { kind: 'fill', source, changes: {}, failedState: 'error' },
+  );
+};
+
+/** A volume that has grown since keeps its size. */
+export const rewindVolume = async (
+  tx: Transaction,
+  actor: Actor,
+  volume: VolumeRecord,
+  { saved, disk, pointId, undoPointId }: VolumeRewind,
+): Promise<void> => {
+  if (saved.projectId !== volume.projectId) throw invalidVolume(`Volume ${volume.id} was transferred.`);
+  if (volume.attachment?.serverId)
+    throw invalidVolume(
+      `Volume ${volume.id} is attached to server ${volume.attachment.serverId}. Detach it, rewind the server, or make a new volume from the point.`,
+    );
+  const diskId = requireDisk(volume, false, 'be rewound');
+  if (await isBeingRead(tx, { kind: 'disk', diskId }))
+    throw invalidVolume(
+      `Volume ${volume.id} cannot be rewound while a snapshot or clone of it is being created.`,
+    );
+  const changes = { isBootable: saved.isBootable, imageMetadata: saved.imageMetadata };
+  await begin(
+    tx,
+    actor,
+    { ...volume, state: 'reverting' },
+    { kind: 'rewind', source: { kind: 'snapshot', ref: disk }, changes, pointId, undoPointId },
   );
 };
 

@@ -51,6 +51,17 @@ export const requests = {
     const flavorRef = random.pick(flavorIds(flavor.id.split('-')[0]).filter((id) => id !== flavor.id));
     return action({ resize: { flavorRef } }, { sets: { flavor: [flavorRef] } });
   },
+  takePoint: (_run, { id }) => ({
+    method: 'POST',
+    url: `/cluster/v1/servers/${id}/restore-points`,
+    body: {},
+  }),
+  // From a point that is ten seconds old, a rebuild may lie between.
+  rewind: ({ random, imageIds }, { id, image, isHalfRewound }) => ({
+    ...{ method: 'POST', url: `/cluster/v1/servers/${id}/rewind` },
+    body: { to: isHalfRewound ? 'now' : random.pick(['now', '10s ago']) },
+    maySet: { status: ['ACTIVE'], ...(image.id && { image: imageIds }) },
+  }),
   migrate: () => action({ migrate: null }),
   confirmResize: () => action({ confirmResize: null }),
   revertResize: () => action({ revertResize: null }),
@@ -118,6 +129,7 @@ const weights = {
   resize: 2,
   revertResize: 2,
   evacuate: 3,
+  rewind: 2,
   attachVolume: 2,
 };
 

@@ -194,7 +194,7 @@ const bringBack = async (run, server) => {
     if (status === undefined) return;
     if (status === 'ACTIVE') break;
     assert.ok(steps < 2, `${server.id} does not come back, and is ${status}`);
-    await accepted(waysBack[status]);
+    await accepted((await recordOf(run, server)).isHalfRewound ? 'rewind' : waysBack[status]);
   }
   await accepted(run.random.pick(['migrate', 'shelve', 'suspend']));
   assert.equal(server.requests.at(-1).outcome, 'done', `${server.id} has not recovered`);
@@ -204,6 +204,7 @@ const play = async (run) => {
   const { world, random } = run;
   await setUp(run);
   await comeToRest(run);
+  for (const server of run.servers) await send(run, server, 'takePoint');
   for (const server of run.servers) await send(run, server, 'attachVolume');
   for (let round = 0; round < rounds; round += 1) {
     world.faultRate = random.pick([0, 0.03, 0.15]);

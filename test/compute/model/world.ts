@@ -118,6 +118,7 @@ export const startWorld = async (t, time, random, trace) => {
       hypervisor: hypervisorOf(host, life),
     });
     agent.volumes.start();
+    agent.rewind.start();
     life.isStarted = true;
     Object.assign(host, { agent, life });
   };

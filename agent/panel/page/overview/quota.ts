@@ -26,6 +26,7 @@ const quotas: readonly Tile[] = [
   { api: 'volume', name: 'volumes', label: 'Volumes', page: 'volumes' },
   { api: 'volume', name: 'gigabytes', label: 'Volume storage', page: 'volumes', unit: 'GiB' },
   { api: 'volume', name: 'snapshots', label: 'Volume snapshots', page: 'snapshots' },
+  { api: 'cluster', name: 'restore_point_gigabytes', label: 'Restore points', page: 'servers', unit: 'GiB' },
   { api: 'image', name: 'image_count_total', label: 'Images', page: 'images' },
   { api: 'image', name: 'image_size_total', label: 'Image storage', page: 'images', unit: 'MiB' },
   { api: 'object', name: 'object_bytes', label: 'Object storage', page: 'objects', unit: 'bytes' },

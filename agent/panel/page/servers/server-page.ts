@@ -12,6 +12,7 @@ import { actionText, listHistory } from './history.ts';
 import { History } from './history-tab.ts';
 import { Networking } from './network-tab.ts';
 import { Overview } from './overview-tab.ts';
+import { Rewind } from './rewind-tab.ts';
 import { isIn, type Server, serverStatus } from './server.ts';
 import { Snapshots, Volumes } from './storage-tabs.ts';
 
@@ -27,6 +28,7 @@ const tabs: readonly Tab[] = [
   ['volumes', 'Volumes', Volumes],
   ['network', 'Network', Networking],
   ['snapshots', 'Snapshots', Snapshots],
+  ['rewind', 'Rewind', Rewind],
   ['history', 'History', History],
 ];
 

@@ -1,0 +1,159 @@
+/** A new server from a saved one and the content of its disks, by the saga that creates every server. */
+import { ShoalError } from '../../../proto/error.ts';
+import { newUuid } from '../../../proto/ids.ts';
+import { deadline } from '../../base/deadline.ts';
+import type { Sagas } from '../../flow/port.ts';
+import type { Members } from '../../membership/port.ts';
+import { requireRoom } from '../../membership/storage-room.ts';
+import type { NicPlan } from '../../network/port.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import type { Caller, Volumes } from '../../volume/port.ts';
+import type { VolumePlan } from '../disk/boot-volumes.ts';
+import { asNovaQuotaError, findVolume } from '../disk/volume-disks.ts';
+import { type OwnDisk, pluggedDisksOf } from '../host/description.ts';
+import { recordTimeoutMs } from '../limits.ts';
+import type { ServerQuota } from '../quota/server-quota.ts';
+import { flavorPartition, type Records, type Server } from '../records.ts';
+import { type CreateState, createSagaName } from '../server/create-saga.ts';
+import { drawPassword } from '../server/create-server.ts';
+import type { Recordings } from '../server/recordings.ts';
+import { badRequestOn, type Ports } from '../server/server-ports.ts';
+import { hostNameOf } from '../server/server-request.ts';
+import type { SavedNic, ServerCopy } from './saved-server.ts';
+
+export interface CopyParts {
+  readonly runtime: Runtime;
+  readonly members: Members;
+  readonly records: Records;
+  readonly sagas: Sagas;
+  readonly recordings: Recordings;
+  readonly serverQuota: ServerQuota;
+  readonly ports: Ports;
+  readonly volumes: Volumes;
+}
+
+const pollMs = 250;
+
+const planDisks = ({ name, saved, disks: contents }: ServerCopy) => {
+  const own: OwnDisk[] = [];
+  const copies: NonNullable<CreateState['copies']>[number][] = [];
+  const volumes: VolumePlan[] = [];
+  for (const disk of pluggedDisksOf(saved.record)) {
+    const { role, tag } = disk;
+    const source = contents[disk.id];
+    if (!source && role === 'root')
+      throw new ShoalError(
+        'CONFLICT',
+        `Cannot create server "${name}": the content of its root disk is gone`,
+      );
+    if (!source) continue;
+    if (disk.storage !== 'volume') {
+      const id = newUuid();
+      own.push({ ...disk, id, storage: 'replicated', state: 'attached' });
+      copies.push({ diskId: id, source });
+      continue;
+    }
+    const volume = saved.volumes.find(({ id }) => id === disk.volumeId);
+    if (!volume) throw new ShoalError('CONFLICT', `Cannot find the record of volume ${disk.volumeId}`);
+    volumes.push({
+      ...{ volumeId: newUuid(), role: role === 'root' ? role : 'data', deleteOnTermination: true, tag },
+      create: {
+        source: { kind: 'saved', saved: volume, disk: source },
+        name: volume.name ? `${name}-${volume.name}`.slice(0, 255) : name,
+      },
+    });
+  }
+  return { own, copies, volumes };
+};
+
+const planNics = async (
+  { ports }: CopyParts,
+  caller: Caller,
+  nics: readonly SavedNic[],
+): Promise<NicPlan[]> => {
+  const plans: NicPlan[] = [];
+  for (const { securityGroupIds, networkId, fixedIp } of nics)
+    plans.push(
+      ...(await ports
+        .plan(caller, [{ networkId, fixedIp }], securityGroupIds)
+        .catch(badRequestOn('NOT_FOUND'))),
+    );
+  return plans;
+};
+
+/** A flavor that was deleted may be used again, but not one that was taken from the project. */
+const checkFlavor = async ({ records }: CopyParts, caller: Caller, { flavor }: Server): Promise<void> => {
+  const now = await records.flavors.get(flavorPartition, flavor.id);
+  if (now && !now.isPublic && !caller.isAdmin && !now.projectIds?.includes(caller.projectId))
+    throw new ShoalError('FORBIDDEN', `This project may no longer use flavor ${flavor.name}`);
+};
+
+const planCopy = async (parts: CopyParts, caller: Caller, copy: ServerCopy): Promise<CreateState> => {
+  const { id, name, saved } = copy;
+  const { image, flavor, hardware, key, metadata, description = null, tags = [], diskConfig } = saved.record;
+  const { own, copies, volumes } = planDisks(copy);
+  const nics = await planNics(parts, caller, copy.nics ?? saved.nics);
+  const nowMs = parts.runtime.clock.wallMs();
+  const server: Server = {
+    ...{ id, name, projectId: caller.projectId, userId: caller.userId, hostName: hostNameOf(name, id) },
+    ...{ image, flavor, hardware, key, metadata, description, tags, diskConfig, disks: own },
+    ...{ launchIndex: 0, reservationId: `r-${id.slice(0, 8)}`, accessIPv4: '', accessIPv6: '' },
+    ...{ createdAtMs: nowMs, updatedAtMs: nowMs, launchedAtMs: null, macAddress: null },
+    // An image that took over the id of its own since then is not its image.
+    rebuiltAtMs: saved.record.rebuiltAtMs ?? saved.record.createdAtMs,
+    bootPortIds: nics.map(({ portId }) => portId),
+    hasConfigDrive: saved.record.hasConfigDrive !== false || nics.length === 0,
+    hasUserData: saved.boot.userData !== null,
+    ...(volumes.length > 0 && { builder: parts.members.self }),
+    ...{ needsAdmission: true, availabilityZone: null, groupId: null, host: null, epoch: 0, fault: null },
+    wanted: 'running',
+    vmState: 'building',
+    taskState: 'scheduling',
+  };
+  const boot = {
+    ...saved.boot,
+    adminPassword: saved.boot.adminPassword || drawPassword(parts.runtime.chance),
+  };
+  return {
+    ...{ server, boot, nics, volumes, copies, uefiVariables: saved.uefiVariables, isAdmin: caller.isAdmin },
+    ...{ isRecorded: false, candidates: [], reasons: '', host: null },
+  };
+};
+
+/** Its own disks exist when the server is recorded. Its volumes are created after that. */
+const awaitVolumes = async (
+  parts: CopyParts,
+  { server, volumes = [] }: CreateState,
+  signal?: AbortSignal,
+) => {
+  for (;;) {
+    const now = await parts.records.servers.get(server.projectId, server.id);
+    if (now && volumes.every(({ volumeId }) => findVolume(now, volumeId))) return;
+    if (now?.vmState !== 'building')
+      throw new ShoalError('CONFLICT', now?.fault?.message ?? `Server ${server.id} was deleted meanwhile`);
+    await parts.runtime.timers.sleep(pollMs, signal);
+  }
+};
+
+export const copyServer = async (
+  parts: CopyParts,
+  caller: Caller,
+  copy: ServerCopy,
+  signal?: AbortSignal,
+): Promise<void> => {
+  if (await parts.records.servers.get(caller.projectId, copy.id)) return;
+  const { driver } = copy.saved.record;
+  if (driver) throw new ShoalError('CONFLICT', `Cannot copy a server of the hypervisor ${driver}`);
+  requireRoom(parts.members, 'create a server with replicated disks');
+  await checkFlavor(parts, caller, copy.saved.record);
+  const state = await planCopy(parts, caller, copy);
+  await parts.serverQuota.preview([state.server]);
+  const requests = (state.volumes ?? []).flatMap(({ create }) => create ?? []);
+  await parts.volumes.check(caller, requests).catch(asNovaQuotaError);
+  using limit = deadline('record the server', recordTimeoutMs, signal);
+  await Promise.all([
+    parts.recordings.wait(copy.id, limit.signal),
+    parts.sagas.start(createSagaName, copy.id, state),
+  ]);
+  await awaitVolumes(parts, state, signal);
+};

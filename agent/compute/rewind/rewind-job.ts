@@ -1,0 +1,91 @@
+/** Rewinds a server's disks, on its host. Any step may be repeated, also by the server's next host. */
+import { ShoalError } from '../../../proto/error.ts';
+import type { VolumeRewinds } from '../../volume/port.ts';
+import type { RewindJob } from '../action/job.ts';
+import { pluggedDisksOf, type ServerDisk } from '../host/description.ts';
+import { releaseExports } from '../host/machine-disks.ts';
+import type { MachineParts } from '../host/machines.ts';
+import { requireHeld } from '../host/taken-volumes.ts';
+import { bootKey, type Server } from '../records.ts';
+import { changeServer, isStillHere } from '../server/change-server.ts';
+import { failTask } from '../server/outcomes.ts';
+import { failed } from '../server/server-state.ts';
+import { replaceUefiVariables, saveUefiVariables } from '../server/uefi-variables.ts';
+import type { SavedServer } from './saved-server.ts';
+
+/** Keeps the present as the job's undo point unless the server is half rewound, and reads the job's point. Idempotent. */
+export type PrepareRewind = (server: Server, job: RewindJob) => Promise<SavedServer>;
+
+export interface RewindParts extends MachineParts {
+  readonly volumes: { readonly rewinds: Pick<VolumeRewinds, 'restoreImage'> };
+  readonly prepareRewind: PrepareRewind;
+}
+
+const stopMachine = async (parts: RewindParts, server: Server): Promise<void> => {
+  const { disks, hypervisor } = parts;
+  if (await hypervisor.definition(server.id)) await hypervisor.setPower(server.id, 'stopped');
+  await releaseExports(parts, server.id);
+  await saveUefiVariables(parts, server);
+  for (const { id } of pluggedDisksOf(server)) {
+    // An earlier host may have died as the writer. A later one has taken the job from this host.
+    const writer = (await disks.get(id))?.writer;
+    if (writer && writer.epoch <= server.epoch) await disks.detach(id, server.id);
+  }
+};
+
+/** What a rebuild may have changed since. The flavor, the ports and the name stay as they are. */
+const restoreGuest = async (
+  parts: RewindParts,
+  server: Server,
+  saved: SavedServer,
+): Promise<Partial<Server>> => {
+  const { image, hardware, key, createdAtMs, rebuiltAtMs = createdAtMs, guestPassword = '' } = saved.record;
+  if (saved.uefiVariables) await replaceUefiVariables(parts, server, saved.uefiVariables);
+  if (rebuiltAtMs === (server.rebuiltAtMs ?? createdAtMs)) return {};
+  const { boots } = parts.records;
+  const boot = await boots.get(server.id, bootKey);
+  if (boot && saved.boot.image) await boots.put(server.id, bootKey, { ...boot, image: saved.boot.image });
+  const root = pluggedDisksOf(server).find(({ role }) => role === 'root');
+  const volume = root?.storage === 'volume' && saved.volumes.find(({ id }) => id === root.volumeId);
+  if (volume) await parts.volumes.rewinds.restoreImage(volume);
+  return { image, hardware, key, guestPassword, rebuiltAtMs };
+};
+
+export const runRewind = async (
+  parts: RewindParts,
+  server: Server,
+  job: RewindJob,
+): Promise<Partial<Server>> => {
+  const isSameJob = (now: Server): boolean =>
+    isStillHere(server)(now) &&
+    now.wanted !== 'deleted' &&
+    now.job?.kind === 'rewind' &&
+    now.job.undoPointId === job.undoPointId;
+  const lost = new ShoalError('ABORTED', `This host no longer rewinds server ${server.id}`);
+  const confirm = async (disk: ServerDisk): Promise<void> => {
+    const now = await parts.records.servers.get(server.projectId, server.id);
+    if (!now || !isSameJob(now)) throw lost;
+    await requireHeld(parts, server, disk);
+  };
+
+  await stopMachine(parts, server);
+  const saved = await parts.prepareRewind(server, job);
+  if (!(await changeServer(parts.records, server, isSameJob, (now) => ({ ...now, isHalfRewound: true }))))
+    throw lost;
+  for (const disk of pluggedDisksOf(server)) {
+    const source = job.disks.find(({ diskId }) => diskId === disk.id)?.source;
+    if (source) await parts.disks.revert(source, { into: disk.id, confirm: () => confirm(disk) });
+  }
+  return {
+    ...(await restoreGuest(parts, server, saved)),
+    isHalfRewound: undefined,
+    wanted: job.wanted,
+    taskState: 'rebuild_spawning',
+  };
+};
+
+/** A server whose disks are untouched goes back to what it was doing. */
+export const failedRewind = (server: Server, job: RewindJob, reason: string, nowMs: number): Server =>
+  server.isHalfRewound
+    ? failed(server, `The rewind stopped halfway. Rewind the server again. ${reason}`, nowMs)
+    : { ...failTask(server, reason), wanted: job.wanted, taskState: 'rebuild_spawning' };

@@ -1,0 +1,20 @@
+/** What the parts of this module share. */
+import type { Guests } from '../compute/guest/port.ts';
+import type { ServerRewinds } from '../compute/rewind/server-rewinds.ts';
+import type { DiskCatalog } from '../disk/port.ts';
+import type { Formats } from '../membership/formats.ts';
+import type { Members } from '../membership/port.ts';
+import type { Runtime } from '../runtime/ports.ts';
+import type { VolumeRewinds } from '../volume/port.ts';
+import type { Records } from './records.ts';
+
+export interface Context {
+  readonly runtime: Runtime;
+  readonly members: Members;
+  readonly formats: Formats;
+  readonly records: Records;
+  readonly disks: Pick<DiskCatalog, 'points' | 'pointBytes' | 'deleteSnapshot'>;
+  readonly servers: ServerRewinds;
+  readonly guests: Guests;
+  readonly volumes: VolumeRewinds;
+}

@@ -1,0 +1,34 @@
+import { dayMs, hourMs, minuteMs, secondMs } from '../../proto/units.ts';
+
+export const formatLevel = 7;
+
+/** A volume's disk can be in its own points and in a server's, so two of these must fit the disk's `pointsMax`. */
+export const pointsPerSubjectMax = 200;
+/** As much as a project's volumes may have by default. */
+export const defaultQuotaGiB = 1000;
+/** For points that are taken by hand or by a rewind. */
+export const defaultKeepMs = 7 * dayMs;
+export const captureKeepMs = dayMs;
+
+/** After this long the host that takes a point is presumed dead. The disks give up sooner. */
+export const takeMs = 3 * minuteMs;
+/** What such a host may have left is deleted again and again for this long. */
+export const lateWritesMs = 10 * minuteMs;
+/** A request keeps its point this long at most. Cloning takes seconds. */
+export const holdMs = 10 * minuteMs;
+
+export const tickMs = 3 * secondMs;
+/** Between two listings of the rows that this host leads, which take some milliseconds each. */
+export const listMs = 15 * secondMs;
+/** Looks that one host has under way. Most of their time is spent waiting for other hosts. */
+export const looksParallelMax = 16;
+/** Between two looks at something with no point due. It grows with what the host watches, up to the maximum. */
+export const idleMs = { min: 10 * secondMs, perItem: 100, max: 5 * minuteMs };
+export const retryMs = 30 * secondMs;
+/** A scheduled point that is this late is reported. */
+export const overdueMs = 5 * minuteMs;
+/** A project's timelines are looked for again after this long, in case one was lost. */
+export const rediscoverMs = hourMs;
+/** The owner is told for this long that the quota has cost points. */
+export const trimNoticeMs = dayMs;
+export const walkPageRows = 100;

@@ -1,0 +1,46 @@
+/** Restore points of servers and volumes (docs/design/rewind.md). */
+import type { ProjectResources } from '../flow/project-resources.ts';
+import { frame } from '../http/frame.ts';
+import type { ApiServer } from '../http/port.ts';
+import type { Journal } from '../journal/port.ts';
+import type { LedKeys, Tables } from '../table/port.ts';
+import { openCaptures } from './captures.ts';
+import type { Context } from './context.ts';
+import type { Captures, Copies } from './port.ts';
+import { rewindResources } from './project-resources.ts';
+import { openRecords } from './records.ts';
+import { keepPresent, prepareRewind } from './rewind.ts';
+import { serveRewind } from './serve.ts';
+import { openWatcher, type Watcher } from './watcher.ts';
+
+interface RewindParts extends Omit<Context, 'records'> {
+  readonly tables: Tables & LedKeys;
+  readonly http: ApiServer;
+  readonly journal: Pick<Journal, 'append'>;
+  domainOf(projectId: string): Promise<string | undefined>;
+}
+
+export interface Rewind extends Omit<Watcher, 'poke'> {
+  readonly captures: Captures;
+  readonly copies: Copies;
+  readonly projectResources: ProjectResources;
+}
+
+export const openRewind = (parts: RewindParts): Rewind => {
+  const { tables, servers, volumes } = parts;
+  const context: Context = { ...parts, records: openRecords(tables) };
+  servers.onRewind(prepareRewind(context));
+  volumes.onRewind((id, undoPointId) => keepPresent(context, { kind: 'volume', id }, undoPointId));
+  const { poke, ...watcher } = openWatcher(context, tables);
+  serveRewind(context, {
+    http: frame(parts.http, parts.journal),
+    poke,
+    hasProject: async (id) => (await parts.domainOf(id)) !== undefined,
+  });
+  return {
+    ...watcher,
+    captures: openCaptures(context),
+    copies: { createServer: servers.createCopy, createVolume: volumes.createCopy },
+    projectResources: rewindResources(context),
+  };
+};

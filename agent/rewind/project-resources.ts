@@ -1,0 +1,36 @@
+/** What a project has here. Points go with their servers and volumes by themselves, so a purge only hurries that. */
+import type { ProjectResources } from '../flow/project-resources.ts';
+import { walkRows } from '../table/rows/walk-rows.ts';
+import type { Context } from './context.ts';
+import { walkPageRows } from './limits.ts';
+import { subjectOf } from './records.ts';
+import { uncount } from './space.ts';
+import { usageOf } from './tend-project.ts';
+import { endTimeline } from './tend-timeline.ts';
+
+export const rewindResources = (context: Context): ProjectResources => ({
+  kinds: [
+    {
+      kind: 'rewind setting',
+      isSetting: true,
+      list: (projectId) =>
+        Array.fromAsync(
+          walkRows(context.records.settings, projectId, { limit: walkPageRows }),
+          ({ sortKey }) => ({ id: sortKey }),
+        ),
+      remove: (id, { projectId }) => context.records.settings.change(projectId, id, () => undefined),
+    },
+    {
+      kind: 'rewind timeline',
+      isSetting: true,
+      list: async (projectId) => (await usageOf(context, projectId)).map(({ diskId }) => ({ id: diskId })),
+      async remove(diskId, { projectId }) {
+        const subjects = (await context.records.usage.get(projectId, diskId))?.subjects ?? [];
+        for (const subject of subjects.map(subjectOf)) {
+          await endTimeline(context, subject);
+          await uncount(context, subject, diskId);
+        }
+      },
+    },
+  ],
+});

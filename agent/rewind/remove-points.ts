@@ -1,0 +1,111 @@
+/** Deleting points: one change marks them, and any host then deletes their data and their entries. */
+import type { Context } from './context.ts';
+import { lateWritesMs } from './limits.ts';
+import type { Subject } from './port.ts';
+import { changeTimeline, keyOf, type Point, readTimeline, type Timeline, withPoints } from './records.ts';
+import { countedDisksOf, uncount } from './space.ts';
+
+/** The host that was taking it may still be at work. */
+export const asDeleting = (point: Point, nowMs: number): Point =>
+  point.state === 'deleting'
+    ? point
+    : { ...point, state: 'deleting', expiresAtMs: point.state === 'taking' ? nowMs + lateWritesMs : 0 };
+
+export const deleteData = async (
+  { disks, guests, records }: Context,
+  subject: Subject,
+  { snapshotId, diskIds, hasLocalCopies }: Point,
+): Promise<void> => {
+  for (const diskId of diskIds) await disks.deleteSnapshot({ diskId, snapshotId });
+  if (hasLocalCopies) await guests.releaseLocalCopies(subject.id, snapshotId);
+  await records.saved.delete(keyOf(subject), snapshotId);
+};
+
+/** Deletes what is marked. Resolves with the timeline afterwards. */
+export const finishDeleting = async (
+  context: Context,
+  subject: Subject,
+  seen: Timeline,
+): Promise<Timeline> => {
+  const nowMs = context.runtime.clock.wallMs();
+  const marked = seen.points.filter(({ state }) => state === 'deleting');
+  for (const point of marked) await deleteData(context, subject, point);
+  const done = new Set(
+    marked.filter(({ expiresAtMs }) => expiresAtMs <= nowMs).map(({ snapshotId }) => snapshotId),
+  );
+  if (done.size === 0) return seen;
+  const withoutDone = (timeline: Timeline): Timeline => {
+    const points = timeline.points.filter(({ snapshotId }) => !done.has(snapshotId));
+    const left = new Set(points.flatMap(({ diskIds }) => diskIds));
+    const volumeIds = Object.fromEntries(
+      Object.entries(timeline.volumeIds).filter(([diskId]) => left.has(diskId)),
+    );
+    return points.length < timeline.points.length ? { ...timeline, points, volumeIds } : timeline;
+  };
+  for (const diskId of countedDisksOf(seen).difference(countedDisksOf(withoutDone(seen))))
+    await uncount(context, subject, diskId);
+  return changeTimeline(context.records, subject, withoutDone);
+};
+
+/** Deletes the points that `isChosen` picks within the change, whoever uses them. */
+export const removePoints = async (
+  context: Context,
+  subject: Subject,
+  isChosen: (point: Point) => boolean,
+): Promise<Timeline> => {
+  const nowMs = context.runtime.clock.wallMs();
+  const marked = await changeTimeline(context.records, subject, (timeline) =>
+    withPoints(timeline, (point) => (isChosen(point) ? asDeleting(point, nowMs) : point)),
+  );
+  return finishDeleting(context, subject, marked);
+};
+
+const pointsInUse = async (
+  { servers, volumes }: Context,
+  { kind, id, projectId }: Subject,
+): Promise<string[]> => {
+  if (kind === 'volume') return volumes.pointsInUse(id);
+  const job = (await servers.find(id, projectId))?.job;
+  return job?.kind === 'rewind' ? [job.pointId, job.undoPointId] : [];
+};
+
+/**
+ * Deletes the points that `choose` picks among those that nobody uses, unless they change meanwhile. A request holds its
+ * point until the job that needs it is stored. So a point without a hold, whose job is not found afterwards, is free.
+ */
+export const removeUnused = async (
+  context: Context,
+  subject: Subject,
+  choose: (unused: Point[]) => readonly Point[],
+): Promise<Timeline> => {
+  const { points } = await readTimeline(context.records, subject);
+  const inUse = await pointsInUse(context, subject);
+  const nowMs = context.runtime.clock.wallMs();
+  const isFree = ({ id, holds = {} }: Point): boolean =>
+    !inUse.includes(id) && Object.values(holds).every((untilMs) => untilMs <= nowMs);
+  const versionOf = ({ snapshotId, state, expiresAtMs, uses }: Point): string =>
+    `${snapshotId} ${state} ${expiresAtMs} ${uses}`;
+  const chosen = new Set(choose(points.filter(isFree)).map(versionOf));
+  return removePoints(context, subject, (point) => chosen.has(versionOf(point)));
+};
+
+/** Takes a volume's disk out of a server's points, because the volume was deleted or transferred. */
+export const removeDisk = async (
+  context: Context,
+  subject: Subject,
+  seen: Timeline,
+  diskId: string,
+): Promise<Timeline> => {
+  const ids = seen.points
+    .filter(({ kind, diskIds }) => kind !== 'backup' && diskIds.includes(diskId))
+    .map(({ snapshotId }) => snapshotId);
+  for (const snapshotId of ids) await context.disks.deleteSnapshot({ diskId, snapshotId });
+  await uncount(context, subject, diskId);
+  return changeTimeline(context.records, subject, (timeline) =>
+    withPoints(timeline, (point) =>
+      ids.includes(point.snapshotId)
+        ? { ...point, diskIds: point.diskIds.filter((id) => id !== diskId) }
+        : point,
+    ),
+  );
+};

@@ -1,0 +1,202 @@
+/** What users ask for: a point now, its deletion, a rewind, and a copy. */
+import { ShoalError } from '../../proto/error.ts';
+import { newUuid } from '../../proto/ids.ts';
+import type { Moment } from '../../proto/rewind.ts';
+import type { Server } from '../compute/records.ts';
+import type { PrepareRewind } from '../compute/rewind/rewind-job.ts';
+import type { Call } from '../http/frame.ts';
+import { requireRoom } from '../membership/storage-room.ts';
+import type { Context } from './context.ts';
+import { defaultKeepMs, holdMs, pointsPerSubjectMax } from './limits.ts';
+import type { Subject } from './port.ts';
+import { missingPoint, readServerPoint, readVolumePoint } from './read-point.ts';
+import {
+  changeTimeline,
+  type Point,
+  readTimeline,
+  type Timeline,
+  usersPoints,
+  withPoints,
+} from './records.ts';
+import { removeUnused } from './remove-points.ts';
+import { type Found, findSubject, missingSubject, obstacleOf, subjectIn } from './sources.ts';
+import { measure, requireSpace } from './space.ts';
+import { drawPointId, findReady, takePoint } from './take-point.ts';
+import { expirePoints } from './tend-timeline.ts';
+
+export interface Outcome {
+  readonly id: string;
+  readonly undoPointId: string | null;
+  readonly notes: readonly string[];
+}
+
+type Request = Pick<Call, 'caller' | 'requestId' | 'principal' | 'signal'>;
+
+export const takeManualPoint = async (
+  context: Context,
+  found: Found,
+  keepMs = defaultKeepMs,
+): Promise<Point> => {
+  const subject = subjectIn(found);
+  requireRoom(context.members, 'take a restore point');
+  await measure(context, subject, await readTimeline(context.records, subject));
+  await requireSpace(context, subject.projectId);
+  const admit = ({ points }: Timeline): void => {
+    if (
+      points.filter(({ kind, state }) => kind !== 'backup' && state !== 'deleting').length >=
+      pointsPerSubjectMax
+    )
+      throw new ShoalError(
+        'CONFLICT',
+        `Cannot take a point of ${subject.kind} ${subject.id}: it has ${pointsPerSubjectMax}, the limit`,
+      );
+  };
+  return takePoint(context, found, {
+    id: drawPointId(context),
+    kind: 'manual',
+    keepMs,
+    quiesce: true,
+    admit,
+  });
+};
+
+export const deletePoint = async (context: Context, subject: Subject, pointId: string): Promise<void> => {
+  const find = (timeline: Timeline): Point | undefined =>
+    usersPoints(timeline).find(({ id }) => id === pointId);
+  const point = find(await readTimeline(context.records, subject));
+  if (!point) throw missingPoint(subject, pointId);
+  const after = await removeUnused(context, subject, (unused) =>
+    unused.filter(({ snapshotId }) => snapshotId === point.snapshotId),
+  );
+  if (find(after)) throw new ShoalError('CONFLICT', `Cannot delete point ${pointId}: a rewind is using it`);
+};
+
+const selectPoint = (found: Found, timeline: Timeline, moment: Moment): Point => {
+  const subject = subjectIn(found);
+  const points = usersPoints(timeline);
+  const point = points.findLast(({ id, atMs }) =>
+    'pointId' in moment ? id === moment.pointId : atMs <= moment.atMs,
+  );
+  if (point) return point;
+  const obstacle = obstacleOf(found);
+  if (obstacle) throw new ShoalError('CONFLICT', obstacle);
+  if ('pointId' in moment) throw missingPoint(subject, moment.pointId);
+  const oldest = points[0]
+    ? `its oldest point is of ${new Date(points[0].atMs).toISOString()}`
+    : 'it has no restore points';
+  throw new ShoalError('CONFLICT', `Cannot rewind ${subject.kind} ${subject.id} to that time: ${oldest}`);
+};
+
+/** Nobody can delete the point while `work` runs. */
+const withPoint = async (
+  context: Context,
+  found: Found,
+  moment: Moment,
+  work: (point: Point) => Promise<Outcome>,
+): Promise<Outcome & { readonly point: Point }> => {
+  const { records, runtime } = context;
+  const [subject, holdId, nowMs] = [subjectIn(found), drawPointId(context), runtime.clock.wallMs()];
+  const otherHolds = ({ holds = {} }: Point): Record<string, number> =>
+    Object.fromEntries(Object.entries(holds).filter(([id, untilMs]) => id !== holdId && untilMs > nowMs));
+  const held = await changeTimeline(records, subject, (timeline) => {
+    const chosen = selectPoint(found, timeline, moment);
+    const holds = { ...otherHolds(chosen), [holdId]: nowMs + holdMs };
+    return withPoints(timeline, (point) =>
+      point === chosen ? { ...point, holds, uses: (point.uses ?? 0) + 1 } : point,
+    );
+  });
+  try {
+    const point = selectPoint(found, held, moment);
+    return { ...(await work(point)), point };
+  } finally {
+    await changeTimeline(records, subject, (timeline) =>
+      withPoints(timeline, (point) =>
+        point.holds?.[holdId] ? { ...point, holds: otherHolds(point) } : point,
+      ),
+    ).catch((error: unknown) => runtime.log.warn('a restore point stays held for some minutes', { error }));
+  }
+};
+
+/** Without the volumes that the project has deleted or given away, even if their snapshots are not removed yet. */
+const readOwnDisks = async (context: Context, server: Server, point: Point) => {
+  const { saved, disks: all } = await readServerPoint(context, subjectIn({ server }), point);
+  const disks = { ...all };
+  const lost: string[] = [];
+  for (const { id, diskId } of saved.volumes) {
+    if (disks[diskId] && (await context.volumes.find(id))?.projectId === server.projectId) continue;
+    delete disks[diskId];
+    lost.push(id);
+  }
+  return { saved, disks, lost };
+};
+
+export const rewind = (context: Context, request: Request, found: Found, moment: Moment) =>
+  withPoint(context, found, moment, async (point) => {
+    const subject = subjectIn(found);
+    const ids = { pointId: point.id, undoPointId: drawPointId(context) };
+    if ('volume' in found) {
+      const content = await readVolumePoint(context, subject, point);
+      const awaitEnd = await context.volumes.begin(request.caller, subject.id, { ...content, ...ids });
+      await awaitEnd(request.signal);
+      return { id: subject.id, undoPointId: ids.undoPointId, notes: [] };
+    }
+    const { saved, disks } = await readOwnDisks(context, found.server, point);
+    const notes = await context.servers.begin(request, found.server, { saved, disks, ...ids });
+    return { id: subject.id, undoPointId: found.server.isHalfRewound ? null : ids.undoPointId, notes };
+  });
+
+/** The copy belongs to the original's project, also if an admin asks for it. */
+export const copyPoint = (
+  context: Context,
+  { caller: asker, signal }: Request,
+  found: Found,
+  moment: Moment,
+  name: string,
+) =>
+  withPoint(context, found, moment, async (point) => {
+    const [subject, id] = [subjectIn(found), newUuid()];
+    const caller = { ...asker, projectId: subject.projectId };
+    if ('volume' in found) {
+      await context.volumes.createCopy(
+        caller,
+        { id, name, ...(await readVolumePoint(context, subject, point)) },
+        signal,
+      );
+      return { id, undoPointId: null, notes: [] };
+    }
+    const { saved, disks, lost } = await readOwnDisks(context, found.server, point);
+    // The networks and security groups of that time may be gone, or no longer wanted.
+    const { nics } = await context.servers.save(found.server);
+    await context.servers.createCopy(caller, { id, name, saved, disks, nics }, signal);
+    return {
+      id,
+      undoPointId: null,
+      notes: lost.map((volumeId) => `Volume ${volumeId} was deleted or transferred, and is left out.`),
+    };
+  });
+
+/** It is taken also over the quota, because a rewind must be possible and must lose nothing. */
+export const keepPresent = async (
+  context: Context,
+  named: Pick<Subject, 'kind' | 'id'>,
+  id: string,
+): Promise<void> => {
+  const found = await findSubject(context, named);
+  if (!found) throw missingSubject(named);
+  const subject = subjectIn(found);
+  const wanted = { id, kind: 'undo', keepMs: defaultKeepMs } as const;
+  const timeline = await readTimeline(context.records, subject);
+  if (findReady(timeline, wanted)) return;
+  await expirePoints(context, subject, timeline);
+  await takePoint(context, found, wanted);
+};
+
+export const prepareRewind =
+  (context: Context): PrepareRewind =>
+  async (server, { pointId, undoPointId }) => {
+    const subject = subjectIn({ server });
+    const point = usersPoints(await readTimeline(context.records, subject)).find(({ id }) => id === pointId);
+    if (!point) throw missingPoint(subject, pointId);
+    if (!server.isHalfRewound) await keepPresent(context, subject, undoPointId);
+    return (await readServerPoint(context, subject, point)).saved;
+  };

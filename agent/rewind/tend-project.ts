@@ -1,0 +1,100 @@
+/** A project's background work: timelines for all that has a policy, and its quota. */
+import { mapLimit } from '../base/map-limit.ts';
+import { walkRows } from '../table/rows/walk-rows.ts';
+import type { Context } from './context.ts';
+import { looksParallelMax, walkPageRows } from './limits.ts';
+import type { Subject } from './port.ts';
+import {
+  changeTimeline,
+  type DiskUsage,
+  emptyTimeline,
+  keyOf,
+  projectKey,
+  readTimeline,
+  subjectOf,
+  usersPoints,
+} from './records.ts';
+import { removeUnused } from './remove-points.ts';
+import { ensureTimeline } from './settings.ts';
+import { subjectIn } from './sources.ts';
+import { countedDisksOf, isOverQuota, measure, spaceOf, uncount } from './space.ts';
+
+/** `known` saves the writes for those that an earlier call has found. Resolves with the next `known`. */
+export const findTimelines = async (
+  context: Context,
+  projectId: string,
+  known: ReadonlySet<string>,
+): Promise<Set<string>> => {
+  const wanted = new Map<string, Subject>();
+  for await (const { sortKey, row } of walkRows(context.records.settings, projectId, {
+    limit: walkPageRows,
+  })) {
+    const subjects: Subject[] = [];
+    if (sortKey !== projectKey) subjects.push(subjectOf(`${sortKey}/${projectId}`));
+    else if ((row.policy ?? 'off') !== 'off') {
+      for (const server of await context.servers.list(projectId)) subjects.push(subjectIn({ server }));
+      for (const volume of await context.volumes.list(projectId)) subjects.push(subjectIn({ volume }));
+    }
+    for (const subject of subjects) wanted.set(`${keyOf(subject)} ${row.changedAtMs}`, subject);
+  }
+  const fresh = [...wanted].filter(([key]) => !known.has(key));
+  await mapLimit(fresh, looksParallelMax, ([, subject]) => ensureTimeline(context, subject));
+  return new Set(wanted.keys());
+};
+
+export const usageOf = (
+  { records }: Context,
+  projectId: string,
+): Promise<(DiskUsage & { diskId: string })[]> =>
+  Array.fromAsync(walkRows(records.usage, projectId, { limit: walkPageRows }), ({ sortKey, row }) => ({
+    ...row,
+    diskId: sortKey,
+  }));
+
+/** Deletes the oldest point on this disk that nobody uses, unless a fresh count shows that it may stay. False: there is none. */
+const trimDisk = async (
+  context: Context,
+  projectId: string,
+  { diskId, subjects }: DiskUsage & { diskId: string },
+): Promise<boolean> => {
+  const { records, runtime } = context;
+  const oldest: { subject: Subject; atMs: number }[] = [];
+  for (const subject of subjects.map(subjectOf)) {
+    const timeline = await readTimeline(records, subject);
+    await (countedDisksOf(timeline).has(diskId)
+      ? measure(context, subject, timeline)
+      : uncount(context, subject, diskId));
+    const point = usersPoints(timeline).find(({ diskIds }) => diskIds.includes(diskId));
+    if (point) oldest.push({ subject, atMs: point.atMs });
+  }
+  if (!isOverQuota(await spaceOf(context, projectId))) return true;
+  for (const { subject } of oldest.sort((a, b) => a.atMs - b.atMs)) {
+    let isTrimmed = false;
+    await removeUnused(context, subject, (points) => {
+      const chosen = usersPoints({ ...emptyTimeline, points }).find(({ diskIds }) =>
+        diskIds.includes(diskId),
+      );
+      isTrimmed = chosen !== undefined;
+      return chosen ? [chosen] : [];
+    });
+    if (!isTrimmed) continue;
+    const trimmedAtMs = runtime.clock.wallMs();
+    await changeTimeline(records, subject, (now) => (now === emptyTimeline ? now : { ...now, trimmedAtMs }));
+    return true;
+  }
+  return false;
+};
+
+/** Over the quota, the disk that keeps most loses its oldest point. Only one, because the disk must be swept to know what that has freed. */
+export const enforceQuota = async (context: Context, projectId: string): Promise<void> => {
+  if (!isOverQuota(await spaceOf(context, projectId))) return;
+  const largestFirst = (await usageOf(context, projectId))
+    .filter(({ bytes }) => bytes > 0)
+    .sort((a, b) => b.bytes - a.bytes);
+  for (const disk of largestFirst)
+    if (
+      !(await context.disks.pointBytes(disk.diskId)).isCurrent ||
+      (await trimDisk(context, projectId, disk))
+    )
+      return;
+};

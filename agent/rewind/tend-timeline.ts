@@ -1,0 +1,135 @@
+/** One look at a subject's timeline. Any host may take it at any time, also two at once. */
+import { asShoalError, ShoalError } from '../../proto/error.ts';
+import { requireRoom } from '../membership/storage-room.ts';
+import type { Context } from './context.ts';
+import { overdueMs, pointsPerSubjectMax, retryMs } from './limits.ts';
+import type { Subject } from './port.ts';
+import {
+  changeTimeline,
+  emptyTimeline,
+  type Point,
+  readTimeline,
+  settingsKeyOf,
+  type Timeline,
+  usersPoints,
+} from './records.ts';
+import { finishDeleting, removeDisk, removePoints, removeUnused } from './remove-points.ts';
+import { keepMsAt, nextDueMs } from './schedule.ts';
+import { type Policy, policyOf } from './settings.ts';
+import { type Found, findSubject, hasData, obstacleOf, subjectIn } from './sources.ts';
+import { countedDisksOf, measure, requireSpace } from './space.ts';
+import { drawPointId, takePoint } from './take-point.ts';
+
+export interface Look {
+  /** When the next is needed. */
+  readonly nextAtMs: number;
+  /** Why a point is overdue, if an operator may have to act. */
+  readonly overdue?: string | undefined;
+}
+
+/** When the next scheduled point is or was due. Infinity if it gets none. */
+export const dueAtMs = (found: Found, policy: Policy, timeline: Timeline): number =>
+  obstacleOf(found) || !hasData(found)
+    ? Infinity
+    : Math.max(
+        nextDueMs(subjectIn(found).id, policy.text, timeline.last),
+        policy.changedAtMs,
+        timeline.last ? 0 : timeline.foundAtMs,
+      );
+
+/** Over the limit, those go first that would expire first. */
+export const expirePoints = async (context: Context, subject: Subject, seen: Timeline): Promise<Timeline> => {
+  const nowMs = context.runtime.clock.wallMs();
+  const isExpired = ({ state, expiresAtMs }: Point): boolean => state !== 'deleting' && expiresAtMs <= nowMs;
+  const excess = usersPoints(seen).length - pointsPerSubjectMax;
+  if (excess <= 0 && !seen.points.some(isExpired)) return finishDeleting(context, subject, seen);
+  return removeUnused(context, subject, (points) => [
+    ...points.filter(isExpired),
+    ...usersPoints({ ...seen, points })
+      .sort((a, b) => a.expiresAtMs - b.expiresAtMs)
+      .slice(0, Math.max(0, excess)),
+  ]);
+};
+
+const dropLostVolumes = async (context: Context, subject: Subject, seen: Timeline): Promise<Timeline> => {
+  let timeline = seen;
+  for (const diskId of countedDisksOf(seen)) {
+    const volumeId = seen.volumeIds[diskId];
+    if (volumeId && (await context.volumes.find(volumeId))?.projectId !== subject.projectId)
+      timeline = await removeDisk(context, subject, timeline, diskId);
+  }
+  return timeline;
+};
+
+const deleteIfEmpty = ({ records }: Context, subject: Subject, seen: Timeline): Promise<unknown> =>
+  changeTimeline(records, subject, (now) =>
+    now.points.length === 0 && now.foundAtMs === seen.foundAtMs ? emptyTimeline : now,
+  );
+
+/** For a subject that is gone. A backup that is running keeps its point. */
+export const endTimeline = async (context: Context, subject: Subject): Promise<void> => {
+  const nowMs = context.runtime.clock.wallMs();
+  await context.records.settings.change(subject.projectId, settingsKeyOf(subject), () => undefined);
+  const isOver = ({ kind, isBase, expiresAtMs }: Point): boolean =>
+    kind !== 'backup' || isBase === true || expiresAtMs <= nowMs;
+  await deleteIfEmpty(context, subject, await removePoints(context, subject, isOver));
+};
+
+/** Resolves with the reason if it has failed. */
+const takeScheduled = async (
+  context: Context,
+  found: Found,
+  policy: string,
+  seen: Timeline,
+): Promise<ShoalError | undefined> => {
+  const subject = subjectIn(found);
+  const nowMs = context.runtime.clock.wallMs();
+  const takenElsewhere = new ShoalError('CONFLICT', 'Another host takes this point');
+  const admit = ({ last, points }: Timeline): void => {
+    if (
+      last?.atMs !== seen.last?.atMs ||
+      points.some(({ kind, state }) => kind === 'scheduled' && state === 'taking')
+    )
+      throw takenElsewhere;
+  };
+  try {
+    requireRoom(context.members, 'take a restore point');
+    await requireSpace(context, subject.projectId);
+    await takePoint(context, found, {
+      ...{ id: drawPointId(context), kind: 'scheduled', admit },
+      keepMs: keepMsAt(subject.id, policy, seen.last, nowMs),
+      changes: { last: { atMs: nowMs, policy }, problem: undefined },
+    });
+    return undefined;
+  } catch (thrown) {
+    if (thrown === takenElsewhere) return undefined;
+    const error = asShoalError(thrown);
+    const problem = error.message;
+    await changeTimeline(context.records, subject, (now) =>
+      now === emptyTimeline || now.problem === problem || now.last?.atMs !== seen.last?.atMs
+        ? now
+        : { ...now, problem },
+    );
+    return error;
+  }
+};
+
+export const tendTimeline = async (context: Context, subject: Subject): Promise<Look> => {
+  const { records, runtime } = context;
+  const seen = await readTimeline(records, subject);
+  if (seen === emptyTimeline) return { nextAtMs: Infinity };
+  const found = await findSubject(context, subject);
+  if (!found) return endTimeline(context, subject).then(() => ({ nextAtMs: Infinity }));
+  const policy = await policyOf(context, subject);
+  const timeline = await dropLostVolumes(context, subject, await expirePoints(context, subject, seen));
+  await measure(context, subject, timeline);
+  if (policy.text === 'off' && timeline.points.length === 0) await deleteIfEmpty(context, subject, seen);
+
+  const [dueMs, nowMs] = [dueAtMs(found, policy, timeline), runtime.clock.wallMs()];
+  if (dueMs > nowMs) return { nextAtMs: dueMs };
+  const failure = await takeScheduled(context, found, policy.text, timeline);
+  if (!failure) return { nextAtMs: nextDueMs(subject.id, policy.text, { atMs: nowMs, policy: policy.text }) };
+  // A quota is the project's own affair.
+  const isOverdue = nowMs - dueMs > overdueMs && failure.code !== 'FORBIDDEN';
+  return { nextAtMs: nowMs + retryMs, overdue: isOverdue ? failure.message : undefined };
+};

@@ -1,0 +1,154 @@
+/** `rewind` and `point` of servers and volumes, and `shoal rewind-policy`. */
+import type { Command } from 'commander';
+import type { RestorePoint, Rewound, Timeline } from '../../proto/rest/cluster/rewind.ts';
+import { withLocalZone } from '../../proto/rewind.ts';
+import type { Client } from '../client.ts';
+import { bytes, type Column, printList, printOne, say } from '../output.ts';
+import { find } from '../resource/kind.ts';
+import { findProjectId } from '../resource/project.ts';
+import { showing, verb } from '../resource/verbs.ts';
+import { follow } from '../server/instance-actions.ts';
+import { servers, waitForStart } from '../server/servers.ts';
+import { volumes } from '../volume/volumes.ts';
+import { settingsOf } from './options.ts';
+import { type Wait, waitOption, waitUntil } from './wait.ts';
+
+type Noun = 'server' | 'volume';
+
+const idOf = async (api: Client, noun: Noun, wanted: string): Promise<string> =>
+  (await (noun === 'server' ? find(api, servers, wanted) : find(api, volumes, wanted))).id;
+
+const timeText = (iso: string): string => iso.replace(/\.\d+Z$/, 'Z');
+
+const columns: readonly Column<RestorePoint>[] = [
+  { title: 'ID', value: (point) => point.id },
+  { title: 'TAKEN', value: (point) => timeText(point.takenAt) },
+  { title: 'KIND', value: (point) => point.kind },
+  { title: 'QUIESCED', value: (point) => (point.isQuiesced ? 'yes' : 'no') },
+  { title: 'EXPIRES', value: (point) => timeText(point.expiresAt) },
+];
+
+const summaryOf = ({
+  policy,
+  isDefaultPolicy,
+  nextPointAt,
+  usedBytes,
+  project,
+  problem,
+}: Timeline): string => {
+  const quota = project.quotaGiB < 0 ? 'with no limit' : `of ${project.quotaGiB} GiB`;
+  return [
+    `Policy: ${policy}${isDefaultPolicy ? " (the project's default)" : ''}`,
+    ...(nextPointAt ? [`Next point: ${timeText(nextPointAt)}`] : []),
+    `Space: ${bytes(usedBytes)} (the project uses ${bytes(project.usedBytes)} ${quota})`,
+    ...(problem ? [`Warning: ${problem}`] : []),
+  ].join('\n');
+};
+
+const addPointVerbs = (point: Command, noun: Noun): void => {
+  const list = verb(point, `list <${noun}>`, 'list its restore points, with their policy and space');
+  list.action(async (wanted: string) => {
+    const { client, format } = settingsOf(list);
+    const api = await client();
+    const timeline = await api.cluster.call(`GET /${noun}s/:id/restore-points`, {
+      id: await idOf(api, noun, wanted),
+    });
+    if (format === 'json') return printOne(format, timeline);
+    printList(format, timeline.points, columns);
+    say(summaryOf(timeline));
+  });
+
+  showing<{ keep?: string }>(
+    verb(point, `create <${noun}>`, 'take a restore point now').option(
+      '--keep <time>',
+      'how long to keep it, such as 12h (default: 7d)',
+    ),
+    async (api, [wanted = ''], { keep }) =>
+      api.cluster.call(`POST /${noun}s/:id/restore-points`, {
+        id: await idOf(api, noun, wanted),
+        body: { keep },
+      }),
+  );
+
+  verb(point, `delete <${noun}> <point...>`, 'delete restore points').action(
+    async (wanted: string, pointIds: string[], _: unknown, command: Command) => {
+      const api = await settingsOf(command).client();
+      const id = await idOf(api, noun, wanted);
+      for (const pointId of new Set(pointIds))
+        await api.cluster.call(`DELETE /${noun}s/:id/restore-points/:pointId`, { id, pointId });
+    },
+  );
+
+  showing(
+    verb(
+      point,
+      `policy <${noun}> [policy]`,
+      'show or set its policy: tiers such as 5m:2h,1h:1d,1d:30d, "off" or "default"',
+    ),
+    async (api, [wanted = '', given]) => {
+      const id = await idOf(api, noun, wanted);
+      const body = { policy: given === 'default' ? null : (given ?? null) };
+      const { policy, isDefaultPolicy, nextPointAt, problem } = await (given === undefined
+        ? api.cluster.call(`GET /${noun}s/:id/restore-points`, { id })
+        : api.cluster.call(`PUT /${noun}s/:id/rewind-policy`, { id, body }));
+      return { policy, isDefaultPolicy, nextPointAt, problem };
+    },
+  );
+};
+
+interface RewindOptions {
+  readonly to: string;
+  readonly as?: string;
+  readonly wait?: Wait;
+}
+
+const runRewind = async (
+  noun: Noun,
+  wanted: string,
+  { to, as, wait = true }: RewindOptions,
+  command: Command,
+) => {
+  const { client, format } = settingsOf(command);
+  const api = await client();
+  const id = await idOf(api, noun, wanted);
+  const sent = api.cluster.send(`POST /${noun}s/:id/rewind`, { id, body: { to: withLocalZone(to), as } });
+  const { answer, pending } = await follow(api, id, sent);
+  const rewound = answer as Rewound;
+  const { point, undoPointId, notes } = rewound;
+  say([`Using point ${point.id} of ${timeText(point.takenAt)}.`, ...notes].join('\n'));
+  if (noun === 'server') await (as === undefined ? waitUntil(wait, pending) : waitForStart(api, rewound.id));
+  if (format === 'json') printOne(format, rewound);
+  else if (as !== undefined) say(`Created ${noun} "${as}" (${rewound.id}).`);
+  else say(`Rewound.${undoPointId ? ` To undo it: shoal ${noun} rewind ${id} --to ${undoPointId}` : ''}`);
+};
+
+export const addRewindVerbs = (parent: Command, noun: Noun): void => {
+  const what = noun === 'server' ? "all of a server's disks" : 'an unattached volume';
+  verb(parent, `rewind <${noun}>`, `return ${what} to a restore point, and keep the present as one`)
+    .requiredOption(
+      '--to <time>',
+      'the id of a point, or the newest point at or before a time or an age such as "10m ago"',
+    )
+    .option('--as <name>', `make a new ${noun} instead, and leave this one alone`)
+    .addOption(waitOption('it is done, which is the default'))
+    .action((wanted: string, options: RewindOptions, command: Command) =>
+      runRewind(noun, wanted, options, command),
+    );
+  addPointVerbs(parent.command('point').description(`manage the restore points of ${noun}s`), noun);
+};
+
+export const rewindPolicyCommand = (program: Command): void =>
+  void showing<{ project?: string }>(
+    verb(
+      program,
+      'rewind-policy [policy]',
+      "show or set a project's default policy of restore points",
+    ).option('--project <project>', 'name or id (default: yours)'),
+    async (api, [policy], options) => {
+      const project =
+        options.project === undefined ? api.projectId : await findProjectId(api, options.project);
+      return policy === undefined
+        ? api.cluster.call('GET /projects/:project/rewind', { project })
+        : api.cluster.call('PUT /projects/:project/rewind-policy', { project, body: { policy } });
+    },
+  );

@@ -1,0 +1,151 @@
+/** Restore points of servers and volumes, their policies and their quota. For the members of a project. */
+import { type Static, type TSchema, Type } from 'typebox';
+import { route } from '../route.ts';
+
+const Nullable = <Schema extends TSchema>(schema: Schema) => Type.Union([schema, Type.Null()]);
+const Strict = { additionalProperties: false } as const;
+const Text = Type.String({ minLength: 1, maxLength: 255 });
+
+const RestorePoint = Type.Object({
+  id: Type.String(),
+  /** `undo` holds what a rewind has replaced. */
+  kind: Type.Enum(['scheduled', 'manual', 'undo']),
+  takenAt: Type.String(),
+  expiresAt: Type.String(),
+  /** The guest's file systems were frozen. */
+  isQuiesced: Type.Boolean(),
+});
+export type RestorePoint = Static<typeof RestorePoint>;
+
+const ProjectRewind = Type.Object({
+  /** The default for its servers and volumes. */
+  policy: Type.String(),
+  /** What only restore points keep, before replication. */
+  usedBytes: Type.Integer(),
+  /** -1: no limit. */
+  quotaGiB: Type.Integer(),
+});
+
+const Timeline = Type.Object({
+  /** The one in effect: tiers such as `5m:2h,1h:1d`, or `off`. */
+  policy: Type.String(),
+  isDefaultPolicy: Type.Boolean(),
+  /** Oldest first. */
+  points: Type.Array(RestorePoint),
+  usedBytes: Type.Integer(),
+  nextPointAt: Nullable(Type.String()),
+  /** Why points are missing or late. */
+  problem: Nullable(Type.String()),
+  project: ProjectRewind,
+});
+export type Timeline = Static<typeof Timeline>;
+
+const Rewind = Type.Object(
+  {
+    /** A point's id, `now`, an age such as `10m ago`, or an ISO 8601 time. It selects the newest point at or before it. */
+    to: Text,
+    /** Make a new one with this name, and leave the original alone. */
+    as: Type.Optional(
+      Type.String({ maxLength: 255, pattern: '^[^\\s\\x00-\\x1f]([^\\x00-\\x1f]*[^\\s\\x00-\\x1f])?$' }),
+    ),
+  },
+  Strict,
+);
+
+const Rewound = Type.Object({
+  /** Of the server or volume that gets the content. */
+  id: Type.String(),
+  point: RestorePoint,
+  /** The point that the present becomes. Null for a copy, and after a rewind that has stopped halfway. */
+  undoPointId: Nullable(Type.String()),
+  /** A sentence for each disk that does not get the point's content. */
+  notes: Type.Array(Type.String()),
+});
+export type Rewound = Static<typeof Rewound>;
+
+/** Null: the project's default. */
+const PolicyChange = Type.Object({ policy: Nullable(Text) }, Strict);
+
+const routesOf = <Plural extends 'servers' | 'volumes'>(plural: Plural, noun: string) => ({
+  list: route({
+    ...({
+      api: 'cluster',
+      name: `list${noun}Points`,
+      method: 'GET',
+      policy: 'project',
+      status: 200,
+    } as const),
+    path: `/v1/${plural}/:id/restore-points`,
+    answer: Timeline,
+  }),
+  take: route({
+    ...({ api: 'cluster', name: `take${noun}Point`, method: 'POST', policy: 'member', status: 201 } as const),
+    path: `/v1/${plural}/:id/restore-points`,
+    body: Type.Object({ keep: Type.Optional(Text) }, Strict),
+    answer: RestorePoint,
+  }),
+  remove: route({
+    ...({
+      api: 'cluster',
+      name: `delete${noun}Point`,
+      method: 'DELETE',
+      policy: 'member',
+      status: 204,
+    } as const),
+    path: `/v1/${plural}/:id/restore-points/:pointId`,
+  }),
+  setPolicy: route({
+    ...({
+      api: 'cluster',
+      name: `set${noun}RewindPolicy`,
+      method: 'PUT',
+      policy: 'member',
+      status: 200,
+    } as const),
+    path: `/v1/${plural}/:id/rewind-policy`,
+    body: PolicyChange,
+    answer: Timeline,
+  }),
+  /** A server's rewind goes on as its instance action `rewind`. A volume's is done when this answers. */
+  rewind: route({
+    ...({ api: 'cluster', name: `rewind${noun}`, method: 'POST', policy: 'member', status: 202 } as const),
+    path: `/v1/${plural}/:id/rewind`,
+    body: Rewind,
+    answer: Rewound,
+  }),
+});
+
+export const rewindRoutes = {
+  server: routesOf('servers', 'Server'),
+  volume: routesOf('volumes', 'Volume'),
+  showProject: route({
+    api: 'cluster',
+    name: 'showProjectRewind',
+    method: 'GET',
+    path: '/v1/projects/:project/rewind',
+    policy: 'project',
+    answer: ProjectRewind,
+    status: 200,
+  }),
+  setDefault: route({
+    api: 'cluster',
+    name: 'setProjectRewindPolicy',
+    method: 'PUT',
+    path: '/v1/projects/:project/rewind-policy',
+    policy: 'member',
+    body: Type.Object({ policy: Text }, Strict),
+    answer: ProjectRewind,
+    status: 200,
+  }),
+  setQuota: route({
+    api: 'cluster',
+    name: 'setProjectRewindQuota',
+    method: 'PUT',
+    path: '/v1/projects/:project/rewind-quota',
+    policy: 'admin',
+    /** Null: the default. */
+    body: Type.Object({ quotaGiB: Nullable(Type.Integer({ minimum: -1, maximum: 2 ** 31 - 1 })) }, Strict),
+    answer: ProjectRewind,
+    status: 200,
+  }),
+} as const;
