@@ -38,6 +38,8 @@ export const agentLineBytesMax = 1024;
 /** What one exchange with a guest agent may read, old answers included. Its pipe holds 64 KiB. */
 export const agentBytesMax = 256 * 1024;
 export const agentLinesMax = 2048;
+/** That wait for one guest agent: a snapshot of each of 26 volumes, many times over. */
+export const agentCallsMax = 256;
 /** A freeze first writes the guest's dirty pages, and runs its hooks. */
 export const freezeTimeoutMs = 25 * secondMs;
 /** A guest's file systems are thawed after this time, whether or not the work is done. */

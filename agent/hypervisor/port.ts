@@ -216,7 +216,7 @@ export interface DiskCopies extends AsyncDisposable {
 }
 
 interface MachineCopies {
-  /** Local disks at one instant. Throws BUSY if the machine is being changed, or is stopped or paused meanwhile. */
+  /** Local disks at one instant. Throws BUSY if the machine's power or devices change meanwhile, which never wait for it. */
   copyDisks(id: string, request: CopyRequest, signal: AbortSignal): Promise<DiskCopies>;
 }
 

@@ -199,10 +199,24 @@ withQemu('local disks: a copy has one instant, and then only what changed', asyn
   t.true(first.includes(md5(held.data)), 'a write after the instant is not in the copy');
   // A copy that is thrown away loses no change.
   await (await driver.copyDisks(id, request, signal))[Symbol.asyncDispose]();
-  const read = await copy({ pauses: true, onCut: async () => t.is(await driver.power(id), 'paused') });
+  const read = await copy({
+    pauses: true,
+    onCut: async () => {
+      await t.throwsAsync(driver.freezeGuest(id, 'a'), { message: 'it is not running' });
+      await driver.limitDisks(id, {});
+      t.is(await driver.power(id), 'running');
+    },
+  });
   t.is(read.data, 64 * 1024);
   t.true(read.root < 8 * MiB);
   t.true(second.includes(md5(held.data)));
+  let attaching: Promise<void>;
+  const interrupt = () => {
+    attaching = driver.attach(id, blankDisk('late'));
+    return new Promise(() => undefined);
+  };
+  await t.throwsAsync(copy({ pauses: true, onCut: interrupt }), { code: 'BUSY' });
+  await attaching;
   await run('blkdiscard /dev/vdb');
   await copy();
   t.is(md5(held.data), md5(Buffer.alloc(8 * MiB)));

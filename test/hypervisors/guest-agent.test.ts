@@ -128,3 +128,13 @@ test("a refusal of a password does not repeat the guest's words", async (t) => {
   const { agent } = await withGuest(t);
   await t.throwsAsync(agent.setPassword('root', 'sesame'), { message: 'its guest agent has refused' });
 });
+
+test('a silent guest costs all waiting callers one timeout, and queues no password', async (t) => {
+  const { agent, guest, fire } = await withGuest(t, () => true);
+  const freezes = ['a', 'b', 'c'].map((holder) => t.throwsAsync(agent.freeze(holder), { code: 'TIMEOUT' }));
+  await t.throwsAsync(agent.setPassword('root', 'x'), { code: 'CONFLICT' });
+  await until('the first question', () => guest.heard.length > 0);
+  await fire(10_000);
+  await Promise.all(freezes);
+  t.deepEqual(guest.heard, ['guest-sync-delimited']);
+});

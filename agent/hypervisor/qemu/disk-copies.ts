@@ -16,7 +16,7 @@ import { isLocal } from '../devices.ts';
 import { layerChanges, openLayer } from '../disk-layer.ts';
 import { copyReserveBytes, pausedMsMax } from '../limits.ts';
 import { findMachineProcess } from '../machine-process.ts';
-import type { CopyRequest, Disk, DiskCopies, DiskCopy } from '../port.ts';
+import type { CopyRequest, Disk, DiskCopies, DiskCopy, Power } from '../port.ts';
 import {
   type Backup,
   type BlockNode,
@@ -88,17 +88,29 @@ const copyStopped = async ({
   return copies;
 };
 
+const pausedForCopy = new WeakSet<Machine>();
+
+/** The short pause of a copy is the driver's own, and the reconciler must not end it. */
+export const powerBesideCopy = async (machine: Machine): Promise<Power> => {
+  const wasPaused = pausedForCopy.has(machine);
+  const power = await powerOf(machine);
+  return power === 'paused' && (wasPaused || pausedForCopy.has(machine)) ? 'running' : power;
+};
+
 /** If the agent dies, a watchdog resumes the guest. */
 const whilePaused = async (machine: Machine, work: () => Promise<void>): Promise<void> => {
   if ((await powerOf(machine)) !== 'running') return work();
   const program = [process.execPath, fileURLToPath(new URL('./resume-process.ts', import.meta.url))];
   const watchdog = startWatchdog(machine.folder, 3 * pausedMsMax, program);
+  pausedForCopy.add(machine);
   try {
     await machine.qemu.execute('stop');
-    using limit = deadline(`keep machine ${machine.id} paused for its other disks`, pausedMsMax);
-    await orAbort(work(), limit.signal);
+    await work();
   } finally {
-    await machine.qemu.execute('cont').finally(watchdog.dismiss);
+    await machine.qemu.execute('cont').finally(() => {
+      watchdog.dismiss();
+      pausedForCopy.delete(machine);
+    });
   }
 };
 
@@ -190,7 +202,11 @@ export const copyDisks = async (
   await using files = new AsyncDisposableStack();
   const openFile = async (name: string): Promise<FileHandle> =>
     files.use(await open(join(machine.folder, name)));
-  const source = { machine, definition, disks, request, openFile };
+  const onCut = async (): Promise<void> => {
+    using limit = deadline(`hold machine ${machine.id} until its other disks are cut`, pausedMsMax, signal);
+    await orAbort(request.onCut(), limit.signal);
+  };
+  const source = { machine, definition, disks, request: { ...request, onCut }, openFile };
   const hasProcess = (await hasLiveGuest(machine)) || (await powerOf(machine)) === 'off';
   await clearCopies(machine);
   const copies = await (hasProcess ? copyLive(source, signal) : copyStopped(source)).finally(() =>

@@ -3,9 +3,10 @@
  * that folder. Changes to a machine run one at a time. Design: docs/design/hypervisors.md.
  */
 
-import { open, readdir, rm } from 'node:fs/promises';
+import { type FileHandle, open, readdir, rm } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { ShoalError } from '../../../proto/error.ts';
 import { MiB } from '../../../proto/units.ts';
 import { deadline } from '../../base/deadline.ts';
@@ -24,7 +25,7 @@ import { isLegacyProcess, openConnections } from './connections.ts';
 import { define, destroy, recordInferredNames, recordReset } from './define.ts';
 import { loadDefinition } from './definition.ts';
 import { diagnose } from './diagnostics.ts';
-import { copyDisks } from './disk-copies.ts';
+import { copyDisks, powerBesideCopy } from './disk-copies.ts';
 import { openGuestAgent } from './guest-agent.ts';
 import { attach, detach, growDisk, hasLiveGuest } from './hot-plug.ts';
 import { fillDisk, readDiskFile, writeDiskFile } from './local-disks.ts';
@@ -38,7 +39,7 @@ import {
   sendMemory,
   type Twin,
 } from './migration.ts';
-import { powerOf, setPower } from './power.ts';
+import { setPower } from './power.ts';
 import { probeQemu } from './probe.ts';
 import { copyDisk, restore, suspend } from './saved-state.ts';
 import { devicesMax } from './slots.ts';
@@ -166,19 +167,23 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
     list,
     define: (spec, signal) => locks.run(spec.id, () => define(machineOf(spec.id), spec, signal)),
     definition: async (id) => loadDefinition(folderOf(id)),
-    power: async (id) => (await loadDefinition(folderOf(id))) && powerOf(machineOf(id)),
-    setPower: (id, power, options = {}) =>
-      (power === 'running' ? locks.run : beforeCopies)(id, () => setPower(machineOf(id), power, options)),
+    power: async (id) => (await loadDefinition(folderOf(id))) && powerBesideCopy(machineOf(id)),
+    setPower: (id, power, options = {}) => beforeCopies(id, () => setPower(machineOf(id), power, options)),
     destroy: (id) =>
       beforeCopies(id, async () => {
         await destroy(machineOf(id));
         machines.delete(id);
       }),
-    attach: (id, device) => locks.run(id, () => attach(machineOf(id), device)),
-    detach: (id, deviceId, signal) => locks.run(id, () => detach(machineOf(id), deviceId, signal)),
+    attach: (id, device) => beforeCopies(id, () => attach(machineOf(id), device)),
+    detach: (id, deviceId, signal) => beforeCopies(id, () => detach(machineOf(id), deviceId, signal)),
     diskSocket: async (id, diskId) => diskSocket(machineOf(id), diskId),
-    growDisk: (id, diskId, sizeBytes) => locks.run(id, () => growDisk(machineOf(id), diskId, sizeBytes)),
-    limitDisks: (id, limits) => locks.run(id, () => limitDisks(machineOf(id), limits)),
+    growDisk: (id, diskId, sizeBytes) => beforeCopies(id, () => growDisk(machineOf(id), diskId, sizeBytes)),
+    async limitDisks(id, limits) {
+      // The reconciler repeats this at every pass, which must neither wait for a copy nor end it.
+      const isRepeat =
+        copying.has(id) && isDeepStrictEqual((await loadDefinition(folderOf(id)))?.diskLimits ?? {}, limits);
+      if (!isRepeat) await beforeCopies(id, () => limitDisks(machineOf(id), limits));
+    },
     fillDisk: (id, diskId, content, signal) =>
       locks.run(id, () => fillDisk(machineOf(id), diskId, content, signal)),
     readDiskFile: (id, diskId) => readDiskFile(machineOf(id), diskId),
@@ -187,10 +192,11 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
     readFirmware: async (id) => readFirmware(folderOf(id)),
     writeFirmware: (id, bytes) => locks.run(id, () => writeFirmware(machineOf(id), bytes)),
     async *exportDisk(id, diskId, signal, atInstant) {
-      await using file = await locks.run(id, async () => {
+      const copy = async (): Promise<FileHandle> => {
         const path = await copyDisk(machineOf(id), diskId, signal, atInstant);
         return open(path).finally(() => rm(path));
-      });
+      };
+      await using file = await locks.run(id, copy, signal);
       yield* file.createReadStream({ autoClose: false, highWaterMark: MiB });
     },
     async copyDisks(id, request, signal) {

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import { serial } from '../../base/serial.ts';
 import type { Runtime } from '../../runtime/ports.ts';
-import { freezeTimeoutMs, frozenMsMax, qmpPendingMax, thawWatchdogMs } from '../limits.ts';
+import { agentCallsMax, freezeTimeoutMs, frozenMsMax, thawWatchdogMs } from '../limits.ts';
 import { machineFiles } from '../machine-folder.ts';
 import { agentChardev, askAgent } from './agent-channel.ts';
 import type { Connections } from './connections.ts';
@@ -50,10 +50,12 @@ export const openGuestAgent = (
     qemu,
   }: { readonly id: string; readonly folder: string; readonly qemu: Pick<Connections, 'execute'> },
 ): GuestAgent => {
-  const lock = serial(`the guest agent of machine ${id}`, qmpPendingMax);
+  const lock = serial(`the guest agent of machine ${id}`, agentCallsMax);
   const mark = join(folder, machineFiles.frozenMark);
   const channel = { folder, timers };
   let current: Freeze | undefined;
+  /** Of the last freeze. Callers that waited for it share it, so a silent guest cannot make the queue long. */
+  let failure: unknown;
 
   /** QEMU knows whether a program in the guest has opened the port, so a guest without an agent costs no wait. */
   const obstacle = async (): Promise<ShoalError | undefined> => {
@@ -129,12 +131,18 @@ export const openGuestAgent = (
   };
 
   return {
-    freeze: (holder) =>
-      lock.run(async () => {
+    freeze(holder) {
+      const failureBefore = failure;
+      return lock.run(async () => {
+        if (failure !== failureBefore) throw failure;
         if (current && clock.monotonicMs() >= current.endMs) await endFreeze();
-        current ??= await beginFreeze();
+        current ??= await beginFreeze().catch((error: unknown) => {
+          failure = error;
+          throw error;
+        });
         current.holders.add(holder);
-      }),
+      });
+    },
     thaw: (holder) =>
       lock.run(async () => {
         if (!current?.holders.delete(holder)) return false;
@@ -143,9 +151,10 @@ export const openGuestAgent = (
         const wasFrozen = await (current.holders.size > 0 ? isFrozen().catch(() => false) : endFreeze());
         return isInTime && wasFrozen;
       }),
-    setPassword: (username, password) =>
-      lock.run(async () => {
-        if (current) throw new ShoalError('CONFLICT', 'its file systems are frozen for a snapshot');
+    async setPassword(username, password) {
+      if (current) throw new ShoalError('CONFLICT', 'its file systems are frozen for a snapshot');
+      if (!lock.isIdle()) throw new ShoalError('CONFLICT', 'its guest agent is busy');
+      await lock.run(async () => {
         await requireAgent();
         const answer = await askAgent(channel, {
           execute: 'guest-set-user-password',
@@ -153,7 +162,8 @@ export const openGuestAgent = (
         });
         // The guest's words might quote the password.
         if ('error' in answer) throw new ShoalError('CONFLICT', 'its guest agent has refused');
-      }),
+      });
+    },
     thawedFor: (work) =>
       lock.run(async () => {
         await endFreeze();
