@@ -4,7 +4,7 @@
  */
 
 import { withAlerts } from './compose/alerts.ts';
-import { openBackup } from './compose/backup.ts';
+import { type Backup, openBackup } from './compose/backup.ts';
 import { openContext } from './compose/context.ts';
 import { openCore } from './compose/core.ts';
 import { readAdminPassword } from './compose/credentials.ts';
@@ -54,8 +54,13 @@ export const startAgent = async (
   const apiUrl = apiUrlOf(core.config);
   let isReady = false;
 
-  const { adminSocket, operatorApi } = openOperatorListeners(core, services, () => isReady);
-  const backup = openBackup(core, services, operatorApi);
+  const { adminSocket, operatorApi } = openOperatorListeners(
+    core,
+    services,
+    () => isReady,
+    () => backup.samples(),
+  );
+  const backup: Backup = openBackup(core, services, operatorApi);
   ring.start();
   tables.start();
   chunks.start();

@@ -200,6 +200,9 @@ backup target list
 backup target show offsite
 backup target set offsite --bandwidth 20M --keep-daily 14
 backup target remove nas
+backup run --wait
+backup status
+backup cancel offsite
 backup list
 backup verify --target offsite
 event list --follow

@@ -124,6 +124,14 @@ export const findingTable = {
     'Start the hosts that are down. Complete or abort old multipart uploads.',
   ),
 
+  BACKUP_FAILED: warning(
+    'The last backup to a target failed, or lacks something',
+    'See why with "shoal backup status". Remove the cause, then run "shoal backup run".',
+  ),
+  BACKUP_OVERDUE: warning(
+    'A target has had no complete backup for one and a half times its interval',
+    'See "shoal backup status". If the backup is only slow, raise the bandwidth or the interval of the target.',
+  ),
   BACKUP_DAMAGED: warning(
     'An object of a backup is missing or altered',
     'Find out what changed the target. Then "shoal backup run" sends the data again, and "shoal backup verify" checks it.',

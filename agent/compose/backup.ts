@@ -1,24 +1,30 @@
 /** Opens the parts of backup, which stand on all services. */
 import { openBackupTargets } from '../backup/open-targets.ts';
+import type { BackupSample } from '../backup/run/open-runs.ts';
 import type { Api } from '../http/frame.ts';
+import { openBackupRuns } from './backup-runs.ts';
 import type { Core } from './core.ts';
 import type { Services } from './services.ts';
 
 export interface Backup {
   /** Begins the background work, once the cluster serves. */
   start(): void;
+  samples(): BackupSample[];
 }
 
 /** `operatorApi` serves a route on the API port and on the admin socket. */
-export const openBackup = (core: Core, _services: Services, operatorApi: Api): Backup => {
+export const openBackup = (core: Core, services: Services, operatorApi: Api): Backup => {
   const starts: (() => void)[] = [];
   const { clusterId } = core.cluster;
   const backupTargets = openBackupTargets({ ...core, rpc: core.peer.rpc, http: operatorApi, clusterId });
   core.closing('backup targets', backupTargets.stop);
   core.addHealthCheck(backupTargets.findings);
   starts.push(backupTargets.start);
+  const runs = openBackupRuns(core, services, operatorApi, backupTargets);
+  starts.push(runs.start);
 
   return {
+    samples: runs.samples,
     start() {
       for (const start of starts) start();
     },

@@ -1,4 +1,5 @@
 /** Connects the metrics to the modules that they describe. */
+import type { BackupSample } from '../backup/run/open-runs.ts';
 import { serveMetrics } from '../cluster/metrics/serve-metrics.ts';
 import { partitionsWithQuorum, type ReadinessParts, whyNotReady } from '../cluster/readiness.ts';
 import type { Core } from './core.ts';
@@ -10,6 +11,7 @@ export const openMetrics = (
   core: Core,
   { http, identity, compute }: Services,
   readiness: ReadinessParts,
+  backups: () => BackupSample[],
 ): void => {
   const { members, ring, chunks, settings } = core;
   const directories = [core.directory, ...core.chunkDirectories];
@@ -29,6 +31,7 @@ export const openMetrics = (
       chunks: chunks.status(),
       compute: compute.vitals(),
       servers: compute.serverSamples(),
+      backups: backups(),
     }),
   });
   core.closing('metrics', stop);

@@ -1,4 +1,5 @@
 /** Serves the operator API on the network port and on the admin socket, each with the routes that only it has. */
+import type { BackupSample } from '../backup/run/open-runs.ts';
 import { type AdminSocket, openAdminSocket } from '../cluster/admin-socket.ts';
 import { serveReadiness } from '../cluster/readiness.ts';
 import { type Api, frame } from '../http/frame.ts';
@@ -14,6 +15,7 @@ export const openOperatorListeners = (
   core: AlertingCore,
   services: Services,
   isReady: () => boolean,
+  backups: () => BackupSample[],
 ): { readonly adminSocket: AdminSocket; readonly operatorApi: Api } => {
   const { http } = services;
   const socket = openAdminSocket(core, core.directory);
@@ -28,7 +30,7 @@ export const openOperatorListeners = (
   const isInMaintenance = (): boolean => services.compute.upkeep.current()?.hostId === core.members.self;
   const readiness = { ...core, isReady, isInMaintenance };
   serveReadiness(http, readiness);
-  openMetrics(core, services, readiness);
+  openMetrics(core, services, readiness, backups);
   serveAdminCredentials(core, socket, services);
   services.volumes.serveAdminSocket(socket);
   return { adminSocket: socket, operatorApi: frame(both, core.journal) };

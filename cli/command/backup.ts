@@ -1,5 +1,6 @@
 /** shoal backup: copies of the cloud at a target outside it. */
 import type { Command } from 'commander';
+import { backupRunCommands } from './backup-run.ts';
 import { backupTargetCommands } from './backup-target.ts';
 import { backupVerifyCommands } from './backup-verify.ts';
 
@@ -8,5 +9,6 @@ export const backupCommands = (program: Command): void => {
     .command('backup')
     .description('back the cloud up to a bucket or a directory, and restore from it');
   backupTargetCommands(backup);
+  backupRunCommands(backup);
   backupVerifyCommands(backup);
 };

@@ -1,5 +1,6 @@
 /** The operator API: hosts, layout, health, invites, events. shoal's own; JSON with camelCase names. */
 import { alertRoutes } from './cluster/alert.ts';
+import { backupRunRoutes } from './cluster/backup-run.ts';
 import { backupTargetRoutes } from './cluster/backup-target.ts';
 import { endpointRoutes } from './cluster/endpoint.ts';
 import { eventRoutes } from './cluster/event.ts';
@@ -21,6 +22,7 @@ export const clusterRoutes = {
   ...eventRoutes,
   ...settingRoutes,
   ...alertRoutes,
+  ...backupRunRoutes,
   ...projectRoutes,
   ...backupTargetRoutes,
 } as const;

@@ -285,7 +285,8 @@ const cluster = [
   ),
   allow(
     admin,
-    `addBackupTarget listBackupTargets showBackupTarget changeBackupTarget removeBackupTarget listBackups verifyBackup
+    `listBackupRuns startBackupRuns cancelBackupRuns
+     addBackupTarget listBackupTargets showBackupTarget changeBackupTarget removeBackupTarget listBackups verifyBackup
      showBackupVerification`,
   ),
 ];

@@ -4,6 +4,7 @@
  */
 
 import { parseArgs } from 'node:util';
+import { benchBackup } from './backup.ts';
 import { benchBoot } from './boot.ts';
 import { requireCeph } from './ceph.ts';
 import { benchChunk } from './chunk.ts';
@@ -57,6 +58,10 @@ interface Bench {
 }
 
 const benches: Readonly<Record<string, Bench>> = {
+  backup: {
+    about: 'backups of a volume beside restic, and the first boot after a restore',
+    run: benchBackup,
+  },
   boot: { about: "from a request to the guest's greeting, beside bare QEMU", run: benchBoot },
   chunk: { about: 'chunks written and read on four hosts, also while one of them hangs', run: benchChunk },
   crowd: {
@@ -118,7 +123,7 @@ const usage = (): string =>
     '  --idle       `hosts` leaves out the restart and the loss of a zone',
     '  --against ceph  `volume`, `object` and `s3` also start Ceph, and print its figures and the ratio',
     `  --case A,B   the cases of \`volume\`, default all: ${volumeCases.join(', ')}`,
-    '  --size MIB   the disk of the case `jobs`, default 6144',
+    '  --size MIB   the disk of the case `jobs` and of `backup`, default 6144',
     '  --aging N    seconds for which that disk is overwritten at random, default 120',
     '  --tiny       the smallest sizes, to check that the benchmark runs',
     '  --list       print the names of all benchmarks',

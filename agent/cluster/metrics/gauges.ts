@@ -3,6 +3,7 @@ import { statfs } from 'node:fs/promises';
 import { Gauge, type Registry } from 'prom-client';
 import type { UsageSample } from '../../../proto/rest/usage.ts';
 import { GiB, MiB, secondMs } from '../../../proto/units.ts';
+import type { BackupSample } from '../../backup/run/open-runs.ts';
 import type { MemberState, Members, Vitals } from '../../membership/port.ts';
 import type { LayoutDescription } from '../../ring/layout-report.ts';
 import type { HostState } from '../host-state.ts';
@@ -19,6 +20,7 @@ export interface Snapshot {
   readonly compute: Omit<Vitals, 'atMs' | 'storageUsedBytes' | 'storageFreeBytes'>;
   /** The newest sample of each server that runs here. */
   readonly servers: readonly UsageSample[];
+  readonly backups: readonly BackupSample[];
   /** The data directory and the chunk directories. */
   readonly directories: readonly string[];
 }
@@ -138,6 +140,15 @@ export const gauges: Readonly<Record<string, Definition>> = {
     total: compute.diskTotalGiB * GiB,
     claimed: compute.diskClaimedGiB * GiB,
   })),
+  shoal_backup_last_success_time_seconds: gaugeBy(
+    'target',
+    'When the last complete backup was started, as Unix time. 0 if there is none.',
+    ({ backups }) =>
+      Object.fromEntries(backups.map((each) => [each.target, each.lastSuccessAtMs / secondMs])),
+  ),
+  shoal_backup_failures: gaugeBy('target', 'Runs that failed or were incomplete since then.', ({ backups }) =>
+    Object.fromEntries(backups.map((each) => [each.target, each.failureCount])),
+  ),
   shoal_process_resident_memory_bytes: gauge("The agent's resident memory.", () => process.memoryUsage.rss()),
   shoal_process_start_time_seconds: gauge(
     'When the agent started, as Unix time.',

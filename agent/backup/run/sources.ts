@@ -1,0 +1,60 @@
+/** The servers and volumes that a run has to take, read from the tables of Compute and Block Storage. */
+import assert from 'node:assert/strict';
+import { findServer, openRecords } from '../../compute/records.ts';
+import type { Formats } from '../../membership/formats.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import type { DeclaredTables, Tables } from '../../table/port.ts';
+import { walkRows } from '../../table/rows/walk-rows.ts';
+import { oldestFirst } from '../../table/transaction/collection.ts';
+import { shards } from '../../table/transaction/keys.ts';
+import { snapshots, volumes } from '../../volume/model/collections.ts';
+import { openStore } from '../../volume/model/store.ts';
+import type { VolumeRecord } from '../../volume/records.ts';
+import type { SavedSnapshot } from '../items.ts';
+import type { Resource } from './units.ts';
+
+export interface Sources {
+  list(signal: AbortSignal): AsyncIterable<Resource>;
+  /** False if it is gone, is being deleted, or never had a disk. */
+  hasData(resource: { readonly kind: string; readonly id: string }): Promise<boolean>;
+  /** Those that have been taken, oldest first. */
+  snapshotsOf(volumeId: string): Promise<SavedSnapshot['record'][]>;
+}
+
+export const openSources = (parts: {
+  readonly runtime: Runtime;
+  readonly tables: DeclaredTables;
+  readonly formats: Formats;
+}): Sources => {
+  const tableOf = ({ name }: { readonly name: string }): unknown => {
+    const found = parts.tables.declared(name);
+    assert(found, `table ${name} is not open`);
+    return found.table;
+  };
+  const tables = { rows: tableOf, registers: tableOf } as Tables;
+  const records = openRecords(tables);
+  const store = openStore({ ...parts, tables }, () => {});
+
+  return {
+    async *list(signal) {
+      for (const projectId of (await parts.tables.partitionKeys(['server'])).get('server') ?? [])
+        for await (const { row } of walkRows(records.servers, projectId, { limit: 100 }))
+          yield { kind: 'server', projectId, id: row.id, name: row.name };
+      for (const shard of shards)
+        for await (const { projectId, id, name } of store.walk<VolumeRecord>('volume', shard, signal))
+          yield { kind: 'volume', projectId, id, name };
+    },
+    async hasData({ kind, id }) {
+      if (kind === 'volume') {
+        const volume = await volumes.get(store.reader(), id);
+        return Boolean(volume?.diskId) && volume?.state !== 'deleting';
+      }
+      const server = await findServer(records, id);
+      return server !== undefined && server.wanted !== 'deleted' && server.launchedAtMs !== null;
+    },
+    async snapshotsOf(volumeId) {
+      const found = (await snapshots.find(store.reader(), 'volume', volumeId)).sort(oldestFirst);
+      return found.flatMap(({ ref, ...record }) => (ref ? [{ ...record, ref }] : []));
+    },
+  };
+};

@@ -1,0 +1,158 @@
+/** The work of each phase of a run, outside any transaction. Each resolves with what it changes in the run's record. */
+import { hasCode, ShoalError } from '../../../proto/error.ts';
+import type { RunPhase } from '../../../proto/rest/cluster/backup-run.ts';
+import { mapLimit } from '../../base/map-limit.ts';
+import type { StoredChunk } from '../archive/port.ts';
+import { isBucketChosen, type Target } from '../port.ts';
+import { captureServer } from './captures.ts';
+import type { Sending } from './chunk-sender.ts';
+import { cleanUp } from './clean-up.ts';
+import { commitBackup, reliableBaseOf } from './commit-backup.ts';
+import { knownChunks } from './known-chunks.ts';
+import type { Attempt, TaskParts } from './parts.ts';
+import type { Run } from './records.ts';
+import { sendDisks, serverItem, volumeItem } from './send-disks.ts';
+import { sendRows } from './send-rows.ts';
+import { atTarget } from './target-errors.ts';
+import { nothingToSave, type Resource, type Unit, type UnitResult } from './units.ts';
+
+/** The claim of the references that an attempt takes. */
+export const claimKind = 'backup-run';
+const unitsAtOnce = 16;
+
+type Task = (parts: TaskParts, attempt: Attempt, target: Target) => Promise<Partial<Run>>;
+
+const plan: Task = async (parts, attempt, target) => {
+  const { state, signal } = attempt;
+  const archive = await atTarget(parts.archives.open(target, signal));
+  const findBase = async (id: string): Promise<boolean> =>
+    archive.backup(parts.clusterId, id, signal).then(
+      () => true,
+      (error: unknown) => (hasCode(error, 'NOT_FOUND', 'DAMAGED') ? false : Promise.reject(error)),
+    );
+  await atTarget(parts.archives.checkObjects(target, signal));
+  const hasBase = state.base !== null && (await atTarget(findBase(state.base.id)));
+
+  async function* resources(): AsyncGenerator<Resource, void> {
+    yield { kind: 'records' };
+    yield* parts.sources.list(signal);
+    if (target.buckets.length === 0) return;
+    for await (const { projectId, name } of parts.rows.buckets(signal))
+      if (isBucketChosen(target, projectId, name)) yield { kind: 'bucket', projectId, id: name, name };
+  }
+  const added = await mapLimit(
+    resources(),
+    unitsAtOnce,
+    (resource) => parts.units.add(attempt, { resource }),
+    signal,
+  );
+  return { hasBase, unitCount: added.length };
+};
+
+const unitOf = async ({ units }: TaskParts, attempt: Attempt): Promise<Unit> => {
+  const unit = await units.get(attempt, attempt.job.task.key);
+  if (!unit) throw new ShoalError('ABORTED', `Backup ${attempt.runId} has ended`);
+  return unit;
+};
+
+/** A resource that is gone, or was never built, is no failure. */
+const unlessGone = async (
+  parts: TaskParts,
+  attempt: Attempt,
+  { resource }: Unit,
+  work: Promise<void>,
+): Promise<void> => {
+  try {
+    await work;
+  } catch (error) {
+    const mayBeGone = (resource.kind === 'server' || resource.kind === 'volume') && !attempt.signal.aborted;
+    if (!mayBeGone || (await parts.sources.hasData(resource))) throw error;
+    await parts.units.finish(attempt, attempt.job.task.key, nothingToSave);
+  }
+};
+
+const capture: Task = async (parts, attempt) => {
+  const unit = await unitOf(parts, attempt);
+  const { resource } = unit;
+  if (resource.kind !== 'server' || unit.result) return {};
+  const take = async (): Promise<void> => {
+    const { server } = await captureServer(parts, attempt, resource.id);
+    const volumes = server.volumes.map(
+      ({ id, projectId, name }): Resource => ({ kind: 'volume', id, projectId, name }),
+    );
+    for (const each of [...volumes, resource])
+      await parts.units.add(attempt, { resource: each, capturedWith: resource.id });
+  };
+  await unlessGone(parts, attempt, unit, take());
+  return {};
+};
+
+const sendUnit = async (parts: TaskParts, attempt: Attempt, target: Target, unit: Unit): Promise<void> => {
+  const { targetId, job, signal } = attempt;
+  const { resource } = unit;
+  const baseId = await reliableBaseOf(parts, attempt, target);
+  const last = baseId
+    ? (await parts.units.get({ targetId, runId: baseId }, job.task.key))?.result
+    : undefined;
+  const lastList = last?.parts.find(({ kind }) => kind === 'chunks');
+  const writer = await atTarget(parts.archives.writer(target, signal));
+  attempt.countBytes(() => writer.sentBytes());
+
+  async function* lastChunks(): AsyncGenerator<StoredChunk, void> {
+    if (lastList?.items)
+      yield* (await parts.archives.open(target, signal)).readPart(parts.clusterId, lastList, signal);
+  }
+  const newSending = (): Sending => ({
+    writer,
+    signal,
+    known: knownChunks(lastChunks()),
+    onBatch: attempt.step,
+  });
+  let batches = 0;
+  const hold = {
+    nextUser: () => `${claimKind}:${attempt.id}:${batches++}`,
+    claim: { of: claimKind, id: job.id, name: attempt.id },
+  };
+  const send = async (): Promise<UnitResult> => {
+    if (resource.kind === 'records') return sendRows(parts, newSending, resource, hold);
+    const { kind, id, projectId } = resource;
+    if (kind === 'bucket') return sendRows(parts, newSending, { kind, projectId, name: id }, hold);
+    const item = await (kind === 'server'
+      ? serverItem(parts, attempt, id)
+      : volumeItem(parts, attempt, id, unit.capturedWith));
+    return sendDisks(parts, newSending(), item, last);
+  };
+  const result = await send().catch(async (error: unknown) => {
+    // The next attempt then finds what this one has sent.
+    await writer.flush().catch(() => {});
+    throw error;
+  });
+  await atTarget(writer.flush());
+  await parts.units.finish(attempt, job.task.key, result);
+};
+
+const send: Task = async (parts, attempt, target) => {
+  const unit = await unitOf(parts, attempt);
+  // Capturing a server now would not give the instant that its volumes have.
+  const isMissed = unit.resource.kind === 'server' && unit.capturedWith === undefined;
+  if (!unit.result && !isMissed)
+    await unlessGone(parts, attempt, unit, sendUnit(parts, attempt, target, unit));
+  return {};
+};
+
+const tasks: Record<Exclude<RunPhase, 'cleanup'>, Task> = {
+  plan,
+  capture,
+  records: send,
+  send,
+  commit: commitBackup,
+};
+
+export const performTask = async (parts: TaskParts, attempt: Attempt): Promise<Partial<Run>> => {
+  const { targetId, state, job } = attempt;
+  const found = await parts.targets.get(state.targetName);
+  const target = found?.id === targetId ? found : undefined;
+  if (job.task.kind === 'cleanup') return { notes: await cleanUp(parts, attempt, target) };
+  if (!target) throw new ShoalError('BUSY', `The backup target "${state.targetName}" was removed`);
+  return tasks[job.task.kind](parts, attempt, target);
+};
