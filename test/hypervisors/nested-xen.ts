@@ -2,9 +2,11 @@
  * Runs a command in the dom0 of a Xen that runs in QEMU. Xen's packages are unpacked and not installed, because
  * installing them would make Xen this machine's default at boot.
  */
+import type { ChildProcess } from 'node:child_process';
 import { existsSync, globSync } from 'node:fs';
 import { copyFile, mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
+import { activityOf } from '../../agent/disk/process/run-directory.ts';
 import { cache } from '../guest/cache.ts';
 import { unpacked } from '../guest/packages.ts';
 import { run } from '../guest/run.ts';
@@ -111,4 +113,18 @@ export const inNestedXen = async (work: string, command: readonly string[]): Pro
       `${await decompressed(kernel.image)} console=hvc0 quiet panic=1 mitigations=off nokaslr,${join(work, 'initrd.cpio')}`,
     ],
   ];
+};
+
+/** The emulated machine can halt for good, and the timeouts inside it then never fire. A live one always uses some CPU. */
+export const killIfFrozen = (qemu: ChildProcess, onFrozen: () => void): void => {
+  let seenMs: number | undefined;
+  const timer = setInterval(() => {
+    const cpuMs = activityOf(qemu.pid)?.cpuMs;
+    if (cpuMs !== undefined && cpuMs === seenMs) {
+      onFrozen();
+      qemu.kill('SIGKILL');
+    }
+    seenMs = cpuMs;
+  }, 30_000);
+  qemu.once('close', () => clearInterval(timer));
 };

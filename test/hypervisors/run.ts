@@ -17,7 +17,7 @@ import { installPackages, systemPackages } from '../../cli/system-packages.ts';
 import { guestImage } from '../guest/guest.ts';
 import { guestFor } from './guests.ts';
 import { featureMatrix, resultsFile, savedResults } from './matrix.ts';
-import { inNestedXen } from './nested-xen.ts';
+import { inNestedXen, killIfFrozen } from './nested-xen.ts';
 import { parseTap, summaryOf } from './tap.ts';
 
 const { values, positionals } = parseArgs({
@@ -80,8 +80,9 @@ const againstOf = async (name) => {
   }[name];
 };
 
-const outputOf = async ([program, ...args], env) => {
+const outputOf = async ([program, ...args], env, onSpawn) => {
   const child = spawn(program, args, { env: { ...process.env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] });
+  onSpawn?.(child);
   let output = '';
   for (const stream of [child.stdout, child.stderr])
     stream.setEncoding('utf8').on('data', (text) => {
@@ -105,7 +106,13 @@ const runFile = async (name, file) => {
     const erased = `--import=${pathToFileURL('cli/erased.js')}`;
     await outputOf([process.execPath, erased, '--eval', `import('./${file}').catch(() => {})`]);
     const settings = [`SHOAL_TEST_NODE=${process.execPath}`, `NODE_OPTIONS=${erased}`];
-    return await outputOf(await inNestedXen(work, ['env', ...settings, ...isolated]));
+    const qemu = await inNestedXen(work, ['env', ...settings, ...isolated]);
+    let isFrozen = false;
+    const output = await outputOf(qemu, {}, (child) => killIfFrozen(child, () => (isFrozen = true)));
+    // A test that has already failed is reported, and gets no second chance.
+    if (!isFrozen || /^not ok /m.test(output)) return output;
+    console.error('The emulated machine around Xen froze. Running the suite once more.');
+    return await outputOf(qemu, {}, (child) => killIfFrozen(child, () => {}));
   } finally {
     rmSync(work, { recursive: true, force: true });
   }

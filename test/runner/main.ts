@@ -15,15 +15,12 @@ const quickFiles = globSync('test/**/*.test.ts').filter((file) => !file.endsWith
 process.argv.push(...(isQuick ? quickFiles : []), ...args.filter((arg) => arg !== '--full'));
 
 if (args.join() === '--full') {
-  console.log('Running the suites of the hypervisor drivers. Their results follow those of the tests.');
-  const words = ['test/hypervisors/run.ts', '--skip-unavailable'];
-  const drivers = spawnSync(process.execPath, words, {
-    stdio: ['ignore', 'pipe', 'inherit'],
-    encoding: 'utf8',
-  });
+  const [node, env] = [process.execPath, { ...process.env }];
   process.once('exit', () => {
-    console.log(drivers.stdout);
-    if (drivers.status !== 0) process.exitCode ||= 1;
+    console.log('The suites of the hypervisor drivers:');
+    const words = ['test/hypervisors/run.ts', '--skip-unavailable'];
+    const { status } = spawnSync(node, words, { stdio: ['ignore', 'inherit', 'inherit'], env });
+    if (status !== 0) process.exitCode ||= 1;
   });
 }
 
