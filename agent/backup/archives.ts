@@ -7,7 +7,7 @@ import type { Tables } from '../table/port.ts';
 import { openBandwidth, type Pace } from './archive/bandwidth.ts';
 import { findLost, type OwnFolder } from './archive/find-lost.ts';
 import { uploadsMax } from './archive/limits.ts';
-import { checkMarker } from './archive/marker.ts';
+import { checkMarker, repairMarker } from './archive/marker.ts';
 import { archiveIn } from './archive/open-archive.ts';
 import { prune } from './archive/prune.ts';
 import { type SealedStore, sealedStore } from './archive/sealed-store.ts';
@@ -82,7 +82,9 @@ export const openArchives = (parts: {
     index: indexOf(target.id),
     async foundDamage(backupId, error) {
       const nowMs = clock.wallMs();
-      await checks.change(target.id, (check) => withDamage(check, backupId, error, nowMs));
+      await checks.change(target.id, (check) =>
+        check.damagedIds?.includes(backupId) ? check : withDamage(check, backupId, error, nowMs),
+      );
     },
   });
 
@@ -114,7 +116,10 @@ export const openArchives = (parts: {
         signal,
       ),
     damageFoundAtMs: async (target) => (await checks.get(target.id)).damageFoundAtMs ?? 0,
-    checkObjects: async (target, signal) => findLost(await folderOf(target, signal), signal),
+    async checkObjects(target, signal) {
+      await repairMarker(linkOf(target).store, target.key, signal);
+      await findLost(await folderOf(target, signal), signal);
+    },
     async prune(target, options) {
       const { damagedIds = [], newestId } = await checks.get(target.id);
       const folder = await folderOf(target, options.signal);

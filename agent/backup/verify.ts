@@ -3,13 +3,10 @@ import { hasCode, ShoalError } from '../../proto/error.ts';
 import { newHexId } from '../../proto/ids.ts';
 import type { Verification } from '../../proto/rest/cluster/backup-target.ts';
 import { secondMs } from '../../proto/units.ts';
-import { boundedMap } from '../base/bounded-map.ts';
-import { gate } from '../chunk/pacing/gate.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { startReconciler } from '../runtime/reconciler.ts';
-import { readsMax, seenPlacesMax } from './archive/limits.ts';
-import type { Archive, Manifest, Place } from './archive/port.ts';
-import { neededChunks, placeKey } from './archive/walk-backup.ts';
+import type { Archive } from './archive/port.ts';
+import { type ReadBackHooks, readBack } from './archive/read-back.ts';
 import type { OwnArchives } from './archives.ts';
 import { type Check, type Checks, withDamage, withIntact } from './checks.ts';
 import type { Target } from './port.ts';
@@ -51,68 +48,37 @@ export const openVerifier = (parts: {
   const { clock } = runtime;
   const running = new Set<Promise<void>>();
 
-  /** Goes on after damage, to find all that must be sent again. */
-  const readAll = async (
-    target: Target,
-    archive: Archive,
-    manifest: Manifest,
-    state: Verification,
-    signal: AbortSignal,
-  ) => {
-    const seen = boundedMap<string, true>(seenPlacesMax);
-    const bad = boundedMap<string, true>(seenPlacesMax);
-    const read = async (place: Place): Promise<Uint8Array | undefined> => {
-      if (bad.has(place.object) || seen.get(placeKey(place))) return undefined;
-      seen.set(placeKey(place), true);
-      await archives.pace(target, place.bytes, signal);
-      try {
-        const bytes = await archive.getChunk(manifest.clusterId, { place }, signal);
-        state.readBytes += bytes.length;
-        return bytes;
-      } catch (thrown) {
-        if (!hasCode(thrown, 'DAMAGED')) throw thrown;
-        if (bad.has(place.object)) return undefined;
-        bad.set(place.object, true);
-        if (manifest.clusterId === parts.clusterId) await archives.indexOf(target.id).forget(place.object);
-        if (state.damagedObjects++ < errorsMax) state.errors.push(thrown.message);
-        return undefined;
-      }
-    };
-    const failures: unknown[] = [];
-    const reads = gate(readsMax);
-    try {
-      for await (const { place } of neededChunks(manifest, read)) {
-        const leave = await reads.enter();
-        read(place)
-          .catch((thrown) => failures.push(thrown))
-          .finally(leave);
-        if (failures.length > 0) break;
-      }
-    } finally {
-      for (let place = 0; place < readsMax; place++) await reads.enter();
-    }
-    if (failures.length > 0) throw failures[0];
-  };
-
+  /** Fills in `state`. */
   const verify = async (
     target: Target,
     archive: Archive,
     state: Verification,
+    save: () => Promise<void>,
     signal: AbortSignal,
   ): Promise<void> => {
     const { clusterId, backupId } = state;
-    const isNewest = async (): Promise<boolean> => (await checks.get(target.id)).newestId === backupId;
+    const hooks: ReadBackHooks = {
+      async willRead(bytes) {
+        await archives.pace(target, bytes, signal);
+        state.readBytes += bytes;
+      },
+      async damaged(object, { message }) {
+        if (state.damagedObjects++ < errorsMax) state.errors.push(message);
+        // First, or a crash would leave the next run trusting this backup, with no row left to tell it better.
+        if (state.damagedObjects === 1) await save();
+        if (clusterId === parts.clusterId) await archives.indexOf(target.id).forget(object);
+      },
+    };
     try {
       const manifest = await archive.backup(clusterId, backupId, signal);
       state.totalBytes = manifest.totalBytes ?? null;
-      await readAll(target, archive, manifest, state, signal);
-      // Objects are missing with good reason if the backup has expired meanwhile.
-      if (state.damagedObjects > 0) await archive.backup(clusterId, backupId, signal);
+      await readBack(archive, manifest, hooks, signal);
     } catch (thrown) {
+      // Only the newest backup cannot have expired.
       const isGone = hasCode(thrown, 'NOT_FOUND') && thrown.details.backupId === backupId;
-      if (isGone) [state.damagedObjects, state.errors] = [0, []];
-      if (hasCode(thrown, 'DAMAGED') || (isGone && (await isNewest()))) state.damagedObjects++;
-      state.errors.unshift(thrown instanceof Error ? thrown.message : String(thrown));
+      const isLost = isGone && (await checks.get(target.id)).newestId === backupId;
+      if (isLost || hasCode(thrown, 'DAMAGED')) state.damagedObjects++;
+      state.errors.push(thrown instanceof Error ? thrown.message : String(thrown));
     }
     state.state = state.damagedObjects > 0 ? 'damaged' : state.errors.length > 0 ? 'failed' : 'intact';
     state.endedAtMs = clock.wallMs();
@@ -123,11 +89,10 @@ export const openVerifier = (parts: {
     const replaced = new AbortController();
     const save = async (): Promise<void> => {
       const verification = { ...structuredClone(state), renewedAtMs: clock.wallMs() };
-      const { backupId, errors, renewedAtMs } = verification;
+      const { backupId, damagedObjects, errors, renewedAtMs } = verification;
       const saved = await checks.change(target.id, (old) => {
         const check = old.verification?.id === state.id ? { ...old, verification } : old;
-        if (verification.state === 'damaged')
-          return withDamage(check, backupId, errors[0] ?? '', renewedAtMs);
+        if (damagedObjects > 0) return withDamage(check, backupId, errors[0] ?? '', renewedAtMs);
         return verification.state === 'intact' ? withIntact(check, backupId) : check;
       });
       if (saved.verification?.id !== state.id)
@@ -137,11 +102,22 @@ export const openVerifier = (parts: {
       { runtime, reconcile: save },
       { name: 'backup verify', periodMs: renewMs, firstAfterMs: renewMs },
     );
-    await verify(target, archive, state, AbortSignal.any([parts.stopping, replaced.signal])).finally(
+    await verify(target, archive, state, save, AbortSignal.any([parts.stopping, replaced.signal])).finally(
       renewal.stop,
     );
     await save();
   };
+
+  /** No backup can be restored while the marker is damaged. */
+  const open = (target: Target, signal: AbortSignal): Promise<Archive> =>
+    archives.open(target, signal).catch(async (thrown) => {
+      const nowMs = clock.wallMs();
+      if (hasCode(thrown, 'DAMAGED'))
+        await checks.change(target.id, (check) =>
+          check.newestId === undefined ? check : withDamage(check, check.newestId, thrown.message, nowMs),
+        );
+      throw thrown;
+    });
 
   const choose = async (
     target: Target,
@@ -165,7 +141,7 @@ export const openVerifier = (parts: {
   return {
     stopped: () => Promise.all(running),
     async start(target, wanted, signal) {
-      const archive = await archives.open(target, signal);
+      const archive = await open(target, signal);
       const { clusterId, id: backupId } = await choose(target, archive, wanted, signal);
       const nowMs = clock.wallMs();
       const first: Verification = {

@@ -35,7 +35,8 @@ const inspect = async (
 ): Promise<'good' | 'missing' | 'damaged'> => {
   const current = await store.get(markerName, new Uint8Array(markerBytesMax), signal);
   let marker = current && parseMarker(current);
-  if (marker?.keyCheck !== keyCheckOf(key)) {
+  const isNewer = marker !== undefined && marker.format > archiveFormat;
+  if (!isNewer && marker?.keyCheck !== keyCheckOf(key)) {
     const original = await store.getOriginal(markerName, new Uint8Array(markerBytesMax), signal);
     marker = (original && parseMarker(original)) ?? marker;
   }
@@ -59,7 +60,7 @@ export const checkMarker = async (store: TargetStore, key: string, signal: Abort
   }
   throw new ShoalError(
     'DAMAGED',
-    `The object ${markerName} at ${store.label} is ${state}. "shoal backup target add" with the same key file writes it again`,
+    `The object ${markerName} at ${store.label} is ${state}. The next backup writes it again, and so does "shoal backup target add" on any cluster`,
   );
 };
 
@@ -96,3 +97,9 @@ export const ensureMarker = async (store: TargetStore, key: string, signal: Abor
   await store.put(markerName, Buffer.from(`${JSON.stringify(marker, null, 2)}\n`), signal);
   await checkMarker(store, key, signal);
 };
+
+/** Writes it again only where there are backups, and so never into an empty mount point. */
+export const repairMarker = (store: TargetStore, key: string, signal: AbortSignal): Promise<void> =>
+  checkMarker(store, key, signal).catch((thrown) =>
+    hasCode(thrown, 'DAMAGED') ? ensureMarker(store, key, signal) : Promise.reject(thrown),
+  );

@@ -91,8 +91,8 @@ export const prune = async (parts: PruneParts, { signal, mayDelete }: PruneOptio
         seen.set(placeKey(place), true);
         return archive.getChunk(clusterId, { place }, signal).catch(async (thrown) => {
           if (!hasCode(thrown, 'DAMAGED')) throw thrown;
+          await parts.foundDamage(manifest.id, thrown.message);
           await index.forget(place.object);
-          if (!parts.damagedIds.includes(manifest.id)) await parts.foundDamage(manifest.id, thrown.message);
           throw thrown;
         });
       };

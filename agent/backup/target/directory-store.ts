@@ -2,12 +2,14 @@
  * A target in a directory that every host has mounted. Nothing is written where the marker is absent, so a mount that has
  * gone is an error and does not fill the disk beneath it.
  */
+import type { Dirent } from 'node:fs';
 import { access, mkdir, open, readdir, stat, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
 import { syncFolder, writeFileAtomic } from '../../base/atomic-file.ts';
 import { deadline } from '../../base/deadline.ts';
 import { isDiskFull } from '../../base/disk-full.ts';
+import { mapLimit } from '../../base/map-limit.ts';
 import { orAbort } from '../../base/or-abort.ts';
 import { gate } from '../../chunk/pacing/gate.ts';
 import { directoryCallsMax } from './limits.ts';
@@ -93,12 +95,14 @@ export const openDirectoryTarget = (root: string, idleMs: number): TargetStore =
 
   /** Holds one folder's names at a time. Data is spread over 256 folders. */
   async function* list(folder: string, signal: AbortSignal): AsyncGenerator<Listed> {
-    for (const entry of await entriesOf(folder, signal)) {
-      const name = folder + entry.name;
-      if (entry.isDirectory()) yield* list(`${name}/`, signal);
-      const file = entry.isFile() && (await call('list', signal, () => ifThere(stat(join(root, name)))));
-      if (file) yield { name, bytes: file.size, modifiedAtMs: Math.floor(file.mtimeMs) };
-    }
+    const entries = await entriesOf(folder, signal);
+    const describe = async ({ name }: Dirent): Promise<Listed[]> => {
+      const file = await call('list', signal, () => ifThere(stat(join(root, folder, name))));
+      return file ? [{ name: folder + name, bytes: file.size, modifiedAtMs: Math.floor(file.mtimeMs) }] : [];
+    };
+    const files = entries.filter((entry) => !entry.isDirectory());
+    yield* (await mapLimit(files, directoryCallsMax, describe)).flat();
+    for (const entry of entries) if (entry.isDirectory()) yield* list(`${folder}${entry.name}/`, signal);
   }
 
   return {

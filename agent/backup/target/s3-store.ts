@@ -5,7 +5,7 @@ import { copyBytes } from '../../base/bytes.ts';
 import { deadline } from '../../base/deadline.ts';
 import { openS3Client, type S3Call, type S3Refusal } from '../../image/store/s3-client.ts';
 import { type Answer, keptConnection } from '../../image/store/send.ts';
-import { childrenOf, textOf, type XmlNode } from '../../object/s3/xml-reader.ts';
+import { childOf, childrenOf, textOf, type XmlNode } from '../../object/s3/xml-reader.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import { listPageKeys, transferMsMax } from './limits.ts';
 import type { Listed, TargetStore } from './port.ts';
@@ -20,6 +20,9 @@ const isFull = ({ status, s3Code = '' }: S3Refusal): boolean =>
 /** Servers refuse the deletion of a locked version with 400, 403 or 409, and a call that they lack with 405 or 501. */
 const isRefused = (thrown: unknown): boolean =>
   [400, 403, 405, 409, 501].includes(refusalOf(thrown).status ?? 0);
+
+const unlessRefused = <Result>(work: Promise<Result>): Promise<Result | undefined> =>
+  work.catch((thrown) => (isRefused(thrown) ? undefined : Promise.reject(thrown)));
 
 const advice: Readonly<Record<string, string>> = {
   NoSuchBucket: 'Create the bucket, or check its name',
@@ -100,9 +103,7 @@ export const openS3Target = (
 
   /** With versions, unless the server or the credentials do not allow that. */
   async function* pages(query: Query, signal: AbortSignal): AsyncGenerator<XmlNode> {
-    let page = await listPage({ ...query, versions: '' }, signal).catch((thrown) =>
-      isRefused(thrown) ? undefined : Promise.reject(thrown),
-    );
+    let page = await unlessRefused(listPage({ ...query, versions: '' }, signal));
     const hasVersions = page?.name === 'ListVersionsResult';
     const kind = { ...query, ...(hasVersions ? { versions: '' } : { 'list-type': '2' }) };
     if (!page || !hasVersions) page = await listPage(kind, signal);
@@ -110,7 +111,7 @@ export const openS3Target = (
       yield page;
       if (textOf(page, 'IsTruncated') !== 'true') return;
       const markers = {
-        'key-marker': textOf(page, 'NextKeyMarker'),
+        'key-marker': childOf(page, 'NextKeyMarker')?.text,
         'version-id-marker': textOf(page, 'NextVersionIdMarker'),
         'continuation-token': textOf(page, 'NextContinuationToken'),
       };
@@ -127,11 +128,11 @@ export const openS3Target = (
     const open = new Map<string, XmlNode[]>();
     for await (const page of pages({ prefix: prefix + start }, signal)) {
       for (const entry of page.children) {
-        const key = textOf(entry, 'Key');
+        const key = childOf(entry, 'Key')?.text;
         if (key?.startsWith(prefix + start)) open.set(key, [...(open.get(key) ?? []), entry]);
       }
       for (const [key, entries] of open) {
-        if (key === textOf(page, 'NextKeyMarker') && textOf(page, 'IsTruncated') === 'true') continue;
+        if (key === childOf(page, 'NextKeyMarker')?.text && textOf(page, 'IsTruncated') === 'true') continue;
         open.delete(key);
         yield [key.slice(prefix.length), entries];
       }
@@ -150,7 +151,7 @@ export const openS3Target = (
       for await (const [key, entries] of entriesByKey(name, signal)) {
         const oldest = entries.findLast((entry) => !isMarker(entry));
         if (key === name && oldest && entries.length > 1)
-          return get(name, into, signal, { versionId: versionOf(oldest) });
+          return unlessRefused(get(name, into, signal, { versionId: versionOf(oldest) }));
       }
       return undefined;
     },
@@ -172,7 +173,7 @@ export const openS3Target = (
       const found = new Set<string>();
       for await (const page of pages({ prefix: prefix + folder, delimiter: '/' }, signal))
         for (const entry of childrenOf(page, 'CommonPrefixes'))
-          found.add(textOf(entry, 'Prefix')?.slice(prefix.length + folder.length, -1) ?? '');
+          found.add(childOf(entry, 'Prefix')?.text.slice(prefix.length + folder.length, -1) ?? '');
       return [...found];
     },
     async delete({ name, versions }, signal) {

@@ -1,0 +1,146 @@
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { openBandwidth } from '../../../agent/backup/archive/bandwidth.ts';
+import { dataName } from '../../../agent/backup/archive/names.ts';
+import { keptIds } from '../../../agent/backup/archive/retention.ts';
+import { dayMs, MiB } from '../../../proto/units.ts';
+import { fakeTables } from '../../fake/tables.ts';
+import { filesIn, isSame, large, openCluster, readBack, signal, temporaryFolder } from './rig.ts';
+
+const [old, steady, fresh] = [large(), large(), large()];
+
+/** Two backups, of which the first has expired. Only it needs `old`. */
+const withExpired = async (t) => {
+  const url = temporaryFolder(t);
+  const cluster = await openCluster({ url });
+  const first = await cluster.backUp([old, steady]);
+  const second = await cluster.backUp([steady, fresh]);
+  const pathOf = (place) => join(url, dataName('c1', place.object));
+  return { ...cluster, url, first, second, pathOf, hasOld: () => existsSync(pathOf(first.stored[0].place)) };
+};
+
+test('retention keeps the newest of each day, week and month, and the last good backup', (t) => {
+  const dates = ['01-15', '02-01', '02-27', '03-01', '03-02', '03-03', '03-04T01:00Z', '03-04T02:00Z'];
+  const all = dates.map((id) => ({ id, atMs: Date.parse(`2026-${id}`), isDamaged: false, isComplete: true }));
+  const kept = (rules, backups = all) =>
+    [...keptIds(backups, { last: 1, daily: 0, weekly: 0, monthly: 0, ...rules })].sort();
+  const newest = dates[7];
+  t.deepEqual(kept({ last: 2 }), dates.slice(6));
+  t.deepEqual(kept({ daily: 3 }), ['03-02', '03-03', newest]);
+  // March 2 is a Monday.
+  t.deepEqual(kept({ weekly: 3 }), ['02-01', '03-01', newest]);
+  t.deepEqual(kept({ monthly: 9 }), ['01-15', '02-27', newest]);
+  const after = (from, flaw) => all.map((backup, at) => (at > from ? { ...backup, ...flaw } : backup));
+  t.deepEqual(kept({ last: 2 }, after(1, { isDamaged: true })), ['01-15', '02-01', ...dates.slice(6)]);
+  t.deepEqual(kept({}, after(0, { isComplete: false })), ['01-15', newest]);
+});
+
+test("prune frees what only expired backups need, and leaves another cluster's folder alone", async (t) => {
+  const { url, prune, ids, second, hasOld, target, backUp } = await withExpired(t);
+  const other = await openCluster({ url }, { clusterId: 'c2' });
+  await other.backUp([old]);
+  await other.backUp([]);
+  const others = filesIn(url, 'clusters/c2/**');
+  const pruned = await prune();
+  t.like(pruned, { removedBackups: 1, warnings: [] });
+  t.true(pruned.freedBytes > old.length && !hasOld());
+  t.deepEqual(await ids(), [second.manifest.id]);
+  t.true(isSame(await readBack(target, second.manifest), [steady, fresh]));
+  t.deepEqual(filesIn(url, 'clusters/c2/**'), others);
+  t.like(await prune(), { removedBackups: 0, removedObjects: 0 });
+  t.true(isSame(await readBack(target, (await backUp([old])).manifest), [old]));
+});
+
+for (const stallAt of [1, 2])
+  for (const isBeforeCheck of [true, false])
+    test(`a prune that stalls ${isBeforeCheck ? 'before' : 'after'} check ${stallAt} takes nothing from the next run`, async (t) => {
+      const { prune, send, target } = await withExpired(t);
+      const chunks = [old, steady, large()];
+      let run;
+      let checks = 0;
+      const mayDelete = async () => {
+        const hadLost = run !== undefined;
+        if (++checks === stallAt) run = await send(chunks);
+        if (isBeforeCheck ? run : hadLost) throw new Error('another host has taken over');
+      };
+      await prune({ signal, mayDelete }).catch(() => {});
+      t.true(isSame(await readBack(target, (await run.commit()).manifest), chunks));
+    });
+
+test('a place that a stalled host records after its object was pruned is not used', async (t) => {
+  const { prune, first, archives, target, backUp } = await withExpired(t);
+  await prune();
+  await archives.indexOf(target.id).record(new Map([[first.stored[0].id, first.stored[0].place]]));
+  t.true(isSame(await readBack(target, (await backUp([old])).manifest), [old]));
+});
+
+test('a restore in another cluster holds its backup, until it lets go or the hold expires', async (t) => {
+  const { prune, first, archives, target, hasOld, time } = await withExpired(t);
+  const archive = await archives.open(target);
+  const [holder, dead] = ['r1', 'r2'].map((id) => ({ clusterId: 'restored', id }));
+  t.true(await archive.hold(first.manifest, holder));
+  time.aheadMs += 1.9 * dayMs;
+  t.like(await prune(), { removedBackups: 0 });
+  await archive.hold(first.manifest, dead);
+  await archive.release(holder);
+  await prune();
+  t.true(hasOld());
+  time.aheadMs += 3 * dayMs;
+  await prune();
+  t.false(hasOld());
+  await t.throwsAsync(archive.hold(first.manifest, holder), { code: 'NOT_FOUND' });
+});
+
+test('a hold that arrives just before the manifest is deleted still keeps the data', async (t) => {
+  const { prune, first, archives, target } = await withExpired(t);
+  const archive = await archives.open(target);
+  const mayDelete = () => archive.hold(first.manifest, { clusterId: 'c1', id: 'r1' });
+  t.like(await prune({ signal, mayDelete }), { removedBackups: 1 });
+  t.true(isSame(await readBack(target, first.manifest), [old, steady]));
+});
+
+test('no data goes while the newest backup is unreadable or unlisted', async (t) => {
+  for (const harm of ['list', 'manifest', 'unlisted']) {
+    const { url, prune, second, pathOf, target } = await withExpired(t);
+    const path =
+      harm === 'list'
+        ? pathOf(second.manifest.parts.blobs[0])
+        : join(url, 'clusters/c1/backups', second.manifest.id);
+    const good = readFileSync(path);
+    if (harm === 'unlisted') rmSync(path);
+    else writeFileSync(path, good.subarray(1));
+    t.regex((await prune()).warnings[0], /No data is removed/);
+    writeFileSync(path, good);
+    t.true(isSame(await readBack(target, second.manifest), [steady, fresh]));
+  }
+});
+
+test('a damaged backup does not push the last good one out', async (t) => {
+  const { prune, second, first, pathOf, verify, target } = await withExpired(t);
+  rmSync(pathOf(second.stored[1].place));
+  await verify();
+  t.like(await prune(), { removedBackups: 0 });
+  t.true(isSame(await readBack(target, first.manifest), [old, steady]));
+});
+
+test('hosts share one bandwidth limit', async (t) => {
+  let nowMs = 0;
+  const sleeping = [];
+  const sleep = (ms) => new Promise((wake) => sleeping.push({ atMs: nowMs + ms, wake }));
+  const bandwidth = openBandwidth({ clock: { wallMs: () => nowMs }, timers: { sleep } }, fakeTables());
+  let hostsLeft = 3;
+  for (const bytes of [MiB, MiB / 16, 4 * MiB])
+    void (async () => {
+      const pace = bandwidth.paceOf('t1');
+      for (let sent = 0; sent < 4 * MiB; sent += bytes) await pace(MiB, bytes, signal);
+      hostsLeft--;
+    })();
+  while (hostsLeft > 0) {
+    await new Promise(setImmediate);
+    const next = sleeping.sort((a, b) => a.atMs - b.atMs).shift();
+    nowMs = next?.atMs ?? nowMs;
+    next?.wake();
+  }
+  t.is(nowMs, 12_000);
+});

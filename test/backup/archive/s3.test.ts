@@ -1,0 +1,153 @@
+/** An archive in shoal's own S3, behind a proxy that injects faults. */
+import { hash } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer, request } from 'node:http';
+import test from 'ava';
+import { dataName } from '../../../agent/backup/archive/names.ts';
+import { openStore } from '../../../agent/backup/target/open-store.ts';
+import { dayMs } from '../../../proto/units.ts';
+import { serveS3 } from '../../object/s3/serve.ts';
+import { access, principal, secret } from '../../object/s3/sign.ts';
+import { isSame, large, openCluster, readBack, signal } from './rig.ts';
+
+const clock = { wallMs: Date.now };
+const md5 = (body) => hash('md5', body, 'base64');
+const refuse =
+  (status, code, more = '') =>
+  (_, answer) =>
+    answer.writeHead(status).end(`<Error><Code>${code}</Code>${more}</Error>`);
+
+const startBucket = async (t, { isLocked = false } = {}) => {
+  const s3 = await serveS3(t);
+  const token = `member:${principal.scope.id}`;
+  const call = (method, path, more = {}) => s3.call(method, `/vault${path}`, { token, ...more });
+  await call('PUT', '', { headers: isLocked ? { 'x-amz-bucket-object-lock-enabled': 'true' } : {} });
+  const proxy = { faults: [], rule: (_) => undefined, requests: [] };
+  const server = createServer((asked, answer) => {
+    proxy.requests.push(`${asked.method} ${asked.url}`);
+    const fault = proxy.faults.shift() ?? proxy.rule(asked);
+    if (fault) return fault(asked, answer);
+    const { method, headers } = asked;
+    asked.pipe(
+      request(s3.url + asked.url, { method, headers }, (got) =>
+        got.pipe(answer.writeHead(got.statusCode, got.headers)),
+      ),
+    );
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.teardown(() => server.close().closeAllConnections());
+  const address = {
+    url: 's3://vault/ site+ü/a',
+    endpoint: `http://127.0.0.1:${server.address().port}/`,
+    credentials: { accessKeyId: access, secretAccessKey: secret },
+  };
+  const pathOf = (name) => `/${encodeURIComponent(' site+ü')}/a/${name}`;
+  return { address, proxy, call, pathOf };
+};
+
+test('a backup outlasts 500, 503 and resets, a chunk takes one request, and prune frees space', async (t) => {
+  const { address, proxy } = await startBucket(t);
+  const { backUp, archives, target, prune } = await openCluster(address);
+  const chunks = [large(), Buffer.from('tiny')];
+  await backUp([large()]);
+  proxy.faults.push(refuse(500, 'InternalError'), refuse(503, 'SlowDown'), (asked) => asked.destroy());
+  const { manifest, stored } = await backUp(chunks);
+  t.like(await prune(), { removedBackups: 1, warnings: [] });
+  t.true(isSame(await readBack(target, manifest), chunks));
+
+  const archive = await archives.open(target);
+  proxy.requests.length = 0;
+  await archive.getChunk('c1', stored[0]);
+  t.is(proxy.requests.length, 1);
+  proxy.faults.push((asked, answer) =>
+    answer.writeHead(200, { 'content-length': 999 }).write('cut', () => asked.destroy()),
+  );
+  t.true(chunks[0].equals(await archive.getChunk('c1', stored[0])));
+});
+
+test('wrong credentials, a missing bucket, a full and a stalled target each have their own error', async (t) => {
+  const { address, proxy } = await startBucket(t);
+  const put = (changes = {}, idleMs = 30_000, time = clock) =>
+    openStore(time, { ...address, ...changes }, idleMs).put('x', Buffer.from('x'), signal);
+  const wrong = await t.throwsAsync(
+    put({ credentials: { accessKeyId: access, secretAccessKey: 'hunter2' } }),
+  );
+  t.like(wrong, { code: 'FORBIDDEN' });
+  t.regex(wrong.message, /SignatureDoesNotMatch.*Check the secret key/);
+  await t.throwsAsync(put({ url: 's3://nothing' }), { code: 'NOT_FOUND', message: /NoSuchBucket/ });
+  t.throws(() => put({ endpoint: 'https://me:hunter2@example.invalid' }), {
+    message: /^(?!.*hunter2).*endpoint/,
+  });
+  proxy.faults.push(refuse(403, 'QuotaExceeded'));
+  await t.throwsAsync(put(), { code: 'DISK_FULL', message: /is full.*QuotaExceeded/ });
+
+  let nowMs = 0;
+  for (const stall of [() => {}, (_, answer) => answer.writeHead(200).write('half')]) {
+    proxy.rule = () => stall;
+    await t.throwsAsync(put({}, 50, { wallMs: () => (nowMs += dayMs) }), {
+      code: 'UNREACHABLE',
+      message: /stopped answering/,
+    });
+  }
+});
+
+test("the bucket's region is taken from the server's answer, unless one is given", async (t) => {
+  const { address, proxy } = await startBucket(t);
+  const elsewhere = refuse(400, 'AuthorizationHeaderMalformed', '<Region>eu-west-2</Region>');
+  proxy.rule = ({ headers }) => (headers.authorization.includes('/eu-west-2/') ? undefined : elsewhere);
+  const store = openStore(clock, address);
+  await store.put('x', Buffer.from('x'), signal);
+  t.is(store.region(), 'eu-west-2');
+  await t.throwsAsync(openStore(clock, { ...address, region: 'mars' }).put('x', Buffer.from('x'), signal), {
+    message: /Check --region/,
+  });
+});
+
+test('with credentials that can neither delete nor list versions, all but freeing space works', async (t) => {
+  const { address, proxy } = await startBucket(t);
+  proxy.rule = ({ method, url }) =>
+    method === 'DELETE' || url.includes('versions') ? refuse(403, 'AccessDenied') : undefined;
+  const { backUp, prune, target, verify } = await openCluster(address);
+  const chunks = [large()];
+  const { manifest } = await backUp(chunks);
+  await backUp([]);
+  const { warnings, freedBytes } = await prune();
+  t.is(freedBytes, 0);
+  t.regex(warnings[0], /refused to delete 1 expired/);
+  t.true(isSame(await readBack(target, manifest), chunks));
+  t.like(await verify(), { state: 'intact' });
+  const written = proxy.requests.filter((line) => line.startsWith('PUT'));
+  t.is(new Set(written).size, written.length);
+});
+
+test('under Object Lock prune hides nothing, and a backup survives being overwritten and deleted', async (t) => {
+  const { address, call, pathOf } = await startBucket(t, { isLocked: true });
+  const rule = '<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule>';
+  const body = `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>${rule}</ObjectLockConfiguration>`;
+  t.is((await call('PUT', '?object-lock', { body, headers: { 'content-md5': md5(body) } })).status, 200);
+  const { backUp, prune, target, ids } = await openCluster(address);
+  const chunks = [large(), large()];
+  const { manifest, stored } = await backUp(chunks);
+  await backUp([]);
+  t.regex((await prune()).warnings[0], /Object Lock/);
+  t.false((await call('GET', '?versions')).text.includes('<DeleteMarker>'));
+
+  const [first, second] = stored.map(({ place }) => dataName('c1', place.object));
+  t.is(
+    (await call('PUT', pathOf(first), { body: 'ransom', headers: { 'content-md5': md5('ransom') } })).status,
+    200,
+  );
+  for (const name of [second, 'shoal-archive.json', `clusters/c1/backups/${manifest.id}`])
+    t.is((await call('DELETE', pathOf(name))).status, 204);
+  t.true((await ids()).includes(manifest.id));
+  t.true(isSame(await readBack(target, manifest), chunks));
+});
+
+test('in a bucket with versions, prune deletes the versions themselves', async (t) => {
+  const { address, call } = await startBucket(t, { isLocked: true });
+  const { backUp, prune } = await openCluster(address);
+  const { stored } = await backUp([large()]);
+  await backUp([]);
+  t.like(await prune(), { removedBackups: 1, warnings: [] });
+  t.notRegex((await call('GET', '?versions')).text, new RegExp(`<DeleteMarker>|${stored[0].place.object}`));
+});
