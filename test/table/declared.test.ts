@@ -4,6 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { droppedTables, savedTables } from '../../agent/backup/records/saved-tables.ts';
+import { openInviteBook } from '../../agent/cluster/invite-book.ts';
+import { openKeySync } from '../../agent/cluster/keys/key-sync.ts';
 import { openContext } from '../../agent/compose/context.ts';
 import { openCore } from '../../agent/compose/core.ts';
 import { initHost } from '../../agent/compose/host.ts';
@@ -55,6 +57,10 @@ test('tables: all are wide, except those of objects, and a backup knows each', a
       return open(schema);
     };
   }
+  // The core has opened these already.
+  const tables = { registers: (schema) => declared.push({ ...schema, kind: 'registers' }) };
+  openInviteBook({ tables });
+  openKeySync({ ...core, tables, rpc: { handle() {} } });
   openOperatorListeners(core, await openServices(core), () => false);
   stopping.abort();
 
