@@ -154,11 +154,11 @@ export const openRig = async (t, { hosts: hostCount = 1, target: settings = {} }
   };
   const ids = Array.from({ length: hostCount }, (_, index) => hostId(index));
   const hosts = [];
-  /** `hook` runs ahead of each capture, chunk read and call of the archive. `aheadMs` moves the wall clocks. */
+  /** `hook` runs ahead of each call of a table, the captures, the chunks and the archive. `aheadMs` moves the wall clocks. */
   const world = {
     hook: async (_call: string, _host, ..._args) => {},
     aheadMs: 0,
-    reads: [],
+    reads: new Set(),
     journal: [],
     judge: undefined,
   };
@@ -180,10 +180,7 @@ export const openRig = async (t, { hosts: hostCount = 1, target: settings = {} }
       await world.hook(call, host, ...args);
       await host.frozen?.promise;
     };
-    const tables = tablesOf(async () => {
-      await nextTick();
-      await host.frozen?.promise;
-    });
+    const tables = tablesOf((...args) => nextTick().then(() => before(...args)));
     const real = openArchives({
       runtime,
       tables,
@@ -198,7 +195,7 @@ export const openRig = async (t, { hosts: hostCount = 1, target: settings = {} }
     };
     const read = async (id) => {
       await before('read', id);
-      world.reads.push(id);
+      world.reads.add(id);
       if (!cloud.content.chunks.has(id)) throw new ShoalError('DAMAGED', `No copy of ${id} is left`);
       return cloud.content.chunks.get(id);
     };

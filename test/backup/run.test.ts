@@ -30,7 +30,7 @@ const gateAt = (rig, name: string) => {
   return { reached: at(rig, name, () => promise), open: resolve };
 };
 
-test('a run spreads over the hosts, and the next reads only what has changed', async (t) => {
+test.serial('a run spreads over the hosts, and the next reads only what has changed', async (t) => {
   const rig = await openRig(t, { hosts: 3 });
   await rig.add('volume', 'attached', 3);
   await rig.add('volume', 'alone', 70);
@@ -48,12 +48,12 @@ test('a run spreads over the hosts, and the next reads only what has changed', a
   t.like(found.attached.disks[0], { serverId: 'web', atMs: found.web.disks[0].atMs });
   t.is(found.records.rows.length, 1);
 
-  rig.world.reads.length = 0;
+  rig.world.reads.clear();
   rig.resources.get('alone').chunks.shift();
   await rig.addChunks('alone', 1);
   const added = [rig.chunkIdsOf('alone').at(-1), await rig.putObject('photos', 'new')];
   const second = await rig.run();
-  t.deepEqual(rig.world.reads.sort(), added.sort());
+  t.deepEqual([...rig.world.reads].sort(), added.sort());
   const after = (await rig.readBack(second.id)).found;
   for (const id of rig.resources.keys()) t.deepEqual(after[id].chunks, rig.chunkIdsOf(id));
   t.is(after.photos.chunks.length, 2);
@@ -61,7 +61,7 @@ test('a run spreads over the hosts, and the next reads only what has changed', a
   t.is(await rig.rowCount('backup-unit'), 11);
 });
 
-test('requests at once make one run, and one that meets a scheduled run gets its own', async (t) => {
+test.serial('requests at once make one run, and one that meets a scheduled run gets its own', async (t) => {
   const rig = await openRig(t, { hosts: 2, target: { everyMs: dayMs } });
   await rig.add('volume', 'data', 1);
   let gate = gateAt(rig, 'commit');
@@ -87,7 +87,7 @@ test('requests at once make one run, and one that meets a scheduled run gets its
 });
 
 for (const call of ['open', 'captureServer', 'putChunk', 'flush', 'commit', 'release', 'prune'])
-  test(`a host that stops at "${call}" is replaced, and does no harm when it wakes up`, async (t) => {
+  test.serial(`a host that stops at "${call}" is replaced, and does no harm when it wakes up`, async (t) => {
     const rig = await openRig(t, {
       hosts: 2,
       target: { retention: { last: 1, daily: 0, weekly: 0, monthly: 0 } },
@@ -114,7 +114,7 @@ for (const call of ['open', 'captureServer', 'putChunk', 'flush', 'commit', 'rel
     t.deepEqual([...rig.captures.keys()], [`web/backup-${last}`]);
   });
 
-test('a run goes on after all hosts have restarted, with the same capture', async (t) => {
+test.serial('a run goes on after all hosts have restarted, with the same capture', async (t) => {
   const rig = await openRig(t, { hosts: 2 });
   await rig.add('server', 'web', 3);
   const captured = rig.chunkIdsOf('web');
@@ -125,57 +125,81 @@ test('a run goes on after all hosts have restarted, with the same capture', asyn
   for (const index of [0, 1]) rig.startHost(index);
   t.is((await rig.ended(id)).status, 'succeeded');
   t.deepEqual((await rig.readBack(id)).found.web.chunks, captured);
-  t.is(rig.world.reads.length, 3);
+  t.is(rig.world.reads.size, 3);
 });
 
-test('a run waits for a target that is away, and the run after a failed one sends only the rest', async (t) => {
-  const rig = await openRig(t);
-  await rig.add('volume', 'data', 6);
-  const late = rig.chunkIdsOf('data').slice(4);
-  rig.world.hook = async (call, _host, piece) => {
-    if (call === 'putChunk' && late.includes(piece.id))
-      throw new ShoalError('UNREACHABLE', 'The target is down');
+test.serial(
+  'a run waits for a target that is away, and the run after a failed one sends only the rest',
+  async (t) => {
+    const rig = await openRig(t);
+    await rig.add('volume', 'data', 6);
+    const late = rig.chunkIdsOf('data').slice(4);
+    rig.world.hook = async (call, _host, piece) => {
+      if (call === 'putChunk' && late.includes(piece.id))
+        throw new ShoalError('UNREACHABLE', 'The target is down');
+    };
+    const id = await rig.start();
+    await until('it waits', async () => (await rig.status()).runs[0].waitingFor === 'The target is down');
+    rig.world.aheadMs = hourMs;
+    t.like(await rig.ended(id), { status: 'failed', error: { code: 'UNREACHABLE' } });
+    await hasFindings(rig.hosts[0], 'BACKUP_FAILED');
+    t.like(rig.world.journal, [
+      { action: 'backup.run', outcome: 'failed', detail: { error: 'The target is down' } },
+    ]);
+    t.deepEqual(await backupIds(rig), []);
+
+    rig.world.hook = async () => {};
+    rig.world.reads.clear();
+    const next = await rig.run();
+    t.deepEqual([...rig.world.reads].sort(), late.sort());
+    t.deepEqual((await rig.readBack(next.id)).found.data.chunks, rig.chunkIdsOf('data'));
+    await hasFindings(rig.hosts[0]);
+    t.deepEqual(rig.hosts[0].runs.samples(), [
+      { target: 'offsite', lastSuccessAtMs: next.startedAtMs, failureCount: 0 },
+    ]);
+  },
+);
+
+test.serial(
+  'a server that cannot be captured is named, and its last copy outlives the retention',
+  async (t) => {
+    const rig = await openRig(t, { target: { retention: { last: 1, daily: 0, weekly: 0, monthly: 0 } } });
+    await rig.add('server', 'stuck', 2);
+    await rig.add('server', 'fine', 1);
+    const first = await rig.run();
+    rig.resources.get('stuck').error = new ShoalError('NOT_IMPLEMENTED', 'its hypervisor cannot');
+    await rig.run();
+    const run = await rig.run();
+    const problem = `Cannot back up server "stuck" (stuck) of project p1 (the backup has its copy from ${first.id}): its hypervisor cannot`;
+    t.like(run, { status: 'incomplete', problems: [problem] });
+    const { manifest, found } = await rig.readBack(run.id);
+    t.deepEqual(manifest.warnings, [problem]);
+    t.deepEqual(found.stuck.chunks, rig.chunkIdsOf('stuck'));
+    t.deepEqual([...rig.captures.keys()].sort(), [`fine/backup-${run.id}`, `stuck/backup-${first.id}`]);
+    t.is((await rig.status()).lastSuccessAtMs, first.startedAtMs);
+    await hasFindings(rig.hosts[0], 'BACKUP_FAILED');
+  },
+);
+
+test.serial('a result that comes after the commit is not relied on', async (t) => {
+  const rig = await openRig(t, { hosts: 2 });
+  await rig.add('volume', 'data', 2);
+  let late: object;
+  rig.world.hook = async (call, host, _targetId, key, next) => {
+    if (late || call !== 'change' || !key.endsWith('/data/2/data') || !next({})?.result) return;
+    late = host;
+    host.freeze();
+    rig.resources.get('data').error = new ShoalError('CONFLICT', 'not now');
   };
-  const id = await rig.start();
-  await until('it waits', async () => (await rig.status()).runs[0].waitingFor === 'The target is down');
-  rig.world.aheadMs = hourMs;
-  t.like(await rig.ended(id), { status: 'failed', error: { code: 'UNREACHABLE' } });
-  await hasFindings(rig.hosts[0], 'BACKUP_FAILED');
-  t.like(rig.world.journal, [
-    { action: 'backup.run', outcome: 'failed', detail: { error: 'The target is down' } },
-  ]);
-  t.deepEqual(await backupIds(rig), []);
-
-  rig.world.hook = async () => {};
-  rig.world.reads.length = 0;
-  const next = await rig.run();
-  t.deepEqual(rig.world.reads.sort(), late.sort());
-  t.deepEqual((await rig.readBack(next.id)).found.data.chunks, rig.chunkIdsOf('data'));
-  await hasFindings(rig.hosts[0]);
-  t.deepEqual(rig.hosts[0].runs.samples(), [
-    { target: 'offsite', lastSuccessAtMs: next.startedAtMs, failureCount: 0 },
-  ]);
+  t.is((await rig.run()).status, 'incomplete');
+  late.thaw();
+  await late.runs.stop();
+  late.freeze();
+  rig.resources.get('data').error = undefined;
+  t.deepEqual((await rig.readBack((await rig.run()).id)).found.data.chunks, rig.chunkIdsOf('data'));
 });
 
-test('a server that cannot be captured is named, and its last copy outlives the retention', async (t) => {
-  const rig = await openRig(t, { target: { retention: { last: 1, daily: 0, weekly: 0, monthly: 0 } } });
-  await rig.add('server', 'stuck', 2);
-  await rig.add('server', 'fine', 1);
-  const first = await rig.run();
-  rig.resources.get('stuck').error = new ShoalError('NOT_IMPLEMENTED', 'its hypervisor cannot');
-  await rig.run();
-  const run = await rig.run();
-  const problem = `Cannot back up server "stuck" (stuck) of project p1 (the backup has its copy from ${first.id}): its hypervisor cannot`;
-  t.like(run, { status: 'incomplete', problems: [problem] });
-  const { manifest, found } = await rig.readBack(run.id);
-  t.deepEqual(manifest.warnings, [problem]);
-  t.deepEqual(found.stuck.chunks, rig.chunkIdsOf('stuck'));
-  t.deepEqual([...rig.captures.keys()].sort(), [`fine/backup-${run.id}`, `stuck/backup-${first.id}`]);
-  t.is((await rig.status()).lastSuccessAtMs, first.startedAtMs);
-  await hasFindings(rig.hosts[0], 'BACKUP_FAILED');
-});
-
-test('what is deleted or overwritten during a run is no failure, but lost data is', async (t) => {
+test.serial('what is deleted or overwritten during a run is no failure, but lost data is', async (t) => {
   const rig = await openRig(t);
   await rig.add('server', 'gone', 1);
   at(rig, 'captureServer', () => rig.resources.delete('gone'));
@@ -209,7 +233,7 @@ test('what is deleted or overwritten during a run is no failure, but lost data i
   ]);
 });
 
-test('a target that was emptied gets everything again', async (t) => {
+test.serial('a target that was emptied gets everything again', async (t) => {
   const rig = await openRig(t);
   await rig.add('volume', 'data', 2);
   await rig.putObject('photos', 'reef');
@@ -223,7 +247,7 @@ test('a target that was emptied gets everything again', async (t) => {
   }
 });
 
-test('a run that hangs can be cancelled, and otherwise ends by itself', async (t) => {
+test.serial('a run that hangs can be cancelled, and otherwise ends by itself', async (t) => {
   const rig = await openRig(t);
   await rig.add('server', 'web', 1);
   for (const [status, stop] of [
@@ -242,7 +266,7 @@ test('a run that hangs can be cancelled, and otherwise ends by itself', async (t
   t.deepEqual(await backupIds(rig), []);
 });
 
-test('removing a target stops its run, and releases its captures and units', async (t) => {
+test.serial('removing a target stops its run, and releases its captures and units', async (t) => {
   const rig = await openRig(t);
   await rig.add('server', 'web', 1);
   const kept = await rig.run();
@@ -260,7 +284,7 @@ test('removing a target stops its run, and releases its captures and units', asy
   t.deepEqual(await backupIds(rig), [kept.id]);
 });
 
-test('health shows a backup that is overdue, unless the target is paused', async (t) => {
+test.serial('health shows a backup that is overdue, unless the target is paused', async (t) => {
   const rig = await openRig(t, { target: { everyMs: hourMs } });
   await rig.run();
   const gate = gateAt(rig, 'commit');
@@ -272,7 +296,7 @@ test('health shows a backup that is overdue, unless the target is paused', async
   t.is((await rig.status()).nextAtMs, null);
 });
 
-test('the schedule waits before the first backup, and repeats a failed one sooner', (t) => {
+test.serial('the schedule waits before the first backup, and repeats a failed one sooner', (t) => {
   const target = { everyMs: dayMs, isPaused: false, createdAtMs: 0 };
   const after = (status, count?, startedAtMs = hourMs) => {
     const state = {
@@ -291,7 +315,7 @@ test('the schedule waits before the first backup, and repeats a failed one soone
   t.is(after('succeeded', undefined, 400 * dayMs), 2 * hourMs);
 });
 
-test('a small window finds the chunks of a long list, also behind a long gap', async (t) => {
+test.serial('a small window finds the chunks of a long list, also behind a long gap', async (t) => {
   async function* list() {
     for (let index = 0; index < 5_000; index++) yield { id: String(index), place: index + 1 };
   }

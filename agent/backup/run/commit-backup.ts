@@ -5,7 +5,7 @@ import { problemLengthMax, problemsMax } from './limits.ts';
 import type { Attempt, TaskParts } from './parts.ts';
 import type { Problem, Run } from './records.ts';
 import { atTarget } from './target-errors.ts';
-import { describeResource, keyOf, type Unit, type UnitResult } from './units.ts';
+import { describeResource, keyOf, nothingToSave, type Resource, type UnitResult } from './units.ts';
 
 /** The last backup, unless it has gone from the target or something there was found damaged since. */
 export const reliableBaseOf = async (
@@ -15,19 +15,16 @@ export const reliableBaseOf = async (
 ): Promise<string | undefined> =>
   base && run.hasBase && (await archives.damageFoundAtMs(target)) < base.startedAtMs ? base.id : undefined;
 
-const problemsOf = (
-  { resource, result }: Unit,
-  run: Run,
-): { readonly texts: string[]; readonly count: number } => {
+/** The manifest names more than the run's record does. */
+const warningsMax = 999;
+
+const problemsOf = (resource: Resource, result: UnitResult, run: Run): string[] => {
   const what = describeResource(resource);
-  if (result && !result.carriedFrom) {
-    const { names = [], count = 0 } = result.lost ?? {};
-    return { texts: names.map((name) => `Cannot back up ${name} in ${what}: its data is lost`), count };
-  }
-  const reason =
-    run.problems.find(({ key }) => key === keyOf(resource))?.text ?? 'the agents have logged why';
-  const copy = result ? ` (the backup has its copy from ${result.carriedFrom})` : '';
-  return { texts: [`Cannot back up ${what}${copy}: ${reason}`], count: 1 };
+  if (!result.isMissed)
+    return result.lost?.names.map((name) => `Cannot back up ${name} in ${what}: its data is lost`) ?? [];
+  const reason = run.problems.find(({ key }) => key === keyOf(resource))?.text;
+  const copy = result.carriedFrom ? ` (the backup has its copy from ${result.carriedFrom})` : '';
+  return [`Cannot back up ${what}${copy}${reason ? `: ${reason}` : ''}`];
 };
 
 export const commitBackup = async (
@@ -39,28 +36,30 @@ export const commitBackup = async (
   const { targetId, runId, run, signal } = attempt;
   const baseId = await reliableBaseOf(parts, attempt, target);
 
-  /** Otherwise the retention would remove the last copy of a server whose host stays down. */
-  const carryOver = async (key: string): Promise<UnitResult | undefined> => {
-    const last =
-      baseId === undefined ? undefined : (await units.get({ targetId, runId: baseId }, key))?.result;
-    if (!baseId || !last?.parts.length) return undefined;
-    await units.finish(attempt, key, { carriedFrom: baseId, ...last });
-    return (await units.get(attempt, key))?.result;
+  /**
+   * Carries the last copy over, or the retention would remove it. The unit gets a result in any case: one that a late
+   * attempt stored would be in no manifest, and the next run would rely on data that is pruned.
+   */
+  const giveUpOn = async (key: string): Promise<UnitResult> => {
+    const last = baseId ? (await units.get({ targetId, runId: baseId }, key))?.result : undefined;
+    const copy = baseId && last?.parts.length ? { carriedFrom: baseId, ...last } : nothingToSave;
+    return (await units.finish(attempt, key, { ...copy, isMissed: true })) ?? nothingToSave;
   };
 
-  const problems: Problem[] = [];
+  const found: Problem[] = [];
   let problemCount = 0;
   let totalBytes = 0;
-  for await (const unit of units.walk(targetId, runId)) {
+  for await (const { resource, result: stored } of units.walk(targetId, runId)) {
     signal.throwIfAborted();
-    const key = keyOf(unit.resource);
-    const result = unit.result ?? (await carryOver(key));
-    const { texts, count } = problemsOf({ ...unit, ...(result && { result }) }, run);
-    for (const text of texts.slice(0, problemsMax - problems.length))
-      problems.push({ key, text: text.slice(0, 2 * problemLengthMax).toWellFormed() });
-    problemCount += count;
-    totalBytes += result?.totalBytes ?? 0;
+    const key = keyOf(resource);
+    const result = stored ?? (await giveUpOn(key));
+    for (const text of problemsOf(resource, result, run).slice(0, warningsMax - found.length))
+      found.push({ key, text: text.slice(0, 2 * problemLengthMax).toWellFormed() });
+    problemCount += result.isMissed ? 1 : (result.lost?.count ?? 0);
+    totalBytes += result.totalBytes;
   }
+  const hasReason = ({ key }: Problem): number => Number(run.problems.some((other) => other.key === key));
+  const problems = found.sort((a, b) => hasReason(b) - hasReason(a));
 
   async function* allParts(): AsyncGenerator<PartRef, void> {
     for await (const { result } of units.walk(targetId, runId)) yield* result?.parts ?? [];
@@ -76,5 +75,9 @@ export const commitBackup = async (
   const writer = await atTarget(parts.archives.writer(target, signal));
   attempt.countBytes(() => writer.sentBytes());
   await atTarget(writer.commit(facts, allParts()));
-  return { status: problemCount > 0 ? 'incomplete' : 'succeeded', problems, problemCount };
+  return {
+    status: problemCount > 0 ? 'incomplete' : 'succeeded',
+    problems: problems.slice(0, problemsMax),
+    problemCount,
+  };
 };

@@ -134,8 +134,8 @@ const sendUnit = async (parts: TaskParts, attempt: Attempt, target: Target, unit
 const send: Task = async (parts, attempt, target) => {
   const unit = await unitOf(parts, attempt);
   // Capturing a server now would not give the instant that its volumes have.
-  const isMissed = unit.resource.kind === 'server' && unit.capturedWith === undefined;
-  if (!unit.result && !isMissed)
+  const isUncaptured = unit.resource.kind === 'server' && unit.capturedWith === undefined;
+  if (!unit.result && !isUncaptured)
     await unlessGone(parts, attempt, unit, sendUnit(parts, attempt, target, unit));
   return {};
 };

@@ -24,7 +24,8 @@ export interface UnitResult {
   readonly digest?: string;
   /** The first few rows that were left out because their data is lost, and their number. */
   readonly lost?: { readonly names: readonly string[]; readonly count: number };
-  /** This run could not take it, and lists the parts of that earlier run again. */
+  /** This run could not take it. It lists the parts of that earlier run again, if there is one. */
+  readonly isMissed?: true;
   readonly carriedFrom?: string;
 }
 
@@ -63,8 +64,8 @@ export interface Units {
   get(run: RunRef, key: string): Promise<Unit | undefined>;
   /** Creates the unit, or gives it the fields that it lacks. */
   add(run: RunRef, unit: Omit<Unit, 'runId'>): Promise<void>;
-  /** Does nothing if the unit is gone or has a result. */
-  finish(run: RunRef, key: string, result: UnitResult): Promise<void>;
+  /** Does nothing if the unit is gone or has a result. Resolves with the result that it has. */
+  finish(run: RunRef, key: string, result: UnitResult): Promise<UnitResult | undefined>;
   keysAfter(run: RunRef, prefix: string, after: string | null, limit: number): Promise<string[]>;
   /** Without `runId`, of all the target's runs. */
   walk(targetId: string, runId?: string): AsyncIterable<Unit>;
@@ -79,9 +80,10 @@ export const openUnits = (tables: Pick<Tables, 'registers'>): Units => {
       await table.change(targetId, `${runId}/${keyOf(unit.resource)}`, (old) => ({ runId, ...unit, ...old }));
     },
     async finish({ targetId, runId }, key, result) {
-      await table.change(targetId, `${runId}/${key}`, (old) =>
+      const unit = await table.change(targetId, `${runId}/${key}`, (old) =>
         old && !old.result ? { ...old, result } : old,
       );
+      return unit?.result;
     },
     async keysAfter({ targetId, runId }, prefix, after, limit) {
       const range = { prefix: `${runId}/${prefix}`, limit, ...(after && { after: `${runId}/${after}` }) };
