@@ -6,7 +6,7 @@ import { secondMs } from '../../proto/units.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { startReconciler } from '../runtime/reconciler.ts';
 import type { Archive } from './archive/port.ts';
-import { type ReadBackHooks, readBack } from './archive/read-back.ts';
+import { type VerifyHooks, verifyObjects } from './archive/verify-objects.ts';
 import type { OwnArchives } from './archives.ts';
 import { type Check, type Checks, withDamage, withIntact } from './checks.ts';
 import type { Target } from './port.ts';
@@ -57,7 +57,7 @@ export const openVerifier = (parts: {
     signal: AbortSignal,
   ): Promise<void> => {
     const { clusterId, backupId } = state;
-    const hooks: ReadBackHooks = {
+    const hooks: VerifyHooks = {
       async willRead(bytes) {
         await archives.pace(target, bytes, signal);
         state.readBytes += bytes;
@@ -72,7 +72,7 @@ export const openVerifier = (parts: {
     try {
       const manifest = await archive.backup(clusterId, backupId, signal);
       state.totalBytes = manifest.totalBytes ?? null;
-      await readBack(archive, manifest, hooks, signal);
+      await verifyObjects(archive, manifest, hooks, signal);
     } catch (thrown) {
       // Only the newest backup cannot have expired.
       const isGone = hasCode(thrown, 'NOT_FOUND') && thrown.details.backupId === backupId;

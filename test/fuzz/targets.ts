@@ -1,6 +1,7 @@
 /** All decoders that face bytes from outside, in an order that stays: an input's number chooses its target. */
 
 import type { Target } from './target.ts';
+import { backupTargets } from './targets/backup.ts';
 import { computeTargets } from './targets/compute.ts';
 import { diskTargets } from './targets/disk.ts';
 import { documentTargets } from './targets/document.ts';
@@ -19,4 +20,5 @@ export const openTargets = async (): Promise<readonly Target[]> => [
   ...documentTargets(),
   ...remoteHypervisorTargets(),
   ...computeTargets(),
+  ...backupTargets(),
 ];

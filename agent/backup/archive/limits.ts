@@ -12,7 +12,7 @@ export const sharedObjectBytes = 2 * MiB;
 /** The row of an object lists its chunks. */
 export const objectChunksMax = 1_024;
 /** Shared objects that a reader keeps, because their other chunks are usually read next. */
-export const readCacheBytes = 16 * MiB;
+export const sharedCacheBytes = 16 * MiB;
 
 /** Objects on their way from one host to one target. Each holds a buffer of 4 MiB. */
 export const uploadsMax = 4;

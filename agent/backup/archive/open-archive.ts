@@ -6,7 +6,7 @@ import { openStore } from '../target/open-store.ts';
 import { walkTree } from './blob-tree.ts';
 import { noBackup, openHolds } from './holds.ts';
 import { takeInventory } from './inventory.ts';
-import { readCacheBytes } from './limits.ts';
+import { sharedCacheBytes } from './limits.ts';
 import { clustersAt, findBackups, getManifest, readable } from './manifests.ts';
 import { checkMarker } from './marker.ts';
 import { dataName, manifestName } from './names.ts';
@@ -18,7 +18,7 @@ const never = (): AbortSignal => new AbortController().signal;
 
 export const archiveIn = ({ clock }: Pick<Runtime, 'clock'>, store: SealedStore): Archive => {
   const holds = openHolds(clock, store);
-  const sharedObjects = boundedMap<string, Uint8Array>(readCacheBytes, ({ length }) => length);
+  const sharedObjects = boundedMap<string, Uint8Array>(sharedCacheBytes, ({ length }) => length);
   const fetching = new Map<string, Promise<Uint8Array>>();
 
   const fetchObject = async (name: string, signal: AbortSignal): Promise<Uint8Array> => {

@@ -64,7 +64,13 @@ export const openDirectoryTarget = (root: string, idleMs: number): TargetStore =
   };
 
   const makeFolder = async (path: string): Promise<void> => {
-    await unless('EEXIST', mkdir(path));
+    await unless('EEXIST', mkdir(path)).catch((thrown) => {
+      if (errnoOf(thrown) !== 'ENOENT') throw thrown;
+      throw new ShoalError(
+        'NOT_FOUND',
+        `The directory ${dirname(path)} does not exist. Mount or create it on every host`,
+      );
+    });
     await syncFolder(dirname(path));
   };
 

@@ -57,10 +57,10 @@ for (const stallAt of [1, 2])
     test(`a prune that stalls ${isBeforeCheck ? 'before' : 'after'} check ${stallAt} takes nothing from the next run`, async (t) => {
       const { prune, send, target } = await withExpired(t);
       const chunks = [old, steady, large()];
-      let run;
+      let run = null;
       let checks = 0;
       const mayDelete = async () => {
-        const hadLost = run !== undefined;
+        const hadLost = run !== null;
         if (++checks === stallAt) run = await send(chunks);
         if (isBeforeCheck ? run : hadLost) throw new Error('another host has taken over');
       };

@@ -6,7 +6,7 @@ import { readsMax, seenPlacesMax } from './limits.ts';
 import type { Archive, Manifest, Place } from './port.ts';
 import { neededChunks, placeKey } from './walk-backup.ts';
 
-export interface ReadBackHooks {
+export interface VerifyHooks {
   /** Before each read, which it may delay. */
   willRead(bytes: number): Promise<void>;
   /** Once for each object. */
@@ -14,7 +14,12 @@ export interface ReadBackHooks {
 }
 
 /** Throws NOT_FOUND if the backup expires meanwhile. */
-export const readBack = async (archive: Archive, manifest: Manifest, hooks: ReadBackHooks, signal: AbortSignal): Promise<void> => {
+export const verifyObjects = async (
+  archive: Archive,
+  manifest: Manifest,
+  hooks: VerifyHooks,
+  signal: AbortSignal,
+): Promise<void> => {
   const seen = boundedMap<string, true>(seenPlacesMax);
   const bad = boundedMap<string, true>(seenPlacesMax);
   const read = async (place: Place): Promise<Uint8Array | undefined> => {
@@ -40,7 +45,9 @@ export const readBack = async (archive: Archive, manifest: Manifest, hooks: Read
   try {
     for await (const { place } of neededChunks(manifest, read)) {
       const leave = await reads.enter();
-      read(place).catch((thrown) => failures.push(thrown)).finally(leave);
+      read(place)
+        .catch((thrown) => failures.push(thrown))
+        .finally(leave);
       if (failures.length > 0) break;
     }
   } finally {

@@ -1,0 +1,127 @@
+/** The API for targets, on two hosts that share fake tables. */
+import { cpSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { openBackupTargets } from '../../agent/backup/open-targets.ts';
+import { frame } from '../../agent/http/frame.ts';
+import { risingFormats } from '../fake/formats.ts';
+import { fakeRuntime, startApi } from '../fake/http.ts';
+import { fakeTables } from '../fake/tables.ts';
+import { until } from '../until.ts';
+import { filesIn, key, large, pieceOf, signal, temporaryFolder } from './archive/rig.ts';
+
+const startHosts = async (t, level = 7) => {
+  const folder = temporaryFolder(t);
+  const [fake, opened, events, handlers] = [fakeTables(), {}, [], new Map()];
+  const once = (kind) => (schema) => (opened[schema.name] ??= fake[kind](schema));
+  const tables = { rows: once('rows'), registers: once('registers') };
+  /** Where host b has what the others have at the target's path. */
+  const mount = { ofB: (url) => url };
+  const open = (self, http) => {
+    const request = async (to, method, body) => {
+      const seen =
+        to === 'b' && body ? { ...body, access: { ...body.access, url: mount.ofB(body.access.url) } } : body;
+      return handlers.get(`${to} ${method}`)(self, seen);
+    };
+    const list = () => ['a', 'b', 'c'].map((name) => ({ hostId: name, name }));
+    return openBackupTargets({
+      ...{ runtime: fakeRuntime(), tables, http, clusterId: 'c1', directory: folder, stopping: signal },
+      rpc: { self, request, handle: (method, handler) => handlers.set(`${self} ${method}`, handler) },
+      members: { self, list, isReachable: (host) => host !== 'c' },
+      formats: risingFormats(level),
+    });
+  };
+  const a = open('a', { serve() {} });
+  const api = await startApi(
+    (http) => void open('b', frame(http, { append: (event) => events.push(event) })),
+  );
+  t.teardown(() => Promise.all([api.stop(), a.stop()]));
+  const call = async (method, path, body = undefined) => {
+    const headers = { 'x-auth-token': 'admin', ...(body && { 'content-type': 'application/json' }) };
+    const answer = await fetch(`${api.url}/cluster/v1/backup/targets${path}`, {
+      method,
+      headers,
+      body: JSON.stringify(body),
+    });
+    const text = await answer.text();
+    return { status: answer.status, text, ...(text && JSON.parse(text)) };
+  };
+  const add = (name, more = {}) => call('POST', '', { name, url: join(folder, name), key, ...more });
+  return { a, call, add, folder, mount, events };
+};
+
+test('a target is added, changed and removed, and its key is never shown or journalled', async (t) => {
+  const { call, add, events, folder } = await startHosts(t);
+  const added = await add('nas', { retention: { daily: 1 } });
+  t.like(added, { status: 201, target: { everyMs: 86_400_000, retention: { last: 3, daily: 1 } } });
+  t.regex(added.warnings.join(), /down and were not checked: c.*data disk of a, b/);
+  const changed = await call('PATCH', '/nas', { everyMs: null, retention: { last: 9 } });
+  t.like(changed.target, { everyMs: null, retention: { last: 9, daily: 1 } });
+  for (const body of [{ retention: { last: 0 } }, { key }, { url: '/tmp' }, { region: 'eu' }])
+    t.is((await call('PATCH', '/nas', body)).status, 400);
+  const listed = await call('GET', '');
+  t.deepEqual(listed.targets, [changed.target]);
+  t.is((await call('DELETE', '/nas')).status, 204);
+  t.is((await call('GET', '/nas')).status, 404);
+  t.is(events.length, 3);
+  t.false(JSON.stringify([added, changed, listed, events]).includes(key));
+  t.deepEqual(filesIn(folder), [join(folder, 'nas/shoal-archive.json')]);
+});
+
+test('a target is refused for a taken name or place, another key, or hosts that are not upgraded', async (t) => {
+  const { call, add, folder } = await startHosts(t);
+  await add('nas');
+  t.is((await add('nas', { url: join(folder, 'other') })).status, 409);
+  symlinkSync(join(folder, 'nas'), join(folder, 'alias'));
+  t.regex((await add('alias')).text, /same place/);
+  t.regex((await add('alias', { key: 'cd'.repeat(32) })).text, /Wrong recovery key/);
+  t.is((await add('../x')).status, 400);
+  t.regex((await add('deep', { url: join(folder, 'not/mounted') })).text, /does not exist/);
+  t.is((await call('GET', '')).targets.length, 1);
+  t.is((await (await startHosts(t, 6)).add('nas')).status, 409);
+});
+
+test('a directory is refused if a host has not mounted it, or has a copy', async (t) => {
+  const { call, add, folder, mount } = await startHosts(t);
+  const own = temporaryFolder(t);
+  mount.ofB = () => own;
+  t.regex((await add('nas')).text, /Host b cannot use the target.*mounted/);
+  t.deepEqual(readdirSync(own), []);
+  cpSync(join(folder, 'nas'), own, { recursive: true });
+  t.regex((await add('nas')).text, /Host b cannot use the target.*not the same place/);
+  t.deepEqual((await call('GET', '')).targets, []);
+});
+
+test('health shows damage as soon as verify has ended, and a removed target leaves no rows', async (t) => {
+  const { a, call, add, folder } = await startHosts(t);
+  await add('nas');
+  const target = await a.targets.choose();
+  const writer = await a.archives.writer(target, signal);
+  const [bytes, part] = [large(), writer.writePart({ kind: 'chunks' })];
+  await part.add(await writer.putChunk(pieceOf(bytes), bytes));
+  const facts = { id: 'b1', clusterName: 'lab', release: '1', startedAtMs: 1, endedAtMs: 2, warnings: [] };
+  await writer.commit({ ...facts, keys: { secret: 'cluster secret' } }, [await part.end()]);
+  const verify = async () => {
+    await call('POST', '/nas/verification', {});
+    await until(
+      'it has ended',
+      async () => (await call('GET', '/nas/verification')).verification.state !== 'running',
+    );
+    return call('GET', '/nas/backups');
+  };
+  const listed = await verify();
+  t.like(listed.backups, [{ id: 'b1', state: 'intact', isOwn: true }]);
+  t.false(listed.text.includes('cluster secret'));
+  rmSync(join(folder, 'nas/shoal-archive.json'));
+  await verify();
+  t.like(a.findings(), [{ code: 'BACKUP_DAMAGED', subject: { name: 'nas' } }]);
+  await a.archives.checkObjects(target, signal);
+  t.like((await verify()).backups, [{ state: 'intact' }]);
+  await until('health is green', () => a.findings().length === 0);
+
+  await call('DELETE', '/nas');
+  a.start();
+  const isForgotten = async () =>
+    !(await (await a.archives.writer(target, signal)).findChunk(pieceOf(bytes)));
+  t.true(await until('its rows are gone', isForgotten));
+});
