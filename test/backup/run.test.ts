@@ -266,6 +266,19 @@ test.serial('a run that hangs can be cancelled, and otherwise ends by itself', a
   t.deepEqual(await backupIds(rig), []);
 });
 
+test.serial('a capture that ends after its run was cancelled is released', async (t) => {
+  const rig = await openRig(t);
+  await rig.add('server', 'web', 1);
+  const gate = gateAt(rig, 'captureServer');
+  const id = await rig.start();
+  await gate.reached;
+  await rig.call('cancelBackupRuns');
+  await rig.ended(id);
+  gate.open();
+  await rig.hosts[0].runs.stop();
+  t.is(rig.captures.size, 0);
+});
+
 test.serial('removing a target stops its run, and releases its captures and units', async (t) => {
   const rig = await openRig(t);
   await rig.add('server', 'web', 1);

@@ -1,7 +1,7 @@
 /** What the end of an attempt does to its job and its run. */
 import type { ShoalError } from '../../../proto/error.ts';
 import type { JobRules } from '../../flow/job-runner.ts';
-import { outageMs, problemLengthMax, problemsMax, resourceOutageMs } from './limits.ts';
+import { outageMs, problemLengthMax, problemsMax, resourceAttemptsMin, resourceOutageMs } from './limits.ts';
 import { advance, type PhaseParts, stopRun } from './phases.ts';
 import { type Job, jobs, type Run, states } from './records.ts';
 import { isTargetError } from './target-errors.ts';
@@ -19,7 +19,7 @@ const shouldRetry = (run: Run, job: Job, error: ShoalError, nowMs: number): bool
   if (!isResourceError(job, error) || error.code === 'BUSY') return failingMs < outageMs;
   // The servers of a host that is down wait once, not one after the other.
   const waitedMs = run.phase === 'capture' ? nowMs - run.phaseAtMs : failingMs;
-  return job.attemptCount < 3 || waitedMs < resourceOutageMs;
+  return job.attemptCount < resourceAttemptsMin || waitedMs < resourceOutageMs;
 };
 
 export const jobRules = (parts: PhaseParts): JobRules<Job> => ({

@@ -11,6 +11,8 @@ export const jobsAtOnce = { min: 3, max: 32 };
 export const outageMs = 15 * minuteMs;
 /** The same for a server or volume that cannot be read. A failover takes less. */
 export const resourceOutageMs = 2 * minuteMs;
+/** Attempts are 5 to 10 s apart. */
+export const resourceAttemptsMin = 6;
 
 /** Copying a large local disk, and pruning, report no progress for hours. */
 export const stuckMs = 12 * hourMs;
