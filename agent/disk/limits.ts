@@ -141,3 +141,6 @@ export const defaultDiskSettings: DiskSettings = {
   sweepEveryMs: minuteMs,
   bulkBytesMin: 256 * KiB,
 };
+
+/** Chunks that a backup's walk of one disk remembers: 256 GiB of packs, in at most 30 MiB. */
+export const listedChunksMax = 65_536;

@@ -143,8 +143,8 @@ export type ReadStoredChunk = (piece: Piece) => Promise<Uint8Array>;
 export interface PortableDisks {
   describe(ref: SnapshotRef): Promise<PortableDisk>;
   /**
-   * The packs and image chunks that it needs, each once. Reads only the block map. With `since`, it leaves out nearly
-   * all that `since` needs too, and does not read the parts of the map that they share.
+   * The packs and image chunks that it needs. They repeat only beyond `listedChunksMax`. Reads only the block map. With
+   * `since`, it leaves out nearly all that `since` needs too and skips the parts of the map that they share.
    */
   chunksOf(disk: PortableDisk, since?: PortableDisk, signal?: AbortSignal): AsyncIterable<Piece>;
   /**

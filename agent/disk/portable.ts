@@ -13,6 +13,7 @@ import {
   callWaitMs,
   diskBytesMax,
   leafBlocks,
+  listedChunksMax,
   outsideCacheBytesMax,
   outsideFetchesMax,
   packSlotsMax,
@@ -190,7 +191,11 @@ export const openPortableDisks = (parts: Parts): PortableDisks => ({
       },
       images: { ...images, content: (base) => patiently(() => images.content(base)) },
     };
-    const chunks = openMarker(store, signal)(checked(disk).root, since && checked(since).root);
+    const chunks = openMarker(
+      store,
+      signal,
+      listedChunksMax,
+    )(checked(disk).root, since && checked(since).root);
     for await (const { isImage: _, ...piece } of chunks) yield piece;
   },
   adopt: (id, disk) => adopt(parts, id, disk),

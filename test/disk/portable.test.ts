@@ -237,3 +237,13 @@ test('a copy of its chunks is the disk: read from outside, or adopted with its s
     await until(`${diskId} is swept`, async () => !(await rig.record(diskId)));
   }
 });
+
+test('chunks: a walk that remembers little repeats chunks, and leaves none out', async (t) => {
+  const disk = memoryStore();
+  for (let round = 0; round < 8; round++)
+    await disk.write([0, 1, 20, 40].map((number) => [number * leaf + round, round + 1]));
+  const ids = await Array.fromAsync(openMarker(disk.store, signal, 2)(disk.record.root), ({ id }) => id);
+  const all = new Set((await marked(disk, disk.record.root)).keys());
+  t.deepEqual([...new Set(ids)].sort(), [...all].sort());
+  t.true(ids.length > all.size);
+});

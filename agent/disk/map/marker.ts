@@ -30,12 +30,30 @@ const groupKey = (children: Children, first: number): string => {
 const unlessLost = <T>(work: Promise<T>, instead: T): Promise<T> =>
   work.catch((error: unknown) => (hasCode(error, 'DAMAGED') ? instead : Promise.reject(error)));
 
-export const openMarker = ({ maps, images, openTurns }: Store, signal: AbortSignal): Mark => {
+/** A set that has at least its newest `size` keys, and at most twice as many. */
+const recentKeys = (size: number): { has(key: string): boolean; add(key: string): true } => {
+  let [older, newer] = [new Set<string>(), new Set<string>()];
+  return {
+    has: (key) => newer.has(key) || older.has(key),
+    add(key) {
+      if (newer.size >= size) [older, newer] = [newer, new Set()];
+      newer.add(key);
+      return true;
+    },
+  };
+};
+
+/** With `remembered`, its memory is bounded, and it may give a chunk again after so many others. */
+export const openMarker = (
+  { maps, images, openTurns }: Store,
+  signal: AbortSignal,
+  remembered = Number.POSITIVE_INFINITY,
+): Mark => {
   const takeTurns = openTurns();
-  const marked = new Set<string>();
+  const marked = recentKeys(remembered);
   /** Nodes that have nothing more to give. */
-  const spent = new Set<string>();
-  const isNew = (ref: BlobRef): boolean => !spent.has(blobKey(ref)) && Boolean(spent.add(blobKey(ref)));
+  const spent = recentKeys(remembered);
+  const isNew = (ref: BlobRef): boolean => !spent.has(blobKey(ref)) && spent.add(blobKey(ref));
 
   /** Marks the packs, and returns those that are new. */
   const add = (packs: readonly (PackRef | null)[]): UsedChunk[] => {
