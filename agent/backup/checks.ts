@@ -28,7 +28,7 @@ export const withDamage = (check: Check, backupId: string, error: string, nowMs:
   ...check,
   intactIds: without(check.intactIds, backupId),
   damagedIds: including(check.damagedIds, backupId),
-  damageFoundAtMs: nowMs,
+  damageFoundAtMs: Math.max(nowMs, check.damageFoundAtMs ?? 0),
   damage: { backupId, error },
 });
 
