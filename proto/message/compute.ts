@@ -71,7 +71,7 @@ export const computeMethods = {
 
   /** Answers with the reason if the guest was not frozen. */
   'guest.freeze': call(Hold, OrNull(Text)),
-  'guest.thaw': call(Hold, Type.Boolean()),
+  'guest.thaw': call(Hold, Type.Object({ wasFrozen: Type.Boolean() })),
   'guest.setPassword': call(Type.Object({ serverId: Text, user: Text, password: Text }), Nothing),
   /** Answers once the instant is fixed. The next three take its `attemptId`. */
   'guest.beginCopy': call(

@@ -3,6 +3,7 @@
 import test from 'ava';
 import { failsOver } from '../../agent/compute/host/description.ts';
 import { fixedFormats } from '../../agent/membership/formats.ts';
+import { qcow2Stream } from '../../agent/volume/image/qcow2-stream.ts';
 import { packVitals, unpackVitals } from '../../proto/message/membership.ts';
 import { fakeHypervisor } from '../fake/hypervisor.ts';
 import { run } from '../guest/run.ts';
@@ -217,4 +218,32 @@ test('drivers: a host loads only those that it finds or that are configured', as
   const loaded = await run(process.execPath, ['--input-type=module', '--eval', script]);
   t.regex(loaded, /registry\.ts/);
   t.notRegex(loaded, /hypervisor\/(qemu|lxc|uml|xen|xenserver|esx|hyperv|local)\//);
+});
+
+test('drivers: local disks are copied from a snapshot, unless that is no disk image', async (t) => {
+  const cloud = await startCloud(t);
+  const written = { offset: 65_536, bytes: Buffer.alloc(4096, 7) };
+  const exportDisk = () => qcow2Stream(() => ReadableStream.from([written]), 2 ** 20);
+  const drivers = {
+    lxc: plainDriver('lxc', {}, { exportDisk }),
+    uml: plainDriver('uml', {}, { exportDisk }),
+  };
+  const host = await cloud.addHost('a', { drivers });
+  const bootOn = async (hypervisor_type) =>
+    (await boot(host, cloud, { imageRef: await imageWith(cloud, { hypervisor_type }) })).id;
+  const [uml, lxc, { guests }] = [await bootOn('uml'), await bootOn('lxc'), host.compute];
+  const [{ ref }] = await guests.copyLocalDisks(uml, 'a');
+  const extents = await Array.fromAsync(cloud.disks.read(ref));
+  t.deepEqual(
+    extents.filter(({ bytes }) => bytes[0] === 7).map(({ offset }) => offset),
+    [written.offset],
+  );
+  await t.throwsAsync(guests.copyLocalDisks(lxc, 'a'), {
+    code: 'NOT_IMPLEMENTED',
+    message: /gives no disk images/,
+  });
+  t.is(
+    await clientOf(host).status('POST', `/servers/${uml}/action`, { changePassword: { adminPass: 'x' } }),
+    501,
+  );
 });

@@ -16,10 +16,15 @@ const withGuest = async (t, properties = {}, fieldsOf = (image) => ({ imageRef: 
   const cloud = await startCloud(t);
   const agent = { holders: new Set(), passwords: {} };
   const seen = [];
-  const through = (part, name) =>
-    name !== 'disks'
-      ? part
-      : { ...part, snapshot: (ref) => part.snapshot(ref).finally(() => seen.push(agent.holders.size > 0)) };
+  const loses = new Set();
+  const through = (part, name) => {
+    const snapshot = (ref) => part.snapshot(ref).finally(() => seen.push(agent.holders.size > 0));
+    const request = (to, method, ...rest) =>
+      part
+        .request(to, method, ...rest)
+        .finally(() => loses.has(method) && Promise.reject(new ShoalError('TIMEOUT', 'lost')));
+    return { disks: { ...part, snapshot }, rpc: { ...part, request } }[name] ?? part;
+  };
   const hosts = {
     one: await cloud.addHost('one', { through }),
     two: await cloud.addHost('two', { through }),
@@ -38,7 +43,7 @@ const withGuest = async (t, properties = {}, fieldsOf = (image) => ({ imageRef: 
     await untilStatus(other, id, 'ACTIVE');
     return (await cloud.images.find(image_id))?.status;
   };
-  return { cloud, id, host, other, machine, agent, seen, act, snapshot, guests: other.compute.guests };
+  return { cloud, id, host, other, machine, agent, seen, loses, act, snapshot, guests: other.compute.guests };
 };
 
 test('a snapshot freezes a guest that has an agent, and needs one only if the image says so', async (t) => {
@@ -85,7 +90,7 @@ test('the volumes of a server are frozen for its snapshot and for their own, whi
   t.deepEqual(seen, [true, true, false]);
 });
 
-test('a freeze ends at the cut, after a failure and after a lost answer, and one that ended early does not count', async (t) => {
+test('a freeze ends at the cut and after a failure, and one that ended early does not count', async (t) => {
   const { id, agent, guests } = await withGuest(t);
   const thawed = () => until('the thaw', () => agent.holders.size === 0, 10_000);
   const cutting = async (onCut) => {
@@ -181,4 +186,11 @@ test('a full copy that fails at its end leaves no mark that the next could trust
   await guests.copyLocalDisks(id, 'c');
   const [{ bytes }] = await Array.fromAsync(cloud.disks.read({ ...ref, snapshotId: 'c' }));
   t.regex(String(Buffer.from(bytes)), /^one/);
+});
+
+test('a guest whose freeze is not answered is thawed', async (t) => {
+  const { id, agent, guests, loses } = await withGuest(t);
+  loses.add('guest.freeze');
+  t.like(await guests.withFrozen(id, {}, async () => 7), { isQuiesced: false, value: 7 });
+  await until('the thaw', () => agent.holders.size === 0, 10_000);
 });

@@ -61,7 +61,7 @@ const withGuest = async (t, changes, volumes = []) => {
 
 for (const [type, hardware] of Object.entries({ pc: undefined, q35: { chipset: 'q35' } }))
   withQemu(`${type}: a guest takes 26 disks and 16 NICs while it runs, and boots with them`, async (t) => {
-    const { id, driver, inGuest, agreed, restart } = await withGuest(t, { hardware });
+    const { id, driver, inGuest, agreed, restart } = await withGuest(t, { hardware, hasAgentChannel: true });
     const nicCount = async () => Number(await inGuest('ls -d /sys/class/net/eth* | wc -l'));
     for (let n = 1; n < 26; n++) await driver.attach(id, volume(`v${n}`));
     for (let n = 11; n < 26; n++)

@@ -59,10 +59,13 @@ export const openAgentCalls = (parts: AgentParts): AgentCalls => {
     });
   };
   const thaw = (host: HostId, hold: { serverId: string; holder: string }): Promise<boolean> =>
-    rpc.request(host, 'guest.thaw', hold, limit).catch(() => {
-      rpc.notify(host, 'guest.thaw', hold);
-      return false;
-    });
+    rpc.request(host, 'guest.thaw', hold, limit).then(
+      ({ wasFrozen }) => wasFrozen,
+      () => {
+        rpc.notify(host, 'guest.thaw', hold);
+        return false;
+      },
+    );
 
   const withFrozen: AgentCalls['withFrozen'] = async (server, { required, isOptional }, work) => {
     const unfrozen = async () => ({ isQuiesced: false, value: await work(() => undefined) });
@@ -137,7 +140,9 @@ export const serveAgentCalls = (parts: Pick<AgentParts, 'rpc' | 'runtime'>, hype
       return reasonOf(error);
     }
   });
-  rpc.handle('guest.thaw', (_from, { serverId, holder }) => hypervisor.thawGuest(serverId, holder));
+  rpc.handle('guest.thaw', async (_from, { serverId, holder }) => ({
+    wasFrozen: await hypervisor.thawGuest(serverId, holder),
+  }));
   rpc.handle('guest.setPassword', async (_from, { serverId, user, password }) => {
     await hypervisor.setGuestPassword(serverId, user, password).catch((error: unknown) => {
       const isSilent = hasCode(error, 'NOT_IMPLEMENTED') || hasCode(error, 'TIMEOUT');

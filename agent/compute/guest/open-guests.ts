@@ -4,6 +4,7 @@ import { type HostId, newUuid } from '../../../proto/ids.ts';
 import { checkId } from '../../disk/create-disk.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { Rpc } from '../../peer/port.ts';
+import { disksOf } from '../host/description.ts';
 import { findServer, type Server } from '../records.ts';
 import { computeRpc } from '../rpc.ts';
 import { missingServer } from '../server/submit.ts';
@@ -26,7 +27,7 @@ export const openGuests = (parts: GuestParts): Guests => {
 
   const copyOnHost = async (
     host: HostId,
-    names: { readonly serverId: string; readonly pointId: string },
+    request: { readonly serverId: string; readonly pointId: string; readonly pauses: boolean },
     { onCut, alongside, signal }: CopyOptions,
   ): Promise<LocalCopy[]> => {
     const attemptId = newUuid();
@@ -39,7 +40,7 @@ export const openGuests = (parts: GuestParts): Guests => {
       onCut?.();
     };
     try {
-      await rpc.request(host, 'guest.beginCopy', { ...names, attemptId, pauses: Boolean(alongside) }, limit);
+      await rpc.request(host, 'guest.beginCopy', { ...request, attemptId }, limit);
       // The other disks may take long to compact, and the host must go on hearing from this one.
       const poll = async (): Promise<LocalCopy[]> =>
         (await rpc.request(host, 'guest.awaitCopy', attemptId, limit)) ?? poll();
@@ -71,7 +72,8 @@ export const openGuests = (parts: GuestParts): Guests => {
           throw new ShoalError('BUSY', `Point ${pointId} is being released`);
         return { ...record, pointIds: [...new Set([...record.pointIds, pointId])] };
       });
-      return copyOnHost(server.host as HostId, { serverId, pointId }, options);
+      const pauses = Boolean(options.alongside) && disksOf(server).some(({ storage }) => storage !== 'local');
+      return copyOnHost(server.host as HostId, { serverId, pointId, pauses }, options);
     },
     releaseLocalCopies: (serverId, pointId) => releasePoint(parts, serverId, pointId),
   };

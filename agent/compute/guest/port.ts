@@ -16,7 +16,7 @@ export interface CopyOptions {
   readonly onCut?: OnCut | undefined;
   /**
    * Cuts the server's other disks. The guest is paused from the instant of the copies until this calls `onCut` or ends,
-   * so all disks show the same instant. It is also called for a server without local disks, which is not paused.
+   * so all disks show the same instant. It is also called if the server has only one kind of disk, without a pause.
    */
   readonly alongside?: ((onCut: OnCut) => Promise<unknown>) | undefined;
   readonly signal?: AbortSignal | undefined;

@@ -48,6 +48,16 @@ export const computeSamples: Record<keyof typeof computeMethods, [unknown[], unk
     [{ server: aServer({ id: serverId, image: { id: serverId, name: 'guest' } }), revokedTerm: 3 }],
     [null],
   ],
+  'guest.freeze': [[{ serverId, holder: serverId }], [null, 'it runs no guest agent']],
+  'guest.thaw': [[{ serverId, holder: serverId }], [{ wasFrozen: true }]],
+  'guest.setPassword': [[{ serverId, user: 'root', password: 'secret' }], [null]],
+  'guest.beginCopy': [[{ serverId, pointId: 'a', attemptId: serverId, pauses: true }], [null]],
+  'guest.resume': [[serverId], [null]],
+  'guest.awaitCopy': [
+    [serverId],
+    [null, [{ ownDiskId: 'root', ref: { diskId: 'copy-1', snapshotId: 'a' } }]],
+  ],
+  'guest.endCopy': [[serverId], [null]],
   'console.token': [
     [
       { serverId, kind: 'serial' },
