@@ -12,8 +12,10 @@ import { apiUrlOf } from './compose/host.ts';
 import { openLeftovers } from './compose/leftovers.ts';
 import { openNode } from './compose/node.ts';
 import { openOperatorListeners } from './compose/operator-listeners.ts';
+import { openRestoredData } from './compose/restored-data.ts';
 import { retryUntilDone } from './compose/retry.ts';
 import { openServices } from './compose/services.ts';
+import { refuseUnfinishedRestore } from './compose/unfinished-restore.ts';
 import type { Served } from './http/port.ts';
 import type { Runtime } from './runtime/ports.ts';
 import { startReconciler } from './runtime/reconciler.ts';
@@ -39,6 +41,7 @@ export const startAgent = async (
   directory: string,
   { isHalting = false } = {},
 ): Promise<Agent> => {
+  refuseUnfinishedRestore(directory);
   await using parts = new AsyncDisposableStack();
   const stopping = new AbortController();
   const node = await openNode(openContext({ runtime, directory, stopping: stopping.signal }, parts));
@@ -48,6 +51,7 @@ export const startAgent = async (
     return startAgent({ runtime }, directory, { isHalting });
   }
   const core = await withAlerts(await openCore(node));
+  const restoredData = openRestoredData(core);
   const services = await openServices(core);
   const { closing, peer, members, ring, tables, chunks, sagas } = core;
   const { http, s3, identity, compute } = services;
@@ -103,6 +107,7 @@ export const startAgent = async (
       runtime.log.info('ready', { host: peer.self, api: apiUrl });
       if (isHalting) return;
       await sagas.resume();
+      restoredData.start();
       services.network.start();
       services.volumes.start();
       compute.start();

@@ -1,7 +1,7 @@
 /**
  * The agent program. Short commands make the data directory a host of a cluster; `run` is the agent itself.
  *
- *   init [options]          a new cluster, this host its first
+ *   init [options]          a new cluster, this host its first, perhaps from a backup
  *   join TOKEN [options]    one of an existing cluster
  *   run --data DIR          the agent, until SIGTERM
  *   halt --data DIR         end the machines that a stopped agent left running
@@ -9,9 +9,15 @@
  *   check-config FILE...    check configuration files
  */
 import { access, constants, mkdir } from 'node:fs/promises';
-import { resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { asShoalError, errorTable, ShoalError } from '../proto/error.ts';
+import {
+  type RestoreReport,
+  type RestoreRequest,
+  restoreReportFile,
+  restoreVariable,
+} from '../proto/restore.ts';
 import { haltHost } from './compose/halt.ts';
 import { type ClusterHost, initHost } from './compose/host.ts';
 import type { HostOptions } from './compose/host-config.ts';
@@ -90,12 +96,27 @@ const caLine = (): string => `CA certificate for clients: ${caFileOf(directory()
 const nextStep = (): string =>
   `Start the agent with \`systemctl start shoal\` or \`shoal agent --data ${directory()}\`.`;
 
-const say = (host: ClusterHost, sentence: string): void =>
+const say = (host: ClusterHost & { readonly report?: RestoreReport }, sentence: string): void =>
   void process.stdout.write(values.output === 'json' ? `${JSON.stringify(host)}\n` : `${sentence}\n`);
 
 const runtime = systemRuntime({ level: (process.env.SHOAL_LOG ?? 'info') as LogLevel });
 /** Short commands speak to people: what goes wrong is in their error line. */
 const quiet = systemRuntime({ level: (process.env.SHOAL_LOG ?? 'error') as LogLevel });
+
+const restore = async (request: RestoreRequest, address: string): Promise<void> => {
+  delete process.env[restoreVariable];
+  const [{ restoreHost }, { reportText }] = await Promise.all([
+    import('./compose/restore-host.ts'),
+    import('./backup/restore/report-text.ts'),
+  ]);
+  const { host, credentials, report } = await restoreHost(
+    { runtime: quiet, say: (step) => void process.stderr.write(`${step} ...\n`) },
+    { ...options(), address },
+    { ...request, clusterName: values.cluster },
+  );
+  const files = `This report: ${join(directory(), restoreReportFile)}\nAdmin credentials: ${credentials}\n${caLine()}`;
+  say({ ...host, report }, `${reportText(report)}\n${files}\n${nextStep()}`);
+};
 
 const commands: Readonly<Record<string, () => Promise<void>>> = {
   async init() {
@@ -103,6 +124,8 @@ const commands: Readonly<Record<string, () => Promise<void>>> = {
     if (!values.address && isLoopback(address))
       warn(`Found no IPv4 network address. Using ${address}, which other machines cannot reach.`);
     await createDirectory();
+    const request = process.env[restoreVariable];
+    if (request) return restore(JSON.parse(request), address);
     const { host, credentials } = await initHost({ runtime: quiet }, { ...options(), address }, cluster);
     say(
       host,

@@ -156,6 +156,7 @@ s3-key show 7c1d0e9f3b2a4d5c8e6f0a1b2c3d4e5f
 s3-key delete 7c1d0e9f3b2a4d5c8e6f0a1b2c3d4e5f
 
 init --zone dc1/rack1
+init --from s3://backups/shoal --endpoint https://s3.example.org --credentials-file s3.env --key-file recovery.key
 join --token-file token.txt --zone dc1/rack2
 agent --data /var/lib/shoal
 halt --grace 60
@@ -224,6 +225,7 @@ role add reader --user nemo --project research
 role remove reader --user nemo --project research
 
 dev up --hosts 3 --detach
+dev up --from /mnt/backups --key-file recovery.key --stopped
 dev status
 dev kill shoal-2 --power
 dev start shoal-2

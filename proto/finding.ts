@@ -111,6 +111,18 @@ export const findingTable = {
   METADATA_RECOVERING: info('A host lost its metadata and is copying it back', endsByItself),
   VOTES_RECOVERING: info('A host lost its layout votes and is recovering them', endsByItself),
   RECORDS_MIGRATING: info('An upgrade is moving records to a new format', endsByItself),
+  RESTORE_RUNNING: info(
+    'A restored cluster is still fetching data from its backup',
+    'Keep the backup target available. This ends by itself.',
+  ),
+  RESTORE_STALLED: warning(
+    'A restored cluster cannot fetch or store data of its backup, and guests that need it wait',
+    'Bring the target back, correct it with "shoal backup target set", or add hosts if the cluster is full.',
+  ),
+  RESTORE_DAMAGED: critical(
+    'Data that a restored cluster needs is missing or altered at the backup target',
+    'Put the objects back at the target. Otherwise delete the volumes, servers or objects that fail to read.',
+  ),
   REPAIR_STALLED: warning(
     'Chunk repair has made no progress for 15 minutes',
     'Start the hosts that are down, and check that this host has free space.',

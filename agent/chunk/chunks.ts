@@ -19,8 +19,9 @@ import { type ChunkFiles, openChunkFiles } from './disk/chunk-files.ts';
 import { directoryMemory } from './disk/directory-memory.ts';
 import { chunkShelf, type Shelf } from './disk/shelf.ts';
 import { referenceRows } from './gc/reference-rows.ts';
-import { openKeepers } from './keepers.ts';
+import { type Keepers, openKeepers } from './keepers.ts';
 import * as limits from './limits.ts';
+import { type Outside, openOutside } from './outside.ts';
 import { bufferPool } from './pacing/buffer-pool.ts';
 import { throttle } from './pacing/throttle.ts';
 import type { ContentStore, Judge, SingleChunks } from './port.ts';
@@ -59,6 +60,7 @@ interface ChunkStatus {
 export interface Chunks {
   readonly content: ContentStore;
   readonly single: SingleChunks;
+  readonly outside: Outside;
   status(): ChunkStatus;
   /** The erasure codes of the stripes on this host. */
   codesInUse(): readonly (Code & { readonly name: string })[];
@@ -138,15 +140,19 @@ export const openChunks = async (
   answerOver(rpc)('uploads', async ({ users }) => ({ underWay: users.map((user) => uploads.has(user)) }));
   const isOff = (host: HostId): boolean => world.isOff?.(host) ?? false;
   const keepers = { ...parts, rpc, keyValue, throttles, judges, uploads, isOff };
+  const stopping = new AbortController();
+  const outside = openOutside(
+    { log, stopping: stopping.signal },
+    ({ isStripe }): Keepers => (isStripe ? stripes : copies),
+  );
   const copies = openKeepers(
     { ...keepers, held: () => space.copies },
-    copyKind({ ...parts, bulk, rows, files }),
+    outside.wrap(copyKind({ ...parts, bulk, rows, files })),
     settings,
   );
   const striped = stripeKind({ ...parts, bulk, rows, fragments });
-  const stripes = openKeepers({ ...keepers, held: () => space.stripes }, striped, settings);
+  const stripes = openKeepers({ ...keepers, held: () => space.stripes }, outside.wrap(striped), settings);
   const kinds = [copies, stripes];
-  const stopping = new AbortController();
 
   return {
     content: contentStore({
@@ -160,6 +166,7 @@ export const openChunks = async (
       rekeep: rekeep({ copies, stripes, buffers, throttle: rekeeping }),
     }),
     single: singleChunks({ rpc, ring, members, copies, stripes }),
+    outside,
     status() {
       const look = async (): Promise<void> => {
         space.copies = await files.space();

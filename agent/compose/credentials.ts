@@ -16,7 +16,7 @@ const fileOf = (directory: string): string => join(directory, 'clouds.yaml');
 export const newPassword = (): string => randomBytes(passwordBytes).toString('base64url');
 
 /** The admin's password, or one of the admin's application credentials. */
-type Login = { readonly password: string } | { readonly id: string; readonly secret: string };
+export type Login = { readonly password: string } | { readonly id: string; readonly secret: string };
 
 const authOf = (login: Login): Record<string, string> =>
   'password' in login
@@ -57,9 +57,9 @@ export const cloudsYaml = async (
 export const writeCredentials = async (
   directory: string,
   cloud: CloudAddress,
-  password = newPassword(),
+  login: Login = { password: newPassword() },
 ): Promise<string> => {
-  await writeFileAtomic(fileOf(directory), await cloudsYaml(cloud, { password }), { mode: 0o600 });
+  await writeFileAtomic(fileOf(directory), await cloudsYaml(cloud, login), { mode: 0o600 });
   return fileOf(directory);
 };
 

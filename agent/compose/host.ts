@@ -16,6 +16,7 @@ import {
   portsOf,
   writeConfig,
 } from './host-config.ts';
+import { refuseUnfinishedRestore } from './unfinished-restore.ts';
 
 export interface ClusterHost {
   readonly hostId: string;
@@ -68,6 +69,7 @@ export const initHost = async (
   clusterName: string,
 ): Promise<{ readonly host: ClusterHost; readonly credentials: string }> => {
   const planned = planConfig(options);
+  refuseUnfinishedRestore(options.data);
   // An init that was killed half-way has its cluster but no config yet: it is finished, not refused.
   const begun = hasConfig(options.data) ? undefined : await readClusterFile(options.data);
   const { hostId, cluster } = begun

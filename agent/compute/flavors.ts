@@ -45,7 +45,7 @@ const defaultFlavors: readonly Flavor[] = [
 ];
 
 /** A row of `flavor-name` that no flavor can have: names have no "/". */
-const bootstrapped = '/bootstrapped';
+export const bootstrapped = '/bootstrapped';
 
 const mayUse = (principal: Principal, { isPublic, projectIds = [] }: Flavor): boolean =>
   isPublic ||

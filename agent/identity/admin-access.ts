@@ -25,7 +25,12 @@ export interface AdminAccess {
 
 const name = 'admin';
 
-export const openAdminAccess = ({ runtime, directory, passwords, lockout }: IdentityContext): AdminAccess => {
+export const openAdminAccess = ({
+  runtime,
+  directory,
+  passwords,
+  lockout,
+}: Pick<IdentityContext, 'runtime' | 'directory' | 'passwords' | 'lockout'>): AdminAccess => {
   const { domains, projects, users, roles, grants, applications } = directory;
 
   /** Applies `repair` to the record with the id or name of `fresh`, after creating it if there is none. */

@@ -73,6 +73,27 @@ const onKey = (grant: Grant): string => `${actorKey(grant.actor)}/${roleKey(gran
 const memberKey = (groupId: string): string => `member/${groupId}`;
 const membersPartition = (groupId: string): string => `group/${groupId}`;
 
+interface Reference {
+  readonly kind: 'user' | 'group' | 'project' | 'domain' | 'role';
+  readonly id: string;
+}
+
+/** For a row of `identity.grant`: the key of its row in `identity.grant-on`, and the records that it names. */
+export const indexOfHolding = (
+  holder: string,
+  key: string,
+): { readonly index: readonly [string, string]; readonly refersTo: readonly Reference[] } => {
+  const [kind = '', id = '', roleId = '', mark] = key.split('/');
+  const actor = parseActorKey(holder);
+  if (key === memberKey(id))
+    return { index: [membersPartition(id), holder], refersTo: [actor, { kind: 'group', id }] };
+  const target = targetOf(kind, id);
+  return {
+    index: [targetKey(target), onKey({ actor, target, roleId, inherited: mark === inheritedMark })],
+    refersTo: [actor, { kind: 'role', id: roleId }, ...(target.kind === 'system' ? [] : [target])],
+  };
+};
+
 type Mark = { readonly given: true };
 const mark: Mark = { given: true };
 

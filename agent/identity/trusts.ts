@@ -32,9 +32,9 @@ export interface Trusts {
   delete(row: TrustRow): Promise<void>;
 }
 
-const rootKey = (root: TrustRoot): string => (root.kind === 'all' ? 'all' : `${root.kind}/${root.id}`);
+export const rootKey = (root: TrustRoot): string => (root.kind === 'all' ? 'all' : `${root.kind}/${root.id}`);
 
-const rootsOf = ({ trustorId, trusteeId, projectId, parentId }: TrustRow): readonly TrustRoot[] => [
+export const rootsOf = ({ trustorId, trusteeId, projectId, parentId }: TrustRow): readonly TrustRoot[] => [
   { kind: 'all' },
   { kind: 'trustor', id: trustorId },
   { kind: 'trustee', id: trusteeId },

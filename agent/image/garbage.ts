@@ -39,7 +39,8 @@ export const openGarbage = (parts: {
       const deleted: Blob[] = [];
       for (const blob of deadBlobs(row, written))
         try {
-          await stores.get(blob.store).delete(blob.key, stopping);
+          const isOwn = without([blob], row?.borrowed ?? []).length > 0;
+          if (isOwn) await stores.get(blob.store).delete(blob.key, stopping);
           deleted.push(blob);
         } catch (thrown) {
           log.warn('image data not deleted yet', { ...blob, error: String(thrown) });

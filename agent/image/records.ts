@@ -114,6 +114,8 @@ export interface ImageRow {
   readonly committed?: Readonly<Partial<Record<LeaseName, Uuid>>>;
   /** Blobs that are still to be deleted. */
   readonly garbage?: readonly Blob[];
+  /** Blobs in outside stores that came with a restore. The old cluster may still use them, so they are never deleted. */
+  readonly borrowed?: readonly Blob[];
 }
 
 export interface ManifestRow {

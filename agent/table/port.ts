@@ -153,12 +153,13 @@ export interface LedKeys {
 }
 
 export type DeclaredTable =
-  | { readonly kind: 'rows'; readonly table: Rows<unknown> }
-  | { readonly kind: 'registers'; readonly table: Registers<unknown> };
+  | { readonly kind: 'rows'; readonly schema: RowSchema<never>; readonly table: Rows<unknown> }
+  | { readonly kind: 'registers'; readonly schema: RegisterSchema; readonly table: Registers<unknown> };
 
 /** For backups, which read the tables that other modules have opened. */
 export interface DeclaredTables {
   declared(name: string): DeclaredTable | undefined;
+  allDeclared(): DeclaredTable[];
   /** By table, for wide tables: every partition key written before the call. Each host scans its whole store. */
   partitionKeys(names: readonly string[]): Promise<ReadonlyMap<string, ReadonlySet<string>>>;
 }

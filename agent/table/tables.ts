@@ -299,15 +299,16 @@ export const openTables = (
   return {
     rows<Row>(schema: RowSchema<Row>) {
       const table = (schema.wide ? wide : plain).rows(schema);
-      declared.set(schema.name, { kind: 'rows', table });
+      declared.set(schema.name, { kind: 'rows', schema, table });
       return table;
     },
     registers<Row>(schema: RegisterSchema) {
       const table = (schema.wide ? wide : plain).registers<Row>(schema);
-      declared.set(schema.name, { kind: 'registers', table });
+      declared.set(schema.name, { kind: 'registers', schema, table });
       return table;
     },
     declared: (name) => declared.get(name),
+    allDeclared: () => [...declared.values()],
     partitionKeys: wide.partitionKeys,
     isMoving: wide.isMoving,
     keysLed: wide.keysLed,

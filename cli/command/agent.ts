@@ -1,6 +1,7 @@
 /** shoal init, join, agent, halt and doctor: they hand over to the agent program, which owns the data directory. */
 import { fileURLToPath } from 'node:url';
 import { type Command, InvalidArgumentError } from 'commander';
+import { restoreEnv, restoreOptionNames, restoreOptions } from '../backup/restore-options.ts';
 import { installedData } from '../clouds.ts';
 import { hostDirectories } from '../operator.ts';
 import { settingsOf } from './options.ts';
@@ -36,9 +37,12 @@ export const agentEnv = (): NodeJS.ProcessEnv => ({
 });
 
 /** Replaces this process with the agent program, so that signals and supervisors reach the agent itself. */
-export const runAgent = (args: readonly string[]): never => {
+export const runAgent = (args: readonly string[], env?: NodeJS.ProcessEnv): never => {
   if (!process.execve) throw new Error(`the agent does not run on ${process.platform}`);
-  return process.execve(process.execPath, [process.execPath, ...agentFlags, agentMain, ...args], agentEnv());
+  return process.execve(process.execPath, [process.execPath, ...agentFlags, agentMain, ...args], {
+    ...agentEnv(),
+    ...env,
+  });
 };
 
 const collect = (value: string, before: readonly string[] = []): string[] => [...before, value];
@@ -77,16 +81,19 @@ const handOver = (name: string) =>
   function (this: Command): void {
     const given = { ...this.opts(), output: settingsOf(this).format };
     const options = Object.entries<unknown>(given).flatMap(([key, value]) => {
+      if (restoreOptionNames.includes(key)) return [];
       const flag = `--${key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
       return value === true ? [flag] : [value].flat().map((one) => `${flag}=${one}`);
     });
-    runAgent([name, ...options, '--', ...this.args]);
+    runAgent([name, ...options, '--', ...this.args], restoreEnv(this.opts()));
   };
 
 export const agentCommands = (program: Command): void => {
-  withHostOptions(program.command('init').description('create a cluster with this machine as its first host'))
-    .option('--cluster <name>', 'name of the cluster', 'shoal')
-    .action(handOver('init'));
+  restoreOptions(
+    withHostOptions(
+      program.command('init').description('create a cluster with this machine as its first host'),
+    ).option('--cluster <name>', 'name of the cluster (default: shoal, or the name in the backup)'),
+  ).action(handOver('init'));
 
   withHostOptions(
     program.command('join [token]').description('join a cluster with a token from `shoal invite`'),

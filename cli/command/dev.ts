@@ -1,12 +1,13 @@
 /** shoal dev up|status|kill|start|down: a whole cluster on this machine, to try and to test. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
+import { type RestoreOptions, restoreEnv, restoreOptions } from '../backup/restore-options.ts';
 import { cutPower, killAgent, startAgent, stopAgent } from '../dev/agent-process.ts';
 import { caFileOf, httpsUrlOf } from '../dev/clouds-file.ts';
 import { closePublicBridge } from '../dev/public-bridge.ts';
 import { tryPublicBridge } from '../dev/public-network.ts';
 import { ensureRehearsal, hostNamed, openRehearsal, type Rehearsal } from '../dev/rehearsal.ts';
-import { bringUp } from '../dev/up.ts';
+import { bringUp, type UpOptions } from '../dev/up.ts';
 import { healthOf, statusOf } from '../dev/watch.ts';
 import { printList } from '../output.ts';
 import { settingsOf } from './options.ts';
@@ -53,12 +54,12 @@ const watch = async (rehearsal: Rehearsal, stop: AbortSignal): Promise<void> => 
 };
 
 /** The agents live in sessions of their own, so a Ctrl-C reaches only this process, which then stops them in order. */
-const inForeground = async (rehearsal: Rehearsal, nat: boolean): Promise<void> => {
+const inForeground = async (rehearsal: Rehearsal, options: UpOptions): Promise<void> => {
   const stop = new AbortController();
   const stopped = new Promise<void>((resolve) => stop.signal.addEventListener('abort', () => resolve()));
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => stop.abort());
   try {
-    await Promise.race([bringUp(rehearsal, say, nat).then(() => welcome(rehearsal)), stopped]);
+    await Promise.race([bringUp(rehearsal, say, options).then(() => welcome(rehearsal)), stopped]);
     await watch(rehearsal, stop.signal);
   } finally {
     say('Stopping ...');
@@ -78,22 +79,27 @@ const onData = (command: Command): Command =>
 export const devCommands = (program: Command): void => {
   const dev = program.command('dev').description('run a dev cluster on this machine');
 
-  onData(dev.command('up').description('start the dev cluster, creating it if the folder is empty'))
+  const up = onData(
+    dev.command('up').description('start the dev cluster, creating it if the folder is empty'),
+  )
     .option('--hosts <count>', 'number of hosts', '3')
     .option('--port <port>', 'first port; each host takes ten', defaultPort)
     .option('--nat', 'let servers reach beyond this machine, by NAT and DNS forwarding (needs root)', false)
-    .option('--detach', 'leave it running in the background')
-    .action(
-      async (options: { data: string; hosts: string; port: string; detach?: boolean; nat: boolean }) => {
-        const rehearsal = ensureRehearsal(options.data, {
-          hosts: Number(options.hosts),
-          port: Number(options.port),
-        });
-        if (!options.detach) return inForeground(rehearsal, options.nat);
-        await bringUp(rehearsal, say, options.nat);
-        welcome(rehearsal);
-      },
-    );
+    .option('--detach', 'leave it running in the background');
+  restoreOptions(up).action(
+    async (
+      options: RestoreOptions & { data: string; hosts: string; port: string; detach?: boolean; nat: boolean },
+    ) => {
+      const how = { nat: options.nat, restore: restoreEnv(options) };
+      const rehearsal = ensureRehearsal(options.data, {
+        hosts: Number(options.hosts),
+        port: Number(options.port),
+      });
+      if (!options.detach) return inForeground(rehearsal, how);
+      await bringUp(rehearsal, say, how);
+      welcome(rehearsal);
+    },
+  );
 
   onData(dev.command('status').description('list the hosts and their processes'))
     .option('--output <format>', 'table or json')

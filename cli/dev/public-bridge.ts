@@ -43,20 +43,23 @@ export const writeJson = (file: string, value: unknown): void => {
 
 const exists = (name: string): boolean => system('ip', '-json', 'link').includes(`"ifname":"${name}"`);
 
+/** Tells whether this machine has no route to the /24 that starts with three given bytes. */
+const unroutedPrefixes = (): ((prefix: string) => boolean) => {
+  const routes: { dst: string }[] = JSON.parse(system('ip', '-json', '-4', 'route', 'show', 'table', 'all'));
+  const taken = routes.filter(({ dst }) => dst.includes('/')).map(({ dst }) => ipaddr.parseCIDR(dst));
+  // Routes shorter than /8 are the halves of a VPN's default route.
+  return (prefix) =>
+    !taken.some(([net, bits]) => bits >= 8 && ipaddr.parse(`${prefix}.0`).match(net, Math.min(bits, 24)));
+};
+
 /** The choice starts from the folder's name, so that dev clusters on one machine rarely pick the same range. */
 const choose = ({ directory }: Rehearsal): PublicBridge => {
   const hash = createHash('sha256').update(realpathSync(directory)).digest();
-  const routes: { dst: string }[] = JSON.parse(system('ip', '-json', '-4', 'route', 'show', 'table', 'all'));
-  const taken = routes.filter(({ dst }) => dst.includes('/')).map(({ dst }) => ipaddr.parseCIDR(dst));
   const prefix = ranges
     .flatMap((range) =>
       Array.from({ length: 256 }, (_, step) => `${range}.${(hash.readUInt8() + step) % 256}`),
     )
-    // Routes shorter than /8 are the halves of a VPN's default route.
-    .find(
-      (start) =>
-        !taken.some(([net, bits]) => bits >= 8 && ipaddr.parse(`${start}.0`).match(net, Math.min(bits, 24))),
-    );
+    .find(unroutedPrefixes());
   if (!prefix) throw new Error(`this machine has routes to all of ${ranges.join(' and ')}`);
   return { name: `shoal${hash.toString('hex', 0, 4)}`, prefix, hasNat: false, enabledForwarding: false };
 };
@@ -103,6 +106,16 @@ export const openPublicBridge = (rehearsal: Rehearsal, nat?: boolean): PublicBri
   system('ip', 'link', 'set', name, 'up');
   if (bridge.enabledForwarding || known.enabledForwarding) writeFileSync(forwardingFile, hasNat ? '1' : '0');
   return bridge;
+};
+
+/** Takes over the range of another dev cluster. False if it is no such range, or if this machine routes it elsewhere. */
+export const movePublicBridge = (rehearsal: Rehearsal, bridge: PublicBridge, cidr: string): boolean => {
+  const [, prefix = '', range = ''] = /^((\d+\.\d+)\.\d+)\.0\/24$/.exec(cidr) ?? [];
+  if (!ranges.includes(range) || !unroutedPrefixes()(prefix)) return false;
+  system('ip', 'address', 'delete', `${bridge.prefix}.1/24`, 'dev', bridge.name);
+  writeJson(fileOf(rehearsal), { ...bridge, prefix });
+  openPublicBridge(rehearsal);
+  return true;
 };
 
 export const closePublicBridge = (rehearsal: Rehearsal): void => {

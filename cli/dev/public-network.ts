@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { neutron } from '../../proto/client/network.ts';
 import { connect } from '../client.ts';
-import { openPublicBridge, type PublicBridge, writeJson } from './public-bridge.ts';
+import { movePublicBridge, openPublicBridge, type PublicBridge, writeJson } from './public-bridge.ts';
 import type { Rehearsal, RehearsalHost } from './rehearsal.ts';
 
 const name = 'public';
@@ -48,18 +48,29 @@ export const connectHost = (host: RehearsalHost, bridge: PublicBridge): void => 
   if (!isDeepStrictEqual(network, config.network)) writeJson(file, { ...config, network });
 };
 
-/** Idempotent. */
-export const createPublicNetwork = async (rehearsal: Rehearsal, { prefix }: PublicBridge): Promise<void> => {
+/** Idempotent. Resolves with its range. A restored network keeps that, and the bridge follows it if it can. */
+export const createPublicNetwork = async (rehearsal: Rehearsal, bridge: PublicBridge): Promise<string> => {
+  const cidr = `${bridge.prefix}.0/24`;
   const client = await connect({ data: rehearsal.directory });
   const segment = { 'provider:network_type': 'flat', 'provider:physical_network': name };
   const [known] = await neutron.network.query(client, segment);
   const fields = { name, 'router:external': true, is_default: true, ...segment };
   const network = known ?? (await neutron.network.create(client, fields));
-  if (network.subnets.length > 0) return;
+  if (network.subnets.length > 0) {
+    const ranges = (await neutron.subnet.query(client, { network_id: network.id })).map(
+      (subnet) => subnet.cidr,
+    );
+    const [first = cidr] = ranges;
+    if (ranges.includes(cidr)) return cidr;
+    return movePublicBridge(rehearsal, bridge, first)
+      ? first
+      : `${first}, which this machine cannot route to it`;
+  }
   await neutron.subnet.create(client, {
     name: `${name}-subnet`,
     network_id: network.id,
     ip_version: 4,
-    cidr: `${prefix}.0/24`,
+    cidr,
   });
+  return cidr;
 };

@@ -16,6 +16,9 @@ const healthyMaxMs = 300_000;
 /** A cluster that is well is green sooner; who waits longer wants to know for what. */
 const silentMs = 10_000;
 
+/** The cluster serves with these, and they can last long. */
+const ignoredFindings = /^(FAILOVER_NO_ROOM$|RESTORE_|BACKUP_)/;
+
 export interface HostStatus {
   readonly name: string;
   readonly hostId: string | null;
@@ -97,7 +100,7 @@ export const waitUntilHealthy = async (rehearsal: Rehearsal, say: (line: string)
       ...(await client.cluster.call('GET /health')),
       ...(await client.cluster.call('GET /layout')),
     }));
-    const pending = found && findingsIn(found.health).find(({ code }) => code !== 'FAILOVER_NO_ROOM')?.text;
+    const pending = found && findingsIn(found.health).find(({ code }) => !ignoredFindings.test(code))?.text;
     if (found && !pending && found.health.hosts.alive >= wanted && found.layout.members.length >= wanted)
       return;
     const missing = found ? (pending ?? 'a host is missing from the layout') : 'no host answers';

@@ -4,13 +4,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { droppedTables, savedTables } from '../../agent/backup/records/saved-tables.ts';
-import { openInviteBook } from '../../agent/cluster/invite-book.ts';
-import { openKeySync } from '../../agent/cluster/keys/key-sync.ts';
+import { withAlerts } from '../../agent/compose/alerts.ts';
+import { openBackup } from '../../agent/compose/backup.ts';
 import { openContext } from '../../agent/compose/context.ts';
 import { openCore } from '../../agent/compose/core.ts';
 import { initHost } from '../../agent/compose/host.ts';
 import { openNode } from '../../agent/compose/node.ts';
 import { openOperatorListeners } from '../../agent/compose/operator-listeners.ts';
+import { openRestoredData } from '../../agent/compose/restored-data.ts';
 import { openServices } from '../../agent/compose/services.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 import { takePorts } from '../ports.ts';
@@ -31,9 +32,11 @@ const firstMove = `compute-fleet, compute-quota-class, flavor, flavor-name, host
   /,\s+/,
 );
 
-/** Two hosts down may stop these. Every other table must say `wide: 6`. */
-const ordinary = `object, object-event, object-event-queue, object-expiry, object-guard, object-lifecycle,
-  object-lock, object-multipart, object-part, object-post, object-reservation, object/version`.split(/,\s+/);
+/** Two hosts down may stop these, except the last, which is wide by its name. Every other table must say `wide: 6`. */
+const ordinary =
+  `chunk-ref, object, object-event, object-event-queue, object-expiry, object-guard, object-lifecycle,
+  object-lock, object-multipart, object-part, object-post, object-reservation, object/version,
+  wide:chunk-ref-spare`.split(/,\s+/);
 
 test('tables: all are wide, except those of objects, and a backup knows each', async (t) => {
   await using parts = new AsyncDisposableStack();
@@ -46,23 +49,14 @@ test('tables: all are wide, except those of objects, and a backup knows each', a
     'shoal',
   );
   const stopping = new AbortController();
-  const core = await openCore(
-    await openNode(openContext({ runtime, directory, stopping: stopping.signal }, parts)),
+  const core = await withAlerts(
+    await openCore(await openNode(openContext({ runtime, directory, stopping: stopping.signal }, parts))),
   );
-  const declared = [];
-  for (const kind of ['rows', 'registers']) {
-    const open = core.tables[kind];
-    core.tables[kind] = (schema) => {
-      declared.push({ ...schema, kind });
-      return open(schema);
-    };
-  }
-  // The core has opened these already.
-  const tables = { registers: (schema) => declared.push({ ...schema, kind: 'registers' }) };
-  openInviteBook({ tables });
-  openKeySync({ ...core, tables, rpc: { handle() {} } });
-  openOperatorListeners(core, await openServices(core), () => false);
+  openRestoredData(core);
+  const services = await openServices(core);
+  openBackup(core, services, openOperatorListeners(core, services, () => false).operatorApi);
   stopping.abort();
+  const declared = core.tables.allDeclared().map(({ kind, schema }) => ({ ...schema, kind }));
 
   const namesOf = (wanted) =>
     declared.flatMap(({ name, wide = false }) => (wide === wanted ? name : [])).sort();
@@ -78,11 +72,13 @@ test('tables: all are wide, except those of objects, and a backup knows each', a
   ])
     t.true(namesOf(6).includes(name), name);
 
+  const listed = [...savedTables.keys(), ...droppedTables];
   t.deepEqual(
-    declared.map(({ name }) => name).sort(),
-    [...savedTables.keys(), ...droppedTables].sort(),
-    'Each table must be listed once in agent/backup/records/saved-tables.ts',
+    [...new Set(listed).symmetricDifference(new Set(declared.map(({ name }) => name)))],
+    [],
+    'Each table must be listed in agent/backup/records/saved-tables.ts',
   );
+  t.is(listed.length, declared.length, 'and only once');
   for (const { name, kind, wide, weight, migrations } of declared) {
     const saved = savedTables.get(name);
     if (!saved || saved.kind === 'bucket') continue;

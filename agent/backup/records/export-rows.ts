@@ -8,6 +8,7 @@ import { openRecords as openObjectRecords } from '../../object/records.ts';
 import { bucketRows } from '../../object/saved-bucket.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { DeclaredTables, Entry, Registers, Rows, Tables } from '../../table/port.ts';
+import { reopened } from '../../table/reopened.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
 import { type Cell, Cells } from '../../table/transaction/cells.ts';
 import { shards } from '../../table/transaction/keys.ts';
@@ -24,7 +25,7 @@ export const bucketListTable = 'bucket-list';
 
 export interface ExportParts {
   readonly runtime: Runtime;
-  readonly tables: DeclaredTables;
+  readonly tables: Tables & DeclaredTables;
   /** The cluster-wide settings that are in effect, by name. */
   settings(): Readonly<Record<string, unknown>>;
 }
@@ -39,12 +40,12 @@ const exported = (saved: SavedRow, content = contentOf(saved)): ExportedRow => (
 });
 
 export const openRowExport = ({ runtime, tables, settings }: ExportParts): RowExport => {
+  const opened = reopened(tables);
   const tableOf = (name: string): Rows<unknown> | Registers<unknown> => {
     const found = tables.declared(name);
     assert(found, `table ${name} is not open`);
     return found.table;
   };
-  const opened = { rows: ({ name }) => tableOf(name), registers: ({ name }) => tableOf(name) } as Tables;
   const walk = (table: string, partitionKey: string): AsyncIterable<Entry<unknown>> =>
     walkRows(tableOf(table), partitionKey, { limit: pageRows });
 

@@ -45,13 +45,18 @@ export const savedTables: ReadonlyMap<string, SavedTable> = new Map([
   ...all(transactional, prefixed('block-storage.', ['default-type', 'type', 'qos', 'quota'])),
   ['block-storage.usage', derived(transactional)],
 
-  ...all(transactional, prefixed('network.', ['default-group', 'auto-topology', 'quota'])),
+  ...all(transactional, prefixed('network.', ['auto-topology', 'quota'])),
   ...all(indexed, prefixed('network.', ['floatingip', 'router', 'port', 'network', 'subnet', 'subnetpool'])),
   ...all(indexed, prefixed('network.', ['security_group_rule', 'security_group'])),
-  ...all(derived(transactional), prefixed('network.', ['address-block', 'mac', 'segment', 'usage'])),
+  ...all(
+    derived(transactional),
+    prefixed('network.', ['default-group', 'address-block', 'mac', 'segment', 'usage']),
+  ),
 
   ...all(registers, ['image', 'image-id', 'image-metadefs']),
   ['image-manifest', { ...rows, belongsTo: 'image' }],
+
+  ['backup-target', registers],
 
   ['object-account', registers],
   ...all({ kind: 'bucket' }, ['object-container', 'object-bucket', 'object-lifecycle', 'object-lock']),
@@ -75,6 +80,9 @@ export const savedTables: ReadonlyMap<string, SavedTable> = new Map([
 export const droppedTables: readonly string[] = [
   // The hidden copies of local disks, which the next backup makes anew.
   'server-copy',
+  // They are about this cluster's own folder at the targets, and its own restore.
+  ...['backup-sent', 'backup-object', 'backup-check', 'backup-pace', 'restore', 'restore-chunk'],
+  ...['backup-runs.job', 'backup-runs.state', 'backup-runs.transaction', 'backup-unit'],
   // They are about the old hosts.
   ...['invite', 'host-liveness', 'network.host', 'server-migration', 'server-displaced'],
   // The keys travel in the manifest.
@@ -89,6 +97,6 @@ export const droppedTables: readonly string[] = [
   ...['image-index', 'image-index-build', 'image-change', 'network.rebuilt-index'],
   // A backup has no restore points. Their policies make new ones.
   ...['rewind-timeline', 'rewind-saved', 'rewind-usage'],
-  // Disks are saved by their roots, and adopted.
-  ...['disk', 'disk.chunk'],
+  // Disks are saved by their roots and adopted, and whatever is restored refers to its chunks anew.
+  ...['disk', 'disk.chunk', 'chunk-ref', 'wide:chunk-ref-spare'],
 ];

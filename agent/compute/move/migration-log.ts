@@ -39,7 +39,7 @@ export interface MigrationLog {
 
 const partition = 'migration';
 const keptMs = 90 * dayMs;
-const idsPerMs = 1_000;
+export const idsPerMs = 1_000;
 /** Expired rows that each new one removes. */
 const prunedMax = 4;
 

@@ -5,6 +5,9 @@ import type { HostRule } from './place.ts';
 
 type Placed = Pick<Server, 'availabilityZone' | 'host'>;
 
+/** Where a restored server is until a host has taken it. No host has this id. */
+export const backupHost = 'backup';
+
 /** Also true if the name has no hosts. */
 const isHostName = (zones: Zones, asked: string): boolean =>
   zones.hostsIn(asked).every(({ name, hostId }) => name === asked && zones.ofHost(hostId) !== asked);
@@ -26,7 +29,9 @@ const allowedHosts = (zones: Zones, asked: string, host: string | null): Set<str
 
 export const zoneRuleOf = (zones: Zones, { availabilityZone, host }: Placed): HostRule => {
   const allowed = availabilityZone === null ? undefined : allowedHosts(zones, availabilityZone, host);
-  return { why: 'lie in another zone', allows: ({ hostId }) => allowed?.has(hostId) ?? true };
+  // The old cluster's zones may never exist again.
+  const isAnywhere = !allowed || (host === backupHost && allowed.size === 0);
+  return { why: 'lie in another zone', allows: ({ hostId }) => isAnywhere || allowed.has(hostId) };
 };
 
 /**

@@ -49,7 +49,7 @@ const sizeKey = ({ userId, vcpus, memoryMiB }: Omit<Item, 'id'>): string => `${u
 const unpack = (stored: Stored = []): Item[] =>
   stored.flatMap(({ ids, userId, vcpus, memoryMiB }) => ids.map((id) => ({ id, userId, vcpus, memoryMiB })));
 
-const pack = (items: readonly Item[]): Stored =>
+export const pack = (items: readonly Item[]): Stored =>
   Array.from(Map.groupBy(items, sizeKey).values(), (group) => {
     const { userId, vcpus, memoryMiB } = group[0] as Item;
     return { userId, vcpus, memoryMiB, ids: group.map(({ id }) => id) };

@@ -18,7 +18,7 @@ export interface BaseImages {
   release(serverId: string): Promise<void>;
 }
 
-const chunkUser = (serverId: string): string => `server:${serverId}`;
+export const chunkUser = (serverId: string): string => `server:${serverId}`;
 
 /** A server of format 1 may never have retained the image that it was created from. */
 const hasFirstImage = ({ macAddress, rebuiltAtMs, taskState, image }: Server, imageId: string): boolean =>

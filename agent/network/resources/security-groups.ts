@@ -11,10 +11,10 @@ import type { SecurityGroupRecord } from '../records.ts';
 import type { Key, Reader, Store, Transaction } from '../store/port.ts';
 import { parseRule } from './rule-match.ts';
 
-const defaultName = 'default';
+export const defaultName = 'default';
 const ethertypes = ['IPv4', 'IPv6'];
 
-const defaultKey = (projectId: string): Key => ['default-group', shardOf(projectId), projectId];
+export const defaultKey = (projectId: string): Key => ['default-group', shardOf(projectId), projectId];
 
 /** A new group allows all egress. The default group also allows ingress from its own members. */
 const insertGroup = async (tx: Transaction, group: SecurityGroupRecord): Promise<SecurityGroupRecord> => {

@@ -22,7 +22,7 @@ export const physicalNetworkOf = (segment: Segment): string | null =>
 const nameOf = (segment: Segment): string =>
   [segment.type, segmentationId(segment), physicalNetworkOf(segment)].filter(Boolean).join('/');
 
-const keyOf = (segment: Segment): Key => ['segment', shardOf(nameOf(segment)), nameOf(segment)];
+export const keyOf = (segment: Segment): Key => ['segment', shardOf(nameOf(segment)), nameOf(segment)];
 
 const checkId = (type: keyof typeof idMax, id: number | null): number => {
   if (id !== null && id >= 1 && id <= idMax[type]) return id;

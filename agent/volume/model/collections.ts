@@ -23,6 +23,8 @@ export interface Resources<R, Index extends string = never>
   /** Inserts or replaces, and counts the difference. Throws TOO_LARGE over a quota. */
   save(tx: Transaction, record: R): Promise<R>;
   delete(tx: Transaction, id: string): Promise<void>;
+  /** Inserts a record of a backup as it is, and counts it whatever the quota says. */
+  restore(tx: Transaction, record: R): Promise<void>;
 }
 
 export const mayUse = (caller: Caller, { projectId }: Pick<Owned, 'projectId'>): boolean =>
@@ -73,6 +75,11 @@ const resources = <R extends Resource, Index extends string>(
       const next = { ...record, updatedAtMs: tx.nowMs };
       await recount(tx, await set(tx, record.id, next), next);
       return next;
+    },
+    async restore(tx, record) {
+      await set(tx, record.id, record);
+      for (const [counter, amount] of Object.entries(usageOf(record)))
+        await addUsage(tx, record.projectId, counter, amount);
     },
     delete: async (tx, id) => recount(tx, await set(tx, id, undefined), undefined),
   };

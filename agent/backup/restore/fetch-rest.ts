@@ -1,0 +1,159 @@
+/**
+ * Fetches the data that no read has asked for, and reports the progress. The hosts share the shards of the pending rows,
+ * and a row goes when its chunk is stored, so the work resumes anywhere.
+ */
+import { asShoalError, hasCode } from '../../../proto/error.ts';
+import { type CheckResult, clusterFinding } from '../../../proto/finding.ts';
+import { hourMs, MiB, minuteMs, secondMs } from '../../../proto/units.ts';
+import { mapLimit } from '../../base/map-limit.ts';
+import type { Outside } from '../../chunk/outside.ts';
+import type { Members } from '../../membership/port.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { startReconciler } from '../../runtime/reconciler.ts';
+import { walkRows } from '../../table/rows/walk-rows.ts';
+import { shards } from '../../table/transaction/keys.ts';
+import { ownShards } from '../../table/transaction/own-shards.ts';
+import type { Holder } from '../archive/port.ts';
+import type { BackupSource } from './backup-source.ts';
+import { damagedPartition, type PendingChunks, type RestoreSource } from './pending-chunks.ts';
+
+const periodMs = 2 * secondMs;
+const pageRows = 16;
+const fetchesMax = 4;
+/** Booting guests get the whole line, until no read has needed the target for this long ... */
+const bootQuietMs = 20 * secondMs;
+/** ... but no longer than this, since data that is only at the target is at risk. */
+const bootMs = 3 * minuteMs;
+/** Later, one chunk at a time is fetched beside guests' reads. */
+const readQuietMs = 5 * secondMs;
+/** The target may have been repaired. */
+const retryDamagedMs = minuteMs;
+const holdEveryMs = hourMs;
+
+export const holderOf = (clusterId: string): Holder => ({ clusterId, id: 'restore' });
+
+export interface FetchParts {
+  readonly runtime: Runtime;
+  readonly members: Members;
+  /** This cluster's. */
+  readonly clusterId: string;
+  readonly pending: PendingChunks;
+  readonly source: BackupSource;
+  readonly outside: Pick<Outside, 'bringIn'>;
+}
+
+export interface FetchRest {
+  findings(): CheckResult[];
+  stop(): Promise<void>;
+}
+
+const inMiB = (bytes: number): string => `${Math.ceil(bytes / MiB)} MiB`;
+
+export const startFetchRest = (parts: FetchParts): FetchRest => {
+  const { runtime, members, pending, source, outside } = parts;
+  const nowMs = (): number => runtime.clock.monotonicMs();
+  const holder = holderOf(parts.clusterId);
+  const startedMs = nowMs();
+  const reads = { published: 0, bytes: 0, changedMs: startedMs };
+  const last = { heldMs: -holdEveryMs - 1, retriedMs: startedMs };
+  let isBooting = true;
+  let findings: CheckResult[] = [];
+
+  const shareReads = async (): Promise<void> => {
+    const added = source.seen.readBytes - reads.published;
+    if (added > 0)
+      await pending.reads.change('reads', members.self, (old) => ({ bytes: (old?.bytes ?? 0) + added }));
+    reads.published += added;
+    const all = await Array.fromAsync(walkRows(pending.reads, 'reads', { limit: 1_000 }));
+    const bytes = all.reduce((sum, { row }) => sum + row.bytes, 0);
+    if (bytes !== reads.bytes) Object.assign(reads, { bytes, changedMs: nowMs() });
+  };
+
+  const finish = async ({ backupId, totalBytes }: RestoreSource, signal: AbortSignal): Promise<void> => {
+    await (await source.archive().catch(() => undefined))?.release(holder, signal);
+    await pending.changeSource((old) => old && { ...old, access: null });
+    runtime.log.info('all data of the backup has arrived', { backupId, totalBytes, readBytes: reads.bytes });
+  };
+
+  const watch = async (signal: AbortSignal): Promise<number> => {
+    const from = await source.current();
+    if (!from?.access) {
+      findings = [];
+      return hourMs;
+    }
+    await shareReads();
+    const [damaged, ...tallies] = await Promise.all([damagedPartition, ...shards].map(pending.rows.tally));
+    if (tallies.every(({ rows }) => rows === 0)) return finish(from, signal).then(() => 0);
+    const left = tallies.reduce((sum, { weight }) => sum + weight, 0);
+    const { problem } = source.seen;
+    findings = [
+      clusterFinding(
+        'RESTORE_RUNNING',
+        `${inMiB(left)} of ${inMiB(from.totalBytes)} are still only in backup ${from.backupId}. Reads have fetched ${inMiB(reads.bytes)}`,
+      ),
+      ...(problem ? [clusterFinding('RESTORE_STALLED', `The restore cannot go on. ${problem}`)] : []),
+      ...(damaged?.rows
+        ? [
+            clusterFinding(
+              'RESTORE_DAMAGED',
+              `${damaged.rows} chunks (${inMiB(damaged.weight)}) of backup ${from.backupId} are missing or altered at the target`,
+            ),
+          ]
+        : []),
+    ];
+    return periodMs;
+  };
+
+  const hold = async ({ clusterId, backupId }: RestoreSource, signal: AbortSignal): Promise<void> => {
+    const archive = await source.archive();
+    await archive.hold(await archive.backup(clusterId, backupId, signal), holder, signal);
+    last.heldMs = nowMs();
+  };
+
+  const fetchShard = async (shard: string, retriesDamaged: boolean, signal: AbortSignal): Promise<void> => {
+    for (let after = ''; ownShards(members).includes(shard); ) {
+      const { entries, more } = await pending.rows.range(shard, { after, limit: pageRows });
+      const atOnce = nowMs() - reads.changedMs < readQuietMs && reads.bytes > 0 ? 1 : fetchesMax;
+      const fetch = async ({ row }: (typeof entries)[number]): Promise<void> => {
+        // A read has fetched it meanwhile, or the backup has it in two places.
+        if (!(await pending.get(row))) return pending.remove(row);
+        if (!retriesDamaged && (await pending.isDamaged(row))) return;
+        await outside.bringIn(row, source.chunkOf(row)).catch((error: unknown) => {
+          if (hasCode(error, 'DAMAGED'))
+            return runtime.log.error('a chunk of the backup is damaged', { chunk: row.id, error });
+          source.seen.problem ??= asShoalError(error).message;
+          throw error;
+        });
+      };
+      await mapLimit(entries, atOnce, fetch, signal);
+      if (!more) return;
+      after = entries.at(-1)?.sortKey ?? after;
+    }
+  };
+
+  const fetchAll = async (signal: AbortSignal): Promise<number> => {
+    const from = await source.current();
+    if (!from?.access) return hourMs;
+    if (ownShards(members).includes('0') && nowMs() - last.heldMs > holdEveryMs)
+      await hold(from, signal).catch((error: unknown) =>
+        runtime.log.warn('cannot protect the backup from pruning', { error }),
+      );
+    isBooting &&=
+      from.startsServers && nowMs() - startedMs < bootMs && nowMs() - reads.changedMs < bootQuietMs;
+    if (isBooting) return periodMs;
+    const retriesDamaged = nowMs() - last.retriedMs > retryDamagedMs;
+    for (const shard of shards) await fetchShard(shard, retriesDamaged, signal);
+    if (retriesDamaged) last.retriedMs = nowMs();
+    source.seen.problem = undefined;
+    return periodMs;
+  };
+
+  const loops = [
+    startReconciler({ runtime, reconcile: watch }, { name: 'restore progress', periodMs }),
+    startReconciler({ runtime, reconcile: fetchAll }, { name: 'restore', periodMs, backoffPeriodsMax: 4 }),
+  ];
+  return {
+    findings: () => findings,
+    stop: async () => void (await Promise.all(loops.map((loop) => loop.stop()))),
+  };
+};

@@ -1,0 +1,214 @@
+/** Writes a backup's records to an empty cluster whose services do not run yet. The data stays at the target. */
+import { ShoalError } from '../../../proto/error.ts';
+import type { RestoreReport } from '../../../proto/restore.ts';
+import { mapLimit } from '../../base/map-limit.ts';
+import type { Claim, Content, ContentStore } from '../../chunk/port.ts';
+import type { Server } from '../../compute/records.ts';
+import { chunkUser as serverChunkUser } from '../../compute/server/base-images.ts';
+import type { DiskCatalog } from '../../disk/port.ts';
+import { RestoreDraft } from '../../flow/restore-draft.ts';
+import { imageTable } from '../../image/records.ts';
+import { openRecords as openObjectRecords } from '../../object/records.ts';
+import { restoreBucketRow } from '../../object/restore-bucket.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import type { Tables } from '../../table/port.ts';
+import type { Cell } from '../../table/transaction/cells.ts';
+import { shards } from '../../table/transaction/keys.ts';
+import type { Archive, Manifest, PartRef, StoredChunk, TargetAccess } from '../archive/port.ts';
+import type { DisksItem, SavedDisk, VolumeItem } from '../items.ts';
+import { bucketListTable, contentOf, settingsTable } from '../records/export-rows.ts';
+import type { SavedRow } from '../records/port.ts';
+import { savedTables } from '../records/saved-tables.ts';
+import type { PendingChunks } from './pending-chunks.ts';
+import { type Captured, planRestore } from './plan-restore.ts';
+import { type RestoredSettings, restoreSettings, restoreTargets } from './restore-settings.ts';
+
+/** Writes in flight share a commit. */
+const rowsAtOnce = 64;
+const partsAtOnce = 8;
+
+export interface ImportParts {
+  readonly runtime: Runtime;
+  /** Gives the same table for each call with one name. */
+  readonly tables: Tables;
+  readonly content: Pick<ContentStore, 'retain' | 'keep'>;
+  readonly disks: Pick<DiskCatalog, 'adopt'>;
+  readonly pending: PendingChunks;
+  readonly archive: Archive;
+  say(step: string): void;
+}
+
+export interface ImportOptions {
+  readonly manifest: Manifest;
+  readonly access: TargetAccess;
+  readonly keepsStopped: boolean;
+  /** Settings that must not apply to this cluster, with the reasons. */
+  readonly withhold: Readonly<Record<string, string>>;
+}
+
+interface Import extends ImportParts {
+  readonly manifest: Manifest;
+  read<Item>(part: PartRef): AsyncIterable<Item>;
+}
+
+/** Without keeping a result for each item. */
+const each = async <Item>(
+  items: AsyncIterable<Item> | Iterable<Item>,
+  work: (item: Item) => Promise<unknown>,
+  keyOf: (item: Item) => string = () => '',
+): Promise<void> => {
+  const batch: Item[] = [];
+  const flush = (): Promise<unknown> => mapLimit(batch.splice(0), rowsAtOnce, work);
+  for await (const item of items) {
+    if (batch.length === 16 * rowsAtOnce || (batch[0] !== undefined && keyOf(batch[0]) !== keyOf(item)))
+      await flush();
+    batch.push(item);
+  }
+  await flush();
+};
+
+const damaged = ({ manifest }: Import, why: string): ShoalError =>
+  new ShoalError('DAMAGED', `Cannot restore backup ${manifest.id}: ${why}`);
+
+const retainer =
+  (work: Import) =>
+  async (content: Content | undefined, user: string, claim?: Claim): Promise<void> => {
+    if (content?.kind !== 'chunks') return;
+    await each(content.chunks, async (piece) => {
+      if (!(await work.pending.get(piece))) throw damaged(work, `it lacks chunk ${piece.id} of ${user}`);
+    });
+    await work.content.retain(content, user, claim);
+    await work.content.keep(user);
+  };
+
+const writeRow = (
+  { tables }: Import,
+  { table: name, partitionKey, sortKey, row }: SavedRow,
+): Promise<unknown> => {
+  const kind = savedTables.get(name)?.kind;
+  if (kind === 'rows') return tables.rows({ name, wide: 6 }).put(partitionKey, sortKey, row);
+  const cell: Cell = { committed: { writer: 'restore', value: row }, intent: null };
+  return tables
+    .registers({ name, wide: 6 })
+    .change(partitionKey, sortKey, () => (kind === 'transactional' ? cell : row));
+};
+
+const readDraft = async (work: Import, part: PartRef): Promise<RestoreDraft> => {
+  const draft = new RestoreDraft(work.runtime);
+  for await (const { table, partitionKey, sortKey, row } of work.read<SavedRow>(part)) {
+    if (!savedTables.has(table) && table !== settingsTable && table !== bucketListTable)
+      throw new ShoalError(
+        'NOT_ACCEPTABLE',
+        `Cannot restore backup ${work.manifest.id}: this release has no table ${table}. Install shoal ${work.manifest.release}`,
+      );
+    if (!savedTables.get(table)?.isStreamed) draft.set(table, partitionKey, sortKey, row);
+  }
+  return draft;
+};
+
+const readCaptured = async (
+  work: Import,
+  parts: readonly PartRef[],
+): Promise<Omit<Captured, 'hasBucket'>> => {
+  const servers = new Map<string, { record: Server; disks: readonly SavedDisk[] }>();
+  const volumes = new Map<string, VolumeItem>();
+  await mapLimit(parts, partsAtOnce, async (part) => {
+    for await (const item of work.read<DisksItem>(part))
+      if (item.kind === 'volume') volumes.set(item.volume.id, item);
+      else servers.set(item.server.record.id, { record: item.server.record, disks: item.disks });
+  });
+  return { servers, volumes };
+};
+
+const writeStreamed = (work: Import, part: PartRef, serverIds: ReadonlySet<string>): Promise<void> => {
+  async function* wanted(): AsyncGenerator<SavedRow, void> {
+    for await (const saved of work.read<SavedRow>(part)) {
+      const { isStreamed, belongsTo } = savedTables.get(saved.table) ?? {};
+      if (isStreamed && (belongsTo !== 'server' || serverIds.has(saved.partitionKey))) yield saved;
+    }
+  }
+  return mapLimit(wanted(), partsAtOnce, async (saved) => {
+    await retainer(work)(contentOf(saved), serverChunkUser(saved.partitionKey));
+    await writeRow(work, saved);
+  }).then(() => {});
+};
+
+/** Resolves with the number of objects. */
+const writeBucket = async (work: Import, part: PartRef): Promise<number> => {
+  const parts = { records: openObjectRecords(work.tables), retain: retainer(work) };
+  const bucket = { project: part.projectId ?? '', container: part.resourceId ?? '' };
+  let objects = 0;
+  const write = (saved: SavedRow): Promise<void> => {
+    if (saved.table === 'object') objects += 1;
+    return restoreBucketRow(parts, bucket, saved);
+  };
+  await each(work.read<SavedRow>(part), write, ({ table }) => table);
+  return objects;
+};
+
+export const importBackup = async (
+  given: ImportParts,
+  { manifest, access, keepsStopped, withhold }: ImportOptions,
+): Promise<{ readonly report: RestoreReport; readonly settings: RestoredSettings }> => {
+  const { archive, pending, say } = given;
+  const { id: backupId, clusterId, clusterName } = manifest;
+  const work: Import = { ...given, manifest, read: (part) => archive.readPart(clusterId, part) };
+  const parts = Map.groupBy(await Array.fromAsync(archive.parts(manifest)), ({ kind }) => kind);
+  const [chunkParts, rowParts] = [parts.get('chunks') ?? [], parts.get('rows') ?? []];
+  const recordsPart = rowParts.find(({ projectId }) => projectId === undefined);
+  if (!recordsPart) throw damaged(work, 'it has no records');
+  async function* chunksIn(some: readonly PartRef[]): AsyncGenerator<StoredChunk, void> {
+    for (const part of some) yield* work.read<StoredChunk>(part);
+  }
+
+  say('Checking that the target has all of the data');
+  await archive.checkPresent(clusterId, chunksIn(chunkParts));
+  await each(chunksIn(chunkParts), pending.add);
+  const totalBytes = (await Promise.all(shards.map(pending.rows.tally))).reduce(
+    (sum, { weight }) => sum + weight,
+    0,
+  );
+
+  say('Restoring the records');
+  const draft = await readDraft(work, recordsPart);
+  for (const text of manifest.warnings) draft.note('missing', 'backup', { id: backupId }, text);
+  const bucketParts = rowParts.filter((part) => part !== recordsPart);
+  const buckets = new Set(bucketParts.map(({ projectId, resourceId }) => `${projectId}/${resourceId}`));
+  const captured = await readCaptured(work, parts.get('disks') ?? []);
+  const plan = await planRestore(
+    draft,
+    { ...captured, hasBucket: (projectId, name) => buckets.has(`${projectId}/${name}`) },
+    keepsStopped,
+  );
+  const settings = restoreSettings(draft, withhold);
+  restoreTargets(draft, access);
+  const startsServers = plan.servers.some(({ wanted }) => wanted === 'running');
+  await pending.changeSource(() => ({ clusterId, backupId, access, totalBytes, startsServers }));
+  for (const table of draft.tableNames())
+    await each(draft.list(table), (entry) => writeRow(work, { table, ...entry }));
+  for (const { content, user, claim } of plan.imageContents) await retainer(work)(content, user, claim);
+  await writeStreamed(work, recordsPart, new Set(plan.servers.map(({ id }) => id)));
+
+  say('Restoring disks and buckets');
+  const chunksByOwner = Map.groupBy(chunkParts, ({ resourceId }) => resourceId);
+  await mapLimit(plan.disks, partsAtOnce, ({ id, ownerId, ...disk }) => {
+    const own = chunksByOwner.get(ownerId);
+    if (!own) throw damaged(work, `it does not list the chunks of disk ${id}`);
+    return work.disks.adopt(id, { ...disk, chunks: chunksIn(own) });
+  });
+  let objects = 0;
+  for (const part of bucketParts) objects += await writeBucket(work, part);
+
+  const counts = {
+    servers: plan.servers.length,
+    volumes: plan.volumeCount,
+    images: draft.list(imageTable).length,
+    buckets: buckets.size,
+    objects,
+  };
+  const backupAt = new Date(manifest.startedAtMs).toISOString();
+  return {
+    report: { backupId, clusterId, clusterName, backupAt, counts, dataBytes: totalBytes, notes: draft.notes },
+    settings,
+  };
+};

@@ -1,0 +1,40 @@
+/** Lets the chunk store read what is still only in the backup that this cluster was restored from. */
+import { openArchive } from '../backup/archive/open-archive.ts';
+import { openBackupSource } from '../backup/restore/backup-source.ts';
+import { type FetchRest, startFetchRest } from '../backup/restore/fetch-rest.ts';
+import { openPendingChunks, type PendingChunks } from '../backup/restore/pending-chunks.ts';
+import { openTargets, targetTable } from '../backup/targets.ts';
+import { reopened } from '../table/reopened.ts';
+import type { Core } from './core.ts';
+
+export interface RestoredData {
+  readonly pending: PendingChunks;
+  /** Begins to fetch what no read asks for. */
+  start(): void;
+}
+
+/** Before the disks open, whose guests may be waiting for such chunks. */
+export const openRestoredData = (core: Core): RestoredData => {
+  const { runtime, members, tables, stopping } = core;
+  const { outside } = core.chunks;
+  const pending = openPendingChunks(tables);
+  const source = openBackupSource({
+    pending,
+    stopping,
+    clock: runtime.clock,
+    // The targets' table opens after the disks.
+    targets: { list: async () => (tables.declared(targetTable) ? openTargets(reopened(tables)).list() : []) },
+    openArchive: (access, signal) => openArchive(runtime, access, signal),
+  });
+  outside.use(source);
+  let rest: FetchRest | undefined;
+  core.closing('restore', () => rest?.stop());
+  core.addHealthCheck(() => rest?.findings() ?? []);
+  return {
+    pending,
+    start() {
+      const { clusterId } = core.cluster;
+      rest = startFetchRest({ runtime, members, clusterId, pending, source, outside });
+    },
+  };
+};

@@ -1,0 +1,114 @@
+/** Compute's part of a restore: frees the servers, groups and aggregates from the old hosts, and builds the indexes. */
+import { drawUuid } from '../../base/uuid.ts';
+import type { RestoreDraft } from '../../flow/restore-draft.ts';
+import { bootstrapped } from '../flavors.ts';
+import { noLease } from '../lease/lease.ts';
+import { idsPerMs } from '../move/migration-log.ts';
+import type { Fleet } from '../place/fleet.ts';
+import type { ServerGroup } from '../place/group-policy.ts';
+import { backupHost } from '../place/server-zone.ts';
+import { pack } from '../quota/ledger.ts';
+import {
+  type Flavor,
+  flavorPartition,
+  indexPartition,
+  indexTable,
+  type KeyPair,
+  type Server,
+} from '../records.ts';
+import { type RestoredServer, restoredServer } from './restored-server.ts';
+
+/** What the backup has besides the records. */
+export interface ComputeFacts {
+  readonly keepsStopped: boolean;
+  /** The record at the instant of the disks, and the ids of the own disks that were saved. */
+  captureOf(serverId: string): { readonly record: Server; readonly diskIds: readonly string[] } | undefined;
+  /** The volume's disk, unless the volume is gone or was saved with another server. */
+  diskOfVolume(volumeId: string, serverId: string): string | undefined;
+}
+
+const restoreServers = (draft: RestoreDraft, facts: ComputeFacts): RestoredServer[] => {
+  const { clock, chance } = draft.runtime;
+  const takenVolumes = new Set<string>();
+  let moveId = clock.wallMs() * idsPerMs;
+  return draft.take<Server>('server').flatMap((latest) => {
+    const { id, projectId, name, metadata, tags = [], description = null, lock = null } = latest;
+    const capture = facts.captureOf(id);
+    if (latest.wanted === 'deleted') return [];
+    if (latest.vmState === 'building' && !capture) {
+      draft.note('missing', 'server', latest, 'Dropped, because it was still being built.');
+      return [];
+    }
+    // Without a ledger, a server counts against the quota only if it needs no admission.
+    const saved = {
+      ...(capture?.record ?? latest),
+      name,
+      metadata,
+      tags,
+      description,
+      lock,
+      needsAdmission: false,
+    };
+    const restored = restoredServer(saved, {
+      nowMs: clock.wallMs(),
+      keepsStopped: facts.keepsStopped,
+      hasOwnDisk: (diskId) => capture?.diskIds.includes(diskId) ?? false,
+      diskOfVolume: (volumeId) => (takenVolumes.has(volumeId) ? undefined : facts.diskOfVolume(volumeId, id)),
+      newId: () => drawUuid(chance),
+      newMoveId: () => moveId--,
+    });
+    const { server, notes } = restored;
+    for (const disk of server.disks ?? []) if (disk.storage === 'volume') takenVolumes.add(disk.volumeId);
+    for (const [kind, text] of notes) draft.note(kind, 'server', server, text);
+    draft.set('server', projectId, id, server);
+    draft.set(indexTable, indexPartition(id), id, { projectId });
+    if (server.host !== null) draft.set('server-by-host', backupHost, id, { projectId });
+    return restored;
+  });
+};
+
+const restoreGroups = (draft: RestoreDraft, servers: readonly Server[]): void => {
+  const members = Map.groupBy(servers, ({ groupId }) => groupId);
+  const groups = draft.take<ServerGroup>('server-group');
+  for (const group of groups) {
+    const { id, projectId } = group;
+    const memberIds = members.get(id)?.map((server) => server.id) ?? [];
+    draft.set('server-group', projectId, id, { ...group, memberIds, reservations: [] });
+    draft.set('server-group-index', 'group', id, { projectId });
+  }
+  for (const [projectId, own] of Map.groupBy(groups, (group) => group.projectId)) {
+    const items = own.map(({ id, userId }) => ({ id, userId, vcpus: 0, memoryMiB: 0 }));
+    draft.set('compute-ledger', projectId, 'groups', pack(items));
+  }
+};
+
+const restoreFleet = (draft: RestoreDraft): void => {
+  const fleet = draft.get<Fleet>('compute-fleet', 'fleet', 'fleet');
+  if (!fleet) return;
+  for (const { uuid: id, name, hostIds } of fleet.aggregates)
+    if (hostIds.length > 0)
+      draft.note('changed', 'aggregate', { id, name }, 'It has no hosts. Add the new ones.');
+  const aggregates = fleet.aggregates.map((aggregate) => ({ ...aggregate, hostIds: [] }));
+  draft.set('compute-fleet', 'fleet', 'fleet', {
+    aggregates,
+    lastAggregateId: fleet.lastAggregateId,
+    services: {},
+  });
+};
+
+export const restoreCompute = (draft: RestoreDraft, facts: ComputeFacts): RestoredServer[] => {
+  const restored = restoreServers(draft, facts);
+  restoreGroups(
+    draft,
+    restored.map(({ server }) => server),
+  );
+  restoreFleet(draft);
+  // No machine runs there, so nobody has to wait for the lease to run out.
+  draft.set('host-lease', backupHost, 'lease', { ...noLease, durationMs: 0 });
+  for (const { partitionKey, sortKey, row } of draft.list<KeyPair>('key-pair'))
+    draft.set('key-pair', partitionKey, sortKey, { ...row, needsAdmission: false });
+  for (const { row } of draft.list<Flavor>('flavor'))
+    draft.set('flavor-name', flavorPartition, row.name, { id: row.id });
+  draft.set('flavor-name', flavorPartition, bootstrapped, { id: '' });
+  return restored;
+};

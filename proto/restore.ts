@@ -1,0 +1,45 @@
+/** What `shoal init --from` asks of the agent program, and what that prints and keeps. */
+import type { TargetAddress } from './backup-target.ts';
+
+/** Holds a `RestoreRequest` as JSON. Unlike an argument, the environment is hidden from other users. */
+export const restoreVariable = 'SHOAL_RESTORE_REQUEST';
+/** In the data directory. While the first is there, no agent starts. */
+export const unfinishedRestoreFile = 'restore-unfinished.json';
+export const restoreReportFile = 'restore-report.json';
+
+export const withheldSettingsFile = 'withheld-settings.json';
+
+export interface RestoreRequest {
+  /** With the recovery key, as 64 hex digits. */
+  readonly access: TargetAddress & { readonly key: string };
+  /** A backup's id. Default: the newest. */
+  readonly backup?: string | undefined;
+  /** A cluster's id or name. */
+  readonly cluster?: string | undefined;
+  readonly keepsStopped: boolean;
+}
+
+export interface RestoreNote {
+  /**
+   * missing   the backup lacks it
+   * repaired  it disagreed with another record, or was in the middle of a change
+   * changed   every restore changes it, because it belongs to the old hosts or could harm the old cluster
+   */
+  readonly kind: 'missing' | 'repaired' | 'changed';
+  /** Such as `server` or `port`. */
+  readonly type: string;
+  readonly id: string;
+  readonly name: string | null;
+  readonly text: string;
+}
+
+export interface RestoreReport {
+  readonly backupId: string;
+  readonly clusterId: string;
+  readonly clusterName: string;
+  readonly backupAt: string;
+  readonly counts: Readonly<Record<'servers' | 'volumes' | 'images' | 'buckets' | 'objects', number>>;
+  /** Of the chunks that arrive after the agent has started. */
+  readonly dataBytes: number;
+  readonly notes: readonly RestoreNote[];
+}
