@@ -15,6 +15,7 @@ import { dataName } from '../../../agent/backup/archive/names.ts';
 import { openArchive } from '../../../agent/backup/archive/open-archive.ts';
 import { MiB } from '../../../proto/units.ts';
 import { fakeRuntime } from '../../fake/http.ts';
+import { diskOf, mountTest } from '../../small-disk.ts';
 import {
   filesIn,
   isSame,
@@ -204,4 +205,26 @@ test('a directory that is unmounted is not written to, and its objects do not co
   await t.throwsAsync(archive.getChunk('c1', stored[0]), { code: 'NOT_FOUND', message: /mounted/ });
   await t.throwsAsync(archives.checkObjects(target, signal), { code: 'NOT_FOUND' });
   t.deepEqual(readdirSync(url), []);
+});
+
+mountTest('a full directory fails the backup, and takes the next one when it has room', async (t) => {
+  await using disk = await diskOf(2);
+  const { backUp, ids, target } = await openCluster({ url: disk.path });
+  const chunks = [large()];
+  await disk.fill();
+  await t.throwsAsync(backUp(chunks), { code: 'DISK_FULL', message: /The target .* is full/ });
+  t.deepEqual(await ids(), []);
+  await disk.makeRoom();
+  t.true(isSame(await readBack(target, (await backUp(chunks)).manifest), chunks));
+});
+
+test('a verification whose host died counts as failed, and does not block the next', async (t) => {
+  const { backUp, verify, verifier, checks, target, time } = await inDirectory(t);
+  const { manifest } = await backUp([]);
+  const verification = { id: 'v', backupId: 'older', state: 'running', errors: [], renewedAtMs: Date.now() };
+  await checks.change(target.id, (check) => ({ ...check, verification }));
+  await t.throwsAsync(verify(), { code: 'CONFLICT' });
+  time.aheadMs += 31_000;
+  t.like(await verifier.show(target), { state: 'failed' });
+  t.like(await verify(), { state: 'intact', backupId: manifest.id });
 });
