@@ -48,12 +48,16 @@ const pathsIn = (schema: SchemaNode): Path[] =>
     ...pathsIn(child).map((path) => [key, ...path]),
   ]);
 
+/** Longer than any setting. A comparison takes time in proportion to the length. */
+const spellingCharsMax = 100;
+
 /** Ignores case, punctuation and array indexes: `encrypt_at_rest` equals `encryptAtRest`. */
 const spelling = (path: Path): string =>
   path
     .join('')
     .toLowerCase()
-    .replace(/[^a-z]/g, '');
+    .replace(/[^a-z]/g, '')
+    .slice(0, spellingCharsMax);
 
 /** The setting that was most likely meant. Also finds a shortened name, and a right name at the wrong level. */
 export const nearestPath = (schema: SchemaNode, path: Path): Path => {
