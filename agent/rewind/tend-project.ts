@@ -1,4 +1,5 @@
 /** A project's background work: timelines for all that has a policy, and its quota. */
+import { GiB } from '../../proto/units.ts';
 import { mapLimit } from '../base/map-limit.ts';
 import { walkRows } from '../table/rows/walk-rows.ts';
 import type { Context } from './context.ts';
@@ -85,16 +86,17 @@ const trimDisk = async (
   return false;
 };
 
-/** Over the quota, the disk that keeps most loses its oldest point. Only one, because the disk must be swept to know what that has freed. */
+/**
+ * Over the quota, the disks that keep most lose their oldest point: as few disks as could free the excess between them.
+ * Each loses only one, because it must be swept to know what that has freed.
+ */
 export const enforceQuota = async (context: Context, projectId: string): Promise<void> => {
-  if (!isOverQuota(await spaceOf(context, projectId))) return;
-  const largestFirst = (await usageOf(context, projectId))
-    .filter(({ bytes }) => bytes > 0)
-    .sort((a, b) => b.bytes - a.bytes);
-  for (const disk of largestFirst)
-    if (
-      !(await context.disks.pointBytes(disk.diskId)).isCurrent ||
-      (await trimDisk(context, projectId, disk))
-    )
-      return;
+  const space = await spaceOf(context, projectId);
+  if (!isOverQuota(space)) return;
+  let excessBytes = space.usedBytes - space.quotaGiB * GiB;
+  for (const disk of (await usageOf(context, projectId)).sort((a, b) => b.bytes - a.bytes)) {
+    if (excessBytes <= 0 || disk.bytes === 0) return;
+    const { isCurrent } = await context.disks.pointBytes(disk.diskId);
+    if (!isCurrent || (await trimDisk(context, projectId, disk))) excessBytes -= disk.bytes;
+  }
 };

@@ -17,13 +17,13 @@ chmod +x /etc/writer; echo '::once:/etc/writer' >> /etc/inittab; sync
 /etc/writer > /dev/null 2>&1 &
 `;
 
-/** The same on the root disk and on a file system at `/dev/vdb`. Each record is synced on the root disk first. */
+/** The same on the root disk and on an ext4 volume, which may come after a config drive. Each record is synced on the root disk first. */
 export const twoDiskWriter = `#!/bin/sh
 cat > /etc/writer <<'END'
 #!/bin/sh
 read boot < /proc/sys/kernel/random/boot_id
 mkdir -p /records /second
-until mount -t ext4 /dev/vdb /second; do sleep 1; done
+until mount -t ext4 /dev/vdb /second || mount -t ext4 /dev/vdc /second; do sleep 1; done
 touch /records/log /second/log
 last() { awk '$1 != NR { exit } { good = NR } END { print good + 0 }' $1; }
 add() { echo $count | dd of=$1 oflag=append conv=notrunc,fsync 2> /dev/null || exit; }

@@ -219,3 +219,16 @@ test("a backup's point is hidden, repeatable, outlives its server while the run 
   cloud.skipRewindTime(hourMs);
   await until('the lease is over', () => storedPoints().length === 0 || void cloud.skipRewindTime(11_000));
 });
+
+test('at the limit a manual point is refused, and a rewind replaces the one that would expire first', async (t) => {
+  const rig = await openRig(t);
+  const path = `/volumes/${await rig.newVolume()}`;
+  const first = await rig.take(path, { keep: '400d' });
+  const short = await rig.take(path, { keep: '1d' });
+  for (let count = 2; count < 200; count++) await rig.take(path);
+  t.regex((await rig.call('POST', `${path}/restore-points`, {})).text, /it has 200, the limit/);
+  await rig.ok('POST', `${path}/rewind`, { to: first.id });
+  const ids = async () => (await rig.timeline(path)).points.map(({ id }) => id);
+  await rig.passUntil('one has gone', async () => (await ids()).length === 200);
+  t.deepEqual([(await ids()).includes(first.id), (await ids()).includes(short.id)], [true, false]);
+});

@@ -33,6 +33,14 @@ const stopMachine = async (parts: RewindParts, server: Server): Promise<void> =>
   }
 };
 
+/** With a flavor that has no disk size, a root disk is as large as its image, which may have been larger then. */
+const growToFit = async ({ disks }: RewindParts, job: RewindJob): Promise<void> => {
+  for (const { diskId, source } of job.disks) {
+    const [{ sizeBytes }, disk] = await Promise.all([disks.describe(source), disks.get(diskId)]);
+    if (disk && disk.sizeBytes < sizeBytes) await disks.grow(diskId, sizeBytes);
+  }
+};
+
 /** What a rebuild may have changed since. The flavor, the ports and the name stay as they are. */
 const restoreGuest = async (
   parts: RewindParts,
@@ -70,6 +78,7 @@ export const runRewind = async (
 
   await stopMachine(parts, server);
   const saved = await parts.prepareRewind(server, job);
+  await growToFit(parts, job);
   if (!(await changeServer(parts.records, server, isSameJob, (now) => ({ ...now, isHalfRewound: true }))))
     throw lost;
   for (const disk of pluggedDisksOf(server)) {
