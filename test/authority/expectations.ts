@@ -75,6 +75,7 @@ const compute = [
   onServer(writers, 'addSecurityGroup', { name: '$securityGroup' }),
   onServer(writers, 'removeSecurityGroup', { name: 'default' }, { needs: '$serverPort' }),
   onServer(writers, 'createImage', { name: 'x' }),
+  onServer(writers, 'changePassword', { adminPass: 'x' }),
   onServer(writers, 'createBackup', { name: 'x', backup_type: 'daily', rotation: 1 }),
   onServer(writers, 'reboot', { type: 'HARD' }),
   onServer(writers, 'rebuild', { imageRef: '$publicImage' }),
@@ -82,7 +83,7 @@ const compute = [
   onServer(
     writers,
     `lock unlock os-start os-stop pause unpause suspend resume rescue unrescue shelve unshelve confirmResize revertResize
-     trigger_crash_dump shoal-convertDisks restore changePassword resetNetwork forceDelete`,
+     trigger_crash_dump shoal-convertDisks restore resetNetwork forceDelete`,
   ),
   onServer(admin, 'migrate shelveOffload injectNetworkInfo'),
   onServer(admin, 'evacuate', {}),
