@@ -26,7 +26,9 @@ export const openRestoredData = (core: Core): RestoredData => {
     targets: { list: async () => (tables.declared(targetTable) ? openTargets(reopened(tables)).list() : []) },
     openArchive: (access, signal) => openArchive(runtime, access, signal),
   });
-  outside.use(source);
+  // Older clusters were never restored, and their hosts may not read wide tables yet.
+  const mayBeRestored = (core.cluster.foundedFormat ?? 1) >= 7;
+  if (mayBeRestored) outside.use(source);
   let rest: FetchRest | undefined;
   core.closing('restore', () => rest?.stop());
   core.addHealthCheck(() => rest?.findings() ?? []);
@@ -34,7 +36,7 @@ export const openRestoredData = (core: Core): RestoredData => {
     pending,
     start() {
       const { clusterId } = core.cluster;
-      rest = startFetchRest({ runtime, members, clusterId, pending, source, outside });
+      if (mayBeRestored) rest = startFetchRest({ runtime, members, clusterId, pending, source, outside });
     },
   };
 };

@@ -1,6 +1,6 @@
 /** The backup that a cluster was restored from, as the chunk store's outside source. */
 import { asShoalError, hasCode, ShoalError } from '../../../proto/error.ts';
-import { secondMs } from '../../../proto/units.ts';
+import { minuteMs, secondMs } from '../../../proto/units.ts';
 import type { OutsideChunk, OutsideSource } from '../../chunk/outside.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import type { Archive, TargetAccess } from '../archive/port.ts';
@@ -9,6 +9,9 @@ import type { PendingChunk, PendingChunks, RestoreSource } from './pending-chunk
 
 /** After a failure, the target's record is read again this often: an operator may have corrected it. */
 const reopenMs = 5 * secondMs;
+
+/** A read that began before the last chunk arrived has ended after this. */
+const arrivalMs = minuteMs;
 
 export interface SourceParts {
   readonly clock: Clock;
@@ -39,13 +42,13 @@ export const openBackupSource = ({
 }: SourceParts): BackupSource => {
   const seen: BackupSource['seen'] = { readBytes: 0, problem: undefined };
   /** A restore begins before the first agent starts, and never begins again. */
-  let settled: { readonly source: RestoreSource | undefined } | undefined;
+  let settled: { readonly source: RestoreSource | undefined; readonly atMs: number } | undefined;
   let opened: { readonly archive: Promise<Archive>; readonly atMs: number } | undefined;
 
   const current = async (): Promise<RestoreSource | undefined> => {
     if (settled) return settled.source;
     const source = await pending.source();
-    if (!source?.access) settled = { source };
+    if (!source?.access) settled = { source, atMs: clock.monotonicMs() };
     return source;
   };
   const open = async (): Promise<Archive> => {
@@ -94,7 +97,8 @@ export const openBackupSource = ({
     async find(chunk) {
       const source = await current();
       const row = source?.access && (await pending.get(chunk));
-      return row ? chunkOf(row) : source && 'arrived';
+      if (row) return chunkOf(row);
+      return source && (!settled || clock.monotonicMs() - settled.atMs < arrivalMs) ? 'arrived' : undefined;
     },
   };
 };

@@ -8,6 +8,7 @@ import { hourMs, MiB, minuteMs, secondMs } from '../../../proto/units.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { Outside } from '../../chunk/outside.ts';
 import type { Members } from '../../membership/port.ts';
+import { isClusterFull } from '../../membership/storage-room.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { startReconciler } from '../../runtime/reconciler.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
@@ -55,7 +56,7 @@ export const startFetchRest = (parts: FetchParts): FetchRest => {
   const holder = holderOf(parts.clusterId);
   const startedMs = nowMs();
   const reads = { published: 0, bytes: 0, changedMs: startedMs };
-  const last = { heldMs: -holdEveryMs - 1, retriedMs: startedMs };
+  let retriedMs = startedMs;
   let isBooting = true;
   let findings: CheckResult[] = [];
 
@@ -85,7 +86,7 @@ export const startFetchRest = (parts: FetchParts): FetchRest => {
     const [damaged, ...tallies] = await Promise.all([damagedPartition, ...shards].map(pending.rows.tally));
     if (tallies.every(({ rows }) => rows === 0)) return finish(from, signal).then(() => 0);
     const left = tallies.reduce((sum, { weight }) => sum + weight, 0);
-    const { problem } = source.seen;
+    const problem = isClusterFull(members) ? 'The cluster is nearly full. Add hosts' : source.seen.problem;
     findings = [
       clusterFinding(
         'RESTORE_RUNNING',
@@ -104,14 +105,16 @@ export const startFetchRest = (parts: FetchParts): FetchRest => {
     return periodMs;
   };
 
-  const hold = async ({ clusterId, backupId }: RestoreSource, signal: AbortSignal): Promise<void> => {
+  const hold = async (signal: AbortSignal): Promise<void> => {
+    const from = await source.current();
+    if (!from?.access || !ownShards(members).includes('0')) return;
     const archive = await source.archive();
-    await archive.hold(await archive.backup(clusterId, backupId, signal), holder, signal);
-    last.heldMs = nowMs();
+    await archive.hold(await archive.backup(from.clusterId, from.backupId, signal), holder, signal);
   };
 
   const fetchShard = async (shard: string, retriesDamaged: boolean, signal: AbortSignal): Promise<void> => {
-    for (let after = ''; ownShards(members).includes(shard); ) {
+    // The first host may be too small for the backup, and the last of its space is for running guests.
+    for (let after = ''; ownShards(members).includes(shard) && !isClusterFull(members); ) {
       const { entries, more } = await pending.rows.range(shard, { after, limit: pageRows });
       const atOnce = nowMs() - reads.changedMs < readQuietMs && reads.bytes > 0 ? 1 : fetchesMax;
       const fetch = async ({ row }: (typeof entries)[number]): Promise<void> => {
@@ -134,21 +137,21 @@ export const startFetchRest = (parts: FetchParts): FetchRest => {
   const fetchAll = async (signal: AbortSignal): Promise<number> => {
     const from = await source.current();
     if (!from?.access) return hourMs;
-    if (ownShards(members).includes('0') && nowMs() - last.heldMs > holdEveryMs)
-      await hold(from, signal).catch((error: unknown) =>
-        runtime.log.warn('cannot protect the backup from pruning', { error }),
-      );
-    isBooting &&=
-      from.startsServers && nowMs() - startedMs < bootMs && nowMs() - reads.changedMs < bootQuietMs;
+    const isQuiet = reads.bytes > 0 && nowMs() - reads.changedMs > bootQuietMs;
+    isBooting &&= from.startsServers && !isQuiet && nowMs() - startedMs < bootMs;
     if (isBooting) return periodMs;
-    const retriesDamaged = nowMs() - last.retriedMs > retryDamagedMs;
+    const retriesDamaged = nowMs() - retriedMs > retryDamagedMs;
     for (const shard of shards) await fetchShard(shard, retriesDamaged, signal);
-    if (retriesDamaged) last.retriedMs = nowMs();
+    if (retriesDamaged) retriedMs = nowMs();
     source.seen.problem = undefined;
     return periodMs;
   };
 
   const loops = [
+    startReconciler(
+      { runtime, reconcile: hold },
+      { name: 'restore hold', periodMs: holdEveryMs, backoffPeriodsMax: 1 },
+    ),
     startReconciler({ runtime, reconcile: watch }, { name: 'restore progress', periodMs }),
     startReconciler({ runtime, reconcile: fetchAll }, { name: 'restore', periodMs, backoffPeriodsMax: 4 }),
   ];

@@ -1,4 +1,5 @@
 /** Lets each service repair its records in the draft, and finds the disks that they need. No I/O. */
+import assert from 'node:assert/strict';
 import type { VolumeDisk } from '../../compute/host/description.ts';
 import type { Server } from '../../compute/records.ts';
 import { restoreCompute } from '../../compute/restore/restore-records.ts';
@@ -112,9 +113,10 @@ export const planRestore = async (
   draft.take(bucketListTable);
 
   const ownDisks = restored.flatMap(({ server, adopted }) =>
-    (captured.servers.get(server.id)?.disks ?? []).flatMap(({ id: savedId, disk }): PlannedDisk[] => {
-      const id = adopted.get(savedId);
-      return id === undefined ? [] : [{ id, ownerId: server.id, current: disk, snapshots: [] }];
+    [...adopted].map(([id, savedId]): PlannedDisk => {
+      const saved = captured.servers.get(server.id)?.disks.find((disk) => disk.id === savedId);
+      assert(saved, `disk ${savedId} was captured`);
+      return { id, ownerId: server.id, current: saved.disk, snapshots: [] };
     }),
   );
   return {

@@ -29,7 +29,7 @@ export interface ServerSources {
 
 export interface RestoredServer {
   readonly server: Server;
-  /** By the id in the backup: the id of the replicated disk that gets that content. */
+  /** By the id of each replicated disk to create: the id that its content has in the backup. */
   readonly adopted: ReadonlyMap<string, string>;
   readonly notes: readonly (readonly [kind: 'missing' | 'repaired' | 'changed', text: string])[];
 }
@@ -82,7 +82,7 @@ export const restoredServer = (saved: Server, sources: ServerSources): RestoredS
       return again ? [again] : [];
     }
     const id = disk.id === defaultDiskId ? sources.newId() : disk.id;
-    adopted.set(savedId, id);
+    adopted.set(id, savedId);
     return [{ ...disk, id, storage: 'replicated', state: disk.state === 'kept' ? 'kept' : 'attached' }];
   };
   const disks = disksOf(quiet).flatMap((disk) => (disk.storage === 'volume' ? volume(disk) : own(disk)));
