@@ -16,6 +16,7 @@ import type { LeaseHolder } from '../lease/holder.ts';
 import type { Leases } from '../lease/lease.ts';
 import { startLeaseWatcher } from '../lease/watcher.ts';
 import { keeperParallelMax, walkPageRows } from '../limits.ts';
+import { backupHost } from '../place/server-zone.ts';
 import type { Server } from '../records.ts';
 import { computeRpc } from '../rpc.ts';
 import { changeServer } from '../server/change-server.ts';
@@ -112,7 +113,11 @@ const rescue = async (parts: FailoverParts, seen: Server, revokedTerm: number): 
     });
   } catch (error) {
     if (!(error instanceof ShoalError && hasCode(error, 'NO_CAPACITY'))) throw error;
-    const problem = `${error.message} The server's host is down, and it will start as soon as another has room.`;
+    const wait =
+      server.host === backupHost
+        ? 'The server was restored from a backup, and will start as soon as a host has room.'
+        : "The server's host is down, and it will start as soon as another has room.";
+    const problem = `${error.message} ${wait}`;
     if (problem !== server.move.problem)
       await changeMove(parts, server, isEvacuating, (current) => ({
         ...current,

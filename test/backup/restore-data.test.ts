@@ -1,0 +1,84 @@
+/** What a backup reads of a running store, and how a restored cluster gets its data. */
+import { randomBytes } from 'node:crypto';
+import { renameSync } from 'node:fs';
+import test from 'ava';
+import { openArchive } from '../../agent/backup/archive/open-archive.ts';
+import { openRowExport } from '../../agent/backup/records/export-rows.ts';
+import { openBackupSource } from '../../agent/backup/restore/backup-source.ts';
+import { startFetchRest } from '../../agent/backup/restore/fetch-rest.ts';
+import { openPendingChunks } from '../../agent/backup/restore/pending-chunks.ts';
+import { shardOf } from '../../agent/table/transaction/keys.ts';
+import { fakeRuntime } from '../fake/http.ts';
+import { fakeTables } from '../fake/tables.ts';
+import { until } from '../until.ts';
+import { filesIn, large, openCluster, signal, temporaryFolder } from './archive/rig.ts';
+
+test('export: a transaction counts only once it has committed', async (t) => {
+  const [fake, opened] = [fakeTables(), new Map()];
+  const tableOf = (name) => opened.get(name) ?? opened.set(name, fake.registers({ name })).get(name);
+  const tables = { declared: (name) => ({ table: tableOf(name) }), partitionKeys: async () => new Map() };
+  for (const state of ['pending', 'committed']) {
+    await tableOf('network.transaction').change(shardOf(state), state, () => ({ state }));
+    const intent = { transactionId: state, next: { value: 'new' } };
+    await tableOf('network.port').change('0', state, () => ({ committed: { value: 'old' }, intent }));
+  }
+  const rows = openRowExport({ runtime: fakeRuntime(), tables, settings: () => ({}) });
+  const saved = await Array.fromAsync(
+    rows.exportRows({ kind: 'records' }, signal),
+    ({ saved }) => `${saved.sortKey} ${saved.row}`,
+  );
+  t.deepEqual(saved, ['committed new', 'pending old']);
+});
+
+const restoring = async (t, chunks) => {
+  const url = temporaryFolder(t);
+  const old = await openCluster({ url });
+  const { manifest, stored } = await old.backUp(chunks);
+  const pending = openPendingChunks(fakeTables());
+  for (const chunk of stored) await pending.add(chunk);
+  await pending.changeSource(() => ({
+    clusterId: 'c1',
+    backupId: manifest.id,
+    access: old.target,
+    totalBytes: 1,
+  }));
+  const { runtime } = old;
+  const source = openBackupSource({
+    ...{ pending, clock: runtime.clock, targets: { list: async () => [] }, stopping: signal },
+    openArchive: (access) => openArchive(runtime, access),
+  });
+  return { url, old, manifest, stored, pending, source, runtime };
+};
+
+test('restore: a target that is away is a reason to wait, and marks nothing as damaged', async (t) => {
+  const { url, stored, pending, source } = await restoring(t, [large()]);
+  const chunk = await source.find(stored[0]);
+  await source.archive();
+  renameSync(url, `${url}.away`);
+  const error = await t.throwsAsync(chunk.fetch('read', () => {}));
+  renameSync(`${url}.away`, url);
+  t.is(error.code, 'UNREACHABLE');
+  t.false(await pending.isDamaged(stored[0]));
+});
+
+test('restore: the rest arrives in the background, while the old cluster cannot prune it', async (t) => {
+  const chunks = [large(), large(), randomBytes(20_000), randomBytes(20_000)];
+  const { old, pending, source, runtime } = await restoring(t, chunks);
+  const [arrived, line] = [[], Promise.withResolvers()];
+  const bringIn = async (_chunk, from) => {
+    await line.promise;
+    arrived.push(Buffer.from(await from.fetch('background', () => {})));
+    await from.done();
+  };
+  const members = { self: 'a', list: () => [{ hostId: 'a' }], isReachable: () => true };
+  const rest = startFetchRest({ runtime, members, clusterId: 'c2', pending, source, outside: { bringIn } });
+  t.teardown(rest.stop);
+  await until('health shows it', () => rest.findings()[0]?.code === 'RESTORE_RUNNING');
+  await until('the hold', () => filesIn(old.target.url, '**/c2/**').length > 0);
+  await old.backUp([large()]);
+  await old.prune();
+  line.resolve();
+  await until('the end', async () => (await pending.source()).access === null, 20_000);
+  t.deepEqual(arrived.sort(Buffer.compare), chunks.sort(Buffer.compare));
+  await until('health is clear', () => rest.findings().length === 0);
+});
