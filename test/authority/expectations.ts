@@ -270,7 +270,9 @@ const s3 = [
 const cluster = [
   allow(readers, 'listServerPoints listVolumePoints showProjectRewind'),
   allow(writers, 'takeServerPoint takeVolumePoint'),
-  allow(writers, 'deleteServerPoint', { after: { 'restore-points': 'serverPoint' } }),
+  allow(writers, 'deleteServerPoint', {
+    after: { servers: 'replicatedServer', 'restore-points': 'serverPoint' },
+  }),
   allow(writers, 'deleteVolumePoint', { after: { 'restore-points': 'volumePoint' } }),
   allow(writers, 'setServerRewindPolicy setVolumeRewindPolicy setProjectRewindPolicy', {
     body: { policy: 'off' },

@@ -57,11 +57,11 @@ const makersOf = ({ must, admin }, owner, mark, fill) => {
   const metadata = { mark };
   const newVolume = () =>
     settled(`${volume}/volumes`, 'volume', { name: name(), size: 1, metadata }, 'available');
-  const newServer = (networks) => {
+  const newServer = (networks, flavorRef = '42') => {
     const fields = {
       name: name(),
       imageRef: '$publicImage',
-      flavorRef: '42',
+      flavorRef,
       networks,
       metadata,
       tags: ['mark'],
@@ -182,8 +182,15 @@ const makersOf = ({ must, admin }, owner, mark, fill) => {
         async () => (await call('GET', `${volume}/volumes/${id}`)).volume.status === 'in-use',
       );
     }),
-    /** A server on one host has local disks, and so no points. */
-    serverPoint: () => 'mark',
+    replicatedServer: async () => {
+      const flavor = { name: `replicated-${++serial}`, ram: 128, vcpus: 1, disk: 1 };
+      const id = await post(`${compute}/flavors`, 'flavor', flavor, admin);
+      const extra_specs = { 'shoal:root_disk': 'replicated' };
+      await call('POST', `${compute}/flavors/${id}/os-extra_specs`, { extra_specs }, {}, admin);
+      return newServer('none', id);
+    },
+    serverPoint: async () =>
+      (await call('POST', '/cluster/v1/servers/$replicatedServer/restore-points', {})).id,
     volumePoint: async () => (await call('POST', '/cluster/v1/volumes/$volume/restore-points', {})).id,
     serverRequest: async () =>
       (await call('GET', `${compute}/servers/$server/os-instance-actions`)).instanceActions[0].request_id,
