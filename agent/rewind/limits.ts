@@ -5,7 +5,7 @@ export const formatLevel = 7;
 /** A volume's disk can be in its own points and in a server's, so two of these must fit the disk's `pointsMax`. */
 export const pointsPerSubjectMax = 200;
 /** As much as a project's volumes may have by default. */
-export const defaultQuotaGiB = 1000;
+export const defaultQuotaGiB = 10_000;
 /** For points that are taken by hand or by a rewind. */
 export const defaultKeepMs = 7 * dayMs;
 export const captureKeepMs = dayMs;

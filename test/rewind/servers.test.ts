@@ -130,7 +130,11 @@ test('a copy has its own disks, volumes and ports, and counts against the quotas
     (await callApi(`${api.url}/network/v2.0/${kind}s`, 'POST', { body: { [kind]: fields } })).body[kind].id;
   const uuid = await neutron('network', {});
   await neutron('subnet', { network_id: uuid, ip_version: 4, cidr: '10.0.0.0/24' });
-  const { id, path } = await rig.newServer({ networks: [{ uuid }], user_data: btoa('format everything') });
+  const { id, path } = await rig.newServer({
+    networks: [{ uuid }],
+    config_drive: true,
+    user_data: btoa('format everything'),
+  });
   await writeAll(id, 'old');
   await take(path);
   await writeAll(id, 'new');
@@ -152,6 +156,7 @@ test('a copy has its own disks, volumes and ports, and counts against the quotas
       ['new', 'new'],
     ],
   );
+  for (const each of [id, copy.id]) t.is((await rig.record(each)).disks[1].device, '/dev/vdc');
   const [[own], [other]] = await Promise.all([id, copy.id].map(api.network.ports.ofDevice));
   t.is(own.networkId, other.networkId);
   t.notDeepEqual(own.fixedIps, other.fixedIps);

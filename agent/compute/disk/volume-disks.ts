@@ -42,6 +42,8 @@ export interface VolumeOptions {
   readonly role: 'root' | 'data';
   readonly deleteOnTermination: boolean;
   readonly tag?: string | undefined;
+  /** For a copy of a server: its name in the original. */
+  readonly device?: string;
 }
 
 /** A root volume goes first, any other last. */
@@ -49,7 +51,7 @@ export const withVolume = (
   server: Server,
   volume: Volume,
   attachmentId: string,
-  { role, deleteOnTermination, tag }: VolumeOptions,
+  { role, deleteOnTermination, tag, device }: VolumeOptions,
 ): ServerDisk[] => {
   const disks = disksOf(server);
   const disk: VolumeDisk = {
@@ -60,7 +62,7 @@ export const withVolume = (
     sizeBytes: volume.sizeGib * GiB,
     volumeId: volume.id,
     attachmentId,
-    device: role === 'root' ? rootDeviceOf(server) : predictDevice(server),
+    device: device ?? (role === 'root' ? rootDeviceOf(server) : predictDevice(server)),
     deleteOnTermination,
     isReadOnly: volume.isReadOnly,
     ...(tag !== undefined && { tag }),

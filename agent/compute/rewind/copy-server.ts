@@ -57,6 +57,7 @@ const planDisks = ({ name, saved, disks: contents }: ServerCopy) => {
     if (!volume) throw new ShoalError('CONFLICT', `Cannot find the record of volume ${disk.volumeId}`);
     volumes.push({
       ...{ volumeId: newUuid(), role: role === 'root' ? role : 'data', deleteOnTermination: true, tag },
+      device: disk.device,
       create: {
         source: { kind: 'saved', saved: volume, disk: source },
         name: volume.name ? `${name}-${volume.name}`.slice(0, 255) : name,
@@ -101,6 +102,8 @@ const planCopy = async (parts: CopyParts, caller: Caller, copy: ServerCopy): Pro
     ...{ createdAtMs: nowMs, updatedAtMs: nowMs, launchedAtMs: null, macAddress: null },
     // An image that took over the id of its own since then is not its image.
     rebuiltAtMs: saved.record.rebuiltAtMs ?? saved.record.createdAtMs,
+    // The guest may mount its disks by name.
+    ...(saved.record.ownDevices && { ownDevices: saved.record.ownDevices }),
     bootPortIds: nics.map(({ portId }) => portId),
     hasConfigDrive: saved.record.hasConfigDrive !== false || nics.length === 0,
     hasUserData: saved.boot.userData !== null,
