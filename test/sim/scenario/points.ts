@@ -1,4 +1,5 @@
 /** Restore points, reverts and backups of a server with two disks, under the faults of the scenario `disks`. */
+import { holdMs } from '../../../agent/disk/limits.ts';
 import { secondMs } from '../../../proto/units.ts';
 import { openGuests } from '../client/guests.ts';
 import { openTimeline } from '../client/timeline.ts';
@@ -14,13 +15,12 @@ const run = async (world: World, plantBug: DiskBug): Promise<Outcome> => {
   const guests = openGuests(world, machines, '');
   const random = world.random.fork();
   // On a quick network the guest would hardly ever write between the cuts of two disks.
-  const endDelays = steps.intercept(
-    { kind: (kind) => kind === 'hold' || kind === 'cut' },
-    async (proceed) => {
-      if (random.chance(0.2)) await guests.sleep(random.exponential(400));
+  const delay = (kind: string, chance: number): (() => void) =>
+    steps.intercept({ kind }, async (proceed) => {
+      if (random.chance(chance)) await guests.sleep(random.between(0, 3 * holdMs));
       return proceed();
-    },
-  );
+    });
+  const delays = [delay('hold', 0.05), delay('cut', 0.25)];
   const heal = startFaults();
   const endMs = world.nowMs() + busyMs;
   const timeline = openTimeline(world, nodes, machines, guests, () => world.nowMs() > endMs);
@@ -28,7 +28,7 @@ const run = async (world: World, plantBug: DiskBug): Promise<Outcome> => {
   ended.catch(world.fail);
   await world.run(endMs + 1);
   heal();
-  endDelays();
+  for (const end of delays) end();
   await finish('the timeline', ended);
   return { ...timeline.counts, ...(await leftovers()) };
 };
