@@ -18,7 +18,7 @@ skipIf(test, qemuMissing())(
     t.timeout(3 * patienceMs);
     const cloud = await startCloud(3);
     t.teardown(() => cloud.stop());
-    const [first, , last] = await cloud.hosts();
+    const [first, second, last] = await cloud.hosts();
     const { token } = await cloud.token('shoal');
     const json = async (...words) => JSON.parse(await cloud.shoalOk(...words, '--output', 'json'));
     const nova = async (method, path, body?) => {
@@ -61,7 +61,7 @@ skipIf(test, qemuMissing())(
         imageRef: image.id,
         flavorRef: 'replicated',
         networks: 'none',
-        availability_zone: first.name,
+        availability_zone: (name.startsWith('local') ? second : first).name,
       };
       const { id } = (await nova('POST', '/servers', { server: { ...server, ...fields } })).server;
       await reach(id, 'ACTIVE');
@@ -118,7 +118,8 @@ skipIf(test, qemuMissing())(
     await cloud.shoalOk('dev', 'kill', last.name, '--power');
     const { status, err } = await cloud.shoal('backup', 'run', '--wait');
     t.is(status, 1);
-    t.regex(err, /is incomplete: .+\n +Cannot back up server "far-local" .+ has its copy from [^\n]+\n$/);
+    t.regex(err, /is incomplete: .+\n +Cannot back up server "far-local" .+ has its copy from /);
+    t.is(err.match(/Cannot back up/g).length, 1, err);
     const later = await newestItems();
     t.deepEqual(later.get('far-local'), items.get('far-local'));
     t.true(later.get('far').atMs > items.get('far').atMs);

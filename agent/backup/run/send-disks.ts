@@ -21,9 +21,10 @@ export const serverItem = async (
   serverId: string,
 ): Promise<ServerItem> => {
   const { atMs, isQuiesced, server, disks: refs } = await captureServer(parts, attempt, serverId);
-  const isVolume = (id: string): boolean =>
-    server.record.disks?.some((disk) => disk.id === id && disk.storage === 'volume') ?? false;
-  const own = Object.entries(refs).filter(([id]) => !isVolume(id));
+  const others = server.record.disks?.filter(
+    ({ storage, role }) => storage === 'volume' || role === 'rescue',
+  );
+  const own = Object.entries(refs).filter(([id]) => !others?.some((disk) => disk.id === id));
   const disks = await mapLimit(own, describesAtOnce, async ([id, ref]) => ({
     id,
     disk: await parts.disks.describe(ref),
