@@ -37,7 +37,7 @@ export const writeRandom = (where: string, seed: number, job: Record<string, str
     ? { ioengine: 'nbd', uri: where }
     : { filename: where.replaceAll(':', '\\:') };
   const options = { name: 'write', rw: 'write', bs: '1M', ...place, ...job, randseed: seed };
-  const fixed = ['--refill_buffers=1', '--scramble_buffers=0', '--end_fsync=1', '--overwrite=1'];
+  const fixed = ['--refill_buffers=1', '--scramble_buffers=0', '--end_fsync=1'];
   return mustRun('fio', [...Object.entries(options).map(([name, value]) => `--${name}=${value}`), ...fixed]);
 };
 
