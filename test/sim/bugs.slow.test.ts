@@ -148,9 +148,9 @@ const disks: Readonly<Record<keyof typeof diskBugs, number>> = {
   'a log that is trimmed before its packs are committed': 3,
 };
 const points: Readonly<Record<keyof typeof pointBugs, readonly [number, RegExp]>> = {
-  'a cut that is accepted after its hold has ended': [1, /is not one instant/],
-  'a sweep that ignores older restore points': [1, /reading point.*no replica is intact/],
-  'a sweep that ignores the point of a running backup': [1, /copying backup.*no replica is intact/],
+  'a cut that is accepted after its hold has ended': [3, /is not one instant/],
+  'a sweep that ignores older restore points': [4, /reading point.*no replica is intact/],
+  'a sweep that ignores the point of a running backup': [2, /copying backup.*no replica is intact/],
 };
 const names: Readonly<Record<keyof typeof clearingBugs, number>> = {
   'registers cleared where an owner still lacks a value': 6,
