@@ -149,7 +149,7 @@ const disks: Readonly<Record<keyof typeof diskBugs, number>> = {
 };
 const points: Readonly<Record<keyof typeof pointBugs, readonly [number, RegExp]>> = {
   'a cut that is accepted after its hold has ended': [3, /is not one instant/],
-  'a sweep that ignores older restore points': [4, /reading point.*no replica is intact/],
+  'a sweep that ignores older restore points': [2, /reading point.*no replica is intact/],
   'a sweep that ignores the point of a running backup': [2, /copying backup.*no replica is intact/],
 };
 const names: Readonly<Record<keyof typeof clearingBugs, number>> = {
