@@ -232,3 +232,17 @@ test('at the limit a manual point is refused, and a rewind replaces the one that
   await rig.passUntil('one has gone', async () => (await ids()).length === 200);
   t.deepEqual([(await ids()).includes(first.id), (await ids()).includes(short.id)], [true, false]);
 });
+
+test("a purge takes a project's points and settings at once", async (t) => {
+  const rig = await openRig(t, { isScheduling: false });
+  const path = `/volumes/${await rig.newVolume()}`;
+  await rig.ok('PUT', '/projects/p1/rewind-policy', { policy: '1h:1d' });
+  await rig.take(path);
+  await rig.timeline(path);
+  await rig.cinder('DELETE', path);
+  for (const kind of rig.api.rewind.projectResources.kinds) {
+    for (const { id } of await kind.list('p1')) await kind.remove(id, { projectId: 'p1' });
+    t.deepEqual(await kind.list('p1'), []);
+  }
+  t.deepEqual(rig.storedPoints(), []);
+});
