@@ -206,6 +206,14 @@ backup status
 backup cancel offsite
 backup list
 backup verify --target offsite
+backup contents
+backup restore server web --wait
+backup restore volume data --as data-monday --wait
+backup restore bucket photos --as photos-restored --wait
+backup restore project research --wait
+backup restore list
+backup restore show 6f1c0b9e-3a52-4d7e-9c41-2b8f5e7a1d03
+backup restore cancel 6f1c0b9e-3a52-4d7e-9c41-2b8f5e7a1d03
 event list --follow
 
 user create nemo --project research --password-file -

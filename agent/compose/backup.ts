@@ -2,6 +2,7 @@
 import { openBackupTargets } from '../backup/open-targets.ts';
 import type { BackupSample } from '../backup/run/open-runs.ts';
 import type { Api } from '../http/frame.ts';
+import { openBackupPicks } from './backup-picks.ts';
 import { openBackupRuns } from './backup-runs.ts';
 import type { Core } from './core.ts';
 import type { Services } from './services.ts';
@@ -21,7 +22,7 @@ export const openBackup = (core: Core, services: Services, operatorApi: Api): Ba
   core.addHealthCheck(backupTargets.findings);
   starts.push(backupTargets.start);
   const runs = openBackupRuns(core, services, operatorApi, backupTargets);
-  starts.push(runs.start);
+  starts.push(runs.start, openBackupPicks(core, services, operatorApi, backupTargets).start);
 
   return {
     samples: runs.samples,

@@ -1,5 +1,6 @@
 /** The services that tenants use, and their listeners. Nothing listens yet. */
 
+import { openPickRecords, type PickRecords } from '../backup/pick/records.ts';
 import { startStorageFindings } from '../cluster/storage-findings.ts';
 import { type Compute, openCompute } from '../compute/open-compute.ts';
 import type { OpenDisks } from '../disk/open-disks.ts';
@@ -10,6 +11,7 @@ import { openHttp } from '../http/server.ts';
 import { type Identity, openIdentity } from '../identity/open-identity.ts';
 import { rotatingSigner } from '../identity/rotating-signer.ts';
 import { openImages } from '../image/open-images.ts';
+import type { Images } from '../image/port.ts';
 import type { Zones } from '../membership/availability-zones.ts';
 import { recentHosts } from '../membership/storage-room.ts';
 import { serveNetworkApi } from '../network/api/serve.ts';
@@ -17,7 +19,7 @@ import { type NetworkService, openNetwork } from '../network/open-network.ts';
 import { networkResources } from '../network/project-resources.ts';
 import { openUserFirewall } from '../network/user-firewall.ts';
 import { openAccessLog } from '../object/access-log/open-access-log.ts';
-import { openObjects } from '../object/open-objects.ts';
+import { type Objects, openObjects } from '../object/open-objects.ts';
 import { objectResources } from '../object/project-resources.ts';
 import { quotaSums } from '../object/write/room.ts';
 import { verifySignature } from '../peer/host-key.ts';
@@ -42,6 +44,9 @@ export interface Services {
   readonly volumes: VolumeService;
   readonly compute: Compute;
   readonly rewind: Rewind;
+  readonly images: Images;
+  readonly objects: Objects;
+  readonly pickRecords: PickRecords;
   /** In the order of a purge: a service comes before those whose resources it uses. */
   readonly projectResources: readonly ProjectResources[];
 }
@@ -171,7 +176,9 @@ export const openServices = async (core: Core): Promise<Services> => {
 
   frontends.serve(http);
   const { hasServer } = compute;
+  const pickRecords = openPickRecords({ runtime, tables, formats });
   const projectResources = [
+    pickRecords.projectResources,
     compute.projectResources,
     networkResources({ store: network.store, tables, hasServer }),
     volumes.projectResources(tables, hasServer),
@@ -190,6 +197,9 @@ export const openServices = async (core: Core): Promise<Services> => {
     volumes,
     compute,
     rewind,
+    images,
+    objects,
+    pickRecords,
     projectResources,
   };
 };

@@ -60,6 +60,7 @@ import { openPasswords } from './password.ts';
 import { openPasswordCheck } from './password-check.ts';
 import { identityResources } from './project-resources.ts';
 import { openProjectStanding, type StandingOf } from './project-standing.ts';
+import { openProjectRevival, type ProjectRevival } from './revive-project.ts';
 import { openSignIn, type SignIn } from './sign-in.ts';
 import type { Signer } from './token.ts';
 import type { UnifiedLimits } from './unified-limits.ts';
@@ -97,6 +98,7 @@ export interface Identity {
   /** Of all domains. */
   listProjects(): Promise<readonly { readonly id: string; readonly name: string }[]>;
   readonly deletedProjects: DeletedProjects;
+  readonly revival: ProjectRevival;
   readonly projectResources: ProjectResources;
   /** For Swift's door. */
   readonly signIn: SignIn;
@@ -207,6 +209,10 @@ export const openIdentity = async (
   serveEc2(context, ec2);
   serveTotp(context, guess);
   serveOauth(context, oauth);
+  const listProjects: Identity['listProjects'] = async () => {
+    const domains = await directory.domains.list(everywhere);
+    return (await mapLimit(domains, readsMax, ({ id }) => directory.projects.list(id))).flat();
+  };
 
   return {
     authenticate: authenticator.authenticate,
@@ -215,10 +221,8 @@ export const openIdentity = async (
     adminAccess: openAdminAccess(context),
     standingOf: openProjectStanding(runtime, directory),
     imageLimitsOf: store.unified.imageLimitsOf,
-    async listProjects() {
-      const domains = await directory.domains.list(everywhere);
-      return (await mapLimit(domains, readsMax, ({ id }) => directory.projects.list(id))).flat();
-    },
+    listProjects,
+    revival: openProjectRevival(directory, context.deletedProjects, listProjects),
     deletedProjects: context.deletedProjects,
     projectResources: identityResources(store),
     signIn: openSignIn(issue),

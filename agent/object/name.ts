@@ -26,7 +26,7 @@ const checkText = (text: string): string => {
   return text;
 };
 
-const checkContainerName = (name: string): string => {
+export const checkContainerName = (name: string): string => {
   checkText(name);
   if (bytesOf(name) > containerNameBytesMax)
     refuse(`Container name length of ${bytesOf(name)} longer than ${containerNameBytesMax}`);

@@ -9,6 +9,7 @@
 
 import type { IoLimits } from '../disk/io-limits.ts';
 import type { SnapshotRef } from '../disk/port.ts';
+import type { SnapshotRecord } from './records.ts';
 
 export interface Caller {
   readonly projectId: string;
@@ -173,6 +174,8 @@ export interface VolumeCopy extends Omit<SavedSource, 'kind'> {
   /** A fresh UUID. If that volume exists, nothing else is created. */
   readonly id: string;
   readonly name: string | null;
+  /** They become its snapshots, each with a fresh id and a `ref` that the project owns. */
+  readonly snapshots?: readonly SnapshotRecord[];
 }
 
 export interface VolumeRewind extends Omit<SavedSource, 'kind'> {

@@ -2,7 +2,7 @@
 import { ShoalError } from '../../proto/error.ts';
 import { requireRoom } from '../membership/storage-room.ts';
 import type { Context } from './context.ts';
-import { isPossibleId, messages, volumes } from './model/collections.ts';
+import { isPossibleId, messages, snapshots, volumes } from './model/collections.ts';
 import { amend } from './model/job-outcomes.ts';
 import { jobs } from './model/jobs.ts';
 import type { SavedVolume, VolumeRewinds } from './port.ts';
@@ -62,12 +62,22 @@ export const openRewindService = (context: Context): Omit<VolumeRewinds, 'onRewi
     restoreImage: ({ id, isBootable, imageMetadata }) =>
       store.transact(id, (tx) => amend(tx, volumes, id, { isBootable, imageMetadata })),
 
-    async createCopy(caller, { id, name, saved, disk }, signal) {
+    async createCopy(caller, { id, name, saved, disk, snapshots: taken = [] }, signal) {
       const actor = actorOf(caller);
       await store.transact(caller.projectId, async (tx) => {
         if (await volumes.get(tx, id)) return;
         requireRoom(context.members, 'create the volume');
-        await createVolume(tx, actor, { id, name, source: { kind: 'saved', saved, disk } }, { zones });
+        const source = { kind: 'saved', saved, disk } as const;
+        const { projectId, userId, typeId } = await createVolume(tx, actor, { id, name, source }, { zones });
+        for (const snapshot of taken)
+          await snapshots.save(tx, {
+            ...snapshot,
+            projectId,
+            userId,
+            typeId,
+            volumeId: id,
+            status: 'available',
+          });
       });
       const requestId = (await jobs.get(store.reader(), id))?.requestId ?? actor.requestId;
       await awaitJob(id, caller.projectId, requestId, signal).catch(async (error: unknown) => {

@@ -1,5 +1,6 @@
 /** shoal backup: copies of the cloud at a target outside it. */
 import type { Command } from 'commander';
+import { backupRestoreCommands } from './backup-restore.ts';
 import { backupRunCommands } from './backup-run.ts';
 import { backupTargetCommands } from './backup-target.ts';
 import { backupVerifyCommands } from './backup-verify.ts';
@@ -11,4 +12,5 @@ export const backupCommands = (program: Command): void => {
   backupTargetCommands(backup);
   backupRunCommands(backup);
   backupVerifyCommands(backup);
+  backupRestoreCommands(backup);
 };

@@ -279,6 +279,10 @@ const cluster = [
   }),
   allow(writers, 'rewindServer rewindVolume', { body: { to: '1d ago' } }),
   allow(admin, 'setProjectRewindQuota', { body: { quotaGiB: null } }),
+  // With backups and restores to ask for, test/backup/pick.test.ts checks who sees which.
+  allow(anyProject, 'listBackupContents listRestores showRestore'),
+  allow(anyMember, 'cancelRestore'),
+  allow(anyMember, 'startRestore', { body: { kind: 'server', name: 'x' } }),
   allow(anyone, 'ping checkReady listEndpoints'),
   allow(
     admin,

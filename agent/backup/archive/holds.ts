@@ -46,6 +46,14 @@ export const openHolds = (clock: Pick<Clock, 'wallMs'>, store: SealedStore) => {
       throw noBackup(store, manifest.id);
     },
 
+    async heldBy(holder: Holder, signal: AbortSignal): Promise<Manifest | undefined> {
+      for await (const { name } of holdsOf(holder, signal)) {
+        const manifest = untilMsOf(name) > clock.wallMs() && (await getManifest(store, name, signal));
+        if (manifest) return manifest;
+      }
+      return undefined;
+    },
+
     async release(holder: Holder, signal: AbortSignal): Promise<void> {
       try {
         for await (const object of holdsOf(holder, signal)) await store.delete(object, signal);

@@ -61,6 +61,7 @@ export const archiveIn = ({ clock }: Pick<Runtime, 'clock'>, store: SealedStore)
     readPart,
     parts: (manifest, signal) => readPart(manifest.clusterId, manifest.parts, signal),
     hold: (manifest, holder, signal = never()) => holds.hold(manifest, holder, signal),
+    heldBy: (holder, signal = never()) => holds.heldBy(holder, signal),
     release: (holder, signal = never()) => holds.release(holder, signal),
     async checkPresent(clusterId, chunks, signal = never()) {
       const faultAt = await takeInventory(store, clusterId, signal);

@@ -102,6 +102,8 @@ export interface Archive {
    * False if the target is read-only or full, and the backup is then not protected. Throws NOT_FOUND if it is gone already.
    */
   hold(manifest: Manifest, holder: Holder, signal?: AbortSignal): Promise<boolean>;
+  /** The backup that this restore holds. Prune keeps its data, but may have deleted its manifest. */
+  heldBy(holder: Holder, signal?: AbortSignal): Promise<Manifest | undefined>;
   /** Best effort: a hold that cannot be deleted expires. */
   release(holder: Holder, signal?: AbortSignal): Promise<void>;
 }

@@ -83,6 +83,7 @@ export const droppedTables: readonly string[] = [
   // They are about this cluster's own folder at the targets, and its own restore.
   ...['backup-sent', 'backup-object', 'backup-check', 'backup-pace', 'restore', 'restore-chunk'],
   ...['backup-runs.job', 'backup-runs.state', 'backup-runs.transaction', 'backup-unit'],
+  ...prefixed('backup-pick', ['.restore', '.job', '.transaction', '-item', '-copy']),
   // They are about the old hosts.
   ...['invite', 'host-liveness', 'network.host', 'server-migration', 'server-displaced'],
   // The keys travel in the manifest.

@@ -34,12 +34,18 @@ export interface CopyParts {
 
 const pollMs = 250;
 
-const planDisks = ({ name, saved, disks: contents }: ServerCopy) => {
+const planDisks = ({ name, saved, disks: contents, volumeIds }: ServerCopy) => {
   const own: OwnDisk[] = [];
   const copies: NonNullable<CreateState['copies']>[number][] = [];
   const volumes: VolumePlan[] = [];
   for (const disk of pluggedDisksOf(saved.record)) {
     const { role, tag } = disk;
+    const volumeId = disk.storage === 'volume' && volumeIds?.[disk.volumeId];
+    if (volumeId) {
+      const { deleteOnTermination } = disk;
+      volumes.push({ volumeId, role: role === 'root' ? role : 'data', deleteOnTermination, tag });
+      continue;
+    }
     const source = contents[disk.id];
     if (!source && role === 'root')
       throw new ShoalError(
@@ -73,20 +79,30 @@ const planNics = async (
   nics: readonly SavedNic[],
 ): Promise<NicPlan[]> => {
   const plans: NicPlan[] = [];
-  for (const { securityGroupIds, networkId, fixedIp } of nics)
+  for (const { securityGroupIds, networkId, portId } of nics)
     plans.push(
       ...(await ports
-        .plan(caller, [{ networkId, fixedIp }], securityGroupIds)
+        .plan(caller, [portId ? { portId } : { networkId }], securityGroupIds)
         .catch(badRequestOn('NOT_FOUND'))),
     );
   return plans;
 };
 
-/** A flavor that was deleted may be used again, but not one that was taken from the project. */
-const checkFlavor = async ({ records }: CopyParts, caller: Caller, { flavor }: Server): Promise<void> => {
-  const now = await records.flavors.get(flavorPartition, flavor.id);
+/**
+ * What can be checked before the disks exist. A flavor that was deleted may be used again, but not one that was taken
+ * from the project. Resolves with notes for the user.
+ */
+export const checkCopy = async (parts: CopyParts, caller: Caller, saved: Server): Promise<string[]> => {
+  const { driver, flavor } = saved;
+  if (driver) throw new ShoalError('CONFLICT', `Cannot copy a server of the hypervisor ${driver}`);
+  requireRoom(parts.members, 'create a server with replicated disks');
+  const now = await parts.records.flavors.get(flavorPartition, flavor.id);
   if (now && !now.isPublic && !caller.isAdmin && !now.projectIds?.includes(caller.projectId))
     throw new ShoalError('FORBIDDEN', `This project may no longer use flavor ${flavor.name}`);
+  await parts.serverQuota.preview([
+    { ...saved, id: newUuid(), projectId: caller.projectId, userId: caller.userId },
+  ]);
+  return now ? [] : [`Its flavor ${flavor.name} is gone. It has the size that it had.`];
 };
 
 const planCopy = async (parts: CopyParts, caller: Caller, copy: ServerCopy): Promise<CreateState> => {
@@ -145,12 +161,8 @@ export const copyServer = async (
   signal?: AbortSignal,
 ): Promise<void> => {
   if (await parts.records.servers.get(caller.projectId, copy.id)) return;
-  const { driver } = copy.saved.record;
-  if (driver) throw new ShoalError('CONFLICT', `Cannot copy a server of the hypervisor ${driver}`);
-  requireRoom(parts.members, 'create a server with replicated disks');
-  await checkFlavor(parts, caller, copy.saved.record);
+  await checkCopy(parts, caller, copy.saved.record);
   const state = await planCopy(parts, caller, copy);
-  await parts.serverQuota.preview([state.server]);
   const requests = (state.volumes ?? []).flatMap(({ create }) => create ?? []);
   await parts.volumes.check(caller, requests).catch(asNovaQuotaError);
   using limit = deadline('record the server', recordTimeoutMs, signal);

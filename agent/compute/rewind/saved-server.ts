@@ -6,8 +6,8 @@ import type { Server, ServerBoot } from '../records.ts';
 export interface SavedNic {
   readonly networkId: string;
   readonly securityGroupIds: readonly string[];
-  /** A copy gets new addresses, unless the caller asks for this one. */
-  readonly fixedIp?: string | undefined;
+  /** A free port of the project, to use in place of a new one. */
+  readonly portId?: string | undefined;
 }
 
 /** Plain data. */
@@ -34,4 +34,6 @@ export interface ServerCopy {
   readonly disks: DiskContents;
   /** Default: new addresses on the saved networks. */
   readonly nics?: readonly SavedNic[] | undefined;
+  /** Available volumes of the project, by the id of the saved volume that each stands for. They need no content. */
+  readonly volumeIds?: Readonly<Record<string, string>>;
 }

@@ -9,7 +9,7 @@ import { bootKey, findServer, projectServers, type Server } from '../records.ts'
 import { portsOf } from '../server/server-ports.ts';
 import { isUuid } from '../server/server-request.ts';
 import { type Asker, requireAllowed, type SubmitParts, submit } from '../server/submit.ts';
-import { type CopyParts, copyServer } from './copy-server.ts';
+import { type CopyParts, checkCopy, copyServer } from './copy-server.ts';
 import type { PrepareRewind } from './rewind-job.ts';
 import { beginRewind, localDisksProblem, planRewind, withoutReplacements } from './rewind-plan.ts';
 import type { DiskContents, SavedServer, ServerCopy } from './saved-server.ts';
@@ -31,6 +31,8 @@ export interface ServerRewinds {
   save(server: Server): Promise<SavedServer>;
   /** Gives the server the task. Resolves with a sentence for each disk that it leaves as it is. */
   begin(asker: Asker, server: Server, rewind: ServerRewind): Promise<readonly string[]>;
+  /** Throws what `createCopy` would for its flavor and the quota. Resolves with notes for the user. */
+  checkCopy(caller: Caller, saved: Server): Promise<string[]>;
   createCopy(caller: Caller, copy: ServerCopy, signal?: AbortSignal): Promise<void>;
   /** `prepare` runs on the server's host, once the guest has stopped. */
   onRewind(prepare: PrepareRewind): void;
@@ -83,6 +85,7 @@ export const openServerRewinds = (
       return notes;
     },
 
+    checkCopy: (caller, saved) => checkCopy(parts, caller, saved),
     createCopy: (caller, copy, signal) => copyServer(parts, caller, copy, signal),
     onRewind(prepare) {
       listener = prepare;

@@ -31,12 +31,13 @@ export const ownerXml = (project: string, name = project, as = 'Owner'): Xml =>
   element(as, [element('ID', project), element('DisplayName', name)]);
 
 /** S3's rules: they make every name a host name. Throws InvalidBucketName. */
+export const isBucketName = (name: string): boolean =>
+  /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(name) &&
+  !/\.\.|\.-|-\./.test(name) &&
+  !/^\d+\.\d+\.\d+\.\d+$/.test(name);
+
 const checkBucketName = (name: string): string => {
-  const isGood =
-    /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(name) &&
-    !/\.\.|\.-|-\./.test(name) &&
-    !/^\d+\.\d+\.\d+\.\d+$/.test(name);
-  if (!isGood) throw s3Error('InvalidBucketName', undefined, { fields: { BucketName: name } });
+  if (!isBucketName(name)) throw s3Error('InvalidBucketName', undefined, { fields: { BucketName: name } });
   return name;
 };
 

@@ -1,0 +1,28 @@
+import { hourMs, minuteMs, secondMs } from '../../../proto/units.ts';
+
+export const formatLevel = 7;
+/** A project's restores run one at a time, so it takes this many projects to occupy a host. */
+export const attemptsPerHostMax = 4;
+/** Of one project, running and queued. */
+export const openRestoresMax = 16;
+/** Of one project. Older ones are forgotten. */
+export const endedRestoresKept = 20;
+/** Chunks of up to 4 MiB that one restore fetches at a time. */
+export const fetchesMax = 4;
+/** Chunks between two places at which the copy of a disk can resume. */
+export const batchChunks = 32;
+/** Places of chunks in memory: about 60 MiB, for 1 TiB of full chunks. */
+export const placesKeptMax = 2 ** 18;
+/** How long a restore waits for a target that does not answer. */
+export const outageMs = 5 * minuteMs;
+export const retryMs = 5 * secondMs;
+/** Attempts in a row that an error inside the cluster may end before the item fails. */
+export const failuresMax = 20;
+export const progressEveryMs = 2 * secondMs;
+export const holdEveryMs = hourMs;
+export const pollMs = 250;
+/** For a half-made resource to go away. After that the attempt ends, and the next one asks again. */
+export const removalMs = 2 * minuteMs;
+/** Requests that read backups: on one host at a time, and waiting behind another of the same project. */
+export const lookupsMax = 4;
+export const lookupsWaitingMax = 16;

@@ -1,0 +1,94 @@
+/** Brings a deleted project back from a backup, with its id, so that what it has left is its own again. */
+import { hasCode, ShoalError } from '../../proto/error.ts';
+import { exists, type Outcome, restored } from '../flow/restoring.ts';
+import type { DeletedProjects } from './deleted-projects.ts';
+import type { Directory } from './directory.ts';
+import { type Grant, parseActorKey } from './grants.ts';
+import { nameKey } from './named.ts';
+import type { ProjectRow } from './records.ts';
+
+/** The key of a row of `identity.grant` whose target is the project. */
+interface SavedGrant {
+  readonly partitionKey: string;
+  readonly sortKey: string;
+}
+
+export interface ProjectRevival {
+  exists(id: string): Promise<boolean>;
+  /** Of an existing project, by id or name. Throws NOT_FOUND, and CONFLICT if several have the name. */
+  idOf(wanted: string): Promise<string>;
+  /** Changes nothing of a project that exists. Safe to repeat. Throws CONFLICT if its name is taken. */
+  revive(saved: ProjectRow, grants: readonly SavedGrant[], name: string | null): Promise<Outcome>;
+}
+
+export const openProjectRevival = (
+  directory: Directory,
+  deleted: DeletedProjects,
+  listProjects: () => Promise<readonly { readonly id: string; readonly name: string }[]>,
+): ProjectRevival => {
+  const isThere = async (id: string): Promise<boolean> => {
+    const project = await directory.project(id);
+    return project !== undefined && !project.isDomain;
+  };
+
+  /** Resolves with the number of those whose user, group or role is gone. */
+  const give = async (id: string, saved: readonly SavedGrant[]): Promise<number> => {
+    let droppedCount = 0;
+    for (const { partitionKey, sortKey } of saved) {
+      const [, , roleId = '', mark] = sortKey.split('/');
+      const actor = parseActorKey(partitionKey);
+      const grant: Grant = { actor, target: { kind: 'project', id }, roleId, inherited: mark !== undefined };
+      if ((await directory[actor.kind](actor.id)) && (await directory.role(roleId)))
+        await directory.changing('holdings', partitionKey, () => directory.grants.give(grant));
+      else droppedCount++;
+    }
+    return droppedCount;
+  };
+
+  return {
+    exists: isThere,
+    async idOf(wanted) {
+      if (await isThere(wanted)) return wanted;
+      const [found, other] = (await listProjects()).filter(({ name }) => nameKey(name) === nameKey(wanted));
+      if (other)
+        throw new ShoalError('CONFLICT', `Several projects are named ${JSON.stringify(wanted)}. Give an id`);
+      if (found) return found.id;
+      throw new ShoalError(
+        'NOT_FOUND',
+        `Cannot find project ${JSON.stringify(wanted)}. A deleted one is named by its id`,
+      );
+    },
+    async revive(saved, grants, name) {
+      const { id, domainId } = saved;
+      if (await isThere(id)) return exists(id);
+      if (!(await directory.domain(domainId)))
+        throw new ShoalError(
+          'CONFLICT',
+          'Its domain is deleted. Create another project and name that with --into',
+        );
+      const hasParent = saved.parentId === domainId || (await isThere(saved.parentId));
+      const row = { ...saved, name: name ?? saved.name, parentId: hasParent ? saved.parentId : domainId };
+      const taken = (cause?: unknown): ShoalError =>
+        new ShoalError(
+          'CONFLICT',
+          `Another project is named ${JSON.stringify(row.name)} now. Give a new name with --as`,
+          { cause },
+        );
+      if (await directory.projects.find(domainId, row.name)) throw taken();
+      // First, because they mean nothing until the project exists, and a repeat stops once it does.
+      const droppedCount = await give(id, grants);
+      await directory.tree.plant(row);
+      await directory
+        .changing('project', id, () => directory.projects.create(domainId, row))
+        .catch((error: unknown) => Promise.reject(hasCode(error, 'CONFLICT') ? taken(error) : error));
+      deleted.announce(id);
+      return restored(id, [
+        'Quotas, flavor and volume type permissions, trusts and policies of restore points are not restored.',
+        ...(hasParent ? [] : ['Its parent is deleted, so it is at the top of its domain.']),
+        ...(droppedCount > 0
+          ? [`Role assignments whose user, group or role is deleted (${droppedCount}) are left out.`]
+          : []),
+      ]);
+    },
+  };
+};

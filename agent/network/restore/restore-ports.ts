@@ -1,0 +1,171 @@
+/** Ports come back with their MAC and IP addresses where those are free, and get new ones where not. */
+import { ShoalError } from '../../../proto/error.ts';
+import type { FixedIpBody } from '../../../proto/rest/network/bodies.ts';
+import { claimAddress, releaseAddress } from '../address/allocator.ts';
+import { usesSlaac } from '../address/fixed-ips.ts';
+import { isHostOf } from '../address/ip.ts';
+import { floatingIps, networks, ports, securityGroups, subnetsOf } from '../model/collections.ts';
+import { isServerPort } from '../model/port-kinds.ts';
+import { checkQuota } from '../model/quotas.ts';
+import type { NetworkRecord, PortRecord, Resource } from '../records.ts';
+import { updateFloatingIp } from '../resources/floating-ips.ts';
+import { draftPort, insertPort } from '../resources/port-records.ts';
+import type { Transaction } from '../store/port.ts';
+import { groupFor, networkFor } from './restore-networks.ts';
+import { type NetworkRestore, refusal } from './saved-network.ts';
+
+/** Of a server that was deleted during the backup, only the network and the groups are known. */
+export type SavedPort = Pick<PortRecord, 'networkId' | 'securityGroupIds'> & Partial<PortRecord>;
+
+/** In the order of the guest's NICs. */
+export const savedPortsOf = (
+  work: NetworkRestore,
+  { id, bootPortIds = [] }: { readonly id: string; readonly bootPortIds?: readonly string[] },
+  nics: readonly SavedPort[],
+): readonly SavedPort[] => {
+  const found = work.own(ports).filter((port) => isServerPort(port) && port.deviceId === id);
+  const rank = (port: PortRecord): number =>
+    bootPortIds.includes(port.id) ? bootPortIds.indexOf(port.id) : bootPortIds.length;
+  return found.length > 0 ? found.sort((a, b) => rank(a) - rank(b)) : nics;
+};
+
+/** A request for each saved address that the network has a subnet for. SLAAC addresses follow by themselves. */
+export const requestsFor = async (
+  tx: Transaction,
+  network: NetworkRecord,
+  addresses: readonly string[],
+): Promise<FixedIpBody[]> => {
+  const requests: FixedIpBody[] = [];
+  const around = await subnetsOf(tx, network);
+  for (const address of addresses) {
+    const subnet = around.find(
+      ({ cidr }) => cidr.includes(':') === address.includes(':') && isHostOf(cidr, address),
+    );
+    if (!subnet || usesSlaac(subnet)) continue;
+    const ip = { subnetId: subnet.id, address };
+    const isFree =
+      address !== subnet.gatewayIp && !((await claimAddress(tx, ip).catch(refusal)) instanceof ShoalError);
+    if (isFree) await releaseAddress(tx, ip);
+    requests.push({ subnet_id: subnet.id, ...(isFree && { ip_address: address }) });
+  }
+  return requests;
+};
+
+export const addressesOf = ({ fixedIps = [] }: Partial<PortRecord>): string[] =>
+  fixedIps.map(({ address }) => address);
+
+export const addressNotes = (before: Partial<PortRecord>, after: PortRecord): string[] =>
+  addressesOf(before)
+    .filter((address) => !addressesOf(after).includes(address))
+    .map(
+      (address) =>
+        `The address ${address} is not free. It has ${addressesOf(after).join(', ') || 'none'} now.`,
+    );
+
+/** Undefined, with a note, if the project has no network for it. */
+export const makePort = async (
+  work: NetworkRestore,
+  saved: SavedPort,
+  id: string,
+  notes: string[],
+): Promise<PortRecord | undefined> => {
+  const { projectId } = work.caller;
+  const chosen = await networkFor(work, saved.networkId, 'isShared');
+  if (!chosen) {
+    notes.push(`Network ${saved.networkId} is gone or no longer shared, so the port on it is left out.`);
+    return undefined;
+  }
+  const groupIds = new Set<string>();
+  for (const groupId of saved.securityGroupIds) {
+    const found = await groupFor(work, groupId);
+    if (found) groupIds.add(found);
+    else notes.push(`Security group ${groupId} is not the project's, and is left out.`);
+  }
+  // On a shared network, these would let one project pose as another.
+  const mayPose = chosen.projectId === projectId || work.isPrivileged;
+  const { addressPairs = [], portSecurity: wasSecure = chosen.portSecurity } = saved;
+  const portSecurity = wasSecure || (!mayPose && chosen.portSecurity);
+  if (portSecurity !== wasSecure || (!mayPose && addressPairs.length > 0))
+    notes.push("Its port on another project's network has port security, and no allowed address pairs.");
+
+  const port = await work.change(async (tx) => {
+    const made = await ports.get(tx, id);
+    if (made) return made;
+    const network = await networks.require(tx, chosen.id);
+    if (network.projectId !== projectId && !network.isShared) throw networks.missing(network.id);
+    await checkQuota(tx, projectId, { port: 1 });
+    for (const groupId of groupIds) await securityGroups.require(tx, groupId);
+    const resource = work.renew<Resource>(tx, { description: '', tags: [], ...saved } as Resource, id);
+    const first = await draftPort(tx, resource, network.id, saved.macAddress).catch(refusal);
+    const draft = first instanceof ShoalError ? await draftPort(tx, resource, network.id) : first;
+    const { name = '', adminStateUp = true, dhcpOptions = [], deleteOnRelease = true } = saved;
+    const pairs = addressPairs.map((pair) =>
+      pair.macAddress === saved.macAddress ? { ...pair, macAddress: draft.macAddress } : pair,
+    );
+    const requests = await requestsFor(tx, network, addressesOf(saved));
+    const { profile: _profile, isOutside: _isOutside, ...bare } = draft;
+    return insertPort(
+      tx,
+      {
+        ...bare,
+        name,
+        adminStateUp,
+        dhcpOptions,
+        deleteOnRelease,
+        portSecurity,
+        securityGroupIds: [...groupIds],
+        addressPairs: mayPose ? pairs : [],
+      },
+      requests.length > 0 || saved.fixedIps?.length === 0 ? requests : undefined,
+    );
+  });
+  if (saved.macAddress && port.macAddress !== saved.macAddress)
+    notes.push(`The MAC address ${saved.macAddress} is not free. It has ${port.macAddress} now.`);
+  notes.push(...addressNotes(saved, port));
+  return port;
+};
+
+/** Points the floating IPs that a saved port had at its successor, if the project has them and they are unused. */
+export const associateAgain = async (
+  work: NetworkRestore,
+  savedId: string | undefined,
+  port: PortRecord,
+  notes: string[],
+): Promise<void> => {
+  for (const saved of work.own(floatingIps)) {
+    if (!saved.association || saved.association.portId !== savedId) continue;
+    const { fixedAddress } = saved.association;
+    const body = {
+      port_id: port.id,
+      ...(addressesOf(port).includes(fixedAddress) && { fixed_ip_address: fixedAddress }),
+    };
+    const id = (await work.current(floatingIps, saved.id))?.id;
+    const why = await work
+      .change(async (tx) => {
+        const now = id === undefined ? undefined : await floatingIps.get(tx, id);
+        if (!now) return 'The project no longer has it.';
+        if (now.association) return now.association.portId === port.id ? undefined : 'It is in use.';
+        await updateFloatingIp(tx, work.caller, now, body);
+        return undefined;
+      })
+      .catch((error: unknown) => refusal(error).message);
+    if (why) notes.push(`The floating IP ${saved.address} does not point to it. ${why}`);
+  }
+};
+
+/** The port for a server's NIC: the original if that is still there and free, or else a new one with this id. */
+export const restoreNic = async (
+  work: NetworkRestore,
+  saved: SavedPort,
+  id: string,
+  notes: string[],
+): Promise<
+  (Pick<PortRecord, 'networkId' | 'securityGroupIds'> & { readonly portId: string }) | undefined
+> => {
+  const original = saved.id === undefined ? undefined : await ports.get(work.store.reader(), saved.id);
+  const isFree = original?.projectId === work.caller.projectId && original.deviceId === '';
+  const port = isFree ? original : await makePort(work, saved, id, notes);
+  if (!port) return undefined;
+  await associateAgain(work, saved.id, port, notes);
+  return { portId: port.id, networkId: port.networkId, securityGroupIds: [] };
+};

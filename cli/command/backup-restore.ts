@@ -1,0 +1,177 @@
+/** shoal backup contents, and shoal backup restore: one thing from a backup into the running cluster. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Command } from 'commander';
+import { type ErrorCode, errorTable, isTransient, ShoalError } from '../../proto/error.ts';
+import type { BackupChoice, PickedItem, PickKind, ShownPick } from '../../proto/rest/cluster/backup-pick.ts';
+import { bytes, type Column, printList, printOne, say } from '../output.ts';
+import { online, settingsOf } from './options.ts';
+import { type Wait, waitOption } from './wait.ts';
+
+const pollMs = 500;
+const printMs = 5_000;
+/** A frozen host accepts a request and never answers. */
+const answerMs = 20_000;
+
+const time = (atMs: number): string => `${new Date(atMs).toISOString().slice(0, 19)}Z`;
+
+/** Only those that were given. */
+const pick = <Name extends string>(
+  options: Record<string, unknown>,
+  ...names: Name[]
+): Partial<Record<Name, string>> =>
+  Object.fromEntries(
+    names.flatMap((name) => (options[name] === undefined ? [] : [[name, options[name]]])),
+  ) as never;
+const choiceOf = (options: Record<string, unknown>): BackupChoice =>
+  pick(options, 'backup', 'target', 'cluster', 'project');
+
+const withChoice = (command: Command, backup: string): Command =>
+  online(command)
+    .option('--backup <id>', backup)
+    .option('--target <name>', 'admins: look only at this target')
+    .option('--cluster <name>', 'admins: use the backups of another cluster, by its name or id');
+
+const itemColumns: readonly Column<PickedItem>[] = [
+  { title: 'KIND', value: (item) => item.kind },
+  { title: 'NAME', value: (item) => item.name || item.id },
+  { title: 'STATUS', value: (item) => item.status },
+  { title: 'ID NOW', value: (item) => (item.kind === 'bucket' ? undefined : (item.newId ?? undefined)) },
+];
+
+const stepText = ({ status, progress }: ShownPick): string =>
+  progress
+    ? `${progress.step}${progress.waitingFor ? `, retrying after: ${progress.waitingFor}` : ''}`
+    : status;
+const progressText = (restore: ShownPick): string => {
+  const { doneBytes = 0, totalBytes = 0 } = restore.progress ?? {};
+  return `${stepText(restore)}${totalBytes > 0 ? ` (${bytes(Math.min(doneBytes, totalBytes))} of ${bytes(totalBytes)})` : ''}`;
+};
+const title = ({ id, kind, name, backup, backupAtMs }: ShownPick): string =>
+  `Restore ${id} of ${kind} "${name}" from backup ${backup} (${time(backupAtMs)})`;
+
+const printText = (restore: ShownPick): void => {
+  const { items = [], warnings, endedAtMs, status, error } = restore;
+  if (items.length > 0) printList('table', items, itemColumns);
+  for (const { kind, name, id, notes } of items)
+    for (const note of notes) if (note !== error?.message) say(`${kind} ${name || id}: ${note}`);
+  for (const warning of warnings) say(`Warning: ${warning}`);
+  say(`${title(restore)}: ${endedAtMs === null ? progressText(restore) : status}`);
+};
+
+/** When a host stops answering, it connects anew, to another host if there is one. */
+const follow = async (command: Command, id: string, wait: Wait): Promise<ShownPick> => {
+  const endMs = wait === true ? Number.POSITIVE_INFINITY : performance.now() + wait * 1_000;
+  let printed = { step: '', atMs: 0 };
+  for (let { operator } = settingsOf(command); ; await sleep(pollMs)) {
+    const signal = AbortSignal.timeout(answerMs);
+    try {
+      const { restore } = await operator.call('GET /restores/:id', { id, signal });
+      if (restore.endedAtMs !== null) return restore;
+      if (printed.step !== stepText(restore) || performance.now() - printed.atMs >= printMs) {
+        printed = { step: stepText(restore), atMs: performance.now() };
+        say(`Waiting: ${progressText(restore)}`);
+      }
+    } catch (error) {
+      if (!isTransient(error) && !signal.aborted) throw error;
+      ({ operator } = settingsOf(command));
+    }
+    if (performance.now() >= endMs)
+      throw new ShoalError(
+        'TIMEOUT',
+        `Gave up after ${wait} s. The restore goes on: see "shoal backup restore show ${id}"`,
+      );
+  }
+};
+
+const finish = async (command: Command, restore: ShownPick): Promise<void> => {
+  const { wait } = command.opts<{ wait?: Wait }>();
+  const shown = wait === undefined ? restore : await follow(command, restore.id, wait);
+  const { format } = settingsOf(command);
+  if (format === 'json') printOne(format, shown);
+  else printText(shown);
+  if (wait === undefined && shown.error && format !== 'json') say(shown.error.message);
+  if (wait === undefined || shown.status === 'succeeded') return;
+  const code = shown.error && shown.error.code in errorTable ? (shown.error.code as ErrorCode) : 'ABORTED';
+  const why =
+    shown.status === 'cancelled'
+      ? 'The restore was cancelled'
+      : 'Some items have failed. Run the command again to retry them';
+  throw new ShoalError(code, shown.error?.message ?? why);
+};
+
+const addKind = (restore: Command, kind: PickKind, description: string): void => {
+  const command = withChoice(
+    restore.command(`${kind} <name>`).description(description),
+    'default: the newest that holds it',
+  );
+  if (kind !== 'project') command.option('--project <name>', 'admins: the project that had it');
+  command
+    .option(
+      '--as <name>',
+      kind === 'project'
+        ? 'admins: a new name for the deleted project'
+        : 'a new name; the original may then still exist',
+    )
+    .option('--into <project>', 'admins: the project that gets it')
+    .addOption(waitOption('the restore has ended, and fail unless it is complete'))
+    .action(async (name: string, options: Record<string, unknown>) => {
+      const body = { kind, name, ...choiceOf(options), ...pick(options, 'as', 'into') };
+      await finish(command, (await settingsOf(command).operator.call('POST /restores', { body })).restore);
+    });
+};
+
+const contents = async (options: Record<string, unknown>, command: Command): Promise<void> => {
+  const { operator, format } = settingsOf(command);
+  const answer = await operator.call('GET /backup-contents', { query: choiceOf(options) });
+  if (format === 'json') return printOne(format, answer);
+  printList(format, answer.items, [
+    { title: 'KIND', value: (item) => item.kind },
+    { title: 'NAME', value: (item) => item.name },
+    { title: 'ID', value: (item) => item.id },
+    { title: 'PROJECT', value: (item) => item.projectId },
+  ]);
+  say(answer.backups.length === 0 ? 'There is no backup.' : 'Backups (* is the one that is listed):');
+  for (const { id, startedAtMs } of answer.backups)
+    say(`${id === answer.backup ? '*' : ' '} ${id}  ${time(startedAtMs)}`);
+  for (const warning of answer.warnings) say(`Warning: ${warning}`);
+};
+
+const list = async (_: unknown, command: Command): Promise<void> => {
+  const { operator, format } = settingsOf(command);
+  printList(format, (await operator.call('GET /restores')).restores, [
+    { title: 'ID', value: (row) => row.id },
+    { title: 'KIND', value: (row) => row.kind },
+    { title: 'NAME', value: (row) => row.name },
+    { title: 'BACKUP', value: (row) => row.backup },
+    { title: 'STARTED', value: (row) => time(row.startedAtMs) },
+    { title: 'STATUS', value: (row) => (row.progress ? progressText(row) : row.status) },
+  ]);
+};
+
+export const backupRestoreCommands = (backup: Command): void => {
+  withChoice(
+    backup.command('contents').description('list the servers, volumes and buckets that you can restore'),
+    'default: the newest',
+  )
+    .option('--project <name>', 'admins: only of this project')
+    .action(contents);
+  const restore = backup.command('restore').description('restore one thing into the running cluster');
+  addKind(restore, 'server', 'restore a server with its volumes');
+  addKind(restore, 'volume', 'restore a volume with its snapshots');
+  addKind(restore, 'bucket', 'restore a bucket or container');
+  addKind(restore, 'project', 'restore all that a project lacks');
+  online(restore.command('list').description('list the running and the last restores')).action(list);
+  online(
+    restore
+      .command('show <id>')
+      .description('show the progress of a restore, and what it has changed or left out'),
+  )
+    .addOption(waitOption('the restore has ended, and fail unless it is complete'))
+    .action(async (id: string, _: unknown, command: Command) =>
+      finish(command, (await settingsOf(command).operator.call('GET /restores/:id', { id })).restore),
+    );
+  online(restore.command('cancel <id>').description('stop a restore; what is complete stays')).action(
+    async (id: string, _: unknown, command: Command) =>
+      finish(command, (await settingsOf(command).operator.call('POST /restores/:id/cancel', { id })).restore),
+  );
+};

@@ -1,0 +1,141 @@
+/** Restoring one server, volume, bucket or project from a backup into the running cluster. */
+import { type Static, Type } from 'typebox';
+import { route } from '../route.ts';
+
+const Text = Type.Union([Type.String(), Type.Null()]);
+const Name = Type.Optional(Type.String({ minLength: 1, maxLength: 256 }));
+
+const ItemKind = Type.Enum(['server', 'volume', 'bucket']);
+const PickKind = Type.Enum(['server', 'volume', 'bucket', 'project']);
+export type PickKind = Static<typeof PickKind>;
+
+/** Where to look. `target`, `cluster` and another project than the caller's are for admins. */
+const choice = { backup: Name, target: Name, cluster: Name, project: Name };
+const BackupChoice = Type.Object(choice);
+export type BackupChoice = Static<typeof BackupChoice>;
+
+const PickRequest = Type.Object(
+  {
+    ...choice,
+    kind: PickKind,
+    /** Its name or id in the backup. */
+    name: Type.String({ minLength: 1, maxLength: 256 }),
+    /** The new name. With it, the original may still exist. */
+    as: Type.Optional(Type.String({ minLength: 1, maxLength: 255 })),
+    /** For admins: the project that gets it. Default: the one that had it. */
+    into: Name,
+  },
+  { additionalProperties: false },
+);
+export type PickRequest = Static<typeof PickRequest>;
+
+const BackupContents = Type.Object({
+  /** All that the caller may restore from, newest first. */
+  backups: Type.Array(Type.Object({ id: Type.String(), startedAtMs: Type.Number() })),
+  /** The one that `items` are of. */
+  backup: Text,
+  items: Type.Array(
+    Type.Object({ kind: ItemKind, id: Type.String(), name: Type.String(), projectId: Type.String() }),
+  ),
+  warnings: Type.Array(Type.String()),
+});
+
+const PickedItem = Type.Object({
+  /** Such as `server` or `security group`. */
+  kind: Type.String(),
+  /** As in the backup. */
+  id: Type.String(),
+  name: Type.String(),
+  /** exists: the project has it or a restored copy of it. omitted: it cannot be restored from this backup. */
+  status: Type.Enum(['restored', 'exists', 'omitted', 'failed']),
+  newId: Text,
+  /** What was changed or left out, or why it failed. */
+  notes: Type.Array(Type.String()),
+});
+export type PickedItem = Static<typeof PickedItem>;
+
+const ShownPick = Type.Object({
+  id: Type.String(),
+  kind: PickKind,
+  name: Type.String(),
+  as: Text,
+  /** The project that gets it. */
+  projectId: Type.String(),
+  backup: Type.String(),
+  backupAtMs: Type.Number(),
+  /** incomplete: some items of a project have failed. */
+  status: Type.Enum(['queued', 'running', 'succeeded', 'incomplete', 'failed', 'cancelled']),
+  startedAtMs: Type.Number(),
+  endedAtMs: Type.Union([Type.Number(), Type.Null()]),
+  /** While it runs: what it works on, and how far that is. */
+  progress: Type.Union([
+    Type.Object({
+      step: Type.String(),
+      doneBytes: Type.Number(),
+      totalBytes: Type.Number(),
+      waitingFor: Text,
+    }),
+    Type.Null(),
+  ]),
+  error: Type.Union([Type.Object({ code: Type.String(), message: Type.String() }), Type.Null()]),
+  warnings: Type.Array(Type.String()),
+  /** Not in lists. */
+  items: Type.Optional(Type.Array(PickedItem)),
+});
+export type ShownPick = Static<typeof ShownPick>;
+
+const One = Type.Object({ restore: ShownPick });
+
+/** The handlers check the roles, because an admin's token may have no project. */
+export const backupPickRoutes = {
+  listBackupContents: route({
+    api: 'cluster',
+    name: 'listBackupContents',
+    method: 'GET',
+    path: '/v1/backup-contents',
+    policy: 'token',
+    query: BackupChoice,
+    answer: BackupContents,
+    status: 200,
+  }),
+  /** Joins an equal restore that has not ended, so it is safe to repeat. */
+  startRestore: route({
+    api: 'cluster',
+    name: 'startRestore',
+    method: 'POST',
+    path: '/v1/restores',
+    policy: 'token',
+    body: PickRequest,
+    answer: One,
+    status: 202,
+  }),
+  /** Newest first. An admin gets those of all projects. */
+  listRestores: route({
+    api: 'cluster',
+    name: 'listRestores',
+    method: 'GET',
+    path: '/v1/restores',
+    policy: 'token',
+    answer: Type.Object({ restores: Type.Array(ShownPick) }),
+    status: 200,
+  }),
+  showRestore: route({
+    api: 'cluster',
+    name: 'showRestore',
+    method: 'GET',
+    path: '/v1/restores/:id',
+    policy: 'token',
+    answer: One,
+    status: 200,
+  }),
+  /** What is complete by then stays. */
+  cancelRestore: route({
+    api: 'cluster',
+    name: 'cancelRestore',
+    method: 'POST',
+    path: '/v1/restores/:id/cancel',
+    policy: 'token',
+    answer: One,
+    status: 202,
+  }),
+} as const;

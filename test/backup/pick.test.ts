@@ -1,0 +1,252 @@
+/** Restoring servers, volumes and projects into a running cluster: authority, conflicts, failures and races. */
+import { rmSync } from 'node:fs';
+import test from 'ava';
+import { openRestoresMax } from '../../agent/backup/pick/limits.ts';
+import { jobs } from '../../agent/backup/pick/records.ts';
+import { ShoalError } from '../../proto/error.ts';
+import { untilGone } from '../compute/cloud.ts';
+import { until } from '../until.ts';
+import { filesIn, openCluster } from './archive/rig.ts';
+import { openPickRig } from './pick-rig.ts';
+
+const itemOf = ({ items }, kind) => items.find((item) => item.kind === kind);
+
+/** A server with a volume, on a routed network of its own, in a group and with a floating IP. */
+const addServer = async ({ neutron, newServer, writeAll }) => {
+  const make = async (kind, fields, token?) =>
+    (await neutron('POST', `/${kind.replace('_', '-').replace('_', '-')}s`, { [kind]: fields }, token))[kind];
+  const outside = await make('network', { name: 'public', 'router:external': true }, 'admin:p0');
+  await make('subnet', { network_id: outside.id, cidr: '192.0.2.0/24', ip_version: 4 }, 'admin:p0');
+  const network = await make('network', { name: 'inside' });
+  const subnet = await make('subnet', { network_id: network.id, cidr: '10.9.0.0/24', ip_version: 4 });
+  const router = await make('router', { name: 'edge', external_gateway_info: { network_id: outside.id } });
+  await neutron('PUT', `/routers/${router.id}/add_router_interface`, { subnet_id: subnet.id });
+  const [group, peers] = [
+    await make('security_group', { name: 'web' }),
+    await make('security_group', { name: 'peers' }),
+  ];
+  await make('security_group_rule', {
+    security_group_id: group.id,
+    direction: 'ingress',
+    remote_group_id: peers.id,
+  });
+  const server = await newServer({
+    name: 'web',
+    networks: [{ uuid: network.id, fixed_ip: '10.9.0.77' }],
+    security_groups: [{ name: 'web' }],
+  });
+  const portOf = async (id, token?) =>
+    (await neutron('GET', `/ports?device_id=${id}`, undefined, token)).ports[0];
+  const port = await portOf(server.id);
+  const floatingIp = await make('floatingip', { floating_network_id: outside.id, port_id: port.id });
+  await writeAll(server.id, 'saved');
+  return { ...server, network, group, peers, port, floatingIp, portOf, make };
+};
+
+test('a deleted server comes back with its volume, addresses and deleted group, and only once', async (t) => {
+  const rig = await openPickRig(t);
+  const { api, nova, neutron, call, restore, readAll, world } = rig;
+  const { id, volumeId, port, portOf, group, floatingIp } = await addServer(rig);
+  const first = await rig.backUp();
+  await rig.writeAll(id, 'later');
+  const web = { kind: 'server', name: 'web' };
+  t.like(await call('POST', '/restores', web), { status: 409 });
+
+  const copy = await restore({ ...web, as: 'second' });
+  t.regex(
+    itemOf(copy, 'server').notes.join(),
+    /MAC address .+ is not free.+10\.9\.0\.77 is not free.+floating IP .+ in use/,
+  );
+  t.deepEqual(
+    [await readAll(id), await readAll(itemOf(copy, 'server').newId)],
+    [
+      ['later', 'later'],
+      ['saved', 'saved'],
+    ],
+  );
+
+  await nova.ok('DELETE', `/servers/${id}`);
+  await untilGone(api, id);
+  await nova.ok('DELETE', `/servers/${itemOf(copy, 'server').newId}`);
+  await untilGone(api, itemOf(copy, 'server').newId);
+  await neutron('DELETE', `/security-groups/${group.id}`);
+  const empty = await rig.backUp();
+  const [one, other] = await Promise.all([restore(web), restore(web)]);
+  t.like(one, { status: 'succeeded', backup: first.id });
+  const { newId } = itemOf(one, 'server');
+  t.is(itemOf(other, 'server').newId, newId);
+  t.deepEqual(await readAll(newId), ['saved', 'saved']);
+  t.is(rig.read(await rig.diskOf(volumeId)), 'later');
+  const { mac_address, fixed_ips } = port;
+  t.like(await portOf(newId), {
+    mac_address,
+    fixed_ips,
+    security_groups: [itemOf(one, 'security group').newId],
+  });
+  t.is((await neutron('GET', `/floatingips/${floatingIp.id}`)).floatingip.fixed_ip_address, '10.9.0.77');
+
+  t.like(await restore(web), { status: 'succeeded', items: [{ status: 'exists', newId }] });
+  t.is((await call('POST', '/restores', { ...web, backup: empty.id })).status, 404);
+  t.is((await api.compute.rewinds.list('p1')).length, 1);
+  t.deepEqual([rig.stagedDisks(), [...world.held]], [[], []]);
+});
+
+test("a project is copied into another with its networks, also from another cluster's backup", async (t) => {
+  const rig = await openPickRig(t);
+  const { call, restore, neutron } = rig;
+  const { portOf, network } = await addServer(rig);
+  const away = await openCluster({ url: rig.folder }, { clusterId: 'c2' });
+  const { id: backup } = await rig.backUp({
+    from: away,
+    facts: { keys: { secret: 'x', dataKeys: ['AAAA'] } },
+  });
+  const body = { kind: 'project', name: 'p1', cluster: 'c2' };
+  t.is((await call('POST', '/restores', body)).status, 403);
+  t.is((await call('POST', '/restores', { kind: 'server', name: 'web', as: 'mine', backup })).status, 404);
+  t.regex((await call('POST', '/restores', body, 'admin:p0')).text, /another cluster.+--into/);
+
+  const done = await restore({ ...body, into: 'p2' }, 'admin:p0');
+  t.is(done.status, 'succeeded', JSON.stringify(done));
+  const port = await portOf(itemOf(done, 'server').newId, 'member:p2');
+  t.like(port, {
+    network_id: itemOf(done, 'network').newId,
+    project_id: 'p2',
+    fixed_ips: [{ ip_address: '10.9.0.77' }],
+  });
+  t.not(port.network_id, network.id);
+  const list = async (path) => Object.values(await neutron('GET', path, undefined, 'member:p2'))[0];
+  t.like(await list('/floatingips'), [{ port_id: port.id }]);
+  const groups = Object.fromEntries((await list('/security-groups')).map((group) => [group.name, group]));
+  t.deepEqual(
+    groups.web.security_group_rules.flatMap((rule) => rule.remote_group_id ?? []),
+    [groups.peers.id],
+  );
+  const { disks } = await rig.cloud.records.servers.get('p2', itemOf(done, 'server').newId);
+  t.deepEqual(
+    disks.map(({ id }) => rig.read(id)),
+    ['saved', 'saved'],
+  );
+
+  const again = await restore({ ...body, into: 'p2' }, 'admin:p0');
+  t.deepEqual(
+    again.items.map(({ status }) => status),
+    done.items.map(() => 'exists'),
+  );
+});
+
+test('a tenant learns nothing of other projects or of the target, and a reader restores nothing', async (t) => {
+  const rig = await openPickRig(t);
+  const { call, world, folder } = rig;
+  const [own, foreign] = [await rig.newVolume(), await rig.newVolume('member:p2')];
+  const { id: backup } = await rig.backUp({ facts: { warnings: [`Cannot back up volume ${foreign}`] } });
+  const seen = await call('GET', '/backup-contents', undefined, 'reader:p1');
+  t.like(seen.body, { backup, items: [{ id: own }] });
+  t.false(seen.text.includes(foreign));
+  const body = { kind: 'volume', name: own, as: 'copy' };
+  t.is((await call('POST', '/restores', body, 'reader:p1')).status, 403);
+  const refusal = async (name) =>
+    (await call('POST', '/restores', { ...body, name })).body.error.message.replace(name, '');
+  t.is(await refusal(foreign), await refusal(crypto.randomUUID()));
+  for (const more of [
+    { project: 'p2' },
+    { into: 'p2' },
+    { target: 'offsite' },
+    { kind: 'project', name: 'p2', as: undefined },
+  ])
+    t.is((await call('POST', '/restores', { ...body, ...more })).status, 403);
+  t.is((await call('GET', '/backup-contents?project=p2')).status, 403);
+
+  world.before = () => Promise.reject(new ShoalError('FORBIDDEN', `${folder} refuses the credentials`));
+  const failed = await rig.restore(body);
+  t.like(failed, { status: 'failed', error: { message: 'The backup target cannot be read now' } });
+  t.false(JSON.stringify(failed).includes(folder));
+  t.true((await rig.show(failed.id, 'admin:p0')).error.message.includes(folder));
+  for (const [method, path] of [
+    ['GET', ''],
+    ['POST', '/cancel'],
+  ])
+    t.is((await call(method, `/restores/${failed.id}${path}`, undefined, 'member:p2')).status, 404);
+  t.deepEqual((await call('GET', '/restores', undefined, 'member:p2')).body.restores, []);
+  rmSync(folder, { recursive: true });
+  for (const { status, text } of [
+    await call('GET', '/backup-contents'),
+    await call('POST', '/restores', body),
+  ])
+    t.true(status >= 400 && !text.includes(folder), text);
+});
+
+test('a server that cannot be built leaves no port, volume or disk, and neither does a damaged backup', async (t) => {
+  const rig = await openPickRig(t);
+  const { api, neutron, restore, world } = rig;
+  await addServer(rig);
+  await rig.backUp();
+  const inventory = async () => [
+    (await api.compute.rewinds.list('p1')).length,
+    (await api.volumes.rewinds.list('p1')).length,
+    (await neutron('GET', '/ports')).ports.length,
+    rig.stagedDisks(),
+    world.held.size,
+  ];
+  const before = await inventory();
+  const isAsBefore = () =>
+    until('all is removed', async () => JSON.stringify(await inventory()) === JSON.stringify(before));
+  const body = { kind: 'server', name: 'web', as: 'second' };
+  const start = world.fetchCount;
+  world.before = async () => {
+    if (world.fetchCount >= start + 2) throw new ShoalError('DAMAGED', 'An object is missing');
+  };
+  t.like(await restore(body), { status: 'failed', error: { code: 'DAMAGED' } });
+  await isAsBefore();
+
+  world.before = async () => {};
+  rig.cloud.setState(rig.a.id, 'draining');
+  t.regex((await restore(body)).error.message, /No valid host/);
+  await isAsBefore();
+});
+
+test('restores keep to the quota, run one at a time for a project, and can be cancelled', async (t) => {
+  const rig = await openPickRig(t);
+  const { call, start, ended, show, cinder } = rig;
+  await Promise.all([rig.newVolume(), rig.newVolume('member:p2')]);
+  await rig.backUp();
+  await cinder('PUT', '/os-quota-sets/p1', { quota_set: { volumes: 2 } }, 'admin:p0');
+  const resume = rig.pauseAfter();
+  const body = (as) => ({ kind: 'volume', name: 'data', as });
+  const ids = [];
+  for (let index = 0; index < openRestoresMax; index++) ids.push(await start(body(`copy-${index}`)));
+  t.is((await call('POST', '/restores', body('more'))).status, 429);
+  await until('the first waits', () => resume.count > 0);
+  rig.world.before = async () => {};
+  t.like(await rig.restore(body('theirs'), 'member:p2'), { status: 'succeeded' });
+  t.like(await show(ids[1]), { status: 'queued' });
+  for (const id of ids.slice(3)) await call('POST', `/restores/${id}/cancel`);
+  t.like(await ended(ids[3]), { status: 'cancelled' });
+  resume();
+  const statuses = await Promise.all(ids.slice(0, 3).map(async (id) => (await ended(id)).error?.code));
+  t.deepEqual(statuses, [undefined, 'TOO_LARGE', 'TOO_LARGE']);
+  t.is((await rig.api.volumes.rewinds.list('p1')).length, 2);
+});
+
+test('another host goes on where a dead one stopped, and prune leaves the backup meanwhile', async (t) => {
+  const rig = await openPickRig(t);
+  const { world, home, hosts } = rig;
+  rig.write(await rig.diskOf(await rig.newVolume()), 'saved');
+  const { id: backup } = await rig.backUp({ chunkCount: 40 });
+  const resume = rig.pauseAfter(33);
+  const id = await rig.start({ kind: 'volume', name: 'data', as: 'copy' });
+  await until(
+    'a batch is recorded',
+    async () => resume.count > 0 && (await jobs.get(hosts[0].records.store.reader(), id)).copied,
+  );
+  await rig.backUp();
+  await home.prune();
+  const fetchedBefore = world.fetchCount;
+  await rig.replaceHost();
+  const done = await rig.ended(id);
+  t.like(done, { status: 'succeeded', backup });
+  t.is(world.fetchCount - fetchedBefore, 8);
+  resume();
+  t.is(rig.read(await rig.diskOf(done.items[0].newId)), 'saved');
+  t.is((await rig.api.volumes.rewinds.list('p1')).length, 2);
+  t.deepEqual([rig.stagedDisks(), filesIn(rig.folder, '**/holds/*')], [[], []]);
+});
