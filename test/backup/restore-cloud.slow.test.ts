@@ -32,8 +32,8 @@ import { until } from '../until.ts';
 import { openClouds, shoal } from './dev-clouds.ts';
 
 const cleanUp = new AsyncDisposableStack();
-test.after.always(() => cleanUp.disposeAsync());
 const { directory, cloud } = await openClouds(cleanUp);
+test.after.always(() => cleanUp.disposeAsync());
 const [target, keyFile] = [join(directory, 'target'), join(directory, 'recovery.key')];
 const from = ['--from', target, '--key-file', keyFile];
 const bytes = {

@@ -90,13 +90,13 @@ skipIf(test, qemuMissing())(
     await old.destroy();
 
     t.log(await restored.up(1, '--from', 's3://offsite/shoal', ...access));
+    t.log(await restored.finding('RESTORE_RUNNING'));
     const [onRoot, onVolume] = await printed(restored, /records found (\d+) (\d+)\./g);
     t.true(onVolume >= synced, `${synced} were synced before the backup, and ${onVolume} are left`);
     t.true(
       onRoot === onVolume || onRoot === onVolume + 1,
       `${onRoot} on the root disk and ${onVolume} on the volume`,
     );
-    t.log(await restored.finding('RESTORE_RUNNING'));
     const after = await serverIn(restored);
     t.is(after.status, 'ACTIVE');
     for (const field of [

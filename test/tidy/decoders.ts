@@ -33,6 +33,8 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/cluster/settings/replica.ts': 'one schema over the message and the file',
   'agent/cluster/upkeep.ts': 'one schema over the answer of a host',
   'agent/compose/watermark.ts': 'targets "watermark" and "watermark book"',
+  'agent/compose/unfinished-restore.ts': 'reads only the mark that it has written atomically',
+  'agent/main.ts': 'the request of a restore comes from the shoal command that it replaces',
   'agent/compute/disk/image-devices.ts': 'one schema over the JSON of an image property',
   'agent/compute/host/claims.ts': 'own store only',
   'agent/hypervisor/console-log.ts': 'gives bytes as they are',
