@@ -170,7 +170,13 @@ skipIf(test.serial, lacking('openssl'))('a second shoal is a target, also behind
       .pipe(behind)
       .pipe(socket);
   });
-  await once(proxy.listen(0, '127.0.0.1').unref(), 'listening');
+  const sockets = new Set();
+  proxy.on('connection', (socket) => sockets.add(socket));
+  t.teardown(() => {
+    proxy.close();
+    for (const socket of sockets) socket.destroy();
+  });
+  await once(proxy.listen(0, '127.0.0.1'), 'listening');
   const secure = { ...owner, endpoint: `https://127.0.0.1:${proxy.address().port}` };
   t.regex((await addTarget('plain', secure)).err, /--ca-file/);
   t.like(await addTarget('plain', secure, '--ca-file', cert), { status: 0 });
