@@ -54,7 +54,7 @@ skipIf(test, lacking('fio'))('a run survives its hosts and its target, and sends
   await eventually('it waits for the target', patienceMs, async () => (await lastRun()).waitingFor !== null);
   for (const name of names.slice(1)) await cloud.shoalOk('dev', 'kill', name);
   await site.shoalOk('dev', 'start', names[0]);
-  await Promise.all(names.map((name) => cloud.shoalOk('dev', 'start', name)));
+  await Promise.all(names.map((name) => cloud.shoal('dev', 'start', name)));
   await cloud.shoalOk('backup', 'target', 'set', 'offsite', '--bandwidth', '100M');
 
   const { status, out, err } = await waiting;

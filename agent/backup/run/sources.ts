@@ -1,9 +1,9 @@
 /** The servers and volumes that a run has to take, read from the tables of Compute and Block Storage. */
-import assert from 'node:assert/strict';
 import { findServer, openRecords } from '../../compute/records.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { DeclaredTables, Tables } from '../../table/port.ts';
+import { reopened } from '../../table/reopened.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
 import { oldestFirst } from '../../table/transaction/collection.ts';
 import { shards } from '../../table/transaction/keys.ts';
@@ -23,15 +23,10 @@ export interface Sources {
 
 export const openSources = (parts: {
   readonly runtime: Runtime;
-  readonly tables: DeclaredTables;
+  readonly tables: Tables & DeclaredTables;
   readonly formats: Formats;
 }): Sources => {
-  const tableOf = ({ name }: { readonly name: string }): unknown => {
-    const found = parts.tables.declared(name);
-    assert(found, `table ${name} is not open`);
-    return found.table;
-  };
-  const tables = { rows: tableOf, registers: tableOf } as Tables;
+  const tables = reopened(parts.tables);
   const records = openRecords(tables);
   const store = openStore({ ...parts, tables }, () => {});
 
