@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { openPicks, type Picks } from '../../agent/backup/pick/open-picks.ts';
 import { openPickRecords } from '../../agent/backup/pick/records.ts';
+import { orAbort } from '../../agent/base/or-abort.ts';
 import { frame } from '../../agent/http/frame.ts';
 import { fixedFormats } from '../../agent/membership/formats.ts';
 import * as model from '../../agent/network/model/collections.ts';
@@ -114,7 +115,7 @@ export const openPickRig = async (t) => {
     const open = async (...call) => {
       const archive = await home.archives.open(...call);
       const getChunk = async (...fetch) => {
-        await world.before(index);
+        await orAbort(world.before(index), fetch[2]);
         world.fetchCount++;
         return archive.getChunk(...fetch);
       };
