@@ -9,7 +9,6 @@
 
 import type { IoLimits } from '../disk/io-limits.ts';
 import type { SnapshotRef } from '../disk/port.ts';
-import type { SnapshotRecord } from './records.ts';
 
 export interface Caller {
   readonly projectId: string;
@@ -170,12 +169,22 @@ export interface VolumeProxy {
   >;
 }
 
+/** A snapshot that comes with a new volume. Its id is a fresh UUID, and it takes `ref` over. */
+export interface SnapshotCopy
+  extends Pick<
+    SavedVolume,
+    'id' | 'name' | 'description' | 'metadata' | 'sizeGib' | 'isBootable' | 'imageMetadata'
+  > {
+  readonly ref: SnapshotRef;
+  readonly createdAtMs: number;
+  readonly updatedAtMs: number;
+}
+
 export interface VolumeCopy extends Omit<SavedSource, 'kind'> {
   /** A fresh UUID. If that volume exists, nothing else is created. */
   readonly id: string;
   readonly name: string | null;
-  /** They become its snapshots, each with a fresh id and a `ref` that the project owns. */
-  readonly snapshots?: readonly SnapshotRecord[];
+  readonly snapshots?: readonly SnapshotCopy[];
 }
 
 export interface VolumeRewind extends Omit<SavedSource, 'kind'> {
