@@ -164,6 +164,15 @@ scripted('two callers of one point both get it', async (t, scene) => {
   t.deepEqual([await a.disks.pointIds('d'), (await a.disks.get('e')).snapshotIds], [['p'], ['q']]);
 });
 
+scripted('a point counts what it keeps of packs that the disk still uses', async (t, { a, guest, until }) => {
+  await guest.write(0, 1, 100);
+  await a.disks.points(refsOf('p', ['d']));
+  await guest.write(0, 2, 65);
+  await a.disks.release('d');
+  await until('it is counted', async () => (await a.disks.pointBytes('d')).bytes >= 65 * blockBytes);
+  t.true((await a.disks.pointBytes('d')).bytes < 75 * blockBytes);
+});
+
 scripted('points report their space, outlive their disk, and give it back', async (t, scene) => {
   const { a, guest, until, chunks } = scene;
   const untilBlocks = (count) =>

@@ -41,7 +41,7 @@ export interface Survey {
   readonly ownPacks: readonly PackUse[];
   /** The first ones, ascending. */
   readonly scattered: readonly Scattered[];
-  /** Of the packs that counted points use, and neither the disk nor a snapshot or pin. */
+  /** What deleting the counted points would free: their own packs, and the rest of those that the disk would then clean. */
   readonly pointBytes: number;
 }
 
@@ -85,7 +85,7 @@ export const surveyDisk = async (
   const { snapshots, pins, root } = record;
   const image = { root: { map: null, base: root.base } };
   const fixed = await keep([image, ...snapshots.filter((each) => !isPoint(each)), ...pins]);
-  const onlyInPoints = await keep(snapshots.filter(isCounted));
+  const inPoints = await keep(snapshots.filter(isCounted));
   await keep(snapshots);
 
   const use = ({ id, slots }: PackRef, count: number, leaf: number): void => {
@@ -95,7 +95,6 @@ export const surveyDisk = async (
       own = { id, slots, isInPoint: chunks.has(id), live: 0, leaves: [] };
       ownPacks.set(id, own);
       chunks.set(id, { id, length: packBytes(slots) });
-      onlyInPoints.delete(id);
     }
     own.live += count;
     if (own.leaves.at(-1) !== leaf) own.leaves.push(leaf);
@@ -135,7 +134,11 @@ export const surveyDisk = async (
     for (let leaf = first; leaf < first + nodeChildren; leaf += groupLeaves) await walkGroup(children, leaf);
   }
   let pointBytes = 0;
-  for (const id of onlyInPoints) pointBytes += chunks.get(id)?.length ?? 0;
+  for (const id of inPoints) {
+    const own = ownPacks.get(id);
+    if (!own) pointBytes += chunks.get(id)?.length ?? 0;
+    else if (isSparse({ ...own, isInPoint: false })) pointBytes += packBytes(own.slots) - packBytes(own.live);
+  }
   return { chunks, ownPacks: [...ownPacks.values()], scattered, pointBytes };
 };
 
