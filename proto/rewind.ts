@@ -71,35 +71,63 @@ export const parsePolicy = (text: string): Tier[] => {
 };
 
 const pointIdPattern = /^[0-9a-f]{12}$/;
-const timePattern = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(:\d\d)?(\.\d{1,9})?)? ?(Z|UTC|[+-]\d\d:?\d\d)?$/;
+const timePattern =
+  /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d?:\d\d)(:\d\d)?(\.\d{1,9})?)? ?(Z|UTC|GMT|[+-]\d\d(?::?\d\d)?)?$/;
+/** How far the clock of the user's computer may be ahead. */
+const futureMsMax = 5 * minuteMs;
 
 export type Moment = { readonly pointId: string } | { readonly atMs: number };
+/** Empty for that of this computer. */
+type DefaultZone = 'Z' | '';
+
+/** Puts the date in front of `14:30`, `today 14:30` and `yesterday 14:30`. */
+const withDate = (text: string, defaultZone: DefaultZone, nowMs: number): string => {
+  const [, day, clock] = /^(?:(TODAY|YESTERDAY) )?(\d\d?:\d\d(?::\d\d)?)$/.exec(text) ?? [];
+  if (!clock) return text;
+  const offsetMs = defaultZone === 'Z' ? 0 : new Date(nowMs).getTimezoneOffset() * minuteMs;
+  const date = new Date(nowMs - offsetMs - (day === 'YESTERDAY' ? dayMs : 0));
+  return `${date.toISOString().slice(0, 10)} ${clock}`;
+};
 
 /** A time in whole seconds includes that second, so the time that a list shows selects its point. */
-const timeOf = (text: string, defaultZone: 'Z' | ''): number | undefined => {
+const timeOf = (given: string, defaultZone: DefaultZone, nowMs: number): number | undefined => {
+  const text = withDate(given.toUpperCase().replace(',', '.'), defaultZone, nowMs);
   const [, date, clock = '00:00', seconds = ':00', fraction = '.999', zone = defaultZone] =
     timePattern.exec(text) ?? [];
   const dayAtMs = Date.parse(`${date}T00:00Z`);
   // Date.parse takes 30 February for a day in March.
   if (Number.isNaN(dayAtMs) || !new Date(dayAtMs).toISOString().startsWith(`${date}T`)) return undefined;
-  const atMs = Date.parse(`${date}T${clock}${seconds}${fraction}${zone === 'UTC' ? 'Z' : zone}`);
+  const offset = zone.replace(/UTC|GMT/, 'Z').replace(/^[+-]\d\d$/, '$&:00');
+  const atMs = Date.parse(`${date}T${clock.padStart(5, '0')}${seconds}${fraction}${offset}`);
   return Number.isNaN(atMs) ? undefined : atMs;
 };
 
+/** A capital M stays, and is refused, because it may mean months. */
+const ageOf = (given: string): number | undefined => {
+  const text = given.replace(/[a-z]{2,}/gi, (word) => word.toLowerCase());
+  if (text === 'now') return 0;
+  return text === 'yesterday' ? dayMs : durationOf(text.replace(/^an? /, '1 ').replace(/^-| ?ago$/, ''));
+};
+
 /** Gives a time without a zone that of this computer. All other text stays as it is. */
-export const withLocalZone = (text: string): string => {
-  const atMs = timeOf(text.trim(), '');
+export const withLocalZone = (text: string, nowMs: number): string => {
+  const atMs = timeOf(text.trim(), '', nowMs);
   return atMs === undefined ? text : new Date(atMs).toISOString();
 };
 
-/** A point's id, `now`, an age such as `10m ago`, or an ISO 8601 time, by default in UTC. Throws BAD_REQUEST. */
+/** A point's id, `now`, an age such as `10m ago`, or a time in the past, by default in UTC. Throws BAD_REQUEST. */
 export const parseMoment = (given: string, nowMs: number): Moment => {
   const text = given.trim();
   if (pointIdPattern.test(text)) return { pointId: text };
-  const ageMs = text === 'now' ? 0 : durationOf(text.replace(/ ?ago$/, ''));
-  const atMs = ageMs === undefined ? timeOf(text, 'Z') : nowMs - ageMs;
-  if (atMs !== undefined) return { atMs };
-  throw bad(
-    `Cannot read the time ${quoted(given)}: give a point's id, an age such as "10m ago", or a time such as 2026-03-01T14:30:00Z`,
-  );
+  const ageMs = ageOf(text);
+  const atMs = ageMs === undefined ? timeOf(text, 'Z', nowMs) : nowMs - ageMs;
+  if (atMs === undefined)
+    throw bad(
+      `Cannot read the time ${quoted(given)}: give a point's id, an age such as "10m ago", or a time such as 14:30 or 2026-03-01T14:30:00Z`,
+    );
+  if (atMs > nowMs + futureMsMax)
+    throw bad(
+      `Cannot rewind to ${new Date(atMs).toISOString()}, which is in the future: it is now ${new Date(nowMs).toISOString()}`,
+    );
+  return { atMs };
 };

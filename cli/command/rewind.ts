@@ -111,7 +111,10 @@ const runRewind = async (
   const { client, format } = settingsOf(command);
   const api = await client();
   const id = await idOf(api, noun, wanted);
-  const sent = api.cluster.send(`POST /${noun}s/:id/rewind`, { id, body: { to: withLocalZone(to), as } });
+  const sent = api.cluster.send(`POST /${noun}s/:id/rewind`, {
+    id,
+    body: { to: withLocalZone(to, Date.now()), as },
+  });
   const { answer, pending } = await follow(api, id, sent);
   const rewound = answer as Rewound;
   const { point, undoPointId, notes } = rewound;

@@ -33,12 +33,28 @@ test('policies and times are read, and all else gets one clear error', (t) => {
     now: nowMs,
     '10m ago': nowMs - 10 * minuteMs,
     '1 hour 30 minutes ago': nowMs - 90 * minuteMs,
+    'An Hour Ago': nowMs - hourMs,
+    '-10m': nowMs - 10 * minuteMs,
+    yesterday: nowMs - dayMs,
+    '9:30': nowMs - 150 * minuteMs + 999,
+    'yesterday 13:00': nowMs - 23 * hourMs + 999,
+    '2026-03-01 13:00:00,5+01': nowMs + 500,
+    '2026-03-01t12:04z': nowMs + 4 * minuteMs + 999,
     '2d': nowMs - 2 * dayMs,
     '2026-03-01T12:00:00.250Z': nowMs + 250,
     '2026-03-01 13:00+01:00': nowMs + 999,
   }))
     t.deepEqual(parseMoment(text, nowMs), { atMs }, text);
-  for (const text of ['ago', '10', '10 parsecs ago', '2026-02-30', '2026-03-01T25:00'])
+  for (const text of [
+    'ago',
+    '10',
+    '10 parsecs ago',
+    '2026-02-30',
+    '2026-03-01T25:00',
+    '1M',
+    '12:06',
+    '2026-03-02',
+  ])
     t.throws(() => parseMoment(text, nowMs), { code: 'BAD_REQUEST' }, text);
 
   const pieces = [
