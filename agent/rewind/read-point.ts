@@ -21,12 +21,16 @@ export const readServerPoint = async (
   return { saved: row.server, disks: { ...replicated, ...row.localCopies } };
 };
 
+/** With `volumeId`, it may be a point of the volume's server. */
 export const readVolumePoint = async (
   { records }: Context,
   subject: Subject,
   { id, snapshotId }: Point,
+  volumeId = subject.id,
 ): Promise<{ readonly saved: SavedVolume; readonly disk: SnapshotRef }> => {
   const row = await records.saved.get(keyOf(subject), snapshotId);
-  if (!row || !('volume' in row)) throw missingPoint(subject, id);
-  return { saved: row.volume, disk: { diskId: row.volume.diskId, snapshotId } };
+  const saved =
+    row && ('volume' in row ? row.volume : row.server.volumes.find((each) => each.id === volumeId));
+  if (!saved) throw missingPoint(subject, id);
+  return { saved, disk: { diskId: saved.diskId, snapshotId } };
 };

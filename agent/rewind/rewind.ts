@@ -6,6 +6,7 @@ import type { Server } from '../compute/records.ts';
 import type { PrepareRewind } from '../compute/rewind/rewind-job.ts';
 import type { Call } from '../http/frame.ts';
 import { requireRoom } from '../membership/storage-room.ts';
+import type { SavedVolume } from '../volume/port.ts';
 import type { Context } from './context.ts';
 import { defaultKeepMs, holdMs, pointsPerSubjectMax } from './limits.ts';
 import type { Subject } from './port.ts';
@@ -19,7 +20,7 @@ import {
   withPoints,
 } from './records.ts';
 import { removeUnused } from './remove-points.ts';
-import { type Found, findSubject, missingSubject, obstacleOf, subjectIn } from './sources.ts';
+import { type Found, findSubject, missingSubject, obstacleOf, serverWith, subjectIn } from './sources.ts';
 import { measure, requireSpace } from './space.ts';
 import { drawPointId, findReady, takePoint } from './take-point.ts';
 import { expirePoints } from './tend-timeline.ts';
@@ -71,12 +72,13 @@ export const deletePoint = async (context: Context, subject: Subject, pointId: s
   if (find(after)) throw new ShoalError('CONFLICT', `Cannot delete point ${pointId}: a rewind is using it`);
 };
 
+const pointAt = (points: readonly Point[], moment: Moment): Point | undefined =>
+  points.findLast(({ id, atMs }) => ('pointId' in moment ? id === moment.pointId : atMs <= moment.atMs));
+
 const selectPoint = (found: Found, timeline: Timeline, moment: Moment): Point => {
   const subject = subjectIn(found);
   const points = usersPoints(timeline);
-  const point = points.findLast(({ id, atMs }) =>
-    'pointId' in moment ? id === moment.pointId : atMs <= moment.atMs,
-  );
+  const point = pointAt(points, moment);
   if (point) return point;
   const obstacle = obstacleOf(found);
   if (obstacle) throw new ShoalError('CONFLICT', obstacle);
@@ -145,25 +147,44 @@ export const rewind = (context: Context, request: Request, found: Found, moment:
     return { id: subject.id, undoPointId: found.server.isHalfRewound ? null : ids.undoPointId, notes };
   });
 
+/** An attached volume is in its server's points too, and one of those may be nearer to the moment than its own. */
+const sourceOfCopy = async (
+  context: Context,
+  volume: SavedVolume,
+  moment: Moment,
+): Promise<[Found, Moment]> => {
+  const server = await serverWith(context, volume);
+  if (!server) return [{ volume }, moment];
+  const pointsOf = async (found: Found): Promise<Point[]> =>
+    usersPoints(await readTimeline(context.records, subjectIn(found))).filter(({ diskIds }) =>
+      diskIds.includes(volume.diskId),
+    );
+  const own = pointAt(await pointsOf({ volume }), moment);
+  const shared = pointAt(await pointsOf({ server }), moment);
+  return shared && shared.atMs > (own?.atMs ?? 0)
+    ? [{ server }, { pointId: shared.id }]
+    : [{ volume }, moment];
+};
+
 /** The copy belongs to the original's project, also if an admin asks for it. */
-export const copyPoint = (
+export const copyPoint = async (
   context: Context,
   { caller: asker, signal }: Request,
   found: Found,
   moment: Moment,
   name: string,
-) =>
-  withPoint(context, found, moment, async (point) => {
-    const [subject, id] = [subjectIn(found), newUuid()];
-    const caller = { ...asker, projectId: subject.projectId };
-    if ('volume' in found) {
-      await context.volumes.createCopy(
-        caller,
-        { id, name, ...(await readVolumePoint(context, subject, point)) },
-        signal,
-      );
+) => {
+  const id = newUuid();
+  const caller = { ...asker, projectId: subjectIn(found).projectId };
+  if ('volume' in found) {
+    const [owner, ownersMoment] = await sourceOfCopy(context, found.volume, moment);
+    return withPoint(context, owner, ownersMoment, async (point) => {
+      const content = await readVolumePoint(context, subjectIn(owner), point, found.volume.id);
+      await context.volumes.createCopy(caller, { id, name, ...content }, signal);
       return { id, undoPointId: null, notes: [] };
-    }
+    });
+  }
+  return withPoint(context, found, moment, async (point) => {
     const { saved, disks, lost } = await readOwnDisks(context, found.server, point);
     // The networks and security groups of that time may be gone, or no longer wanted.
     const { nics } = await context.servers.save(found.server);
@@ -174,6 +195,7 @@ export const copyPoint = (
       notes: lost.map((volumeId) => `Volume ${volumeId} was deleted or transferred, and is left out.`),
     };
   });
+};
 
 /** It is taken also over the quota, because a rewind must be possible and must lose nothing. */
 export const keepPresent = async (

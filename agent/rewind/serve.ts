@@ -32,6 +32,15 @@ const projectView = async (context: Context, projectId: string): Promise<Timelin
   ...(await spaceOf(context, projectId)),
 });
 
+/** On one or two hosts a default policy would otherwise cover no server, without a word. */
+const projectAnswer = async (context: Context, projectId: string) => {
+  const view = await projectView(context, projectId);
+  const servers = view.policy === 'off' ? [] : await context.servers.list(projectId);
+  const obstacles = servers.flatMap((server) => obstacleOf({ server }) ?? []);
+  const count = obstacles.length === 1 ? '1 server gets' : `${obstacles.length} servers get`;
+  return { ...view, problem: obstacles[0] ? `${count} no points. ${obstacles[0]}` : null };
+};
+
 const problemOf = (
   { problem, trimmedAtMs = -Infinity }: Timeline,
   dueMs: number,
@@ -142,7 +151,7 @@ export const serveRewind = (context: Context, parts: ServeParts): void => {
   };
 
   http.serve(rewindRoutes.showProject, async (call) => ({
-    body: await projectView(context, await projectOf(call)),
+    body: await projectAnswer(context, await projectOf(call)),
   }));
 
   http.serve(rewindRoutes.setDefault, async (call) => {
@@ -150,7 +159,7 @@ export const serveRewind = (context: Context, parts: ServeParts): void => {
     context.formats.require(formatLevel, 'use restore points');
     await setDefaultPolicy(context, projectId, policy);
     call.record('project.setRewindPolicy', projectId, { policy });
-    return { body: await projectView(context, projectId) };
+    return { body: await projectAnswer(context, projectId) };
   });
 
   http.serve(rewindRoutes.setQuota, async (call) => {
@@ -158,6 +167,6 @@ export const serveRewind = (context: Context, parts: ServeParts): void => {
     if (quotaGiB !== null) context.formats.require(formatLevel, 'use restore points');
     await setQuota(context, projectId, quotaGiB ?? undefined);
     call.record('project.setRewindQuota', projectId, { quotaGiB });
-    return { body: await projectView(context, projectId) };
+    return { body: await projectAnswer(context, projectId) };
   });
 };

@@ -45,6 +45,15 @@ export const findSubject = async (
   return volume && volume.projectId === (projectId ?? volume.projectId) ? { volume } : undefined;
 };
 
+/** The server that a volume is attached to, if that is of the same project. */
+export const serverWith = async (
+  { servers, volumes }: Context,
+  volume: SavedVolume,
+): Promise<Server | undefined> => {
+  const id = await volumes.serverOf(volume.id);
+  return id ? servers.find(id, volume.projectId) : undefined;
+};
+
 export const subjectIn = (found: Found): Subject => {
   const { id, projectId } = 'server' in found ? found.server : found.volume;
   return { kind: 'server' in found ? 'server' : 'volume', id, projectId };
@@ -74,7 +83,7 @@ const cutDisks = (
     throw hasCode(error, 'NOT_FOUND') ? changing(subject.kind, subject.id, error) : error;
   });
 
-const volumeSource = (context: Context, volume: SavedVolume, { kind }: SourceOptions): Source => ({
+const volumeSource = (context: Context, volume: SavedVolume, { kind, quiesce }: SourceOptions): Source => ({
   diskIds: [volume.diskId],
   volumeIds: {},
   hasLocalCopies: false,
@@ -82,16 +91,21 @@ const volumeSource = (context: Context, volume: SavedVolume, { kind }: SourceOpt
     const { clock } = context.runtime;
     const { id, projectId, diskId } = volume;
     let atMs = clock.wallMs();
-    const onCut = (): void => {
-      atMs = clock.wallMs();
-    };
-    await cutDisks(context, subjectIn({ volume }), [{ diskId, snapshotId }], {
-      onCut,
-      isUncounted: kind === 'backup',
-    });
+    const cutDisk = (thaw?: () => void): Promise<void> =>
+      cutDisks(context, subjectIn({ volume }), [{ diskId, snapshotId }], {
+        onCut() {
+          atMs = clock.wallMs();
+          thaw?.();
+        },
+        isUncounted: kind === 'backup',
+      });
+    const server = quiesce ? await serverWith(context, volume) : undefined;
+    const { isQuiesced } = server
+      ? await context.guests.withFrozen(server.id, { isOptional: true }, cutDisk)
+      : await cutDisk().then(() => ({ isQuiesced: false }));
     const after = await context.volumes.find(id);
     if (after?.diskId !== diskId || after.projectId !== projectId) throw changing('volume', id);
-    return { atMs, isQuiesced: false, saved: { volume: after } };
+    return { atMs, isQuiesced, saved: { volume: after } };
   },
 });
 

@@ -198,6 +198,8 @@ export interface VolumeRewinds {
   /** In any project. Its `diskId` is empty while it has no data. */
   find(id: string): Promise<SavedVolume | undefined>;
   list(projectId: string): Promise<SavedVolume[]>;
+  /** The id of the server that it is attached to. */
+  serverOf(id: string): Promise<string | undefined>;
   /** The two points of a rewind that is under way. */
   pointsInUse(id: string): Promise<string[]>;
   /** Throws BAD_REQUEST unless the volume is available. Resolves with a wait for the end, which throws if it has failed. */

@@ -43,6 +43,7 @@ export const openRewindService = (context: Context): Omit<VolumeRewinds, 'onRewi
       return volume && savedOf(volume);
     },
     list: async (projectId) => (await volumes.find(store.reader(), 'project', projectId)).map(savedOf),
+    serverOf: async (id) => (await volumes.get(store.reader(), id))?.attachment?.serverId ?? undefined,
 
     async pointsInUse(id) {
       const task = (await jobs.get(store.reader(), id))?.task;

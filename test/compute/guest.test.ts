@@ -81,8 +81,12 @@ test('the volumes of a server are frozen for its snapshot and for their own, whi
   };
   t.is(await snapshot(), 'active');
   await snapshotVolume();
+  const takePoint = async () =>
+    (await callApi(`${other.url}/cluster/v1/volumes/${volume_id}/restore-points`, 'POST', { body: {} })).body;
+  t.like(await takePoint(), { isQuiesced: true });
   t.is(agent.holders.size, 0);
   machine.agent = undefined;
+  t.like(await takePoint(), { isQuiesced: false });
   const refused = await act({ createImage: { name: 's' } });
   t.is(refused.status, 409);
   t.regex(refused.text, /os_require_quiesce demands: it runs no guest agent/);

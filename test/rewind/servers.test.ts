@@ -259,12 +259,20 @@ test('a volume is rewound while it is detached, and copied at any time', async (
   const copy = await ok('POST', `${path}/rewind`, { to: 'now', as: 'copy' });
   t.like((await cinder('GET', `/volumes/${copy.id}`)).volume, { name: 'copy', status: 'available', size: 1 });
   t.is(await word(copy.id), 'old');
+  const shared = await take(`/servers/${id}`);
+  for (const [to, wanted] of [
+    ['now', 'new'],
+    [shared.id, 'new'],
+    [point.takenAt, 'old'],
+  ])
+    t.is(await word((await ok('POST', `${path}/rewind`, { to, as: 'copy' })).id), wanted, to);
   await rig.detach(id, volumeId);
   const { undoPointId } = await ok('POST', `${path}/rewind`, { to: point.id });
   t.is(await word(), 'old');
   await ok('POST', `${path}/rewind`, { to: undoPointId });
   t.is(await word(), 'new');
   await cinder('DELETE', path);
+  await ok('DELETE', `/servers/${id}/restore-points/${shared.id}`);
   await rig.passUntil('its points are gone', () => rig.storedPoints().length === 0);
 });
 
@@ -281,4 +289,9 @@ test('a server with local disks is told of the conversion', async (t) => {
     t.is(status, 409);
     t.regex(text, /shoal server convert/);
   }
+  const problemWith = async (policy) =>
+    (await callApi(`${host.url}/cluster/v1/projects/p1/rewind-policy`, 'PUT', { body: { policy } })).body
+      .problem;
+  t.regex(await problemWith('1h:1d'), /^1 server gets no points.*shoal server convert/);
+  t.is(await problemWith('off'), null);
 });

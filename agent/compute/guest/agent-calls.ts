@@ -28,10 +28,10 @@ interface AgentParts extends FactParts {
 }
 
 export interface AgentCalls {
-  /** As in `Guests`. With `isOptional`, not even the image can require the freeze. */
+  /** As in `Guests`. */
   withFrozen<T>(
     server: Server,
-    options: FreezeOptions & { readonly isOptional?: boolean },
+    options: FreezeOptions,
     work: (onCut: OnCut) => Promise<T>,
   ): Promise<{ readonly isQuiesced: boolean; readonly value: T }>;
   /** For Block Storage: runs `work`, with the guest frozen if the disk's writer is a server that allows it. */

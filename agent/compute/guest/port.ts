@@ -7,6 +7,8 @@ export interface FreezeOptions {
    * this by itself. A server that is stopped needs no freeze.
    */
   readonly required?: boolean | undefined;
+  /** Not even the image can require the freeze. */
+  readonly isOptional?: boolean;
 }
 
 /** Says that the instant is fixed, so the guest may go on while the rest of the work is done. It may be called twice. */

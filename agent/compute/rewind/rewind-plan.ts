@@ -58,7 +58,10 @@ export const planRewind = (server: Server, saved: SavedServer, contents: DiskCon
     }
     const why = source ? 'was larger at that point' : 'is not part of that point';
     if (disk.role === 'root')
-      throw new ShoalError('CONFLICT', `Cannot rewind server ${server.id}: its root disk ${why}`);
+      throw new ShoalError(
+        'CONFLICT',
+        `Cannot rewind server ${server.id}: its root disk ${why}${source ? '. Resize it, or make a new server from the point' : ''}`,
+      );
     notes.push(`${key} ${why}, and is left as it is.`);
   }
   for (const [key, { role }] of then)

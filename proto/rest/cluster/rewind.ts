@@ -26,6 +26,12 @@ const ProjectRewind = Type.Object({
   quotaGiB: Type.Integer(),
 });
 
+const ProjectAnswer = Type.Object({
+  ...ProjectRewind.properties,
+  /** Says that servers cannot follow the policy. */
+  problem: Nullable(Type.String()),
+});
+
 const Timeline = Type.Object({
   /** The one in effect: tiers such as `5m:2h,1h:1d`, or `off`. */
   policy: Type.String(),
@@ -42,7 +48,7 @@ export type Timeline = Static<typeof Timeline>;
 
 const Rewind = Type.Object(
   {
-    /** A point's id, `now`, an age such as `10m ago`, or an ISO 8601 time. It selects the newest point at or before it. */
+    /** A point's id, `now`, an age such as `10m ago`, or a time in the past. It selects the newest point at or before it. */
     to: Text,
     /** Make a new one with this name, and leave the original alone. */
     as: Type.Optional(
@@ -124,7 +130,7 @@ export const rewindRoutes = {
     method: 'GET',
     path: '/v1/projects/:project/rewind',
     policy: 'project',
-    answer: ProjectRewind,
+    answer: ProjectAnswer,
     status: 200,
   }),
   setDefault: route({
@@ -134,7 +140,7 @@ export const rewindRoutes = {
     path: '/v1/projects/:project/rewind-policy',
     policy: 'member',
     body: Type.Object({ policy: Text }, Strict),
-    answer: ProjectRewind,
+    answer: ProjectAnswer,
     status: 200,
   }),
   setQuota: route({
@@ -145,7 +151,7 @@ export const rewindRoutes = {
     policy: 'admin',
     /** Null: the default. */
     body: Type.Object({ quotaGiB: Nullable(Type.Integer({ minimum: -1, maximum: 2 ** 31 - 1 })) }, Strict),
-    answer: ProjectRewind,
+    answer: ProjectAnswer,
     status: 200,
   }),
 } as const;
