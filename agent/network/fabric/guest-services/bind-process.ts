@@ -15,4 +15,6 @@ const sockets = {
 };
 await Promise.all(Object.values(sockets).map((socket) => once(socket, 'listening')));
 process.on('disconnect', () => process.exit());
+// An agent that died before this line sends no event, and its successor needs the ports.
+if (!process.connected) process.exit();
 for (const [name, socket] of Object.entries(sockets)) process.send?.(name, socket as SendHandle);
