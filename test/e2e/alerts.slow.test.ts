@@ -35,6 +35,7 @@ test('alerts: a death, the loss of the quorum and the recovery are each sent onc
   await hears(`firing ${first}`);
   await eventually('the mail', minuteMs, async () => smtp.mails.length > 0);
   t.is(hook.alerts.length, 1);
+  t.regex(hook.alerts[0].title, /^\[shoal, dev cluster\] warning: /);
   await cloud.shoalOk('dev', 'kill', second);
   await hears('firing QUORUM_LOST', `firing ${second}`);
   await Promise.all([first, second].map((name) => cloud.shoalOk('dev', 'start', name)));

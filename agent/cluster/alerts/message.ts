@@ -6,7 +6,7 @@ import { textCharsMax } from './limits.ts';
 
 export interface Message {
   readonly alert: Alert;
-  readonly cluster: { readonly id: string; readonly name: string };
+  readonly cluster: { readonly id: string; readonly name: string; readonly isDev?: boolean };
   readonly severity: Change['severity'];
   readonly title: string;
   readonly body: string;
@@ -63,6 +63,6 @@ export const messageOf = (alert: Alert, cluster: Message['cluster']): Message =>
   return {
     ...{ alert, cluster, body: lines.join('\n') },
     severity: worst && worst.state !== 'resolved' ? worst.severity : 'info',
-    title: oneLine(`[${cluster.name}] ${headline}`),
+    title: oneLine(`[${cluster.name}${cluster.isDev ? ', dev cluster' : ''}] ${headline}`),
   };
 };
