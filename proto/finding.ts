@@ -198,6 +198,10 @@ export interface Subject {
   readonly type: string;
   readonly id?: string;
   readonly name?: string;
+  /** Which of a host's disks. */
+  readonly directory?: string;
+  /** The host that reports on something other than itself. */
+  readonly hostId?: string;
 }
 
 export interface Finding {

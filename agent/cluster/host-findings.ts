@@ -3,13 +3,24 @@ import { type Finding, type FindingCode, finding, hostFinding, type Subject } fr
 import { type HostState, type HostStates, known } from './host-state.ts';
 import { plural } from './wording.ts';
 
+const subjectAt = (host: Subject, subject: Subject): Subject => {
+  if (subject.type === 'host') return subject.id === undefined ? host : subject;
+  return { ...subject, ...(host.id !== undefined && { hostId: host.id }) };
+};
+
+/** Hosts describe a disk as "DIRECTORY: reason" or "DIRECTORY, space left". */
+const diskOf = (host: Subject, text: string): Subject => ({
+  ...host,
+  directory: text.replace(/[:,] .*/s, ''),
+});
+
 const checkFindings = (host: Subject, { checks, findings = [] }: HostState): Finding[] =>
   (checks ?? findings.map((text) => hostFinding('HOST_PROBLEM', text)))
     .filter(({ isClusterWide }) => !isClusterWide)
     .map(({ code, severity, subject, text, nextStep }) => ({
       code,
       severity,
-      subject: subject.type === 'host' && subject.id === undefined ? host : subject,
+      subject: subjectAt(host, subject),
       text: `Host ${host.name}: ${text}`,
       nextStep,
     }));
@@ -29,9 +40,11 @@ export const hostFindings = (host: Subject, state: HostState, layoutNewest: numb
   return [
     ...checkFindings(host, state),
     ...state.directoriesRetired.map((text) =>
-      found('DISK_FAILED', `A chunk directory of ${name} has failed: ${text}`),
+      finding('DISK_FAILED', `A chunk directory of ${name} has failed: ${text}`, diskOf(host, text)),
     ),
-    ...(state.disksFull ?? []).map((text) => found('DISK_FULL', `A disk of ${name} is full: ${text}`)),
+    ...(state.disksFull ?? []).map((text) =>
+      finding('DISK_FULL', `A disk of ${name} is full: ${text}`, diskOf(host, text)),
+    ),
     chunksDamaged > 0 && found('CHUNKS_DAMAGED', `${plural(chunksDamaged, 'damaged chunk')} on ${name}`),
     chunksQueued > 0 && found('CHUNKS_TO_COPY', `${plural(chunksQueued, 'chunk')} to copy on ${name}`),
     rowsDamaged > 0 && found('ROWS_DAMAGED', `${plural(rowsDamaged, 'damaged row')} on ${name}`),

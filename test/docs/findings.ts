@@ -12,7 +12,7 @@ const introduction = `# Health findings
 |---|---|
 | \`code\` | One of the codes below. A newer release can add codes. |
 | \`severity\` | \`critical\` makes health red. \`warning\` needs an operator, and \`info\` ends by itself or was asked for; both make it yellow. |
-| \`subject\` | \`type\` is \`cluster\`, \`layout\`, \`host\`, \`server\` or \`project\`. The last three have an \`id\`, and a host has a \`name\`. |
+| \`subject\` | \`type\` is \`cluster\`, \`layout\`, \`host\`, \`server\` or \`project\`. The last three have an \`id\`, and a host has a \`name\`. A host's disk adds its \`directory\`, and what one host reports about a server or a network adds that \`hostId\`. |
 | \`text\`, \`nextStep\` | What is wrong, and what to do |
 
 [Failure and recovery](../operate/recovery.md) has the procedures.

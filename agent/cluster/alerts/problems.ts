@@ -18,7 +18,7 @@ const recoveryDelays = 4;
 
 /** Without the text, in which counts and percentages change. */
 const keyOf = ({ code, subject }: Finding): string =>
-  `${absenceCodes.includes(code) ? 'HOST_DOWN' : code}/${subject.type}/${subject.id ?? subject.name ?? ''}`;
+  `${absenceCodes.includes(code) ? 'HOST_DOWN' : code}/${subject.type}/${subject.id ?? subject.name ?? ''}${subject.directory ?? ''}`;
 
 /** What an operator asked for is reported only once it looks forgotten. */
 const onsetMsOf = (code: string, { delayMs, plannedMs }: Delays): number => {
@@ -94,7 +94,7 @@ export const trackProblems = (): ProblemTracker => {
       );
       const hasQuorum = !findings.some(({ code }) => code === 'QUORUM_LOST');
       const isKnown = (change: Change): boolean =>
-        isAboutPresence(change) || (hasQuorum && !absent.has(change.subject.id));
+        isAboutPresence(change) || (hasQuorum && !absent.has(change.subject.hostId ?? change.subject.id));
       goneSince = new Map(
         entries
           .filter(({ key, change }) => change.state === 'firing' && !present.has(key) && isKnown(change))

@@ -9,6 +9,8 @@ const FindingRecord = Type.Object({
     type: Type.String(),
     id: Type.Optional(Type.String()),
     name: Type.Optional(Type.String()),
+    directory: Type.Optional(Type.String()),
+    hostId: Type.Optional(Type.String()),
   }),
   text: Type.String(),
   nextStep: Type.String(),

@@ -2,7 +2,8 @@ import test from 'ava';
 import { alertDueInMs, planAlert } from '../../../agent/cluster/alerts/batch.ts';
 import { emptyLedger, mergeLedgers } from '../../../agent/cluster/alerts/ledger.ts';
 import { trackProblems } from '../../../agent/cluster/alerts/problems.ts';
-import { finding, hostSubject } from '../../../proto/finding.ts';
+import { hostFindings } from '../../../agent/cluster/host-findings.ts';
+import { finding, hostFinding, hostSubject } from '../../../proto/finding.ts';
 import { dayMs } from '../../../proto/units.ts';
 
 const delays = { delayMs: 20_000, plannedMs: 600_000 };
@@ -44,6 +45,43 @@ test('problems: a host that is suspect, dead and stopped has one problem, and it
       [60, 'firing HOST_DEAD'],
     ],
   );
+});
+
+const reportedBy = (host, state) =>
+  hostFindings(hostSubject(host, host), { directoriesRetired: [], layoutNewest: 1, ...state }, 1);
+
+test('problems: each failed or full disk of a host is a problem of its own', (t) => {
+  const health = (second) =>
+    reportedBy('a', {
+      directoriesRetired: [
+        ...(second >= 100 ? ['/disk1: EIO while writing'] : []),
+        `/disk2: reason ${second}`,
+      ],
+      disksFull: [
+        `/disk3, ${second} MiB left`,
+        ...(second >= 200 && second < 300 ? ['/disk4, 0 MiB left'] : []),
+      ],
+    });
+  const alerts = watch(500, health);
+  t.deepEqual(alerts, [
+    [20, 'firing DISK_FAILED', 'firing DISK_FULL'],
+    [120, 'firing DISK_FAILED'],
+    [220, 'firing DISK_FULL'],
+    [380, 'resolved DISK_FULL'],
+  ]);
+  t.regex(alerts.ledger.queue[1].alert.changes[0].text, /disk1/);
+});
+
+test('problems: what a host reported about a server does not end while the host is down', (t) => {
+  const checks = [hostFinding('SERVER_OUT_OF_SPACE', '', { type: 'server', id: 's' })];
+  const health = (second) =>
+    second < 50 ? reportedBy('a', { checks }) : [second < 500 && on('a', 'HOST_DEAD')];
+  t.deepEqual(watch(700, health), [
+    [20, 'firing SERVER_OUT_OF_SPACE'],
+    [70, 'firing HOST_DEAD'],
+    [520, 'resolved HOST_DEAD'],
+    [580, 'resolved SERVER_OUT_OF_SPACE'],
+  ]);
 });
 
 test('problems: a rolling upgrade and maintenance are silent, but a host that stays stopped is not', (t) => {
