@@ -144,6 +144,10 @@ export const findingTable = {
     'A target has had no complete backup for one and a half times its interval',
     'See "shoal backup status". If the backup is only slow, raise the bandwidth or the interval of the target.',
   ),
+  BACKUP_KEY_EXPOSED: warning(
+    'A key rotation has stopped the backups to a target whose recovery key a removed host knows',
+    'Replace the target with one that has a new prefix, credentials and key file. If the host is no risk, run "shoal backup target set NAME --resume".',
+  ),
   BACKUP_DAMAGED: warning(
     'An object of a backup is missing or altered',
     'Find out what changed the target. Then "shoal backup run" sends the data again, and "shoal backup verify" checks it.',

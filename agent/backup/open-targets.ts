@@ -9,11 +9,13 @@ import type { Api } from '../http/frame.ts';
 import type { Formats } from '../membership/formats.ts';
 import type { Members } from '../membership/port.ts';
 import type { Rpc } from '../peer/port.ts';
+import type { OwnRoster } from '../peer/roster/roster.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { type Reconciler, startReconciler } from '../runtime/reconciler.ts';
 import type { Tables } from '../table/port.ts';
 import { openArchives } from './archives.ts';
 import { openChecks } from './checks.ts';
+import { pauseExposed } from './exposed-targets.ts';
 import type { Archives, Targets } from './port.ts';
 import { openProbe } from './probe-target.ts';
 import { serveTargets } from './serve-targets.ts';
@@ -26,6 +28,8 @@ const lookMs = 15 * secondMs;
 export interface BackupTargets {
   readonly targets: Targets;
   readonly archives: Archives;
+  /** Call it before new keys are drawn. */
+  pauseExposed(): Promise<void>;
   findings(): CheckResult[];
   start(): void;
   stop(): Promise<unknown>;
@@ -36,6 +40,7 @@ export const openBackupTargets = (parts: {
   readonly tables: Tables;
   readonly rpc: Rpc;
   readonly members: Members;
+  readonly roster: Pick<OwnRoster, 'tale' | 'position'>;
   readonly formats: Pick<Formats, 'require' | 'level'>;
   readonly http: Api;
   readonly clusterId: string;
@@ -92,6 +97,7 @@ export const openBackupTargets = (parts: {
   return {
     targets,
     archives,
+    pauseExposed: () => pauseExposed(targets, parts.roster),
     findings: () => findings,
     start() {
       upkeep = startReconciler({ runtime, reconcile }, { name: 'backup targets', periodMs: lookMs });

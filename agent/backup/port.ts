@@ -17,6 +17,10 @@ export interface Target extends TargetAccess {
   readonly buckets: readonly string[];
   /** No scheduled backup starts. */
   readonly isPaused: boolean;
+  /** A host that was removed after this version of the roster knows the secrets, and the operator has not been asked about it. */
+  readonly rosterVersion?: number;
+  /** Removed hosts that know the secrets. A key rotation sets it, and no backup is made until the target is resumed. */
+  readonly exposedTo?: readonly string[];
 }
 
 export const isBucketChosen = (

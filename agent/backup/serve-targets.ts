@@ -9,6 +9,7 @@ import {
 import { dayMs } from '../../proto/units.ts';
 import type { Api, Call } from '../http/frame.ts';
 import type { Formats } from '../membership/formats.ts';
+import type { Roster } from '../peer/roster/roster.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { Checks } from './checks.ts';
 import type { Archives, Target } from './port.ts';
@@ -24,8 +25,9 @@ const defaults = {
   isPaused: false,
 };
 
-const changed = (target: Target, changes: TargetChanges): Target => ({
+const changed = ({ exposedTo, ...target }: Target, changes: TargetChanges): Target => ({
   ...target,
+  ...(exposedTo && changes.isPaused !== false && { exposedTo }),
   ...changes,
   retention: { ...target.retention, ...changes.retention },
 });
@@ -37,6 +39,7 @@ const targetView = (target: Target): ShownTarget => {
   return {
     ...{ name, url, ...(endpoint && { endpoint }), ...(region && { region }) },
     ...{ everyMs, retention, bytesPerSecond, buckets: [...buckets], isPaused, createdAtMs },
+    ...(target.exposedTo && { exposedTo: [...target.exposedTo] }),
   };
 };
 
@@ -45,6 +48,7 @@ export const serveTargets = (parts: {
   readonly http: Api;
   readonly formats: Pick<Formats, 'require'>;
   readonly clusterId: string;
+  readonly roster: Pick<Roster, 'position'>;
   readonly targets: TargetRecords;
   readonly checks: Checks;
   readonly archives: Archives;
@@ -70,9 +74,10 @@ export const serveTargets = (parts: {
       );
     if (await targets.get(name)) throw nameTaken(name);
     const createdAtMs = parts.runtime.clock.wallMs();
+    const rosterVersion = parts.roster.position().version;
     const asked = changed({ ...defaults, id: newHexId(), name, url, key, createdAtMs }, settings);
     const { warnings, region } = await probe(asked, await othersThan(asked), { isNew: true });
-    const target = { ...asked, ...(region && { region }) };
+    const target = { ...asked, rosterVersion, ...(region && { region }) };
     await targets.add(target);
     record('backup_target.add', name, { url });
     return { body: { target: targetView(target), warnings } };

@@ -17,9 +17,11 @@ export interface Backup {
 export const openBackup = (core: Core, services: Services, operatorApi: Api): Backup => {
   const starts: (() => void)[] = [];
   const { clusterId } = core.cluster;
-  const backupTargets = openBackupTargets({ ...core, rpc: core.peer.rpc, http: operatorApi, clusterId });
+  const { rpc, roster } = core.peer;
+  const backupTargets = openBackupTargets({ ...core, rpc, roster, http: operatorApi, clusterId });
   core.closing('backup targets', backupTargets.stop);
   core.addHealthCheck(backupTargets.findings);
+  core.keys.beforeDraw(backupTargets.pauseExposed);
   starts.push(backupTargets.start);
   const runs = openBackupRuns(core, services, operatorApi, backupTargets);
   starts.push(runs.start, openBackupPicks(core, services, operatorApi, backupTargets).start);

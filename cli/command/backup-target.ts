@@ -83,7 +83,8 @@ const changesOf = (options: SettingOptions): TargetChanges => {
   };
 };
 
-const scheduleText = ({ everyMs, isPaused }: ShownTarget): string => {
+const scheduleText = ({ everyMs, isPaused, exposedTo }: ShownTarget): string => {
+  if (exposedTo) return `stopped: its key is known to ${exposedTo.join(', ')}`;
   if (everyMs === null) return 'on request';
   const units = Object.entries({ d: dayMs, h: hourMs, m: minuteMs });
   const [unit, unitMs] = units.find(([, ms]) => everyMs % ms === 0) ?? ['s', secondMs];
@@ -163,7 +164,7 @@ export const backupTargetCommands = (backup: Command): void => {
   settingOptions(
     noun.command('set <name>').description("change a target's schedule, retention or credentials"),
   )
-    .option('--resume', 'start scheduled backups again')
+    .option('--resume', 'start backups again, after --pause or a key rotation')
     .option('--no-bucket', 'back up no objects')
     .action(set);
 

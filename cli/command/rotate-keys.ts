@@ -1,6 +1,7 @@
 /** shoal admin rotate-keys. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { hasCode, ShoalError } from '../../proto/error.ts';
+import type { ShownTarget } from '../../proto/rest/cluster/backup-target.ts';
 import { type KeyStatus, overlapSecondsMax } from '../../proto/rest/cluster/keys.ts';
 import { connectLocal } from '../operator.ts';
 import { printOne, say } from '../output.ts';
@@ -56,6 +57,14 @@ const adviceOf = (keys: KeyStatus, hasRotated: boolean): string[] =>
         'changed. Whoever has a recovery key can read the new keys in the next backup. See docs/operate/keys.md.',
   ].filter((line) => line !== false);
 
+const stoppedBackupsOf = (targets: readonly ShownTarget[]): string[] =>
+  targets.flatMap(({ name, exposedTo }) =>
+    exposedTo
+      ? `Warning: backups to "${name}" have stopped, because removed hosts (${exposedTo.join(', ')}) know its recovery key and could read the new keys there.\n` +
+        `Replace the target, or if they are no risk, run: shoal backup target set ${name} --resume`
+      : [],
+  );
+
 const explainOldAgent = (cause: unknown): never => {
   if (!hasCode(cause, 'NOT_FOUND')) throw cause;
   throw new ShoalError(
@@ -77,6 +86,9 @@ const rotateKeys = async (options: RotateOptions, command: Command): Promise<voi
   const { keys } = await answer.catch(explainOldAgent);
   printOne(format, format === 'json' ? keys : summaryOf(keys));
   for (const line of adviceOf(keys, !options.status && !options.endOverlap)) say(line);
+  // The rotation has succeeded whether or not this does, and health says the same.
+  const { targets } = await operator.call('GET /backup/targets').catch(() => ({ targets: [] }));
+  for (const line of stoppedBackupsOf(targets)) say(line);
 };
 
 export const rotateKeysCommand = (command: Command): void =>

@@ -213,12 +213,10 @@ export const openRig = async (t, { hosts: hostCount = 1, target: settings = {} }
       },
       captures: intercepted(cloud.parts.captures, ['captureServer', 'captureVolume', 'release'], before),
       chunks: { content: intercepted(cloud.content, ['retain'], before), single: { read } },
-      clusterFacts: async () => ({
-        clusterName: 'test',
-        format: 7,
-        release: '0.7.0',
-        keys: { secret: 's', dataKeys: [] },
-      }),
+      async clusterFacts() {
+        await before('clusterFacts');
+        return { clusterName: 'test', format: 7, release: '0.7.0', keys: { secret: 's', dataKeys: [] } };
+      },
       rpc: {
         handle,
         notify: (to, name, body) => hosts[ids.indexOf(to)].handlers.get(name)(ids[index], body),

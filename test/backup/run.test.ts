@@ -342,3 +342,19 @@ test.serial('a small window finds the chunks of a long list, also behind a long 
   }
   t.true(misses > 0 && misses < 250, `${misses} misses`);
 });
+
+test.serial(
+  'a target that a removed host knows gets no keys, also from a run that is committing',
+  async (t) => {
+    const rig = await openRig(t);
+    const expose = () => rig.targets.change(rig.target, (target) => ({ ...target, exposedTo: ['gone'] }));
+    rig.world.hook = async (call) => call === 'clusterFacts' && expose();
+    t.like(await rig.run(), { status: 'failed', error: { code: 'CONFLICT' } });
+    rig.world.hook = async () => {};
+    const refused = await rig.run();
+    t.like(refused, { status: 'failed', sentBytes: 0, itemCount: 0 });
+    t.regex(refused.error.message, /removed hosts \(gone\).*offsite --resume/);
+    t.deepEqual(await backupIds(rig), []);
+    await hasFindings(rig.hosts[0], 'BACKUP_FAILED', 'BACKUP_KEY_EXPOSED');
+  },
+);

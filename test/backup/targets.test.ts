@@ -17,6 +17,13 @@ const startHosts = async (t, level = 7) => {
   const tables = { rows: once('rows'), registers: once('registers') };
   /** Where host b has what the others have at the target's path. */
   const mount = { ofB: (url) => url };
+  const steps = [];
+  const roster = {
+    position: () => ({ version: steps.length }),
+    tale: () => ({ base: { members: [] }, steps }),
+  };
+  const removeHost = (hostId) =>
+    steps.push({ version: steps.length + 1, change: { kind: 'remove', hostId } });
   const open = (self, http) => {
     const request = async (to, method, body) => {
       const seen =
@@ -29,6 +36,7 @@ const startHosts = async (t, level = 7) => {
       rpc: { self, request, handle: (method, handler) => handlers.set(`${self} ${method}`, handler) },
       members: { self, list, isReachable: (host) => host !== 'c' },
       formats: risingFormats(level),
+      roster,
     });
   };
   const a = open('a', { serve() {} });
@@ -47,7 +55,7 @@ const startHosts = async (t, level = 7) => {
     return { status: answer.status, text, ...(text && JSON.parse(text)) };
   };
   const add = (name, more = {}) => call('POST', '', { name, url: join(folder, name), key, ...more });
-  return { a, call, add, folder, mount, events };
+  return { a, call, add, folder, mount, events, removeHost };
 };
 
 test('a target is added, changed and removed, and its key is never shown or journalled', async (t) => {
@@ -124,4 +132,24 @@ test('health shows damage as soon as verify has ended, and a removed target leav
   const isForgotten = async () =>
     !(await (await a.archives.writer(target, signal)).findChunk(pieceOf(bytes)));
   t.true(await until('its rows are gone', isForgotten));
+});
+
+test('a rotation stops the targets that a removed host knows, until each is resumed', async (t) => {
+  const { a, call, add, removeHost } = await startHosts(t);
+  const afterRotation = async () => {
+    await a.pauseExposed();
+    return (await call('GET', '')).targets.map(({ isPaused, exposedTo }) => isPaused && exposedTo);
+  };
+  await add('first');
+  t.deepEqual(await afterRotation(), [false]);
+  removeHost('x');
+  await add('second');
+  // Only a resume after the warning accepts the risk.
+  await call('PATCH', '/first', { isPaused: false });
+  t.deepEqual(await afterRotation(), [['x'], false]);
+  await call('PATCH', '/first', { everyMs: null });
+  removeHost('y');
+  t.deepEqual(await afterRotation(), [['x', 'y'], ['y']]);
+  await call('PATCH', '/first', { isPaused: false });
+  t.deepEqual(await afterRotation(), [false, ['y']]);
 });

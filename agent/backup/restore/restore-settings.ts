@@ -59,6 +59,8 @@ export const restoreTargets = (draft: RestoreDraft, access: TargetAccess): void 
       ...target,
       id: drawUuid(draft.runtime.chance),
       isPaused: true,
+      // This cluster's roster starts anew.
+      rosterVersion: 0,
     });
     draft.note(
       'changed',

@@ -1,5 +1,7 @@
 /** Writes a run's manifest, which names whatever the run could not take. */
+import { ShoalError } from '../../../proto/error.ts';
 import type { PartRef } from '../archive/port.ts';
+import { requireUnexposed } from '../exposed-targets.ts';
 import type { Target } from '../port.ts';
 import { problemLengthMax, problemsMax } from './limits.ts';
 import type { Attempt, TaskParts } from './parts.ts';
@@ -72,6 +74,11 @@ export const commitBackup = async (
     ...{ id: runId, startedAtMs: run.startedAtMs, endedAtMs: parts.runtime.clock.wallMs() },
     ...{ warnings: [...problems.map(({ text }) => text), ...others], totalBytes, sentBytes: run.sentBytes },
   };
+  // A rotation marks the target before it draws keys, so the mark is read after the keys. A removed target has lost it.
+  const current = await parts.targets.get(target.name);
+  if (current?.id !== target.id)
+    throw new ShoalError('BUSY', `The backup target "${target.name}" was removed`);
+  requireUnexposed(current);
   const writer = await atTarget(parts.archives.writer(target, signal));
   attempt.countBytes(() => writer.sentBytes());
   await atTarget(writer.commit(facts, allParts()));

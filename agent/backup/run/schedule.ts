@@ -5,7 +5,7 @@ import type { Target } from '../port.ts';
 import { pauseMs, runMsMax, stuckMs } from './limits.ts';
 import type { Job, Run, TargetState } from './records.ts';
 
-type Scheduled = Pick<Target, 'name' | 'everyMs' | 'isPaused' | 'createdAtMs'>;
+type Scheduled = Pick<Target, 'name' | 'everyMs' | 'isPaused' | 'createdAtMs' | 'exposedTo'>;
 
 /** Null if no backup starts by itself. */
 export const nextRunAtMs = (
@@ -56,6 +56,10 @@ export const findingsOf = (
         ),
       ]
     : [];
+  if (target.exposedTo) {
+    const text = `Backups to "${name}" have stopped, because removed hosts (${target.exposedTo.join(', ')}) could read the rotated keys there`;
+    findings.push(clusterFinding('BACKUP_KEY_EXPOSED', text, subject));
+  }
   if (everyMs === null || isPaused) return findings;
   const graceMs = Math.max(everyMs / 2, minuteMs) + (last ? last.endedAtMs - last.startedAtMs : 0);
   if (nowMs <= (last?.startedAtMs ?? createdAtMs) + everyMs + graceMs) return findings;

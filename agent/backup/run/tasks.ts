@@ -3,6 +3,7 @@ import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { RunPhase } from '../../../proto/rest/cluster/backup-run.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { StoredChunk } from '../archive/port.ts';
+import { requireUnexposed } from '../exposed-targets.ts';
 import { isBucketChosen, type Target } from '../port.ts';
 import { captureServer } from './captures.ts';
 import type { Sending } from './chunk-sender.ts';
@@ -154,5 +155,6 @@ export const performTask = async (parts: TaskParts, attempt: Attempt): Promise<P
   const target = found?.id === targetId ? found : undefined;
   if (job.task.kind === 'cleanup') return { notes: await cleanUp(parts, attempt, target) };
   if (!target) throw new ShoalError('BUSY', `The backup target "${state.targetName}" was removed`);
+  requireUnexposed(target);
   return tasks[job.task.kind](parts, attempt, target);
 };

@@ -1,6 +1,7 @@
 /** Key rotation on one host (docs/design/keys.md). */
 import type { KeyStatus } from '../../../proto/rest/cluster/keys.ts';
 import { secondMs } from '../../../proto/units.ts';
+import { removedAfter } from '../../peer/roster/removed-hosts.ts';
 import type { OwnRoster } from '../../peer/roster/roster.ts';
 import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
 import { type KeySync, type KeySyncParts, openKeySync, rotationFormat } from './key-sync.ts';
@@ -28,15 +29,6 @@ export interface Keys extends Pick<KeySync, 'sync' | 'follow' | 'problems'>, Omi
   start(): void;
   stop(): Promise<void>;
 }
-
-const removedAfter = ({ roster }: KeysParts, version: number): string[] => {
-  const { base, steps } = roster.tale();
-  const added = steps.flatMap(({ change }) => (change.kind === 'add' ? [change] : []));
-  const names = new Map([...base.members, ...added].map(({ hostId, name }) => [hostId, name]));
-  return steps
-    .filter((step) => step.version > version && step.change.kind === 'remove')
-    .map(({ change: { hostId } }) => names.get(hostId) ?? hostId);
-};
 
 export const openKeys = (parts: KeysParts): Keys => {
   const { runtime, roster, formats, keyring } = parts;
@@ -75,6 +67,7 @@ export const openKeys = (parts: KeysParts): Keys => {
     follow: keys.follow,
     problems: keys.problems,
     rotate: rotator.rotate,
+    beforeDraw: rotator.beforeDraw,
     endOverlap: rotator.endOverlap,
     async checked() {
       if (keys.isChecked()) return;
@@ -95,7 +88,7 @@ export const openKeys = (parts: KeysParts): Keys => {
           const report = reports.get(hostId);
           return { hostId, name, keys: !report ? 'down' : report.isCurrent ? 'current' : 'behind' };
         }),
-        removedSince: removedAfter(parts, rotation.rosterVersion),
+        removedSince: removedAfter(roster, rotation.rosterVersion),
       };
     },
     start() {

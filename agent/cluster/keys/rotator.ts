@@ -29,6 +29,8 @@ export interface Rotator {
    */
   rotate(overlapMs: number): Promise<void>;
   endOverlap(): Promise<void>;
+  /** `guard` runs before this host draws keys, once its roster is up to date. If it throws, none are drawn. */
+  beforeDraw(guard: () => Promise<void>): void;
   /** For the reconciler: finishes a proposal that has stood for too long. */
   takeOver(rotation: Rotation): Promise<void>;
 }
@@ -42,6 +44,7 @@ export const openRotator = (parts: RotatorParts): Rotator => {
   const { runtime, rpc, roster, members, formats, keyring, keys } = parts;
   const nowMs = (): number => Math.floor(runtime.clock.wallMs());
   const isUp = (host: HostId): boolean => host === rpc.self || members.isReachable(host);
+  const guards: (() => Promise<void>)[] = [];
   let standing: { readonly id: string; readonly sinceMs: number } | undefined;
 
   /** Whoever draws keys must know of every removal, or the removed host could fetch them here. */
@@ -64,6 +67,7 @@ export const openRotator = (parts: RotatorParts): Rotator => {
   /** Resolves with the generation that it has proposed. */
   const draw = async (overlapMs: number): Promise<number> => {
     await checkHosts();
+    for (const guard of guards) await guard();
     for (let round = 0; round < roundsMax; round++) {
       const seen = await keys.sync();
       const next = drawKeys(runtime.chance, keyring.held().current, nextGeneration(seen));
@@ -103,6 +107,7 @@ export const openRotator = (parts: RotatorParts): Rotator => {
       formats.require(rotationFormat, 'rotate the keys');
       await finish(await draw(overlapMs));
     },
+    beforeDraw: (guard) => void guards.push(guard),
     async endOverlap() {
       formats.require(rotationFormat, 'end the overlap');
       await keys.change((rotation) => {

@@ -48,6 +48,8 @@ const ShownTarget = Type.Object({
   ...shownSettings,
   retention: Retention,
   createdAtMs: Type.Number(),
+  /** Removed hosts that know the recovery key. After a key rotation, no backup is made until the target is resumed. */
+  exposedTo: Type.Optional(Type.Array(Type.String())),
 });
 export type ShownTarget = Static<typeof ShownTarget>;
 

@@ -310,3 +310,11 @@ test('keys: a cluster that has never rotated encrypts and signs as the earlier r
   t.deepEqual(await a.signer.sign(text), fakeSigner(a.hostId).sign(text));
   t.deepEqual(a.disk, { secret: foundingSecret });
 });
+
+test('keys: none are drawn unless the guards have succeeded', async (t) => {
+  const rig = openRig(3);
+  const [a] = rig.hosts;
+  a.keys.beforeDraw(() => Promise.reject(new Error('targets not paused')));
+  await t.throwsAsync(rotate(rig, a, 0), { message: 'targets not paused' });
+  t.like(await rig.run(a.keys.status()), { state: 'settled', generation: 0 });
+});
