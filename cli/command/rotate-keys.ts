@@ -74,6 +74,13 @@ const explainOldAgent = (cause: unknown): never => {
   );
 };
 
+const explainLostAnswer = (cause: unknown): never => {
+  if (!(cause instanceof ShoalError) || !hasCode(cause, 'UNREACHABLE', 'TIMEOUT')) throw cause;
+  const advice =
+    'If the rotation had begun, the other hosts finish it. Run "shoal admin rotate-keys --status" on one of them';
+  throw new ShoalError(cause.code, `${cause.message}. ${advice}`, { cause });
+};
+
 const rotateKeys = async (options: RotateOptions, command: Command): Promise<void> => {
   const { format } = settingsOf(command);
   const operator = await connectLocal(options.data);
@@ -82,7 +89,7 @@ const rotateKeys = async (options: RotateOptions, command: Command): Promise<voi
     ? operator.call('GET /admin/keys')
     : options.endOverlap
       ? operator.call('DELETE /admin/keys/overlap')
-      : operator.call('POST /admin/keys', { body });
+      : operator.call('POST /admin/keys', { body }).catch(explainLostAnswer);
   const { keys } = await answer.catch(explainOldAgent);
   printOne(format, format === 'json' ? keys : summaryOf(keys));
   for (const line of adviceOf(keys, !options.status && !options.endOverlap)) say(line);
