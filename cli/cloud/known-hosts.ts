@@ -1,9 +1,10 @@
 /** The other hosts of a cloud as its hosts last named them, kept in the user's cache for when the usual one is down. */
 import { createHash } from 'node:crypto';
-import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { Cloud } from '../clouds.ts';
+import { replaceFile } from '../replace-file.ts';
 
 const fileOf = ({ authUrl, tls }: Cloud): string =>
   join(
@@ -27,8 +28,7 @@ export const writeKnownHosts = (cloud: Cloud, urls: readonly string[]): void => 
   if (readKnownHosts(cloud).join() === urls.join()) return;
   try {
     mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-    writeFileSync(`${file}.${process.pid}`, urls.join('\n'));
-    renameSync(`${file}.${process.pid}`, file);
+    replaceFile(file, urls.join('\n'));
   } catch {
     // A command must also work where the home directory is read-only.
   }

@@ -2,9 +2,10 @@
  * DIR/clouds.yaml, all as the admin: `shoal` at the first host, one entry for each host, and `shoal-tls`, which is
  * `shoal` over HTTPS. The others use plain HTTP on the loopback address, for programs that ignore `cacert`.
  */
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse, stringify } from 'yaml';
+import { replaceFile } from '../replace-file.ts';
 import type { Rehearsal, RehearsalHost } from './rehearsal.ts';
 
 export const caFileOf = (host: RehearsalHost): string => join(host.dataDir, 'ca.pem');
@@ -31,9 +32,8 @@ export const writeCloudsFile = (rehearsal: Rehearsal): string => {
     ['shoal-tls', entry(httpsUrlOf(first.apiUrl))],
   ]);
   const file = join(rehearsal.directory, 'clouds.yaml');
-  writeFileSync(`${file}.new`, stringify({ clouds }, { aliasDuplicateObjects: false, compat: 'yaml-1.1' }), {
+  replaceFile(file, stringify({ clouds }, { aliasDuplicateObjects: false, compat: 'yaml-1.1' }), {
     mode: 0o600,
   });
-  renameSync(`${file}.new`, file);
   return file;
 };

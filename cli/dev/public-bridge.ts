@@ -4,9 +4,10 @@
  */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, readFileSync, realpathSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import ipaddr from 'ipaddr.js';
+import { replaceFile } from '../replace-file.ts';
 import type { Rehearsal } from './rehearsal.ts';
 
 const forwardingFile = '/proc/sys/net/ipv4/ip_forward';
@@ -37,8 +38,7 @@ const load = (rehearsal: Rehearsal): PublicBridge | undefined =>
   existsSync(fileOf(rehearsal)) ? JSON.parse(readFileSync(fileOf(rehearsal), 'utf8')) : undefined;
 
 export const writeJson = (file: string, value: unknown): void => {
-  writeFileSync(`${file}.new`, JSON.stringify(value, null, 2), { mode: 0o600 });
-  renameSync(`${file}.new`, file);
+  replaceFile(file, JSON.stringify(value, null, 2), { mode: 0o600 });
 };
 
 const exists = (name: string): boolean => system('ip', '-json', 'link').includes(`"ifname":"${name}"`);

@@ -2,9 +2,10 @@
  * A rehearsal: a whole cluster as processes on this machine, each host with its own identity, data directory and
  * ports. The folder holds `rehearsal.json`, `clouds.yaml` and a folder a host; nothing outside it is touched.
  */
-import { existsSync, mkdirSync, readFileSync, renameSync, statfsSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, statfsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { ShoalError } from '../../proto/error.ts';
+import { replaceFile } from '../replace-file.ts';
 
 export interface RehearsalHost {
   readonly name: string;
@@ -82,8 +83,7 @@ export const ensureRehearsal = (
   const stored: Stored = known
     ? { ...known, hosts }
     : { version: 1, port, hosts, capacityBytes: Math.floor((disk.bavail * disk.bsize * diskShare) / hosts) };
-  writeFileSync(`${fileOf(directory)}.new`, JSON.stringify(stored));
-  renameSync(`${fileOf(directory)}.new`, fileOf(directory));
+  replaceFile(fileOf(directory), JSON.stringify(stored));
   return describe(directory, stored);
 };
 
