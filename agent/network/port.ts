@@ -33,6 +33,8 @@ export interface NicPlan {
   readonly fixedIp: string | null;
   /** For a new port. Empty: the default group, if the network has port security. */
   readonly securityGroupIds: readonly string[];
+  /** Without groups, it does not get the default one either. */
+  readonly isClosed?: boolean;
 }
 
 export interface Binding {

@@ -169,13 +169,14 @@ const sourceOfCopy = async (
 /** The copy belongs to the original's project, also if an admin asks for it. */
 export const copyPoint = async (
   context: Context,
-  { caller: asker, signal }: Request,
+  request: Request,
   found: Found,
   moment: Moment,
   name: string,
 ) => {
   const id = newUuid();
-  const caller = { ...asker, projectId: subjectIn(found).projectId };
+  const { signal } = request;
+  const caller = { ...request.caller, projectId: subjectIn(found).projectId };
   if ('volume' in found) {
     const [owner, ownersMoment] = await sourceOfCopy(context, found.volume, moment);
     return withPoint(context, owner, ownersMoment, async (point) => {
@@ -189,6 +190,8 @@ export const copyPoint = async (
     // The networks and security groups of that time may be gone, or no longer wanted.
     const { nics } = await context.servers.save(found.server);
     await context.servers.createCopy(caller, { id, name, saved, disks, nics }, signal);
+    const copy = await context.servers.find(id, caller.projectId);
+    if (copy) await context.servers.listCreation(request, copy);
     return {
       id,
       undoPointId: null,

@@ -130,8 +130,9 @@ test('a copy has its own disks, volumes and ports, and counts against the quotas
     (await callApi(`${api.url}/network/v2.0/${kind}s`, 'POST', { body: { [kind]: fields } })).body[kind].id;
   const uuid = await neutron('network', {});
   await neutron('subnet', { network_id: uuid, ip_version: 4, cidr: '10.0.0.0/24' });
+  const closed = await neutron('port', { network_id: uuid, security_groups: [] });
   const { id, path } = await rig.newServer({
-    networks: [{ uuid }],
+    networks: [{ uuid }, { port: closed }],
     config_drive: true,
     user_data: btoa('format everything'),
   });
@@ -157,7 +158,15 @@ test('a copy has its own disks, volumes and ports, and counts against the quotas
     ],
   );
   for (const each of [id, copy.id]) t.is((await rig.record(each)).disks[1].device, '/dev/vdc');
-  const [[own], [other]] = await Promise.all([id, copy.id].map(api.network.ports.ofDevice));
+  const portsOf = async (each) =>
+    (await api.network.ports.ofDevice(each)).sort(
+      (a, b) => b.securityGroupIds.length - a.securityGroupIds.length,
+    );
+  const [[own], [other, otherClosed]] = await Promise.all([id, copy.id].map(portsOf));
+  t.deepEqual([other.securityGroupIds, otherClosed.securityGroupIds], [own.securityGroupIds, []]);
+  t.like((await nova.ok('GET', `/servers/${copy.id}/os-instance-actions`)).instanceActions, [
+    { action: 'create' },
+  ]);
   t.is(own.networkId, other.networkId);
   t.notDeepEqual(own.fixedIps, other.fixedIps);
   t.is((await cloud.records.boots.get(copy.id, 'boot')).userData, null);

@@ -79,12 +79,12 @@ const planNics = async (
   nics: readonly SavedNic[],
 ): Promise<NicPlan[]> => {
   const plans: NicPlan[] = [];
-  for (const { securityGroupIds, networkId, portId } of nics)
-    plans.push(
-      ...(await ports
-        .plan(caller, [portId ? { portId } : { networkId }], securityGroupIds)
-        .catch(badRequestOn('NOT_FOUND'))),
-    );
+  for (const { securityGroupIds, networkId, portId, isClosed } of nics) {
+    const planned = await ports
+      .plan(caller, [portId ? { portId } : { networkId }], securityGroupIds)
+      .catch(badRequestOn('NOT_FOUND'));
+    plans.push(...planned.map((plan) => ({ ...plan, ...(isClosed && { isClosed }) })));
+  }
   return plans;
 };
 

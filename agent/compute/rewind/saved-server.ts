@@ -6,6 +6,8 @@ import type { Server, ServerBoot } from '../records.ts';
 export interface SavedNic {
   readonly networkId: string;
   readonly securityGroupIds: readonly string[];
+  /** It has port security and no group, so it lets nothing through. */
+  readonly isClosed?: boolean;
   /** A free port of the project, to use in place of a new one. */
   readonly portId?: string | undefined;
 }

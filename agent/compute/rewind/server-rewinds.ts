@@ -8,7 +8,7 @@ import { requireFeatures } from '../place/offers.ts';
 import { bootKey, findServer, projectServers, type Server } from '../records.ts';
 import { portsOf } from '../server/server-ports.ts';
 import { isUuid } from '../server/server-request.ts';
-import { type Asker, requireAllowed, type SubmitParts, submit } from '../server/submit.ts';
+import { type Asker, listAction, requireAllowed, type SubmitParts, submit } from '../server/submit.ts';
 import { type CopyParts, checkCopy, copyServer } from './copy-server.ts';
 import type { PrepareRewind } from './rewind-job.ts';
 import { beginRewind, localDisksProblem, planRewind, withoutReplacements } from './rewind-plan.ts';
@@ -34,6 +34,8 @@ export interface ServerRewinds {
   /** Throws what `createCopy` would for its flavor and the quota. Resolves with notes for the user. */
   checkCopy(caller: Caller, saved: Server): Promise<string[]>;
   createCopy(caller: Caller, copy: ServerCopy, signal?: AbortSignal): Promise<void>;
+  /** Begins a copy's list of actions with its creation. */
+  listCreation(asker: Asker, copy: Server): Promise<void>;
   /** `prepare` runs on the server's host, once the guest has stopped. */
   onRewind(prepare: PrepareRewind): void;
 }
@@ -65,7 +67,11 @@ export const openServerRewinds = (
         record,
         boot: boot ?? { userData: null, adminPassword: '' },
         uefiVariables: variables?.deflated ?? null,
-        nics: ports.map(({ networkId, securityGroupIds }) => ({ networkId, securityGroupIds })),
+        nics: ports.map(({ networkId, securityGroupIds, portSecurity }) => ({
+          networkId,
+          securityGroupIds,
+          ...(portSecurity && securityGroupIds.length === 0 && { isClosed: true }),
+        })),
         volumes: attached.filter((volume) => volume !== undefined),
       };
     },
@@ -87,6 +93,7 @@ export const openServerRewinds = (
 
     checkCopy: (caller, saved) => checkCopy(parts, caller, saved),
     createCopy: (caller, copy, signal) => copyServer(parts, caller, copy, signal),
+    listCreation: (asker, copy) => listAction(parts, asker, copy, 'create', 0),
     onRewind(prepare) {
       listener = prepare;
     },

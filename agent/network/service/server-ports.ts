@@ -78,7 +78,9 @@ const attach = async (
   const body = {
     network_id: nic.networkId,
     ...(nic.fixedIp && { fixed_ips: [{ ip_address: nic.fixedIp }] }),
-    ...(nic.securityGroupIds.length > 0 && { security_groups: [...new Set(nic.securityGroupIds)] }),
+    ...((nic.securityGroupIds.length > 0 || nic.isClosed) && {
+      security_groups: [...new Set(nic.securityGroupIds)],
+    }),
   };
   return checkOutside(
     await createPort(tx, caller, body, { ...fieldsOf(binding), id: nic.portId, deleteOnRelease: true }),
