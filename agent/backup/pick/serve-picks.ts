@@ -37,7 +37,7 @@ const view = (restore: Restore, job: Job | undefined, isAdmin: boolean): ShownPi
       backup: backup.id,
       backupAtMs: backup.atMs,
     },
-    status: end?.status ?? (job?.attemptCount ? 'running' : 'queued'),
+    status: end?.status ?? (job?.attemptCount === 0 ? 'queued' : 'running'),
     startedAtMs: restore.createdAtMs,
     endedAtMs: end?.atMs ?? null,
     progress: (!end && job?.progress) || null,

@@ -14,7 +14,6 @@ const sockets = {
   dnsUdp: createSocket('udp4').bind(dnsPort, '127.0.0.1'),
 };
 await Promise.all(Object.values(sockets).map((socket) => once(socket, 'listening')));
-process.on('disconnect', () => process.exit());
-// An agent that died before this line sends no event, and its successor needs the ports.
-if (!process.connected) process.exit();
+// The next agent needs the ports. Node emits no `disconnect` while a sent socket is unacknowledged.
+setInterval(() => process.connected || process.exit(), 200);
 for (const [name, socket] of Object.entries(sockets)) process.send?.(name, socket as SendHandle);
