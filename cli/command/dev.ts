@@ -1,12 +1,14 @@
 /** shoal dev up|status|kill|start|down: a whole cluster on this machine, to try and to test. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
+import { findingsIn } from '../../proto/finding.ts';
 import { type RestoreOptions, restoreEnv, restoreOptions } from '../backup/restore-options.ts';
 import { cutPower, killAgent, startAgent, stopAgent } from '../dev/agent-process.ts';
 import { caFileOf, httpsUrlOf } from '../dev/clouds-file.ts';
 import { closePublicBridge } from '../dev/public-bridge.ts';
 import { tryPublicBridge } from '../dev/public-network.ts';
 import { ensureRehearsal, hostNamed, openRehearsal, type Rehearsal } from '../dev/rehearsal.ts';
+import { restoreRehearsal } from '../dev/restore.ts';
 import { bringUp, type UpOptions } from '../dev/up.ts';
 import { healthOf, statusOf } from '../dev/watch.ts';
 import { printList } from '../output.ts';
@@ -18,11 +20,15 @@ const watchMs = 2_000;
 
 const say = (line: string): void => void process.stderr.write(`${line}\n`);
 
-const welcome = (rehearsal: Rehearsal): void => {
+const welcome = async (rehearsal: Rehearsal): Promise<void> => {
   const shoal = process.env.npm_lifecycle_event ? 'npm run --silent shoal --' : 'shoal';
   const data = `--data ${rehearsal.directory}`;
+  const health = await healthOf(rehearsal);
+  const restore = health ? findingsIn(health).filter(({ code }) => code.startsWith('RESTORE_')) : [];
+  const state = restore.length > 0 ? 'with data still in the backup' : 'everything fully replicated';
   say('');
-  say(`shoal is up: ${rehearsal.hosts.length} hosts, everything fully replicated.`);
+  say(`shoal is up: ${rehearsal.hosts.length} hosts, ${state}.`);
+  for (const { text } of restore) say(`  ${text}`);
   for (const host of rehearsal.hosts) say(`  ${host.name}  API and panel ${host.apiUrl}/  S3 ${host.s3Url}`);
   const [first] = rehearsal.hosts;
   if (first)
@@ -90,14 +96,14 @@ export const devCommands = (program: Command): void => {
     async (
       options: RestoreOptions & { data: string; hosts: string; port: string; detach?: boolean; nat: boolean },
     ) => {
-      const how = { nat: options.nat, restore: restoreEnv(options) };
-      const rehearsal = ensureRehearsal(options.data, {
-        hosts: Number(options.hosts),
-        port: Number(options.port),
-      });
+      const [how, env] = [{ nat: options.nat }, restoreEnv(options)];
+      const wanted = { hosts: Number(options.hosts), port: Number(options.port) };
+      const rehearsal = env
+        ? await restoreRehearsal(options.data, wanted, { env, backup: options.backup }, say)
+        : ensureRehearsal(options.data, wanted);
       if (!options.detach) return inForeground(rehearsal, how);
       await bringUp(rehearsal, say, how);
-      welcome(rehearsal);
+      await welcome(rehearsal);
     },
   );
 

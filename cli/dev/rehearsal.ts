@@ -2,9 +2,10 @@
  * A rehearsal: a whole cluster as processes on this machine, each host with its own identity, data directory and
  * ports. The folder holds `rehearsal.json`, `clouds.yaml` and a folder a host; nothing outside it is touched.
  */
-import { existsSync, mkdirSync, readFileSync, statfsSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, statfsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { ShoalError } from '../../proto/error.ts';
+import { unfinishedRestoreFile } from '../../proto/restore.ts';
 import { replaceFile } from '../replace-file.ts';
 
 export interface RehearsalHost {
@@ -86,6 +87,13 @@ export const ensureRehearsal = (
   replaceFile(fileOf(directory), JSON.stringify(stored));
   return describe(directory, stored);
 };
+
+/** Only for one that has no host yet. */
+export const forgetRehearsal = ({ directory }: Rehearsal): void => rmSync(fileOf(directory));
+
+/** `config.json` is the last thing that init and join write. */
+export const belongs = ({ dataDir }: RehearsalHost): boolean =>
+  existsSync(join(dataDir, 'config.json')) && !existsSync(join(dataDir, unfinishedRestoreFile));
 
 export const hostNamed = (rehearsal: Rehearsal, name: string): RehearsalHost => {
   const host = rehearsal.hosts.find((candidate) => candidate.name === name);

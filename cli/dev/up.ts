@@ -1,27 +1,17 @@
 /** shoal dev up: real agents, real invites and joins, on one machine. Doing it twice does no harm. */
-import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
-import { join } from 'node:path';
-import { ShoalError } from '../../proto/error.ts';
-import { restoreReportFile, unfinishedRestoreFile } from '../../proto/restore.ts';
 import { connect } from '../client.ts';
 import { hostArguments, runAgentCommand, startAgent } from './agent-process.ts';
 import { writeCloudsFile } from './clouds-file.ts';
 import { patiently } from './patience.ts';
 import { connectHost, createPublicNetwork, tryPublicBridge } from './public-network.ts';
-import type { Rehearsal, RehearsalHost } from './rehearsal.ts';
+import { belongs, type Rehearsal, type RehearsalHost } from './rehearsal.ts';
 import { writeS3File } from './s3-file.ts';
 import { ensureSystemPrograms } from './system-programs.ts';
 import { waitUntilHealthy } from './watch.ts';
 
 const inviteSeconds = 300;
-
-const has = (host: RehearsalHost, file: string): boolean => existsSync(join(host.dataDir, file));
-
-/** `config.json` is the last thing that init and join write. */
-const belongs = (host: RehearsalHost): boolean =>
-  has(host, 'config.json') && !has(host, unfinishedRestoreFile);
 
 /** More agents than cores starting at once would starve the running ones, which then take each other for dead. */
 const onEachCore = async (
@@ -49,39 +39,17 @@ const joinCluster = async (rehearsal: Rehearsal, hosts: readonly RehearsalHost[]
 
 export interface UpOptions {
   readonly nat: boolean;
-  /** The environment with which `init` restores a backup. */
-  readonly restore?: NodeJS.ProcessEnv | undefined;
 }
-
-const restoreFirst = async (
-  rehearsal: Rehearsal,
-  first: RehearsalHost,
-  env: NodeJS.ProcessEnv,
-  say: (line: string) => void,
-): Promise<void> => {
-  if (belongs(first) && has(first, restoreReportFile))
-    return say(`${first.name} was restored before, and keeps its data.`);
-  if (rehearsal.hosts.some(belongs))
-    throw new ShoalError(
-      'CONFLICT',
-      `Cannot restore into ${rehearsal.directory}: it has a dev cluster. Delete it, or give another --data`,
-    );
-  say(`Restoring the cloud on ${first.name} ...`);
-  const printed = await runAgentCommand(['init', ...hostArguments(rehearsal, first)], env);
-  // The last line says how to start the agent.
-  say(printed.trimEnd().split('\n').slice(0, -1).join('\n'));
-};
 
 export const bringUp = async (
   rehearsal: Rehearsal,
   say: (line: string) => void,
-  { nat, restore }: UpOptions,
+  { nat }: UpOptions,
 ): Promise<void> => {
   ensureSystemPrograms(say);
   const [first, ...others] = rehearsal.hosts;
   if (!first) return;
   for (const host of rehearsal.hosts) await mkdir(host.dataDir, { recursive: true, mode: 0o700 });
-  if (restore) await restoreFirst(rehearsal, first, restore, say);
   if (!belongs(first)) {
     say(`Creating a cluster with ${first.name} ...`);
     await runAgentCommand(['init', '--cluster', 'shoal', ...hostArguments(rehearsal, first)]);

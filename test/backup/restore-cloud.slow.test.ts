@@ -43,7 +43,7 @@ const bytes = {
   coded: randomBytes(MiB),
 };
 const Bucket = 'photos';
-let saved;
+let saved = {};
 
 const s3Of = ({ s3Url }, { access, secret }) =>
   new S3Client({
@@ -175,6 +175,10 @@ test.serial('restore: a cloud of three hosts is backed up', async (t) => {
   await mkdir(target);
   await old.ok('backup', 'target', 'add', 'offsite', '--url', target, '--key-file', keyFile, '--bucket', '*');
   await old.ok('backup', 'run', '--wait');
+  // In the foreground, where an error must not stop the cluster that was there.
+  t.regex((await old.attempt('dev', 'up', '--hosts', '4', ...from)).err, /it has a dev cluster/);
+  t.is((await old.json('dev', 'status')).filter(({ pid }) => pid !== null).length, 3);
+  t.false(existsSync(join(old.data, 'shoal-4')));
   await checkData(t, old);
   await old.destroy();
 });
@@ -242,7 +246,12 @@ test.serial(
     await restored.destroy();
 
     const again = await cloud('again');
+    // A failed attempt does not fix the hosts and ports of the next.
+    const wrongKey = ['--from', target, '--key-file', join(directory, 'wrong.key')];
+    t.regex((await again.attempt('dev', 'up', '--hosts', '2', ...wrongKey)).err, /recovery key/);
     await again.up(1, ...from);
+    t.is((await again.json('dev', 'status')).length, 1);
+    await t.throwsAsync(again.up(1, ...from, '--backup', backupId), { message: /it has a dev cluster/ });
     t.not((await again.report()).backupId, backupId);
     await checkData(t, again);
   },

@@ -1,0 +1,56 @@
+/** shoal dev up --from: the first host is restored before any agent is started or stopped. */
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { ShoalError } from '../../proto/error.ts';
+import { type RestoreReport, restoreReportFile } from '../../proto/restore.ts';
+import { devClusterIn } from '../operator.ts';
+import { hostArguments, runAgentCommand } from './agent-process.ts';
+import { belongs, ensureRehearsal, forgetRehearsal, hostNamed, type Rehearsal } from './rehearsal.ts';
+
+export interface DevRestore {
+  /** The environment with which `init` restores a backup. */
+  readonly env: NodeJS.ProcessEnv;
+  readonly backup: string | undefined;
+}
+
+/** Repeating the command that restored a dev cluster starts it again. */
+const requireRestored = (rehearsal: Rehearsal, backup: string | undefined): string => {
+  const first = hostNamed(rehearsal, 'shoal-1');
+  const file = join(first.dataDir, restoreReportFile);
+  if (belongs(first) && existsSync(file)) {
+    const { backupId } = JSON.parse(readFileSync(file, 'utf8')) as RestoreReport;
+    if (backupId === (backup ?? backupId)) return backupId;
+  }
+  throw new ShoalError(
+    'CONFLICT',
+    `Cannot restore into ${rehearsal.directory}: it has a dev cluster. Delete it, or give another --data and --port`,
+  );
+};
+
+/** After an error the next attempt may choose other hosts and ports. */
+export const restoreRehearsal = async (
+  folder: string,
+  wanted: Parameters<typeof ensureRehearsal>[1],
+  { env, backup }: DevRestore,
+  say: (line: string) => void,
+): Promise<Rehearsal> => {
+  const before = devClusterIn(folder);
+  if (before?.hosts.some(belongs)) {
+    const backupId = requireRestored(before, backup);
+    say(`This dev cluster was restored from backup ${backupId} before, and keeps its data.`);
+    return ensureRehearsal(folder, wanted);
+  }
+  const rehearsal = ensureRehearsal(folder, wanted);
+  const first = hostNamed(rehearsal, 'shoal-1');
+  mkdirSync(first.dataDir, { recursive: true, mode: 0o700 });
+  say(`Restoring the cloud on ${first.name} ...`);
+  try {
+    const printed = await runAgentCommand(['init', ...hostArguments(rehearsal, first)], env);
+    // The last line says how to start the agent.
+    say(printed.trimEnd().split('\n').slice(0, -1).join('\n'));
+    return rehearsal;
+  } catch (error) {
+    if (!before) forgetRehearsal(rehearsal);
+    throw error;
+  }
+};
