@@ -460,6 +460,7 @@ test('a reader is offered only what the APIs allow a reader', async (t) => {
     'Generate key pair',
     'Import public key',
     'Show versions',
+    'Turn on one-time codes',
   ]);
   await visit(page, 'key-pairs');
   await submit(page, 'Generate key pair');
