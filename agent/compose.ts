@@ -64,7 +64,7 @@ export const startAgent = async (
     () => isReady,
     () => backup.samples(),
   );
-  const backup: Backup = openBackup(core, services, operatorApi);
+  const backup: Backup = openBackup(core, services, operatorApi, restoredData);
   ring.start();
   tables.start();
   chunks.start();

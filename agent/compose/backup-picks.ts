@@ -4,6 +4,7 @@ import type { Archives, Targets } from '../backup/port.ts';
 import type { Api } from '../http/frame.ts';
 import { portableKeys } from '../peer/keys/portable-keys.ts';
 import type { Core } from './core.ts';
+import type { RestoredData } from './restored-data.ts';
 import type { Services } from './services.ts';
 
 export const openBackupPicks = (
@@ -11,11 +12,13 @@ export const openBackupPicks = (
   { disks, volumes, images, objects, ...services }: Services,
   http: Api,
   { targets, archives }: { readonly targets: Targets; readonly archives: Archives },
+  origin: RestoredData['origin'],
 ): Picks => {
   const { runtime, members, formats, journal, chunks } = core;
   const picks = openPicks({
     ...{ runtime, members, formats, journal, http, targets, archives, disks, volumes, images, objects },
     clusterId: core.cluster.clusterId,
+    origin,
     keys: () => portableKeys(core.cluster),
     content: chunks.content,
     single: chunks.single,

@@ -5,6 +5,7 @@ import type { Api } from '../http/frame.ts';
 import { openBackupPicks } from './backup-picks.ts';
 import { openBackupRuns } from './backup-runs.ts';
 import type { Core } from './core.ts';
+import type { RestoredData } from './restored-data.ts';
 import type { Services } from './services.ts';
 
 export interface Backup {
@@ -14,7 +15,12 @@ export interface Backup {
 }
 
 /** `operatorApi` serves a route on the API port and on the admin socket. */
-export const openBackup = (core: Core, services: Services, operatorApi: Api): Backup => {
+export const openBackup = (
+  core: Core,
+  services: Services,
+  operatorApi: Api,
+  { origin }: RestoredData,
+): Backup => {
   const starts: (() => void)[] = [];
   const { clusterId } = core.cluster;
   const { rpc, roster } = core.peer;
@@ -24,7 +30,7 @@ export const openBackup = (core: Core, services: Services, operatorApi: Api): Ba
   core.keys.beforeDraw(backupTargets.pauseExposed);
   starts.push(backupTargets.start);
   const runs = openBackupRuns(core, services, operatorApi, backupTargets);
-  starts.push(runs.start, openBackupPicks(core, services, operatorApi, backupTargets).start);
+  starts.push(runs.start, openBackupPicks(core, services, operatorApi, backupTargets, origin).start);
 
   return {
     samples: runs.samples,

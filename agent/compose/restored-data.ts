@@ -2,13 +2,19 @@
 import { openArchive } from '../backup/archive/open-archive.ts';
 import { openBackupSource } from '../backup/restore/backup-source.ts';
 import { type FetchRest, startFetchRest } from '../backup/restore/fetch-rest.ts';
-import { openPendingChunks, type PendingChunks } from '../backup/restore/pending-chunks.ts';
+import {
+  openPendingChunks,
+  type PendingChunks,
+  type RestoreSource,
+} from '../backup/restore/pending-chunks.ts';
 import { openTargets, targetTable } from '../backup/targets.ts';
 import { reopened } from '../table/reopened.ts';
 import type { Core } from './core.ts';
 
 export interface RestoredData {
   readonly pending: PendingChunks;
+  /** Undefined in a cluster that was not restored. */
+  origin(): Promise<RestoreSource | undefined>;
   /** Begins to fetch what no read asks for. */
   start(): void;
 }
@@ -34,6 +40,7 @@ export const openRestoredData = (core: Core): RestoredData => {
   core.addHealthCheck(() => rest?.findings() ?? []);
   return {
     pending,
+    origin: async () => (mayBeRestored ? source.current() : undefined),
     start() {
       const { clusterId } = core.cluster;
       if (mayBeRestored) rest = startFetchRest({ runtime, members, clusterId, pending, source, outside });

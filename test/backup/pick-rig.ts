@@ -27,7 +27,13 @@ export const openPickRig = async (t) => {
   const folder = temporaryFolder(t);
   const home = await openCluster({ url: folder });
   /** `before` runs ahead of each fetch of a chunk. `held` has the references of fetched chunks. */
-  const world = { before: async (_host) => {}, fetchCount: 0, held: new Set(), deletedProjects: new Set() };
+  const world = {
+    before: async (_host) => {},
+    fetchCount: 0,
+    held: new Set(),
+    deletedProjects: new Set(),
+    origin: undefined,
+  };
   const network = api.network.store;
 
   /** All servers, volumes and buckets of these projects. Each disk has `chunkCount` chunks that stand for its packs. */
@@ -134,6 +140,7 @@ export const openPickRig = async (t) => {
           network,
           http: frame(http, journal),
           clusterId: 'c1',
+          origin: async () => world.origin,
         },
         ...{
           servers: api.compute.rewinds,

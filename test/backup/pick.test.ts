@@ -91,6 +91,18 @@ test('a deleted server comes back with its volume, addresses and deleted group, 
   t.deepEqual([rig.stagedDisks(), [...world.held]], [[], []]);
 });
 
+test('members of a restored cloud use the backups up to the one that it was restored from', async (t) => {
+  const rig = await openPickRig(t);
+  await addServer(rig);
+  const from = await openCluster({ url: rig.folder }, { clusterId: 'c2' });
+  const restored = await rig.backUp({ from, facts: { startedAtMs: 1000 } });
+  const later = await rig.backUp({ from, facts: { startedAtMs: 2000 } });
+  rig.world.origin = { clusterId: 'c2', backupAtMs: 1000 };
+  const body = { kind: 'server', name: 'web', as: 'copy' };
+  t.is((await rig.call('POST', '/restores', { ...body, backup: later.id })).status, 404);
+  t.like(await rig.restore(body), { status: 'succeeded', backup: restored.id });
+});
+
 test("a project is copied into another with its networks, also from another cluster's backup", async (t) => {
   const rig = await openPickRig(t);
   const { call, restore, neutron } = rig;

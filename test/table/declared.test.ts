@@ -52,9 +52,9 @@ test('tables: all are wide, except those of objects, and a backup knows each', a
   const core = await withAlerts(
     await openCore(await openNode(openContext({ runtime, directory, stopping: stopping.signal }, parts))),
   );
-  openRestoredData(core);
+  const restored = openRestoredData(core);
   const services = await openServices(core);
-  openBackup(core, services, openOperatorListeners(core, services, () => false).operatorApi);
+  openBackup(core, services, openOperatorListeners(core, services, () => false).operatorApi, restored);
   stopping.abort();
   const declared = core.tables.allDeclared().map(({ kind, schema }) => ({ ...schema, kind }));
 

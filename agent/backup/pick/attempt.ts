@@ -2,6 +2,7 @@
  * One attempt at a restore. It first settles what the attempt before it left, and skips the items that are listed.
  * The job's record is the only thing that it shares with other attempts, and each write to it checks who holds it.
  */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import type { PickedItem } from '../../../proto/rest/cluster/backup-pick.ts';
@@ -9,6 +10,7 @@ import { gate } from '../../chunk/pacing/gate.ts';
 import type { Outcome, Saved } from '../../flow/restoring.ts';
 import { startReconciler } from '../../runtime/reconciler.ts';
 import type { Target } from '../port.ts';
+import { isOwnBackup } from './find-backup.ts';
 import { failuresMax, holdEveryMs, progressEveryMs } from './limits.ts';
 import type { PickParts, Work } from './parts.ts';
 import { copyKey, type Failure, itemKey, type Job, jobs, type Pending, type Restore } from './records.ts';
@@ -194,7 +196,7 @@ export const runAttempt = async (
     return {
       ...{ parts, restore, source, projectId, signal, item, build, save, isRetried },
       ...{ userId: restore.userId, isAdmin: restore.isAdmin, copied: job.copied },
-      isHome: backup.clusterId === clusterId && restore.subject.projectId === projectId,
+      isHome: restore.subject.projectId === projectId && (await isOwnBackup(parts, manifest)),
       entries: await source.entries(restore.subject.projectId),
       copyOf: async (savedId) => (await copies.get(projectId, copyKey(savedId)))?.id,
       idFor: (savedId) => remember(copyKey(savedId), true),

@@ -3,6 +3,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { BackupChoice, PickKind } from '../../../proto/rest/cluster/backup-pick.ts';
 import type { Archive, Manifest } from '../archive/port.ts';
 import type { Archives, Targets } from '../port.ts';
+import type { RestoreSource } from '../restore/pending-chunks.ts';
 import type { Restore } from './records.ts';
 import { findProjects } from './saved-project.ts';
 import { failureOf, failureText, once, openSource, type Source, TargetError } from './source.ts';
@@ -11,7 +12,22 @@ export interface FindParts {
   readonly targets: Targets;
   readonly archives: Pick<Archives, 'open'>;
   readonly clusterId: string;
+  /** The backup that this cluster was restored from, if any. */
+  origin(): Promise<Pick<RestoreSource, 'clusterId' | 'backupAtMs'> | undefined>;
 }
+
+/**
+ * Whether a backup shows this cloud's own past: it is this cluster's, or that of the cluster that it was restored from,
+ * up to the restored backup. The later ones of that cluster have data that this one's members never had.
+ */
+export const isOwnBackup = async (
+  parts: FindParts,
+  { clusterId, startedAtMs }: Manifest,
+): Promise<boolean> => {
+  if (clusterId === parts.clusterId) return true;
+  const origin = await parts.origin();
+  return clusterId === origin?.clusterId && startedAtMs <= origin.backupAtMs;
+};
 
 export interface Candidate {
   readonly targetId: string;
@@ -32,31 +48,39 @@ export const warningsOf = ({ errors }: Candidates, isAdmin: boolean): string[] =
   ),
 ];
 
-/** This cluster's backups at all targets, unless `choice` names a cluster or a target. */
+/** This cloud's own backups at all targets, unless `choice` names a cluster or a target. */
 export const listCandidates = async (
-  { targets, archives, clusterId }: FindParts,
+  parts: FindParts,
   { target: name, cluster }: BackupChoice,
   signal: AbortSignal,
 ): Promise<Candidates> => {
+  const { targets, archives, clusterId } = parts;
   const [all, errors] = [[] as Candidate[], [] as TargetError[]];
-  const isChosen = (manifest: Manifest): boolean =>
-    cluster === undefined || manifest.clusterId === cluster || manifest.clusterName === cluster;
+  const isChosen = async (manifest: Manifest): Promise<boolean> =>
+    cluster === undefined
+      ? isOwnBackup(parts, manifest)
+      : [manifest.clusterId, manifest.clusterName].includes(cluster);
+  const origin = await parts.origin();
+  const folders = cluster === undefined ? [clusterId, ...(origin ? [origin.clusterId] : [])] : [undefined];
   const chosen = name === undefined ? await targets.list() : [await targets.choose(name)];
   await Promise.all(
     chosen.map(async (target) => {
       try {
         const archive = await archives.open(target, signal);
-        const { backups, unreadable } = await archive.backups(cluster ? undefined : clusterId, signal);
-        for (const manifest of backups.filter(isChosen))
-          all.push({ targetId: target.id, archive, source: openSource(archive, manifest, once, signal) });
-        errors.push(...unreadable.map(({ error }) => new TargetError(new ShoalError('DAMAGED', error))));
+        for (const folder of folders) {
+          const { backups, unreadable } = await archive.backups(folder, signal);
+          for (const manifest of backups)
+            if (await isChosen(manifest))
+              all.push({ targetId: target.id, archive, source: openSource(archive, manifest, once, signal) });
+          errors.push(...unreadable.map(({ error }) => new TargetError(new ShoalError('DAMAGED', error))));
+        }
       } catch (error) {
         errors.push(new TargetError(error));
       }
     }),
   );
   const clusterIds = new Set(all.map(({ source }) => source.manifest.clusterId));
-  if (clusterIds.size > 1)
+  if (cluster !== undefined && clusterIds.size > 1)
     throw new ShoalError(
       'BAD_REQUEST',
       `Several clusters are named "${cluster}". Give an id: ${[...clusterIds].join(', ')}`,

@@ -18,7 +18,7 @@ import { isProjectId } from '../../identity/project-standing.ts';
 import type { Formats } from '../../membership/formats.ts';
 import { checkContainerName } from '../../object/name.ts';
 import { oldestFirst } from '../../table/transaction/collection.ts';
-import { findSubject, listCandidates, narrow, warningsOf } from './find-backup.ts';
+import { findSubject, isOwnBackup, listCandidates, narrow, warningsOf } from './find-backup.ts';
 import { endedRestoresKept, formatLevel, lookupsMax, lookupsWaitingMax, openRestoresMax } from './limits.ts';
 import type { PickParts } from './parts.ts';
 import { cancel, type Job, jobs, type Restore, restores } from './records.ts';
@@ -116,7 +116,7 @@ export const servePicks = (parts: PickParts & { readonly http: Api; readonly for
       projectId: ownerId,
     });
     const { manifest } = source;
-    if (manifest.clusterId !== clusterId && into === undefined)
+    if (into === undefined && !(await isOwnBackup(parts, manifest)))
       throw new ShoalError(
         'BAD_REQUEST',
         'The backup is of another cluster. Name the project that gets it with --into',

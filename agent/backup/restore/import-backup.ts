@@ -183,7 +183,8 @@ export const importBackup = async (
   const settings = restoreSettings(draft, withhold);
   restoreTargets(draft, access);
   const startsServers = plan.servers.some(({ wanted }) => wanted === 'running');
-  await pending.changeSource(() => ({ clusterId, backupId, access, totalBytes, startsServers }));
+  const backupAtMs = manifest.startedAtMs;
+  await pending.changeSource(() => ({ clusterId, backupId, backupAtMs, access, totalBytes, startsServers }));
   for (const table of draft.tableNames())
     await each(draft.list(table), (entry) => writeRow(work, { table, ...entry }));
   for (const { content, user, claim } of plan.imageContents) await retainer(work)(content, user, claim);
@@ -206,7 +207,7 @@ export const importBackup = async (
     buckets: buckets.size,
     objects,
   };
-  const backupAt = new Date(manifest.startedAtMs).toISOString();
+  const backupAt = new Date(backupAtMs).toISOString();
   return {
     report: { backupId, clusterId, clusterName, backupAt, counts, dataBytes: totalBytes, notes: draft.notes },
     settings,

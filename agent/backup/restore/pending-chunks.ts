@@ -18,6 +18,8 @@ import type { Place, StoredChunk, TargetAccess } from '../archive/port.ts';
 export interface RestoreSource {
   readonly clusterId: string;
   readonly backupId: string;
+  /** When that backup was started. */
+  readonly backupAtMs: number;
   /** For when no target of that URL and key is left. Null once all data has arrived. */
   readonly access: TargetAccess | null;
   readonly totalBytes: number;
