@@ -6,11 +6,11 @@ import type { Core } from './core.ts';
 export type AlertingCore = Core & { readonly alerts: Alerts };
 
 export const withAlerts = async (core: Core): Promise<AlertingCore> => {
-  const { rpc, cluster } = core.peer;
+  const { rpc, roster, cluster } = core.peer;
   // A drill has the name and the alert settings of the cluster that it was restored from.
   const isDev = core.config.profile === 'rehearsal';
   const alerts = await openAlerts(
-    { ...core, rpc, cluster: { id: cluster.clusterId, name: cluster.name, isDev } },
+    { ...core, rpc, roster, cluster: { id: cluster.clusterId, name: cluster.name, isDev } },
     core.directory,
   );
   core.closing('alerts', alerts.stop);

@@ -8,6 +8,7 @@ import { drawUuid } from '../../base/uuid.ts';
 import type { Journal } from '../../journal/port.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Rpc } from '../../peer/port.ts';
+import type { Roster } from '../../peer/roster/roster.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { Reconciler } from '../../runtime/reconciler.ts';
 import type { Settings } from '../settings/schema.ts';
@@ -28,6 +29,7 @@ interface AlertParts {
   readonly runtime: Runtime;
   readonly rpc: Rpc;
   readonly members: Members;
+  readonly roster: Pick<Roster, 'list'>;
   readonly settings: Pick<Settings, 'current' | 'onChange'>;
   readonly cluster: Message['cluster'];
 }

@@ -4,10 +4,11 @@
  * takes over when it is gone. No quorum is involved, so each side of a partition has a watcher.
  */
 import { asShoalError } from '../../../proto/error.ts';
-import { findingsIn } from '../../../proto/finding.ts';
+import { type Finding, findingsIn } from '../../../proto/finding.ts';
 import type { Alert } from '../../../proto/message/alerts.ts';
 import type { Health } from '../../../proto/rest/cluster/upkeep.ts';
 import type { Members } from '../../membership/port.ts';
+import type { Roster } from '../../peer/roster/roster.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
 import { alertDueInMs, planAlert } from './batch.ts';
@@ -21,6 +22,7 @@ const looksPerDelayMax = 4;
 interface WatcherParts {
   readonly runtime: Runtime;
   readonly members: Members;
+  readonly roster: Pick<Roster, 'list'>;
   readonly replica: LedgerReplica;
   askHealth(): Promise<Health>;
   delays(): Delays;
@@ -65,10 +67,22 @@ export const startWatcher = (parts: WatcherParts): Reconciler => {
     return false;
   };
 
+  /** Between "shoal join" and the first start of its agent, health calls a host dead. */
+  const withoutNewcomers = (findings: readonly Finding[], { plannedMs }: Delays): Finding[] => {
+    const newcomers = parts.roster
+      .list()
+      .filter(
+        ({ hostId, addedAtMs }) =>
+          Math.abs(clock.wallMs() - addedAtMs) < plannedMs && !members.get(hostId)?.card,
+      );
+    return findings.filter(({ subject }) => !newcomers.some(({ hostId }) => hostId === subject.id));
+  };
+
   /** Resolves with the time until something may be due. */
   const watch = async (delays: Delays): Promise<number> => {
     const health = await parts.askHealth();
-    problems.see(findingsIn(health), replica.current().entries, delays, clock.monotonicMs());
+    const findings = withoutNewcomers(findingsIn(health), delays);
+    problems.see(findings, replica.current().entries, delays, clock.monotonicMs());
     const plan = () => problems.plan(replica.current().entries, delays, Math.floor(clock.wallMs()));
     const alertInMs = (): number => alertDueInMs(replica.current(), delays.delayMs, clock.wallMs());
     if (plan().writes.length > 0 || alertInMs() === 0) {

@@ -26,7 +26,16 @@ const quiet = () => fast.timers.sleep(150_000);
 const startHosts = async (t, ids, alerts) => {
   const root = await mkdtemp(join(tmpdir(), 'shoal-alerts-'));
   const hosts = new Map();
-  const world = { hosts, root, findings: [], cutOff: [], askedBy: new Set(), requests: 0, own: {} };
+  const world = {
+    hosts,
+    root,
+    findings: [],
+    cutOff: [],
+    askedBy: new Set(),
+    requests: 0,
+    own: {},
+    joined: [],
+  };
   const reaches = (a, b) =>
     hosts.has(a) && hosts.has(b) && world.cutOff.includes(a) === world.cutOff.includes(b);
   world.start = async (self) => {
@@ -38,7 +47,11 @@ const startHosts = async (t, ids, alerts) => {
     };
     const notify = (...args) => void request(...args).catch(() => {});
     const members = {
-      ...{ self, list: () => ids.map((hostId) => ({ hostId })), get: (name) => ({ name }) },
+      ...{
+        self,
+        list: () => ids.map((hostId) => ({ hostId })),
+        get: (name) => ({ name, card: name !== 'new' }),
+      },
       ...{ isReachable: (id) => reaches(self, id), onChange: () => () => {} },
     };
     await mkdir(join(root, self), { recursive: true });
@@ -46,6 +59,7 @@ const startHosts = async (t, ids, alerts) => {
       {
         ...{ runtime: { ...fakeRuntime(), ...fast }, members, cluster: { id: 'id', name: 'prod' } },
         rpc: { self, request, notify, handle: (method, handler) => handlers.set(method, handler) },
+        roster: { list: () => world.joined },
         settings: { current: () => ({ alerts: world.own[self] ?? alerts }), onChange() {} },
       },
       join(root, self),
@@ -102,6 +116,17 @@ test('alerts: one host of many reports a finding, and neither a takeover nor a l
   world.askedBy.clear();
   await quiet();
   t.deepEqual([...world.askedBy], ['a']);
+});
+
+test('alerts: a host that has just joined gets time for its first start, but not once it has run', async (t) => {
+  const { world, hook, told, hears } = await hooked(t, 'a');
+  const addedAtMs = fast.clock.wallMs();
+  world.joined = ['new', 'ran'].map((hostId) => ({ hostId, addedAtMs }));
+  world.findings = ['new', 'ran'].map((id) => finding('HOST_DEAD', '', hostSubject(id, id)));
+  await hears(2);
+  t.deepEqual(told().toSorted(), ['a: firing new', 'a: firing ran']);
+  const { time } = hook.alerts.flatMap(({ changes }) => changes).find(({ subject }) => subject.id === 'new');
+  t.true(Date.parse(time) >= addedAtMs + 600_000);
 });
 
 test('alerts: a host that takes over does not repeat the alert that is being sent', async (t) => {
