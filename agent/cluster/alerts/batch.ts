@@ -9,6 +9,8 @@ const gatherDelaysMax = 3;
 
 const untoldIn = ({ entries }: Ledger): Entry[] => entries.filter(({ isTold }) => !isTold);
 
+const hasBadNews = (changes: readonly Change[]): boolean => changes.some(({ state }) => state !== 'resolved');
+
 /** The time until the next alert is due: 0 now, infinite if there is nothing to tell. */
 export const alertDueInMs = (ledger: Ledger, delayMs: number, nowMs: number): number => {
   const untold = untoldIn(ledger).map(({ change }) => change);
@@ -16,7 +18,9 @@ export const alertDueInMs = (ledger: Ledger, delayMs: number, nowMs: number): nu
   if (untold.some(({ code }) => code === 'QUORUM_LOST')) return 0;
   // A time that lies far ahead comes from a wrong clock, and must not hold anything back.
   const ageOf = ({ atMs }: { atMs: number }): number => Math.abs(nowMs - atMs);
-  const recent = ledger.queue.map(({ alert }) => ageOf(alert)).filter((ageMs) => ageMs < burstWindowMs);
+  // The recoveries from one outage must not use up the allowance for the next failure.
+  const counted = ledger.queue.filter(({ alert }) => hasBadNews(alert.changes) || !hasBadNews(untold));
+  const recent = counted.map(({ alert }) => ageOf(alert)).filter((ageMs) => ageMs < burstWindowMs);
   const stormMs = recent.length >= burstAlertsMax ? stormGapMs - Math.min(...recent) : 0;
   const ages = untold.map(ageOf);
   const gatherMs = untold.every(({ state }) => state === 'event')

@@ -113,6 +113,15 @@ test('problems: a storm is bounded, and does not hold back the loss of the quoru
   t.deepEqual(alerts[11].slice(0, 2), [1020, 'firing QUORUM_LOST']);
 });
 
+test('problems: the recoveries from one outage do not hold back the next failure', (t) => {
+  const alerts = watch(900, (second) => [
+    ...Array.from({ length: 12 }, (_, n) => second < 100 + 30 * n && on(`h${n}`, 'HOST_DEAD')),
+    second >= 600 && on('a', 'DISK_FAILED'),
+  ]);
+  t.is(alerts.length, 11);
+  t.deepEqual(alerts[10].slice(0, 2), [620, 'firing DISK_FAILED']);
+});
+
 test('ledger: the queue is bounded, a delivery is never forgotten, and an old copy brings nothing back', (t) => {
   const { ledger } = watch(60 * 3600, (second) => [on(`h${Math.floor(second / 3600)}`, 'DISK_FULL')], 900);
   t.is(ledger.queue.length, 50);
