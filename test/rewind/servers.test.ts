@@ -23,7 +23,7 @@ test('a rewind returns all disks, keeps the present, and leaves a stopped server
   const point = await take(path);
   await writeAll(id, 'new');
   t.regex((await call('POST', `${path}/rewind`, { to: '1h ago' })).text, /its oldest point is of/);
-  t.is((await call('POST', `${path}/rewind`, { to: 'yesterday' })).status, 400);
+  t.is((await call('POST', `${path}/rewind`, { to: 'some time ago' })).status, 400);
   const rewound = await ok('POST', `${path}/rewind`, { to: point.takenAt.replace(/\.\d+/, '') });
   t.like(rewound, { id, point, notes: [] });
   await reaches(id, 'ACTIVE');
