@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { hasLocalDisks, pluggedDisksOf } from '../compute/host/description.ts';
+import { backupHost } from '../compute/place/server-zone.ts';
 import type { Server } from '../compute/records.ts';
 import { isReplacingDisks, localDisksProblem } from '../compute/rewind/rewind-plan.ts';
 import type { SavedServer } from '../compute/rewind/saved-server.ts';
@@ -139,7 +140,8 @@ const serverSource = async (
   const { servers, guests, members, runtime } = context;
   const { id, projectId, host, wanted } = server;
   if (kind !== 'undo' && isReplacingDisks(server)) throw changing('server', id);
-  if (host && wanted !== 'stopped' && !members.isReachable(host as HostId))
+  // A restored server that still waits for a host has no writer.
+  if (host && host !== backupHost && wanted !== 'stopped' && !members.isReachable(host as HostId))
     throw new ShoalError('UNREACHABLE', `Cannot take a point of server ${id}: its host is down`);
   const before = await servers.save(server);
   const covered = coveredDisksOf(before, kind);

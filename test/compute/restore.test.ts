@@ -40,6 +40,8 @@ test('restore: servers wait visibly for a host with room, whatever their old zon
   });
   await cloud.fastForwardUntil('no room', async () => (await showServer(first, running)).status === 'ERROR');
   t.regex((await showServer(first, running)).fault.message, /lack memory.*restored.*as soon as/);
+  const capture = await first.rewind.captures.captureServer(running, 'backup', { quiesce: true });
+  t.is(Object.keys(capture.disks).length, 1, 'a waiting server can be backed up');
   await first.call('DELETE', `/v2.1/servers/${unwanted}`);
   await cloud.fastForwardUntil(
     'the deletion',

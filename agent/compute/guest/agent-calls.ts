@@ -7,6 +7,7 @@ import type { Formats } from '../../membership/formats.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Rpc } from '../../peer/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { backupHost } from '../place/server-zone.ts';
 import { findServer, type Server } from '../records.ts';
 import { computeRpc } from '../rpc.ts';
 import { isUuid } from '../server/server-request.ts';
@@ -41,7 +42,10 @@ export interface AgentCalls {
 }
 
 const isRunning = ({ wanted, vmState, host }: Server): boolean =>
-  host !== null && wanted === 'running' && (vmState === 'active' || vmState === 'resized');
+  host !== null &&
+  host !== backupHost &&
+  wanted === 'running' &&
+  (vmState === 'active' || vmState === 'resized');
 
 export const openAgentCalls = (parts: AgentParts): AgentCalls => {
   const rpc = computeRpc(parts.rpc);
