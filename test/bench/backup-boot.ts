@@ -45,28 +45,17 @@ export const measureFirstBoot = async (sizeMiB: number): Promise<void> => {
   if (obstacle) return console.log(`first boot after a restore: not measured, ${obstacle}`);
   const folder = mkdtempSync(join(tmpdir(), 'shoal-bench-'));
   const data = join(folder, 'restored');
-  const shoal = (...args) =>
-    mustRun(process.execPath, [shoalBin, '--data', data, ...args], { XDG_CONFIG_HOME: folder });
+  const shoal = (noun, verb, ...args) =>
+    mustRun(process.execPath, [shoalBin, noun, verb, '--data', data, ...args], { XDG_CONFIG_HOME: folder });
   try {
     const server = await backUpServer(folder, sizeMiB);
     const startMs = performance.now();
     const from = ['--from', join(folder, 'target'), '--key-file', join(folder, 'recovery.key')];
-    await shoal(
-      'dev',
-      'up',
-      '--data',
-      data,
-      '--hosts',
-      '1',
-      '--port',
-      String(await takePorts(10)),
-      '--detach',
-      ...from,
-    );
+    await shoal('dev', 'up', '--hosts', '1', '--port', String(await takePorts(10)), '--detach', ...from);
     await shoal('server', 'ssh', server.id, '-i', join(folder, 'key'), ...server.sshFlags, '--', 'true');
     const seconds = (performance.now() - startMs) / 1_000;
     // All that the host has stored, whether a read or the background copy fetched it.
-    const [{ dataDir }] = JSON.parse(await shoal('dev', 'status', '--data', data, '--output', 'json'));
+    const [{ dataDir }] = JSON.parse(await shoal('dev', 'status', '--output', 'json'));
     const [fetched, total] = [folderBytes(join(dataDir, 'chunks')), folderBytes(join(folder, 'target'))];
     const detail = `${round(fetched / MiB)} of ${round(total / MiB)} MiB, ${round(seconds)} s after "dev up --from"`;
     printTable(
@@ -74,7 +63,7 @@ export const measureFirstBoot = async (sizeMiB: number): Promise<void> => {
       [['disk fetched when ssh answers', `${round((100 * fetched) / total)} %`, '< 15 %', detail]],
     );
   } finally {
-    await shoal('dev', 'down', '--data', data).catch(() => {});
+    await shoal('dev', 'down').catch(() => {});
     rmSync(folder, { recursive: true, force: true });
   }
 };
