@@ -115,11 +115,15 @@ skipIf(test, qemuMissing())(
     t.is(items.get('root').serverId, items.get('on-volume').server.record.id);
     t.like(items.get('data').snapshots, [{ record: { name: 'monday' } }]);
 
+    // The resize may have moved a second server with local disks to that host.
+    const { servers } = await nova('GET', `/servers/detail?host=${last.name}`);
+    const unreachable = servers.map(({ name }) => name).filter((name) => name.includes('local'));
     await cloud.shoalOk('dev', 'kill', last.name, '--power');
     const { status, err } = await cloud.shoal('backup', 'run', '--wait');
     t.is(status, 1);
-    t.regex(err, /is incomplete: .+\n +Cannot back up server "far-local" .+ has its copy from /);
-    t.is(err.match(/Cannot back up/g).length, 1, err);
+    t.regex(err, /is incomplete: [\s\S]+Cannot back up server "far-local" .+ has its copy from /);
+    const named = Array.from(err.matchAll(/Cannot back up \w+ "(.+?)"/g), ([, name]) => name);
+    t.deepEqual(named.sort(), unreachable.sort(), err);
     const later = await newestItems();
     t.deepEqual(later.get('far-local'), items.get('far-local'));
     t.true(later.get('far').atMs > items.get('far').atMs);
