@@ -2,6 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
+import { exportEvents } from '../../agent/volume/api/serve-export.ts';
 import { hurriedRuntime, openCluster } from './serve.ts';
 
 const openExport = (host, volume, socketPath, signal?) =>
@@ -32,6 +33,20 @@ test('serve: the volume is in use until the command goes away', async (t) => {
   command.abort();
   await cluster.reach('volume', id, 'available');
   t.is(await writer(), null);
+});
+
+test('serve: the connection never falls idle, and its lines stay JSON', async (t) => {
+  const [volume, ended] = [{ id: 'v', name: 'data', sizeGib: 1 }, Promise.withResolvers()];
+  let text = '';
+  for await (const piece of exportEvents(volume, ended.promise, 1)) {
+    text += piece;
+    if (text.endsWith('   ')) ended.resolve('stopped');
+  }
+  const lines = text.trimEnd().split('\n');
+  t.deepEqual(
+    lines.map((line) => JSON.parse(line)),
+    [{ serving: volume }, { ended: 'stopped' }],
+  );
 });
 
 test('serve: a file in the way is refused and kept', async (t) => {
