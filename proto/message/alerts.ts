@@ -1,5 +1,6 @@
 /** What hosts store and exchange about alerts. Format 7. */
 import { type Static, Type } from 'typebox';
+import { FindingSubject } from '../rest/cluster/upkeep.ts';
 
 const Time = Type.Integer({ minimum: 0, maximum: 8e15 });
 
@@ -8,13 +9,7 @@ const Change = Type.Object({
   state: Type.Enum(['firing', 'resolved', 'event']),
   code: Type.String(),
   severity: Type.Enum(['critical', 'warning', 'info']),
-  subject: Type.Object({
-    type: Type.String(),
-    id: Type.Optional(Type.String()),
-    name: Type.Optional(Type.String()),
-    directory: Type.Optional(Type.String()),
-    hostId: Type.Optional(Type.String()),
-  }),
+  subject: FindingSubject,
   text: Type.String(),
   nextStep: Type.String(),
   atMs: Time,

@@ -2,16 +2,19 @@
 import { type Static, type TSchema, Type } from 'typebox';
 import { route } from '../route.ts';
 
+/** Alerts store this too. */
+export const FindingSubject = Type.Object({
+  type: Type.String(),
+  id: Type.Optional(Type.String()),
+  name: Type.Optional(Type.String()),
+  directory: Type.Optional(Type.String()),
+  hostId: Type.Optional(Type.String()),
+});
+
 const FindingRecord = Type.Object({
   code: Type.String(),
   severity: Type.Union([Type.Literal('critical'), Type.Literal('warning'), Type.Literal('info')]),
-  subject: Type.Object({
-    type: Type.String(),
-    id: Type.Optional(Type.String()),
-    name: Type.Optional(Type.String()),
-    directory: Type.Optional(Type.String()),
-    hostId: Type.Optional(Type.String()),
-  }),
+  subject: FindingSubject,
   text: Type.String(),
   nextStep: Type.String(),
 });
