@@ -11,7 +11,11 @@ export const until = async <T>(
 ): Promise<T> => {
   const endMs = steadyClock.monotonicMs() + withinMs;
   for (;;) {
-    const found = await look();
+    const hung = Promise.withResolvers<never>();
+    const cancel = steadyTimers.after(Math.max(withinMs, patienceMs), () =>
+      hung.reject(new Error(`no answer to: ${what}`)),
+    );
+    const found = await Promise.race([Promise.try(look), hung.promise]).finally(cancel);
     if (found) return found;
     if (steadyClock.monotonicMs() > endMs) throw new Error(`after ${withinMs / 1_000} s still not: ${what}`);
     await steadyTimers.sleep(10);

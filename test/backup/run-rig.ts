@@ -174,7 +174,7 @@ export const openRig = async (t, { hosts: hostCount = 1, target: settings = {} }
       },
     };
     const members = testMembers(ids[index], ids);
-    const host = { index, members, handlers: new Map(), frozen: undefined };
+    const host = { index, members, handlers: new Map(), frozen: undefined, froze: Promise.withResolvers() };
     const before = async (call, ...args) => {
       await host.frozen?.promise;
       await world.hook(call, host, ...args);
@@ -237,6 +237,8 @@ export const openRig = async (t, { hosts: hostCount = 1, target: settings = {} }
       /** It does nothing more, and the others find it dead, until it is thawed. */
       freeze() {
         host.frozen ??= Promise.withResolvers();
+        host.froze.resolve();
+        host.froze = Promise.withResolvers();
         setState('dead');
       },
       thaw() {
@@ -259,7 +261,11 @@ export const openRig = async (t, { hosts: hostCount = 1, target: settings = {} }
   await targets.add(target);
   for (const index of ids.keys()) startHost(index);
 
-  const call = (name, body?) => hosts.find(({ frozen }) => !frozen).call(name, body);
+  /** Like a client, it asks another host if the first one stops before it has answered. */
+  const call = async (name, body?) => {
+    const host = hosts.find(({ frozen }) => !frozen);
+    return (await Promise.race([host.call(name, body), host.froze.promise])) ?? call(name, body);
+  };
   const status = async () => (await call('listBackupRuns')).targets[0];
   const start = async () => (await call('startBackupRuns')).runs[0].id;
   const ended = (id: string) =>
