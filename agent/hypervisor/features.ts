@@ -54,6 +54,7 @@ const descriptions: Readonly<Record<string, string>> = {
   diagnostics: 'diagnostics and crash dumps',
   move: 'migration, evacuation, resizing, shelving, rescue and keeping ephemeral disks',
   diskLimits: 'the disk limits of this flavor (quota:disk_*)',
+  cpuLimits: 'the CPU limits of this flavor (quota:cpu_*)',
   blank: 'ephemeral and swap disks',
   nbd: 'volumes and replicated disks',
   fabric: 'tenant networks',

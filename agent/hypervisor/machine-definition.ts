@@ -1,6 +1,7 @@
 /** What a machine consists of, in terms that every driver understands. */
 
 import type { IoLimits } from '../disk/io-limits.ts';
+import type { CpuLimits } from './cpu-limits.ts';
 
 export type DriverName = 'qemu' | 'lxc' | 'uml' | 'xen' | 'xenserver' | 'esx' | 'hyperv';
 
@@ -95,6 +96,8 @@ export interface MachineDefinition {
   readonly driver?: DriverName | undefined;
   readonly vcpus: number;
   readonly memoryMiB: number;
+  /** They take effect when the machine starts. */
+  readonly cpuLimits?: CpuLimits | undefined;
   readonly hardware?: Hardware | undefined;
   /** The machine boots from the first. Device ids are unique across disks and NICs. */
   readonly disks: readonly Disk[];
@@ -104,6 +107,8 @@ export interface MachineDefinition {
   readonly hasConfigDrive: boolean;
   /** It has a channel for QEMU's guest agent. Hosts before format level 7 cannot take over its memory. */
   readonly hasAgentChannel?: boolean | undefined;
+  /** It has a balloon, through which the guest returns free pages. Hosts before format level 7 cannot take over its memory. */
+  readonly hasBalloon?: boolean | undefined;
   /** The server's last rebuild before this config drive was made. */
   readonly rebuiltAtMs?: number | undefined;
   /** What a Linux guest calls each disk and the config drive now, by id. Absent if the driver does not know. */

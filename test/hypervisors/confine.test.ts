@@ -21,20 +21,46 @@ import { MiB } from '../../proto/units.ts';
 import { fakeRuntime } from '../fake/http.ts';
 import { skipIf } from '../skip.ts';
 
-const size = { vcpus: 2, memoryMiB: 1024 };
+const size = { memoryMiB: 1024 };
 const bytes = String(1552 * MiB);
+const [v1, v2] = [
+  '4:memory:/a.service\n3:cpuset:/\n2:cpu,cpuacct:/\n0::/\n',
+  '0::/shoal.slice/shoal.service\n',
+];
 
 test("cgroups: in v1 a machine is under the agent's groups", (t) => {
-  t.deepEqual(planCgroups('4:memory:/a.service\n3:cpuset:/\n2:cpu,cpuacct:/\n0::/\n', 'm', size), [
-    { path: 'memory/a.service/m', settings: { 'memory.limit_in_bytes': bytes } },
-    { path: 'cpu,cpuacct/m', settings: { 'cpu.cfs_quota_us': '225000' } },
-  ]);
+  t.deepEqual(
+    planCgroups(v1, () => false, 'm', { ...size, cpusMax: 2.25, cpuLimits: { shares: 512 } }),
+    [
+      { path: 'memory/a.service/m', settings: { 'memory.limit_in_bytes': bytes, 'memory.swappiness': '0' } },
+      { path: 'cpu,cpuacct/m', settings: { 'cpu.shares': '512', 'cpu.cfs_quota_us': '225000' } },
+    ],
+  );
 });
 
-test("cgroups: in v2 a machine is outside the agent's service", (t) => {
-  t.like(planCgroups('0::/system.slice/shoal.service\n', 'm', size), [
-    { path: 'shoal.machines/m', settings: { 'memory.max': bytes, 'cpu.max': '225000 100000' } },
-  ]);
+test("cgroups: in v2 a machine is outside the agent's service, and its I/O threads have no CPU limit", (t) => {
+  const settings = {
+    'memory.max': bytes,
+    'memory.swap.max': '0',
+    'cpu.weight': '100',
+    'cpu.max': 'max 100000',
+  };
+  t.like(
+    planCgroups(v2, () => false, 'm', size),
+    [{ path: 'shoal.machines/m', settings }],
+  );
+  const weightOf = (shares) =>
+    planCgroups(v2, () => false, 'm', { ...size, cpuLimits: { shares } })[0].settings['cpu.weight'];
+  t.deepEqual([2, 512, 2048, 262_144].map(weightOf), ['1', '50', '200', '10000']);
+});
+
+test('cgroups: a machine is in the group that systemd delegates, and nothing above that is written', (t) => {
+  const groups = [v1, v2].flatMap((membership) => planCgroups(membership, () => true, 'm', size));
+  t.deepEqual(
+    groups.map(({ path }) => path),
+    ['memory/', 'cpu,cpuacct/', ''].map((root) => `${root}machine.slice/shoal-machines.service/m`),
+  );
+  t.false(groups.some(({ settings }) => Object.keys(settings).some((file) => file.startsWith('../../'))));
 });
 
 const asRoot = skipIf(test, process.getuid?.() !== 0 && 'it needs root');

@@ -4,6 +4,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { Call } from '../../http/frame.ts';
 import { principalOf } from '../../http/port.ts';
 import { checkFlavorLimits } from '../disk/flavor-limits.ts';
+import { checkCpuLimit, isCpuLimitKey } from '../flavor-cpu-limits.ts';
 import { extraSpecsMax } from '../limits.ts';
 import type { Flavor } from '../records.ts';
 import { type Context, param, requireProject, type Serve } from './context.ts';
@@ -40,6 +41,8 @@ const addSpecs = async <Body>(
 ) => {
   const specs = Object.entries(given).map(([key, value]) => [key, String(value)] as const);
   for (const [key, value] of specs) checkExtraSpec(key, value, version);
+  for (const [key, value] of specs) checkCpuLimit(key, value);
+  if (specs.some(([key]) => isCpuLimitKey(key))) context.formats.require(7, 'limit the CPU time of a flavor');
   await change(context, request, (flavor) => {
     const extraSpecs = { ...flavor.extraSpecs, ...Object.fromEntries(specs) };
     checkFlavorLimits(extraSpecs, Object.fromEntries(specs));

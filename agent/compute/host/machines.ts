@@ -9,6 +9,7 @@ import type { MachineDefinition, MachineSpec } from '../../hypervisor/port.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { PortDetails } from '../../network/port.ts';
 import { diskOrderOf, withDiskNames } from '../disk/device-names.ts';
+import { cpuLimitsOf } from '../flavor-cpu-limits.ts';
 import { buildConfigDrive, configFilesOf } from '../metadata/config-drive.ts';
 import { type InstanceParts, loadInstance } from '../metadata/instance.ts';
 import type { Server } from '../records.ts';
@@ -129,9 +130,10 @@ export const openMachines = (parts: MachineParts): Machines => {
       epoch,
       ...(server.driver
         ? { driver: server.driver }
-        : parts.formats.level() >= 7 && { hasAgentChannel: true }),
+        : parts.formats.level() >= 7 && { hasAgentChannel: true, hasBalloon: true }),
       vcpus,
       memoryMiB,
+      ...(!server.driver && { cpuLimits: cpuLimitsOf(flavor.extraSpecs) }),
       hardware,
       disks,
       keptDisks,

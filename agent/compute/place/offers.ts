@@ -6,6 +6,7 @@ import type { DriverName } from '../../hypervisor/port.ts';
 import type { DriverOffer, Member, Members } from '../../membership/port.ts';
 import type { NetworkRecord } from '../../network/records.ts';
 import { flavorLimitsOf } from '../disk/flavor-limits.ts';
+import { cpuLimitsOf } from '../flavor-cpu-limits.ts';
 import type { Server } from '../records.ts';
 
 type Properties = Readonly<Record<string, string>>;
@@ -28,6 +29,7 @@ export const machineNeedsOf = ({
 }: Pick<Server, 'disks' | 'hardware' | 'flavor'>): string[] => [
   ...(flavor.vcpus > 1 ? ['smp'] : []),
   ...(Object.keys(flavorLimitsOf(flavor.extraSpecs)).length > 0 ? ['diskLimits'] : []),
+  ...(cpuLimitsOf(flavor.extraSpecs) ? ['cpuLimits'] : []),
   ...hardwareFeaturesOf(hardware),
   ...disks.flatMap((disk) => {
     if (disk.storage !== 'local') return 'nbd';

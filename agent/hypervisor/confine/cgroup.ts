@@ -1,60 +1,87 @@
 /**
  * CPU and memory limits for one machine, with cgroup v1 or v2.
  *
- * In v1 a machine's groups are children of the agent's own. In v2 a group that has processes cannot give controllers
- * to children, so the machines are under a top-level group of their own.
+ * Where systemd has delegated a group to `shoal-machines.service`, the machines are in it. Otherwise they are children
+ * of the agent's own groups in v1. In v2 a group that has processes cannot give controllers to children, so they are
+ * then under a top-level group of their own. Each machine's folder records its groups.
  */
 import { createHash } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rm, rmdir, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { MiB } from '../../../proto/units.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { defaultPeriodUs, defaultShares } from '../cpu-limits.ts';
 import { processPollMs, programTimeoutMs } from '../limits.ts';
 import { machineFiles } from '../machine-folder.ts';
 import type { MachineDefinition } from '../port.ts';
 import { runProgram } from '../program.ts';
 
-export type MachineSize = Pick<MachineDefinition, 'vcpus' | 'memoryMiB'>;
+export interface MachineSize extends Pick<MachineDefinition, 'memoryMiB' | 'cpuLimits'> {
+  /** For all its processes together, where a vCPU is not one thread. Absent: no limit. */
+  readonly cpusMax?: number;
+}
+
+/** Files to write, in order, relative to a group. */
+type Settings = Readonly<Record<string, string>>;
 
 interface Cgroup {
   /** Relative to /sys/fs/cgroup. */
   readonly path: string;
-  /** Files to write, in order, relative to the group. */
-  readonly settings: Readonly<Record<string, string>>;
+  readonly settings: Settings;
 }
 
+/** The group of cli/packaging/systemd/shoal-machines.service. */
+export const delegatedGroup = 'machine.slice/shoal-machines.service';
 const v2Parent = 'shoal.machines';
-/** The kernel's default. */
-const cpuPeriodUs = 100_000;
-/** For the threads that do I/O. */
-const overheadCpus = 0.25;
-/** TCG's code cache (128), video memory (16), the hypervisor's heap, and page cache for the disks. */
-const overheadMiB = 512;
-/** Page tables grow with the guest's memory. */
-const overheadShare = 1 / 64;
+/** The limit is well above the overhead that placement counts: it is for a faulty process, and includes page cache. */
+const slackMiB = 512;
+const slackShare = 1 / 64;
+/** A kernel without swap lacks these files. */
+const optionalFiles = ['memory.swap.max', 'memory.swappiness'];
 /** A group stays busy for a moment while the threads of its process exit. */
 const removeAttemptsMax = 40;
 
-/** `membership` is the text of /proc/self/cgroup. */
-export const planCgroups = (membership: string, name: string, size: MachineSize): Cgroup[] => {
-  const bytes = String(Math.ceil(size.memoryMiB * (1 + overheadShare) + overheadMiB) * MiB);
-  const quotaUs = String((size.vcpus + overheadCpus) * cpuPeriodUs);
+/** As systemd converts it: the defaults correspond, and ratios hold within v2's range. */
+const weightOf = (shares: number): number =>
+  Math.min(10_000, Math.max(1, Math.round((shares * 100) / defaultShares)));
+
+/** `membership` is the text of /proc/self/cgroup. `exists` takes a path relative to /sys/fs/cgroup. */
+export const planCgroups = (
+  membership: string,
+  exists: (path: string) => boolean,
+  name: string,
+  { memoryMiB, cpuLimits, cpusMax }: MachineSize,
+): Cgroup[] => {
+  const bytes = String(Math.ceil(memoryMiB * (1 + slackShare) + slackMiB) * MiB);
+  const shares = cpuLimits?.shares ?? defaultShares;
+  const quotaUs = cpusMax && cpusMax * defaultPeriodUs;
   const v1 = [...membership.matchAll(/^\d+:([^:\n]+):(.*)$/gm)].flatMap(
     ([, list = '', own = '']): Cgroup[] => {
       const controllers = list.split(',');
-      const path = join(list, own, name);
-      if (controllers.includes('memory')) return [{ path, settings: { 'memory.limit_in_bytes': bytes } }];
-      return controllers.includes('cpu') ? [{ path, settings: { 'cpu.cfs_quota_us': quotaUs } }] : [];
+      const path = join(list, exists(join(list, delegatedGroup)) ? delegatedGroup : own, name);
+      const settings = {
+        ...(controllers.includes('memory') && { 'memory.limit_in_bytes': bytes, 'memory.swappiness': '0' }),
+        ...(controllers.includes('cpu') && {
+          'cpu.shares': String(shares),
+          'cpu.cfs_quota_us': String(quotaUs ?? -1),
+        }),
+      };
+      return Object.keys(settings).length > 0 ? [{ path, settings }] : [];
     },
   );
   if (v1.length > 0) return v1;
+  const isDelegated = exists(delegatedGroup);
   const settings = {
-    '../../cgroup.subtree_control': '+cpu +memory',
+    ...(!isDelegated && { '../../cgroup.subtree_control': '+cpu +memory' }),
     '../cgroup.subtree_control': '+cpu +memory',
     'memory.max': bytes,
-    'cpu.max': `${quotaUs} ${cpuPeriodUs}`,
+    // The host has room for all guests. The kernel would still swap idle ones out in favour of its page cache.
+    'memory.swap.max': '0',
+    'cpu.weight': String(weightOf(shares)),
+    'cpu.max': `${quotaUs ?? 'max'} ${defaultPeriodUs}`,
   };
-  return [{ path: join(v2Parent, name), settings }];
+  return [{ path: join(isDelegated ? delegatedGroup : v2Parent, name), settings }];
 };
 
 /** Mounts the v1 hierarchies that this process belongs to. */
@@ -88,6 +115,14 @@ const makeGroup = async (group: string): Promise<void> => {
     });
 };
 
+/** Creates the group if it is missing. */
+export const configureGroup = async (group: string, settings: Settings): Promise<void> => {
+  await makeGroup(group);
+  for (const [file, value] of Object.entries(settings))
+    if (!optionalFiles.includes(file) || existsSync(join(group, file)))
+      await writeFile(join(group, file), value, { flag: 'r+' });
+};
+
 /** Returns the folders of the groups that the machine should join. A limit that cannot be set is only logged. */
 export const createCgroups = async (
   runtime: Runtime,
@@ -96,16 +131,18 @@ export const createCgroups = async (
 ): Promise<string[]> => {
   // Several agents may share a kernel, so the name depends on the whole path.
   const name = `shoal-${basename(folder)}-${createHash('sha256').update(folder).digest('hex').slice(0, 8)}`;
-  const groups = planCgroups(await readFile('/proc/self/cgroup', 'utf8').catch(() => ''), name, size);
+  const [root, membership] = [
+    await groupFolder('.'),
+    await readFile('/proc/self/cgroup', 'utf8').catch(() => ''),
+  ];
+  const groups = planCgroups(membership, (path) => existsSync(join(root, path)), name, size);
   // The agent that removes them may itself run in other groups.
   await writeFile(join(folder, machineFiles.cgroups), groups.map(({ path }) => path).join('\n'));
   const created: string[] = [];
   for (const { path, settings } of groups) {
-    const group = await groupFolder(path);
+    const group = join(root, path);
     try {
-      await makeGroup(group);
-      for (const [file, value] of Object.entries(settings))
-        await writeFile(join(group, file), value, { flag: 'r+' });
+      await configureGroup(group, settings);
       created.push(group);
     } catch (error) {
       runtime.log.warn('cannot set a resource limit for a machine', { group, error: String(error) });
@@ -114,15 +151,24 @@ export const createCgroups = async (
   return created;
 };
 
+/** The folders of the groups that the machine was last started in, also by an earlier release. */
+export const recordedGroups = async (folder: string): Promise<string[]> => {
+  const paths = (await readFile(join(folder, machineFiles.cgroups), 'utf8').catch(() => '')).split('\n');
+  return Promise.all(paths.filter((line) => line.includes(basename(folder))).map(groupFolder));
+};
+
+const removeGroup = async (runtime: Runtime, group: string): Promise<void> => {
+  for (const entry of await readdir(group, { withFileTypes: true }).catch(() => []))
+    if (entry.isDirectory()) await removeGroup(runtime, join(group, entry.name));
+  for (let attempt = 0; attempt < removeAttemptsMax; attempt++) {
+    const code = await rmdir(group).catch((error: NodeJS.ErrnoException) => error.code);
+    if (code !== 'EBUSY') break;
+    await runtime.timers.sleep(processPollMs);
+  }
+};
+
 /** Call it after the machine's process has exited. Idempotent. */
 export const removeCgroups = async (runtime: Runtime, folder: string): Promise<void> => {
-  const record = join(folder, machineFiles.cgroups);
-  const paths = (await readFile(record, 'utf8').catch(() => '')).split('\n');
-  for (const path of paths.filter((line) => line.includes(basename(folder))))
-    for (let attempt = 0; attempt < removeAttemptsMax; attempt++) {
-      const code = await rmdir(await groupFolder(path)).catch((error: NodeJS.ErrnoException) => error.code);
-      if (code !== 'EBUSY') break;
-      await runtime.timers.sleep(processPollMs);
-    }
-  await rm(record, { force: true });
+  for (const group of await recordedGroups(folder)) await removeGroup(runtime, group);
+  await rm(join(folder, machineFiles.cgroups), { force: true });
 };

@@ -32,6 +32,12 @@ const agentArguments = [
   ...['-device', `virtserialport,bus=ports.0,nr=1,chardev=${agentChardev},name=org.qemu.guest_agent.0`],
 ];
 
+/** Its third function. The balloon is never inflated: the guest only reports its free pages, which the host takes back. */
+const balloonArguments = [
+  '-device',
+  `virtio-balloon-pci,id=balloon,free-page-reporting=on,bus=${pciBus},addr=${pciSlots.random.toString(16)}.2`,
+];
+
 export const qemuArguments = (
   { accel }: Pick<QemuPrograms, 'accel'>,
   machine: QemuDefinition,
@@ -67,9 +73,13 @@ export const qemuArguments = (
   ...bootArguments(machine.hardware),
   ...devices.flatMap(({ option }) => option),
   ...(machine.hasConfigDrive ? configDriveComponents(machine).flatMap(({ option }) => option) : []),
-  ...pciDevice('virtio-rng-pci', pciSlots.random, machine.hasAgentChannel ? { multifunction: 'on' } : {})
-    .option,
+  ...pciDevice(
+    'virtio-rng-pci',
+    pciSlots.random,
+    machine.hasAgentChannel || machine.hasBalloon ? { multifunction: 'on' } : {},
+  ).option,
   ...(machine.hasAgentChannel ? agentArguments : []),
+  ...(machine.hasBalloon ? balloonArguments : []),
   '-chardev',
   // In append mode, so that the log can be trimmed while QEMU has it open.
   `socket,id=serial,path=${machineFiles.serial},server=on,wait=off,logfile=${machineFiles.console},logappend=on`,

@@ -93,11 +93,13 @@ const essenceOf = (machine: QemuDefinition): string => {
   ]);
 };
 
-const layoutOf = ({ slots, diskNames, hasAgentChannel = false }: QemuDefinition) => [
+const layoutOf = ({
   slots,
   diskNames,
-  hasAgentChannel,
-];
+  hasAgentChannel = false,
+  hasBalloon = false,
+  cpuLimits,
+}: QemuDefinition) => [slots, diskNames, hasAgentChannel, hasBalloon, cpuLimits];
 
 /** For a machine that is otherwise as it should be. It can start on a full disk, with its disks where they are. */
 const rearrange = async (
@@ -128,7 +130,7 @@ export const define = async (
   const isSuspended = known && existsSync(join(folder, machineFiles.memory));
   const definition = redefined(
     known,
-    isSuspended ? { ...spec, hasAgentChannel: known.hasAgentChannel } : spec,
+    isSuspended ? { ...spec, hasAgentChannel: known.hasAgentChannel, hasBalloon: known.hasBalloon } : spec,
   );
   if (spec.configDrive === 'keep' && known && essenceOf(definition) === essenceOf(known))
     return rearrange(folder, known, definition);

@@ -22,6 +22,7 @@ import type { Capabilities, ConsoleKind, Driver, DriverParts, Hypervisor, QemuSe
 import { clearCopies, copyFilesIn } from './block-jobs.ts';
 import { readFirmware, setBootFile, writeFirmware } from './boot.ts';
 import { isLegacyProcess, openConnections } from './connections.ts';
+import { limitBandwidth } from './cpu-bandwidth.ts';
 import { define, destroy, recordInferredNames, recordReset } from './define.ts';
 import { loadDefinition } from './definition.ts';
 import { diagnose } from './diagnostics.ts';
@@ -76,7 +77,8 @@ const sshPort = async ({ id, folder, qemu }: Machine): Promise<number | undefine
 };
 
 /** Uses local state only, so it goes on while the host is cut off from the cluster. */
-const maintain = async ({ id, folder, qemu, guest }: Machine, inferNames: () => void): Promise<void> => {
+const maintain = async (machine: Machine, inferNames: () => void): Promise<void> => {
+  const { id, folder, qemu, guest } = machine;
   await trimLogs(folder);
   const definition = await loadDefinition(folder);
   const found = await findMachineProcess(folder, id);
@@ -84,6 +86,7 @@ const maintain = async ({ id, folder, qemu, guest }: Machine, inferNames: () => 
   // A silent guest must not hold up the other machines. The next pass tries again.
   guest.recover().catch(() => undefined);
   await qemu.relayFrames(definition);
+  await limitBandwidth(machine, definition, found);
   if (!definition.diskNames && !isLegacyProcess(folder)) inferNames();
 };
 

@@ -15,6 +15,7 @@ import { agentPipes, createAgentPipes } from './agent-channel.ts';
 import { qemuArguments } from './arguments.ts';
 import { prepareFirmware } from './boot.ts';
 import { baseFilesOf, type Component } from './components.ts';
+import { limitBandwidth } from './cpu-bandwidth.ts';
 import type { QemuDefinition } from './definition.ts';
 import { grant, type Machine, prepareDevice, requireDefinition } from './machine.ts';
 import { applyLimits } from './throttle.ts';
@@ -117,6 +118,7 @@ export const start = async (
     const found = await findMachineProcess(folder, id);
     if (found && (await qemu.execute('query-status').catch(() => false))) {
       await applyLimits(machine, definition);
+      await limitBandwidth(machine, definition, found);
       return qemu.relayFrames(definition);
     }
     if (!found && (child.exitCode !== null || child.signalCode !== null)) break;

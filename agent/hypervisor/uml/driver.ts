@@ -92,7 +92,9 @@ const backendFor = (needsPreload: boolean): Backend => ({
       ...['env', 'TMPDIR=/tmp', 'HOME=/tmp', ...preload.map((name) => `LD_PRELOAD=/${name}`)],
       ...['prlimit', '--core=0', 'linux.uml', ...kernelArguments(definition, wiring, rootDevice)],
     ]);
-    return { command, size: definition, networkNamespace: wiring.namespace };
+    // A quarter of a core is for the threads that do I/O.
+    const size = { memoryMiB: definition.memoryMiB, cpusMax: definition.vcpus + 0.25 };
+    return { command, size, networkNamespace: wiring.namespace };
   },
   isUp: (machine, pid) =>
     initOf(machine, pid).then(
