@@ -1,0 +1,64 @@
+/**
+ * The nested machine: Debian 13 on its own kernel, in QEMU's emulation of an AMD CPU that can virtualize. It has KVM,
+ * cgroup v2, AppArmor, vhost-net, bonds and VLANs whatever this machine has. It has no network, and keeps no change.
+ */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { cache as guestCache } from '../guest/cache.ts';
+import { killIfFrozen } from '../hypervisors/nested-xen.ts';
+
+export const nestedCache = join(guestCache, '../kvm');
+/** Where the machine has the source tree. */
+export const nestedTree = '/srv/shoal';
+
+/** The machine's own clock runs slower the busier this machine is, so its timeouts are no bound here. */
+const runMsMax = 60 * 60_000;
+
+export interface NestedRun {
+  /** Runs in bash as root, in the source tree. */
+  readonly script: string;
+  /** Whether systemd is the first process. That makes the start slower. */
+  readonly hasSystemd: boolean;
+  readonly onOutput: (text: string) => void;
+}
+
+const kernelOptions =
+  'console=ttyS0 loglevel=1 panic=-1 mitigations=off nowatchdog tsc=reliable cryptomgr.notests init_on_alloc=0 bonding.max_bonds=0';
+
+/** `disks` is the folder that disks.ts has filled. Resolves with the console's output when the machine has ended. */
+export const runNested = async (
+  disks: string,
+  { script, hasSystemd, onOutput }: NestedRun,
+): Promise<string> => {
+  const words = [
+    // -icount ties the clock to the instructions. Without it, guests do not boot while this machine is busy.
+    ...['-accel', 'tcg,tb-size=512', '-icount', 'shift=0', '-cpu', 'EPYC,+svm,+npt', '-m', '4096'],
+    ...['-nodefaults', '-display', 'none', '-no-reboot', '-serial', 'stdio', '-device', 'virtio-rng-pci'],
+    ...['-kernel', 'kernel', '-initrd', 'initrd', '-append', `${kernelOptions} hasSystemd=${hasSystemd}`],
+    ...['root', 'srv', 'modules'].flatMap((name) => [
+      '-drive',
+      `file=${name}.raw,format=raw,if=virtio,snapshot=on`,
+    ]),
+    ...[
+      '-virtfs',
+      `local,path=${guestCache.replaceAll(',', ',,')},mount_tag=guests,security_model=none,readonly=on`,
+    ],
+    ...['-fw_cfg', `name=opt/shoal/script,string=${Buffer.from(`${script}\n`).toString('base64')}`],
+  ];
+  const qemu = spawn('setpriv', ['--pdeathsig=KILL', 'qemu-system-x86_64', ...words], {
+    cwd: disks,
+    stdio: ['ignore', 'pipe', 'pipe'],
+    timeout: runMsMax,
+  });
+  killIfFrozen(qemu, () => console.error('The nested machine froze.'));
+  let output = '';
+  for (const stream of [qemu.stdout, qemu.stderr])
+    stream.setEncoding('utf8').on('data', (raw: string) => {
+      const text = raw.replace(/\r|^.*TCG doesn't support.*\n/gm, '');
+      output += text;
+      onOutput(text);
+    });
+  await once(qemu, 'close');
+  return output;
+};

@@ -1,0 +1,87 @@
+/**
+ * `npm run test:kvm [-- NAME...] [--match PATTERN] [--save] [--verbose]`: runs each `NAME.suite.ts` of this folder in a
+ * nested machine of its own. `--script FILE [--systemd]` runs a bash script there instead. See docs/develop/kvm.md.
+ */
+import { spawnSync } from 'node:child_process';
+import { existsSync, globSync, mkdirSync, mkdtempDisposableSync, readFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { join, resolve } from 'node:path';
+import { parseArgs } from 'node:util';
+import { installPackages, systemPackages } from '../../cli/system-packages.ts';
+import { guestImage } from '../guest/guest.ts';
+import { parseTap, summaryOf, type TestResult } from '../hypervisors/tap.ts';
+import { nestedCache, runNested } from './machine.ts';
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    match: { type: 'string' },
+    save: { type: 'boolean' },
+    script: { type: 'string' },
+    systemd: { type: 'boolean', default: false },
+    verbose: { type: 'boolean' },
+  },
+});
+
+const refuse = (message: string): never => {
+  console.error(message);
+  process.exit(2);
+};
+
+const files = new Map(
+  globSync('*.suite.ts', { cwd: import.meta.dirname })
+    .sort()
+    .map((file) => [file.split('.')[0], file]),
+);
+const unknown = positionals.find((name) => !files.has(name));
+if (unknown) refuse(`There is no suite ${unknown}. Use ${[...files.keys()].join(', ')}.`);
+if (process.getuid() !== 0) refuse('Building the nested machine needs root.');
+const names = values.script ? [] : positionals.length > 0 ? positionals : [...files.keys()];
+const script = values.script && readFileSync(resolve(process.env.INIT_CWD ?? '.', values.script), 'utf8');
+
+const missing = installPackages({ ...systemPackages.runtime, ...systemPackages.guest }, console.error);
+if (missing.length > 0) refuse(`Cannot install ${missing.join(' ')}.`);
+await guestImage(console.error);
+for (const name of names) {
+  const setup = join(import.meta.dirname, `${name}-setup.ts`);
+  if (existsSync(setup)) await (await import(setup)).install();
+}
+
+mkdirSync(nestedCache, { recursive: true });
+const disks = mkdtempDisposableSync(join(nestedCache, 'run-'));
+process.once('exit', () => disks.remove());
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
+const prepare = [process.execPath, '--no-warnings', join(import.meta.dirname, 'disks.ts'), disks.path];
+if (spawnSync('flock', [join(nestedCache, 'lock'), ...prepare], { stdio: 'inherit' }).status !== 0)
+  process.exit(1);
+
+const show = (text: string): void => void process.stderr.write(text);
+
+const runSuite = async (name: string): Promise<TestResult[]> => {
+  const file = files.get(name);
+  const match = values.match ? `--match '${values.match.replaceAll("'", "'\\''")}'` : '';
+  const output = await runNested(disks.path, {
+    script: `node node_modules/.bin/ava --tap ${match} test/kvm/${file}`,
+    hasSystemd: file.includes('.systemd.'),
+    onOutput: values.verbose ? show : () => {},
+  });
+  const tests = parseTap(output);
+  // This machine exists for what others must skip, so a skipped test fails the run.
+  if (tests.some(({ outcome }) => outcome !== 'passed')) {
+    process.exitCode = 1;
+    if (!values.verbose) show(output);
+  }
+  console.log(`${name}: ${summaryOf(tests)}`);
+  return tests;
+};
+
+if (script) {
+  const output = await runNested(disks.path, { script, hasSystemd: values.systemd, onOutput: show });
+  process.exitCode = Number(/The script ended with status (\d+)/.exec(output)?.[1] ?? 1);
+}
+const waiting = names.values();
+await Promise.all(
+  Array.from({ length: availableParallelism() }, async () => {
+    for (const name of waiting) await runSuite(name);
+  }),
+);
