@@ -28,7 +28,13 @@ export interface DriverOffer {
   readonly name: string;
   readonly features: string[];
   /** The capacity of the remote host that it manages. Absent: it shares its host's. */
-  readonly remote?: { readonly total: Room; readonly claimed: Room; readonly isReady: boolean };
+  readonly remote?: {
+    readonly total: Room;
+    readonly claimed: Room;
+    readonly isReady: boolean;
+    /** Of one server. Absent: no limit is known. */
+    readonly vcpusMax?: number;
+  };
 }
 
 /** Load, at most once a second, and without news every 30 to 100 s. */

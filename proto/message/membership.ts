@@ -123,7 +123,9 @@ const Room = Type.Object({ vcpus: Type.Number(), memoryMiB: Type.Number(), diskG
 export const DriverOffer = Type.Object({
   name: Text,
   features: Type.Array(Text, { maxItems: 256 }),
-  remote: Type.Optional(Type.Object({ total: Room, claimed: Room, isReady: Type.Boolean() })),
+  remote: Type.Optional(
+    Type.Object({ total: Room, claimed: Room, isReady: Type.Boolean(), vcpusMax: Type.Optional(Count) }),
+  ),
 });
 
 /** `Vitals` of agent/membership/port.ts. */

@@ -1,6 +1,7 @@
 /** Several drivers in one cloud, with models of a container driver and of a remote one. */
 
 import test from 'ava';
+import { openClaims } from '../../agent/compute/host/claims.ts';
 import { failsOver } from '../../agent/compute/host/description.ts';
 import { fixedFormats } from '../../agent/membership/formats.ts';
 import { qcow2Stream } from '../../agent/volume/image/qcow2-stream.ts';
@@ -156,6 +157,34 @@ test('drivers: local drivers share the capacity of their host, and a remote one 
   await boot(host, cloud, onEsx);
   t.regex(await faultOf(onEsx), /lack memory/);
   t.like(host.compute.vitals(), { vcpusClaimed: 1, hypervisors: ['fake', 'lxc', 'esx'] });
+});
+
+test('drivers: a remote hypervisor gets no server with more vCPUs than it has CPUs', async (t) => {
+  const cloud = await startCloud(t);
+  const hostWith = (name, room) =>
+    cloud.addHost(name, { formats, drivers: { esx: remoteDriver({ room: { diskGiB: 100, ...room } }) } });
+  const small = await hostWith('small', { vcpus: 2, memoryMiB: 8192 });
+  const imageRef = await imageWith(cloud, { hypervisor_type: 'vmware' });
+  const bootWith = async (vcpus, options = {}) => {
+    const flavor = { name: crypto.randomUUID(), vcpus, ram: 64, disk: 1 };
+    const { id } = (await clientOf(small, 93, 'admin').ok('POST', '/flavors', { flavor })).flavor;
+    return boot(small, cloud, { imageRef, flavorRef: id }, options);
+  };
+  t.regex((await bootWith(3, { status: 'ERROR' })).fault.message, /1 of 1 hosts have fewer CPUs than/);
+  await hostWith('large', { vcpus: 3, memoryMiB: 1024 });
+  t.deepEqual([hostOf(await bootWith(3)), hostOf(await bootWith(2))], ['large', 'small']);
+
+  // An agent of an earlier release does not read the offer's limit, so the host itself refuses.
+  const { total, vcpusMax } = small.compute.vitals().drivers[0].remote;
+  t.deepEqual([total.vcpus, vcpusMax], [8, 2]);
+  const claims = openClaims({ transact: async (work) => work({ range: () => [], put() {} }) });
+  await t.throwsAsync(
+    claims.take({ driver: 'esx', vcpus: 3, memoryMiB: 64, diskGiB: 1 }, { ...total, vcpusMax }),
+    {
+      code: 'NO_CAPACITY',
+      message: /3 vCPUs are wanted, the hypervisor has 2 CPUs/,
+    },
+  );
 });
 
 test('drivers: a remote hypervisor never has a port whose security nobody enforces', async (t) => {

@@ -17,6 +17,11 @@ export interface Room {
   readonly driver?: DriverName | undefined;
 }
 
+export interface Capacity extends Room {
+  /** Of one server, where the hypervisor starts none that has more vCPUs than its host has CPUs. */
+  readonly vcpusMax?: number;
+}
+
 export interface Claim extends Room {
   readonly serverId: string;
   readonly projectId: string;
@@ -26,7 +31,7 @@ export interface Claim extends Room {
 
 export interface Claims {
   /** Replaces the server's claim, if it has one of another size. Throws NO_CAPACITY with what is free. */
-  take(claim: Claim, capacity: Room): Promise<void>;
+  take(claim: Claim, capacity: Capacity): Promise<void>;
   /** Idempotent. */
   release(serverId: string): Promise<void>;
   get(serverId: string): Claim | undefined;
@@ -61,7 +66,9 @@ const roomKinds = [
 export const isSameRoom = (a: Room, b: Room): boolean => roomKinds.every(([kind]) => a[kind] === b[kind]);
 
 /** What of `wanted` does not fit beside `taken`, as words; undefined when all does. */
-const shortOf = (wanted: Room, taken: Room, capacity: Room, held?: Room): string | undefined => {
+const shortOf = (wanted: Room, taken: Room, capacity: Capacity, held?: Room): string | undefined => {
+  if (wanted.vcpus > (capacity.vcpusMax ?? wanted.vcpus))
+    return `${wanted.vcpus} vCPUs are wanted, the hypervisor has ${capacity.vcpusMax} CPUs`;
   for (const [kind, words] of roomKinds) {
     const free = Math.max(held?.[kind] ?? 0, capacity[kind] - taken[kind]);
     if (wanted[kind] > free) return `${wanted[kind]} ${words} are wanted, ${free} are free`;

@@ -3,10 +3,10 @@
 import { availableParallelism, loadavg, totalmem } from 'node:os';
 import { MiB } from '../../../proto/units.ts';
 import { featuresOf } from '../../hypervisor/features.ts';
-import { driverNameOf, hasOwnRoom, kinds } from '../../hypervisor/kinds.ts';
+import { driverNameOf, hasOwnRoom, isRemote, kinds } from '../../hypervisor/kinds.ts';
 import type { DriverName, Hypervisor, MachineDriver, Refusal } from '../../hypervisor/port.ts';
 import type { DriverOffer, Vitals } from '../../membership/port.ts';
-import type { Claims, Room } from './claims.ts';
+import type { Capacity, Claims, Room } from './claims.ts';
 import type { DiskSpace } from './disk-space.ts';
 
 export interface RoomSettings {
@@ -43,12 +43,17 @@ export const capacityOf = (
   local: () => Room,
   { vcpuRatio = 4 }: RoomSettings,
   name: DriverName = 'qemu',
-): Room => {
+): Capacity => {
   const driver = 'drivers' in host ? host.drivers?.get(name) : undefined;
   if (!driver?.remoteStatus) return driver ? local() : noRoom;
   const { room, problem } = driver.remoteStatus();
   if (!room || problem) return noRoom;
-  return { ...room, vcpus: Math.floor(room.vcpus * vcpuRatio), diskGiB: room.diskGiB ?? local().diskGiB };
+  return {
+    ...room,
+    vcpus: Math.floor(room.vcpus * vcpuRatio),
+    diskGiB: room.diskGiB ?? local().diskGiB,
+    ...(isRemote(name) && { vcpusMax: room.vcpus }),
+  };
 };
 
 /** For `shoal health`. */
@@ -70,15 +75,13 @@ const offerOf = (
   claims: Claims,
   name: DriverName,
   driver: MachineDriver,
-  capacity: (name: DriverName) => Room,
+  capacity: (name: DriverName) => Capacity,
 ): DriverOffer => {
-  const status = driver.remoteStatus?.();
-  const isReady = status?.room !== undefined && !status.problem;
-  return {
-    name,
-    features: featuresOf(driver),
-    ...(status && { remote: { total: capacity(name), claimed: claims.total(name), isReady } }),
-  };
+  const [offer, status] = [{ name, features: featuresOf(driver) }, driver.remoteStatus?.()];
+  if (!status) return offer;
+  const isReady = status.room !== undefined && !status.problem;
+  const { vcpusMax, ...total } = capacity(name);
+  return { ...offer, remote: { total, claimed: claims.total(name), isReady, ...(vcpusMax && { vcpusMax }) } };
 };
 
 export type ComputeVitals = Omit<Vitals, 'atMs' | 'storageUsedBytes' | 'storageFreeBytes'>;
@@ -88,7 +91,7 @@ export const vitalsOf = (
   claims: Claims,
   capacity: Room,
   host: Host,
-  remoteCapacity: (name: DriverName) => Room = () => noRoom,
+  remoteCapacity: (name: DriverName) => Capacity = () => noRoom,
 ): ComputeVitals => {
   const claimed = claims.total();
   const drivers = driversOf(host);

@@ -74,6 +74,10 @@ const filters: readonly Filter[] = [
     why: 'are not connected to the network',
     passes: ({ hostId }, { reachesNetworks }) => reachesNetworks?.(hostId) ?? true,
   },
+  {
+    why: 'have fewer CPUs than the flavor has vCPUs',
+    passes: (member, { driver, vcpus }) => vcpus <= (offerOf(member, driver)?.remote?.vcpusMax ?? vcpus),
+  },
   { why: 'lack vCPUs', passes: (_, { vcpus }, free) => free.vcpus >= vcpus },
   { why: 'lack memory', passes: (_, { memoryMiB }, free) => free.memoryMiB >= memoryMiB },
   { why: 'lack disk', passes: (_, { diskGiB }, free) => free.diskGiB >= diskGiB },
