@@ -5,10 +5,14 @@ import { KiB, minuteMs, secondMs } from '../../proto/units.ts';
 export const queueEventsMax = 10_000;
 /**
  * Events wait this long for company: every append is signed, proven to each other host and written by it, some 3 ms of
- * CPU on three hosts together, whether it has one event or two hundred. Nobody sees a fifth of a second in a log; a host
- * that is killed loses what waits.
+ * CPU on three hosts together, whether it has one event or two hundred. An event is to be on disk within 200 ms, and the
+ * rest of that is for the append and its sync. A host that is killed loses what waits.
  */
-export const gatherMs = 200;
+export const gatherMs = 150;
+/** Blocks from other hosts within this time share one sync. Their authors have them on disk. */
+export const copySyncMs = secondMs;
+/** Blocks of one append while a log is restored: at most 16 MiB. */
+export const restoreBlocksMax = 64;
 /** One append: hundreds share one fsync, more would only delay the first. */
 export const batchEventsMax = 500;
 /**

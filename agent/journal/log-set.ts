@@ -4,7 +4,8 @@
  *
  * The own log is only ever continued, never begun again under the same name: copies elsewhere would contradict it
  * and stop for good. Where its data is gone, torn beyond reading, or contradicted by a copy (a disk that lost
- * what it had acknowledged), a new one begins under a new epoch.
+ * what it had acknowledged), a new one begins under a new epoch. So it does in a copy of the directory, which may be
+ * older than the copies that other hosts hold. All its logs stay, and those hosts fill in what they lack.
  */
 import { mkdir, rename, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -18,7 +19,8 @@ import { serial } from '../base/serial.ts';
 import { checker } from '../peer/check.ts';
 import type { HostKey } from '../peer/host-key.ts';
 import type { Clock, Log } from '../runtime/ports.ts';
-import { logsPerHostMax } from './limits.ts';
+import { acceptCopy, coreSyncer, isRefusedAsCopy } from './core-files.ts';
+import { logsPerHostMax, restoreBlocksMax } from './limits.ts';
 import { type HostLog, isLogName, logId, openLog, signLogName } from './log.ts';
 import { readNewest } from './merge.ts';
 import { isDueForRotation, isExpired, type Retention } from './retention.ts';
@@ -36,6 +38,10 @@ export interface LogSet {
   hasExpired(name: LogName): boolean;
   /** Deletes copies that other hosts hold now. */
   drop(surplus: readonly HostLog[]): Promise<void>;
+  /** Copies the blocks of `source` to an own log of an earlier epoch. Durable when it resolves, and idempotent. */
+  restore(epoch: number, source: Hypercore): Promise<void>;
+  /** Makes all that has been appended or received durable. */
+  sync(): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -70,6 +76,7 @@ export const openLogSet = async (
   const logs = new Map<string, HostLog>();
   /** Deleted logs of removed hosts. Their names do not show that they have expired, so they would be fetched again. */
   const abandoned = new Set<string>();
+  const sync = coreSyncer(coresPath);
   let storage: CoreStorage;
   let own: HostLog;
   let closed = false;
@@ -159,6 +166,18 @@ export const openLogSet = async (
     return opened;
   };
 
+  const startOrAcceptCopy = (known: readonly LogName[]): Promise<HostLog> =>
+    start(known).catch(async (thrown: unknown) => {
+      if (!isRefusedAsCopy(thrown)) throw thrown;
+      log.info('the journal was copied or moved: its events are kept, and new ones go to a new log');
+      await closeStorage().catch(() => {});
+      const renewed = [newName(), ...known];
+      // First, so that no crash leads to continuing the old log.
+      await writeNames(renewed);
+      await acceptCopy(coresPath);
+      return start(renewed);
+    });
+
   await mkdir(directory, { recursive: true });
   const hasCores = await stat(coresPath).then(
     () => true,
@@ -166,7 +185,7 @@ export const openLogSet = async (
   );
   const known = await read();
   try {
-    own = await start(hasCores ? known : known.filter((name) => name.host !== self));
+    own = await startOrAcceptCopy(hasCores ? known : known.filter((name) => name.host !== self));
   } catch (thrown) {
     // Nothing is wrong with it.
     if (isDiskFull(thrown)) {
@@ -226,11 +245,30 @@ export const openLogSet = async (
       changes.run(async () => {
         if (!closed) await removeAll(surplus.filter((one) => logs.get(one.id) === one));
       }),
+    restore: (epoch, source) =>
+      changes.run(async () => {
+        const name = signLogName(key, clusterId, epoch);
+        const partial = logs.get(logId(name));
+        if (partial === own) throw new Error(`Cannot restore journal log ${epoch}: it is in use`);
+        if (partial) await partial.core.close();
+        else await writeNames([...names(), name]);
+        const { core } = await open(name, true);
+        while (core.length < source.contiguousLength) {
+          const length = Math.min(restoreBlocksMax, source.contiguousLength - core.length);
+          const blocks = Array.from({ length }, (_, index) =>
+            source.get(core.length + index, { wait: false }),
+          );
+          await core.append((await Promise.all(blocks)) as Uint8Array[]);
+        }
+        await sync();
+      }),
+    sync,
     close: () =>
       changes.run(async () => {
         closed = true;
         for (const { core } of logs.values()) await core.close();
         await closeStorage();
+        await sync().catch((error: unknown) => log.error('journal not synced', { error }));
       }),
   };
 };

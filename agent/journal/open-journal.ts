@@ -17,10 +17,17 @@ import type { HostKey } from '../peer/host-key.ts';
 import type { Rpc } from '../peer/port.ts';
 import type { Roster } from '../peer/roster/roster.ts';
 import type { Runtime } from '../runtime/ports.ts';
-import { connectionFarewellMs, exchangeMs, readEventsMax, retentionDaysDefault } from './limits.ts';
+import {
+  connectionFarewellMs,
+  copySyncMs,
+  exchangeMs,
+  readEventsMax,
+  retentionDaysDefault,
+} from './limits.ts';
 import { checkLogNames, openLogSet } from './log-set.ts';
 import { type MergedPage, type ReadableLog, readAfter, readNewest } from './merge.ts';
 import type { Journal } from './port.ts';
+import { restoreSetAside } from './set-aside.ts';
 import { type JournalCluster, openSharding, type Sharding } from './sharding.ts';
 import { journalWriter } from './writer.ts';
 
@@ -58,6 +65,17 @@ export const openJournal = async (
   const rewritten = new Set<string>();
   let stopped = false;
   let sharding: Sharding | undefined;
+  const directory = join(settings.directory, 'journal');
+  let cancelCopySync: (() => void) | undefined;
+
+  const sync = (): Promise<void> =>
+    logs.sync().catch((error: unknown) => log.error('journal not synced', { error }));
+  const syncCopiesSoon = (): void => {
+    cancelCopySync ??= timers.after(copySyncMs, () => {
+      cancelCopySync = undefined;
+      void sync();
+    });
+  };
 
   const logs = await openLogSet(
     {
@@ -65,6 +83,7 @@ export const openJournal = async (
       log,
       key,
       opened: (one) => {
+        one.core.on('download', syncCopiesSoon);
         for (const connection of connections.keys()) one.replicate(connection);
       },
       changed: () => {
@@ -73,7 +92,7 @@ export const openJournal = async (
       },
     },
     {
-      directory: join(settings.directory, 'journal'),
+      directory,
       clusterId: settings.clusterId,
       retention: () => ({
         nowMs: clock.wallMs(),
@@ -81,7 +100,9 @@ export const openJournal = async (
       }),
     },
   );
-  const writer = journalWriter({ log, timers, append: (blocks) => logs.own().core.append(blocks) });
+  if (roster.list().every(({ hostId }) => hostId === key.hostId))
+    await restoreSetAside({ log, key, logs }, directory);
+  const writer = journalWriter({ log, timers, sync, append: (blocks) => logs.own().core.append(blocks) });
 
   const names = (): readonly LogName[] => logs.list().map((one) => one.name);
   const connect = (): void =>
@@ -184,6 +205,7 @@ export const openJournal = async (
       for (const connection of connections.keys()) connection.destroy();
       await timers.sleep(connectionFarewellMs);
       await logs.close();
+      cancelCopySync?.();
     },
   };
 };

@@ -76,11 +76,15 @@ export const journalWriter = (world: {
   readonly log: Log;
   readonly timers: Timers;
   readonly append: (blocks: readonly Uint8Array[]) => Promise<unknown>;
+  /** Makes what was appended durable. It reports its own failures. */
+  readonly sync: () => Promise<void>;
 }): JournalWriter => {
   const queue: Fitted[] = [];
   let lost = 0;
   let running: Promise<void> | undefined;
 
+  /** Begins with the oldest event in the queue, also while an earlier batch is being written. */
+  let gathered = Promise.resolve();
   let hurry = (): void => {};
 
   /** Events of the same moment go together: an append costs the same for one as for many. A full one waits no more. */
@@ -95,10 +99,11 @@ export const journalWriter = (world: {
 
   const drain = async (): Promise<void> => {
     while (queue.length > 0) {
-      if (queue.length < batchEventsMax) await gather();
+      await gathered;
       const batch = queue.splice(0, batchEventsMax);
       try {
         await world.append(blocksOf(batch));
+        await world.sync();
       } catch (thrown) {
         lost += batch.length;
         world.log.error('journal events lost', { count: batch.length, lost, error: thrown });
@@ -114,6 +119,7 @@ export const journalWriter = (world: {
         if (lost % 1_000 === 1) world.log.error('journal events lost: the disk is behind', { lost });
         return;
       }
+      if (queue.length === 0) gathered = gather();
       queue.push(trim(event));
       if (queue.length >= batchEventsMax) hurry();
       running ??= drain();

@@ -130,6 +130,8 @@ declare module 'hypercore' {
   }
   /** RocksDB that any number of cores share. */
   export interface CoreStorage {
+    ready(): Promise<void>;
+    createDiscoveryKeyStream(): AsyncIterable<Uint8Array>;
     deleteCore(pointer: CorePointer): Promise<void>;
     /** The options are those of rocksdb-native's `compactRange`. */
     compact(options: Readonly<Record<string, number>>): Promise<void>;
@@ -158,8 +160,11 @@ declare module 'hypercore' {
     /** The core's key: a hash of its manifest. */
     static key(manifest: Manifest): Uint8Array;
     static discoveryKey(key: Uint8Array): Uint8Array;
-    static defaultStorage(directory: string): CoreStorage;
-    static createCore(storage: CoreStorage, options: CoreOptions): Core;
+    static defaultStorage(directory: string, options?: { readonly readOnly: boolean }): CoreStorage;
+    static createCore(
+      storage: CoreStorage,
+      options: CoreOptions | { readonly discoveryKey: Uint8Array },
+    ): Core;
     /** Prepares a noise stream for replication; the hook gets the discovery keys that the other side offers. */
     static createProtocolStream(
       stream: Duplex,
@@ -167,6 +172,7 @@ declare module 'hypercore' {
     ): Duplex;
     readonly core: Core;
     readonly key: Uint8Array;
+    readonly manifest: Manifest | null;
     readonly length: number;
     readonly fork: number;
     /** Blocks from 0 on that are here without a gap. */

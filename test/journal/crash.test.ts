@@ -1,7 +1,18 @@
 /** What is left of a journal after kill -9, a damaged disk, and a disk that forgot. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, readdir, rm, truncate, writeFile } from 'node:fs/promises';
+import {
+  cp,
+  mkdir,
+  open as openFile,
+  readdir,
+  readFile,
+  readlink,
+  rename,
+  rm,
+  truncate,
+  writeFile,
+} from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import test, { type ExecutionContext } from 'ava';
@@ -107,6 +118,67 @@ test('crash: a lost list of logs, or a lost journal, costs history but not the s
   await third.journal.stop();
 });
 
+/** Gives the journal new inodes and times, as `cp -a` or a restore from a backup does. */
+const copyJournal = async (directory: string): Promise<() => Promise<void>> => {
+  const [journal, copy] = [join(directory, 'journal'), join(directory, 'copy')];
+  await cp(journal, copy, { recursive: true, preserveTimestamps: true });
+  return async () => {
+    await rm(journal, { recursive: true });
+    await rename(copy, journal);
+  };
+};
+
+/** Opens the journal, adds an event, and returns all events and what was logged as a warning or an error. */
+const visit = async (directory: string, clusterId: ClusterId, target: string) => {
+  const { journal, lines } = await open(directory, clusterId);
+  journal.append(event(target));
+  await journal.flush();
+  const read = await targets(journal);
+  await journal.stop();
+  return [...read, ...lines.filter(({ level }) => /warn|error/.test(level)).map(({ message }) => message)];
+};
+
+test('copy: a copied directory opens with its whole journal, each time', async (t) => {
+  const [directory, clusterId] = [await tempDirectory(t), newClusterId()];
+  for (const target of ['one', 'two']) {
+    await visit(directory, clusterId, target);
+    await (await copyJournal(directory))();
+  }
+  t.deepEqual(await visit(directory, clusterId, 'three'), ['one', 'two', 'three']);
+  t.deepEqual(await readdir(join(directory, 'journal')), ['cores', 'logs.json']);
+});
+
+test('copy: what an earlier release set aside comes back once, also if that is cut short', async (t) => {
+  const [directory, clusterId] = [await tempDirectory(t), newClusterId()];
+  const at = (name: string): string => join(directory, 'journal', name);
+  await visit(directory, clusterId, 'one');
+  await visit(directory, clusterId, 'two');
+  await (await copyJournal(directory))();
+  await rename(at('cores'), at('aside'));
+  t.deepEqual(await visit(directory, clusterId, 'three'), ['three']);
+  await rename(at('aside'), at('cores.1.broken'));
+  t.deepEqual(await visit(directory, clusterId, 'four'), ['one', 'two', 'three', 'four']);
+  await rename(at('cores.1.restored'), at('cores.1.broken'));
+  t.deepEqual(await visit(directory, clusterId, 'five'), ['one', 'two', 'three', 'four', 'five']);
+});
+
+test.serial('sync: an event is synced to disk without a flush', async (t) => {
+  const directory = await tempDirectory(t);
+  const { journal } = await open(directory, newClusterId());
+  t.teardown(() => journal.stop());
+  await using sample = await openFile(directory);
+  const handles = Object.getPrototypeOf(sample);
+  const { datasync } = handles;
+  t.teardown(() => Object.assign(handles, { datasync }));
+  let synced = '';
+  handles.datasync = async function () {
+    synced += await readFile(await readlink(`/proc/self/fd/${this.fd}`), 'latin1');
+    return datasync.call(this);
+  };
+  journal.append(event('durable-event'));
+  await t.notThrowsAsync(until('a file with the event is synced', () => synced.includes('durable-event')));
+});
+
 const journalOf = (host: TestHost): Promise<OpenJournal> =>
   openJournal(
     {
@@ -185,6 +257,27 @@ test('crash: a host that forgot its log is given it back by those who have a cop
   await until('it has them back', async () => (await targets(atA)).join() === 'one,two');
   atA.append(event('three'));
   await until('b has what came after', async () => (await targets(atB)).join() === 'one,two,three');
+  t.false([...a.lines, ...b.lines].some((line) => line.message === 'journal history was rewritten'));
+});
+
+test('copy: a host that is restored from an older copy gets its later events back, and contradicts none', async (t) => {
+  const { a, b } = await startTwo(t);
+  const clusterId = a.peer.cluster.clusterId as ClusterId;
+  const atB = await journalOf(b);
+  t.teardown(() => atB.stop());
+  await visit(a.directory, clusterId, 'one');
+  const restore = await copyJournal(a.directory);
+  let atA = await journalOf(a);
+  atA.append(event('two'));
+  await until('b has both', async () => (await targets(atB)).length === 2);
+  await atA.stop();
+  await restore();
+  await visit(a.directory, clusterId, 'three');
+  await a.restart();
+  atA = await journalOf(a);
+  t.teardown(() => atA.stop());
+  for (const journal of [atA, atB])
+    await until('it has all three', async () => (await targets(journal)).join() === 'one,two,three');
   t.false([...a.lines, ...b.lines].some((line) => line.message === 'journal history was rewritten'));
 });
 
