@@ -1,69 +1,23 @@
-/**
- * Reading S3's XML: a small tree of elements with their text. A document type is refused, so there are no entities to
- * multiply and nothing to fetch; depth, elements and bytes are bounded.
- */
-import { SaxesParser } from 'saxes';
+/** Reading S3's XML. Depth, elements and bytes are bounded. */
+import { childOf, parseXmlTree, type XmlNode } from '../../../proto/xml.ts';
 import { xmlBytesMax, xmlDepthMax, xmlElementsMax } from './limits.ts';
 import { s3Error } from './s3-error.ts';
 import type { SignedIn } from './sign-in.ts';
 import { wholeBody } from './whole-body.ts';
 
-export interface XmlNode {
-  /** Without its namespace prefix. */
-  readonly name: string;
-  readonly text: string;
-  readonly children: readonly XmlNode[];
-  /** `xsi:type` of a grantee and the like. */
-  readonly attributes: Readonly<Record<string, string>>;
-}
-
-interface Open {
-  readonly name: string;
-  readonly attributes: Readonly<Record<string, string>>;
-  readonly children: XmlNode[];
-  text: string;
-}
+export { childOf, childrenOf, textOf, type XmlNode } from '../../../proto/xml.ts';
 
 const malformed = (cause?: unknown): never => {
   throw s3Error('MalformedXML', undefined, cause === undefined ? {} : { cause });
 };
 
-const localName = (name: string): string => name.slice(name.indexOf(':') + 1);
-
 /** Throws MalformedXML. */
 export const parseXml = (text: string): XmlNode => {
-  const parser = new SaxesParser({ position: false });
-  const open: Open[] = [];
-  let found: XmlNode | undefined;
-  let elements = 0;
-  parser.on('error', (cause) => malformed(cause));
-  parser.on('doctype', () => malformed());
-  parser.on('opentag', (tag) => {
-    elements += 1;
-    if (elements > xmlElementsMax || open.length >= xmlDepthMax) malformed();
-    const attributes = Object.entries(tag.attributes).map(([name, value]) => [name, String(value)]);
-    open.push({
-      name: localName(tag.name),
-      attributes: Object.fromEntries(attributes),
-      children: [],
-      text: '',
-    });
-  });
-  const addText = (piece: string): void => {
-    const current = open.at(-1);
-    if (current) current.text += piece;
-  };
-  parser.on('text', addText);
-  parser.on('cdata', addText);
-  parser.on('closetag', () => {
-    const done = open.pop();
-    if (!done) return;
-    const parent = open.at(-1);
-    if (parent) parent.children.push(done);
-    else found = done;
-  });
-  parser.write(text).close();
-  return found ?? malformed();
+  try {
+    return parseXmlTree(text, { depthMax: xmlDepthMax, elementsMax: xmlElementsMax });
+  } catch (cause) {
+    return malformed(cause);
+  }
 };
 
 type Sent = Pick<SignedIn, 'body' | 'bytes' | 'md5'>;
@@ -86,11 +40,5 @@ export const readText = async (ask: Sent, bytesMax = xmlBytesMax): Promise<strin
   }
 };
 
-export const childrenOf = (node: XmlNode, name: string): readonly XmlNode[] =>
-  node.children.filter((child) => child.name === name);
-export const childOf = (node: XmlNode, name: string): XmlNode | undefined =>
-  node.children.find((child) => child.name === name);
-/** Undefined where there is no such element. */
-export const textOf = (node: XmlNode, name: string): string | undefined => childOf(node, name)?.text.trim();
 /** Throws MalformedXML where there is none. Spaces count: names may begin and end with them. */
 export const wantedText = (node: XmlNode, name: string): string => childOf(node, name)?.text ?? malformed();
