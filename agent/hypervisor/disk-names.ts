@@ -49,7 +49,7 @@ type Machine = Pick<MachineDefinition, 'driver' | 'hardware' | 'disks' | 'hasCon
 
 /** The disks that `Hardware.diskBus` applies to. */
 export const bootBusDisksOf = ({ disks }: Pick<Machine, 'disks'>): Disk[] =>
-  disks.filter(({ serial }, place) => place === 0 || serial === undefined);
+  disks.filter(({ serial, isOnBootBus }, place) => place === 0 || serial === undefined || isOnBootBus);
 
 export const diskIdsOf = ({ disks, hasConfigDrive }: Machine): string[] => [
   ...disks.map(({ id }) => id),

@@ -36,6 +36,8 @@ export interface Disk {
   readonly id: string;
   /** The guest sees the first 20 characters. Default: the id. */
   readonly serial?: string;
+  /** A volume that `Hardware.diskBus` applies to, although the machine does not boot from it. */
+  readonly isOnBootBus?: true;
   readonly source: DiskSource;
   /** A new local disk starts as a copy of this one, which has the same source. */
   readonly copyOf?: string;

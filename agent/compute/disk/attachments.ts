@@ -204,6 +204,11 @@ export const openAttachments = (
         { asker, action: 'detachVolume', awaits: `detach:${disk.id}` },
         (server) => {
           requireLasting(server);
+          if (disk.isOnBootBus && !['stopped', 'shelved', 'shelved_offloaded'].includes(server.vmState))
+            throw new ShoalError(
+              'CONFLICT',
+              `Stop the server to detach volume ${volumeId}: it is not a virtio disk.`,
+            );
           const why = 'The volume was detached before the server had it.';
           return changeVolume(failRequest(server, `attach:${disk.id}`, why), volumeId, {
             state: 'detaching',

@@ -97,12 +97,16 @@ export const ownRootOf = (devices: readonly BlockDevice[]): Mapping | undefined 
     .map(mappingOf)
     .find(isLocalImage);
 
-/** A mapping may only name the bus that its disk gets anyway, or virtio. */
+/** A data volume is virtio, unless its mapping names the boot disk's bus. */
+export const isDataOnBootBus = ({ bus = 'virtio', bootIndex, destination }: Mapping): boolean =>
+  bus !== 'virtio' && destination === 'volume' && bootIndex !== 0;
+
+/** A mapping may only name the boot disk's bus, or virtio. */
 export const checkBuses = (mappings: readonly Mapping[], bootBus = 'virtio'): void => {
-  for (const { bus = 'virtio', bootIndex, destination } of mappings)
-    if (bus !== 'virtio' && (bus !== bootBus || (destination === 'volume' && bootIndex !== 0)))
+  for (const { bus = 'virtio' } of mappings)
+    if (bus !== 'virtio' && bus !== bootBus)
       throw badMapping(
-        `The disk_bus ${bus} is not supported. Set hw_disk_bus on the image instead. Data volumes are always virtio.`,
+        `The disk_bus ${bus} is not supported. A disk is on virtio, or on the bus that the image's hw_disk_bus names.`,
       );
 };
 

@@ -6,7 +6,7 @@ import type { Caller, Metadata, VolumeRequest, Volumes } from '../../volume/port
 import type { Records, Server } from '../records.ts';
 import { changeServer } from '../server/change-server.ts';
 import { badRequestOn } from '../server/server-ports.ts';
-import { badMapping, type Mapping } from './block-devices.ts';
+import { badMapping, isDataOnBootBus, type Mapping } from './block-devices.ts';
 import {
   asNovaQuotaError,
   findVolume,
@@ -54,7 +54,10 @@ export const planVolumes = (mappings: readonly Mapping[]): VolumePlan[] =>
     .filter(({ destination }) => destination === 'volume')
     .map((mapping) => {
       const { bootIndex, deleteOnTermination, tag } = mapping;
-      const options = { role: bootIndex === 0 ? 'root' : 'data', deleteOnTermination, tag } as const;
+      const options: VolumeOptions = {
+        ...{ role: bootIndex === 0 ? 'root' : 'data', deleteOnTermination, tag },
+        ...(isDataOnBootBus(mapping) && { isOnBootBus: true }),
+      };
       const create = requestOf(mapping);
       return create
         ? { ...options, volumeId: newUuid(), create }

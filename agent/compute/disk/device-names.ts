@@ -44,8 +44,9 @@ export const ownDevicesOf = (server: Server): DiskNames => {
 export const rootDeviceOf = (server: Server): string => `${bootPrefixOf(server)}a`;
 
 /** As with Nova's libvirt driver, a name in the request has no effect. */
-export const predictDevice = (server: Server): string => {
+export const predictDevice = (server: Server, isOnBootBus = false): string => {
   const taken = [...volumeNamesOf(server), ...Object.values(ownDevicesOf(server))];
+  if (isOnBootBus) return freeName(bootPrefixOf(server), taken);
   const hasUnrecordedDrive =
     !server.ownDevices && server.hasConfigDrive !== false && ['active', 'paused'].includes(server.vmState);
   return freeName(virtioPrefix, hasUnrecordedDrive ? [...taken, nextVirtioName(taken)] : taken);

@@ -42,6 +42,7 @@ export interface VolumeOptions {
   readonly role: 'root' | 'data';
   readonly deleteOnTermination: boolean;
   readonly tag?: string | undefined;
+  readonly isOnBootBus?: true | undefined;
   /** For a copy of a server: its name in the original. */
   readonly device?: string;
 }
@@ -51,7 +52,7 @@ export const withVolume = (
   server: Server,
   volume: Volume,
   attachmentId: string,
-  { role, deleteOnTermination, tag, device }: VolumeOptions,
+  { role, deleteOnTermination, tag, device, isOnBootBus }: VolumeOptions,
 ): ServerDisk[] => {
   const disks = disksOf(server);
   const disk: VolumeDisk = {
@@ -62,10 +63,11 @@ export const withVolume = (
     sizeBytes: volume.sizeGib * GiB,
     volumeId: volume.id,
     attachmentId,
-    device: device ?? (role === 'root' ? rootDeviceOf(server) : predictDevice(server)),
+    device: device ?? (role === 'root' ? rootDeviceOf(server) : predictDevice(server, isOnBootBus)),
     deleteOnTermination,
     isReadOnly: volume.isReadOnly,
     ...(tag !== undefined && { tag }),
+    ...(isOnBootBus && { isOnBootBus }),
   };
   return role === 'root' ? [disk, ...disks] : [...disks, disk];
 };

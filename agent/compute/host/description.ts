@@ -54,6 +54,8 @@ export interface VolumeDisk extends DiskFields {
   readonly attachmentId: string;
   /** Its name in the guest, such as `/dev/vdb`: see `disk/device-names.ts`. */
   readonly device: string;
+  /** A data volume that the server was created with, for a guest without virtio drivers. */
+  readonly isOnBootBus?: true;
   readonly deleteOnTermination: boolean;
   readonly isReadOnly?: boolean;
 }

@@ -128,6 +128,7 @@ export const specOf = async (
     ? {
         id: disk.id,
         serial: disk.volumeId,
+        ...(disk.isOnBootBus && { isOnBootBus: true }),
         source: { kind: 'nbd', sizeBytes, isReadOnly: disk.isReadOnly ?? false },
       }
     : { id: disk.id, source: { kind: 'nbd', sizeBytes } };

@@ -42,8 +42,14 @@ const planDisks = ({ name, saved, disks: contents, volumeIds }: ServerCopy) => {
     const { role, tag } = disk;
     const volumeId = disk.storage === 'volume' && volumeIds?.[disk.volumeId];
     if (volumeId) {
-      const { deleteOnTermination } = disk;
-      volumes.push({ volumeId, role: role === 'root' ? role : 'data', deleteOnTermination, tag });
+      const { deleteOnTermination, isOnBootBus } = disk;
+      volumes.push({
+        volumeId,
+        role: role === 'root' ? role : 'data',
+        deleteOnTermination,
+        tag,
+        isOnBootBus,
+      });
       continue;
     }
     const source = contents[disk.id];
@@ -64,6 +70,7 @@ const planDisks = ({ name, saved, disks: contents, volumeIds }: ServerCopy) => {
     volumes.push({
       ...{ volumeId: newUuid(), role: role === 'root' ? role : 'data', deleteOnTermination: true, tag },
       device: disk.device,
+      isOnBootBus: disk.isOnBootBus,
       create: {
         source: { kind: 'saved', saved: volume, disk: source },
         name: volume.name ? `${name}-${volume.name}`.slice(0, 255) : name,

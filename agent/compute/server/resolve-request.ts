@@ -12,6 +12,7 @@ import {
   checkBuses,
   devicesOf,
   imageIdOf,
+  isDataOnBootBus,
   type Mapping,
   mappingsOf,
   ownRootOf,
@@ -111,6 +112,7 @@ export const openResolveRequest = (parts: ResolveParts) => {
     const hardware = await resolveHardware(parts.images, principal, source);
     const ownRoot = ownRootOf(devices);
     checkBuses(ownRoot ? [ownRoot, ...mappings] : mappings, hardware?.diskBus);
+    if (mappings.some(isDataOnBootBus)) formats.require(7, 'put a data volume on another bus than virtio');
     return {
       mappings,
       image: { id: ownImage?.id ?? '', name: ownImage?.name ?? null },

@@ -36,7 +36,7 @@ export const mappingProperties = (server: Server, snapshotIds: ReadonlyMap<strin
   const bootBus = server.hardware?.diskBus ?? 'virtio';
   const mappings = pluggedDisksOf(server).map((disk) => ({
     device_type: 'disk',
-    disk_bus: disk.role === 'data' ? 'virtio' : bootBus,
+    disk_bus: disk.role === 'data' && !(disk.storage === 'volume' && disk.isOnBootBus) ? 'virtio' : bootBus,
     boot_index: disk.role === 'root' ? 0 : null,
     volume_size: Math.ceil(disk.sizeBytes / (disk.role === 'swap' ? MiB : GiB)),
     guest_format: disk.role === 'swap' ? 'swap' : null,
