@@ -32,3 +32,9 @@ export const rediscoverMs = hourMs;
 /** The owner is told for this long that the quota has cost points. */
 export const trimNoticeMs = dayMs;
 export const walkPageRows = 100;
+
+export const exportsPerServerMax = 4;
+/** An export renews its point, and tells a silent client that it is alive, this often. */
+export const exportBeatMs = minuteMs;
+/** The point of an export whose host has died lasts this long. */
+export const exportKeepMs = hourMs;

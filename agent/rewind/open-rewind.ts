@@ -1,4 +1,5 @@
 /** Restore points of servers and volumes (docs/design/rewind.md). */
+import type { DiskCatalog } from '../disk/port.ts';
 import type { ProjectResources } from '../flow/project-resources.ts';
 import { frame } from '../http/frame.ts';
 import type { ApiServer } from '../http/port.ts';
@@ -11,9 +12,11 @@ import { rewindResources } from './project-resources.ts';
 import { openRecords } from './records.ts';
 import { keepPresent, prepareRewind } from './rewind.ts';
 import { serveRewind } from './serve.ts';
+import { serveExport } from './serve-export.ts';
 import { openWatcher, type Watcher } from './watcher.ts';
 
 interface RewindParts extends Omit<Context, 'records'> {
+  readonly disks: DiskCatalog;
   readonly tables: Tables & LedKeys;
   readonly http: ApiServer;
   readonly journal: Pick<Journal, 'append'>;
@@ -32,14 +35,16 @@ export const openRewind = (parts: RewindParts): Rewind => {
   servers.onRewind(prepareRewind(context));
   volumes.onRewind((id, undoPointId) => keepPresent(context, { kind: 'volume', id }, undoPointId));
   const { poke, ...watcher } = openWatcher(context, tables);
+  const [http, captures] = [frame(parts.http, parts.journal), openCaptures(context)];
+  serveExport({ ...context, disks: parts.disks, captures }, http);
   serveRewind(context, {
-    http: frame(parts.http, parts.journal),
+    http,
     poke,
     hasProject: async (id) => (await parts.domainOf(id)) !== undefined,
   });
   return {
     ...watcher,
-    captures: openCaptures(context),
+    captures,
     copies: { createServer: servers.createCopy, createVolume: volumes.createCopy },
     projectResources: rewindResources(context),
   };

@@ -1,6 +1,7 @@
 /** The routes of all APIs, from which the client's types and the OpenAPI document are made. */
 import { adminRoutes } from './cluster/admin.ts';
 import { rewindRoutes } from './cluster/rewind.ts';
+import { exportServer } from './cluster/server-export.ts';
 import { clusterRoutes } from './cluster.ts';
 import { computeRoutes } from './compute.ts';
 import { identityRoutes } from './identity.ts';
@@ -33,7 +34,7 @@ const tables = {
     Object.keys(createBodies).map((kind) => resourceRoutes(kind as never) as object as ResourceRoutes),
   ],
   object: objectRoutes,
-  cluster: [clusterRoutes, rewindRoutes, socketRoutes],
+  cluster: [clusterRoutes, rewindRoutes, exportServer, socketRoutes],
 } as const;
 
 type RoutesIn<Table> = Table extends { readonly method: string }

@@ -148,6 +148,8 @@ export const volumeRoutes = {
   }),
   createVolume: post('createVolume', '/volumes', 202, bodies.CreateVolume, { answer: volume }),
   showVolume: get('showVolume', '/volumes/:id', volume),
+  /** The body is a stream of data frames: see `proto/disk-stream.ts`. All of it is written, or nothing. */
+  writeVolumeData: call('writeVolumeData', 'PUT', '/volumes/:id/shoal-data', 204),
   updateVolume: put('updateVolume', '/volumes/:id', 200, bodies.UpdateVolume, { answer: volume }),
   deleteVolume: call('deleteVolume', 'DELETE', '/volumes/:id', 202),
   actOnVolume: post('actOnVolume', '/volumes/:id/action', 202, bodies.Action, { answer: shown.ActionResult }),

@@ -135,6 +135,7 @@ const volume = [
   onVolume(writers, 'os-reimage', { image_id: '$publicImage' }),
   onVolume(writers, 'os-retype', { new_type: '__DEFAULT__' }),
   onVolume(writers, 'os-volume_upload_image', { image_name: 'x', disk_format: 'qcow2' }),
+  allow(writers, 'writeVolumeData'),
   onVolume(writers, 'os-set_bootable', { bootable: true }),
   onVolume(writers, 'os-update_readonly_flag', { readonly: false }),
   onVolume(writers, 'os-set_image_metadata', { metadata: { mark: 'x' } }),
@@ -269,7 +270,7 @@ const s3 = [
 
 const cluster = [
   allow(readers, 'listServerPoints listVolumePoints showProjectRewind'),
-  allow(writers, 'takeServerPoint takeVolumePoint'),
+  allow(writers, 'takeServerPoint takeVolumePoint exportServer'),
   allow(writers, 'deleteServerPoint', {
     after: { servers: 'replicatedServer', 'restore-points': 'serverPoint' },
   }),

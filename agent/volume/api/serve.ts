@@ -14,6 +14,7 @@ import { microversions } from './microversion.ts';
 import { serveAttachments } from './serve-attachments.ts';
 import { serveBackups } from './serve-backups.ts';
 import { serveCloud } from './serve-cloud.ts';
+import { serveData } from './serve-data.ts';
 import { serveMetadata } from './serve-metadata.ts';
 import { serveQos } from './serve-qos.ts';
 import { serveQuotas } from './serve-quotas.ts';
@@ -88,6 +89,7 @@ export const serveVolumeApi = (http: ApiServer, { journal, ...context }: ApiPart
   const serve: Serve = (route, handler) => api.serve(route, (call) => handler(callOf(context, call)));
   for (const route of Object.values(versionRoutes)) http.serve<VolumeRoute>(route, versions);
   serveVolumes(serve);
+  serveData(serve);
   serveSnapshots(serve);
   serveMetadata(serve);
   serveBackups(serve);

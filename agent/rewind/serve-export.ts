@@ -1,0 +1,138 @@
+/**
+ * Streams a server's disks from a hidden point that lasts as long as the request. If this host dies, the point expires.
+ */
+import { encodeData, encodeMessage } from '../../proto/disk-stream.ts';
+import { asShoalError, ShoalError } from '../../proto/error.ts';
+import {
+  type ExportedMachine,
+  type ExportMessage,
+  exportBlockBytes,
+  exportServer,
+} from '../../proto/rest/cluster/server-export.ts';
+import { diskOrderOf } from '../compute/disk/device-names.ts';
+import { propertiesOf } from '../compute/hardware.ts';
+import { pluggedDisksOf } from '../compute/host/description.ts';
+import type { Server } from '../compute/records.ts';
+import type { DiskCatalog, SnapshotRef } from '../disk/port.ts';
+import type { Api } from '../http/frame.ts';
+import { requireRoom } from '../membership/storage-room.ts';
+import { blocksOf } from '../volume/image/blocks.ts';
+import type { Context } from './context.ts';
+import { captureKeepMs, exportBeatMs, exportKeepMs, exportsPerServerMax, formatLevel } from './limits.ts';
+import type { CaptureRef, Captures } from './port.ts';
+import { readServerPoint } from './read-point.ts';
+import type { Point, Timeline } from './records.ts';
+import { findSubject, missingSubject, subjectIn } from './sources.ts';
+import { drawPointId, takePoint } from './take-point.ts';
+
+type Parts = Context & {
+  readonly captures: Captures;
+  readonly disks: Pick<DiskCatalog, 'describe' | 'read'>;
+};
+
+const pointPrefix = 'export-';
+const message = (body: ExportMessage): Uint8Array => encodeMessage(body);
+
+/** These points count against no quota, so their number is bounded. */
+const admit = ({ points }: Timeline): void => {
+  const running = points.filter(({ id, state }) => id.startsWith(pointPrefix) && state !== 'deleting');
+  if (running.length >= exportsPerServerMax)
+    throw new ShoalError('CONFLICT', `Cannot export the server: ${running.length} exports of it are running`);
+};
+
+const contentOf = async (parts: Parts, { subject }: CaptureRef, point: Point) => {
+  const { saved, disks: contents } = await readServerPoint(parts, subject, point);
+  const { record } = saved;
+  const order = diskOrderOf(record);
+  const placeOf = ({ id, role }: { id: string; role: string }): number =>
+    role === 'root' ? -1 : order.indexOf(id);
+  const [refs, notes]: [SnapshotRef[], string[]] = [[], []];
+  const disks: ExportedMachine['disks'][number][] = [];
+  for (const disk of pluggedDisksOf(record).toSorted((a, b) => placeOf(a) - placeOf(b))) {
+    const ref = contents[disk.id];
+    if (!ref) continue;
+    const isVolume = disk.storage === 'volume';
+    if (isVolume && saved.volumes.find(({ id }) => id === disk.volumeId)?.projectId !== record.projectId) {
+      notes.push(`The disk ${disk.device} is left out: it is a volume of another project.`);
+      continue;
+    }
+    const isVirtio = !record.hardware?.diskBus || (isVolume && disk.role === 'data' && !disk.isOnBootBus);
+    disks.push({ sizeBytes: (await parts.disks.describe(ref)).sizeBytes, isVirtio });
+    refs.push(ref);
+  }
+  if (record.hardware?.kernelId) notes.push('It boots a kernel from an image, which is left out.');
+  const properties = { ...saved.boot.image?.properties, ...propertiesOf(record.hardware) };
+  const { vcpus, memoryMiB } = record.flavor;
+  return { refs, machine: { vcpus, memoryMiB, properties, disks, notes } };
+};
+
+async function* framesOf(
+  parts: Parts,
+  server: Server,
+  capture: CaptureRef,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  const { clock } = parts.runtime;
+  // Copying local disks may take hours.
+  const wanted = { id: capture.pointId, kind: 'backup', keepMs: captureKeepMs, quiesce: true } as const;
+  const point = await takePoint(parts, { server }, { ...wanted, admit, signal });
+  let keptAtMs = Number.NEGATIVE_INFINITY;
+  const keep = async (): Promise<void> => {
+    if (!(await parts.captures.keep(capture, exportKeepMs)))
+      throw new ShoalError('CONFLICT', 'The export has stalled for too long. Run it again');
+    keptAtMs = clock.monotonicMs();
+  };
+  await keep();
+  const { machine, refs } = await contentOf(parts, capture, point);
+  yield message({ machine });
+  for (const ref of refs) {
+    for await (const { index, bytes } of blocksOf(parts.disks.read(ref, signal), exportBlockBytes)) {
+      if (clock.monotonicMs() - keptAtMs > exportBeatMs) await keep();
+      yield encodeData({ offset: index * exportBlockBytes, bytes });
+    }
+    // Proves that the point was there for all of the reading.
+    await keep();
+    yield message({ diskEnd: true });
+  }
+}
+
+/** The status is sent first, so a failure becomes the last message. */
+async function* answerOf(parts: Parts, server: Server, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  const capture = { subject: subjectIn({ server }), pointId: pointPrefix + drawPointId(parts) };
+  const frames = framesOf(parts, server, capture, signal);
+  try {
+    for (let next = frames.next(); ; ) {
+      const beat = Promise.withResolvers<undefined>();
+      const cancel = parts.runtime.timers.after(exportBeatMs, () => beat.resolve(undefined));
+      const step = await Promise.race([next, beat.promise]).finally(cancel);
+      if (step?.done) return;
+      yield step?.value ?? message({ waiting: true });
+      if (step) next = frames.next();
+    }
+  } catch (thrown) {
+    const error = asShoalError(thrown);
+    const isBug = error.code === 'INTERNAL';
+    if (isBug) parts.runtime.log.error('an export has failed', { server: server.id, error });
+    const text = isBug ? 'The export has failed. The agent log has the reason' : error.message;
+    yield message({ error: { code: error.code, message: text } });
+  } finally {
+    await frames.return(undefined);
+    await parts.captures.release(capture).catch(() => {});
+  }
+}
+
+export const serveExport = (parts: Parts, http: Api): void =>
+  http.serve(exportServer, async ({ caller, params: { id = '' }, signal, record }) => {
+    parts.formats.require(formatLevel, 'export a server');
+    const named = { kind: 'server', id } as const;
+    const found = await findSubject(parts, {
+      ...named,
+      ...(!caller.isAdmin && { projectId: caller.projectId }),
+    });
+    if (!found || !('server' in found) || !(caller.isAdmin || found.server.projectId === caller.projectId))
+      throw missingSubject(named);
+    requireRoom(parts.members, 'export a server');
+    record('server.export', id, undefined, 'accepted');
+    const headers = { 'content-type': 'application/octet-stream' };
+    return { headers, body: answerOf(parts, found.server, signal) };
+  });
