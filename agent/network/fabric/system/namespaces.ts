@@ -10,8 +10,12 @@ import { text } from 'node:stream/consumers';
 import { commandEnv, inside, type Namespace, run } from './command.ts';
 import { allPids, argumentsOf, endProcess, isRootProcess, namespaceInodeOf } from './processes.ts';
 
-/** Closes its error output when it is ready. The alias identifies the namespace if its holder is lost. */
-const holderScript = 'ip link set lo up alias "$0" && exec -a "$0" sleep infinity 2>&-';
+/**
+ * Closes its error output when it is ready. The alias identifies the namespace if its holder is lost. The holder is a
+ * shell that reads an empty pipe: `sleep` may be a multi-call program, which does not run under another name.
+ */
+const holderScript = `ip link set lo up alias "$0" && exec 3<> <(:) && wait $! &&
+  exec -a "$0" bash --norc -c 'read -u 3' 2>&-`;
 
 export interface Namespaces {
   names(): Promise<string[]>;
