@@ -3,6 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { type Command, InvalidArgumentError } from 'commander';
 import { restoreEnv, restoreOptionNames, restoreOptions } from '../backup/restore-options.ts';
 import { installedData } from '../clouds.ts';
+import { requireNativeLibraries } from '../host-system.ts';
 import { hostDirectories } from '../operator.ts';
 import { settingsOf } from './options.ts';
 
@@ -39,6 +40,7 @@ export const agentEnv = (): NodeJS.ProcessEnv => ({
 /** Replaces this process with the agent program, so that signals and supervisors reach the agent itself. */
 export const runAgent = (args: readonly string[], env?: NodeJS.ProcessEnv): never => {
   if (!process.execve) throw new Error(`the agent does not run on ${process.platform}`);
+  requireNativeLibraries();
   return process.execve(process.execPath, [process.execPath, ...agentFlags, agentMain, ...args], {
     ...agentEnv(),
     ...env,

@@ -19,8 +19,8 @@ import { sourceRoot } from './build.ts';
 import { addDocuments, type Signature } from './deb-docs.ts';
 import { stage } from './stage.ts';
 
-/** What Node and the native modules link against. */
-const libraries = ['libc6 (>= 2.35)', 'libstdc++6', 'libatomic1'];
+/** What Node and the native modules link against, besides the `runtime` packages. */
+const libraries = ['libc6 (>= 2.35)', 'libstdc++6 (>= 12)'];
 
 const output = (program: string, ...args: string[]): string =>
   execFileSync(program, args, { encoding: 'utf8' }).trim();

@@ -19,7 +19,7 @@ const root = `${work.path}/root`;
 const outside = shellWith();
 
 const prepareRoot = async (template) => {
-  const packages = ['systemd-sysv', 'dbus', 'libatomic1', ...Object.keys(systemPackages.runtime)];
+  const packages = ['systemd-sysv', 'dbus', ...Object.keys(systemPackages.runtime)];
   await outside.sh(
     template
       ? `cp -a ${template} ${root}`

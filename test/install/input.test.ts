@@ -1,11 +1,13 @@
 import { once } from 'node:events';
-import { existsSync, readdirSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import test from 'ava';
+import { checkSystem } from '../../agent/compose/doctor/system-checks.ts';
 import { readTokenFile } from '../../agent/compose/join-host.ts';
 import { parseInvite } from '../../agent/peer/join/invite.ts';
 import { parseJoinSeed } from '../../agent/peer/join/join-search.ts';
+import { systemOf } from '../../cli/host-system.ts';
 import { sourceRoot } from '../../cli/packaging/build.ts';
 import { run, shoalBin } from '../e2e/cloud.ts';
 import { startCluster, tempDirectory } from '../peer/cluster.ts';
@@ -63,4 +65,39 @@ test('doctor: names a port that is in use, fails, and creates nothing', async (t
     { status: 'fail', detail: `On 127.0.0.1, port ${port + 1} (s3) is in use` },
   );
   t.false(existsSync(data));
+  t.like(JSON.parse(out)[0], { name: 'system' });
+});
+
+test('doctor: accepts Debian 12 and 13 on x86-64, and names any other system', (t) => {
+  const check = (id, version, arch = 'x64') =>
+    checkSystem(
+      systemOf(`PRETTY_NAME="Some ${version}"\nVERSION_ID="${version}"\nID_LIKE=debian\nID=${id}\n`, arch),
+    );
+  t.deepEqual(check('debian', '13'), { name: 'system', status: 'ok', detail: 'Some 13 on x86-64' });
+  t.is(check("'debian'", '12').status, 'ok');
+  t.is(
+    check('"rhel"', '9.4').detail,
+    'Some 9.4 on x86-64 is not supported. Hosts must run Debian 12 or 13 on x86-64.',
+  );
+  const others = [
+    check('debian', '11'),
+    check('debian', ''),
+    check('ubuntu', '12'),
+    check('debian', '13', 'arm64'),
+  ];
+  for (const { status } of [...others, checkSystem(systemOf('', 'x64'))]) t.is(status, 'fail');
+});
+
+test('a libstdc++ as old as that of RHEL 9 gives one line of error', async (t) => {
+  const folder = await tempDirectory(t);
+  const library = readFileSync('/usr/lib/x86_64-linux-gnu/libstdc++.so.6', 'latin1');
+  writeFileSync(
+    join(folder, 'libstdc++.so.6'),
+    library.replaceAll('GLIBCXX_3.4.30', 'GLIBCXX_3.4.xx'),
+    'latin1',
+  );
+  const words = [shoalBin, 'doctor', '--data', folder];
+  const { status, err } = await run(process.execPath, words, { LD_LIBRARY_PATH: folder });
+  t.is(status, 1);
+  t.regex(err, /^shoal: .* cannot load shoal's native libraries: .*GLIBCXX_3\.4\.30' not found\. .*\n$/);
 });

@@ -1,6 +1,7 @@
 /** `shoal doctor`: checks a machine before it joins a cluster, or a host afterwards. */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { thisSystem } from '../../../cli/host-system.ts';
 import { type Format, printList } from '../../../cli/output.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { lockHolder } from '../data-lock.ts';
@@ -9,7 +10,14 @@ import { defaultAddress, isLoopback } from '../own-address.ts';
 import { checkConfigFile } from '../settings.ts';
 import { type Check, fail, ok, warn } from './check.ts';
 import { checkOtherHosts, checkPorts } from './network-checks.ts';
-import { checkDisk, checkKernel, checkKvm, checkPrograms, checkTimeSync } from './system-checks.ts';
+import {
+  checkDisk,
+  checkKernel,
+  checkKvm,
+  checkPrograms,
+  checkSystem,
+  checkTimeSync,
+} from './system-checks.ts';
 
 const nearestExisting = (path: string): string => (existsSync(path) ? path : nearestExisting(dirname(path)));
 
@@ -55,6 +63,7 @@ export const runDoctor = async (runtime: Runtime, options: HostOptions, format: 
   const { data } = options;
   const ofHost = hasConfig(data) ? checkMember(runtime, data) : checkNewMachine(options);
   const results = await Promise.all([
+    checkSystem(thisSystem()),
     checkKvm(),
     checkPrograms(),
     checkKernel(),

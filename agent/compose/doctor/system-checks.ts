@@ -1,5 +1,6 @@
 /** Checks of the machine itself. They change nothing. */
 import { accessSync, constants, existsSync, statfsSync } from 'node:fs';
+import { type HostSystem, supportedSystems } from '../../../cli/host-system.ts';
 import { bytes } from '../../../cli/output.ts';
 import { missingPackages, systemPackages } from '../../../cli/system-packages.ts';
 import { GiB } from '../../../proto/units.ts';
@@ -20,6 +21,11 @@ const kernelModules = {
 
 const run = (program: string, ...args: string[]): ReturnType<typeof runProgram> =>
   runProgram(program, args, { timeoutMs: checkTimeoutMs });
+
+export const checkSystem = ({ name, isSupported }: HostSystem): Check =>
+  isSupported
+    ? ok('system', name)
+    : fail('system', `${name} is not supported. Hosts must run ${supportedSystems}.`);
 
 export const checkKvm = async (): Promise<Check> => {
   const qemu = await probeQemu('auto');
