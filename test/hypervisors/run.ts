@@ -5,7 +5,7 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -16,7 +16,7 @@ import { isDom0 } from '../../agent/hypervisor/registry.ts';
 import { installPackages, systemPackages } from '../../cli/system-packages.ts';
 import { guestImage } from '../guest/guest.ts';
 import { guestFor } from './guests.ts';
-import { featureMatrix, resultsFile, savedResults } from './matrix.ts';
+import { saveResult } from './matrix.ts';
 import { inNestedXen, killIfFrozen } from './nested-xen.ts';
 import { parseTap, summaryOf } from './tap.ts';
 
@@ -149,8 +149,5 @@ for (const name of [positionals, realHosts, driverNames].find((names) => names.l
   });
   console.log(`${name}: ${summaryOf(tests)}`);
   if (tests.some(({ outcome }) => outcome === 'failed')) process.exitCode = 1;
-  if (!values.save) continue;
-  const result = { against: await againstOf(name), date: new Date().toISOString().slice(0, 10), tests };
-  writeFileSync(resultsFile, `${JSON.stringify({ ...savedResults(), [name]: result }, null, 2)}\n`);
-  writeFileSync('docs/reference/hypervisors.md', featureMatrix());
+  if (values.save) saveResult(name, { against: await againstOf(name), tests });
 }

@@ -15,8 +15,8 @@ import { nestedCache, nestedTree } from './machine.ts';
 /** A package that is added here is installed into the cached root at the next run. */
 const packages = [
   ...Object.keys(systemPackages.runtime),
-  ...['linux-image-amd64', 'tiny-initramfs', 'busybox-static', 'kmod', 'systemd-sysv', 'udev', 'dbus'],
-  ...['apparmor', 'lxc', 'uidmap', 'swtpm', 'swtpm-tools', 'libatomic1'],
+  ...['linux-image-amd64', 'tiny-initramfs', 'busybox-static', 'systemd-sysv', 'udev', 'dbus'],
+  ...['apparmor', 'lxc', 'uidmap', 'swtpm', 'swtpm-tools'],
   ...['curl', 'iputils-ping', 'isc-dhcp-client', 'procps', 'socat', 'xz-utils', 'zstd'],
 ];
 
@@ -45,8 +45,10 @@ const installRoot = async () => {
     await bootstrapDebian('trixie', `${root}.new`, ['--variant=apt', `--include=${packages}`], tell);
     await rename(`${root}.new`, root);
   }
-  const status = await run('chroot', [root, 'dpkg-query', '-Wf', '${db:Status-Status} ${Package}\n']);
-  const missing = packages.filter((name) => !status.includes(`installed ${name}\n`));
+  const installed = (await run('chroot', [root, 'dpkg', '--get-selections'])).match(
+    /^[^:\s]+(?=.*\sinstall$)/gm,
+  );
+  const missing = packages.filter((name) => !installed.includes(name));
   if (missing.length === 0) return;
   tell(`installing ${missing.join(' ')}`);
   await sh(

@@ -5,6 +5,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
+import { createInterface } from 'node:readline';
 import { cache as guestCache } from '../guest/cache.ts';
 import { killIfFrozen } from '../hypervisors/nested-xen.ts';
 
@@ -53,12 +54,12 @@ export const runNested = async (
   });
   killIfFrozen(qemu, () => console.error('The nested machine froze.'));
   let output = '';
-  for (const stream of [qemu.stdout, qemu.stderr])
-    stream.setEncoding('utf8').on('data', (raw: string) => {
-      const text = raw.replace(/\r|^.*TCG doesn't support.*\n/gm, '');
-      output += text;
-      onOutput(text);
-    });
+  const add = (text: string): void => {
+    output += text;
+    onOutput(text);
+  };
+  qemu.stdout.setEncoding('utf8').on('data', (text: string) => add(text.replaceAll('\r', '')));
+  createInterface(qemu.stderr).on('line', (line) => line.includes("TCG doesn't support") || add(`${line}\n`));
   await once(qemu, 'close');
   return output;
 };

@@ -9,7 +9,8 @@ import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { installPackages, systemPackages } from '../../cli/system-packages.ts';
 import { guestImage } from '../guest/guest.ts';
-import { parseTap, summaryOf, type TestResult } from '../hypervisors/tap.ts';
+import { saveResult } from '../hypervisors/matrix.ts';
+import { parseTap, summaryOf } from '../hypervisors/tap.ts';
 import { nestedCache, runNested } from './machine.ts';
 
 const { values, positionals } = parseArgs({
@@ -35,6 +36,7 @@ const files = new Map(
 );
 const unknown = positionals.find((name) => !files.has(name));
 if (unknown) refuse(`There is no suite ${unknown}. Use ${[...files.keys()].join(', ')}.`);
+if (values.save && values.match) refuse('--save stores whole suites, so it cannot go with --match.');
 if (process.getuid() !== 0) refuse('Building the nested machine needs root.');
 const names = values.script ? [] : positionals.length > 0 ? positionals : [...files.keys()];
 const script = values.script && readFileSync(resolve(process.env.INIT_CWD ?? '.', values.script), 'utf8');
@@ -57,11 +59,19 @@ if (spawnSync('flock', [join(nestedCache, 'lock'), ...prepare], { stdio: 'inheri
 
 const show = (text: string): void => void process.stderr.write(text);
 
-const runSuite = async (name: string): Promise<TestResult[]> => {
+const versionsScript = `echo "Ran on Linux $(uname -r | cut -d+ -f1), QEMU $(dpkg-query -W qemu-system-x86 | grep -oP ':\\K[0-9.]+')"`;
+
+/** The first sentence of the comment that opens the file. */
+const subjectOf = (file: string): string =>
+  /^\/\*\*\s+(.*?\.)\s/s.exec(
+    readFileSync(join(import.meta.dirname, file), 'utf8').replace(/\n \*/g, ''),
+  )?.[1] ?? '';
+
+const runSuite = async (name: string): Promise<void> => {
   const file = files.get(name);
   const match = values.match ? `--match '${values.match.replaceAll("'", "'\\''")}'` : '';
   const output = await runNested(disks.path, {
-    script: `node node_modules/.bin/ava --tap ${match} test/kvm/${file}`,
+    script: `${versionsScript}\nnode node_modules/.bin/ava --tap ${match} test/kvm/${file}`,
     hasSystemd: file.includes('.systemd.'),
     onOutput: values.verbose ? show : () => {},
   });
@@ -72,7 +82,8 @@ const runSuite = async (name: string): Promise<TestResult[]> => {
     if (!values.verbose) show(output);
   }
   console.log(`${name}: ${summaryOf(tests)}`);
-  return tests;
+  const against = /^Ran on (.*)/m.exec(output)?.[1] ?? '';
+  if (values.save) saveResult(`kvm/${name}`, { covers: subjectOf(file), against, tests });
 };
 
 if (script) {

@@ -1,2 +1,2 @@
-/** The tests of provider networks, whose VLAN tests are skipped on a kernel without 802.1Q. */
+/** Flat networks, and VLANs on an interface and on a bridge. Without 802.1Q in the kernel, `npm test` skips the VLANs. */
 import '../network/fabric/providers.test.ts';
