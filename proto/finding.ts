@@ -176,6 +176,14 @@ export const findingTable = {
     'The host keeps trying. Undo the last change to the resource, or remove the cause that the finding names.',
   ),
   HYPERVISOR_PROBLEM: warning('A host cannot use a hypervisor that it needs', readLog),
+  HOST_EMULATES: warning(
+    'A host emulates its servers, many times slower than the hosts with KVM',
+    'Turn on virtualization in its firmware, see what "shoal doctor" says about KVM, and restart the agent.',
+  ),
+  CPU_MODEL_UNAVAILABLE: warning(
+    'A host cannot run the CPU model of the setting cpuModel, and takes no new servers that use it',
+    'Correct the setting, or choose a model that all hosts can run.',
+  ),
   SERVERS_FROZEN: warning(
     'A host cannot renew its lease and has frozen its servers',
     'Restore the network of the host, or start the hosts that are down.',

@@ -162,7 +162,7 @@ export const openServices = async (core: Core): Promise<Services> => {
       journal,
       http,
     },
-    { directory, accel: config.accel, hypervisors: config.hypervisors },
+    { directory, cpuModel: () => liveConfig.cpuModel, accel: config.accel, hypervisors: config.hypervisors },
   );
   closing('compute', () => compute.stop());
   core.addHealthCheck(compute.findings);

@@ -54,6 +54,7 @@ import { openMetadataService } from './metadata/service.ts';
 import { type HostUpkeep, openHostUpkeep } from './move/host-upkeep.ts';
 import { openDisplaced } from './move/returns.ts';
 import { openState } from './open-state.ts';
+import { type CpuSettings, openCpus } from './place/cpus.ts';
 import { openMaintenance } from './place/maintenance.ts';
 import { openPlacer } from './place/placer.ts';
 import { openPromises } from './place/promises.ts';
@@ -98,7 +99,7 @@ export interface ComputeParts {
   readonly http: Http;
 }
 
-export interface ComputeSettings extends RoomSettings, RegistrySettings {
+export interface ComputeSettings extends CpuSettings, RoomSettings, RegistrySettings {
   /** Machines and image files are kept in it. */
   readonly directory: string;
   /** Of key pairs that are made here. Default ed25519. */
@@ -139,13 +140,16 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
     ports: network.ports,
     hosts: openHostCalls(rpc),
   };
+  const { hypervisor, problems } = await openDrivers(parts, settings);
+  const cpus = openCpus(base, hypervisor, settings);
   const shared = {
     ...base,
+    cpus,
     agentCalls: openAgentCalls(base),
     baseImages: openBaseImages(base),
     bootVolumes: openBootVolumes(base),
     attachments: reportAttachments(base),
-    placer: openPlacer(base),
+    placer: openPlacer({ ...base, cpus }),
     maintenance: openMaintenance(base),
     displaced: openDisplaced(parts.tables),
   };
@@ -156,7 +160,6 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
   const disk = openDiskSpace({ clock: runtime.clock, claims }, settings);
   const ownRoom = (): Room => settings.capacity ?? measureRoom(disk, settings);
 
-  const { hypervisor, problems } = await openDrivers(parts, settings);
   const capacity = (driver: Room['driver']): Room => capacityOf(hypervisor, ownRoom, settings, driver);
   if ('refusal' in hypervisor) runtime.log.warn('this host runs no machines', { why: hypervisor.refusal });
 
@@ -201,6 +204,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
     start() {
       sweeper ??= startSweeper(shared);
       shared.maintenance.start();
+      cpus.start();
       host.start();
     },
     findings: () => [
@@ -208,6 +212,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
         hostFinding('HYPERVISOR_PROBLEM', text),
       ),
       ...host.findings(),
+      ...cpus.findings(),
     ],
     upkeep: openHostUpkeep({ ...shared, listHost: serverUses.listHost, report: host.report }),
     guests: openGuests(shared),
@@ -231,7 +236,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
     async stop() {
       consoles.close();
       await Promise.all([usage.stop(), copies?.stop()]);
-      await Promise.all([sweeper?.stop(), host.stop(), shared.maintenance.stop()]);
+      await Promise.all([sweeper?.stop(), host.stop(), shared.maintenance.stop(), cpus.stop()]);
     },
   };
 };

@@ -134,6 +134,8 @@ export interface Server extends MachineDescription<Flavor, TaskState> {
   readonly hardware?: Hardware | undefined;
   /** The same from the rescue image, while it is rescued. */
   readonly rescueHardware?: Hardware | undefined;
+  /** The highest x86-64 level that the CPU model `common` has given it. Its guest may not boot below that. */
+  readonly cpuLevel?: number;
   readonly key: { readonly name: string; readonly publicKey: string; readonly type?: KeyPair['type'] } | null;
   readonly metadata: Readonly<Record<string, string>>;
   readonly description?: string | null;

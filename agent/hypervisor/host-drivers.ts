@@ -84,6 +84,7 @@ export const combineDrivers = async (drivers: Drivers, guard: Guard): Promise<Hy
     restore: forward('restore'),
     diagnose: forward('diagnose'),
     interrupt: forward('interrupt'),
+    cpuInUse: forward('cpuInUse'),
     describe: forward('describe'),
     defineTwin: forward('defineTwin', () => requireDriver(drivers, 'qemu')),
     awaitMemory: forward('awaitMemory'),

@@ -27,8 +27,6 @@ export const maintenancePeriodMs = 5 * secondMs;
 export const formatTimeoutMs = 10 * minuteMs;
 /** QEMU holds a guest's requests this long while an NBD server is away. After that it pauses the guest. */
 export const nbdReconnectSeconds = 24 * 60 * 60;
-/** A migration pauses the guest when the memory that is left can be sent in this time. */
-export const migrationDowntimeMs = 50;
 /** The guest is paused while the agent waits for the end of a migration. */
 export const migrationPollMs = 2;
 /** For a guest agent to answer a command that does little. libvirt waits 5 s for the first, which a busy guest can miss. */

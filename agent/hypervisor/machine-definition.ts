@@ -1,6 +1,7 @@
 /** What a machine consists of, in terms that every driver understands. */
 
 import type { IoLimits } from '../disk/io-limits.ts';
+import type { GuestCpu } from './cpu.ts';
 import type { CpuLimits } from './cpu-limits.ts';
 
 export type DriverName = 'qemu' | 'lxc' | 'uml' | 'xen' | 'xenserver' | 'esx' | 'hyperv';
@@ -97,6 +98,8 @@ export interface MachineDefinition {
   /** Absent: QEMU. */
   readonly driver?: DriverName | undefined;
   readonly vcpus: number;
+  /** Absent: all that the host's CPU has. */
+  readonly cpu?: GuestCpu | undefined;
   readonly memoryMiB: number;
   /** They take effect when the machine starts. */
   readonly cpuLimits?: CpuLimits | undefined;

@@ -13,6 +13,7 @@ import type { Change } from '../disk/port.ts';
 import type { Fabric } from '../network/fabric/port.ts';
 import type { UserFirewall } from '../network/user-firewall.ts';
 import type { Runtime } from '../runtime/ports.ts';
+import type { CpuInUse, CpuOffer } from './cpu.ts';
 import type {
   BootFile,
   Device,
@@ -55,6 +56,8 @@ export interface Capabilities {
   /** Its guests cannot mount a config drive. */
   readonly takesConfigFiles?: boolean;
   readonly hasOneCpu?: boolean;
+  /** Absent: a machine's `cpu` cannot be chosen. */
+  readonly cpu?: CpuOffer;
 }
 
 export interface PowerOptions {
@@ -238,7 +241,8 @@ interface MachineGuestAgent {
 interface MachineSuspension {
   /** Saves the guest's memory and stops the machine. Idempotent. Starting the machine discards that memory. */
   suspend(id: string, signal: AbortSignal): Promise<void>;
-  /** Loads the saved memory, and leaves the machine `paused`. Does nothing if there is none. */
+  /** Loads the saved memory, and leaves the machine `paused`. Does nothing if there is none. CONFLICT with
+   * `isMemoryKept` if the host no longer offers the machine's CPU. */
   restore(id: string, signal: AbortSignal): Promise<void>;
 }
 
@@ -256,6 +260,8 @@ export interface MigrationProgress {
 
 /** Live migration of machines without local disks. */
 interface MachineMigration {
+  /** Throws unless the machine has a process. */
+  cpuInUse(id: string): Promise<CpuInUse>;
   /** The exact hardware of a running machine, as plain data for `defineTwin`. */
   describe(id: string): Promise<unknown>;
   /** Replaces the machine, if it is here. Throws CONFLICT if this host cannot offer that hardware. */

@@ -18,11 +18,17 @@ export interface Finished {
 export const runProgram = (
   program: string,
   args: readonly string[],
-  options: { readonly timeoutMs: number; readonly cwd?: string; readonly signal?: AbortSignal },
+  options: {
+    readonly timeoutMs: number;
+    readonly cwd?: string;
+    readonly signal?: AbortSignal;
+    /** Written to its standard input, which stays open. */
+    readonly input?: string;
+  },
 ): Promise<Finished> =>
   new Promise((resolve, reject) => {
-    const { timeoutMs: timeout, ...rest } = options;
-    execFile(
+    const { timeoutMs: timeout, input, ...rest } = options;
+    const child = execFile(
       program,
       [...args],
       { ...rest, timeout, killSignal: 'SIGKILL', maxBuffer: MiB, env: { ...process.env, LC_ALL: 'C' } },
@@ -34,6 +40,7 @@ export const runProgram = (
         resolve({ status, stdout, stderr: (stderr || spawnFailure).trim() });
       },
     );
+    if (input) child.stdin?.on('error', () => undefined).write(input);
   });
 
 /** Where PATH has it, or undefined. */

@@ -29,6 +29,15 @@ const Diagnostics = Type.Object({
   nics: Type.Optional(Type.Record(Text, Type.Object({ received: Traffic, sent: Traffic }))),
 });
 
+const CpuInUse = Type.Object({
+  accel: Type.Enum(['kvm', 'tcg']),
+  vendor: Text,
+  model: Text,
+  features: Type.Array(Text),
+  addressBits: Type.Optional(Count),
+  machineType: Type.Optional(Text),
+});
+
 const Move = Type.Object({ projectId: Text, serverId: Text, epoch: Count });
 const Progress = Type.Object({ totalBytes: Figure, processedBytes: Figure, remainingBytes: Figure });
 /** The whole record travels. These are the fields by which the target finds its own copy and sizes its claim. */
@@ -53,10 +62,11 @@ export const computeMethods = {
   'compute.sshPort': call(OfServer, OrNull(Count)),
   'compute.console': call(OfServer, Bytes),
 
-  // The request of these three is a server's id.
+  // The request of these four is a server's id.
   'compute.diagnose': call(Text, Diagnostics),
   'compute.interrupt': call(Text, Nothing),
   'compute.usage': call(Text, Usage),
+  'compute.cpuInUse': call(Text, CpuInUse),
   'compute.uptime': call(Nothing, Text),
   'compute.hostMoves': call(Nothing, HostMoves),
   'compute.maintenanceChanged': call(Host, Nothing),

@@ -131,6 +131,7 @@ export interface HostOptions {
   readonly hasFabric?: boolean;
   readonly formats?: Formats;
   readonly zone?: string;
+  cpuModel?(): string | undefined;
   /** Of a host that was here before. */
   readonly keyValue?: KeyValue;
   readonly directory?: string;
@@ -348,6 +349,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
           directory,
           drivers: { qemu: hypervisor, ...options.drivers },
           accel: 'tcg',
+          cpuModel: options.cpuModel,
           capacity: options.capacity ?? { vcpus: 8, memoryMiB: 4096, diskGiB: 100 },
         },
       );

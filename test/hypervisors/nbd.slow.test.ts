@@ -1,39 +1,16 @@
 /** One real guest on disks that qemu-nbd serves: conversion, hot-plug, growth, the guard, and live migration. */
-import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { chownSync, existsSync, linkSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { findGuard } from '../../agent/hypervisor/guard.ts';
 import { MiB } from '../../proto/units.ts';
 import { consoleOf, specOf } from '../conform/hypervisor.ts';
 import { guestImage } from '../guest/guest.ts';
 import { until } from '../until.ts';
+import { nbdDisk, openServers } from './nbd-servers.ts';
 import { machinesDirectory, openDriver, runInGuest, withQemu } from './real-qemu.ts';
 
 const { signal } = new AbortController();
-const nbdDisk = (id, sizeBytes) => ({ id, source: { kind: 'nbd', sizeBytes } });
-
-const openServers = (t, id) => {
-  const folder = mkdtempSync(join(tmpdir(), 'shoal-nbd-'));
-  t.teardown(() => rmSync(folder, { recursive: true }));
-  /** Serves the disk's file at this size, to every driver named. */
-  return async ({ id: diskId, source }, ...drivers) => {
-    const [file, socket] = [join(folder, diskId), join(folder, randomUUID())];
-    writeFileSync(file, '', { flag: 'a' });
-    truncateSync(file, source.sizeBytes);
-    const options = `driver=raw,file.filename=${file},file.locking=off`;
-    const server = spawn('qemu-nbd', ['--persistent', '--shared=8', '-k', socket, '--image-opts', options]);
-    t.teardown(() => server.kill('SIGKILL'));
-    await until('the NBD socket', () => existsSync(socket));
-    for (const driver of drivers) {
-      const { socketPath, owner } = await driver.diskSocket(id, diskId);
-      rmSync(socketPath, { force: true });
-      linkSync(socket, socketPath);
-      if (owner) chownSync(socketPath, owner.uid, owner.gid);
-    }
-  };
-};
 
 withQemu('a guest on NBD disks: converted, hot-plugged, grown, frozen and migrated', async (t) => {
   const id = randomUUID();

@@ -85,7 +85,7 @@ export const droppedTables: readonly string[] = [
   ...['backup-runs.job', 'backup-runs.state', 'backup-runs.transaction', 'backup-unit'],
   ...prefixed('backup-pick', ['.restore', '.job', '.transaction', '-item', '-copy']),
   // They are about the old hosts.
-  ...['invite', 'host-liveness', 'network.host', 'server-migration', 'server-displaced'],
+  ...['invite', 'host-liveness', 'network.host', 'server-migration', 'server-displaced', 'compute-cpu'],
   // The keys travel in the manifest.
   'key-rotation',
   // Work in progress. Undelivered bucket events stay with the cluster that may still send them.

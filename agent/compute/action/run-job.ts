@@ -118,6 +118,7 @@ const resume: Run<'resume'> = async (parts, server, _job, signal) => {
     await exportDisks(parts, server);
     await hypervisor.restore(server.id, signal).catch(async (error: unknown) => {
       signal.throwIfAborted();
+      if (error instanceof ShoalError && error.details.isMemoryKept) throw error;
       parts.runtime.log.warn('cannot load the memory of a suspended server', { server: server.id, error });
       await hypervisor.setPower(server.id, 'stopped', { isForced: true });
     });

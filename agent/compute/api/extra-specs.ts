@@ -2,6 +2,7 @@
 import { ShoalError } from '../../../proto/error.ts';
 import { storageKey } from '../disk/own-disks.ts';
 import { failoverKey } from '../host/description.ts';
+import { cpuModelKey, cpuModelPattern } from '../place/cpu-choice.ts';
 
 const [any, number, flag] = [/(?:)/, /^\d+$/, /^(true|false|yes|no|on|off|[01tfyn])$/i];
 
@@ -9,6 +10,7 @@ const [any, number, flag] = [/(?:)/, /^\d+$/, /^(true|false|yes|no|on|off|[01tfy
 const known: readonly (readonly [string, RegExp])[] = [
   [storageKey, /^(local|replicated)$/],
   [failoverKey, /^(true|false)$/i],
+  [cpuModelKey, cpuModelPattern],
   ['hw:cpu_policy', /^(shared|dedicated|mixed)$/],
   ['hw:cpu_thread_policy', /^(prefer|isolate|require)$/],
   ['hw:emulator_threads_policy', /^(isolate|share)$/],

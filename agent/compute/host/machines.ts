@@ -12,6 +12,7 @@ import { diskOrderOf, withDiskNames } from '../disk/device-names.ts';
 import { cpuLimitsOf } from '../flavor-cpu-limits.ts';
 import { buildConfigDrive, configFilesOf } from '../metadata/config-drive.ts';
 import { type InstanceParts, loadInstance } from '../metadata/instance.ts';
+import type { Cpus } from '../place/cpus.ts';
 import type { Server } from '../records.ts';
 import { changeServer, isStillHere } from '../server/change-server.ts';
 import { portsOf } from '../server/server-ports.ts';
@@ -37,6 +38,7 @@ import { bindPorts, hasFabric, nicOf, syncNics } from './machine-nics.ts';
 
 export interface MachineParts extends InstanceParts, DiskParts {
   readonly formats: Pick<Formats, 'level'>;
+  readonly cpus?: Pick<Cpus, 'choose'>;
 }
 
 export interface Machines {
@@ -125,6 +127,7 @@ export const openMachines = (parts: MachineParts): Machines => {
       : await configDriveOf(withDiskNames(server, names));
     const { vcpus, memoryMiB } = flavor;
     const nics = await nicsOf(server);
+    const cpu = await parts.cpus?.choose(server);
     const spec = {
       id,
       epoch,
@@ -132,6 +135,7 @@ export const openMachines = (parts: MachineParts): Machines => {
         ? { driver: server.driver }
         : parts.formats.level() >= 7 && { hasAgentChannel: true, hasBalloon: true }),
       vcpus,
+      ...(cpu && { cpu }),
       memoryMiB,
       ...(!server.driver && { cpuLimits: cpuLimitsOf(flavor.extraSpecs) }),
       hardware,

@@ -72,7 +72,8 @@ export const openHostUpkeep = (parts: UpkeepParts): HostUpkeep => {
           runsOnHost(server) && server.wanted !== 'deleted' && !obstacleOf({ ...server, taskState: null }),
       );
       const rules = new Map();
-      for (const server of servers) rules.set(server.id, await placer.rulesFor({ ...server, groupId: null }));
+      for (const server of servers)
+        rules.set(server.id, await placer.rulesFor({ ...server, groupId: null }, { isLive: true }));
       const groups = new Map<string, ServerGroup | undefined>();
       for (const { projectId, groupId: id } of servers)
         if (id && !groups.has(id)) groups.set(id, await parts.groups.get({ projectId, id }));

@@ -103,6 +103,7 @@ export const openMoves = (parts: MovesParts): Moves => {
       room: roomOn(null),
       only: request.host ?? null,
       withGroup: request.withGroup,
+      isLive: action === 'liveMigrate' || action === 'vacate',
       mayStay: !!request.flavor && !request.host,
     };
     refuseOwnHost(seen, request);

@@ -26,13 +26,15 @@ interface Search {
   readonly mayStay?: boolean;
   /** The members of its server group on its host follow it, so they do not hold it back. */
   readonly withGroup?: boolean | undefined;
+  /** The guest goes on running, so it needs the CPU that it has now. */
+  readonly isLive?: boolean;
 }
 
 /** Calls `attempt` for each host that fits, best first, until one does not throw. Throws NO_CAPACITY with the reasons. */
 export const findTarget = async (
   { runtime, members, placer, promises }: TargetParts,
   server: Server,
-  { room, only, mayStay = false, withGroup }: Search,
+  { room, only, mayStay = false, withGroup, isLive }: Search,
   attempt: (host: string) => Promise<void>,
 ): Promise<string> => {
   const isHostGoing =
@@ -40,7 +42,7 @@ export const findTarget = async (
     server.move?.kind === 'evacuation' ||
     members.get(server.host as HostId)?.state === 'draining';
   const leaving = (isHostGoing && server.host) || undefined;
-  const placement = { ...room, ...(await placer.rulesFor(server, { leaving })) };
+  const placement = { ...room, ...(await placer.rulesFor(server, { leaving, isLive })) };
   const others = members.list().filter(({ hostId }) => hostId !== server.host && hostId === (only ?? hostId));
   const ranking = rankHosts(others, placement, promises.current(), runtime.chance.random);
   const hosts = new Set(ranking.candidates.slice(0, candidatesMax).map(({ hostId }) => hostId));

@@ -11,6 +11,8 @@ import { hasDriver, offerOf } from './offers.ts';
 export interface HostRule {
   /** Follows "2 of 3 hosts". */
   readonly why: string;
+  /** A host that it does not allow is still asked, after the others. */
+  readonly isPreference?: boolean;
   allows(member: Member): boolean;
 }
 
@@ -113,22 +115,24 @@ export const rankHosts = (
   random: () => number,
 ): Ranking => {
   const lost = new Map<string, number>();
-  const passing: { candidate: Candidate; draw: number; weightedDraw: number }[] = [];
+  const passing: { candidate: Candidate; draw: number; weightedDraw: number; misses: number }[] = [];
   for (const member of members) {
     const free = freeOf(member, placement, promised);
     const failed =
-      placement.rules?.find((rule) => !rule.allows(member)) ??
+      placement.rules?.find((rule) => !rule.isPreference && !rule.allows(member)) ??
       filters.find((filter) => !filter.passes(member, placement, free));
     if (failed) lost.set(failed.why, (lost.get(failed.why) ?? 0) + 1);
     else {
       const draw = random();
       const weightedDraw = -Math.log(1 - draw) / slotsOf(free, placement);
-      passing.push({ candidate: { hostId: member.hostId, free }, draw, weightedDraw });
+      const misses = placement.rules?.filter((rule) => rule.isPreference && !rule.allows(member)).length ?? 0;
+      passing.push({ candidate: { hostId: member.hostId, free }, draw, weightedDraw, misses });
     }
   }
   if (passing.length <= strictOrderHostsMax)
     passing.sort((a, b) => b.candidate.free.memoryMiB - a.candidate.free.memoryMiB || a.draw - b.draw);
   else passing.sort((a, b) => a.weightedDraw - b.weightedDraw);
+  passing.sort((a, b) => a.misses - b.misses);
   const refusals = new Set(members.flatMap(({ vitals }) => vitals?.computeRefusal ?? []));
   const reasons = [...lost].map(([why, count]) => `${count} of ${members.length} hosts ${why}`);
   if (refusals.size > 0) reasons.push(...[...refusals].slice(0, refusalsShownMax));

@@ -4,6 +4,7 @@ import { isRemote, kinds } from '../../hypervisor/kinds.ts';
 import type { DriverName } from '../../hypervisor/port.ts';
 import type { Server } from '../records.ts';
 import type { Ports } from '../server/server-ports.ts';
+import type { Cpus } from './cpus.ts';
 import type { FleetStore } from './fleet.ts';
 import { hostsForMember, type ServerGroup } from './group-policy.ts';
 import type { Attempt, Groups } from './groups.ts';
@@ -16,7 +17,7 @@ export interface Placer extends Pick<Groups, 'reserve' | 'release'> {
   /** For `rankHosts`. It is advice: `reserve` and the host's claim decide. */
   rulesFor(
     server: Server,
-    options?: Pick<Attempt, 'leaving'>,
+    options?: Pick<Attempt, 'leaving'> & { readonly isLive?: boolean | undefined },
   ): Promise<Pick<Placement, 'rules' | 'reachesNetworks'>>;
 }
 
@@ -35,6 +36,7 @@ export const groupRuleOf = (group: ServerGroup, serverId: string, leaving?: stri
 export const openPlacer = (parts: {
   readonly fleet: FleetStore;
   readonly groups: Groups;
+  readonly cpus?: Pick<Cpus, 'rulesFor'>;
   readonly ports: Pick<Ports, 'ofDevice' | 'hostFilter'>;
 }): Placer => {
   const { fleet, groups, ports } = parts;
@@ -61,14 +63,15 @@ export const openPlacer = (parts: {
   return {
     reserve: groups.reserve,
     release: groups.release,
-    async rulesFor(server, { leaving } = {}) {
-      const [hosts, ofGroup, { rules = [], ...ofPorts }] = await Promise.all([
+    async rulesFor(server, { leaving, isLive = false } = {}) {
+      const [hosts, ofGroup, { rules = [], ...ofPorts }, ofCpu = []] = await Promise.all([
         fleet.get(),
         groupRules(server, leaving),
         portRules(server),
+        parts.cpus?.rulesFor(server, isLive),
       ]);
       const ofZone = zoneRuleOf(await fleet.zones(hosts), server);
-      return { rules: [ofZone, ...hostRulesOf(hosts, server), ...ofGroup, ...rules], ...ofPorts };
+      return { rules: [ofZone, ...hostRulesOf(hosts, server), ...ofGroup, ...rules, ...ofCpu], ...ofPorts };
     },
   };
 };

@@ -12,8 +12,10 @@ import {
   pciBus,
   pciDevice,
 } from './components.ts';
+import { cpuOption } from './cpu-model.ts';
 import type { QemuDefinition } from './definition.ts';
-import type { QemuPrograms } from './probe.ts';
+import { ioThreadId } from './disk-io.ts';
+import type { Machine } from './machine.ts';
 import { hasDiskBridge, pciSlots } from './slots.ts';
 
 /**
@@ -39,7 +41,7 @@ const balloonArguments = [
 ];
 
 export const qemuArguments = (
-  { accel }: Pick<QemuPrograms, 'accel'>,
+  { accel, offer }: Pick<Machine['programs'], 'accel' | 'offer'>,
   machine: QemuDefinition,
   devices: readonly Component[],
 ): string[] => [
@@ -52,7 +54,7 @@ export const qemuArguments = (
     '-accel',
     accel === 'kvm' ? 'kvm' : 'tcg,tb-size=128',
   ],
-  ...['-cpu', accel === 'kvm' ? 'host' : 'max'],
+  ...['-cpu', cpuOption(accel, offer, machine.cpu)],
   ...[
     '-smp',
     String(machine.vcpus),
@@ -63,6 +65,7 @@ export const qemuArguments = (
   // The process stays after the guest powers off, which tells that case from a crash.
   '-no-shutdown',
   ...['-sandbox', 'on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny'],
+  ...['-object', `iothread,id=${ioThreadId}`],
   ...baseFilesOf(machine).flatMap((_, index) => [
     '-add-fd',
     `fd=${firstSharedFd + index},set=${firstSharedFd + index}`,

@@ -6,6 +6,7 @@ import { nbdReconnectSeconds } from '../limits.ts';
 import { diskSocketFile, machineFiles } from '../machine-folder.ts';
 import type { Disk, Hardware, MachineDefinition, Nic, UserLink } from '../port.ts';
 import { diskFile, type QemuDefinition } from './definition.ts';
+import { type DiskIo, ioThreadId } from './disk-io.ts';
 import { pciSlots, slotOf, slotsPerBus } from './slots.ts';
 import { userNetwork } from './user-network.ts';
 
@@ -73,21 +74,31 @@ const socket = (id: string): Component => {
 /** The place of a disk on a bus other than virtio. SCSI and SATA disks each get a controller in their slot. */
 type Place = { readonly bus: 'scsi' | 'sata' } | { readonly bus: 'ide'; readonly index: number } | undefined;
 
-const diskDevices = (slot: number, place: Place, properties: Properties): Component[] => {
-  if (!place) return [pciDevice('virtio-blk-pci', slot, properties)];
+const diskDevices = (slot: number, place: Place, properties: Properties, io?: DiskIo): Component[] => {
+  const thread: Properties = io?.hasIoThread ? { iothread: ioThreadId } : {};
+  if (!place) return [pciDevice('virtio-blk-pci', slot, { ...properties, ...thread })];
   const disk = (driver: string, where: Properties): Component =>
     component('-device', 'device_add', { driver, ...where, ...properties });
   if (place.bus === 'ide') return [disk('ide-hd', { bus: `ide.${place.index >> 1}`, unit: place.index % 2 })];
   const [controller, driver] = place.bus === 'scsi' ? ['virtio-scsi-pci', 'scsi-hd'] : ['ahci', 'ide-hd'];
-  return [pciDevice(controller, slot), disk(driver, { bus: `${slotIds(slot).device}.0` })];
+  return [
+    pciDevice(controller, slot, controller === 'virtio-scsi-pci' ? thread : {}),
+    disk(driver, { bus: `${slotIds(slot).device}.0` }),
+  ];
 };
 
-const blockDevice = (slot: number, node: object, properties: Properties, place?: Place): Component[] => {
+const blockDevice = (
+  slot: number,
+  node: object,
+  properties: Properties,
+  place?: Place,
+  io?: DiskIo,
+): Component[] => {
   const drive = slotIds(slot).backend;
   const blockdev = { 'node-name': drive, ...node };
   return [
     { option: ['-blockdev', JSON.stringify(blockdev)], command: ['blockdev-add', blockdev] },
-    ...diskDevices(slot, place, { drive, ...properties }),
+    ...diskDevices(slot, place, { drive, ...properties }, io),
   ];
 };
 
@@ -113,6 +124,8 @@ const backingNode = (machine: MachineDefinition, { source }: Disk): object | nul
   return {
     ...fileNode(source.baseFormat, `/dev/fdset/${fd}`),
     'read-only': true,
+    // The guests that share an image also share its cached pages.
+    cache: { direct: false },
     ...(source.baseFormat === 'qcow2' && { backing: null }),
   };
 };
@@ -140,7 +153,7 @@ export const rawNode = (disk: Disk, file: object | string): object => ({
   ...accessOf(disk),
 });
 
-export const diskComponents = (machine: QemuDefinition, disk: Disk): Component[] => {
+export const diskComponents = (machine: QemuDefinition, disk: Disk, io: DiskIo): Component[] => {
   const properties = {
     serial: (disk.serial ?? disk.id).slice(0, 20),
     ...(disk.id === machine.disks[0]?.id && { bootindex: 1 }),
@@ -152,8 +165,15 @@ export const diskComponents = (machine: QemuDefinition, disk: Disk): Component[]
         rawNode(disk, nbdNode(disk)),
         { ...properties, werror: 'stop', rerror: 'stop' },
         place,
+        io,
       )
-    : blockDevice(slot, localDiskNode(machine, disk), properties, place);
+    : blockDevice(
+        slot,
+        { ...localDiskNode(machine, disk), cache: { direct: io.isDirect } },
+        properties,
+        place,
+        io,
+      );
 };
 
 /** A virtio disk, because cloud-init looks for the drive before a cloud kernel has loaded its CD-ROM driver. */

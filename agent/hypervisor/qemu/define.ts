@@ -99,7 +99,8 @@ const layoutOf = ({
   hasAgentChannel = false,
   hasBalloon = false,
   cpuLimits,
-}: QemuDefinition) => [slots, diskNames, hasAgentChannel, hasBalloon, cpuLimits];
+  cpu,
+}: QemuDefinition) => [slots, diskNames, hasAgentChannel, hasBalloon, cpuLimits, cpu];
 
 /** For a machine that is otherwise as it should be. It can start on a full disk, with its disks where they are. */
 const rearrange = async (
@@ -130,7 +131,9 @@ export const define = async (
   const isSuspended = known && existsSync(join(folder, machineFiles.memory));
   const definition = redefined(
     known,
-    isSuspended ? { ...spec, hasAgentChannel: known.hasAgentChannel, hasBalloon: known.hasBalloon } : spec,
+    isSuspended
+      ? { ...spec, hasAgentChannel: known.hasAgentChannel, hasBalloon: known.hasBalloon, cpu: known.cpu }
+      : spec,
   );
   if (spec.configDrive === 'keep' && known && essenceOf(definition) === essenceOf(known))
     return rearrange(folder, known, definition);

@@ -23,6 +23,8 @@ import { clearCopies, copyFilesIn } from './block-jobs.ts';
 import { readFirmware, setBootFile, writeFirmware } from './boot.ts';
 import { isLegacyProcess, openConnections } from './connections.ts';
 import { limitBandwidth } from './cpu-bandwidth.ts';
+import { cpuInUse } from './cpu-model.ts';
+import { probeCpu } from './cpu-offer.ts';
 import { define, destroy, recordInferredNames, recordReset } from './define.ts';
 import { loadDefinition } from './definition.ts';
 import { diagnose } from './diagnostics.ts';
@@ -92,10 +94,13 @@ const maintain = async (machine: Machine, inferNames: () => void): Promise<void>
 
 export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { directory, accel = 'auto' }) => {
   const { runtime } = parts;
-  const programs = await probeQemu(accel);
-  if ('refusal' in programs) return programs;
+  const found = await probeQemu(accel);
+  if ('refusal' in found) return found;
+  const offer = await probeCpu(found);
+  if ('refusal' in offer) return offer;
+  const programs = { ...found, offer };
   const launcher = await openLauncher(runtime);
-  const capabilities = capabilitiesOf(parts);
+  const capabilities = { ...capabilitiesOf(parts), cpu: offer };
   const listeners = new Set<(id: string) => void>();
   const machines = new Map<string, Machine>();
   const queuedRenames = new Set<string>();
@@ -218,6 +223,7 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
     restore: (id, signal) => locks.run(id, () => restore(machineOf(id), signal)),
     diagnose: async (id) => diagnose(machineOf(id)),
     interrupt: async (id) => void (await machineOf(id).qemu.execute('inject-nmi')),
+    cpuInUse: async (id) => cpuInUse(machineOf(id).qemu, offer, (await requireDefinition(machineOf(id))).cpu),
     describe: async (id) => describe(machineOf(id)),
     defineTwin(description, epoch) {
       const twin = description as Twin;

@@ -7,6 +7,7 @@ import { blockNodesOf } from './block-jobs.ts';
 import { nbdNode, rawNode, removeBackendCommands, slotIds } from './components.ts';
 import { isLegacyProcess } from './connections.ts';
 import { layOut, type QemuDefinition, saveDefinition } from './definition.ts';
+import { hasIoThread } from './disk-io.ts';
 import { createDisk } from './local-disks.ts';
 import { type Machine, prepareDevice, releaseDevice, requireDefinition } from './machine.ts';
 import { powerOf } from './power.ts';
@@ -70,7 +71,12 @@ const clearSlot = async (machine: Machine, slot: number, signal?: AbortSignal): 
 
 const plugIn = async (machine: Machine, definition: QemuDefinition, device: Device): Promise<void> => {
   try {
-    for (const { command } of await prepareDevice(machine, definition, device))
+    for (const { command } of await prepareDevice(
+      machine,
+      definition,
+      device,
+      await hasIoThread(machine.qemu),
+    ))
       await machine.qemu.execute(...command);
     await applyLimits(machine, definition);
     await machine.qemu.relayFrames(definition);

@@ -4,12 +4,14 @@ import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
 import type { Launcher } from '../confine/launcher.ts';
 import { machineUid } from '../confine/machine-user.ts';
+import type { CpuOffer } from '../cpu.ts';
 import { isLocal, isNic } from '../devices.ts';
 import { machineFiles } from '../machine-folder.ts';
 import type { Capabilities, Device, DriverParts } from '../port.ts';
 import { type Component, diskComponents, tapComponents, userComponents } from './components.ts';
 import type { Connections } from './connections.ts';
 import { diskFile, loadDefinition, type QemuDefinition } from './definition.ts';
+import { takesDirectIo } from './disk-io.ts';
 import type { GuestAgent } from './guest-agent.ts';
 import type { QemuPrograms } from './probe.ts';
 import { slotOf } from './slots.ts';
@@ -19,7 +21,7 @@ export interface Machine extends DriverParts {
   readonly folder: string;
   readonly qemu: Connections;
   readonly guest: GuestAgent;
-  readonly programs: QemuPrograms;
+  readonly programs: QemuPrograms & { readonly offer: CpuOffer };
   readonly launcher: Launcher;
   readonly capabilities: Capabilities;
 }
@@ -45,12 +47,14 @@ export const prepareDevice = async (
   machine: Machine,
   definition: QemuDefinition,
   device: Device,
+  hasIoThread = true,
 ): Promise<Component[]> => {
   const { id, folder, fabric } = machine;
   const slot = slotOf(definition, device);
   if (!isNic(device)) {
     if (isLocal(device)) await grant(machine, [diskFile(definition, device)]);
-    return diskComponents(definition, device);
+    const isDirect = isLocal(device) && (await takesDirectIo(join(folder, diskFile(definition, device))));
+    return diskComponents(definition, device, { hasIoThread: hasIoThread && isLocal(device), isDirect });
   }
   const { link } = device;
   if (link.kind === 'user') return userComponents(slot, device, link, definition.hardware?.nicModel);

@@ -10,18 +10,23 @@ import { ShoalError } from '../../../proto/error.ts';
 import { GiB } from '../../../proto/units.ts';
 import { deadline } from '../../base/deadline.ts';
 import { lastOutput } from '../console-log.ts';
+import { type CpuInUse, lackToContinue } from '../cpu.ts';
 import { checkDevices } from '../devices.ts';
-import { migrationDowntimeMs, migrationPollMs, qmpTimeoutMs } from '../limits.ts';
+import { migrationPollMs, qmpTimeoutMs } from '../limits.ts';
 import { connectIn, createFolder, machineFiles } from '../machine-folder.ts';
 import type { MigrationProgress } from '../port.ts';
+import { cpuInUse } from './cpu-model.ts';
 import { destroy, saveConfigDrive } from './define.ts';
 import { type QemuDefinition, saveDefinition } from './definition.ts';
+import { firstDowntimeMs, raisingDowntime } from './downtime.ts';
 import { grant, type Machine, requireDefinition } from './machine.ts';
 import { powerOf, start } from './power.ts';
 
 export interface Twin {
   readonly definition: QemuDefinition;
+  /** What hosts before format level 7 compare. They send no `cpuInUse`. */
   readonly cpu: string;
+  readonly cpuInUse?: CpuInUse;
   readonly configDrive: Uint8Array | null;
 }
 
@@ -31,8 +36,8 @@ interface MigrationInfo {
   readonly ram?: { readonly total: number; readonly transferred: number; readonly remaining: number };
 }
 
-/** With KVM a guest sees the host's CPU, so it can move only to one with the same features. */
-const cpuOf = async ({ programs }: Machine): Promise<string> => {
+/** A host of an earlier release gives a guest all of its CPU, and tells only this about it. */
+const cpuHashOf = async ({ programs }: Machine): Promise<string> => {
   if (programs.accel === 'tcg') return 'an emulated CPU';
   const info = await readFile('/proc/cpuinfo', 'utf8');
   const features = /^flags\s*: (.*)$/m.exec(info)?.[1]?.split(' ').sort().join() ?? '';
@@ -41,28 +46,37 @@ const cpuOf = async ({ programs }: Machine): Promise<string> => {
 
 export const describe = async (machine: Machine): Promise<Twin> => {
   const definition = await requireDefinition(machine);
-  const type = await machine.qemu.execute('qom-get', { path: '/machine', property: 'type' });
-  const machineType = /^([\w.-]+)-machine$/.exec(String(type))?.[1];
+  const inUse = await cpuInUse(machine.qemu, machine.programs.offer, definition.cpu);
+  const { machineType, ...cpu } = inUse;
   const drive = join(machine.folder, machineFiles.configDrive);
   return {
-    definition: { ...definition, machineType },
-    cpu: await cpuOf(machine),
+    definition: { ...definition, machineType, cpu },
+    cpu: await cpuHashOf(machine),
+    cpuInUse: inUse,
     configDrive: definition.hasConfigDrive ? await readFile(drive) : null,
   };
 };
 
+const cpuProblemOf = async (machine: Machine, twin: Twin): Promise<string | undefined> => {
+  if (twin.cpuInUse) {
+    const lack = lackToContinue(machine.programs.offer, twin.cpuInUse);
+    return lack && `the target host lacks ${lack}`;
+  }
+  const own = await cpuHashOf(machine);
+  if (own === twin.cpu) return undefined;
+  return `it runs on ${twin.cpu}, and this host has ${own}. Upgrade shoal on its host, which then compares the features`;
+};
+
 export const defineTwin = async (machine: Machine, twin: Twin, epoch: number): Promise<void> => {
-  const cpu = await cpuOf(machine);
-  if (cpu !== twin.cpu)
-    throw new ShoalError(
-      'CONFLICT',
-      `Cannot take machine ${machine.id}: it runs on ${twin.cpu}, and this host has ${cpu}`,
-    );
+  const problem = await cpuProblemOf(machine, twin);
+  if (problem) throw new ShoalError('CONFLICT', `Cannot take machine ${machine.id}: ${problem}`);
   checkDevices(machine.capabilities, twin.definition);
   await destroy(machine);
   await createFolder(machine);
   if (twin.configDrive) await saveConfigDrive(machine, twin.configDrive);
-  await saveDefinition(machine.folder, { ...twin.definition, epoch });
+  // An earlier release passes on a `cpu` that it has ignored.
+  const cpu = twin.cpuInUse && twin.definition.cpu;
+  await saveDefinition(machine.folder, { ...twin.definition, cpu, epoch });
 };
 
 export const awaitMemory = async (machine: Machine): Promise<void> =>
@@ -87,7 +101,7 @@ const startSending = async (machine: Machine, signal: AbortSignal): Promise<Sock
     });
     await qemu.execute('migrate-set-parameters', {
       'max-bandwidth': 10 * GiB,
-      'downtime-limit': migrationDowntimeMs,
+      'downtime-limit': firstDowntimeMs,
     });
     using limit = deadline('start the migration', qmpTimeoutMs, signal);
     const [[socket]] = await Promise.all([
@@ -105,12 +119,13 @@ export const sendMemory = async (
   machine: Machine,
   signal: AbortSignal,
 ): Promise<AsyncIterable<Uint8Array>> => {
+  const { memoryMiB } = await requireDefinition(machine);
   const socket = addAbortSignal(
     signal,
     (await machine.guest.thawedFor(() => startSending(machine, signal))).on('error', () => undefined),
   );
   return (async function* () {
-    yield* socket;
+    yield* raisingDowntime(machine, memoryMiB, socket);
     const { status, 'error-desc': reason } = await migrationInfo(machine);
     if (status !== 'completed')
       throw new ShoalError('INTERNAL', `Cannot migrate machine ${machine.id}: ${reason ?? status}`);

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
 import { MiB } from '../../../proto/units.ts';
 import { syncFolder } from '../../base/atomic-file.ts';
+import { lackToContinue } from '../cpu.ts';
 import { machineFiles } from '../machine-folder.ts';
 import type { AtInstant } from '../port.ts';
 import { clearCopies, runBackups } from './block-jobs.ts';
@@ -45,6 +46,14 @@ export const suspend = async (machine: Machine, signal: AbortSignal): Promise<vo
 export const restore = async (machine: Machine, signal: AbortSignal): Promise<void> => {
   const path = join(machine.folder, machineFiles.memory);
   if (!(await exists(path))) return;
+  const { cpu, machineType } = await requireDefinition(machine);
+  const lack = cpu && lackToContinue(machine.programs.offer, { ...cpu, machineType });
+  if (lack)
+    throw new ShoalError(
+      'CONFLICT',
+      `Cannot resume server ${machine.id}: its host now lacks ${lack}. A hard reboot starts it without its saved memory`,
+      { details: { isMemoryKept: true } },
+    );
   await awaitMemory(machine);
   await receiveMemory(machine, createReadStream(path, { highWaterMark: MiB }), signal);
   // Once the guest runs, its disks no longer match this memory.

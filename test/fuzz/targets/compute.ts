@@ -30,6 +30,10 @@ export const computeSamples: Record<keyof typeof computeMethods, [unknown[], unk
   'compute.reconcile': [[{ serverId }], [null]],
   'compute.sshPort': [[{ serverId }], [null, 40_022]],
   'compute.console': [[{ serverId }], [bytes, new Uint8Array()]],
+  'compute.cpuInUse': [
+    [serverId],
+    [{ accel: 'kvm', vendor: 'GenuineIntel', model: 'qemu64', features: ['avx'] }],
+  ],
   'compute.diagnose': [
     [serverId],
     [diagnostics, { ...diagnostics, nics: { a: { received: traffic, sent: traffic } } }],
