@@ -3,12 +3,14 @@
 import { getServers } from 'node:dns';
 import { isIP } from 'node:net';
 import { checkOf } from '../../proto/finding.ts';
+import { coalesce } from '../base/coalesce.ts';
 import { defaultPortConnections } from '../cluster/settings/network-schema.ts';
 import { outsideNetworksOf } from '../hypervisor/settings.ts';
 import { openFabric } from '../network/fabric/open-fabric.ts';
 import type { Tunnel } from '../network/fabric/plan/host-view.ts';
 import type { Fabric } from '../network/fabric/port.ts';
 import { probeKernel } from '../network/fabric/system/probe.ts';
+import { standardMtu } from '../network/mtu.ts';
 import type { NetworkHost, TopologySource } from '../network/topology.ts';
 import type { Core } from './core.ts';
 import type { HostConfig } from './host-config.ts';
@@ -25,20 +27,22 @@ const tunnelOf = ({ address, port, network }: HostConfig): Tunnel => {
   };
 };
 
-const publish = (
-  { runtime, formats, stopping, config }: Core,
-  source: TopologySource,
-  own: NetworkHost,
-): void => {
+const mtuOf = ({ settings }: Core): number => settings.current().network?.mtu ?? standardMtu;
+
+const publish = (core: Core, source: TopologySource, own: NetworkHost): void => {
+  const { runtime, formats, stopping, config, settings } = core;
   const outsideNetworks = outsideNetworksOf(config.hypervisors);
   const host = outsideNetworks.length > 0 ? { ...own, outsideNetworks } : own;
-  const attempt = (): void => {
+  const attempt = coalesce<void, void>(async () => {
     const what = 'publishing the tunnel endpoint';
     if (formats.level() >= 2)
-      void retryUntilDone({ runtime, what, signal: stopping }, () => source.publishHost(host));
-  };
-  formats.onChange(attempt);
-  attempt();
+      await retryUntilDone({ runtime, what, signal: stopping }, () =>
+        source.publishHost({ ...host, mtu: mtuOf(core) }),
+      );
+  });
+  formats.onChange(() => void attempt());
+  settings.onChange(() => void attempt());
+  void attempt();
 };
 
 /** Undefined where there can be none, such as without root: servers there get user-mode networking. */
@@ -59,7 +63,15 @@ export const openDataPlane = async (core: Core, source: TopologySource): Promise
   const interfaces = Object.fromEntries(providers.map((provider) => [provider.name, provider.interface]));
   const fabric = await openFabric(
     { runtime, source, members, isOnRoster: peer.roster.has },
-    { directory, tunnel, providers: interfaces, guestPorts, portConnections, resolvers: dnsForwarders },
+    {
+      directory,
+      tunnel,
+      mtu: () => mtuOf(core),
+      providers: interfaces,
+      guestPorts,
+      portConnections,
+      resolvers: dnsForwarders,
+    },
   );
   core.closing('data plane', fabric.stop);
   core.addHealthCheck(fabric.problems);

@@ -114,6 +114,8 @@ export interface NetworkHost {
   /** Those of the remote hypervisors that it manages, for flat networks. */
   readonly outsideNetworks?: readonly string[];
   readonly supportsVlan: boolean;
+  /** Its setting `network.mtu`. Absent before format level 7. */
+  readonly mtu?: number;
 }
 
 export interface Topology {

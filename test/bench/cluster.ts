@@ -24,12 +24,16 @@ export interface Cluster extends AsyncDisposable {
 /** Linux counts in hundredths of a second. */
 const ticksPerSecond = 100;
 
-/** Of all threads of a process, or of one: `PID/task/TID`. */
-export const cpuSecondsOf = async (pid: number | string): Promise<number> => {
+/** Of all threads of a process, or of one: `PID/task/TID`. Its `children` count once they have ended. */
+export const cpuSecondsOf = async (
+  pid: number | string,
+  whose: 'own' | 'children' = 'own',
+): Promise<number> => {
   const stat = await readFile(`/proc/${pid}/stat`, 'utf8');
   // The second field is the program's name in brackets and may hold blanks.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
+  const user = whose === 'own' ? 11 : 13;
+  return (Number(fields[user]) + Number(fields[user + 1])) / ticksPerSecond;
 };
 
 /** Throws where the process is gone. */

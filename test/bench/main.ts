@@ -23,6 +23,7 @@ import { benchListing } from './listing.ts';
 import { benchMemory } from './memory.ts';
 import { benchMoving } from './moving.ts';
 import { benchNetwork } from './network.ts';
+import { benchNetworkIdle } from './network-idle.ts';
 import { benchObject, benchS3 } from './object.ts';
 import { benchPlacement } from './placement.ts';
 import { benchRegister } from './register.ts';
@@ -99,6 +100,10 @@ const benches: Readonly<Record<string, Bench>> = {
   },
   moving: { about: 'GETs through one host of four, before and while another one joins', run: benchMoving },
   network: { about: 'throughput between two hosts, creating ports, and idle memory', run: benchNetwork },
+  'network-idle': {
+    about: 'CPU of an idle host with 200 networks and routers; needs root',
+    run: benchNetworkIdle,
+  },
   object: {
     about: 'PUT, GET, LIST and DELETE of objects through one host of three, by Swift',
     run: benchObject,

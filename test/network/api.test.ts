@@ -287,3 +287,42 @@ test("server ports: a routed network fits only the hosts that have its router's 
   t.deepEqual(await fitting(network), ['wired', 'bare']);
   t.deepEqual(await fitting(external), []);
 });
+
+test("networks: the MTU follows the smallest of the hosts' settings, and an existing network keeps its own", async (t) => {
+  const { service, call, create } = await startNetworkApi(t);
+  const publish = (hostId, mtu, address = '192.0.2.1') =>
+    service.topology.publishHost({
+      hostId,
+      tunnel: address ? { address, port: 4789 } : null,
+      physicalNetworks: ['lan'],
+      mtu,
+    });
+  const status = async (network) => (await call('POST', '/networks', { network }, 'admin:a')).status;
+  await publish('new', 9000);
+  await publish('user-mode', 1500, '');
+  await publish('old', undefined);
+  t.is(await status({ mtu: 1451 }), 400);
+  await publish('old', 9000);
+  const { id, mtu } = await create('network', {});
+  const flat = { 'provider:network_type': 'flat', 'provider:physical_network': 'lan' };
+  t.is(mtu, 8950);
+  t.deepEqual(
+    [await status({ mtu: 8951 }), await status({ mtu: 1500 }), await status({ ...flat, mtu: 9001 })],
+    [400, 201, 400],
+  );
+  const provider = await create('network', flat, 'admin:a');
+  t.is(provider.mtu, 1500);
+  t.is((await call('PUT', `/networks/${provider.id}`, { network: { mtu: 9000 } }, 'admin:a')).status, 200);
+
+  await publish('old', 1570, '2001:db8::1');
+  const update = async (network) => (await call('PUT', `/networks/${id}`, { network })).body.network?.mtu;
+  t.deepEqual(
+    [
+      await update({ name: 'kept' }),
+      await update({ mtu: 8950 }),
+      await update({ mtu: 1501 }),
+      await update({ mtu: 0 }),
+    ],
+    [8950, 8950, undefined, 1500],
+  );
+});

@@ -1,6 +1,7 @@
 /** The `network` section of a host's settings. */
 import { isIP } from 'node:net';
 import { Type } from 'typebox';
+import { standardMtu } from '../../network/mtu.ts';
 
 const listLengthMax = 64;
 const portRange = { minimum: 1, maximum: 65_535 };
@@ -30,6 +31,17 @@ export const NetworkSettings = Type.Object(
           ),
         () => 'must name each physical network and each interface once',
       ),
+    ),
+    mtu: Type.Optional(
+      Type.Integer({
+        // What a tunnel over IPv6 needs to carry IPv6.
+        minimum: 1350,
+        maximum: 9000,
+        default: standardMtu,
+        clusterWide: true,
+        description:
+          'The [MTU](../operate/networking.md#mtu) between the hosts. Cluster-wide: `shoal config set` changes it without a restart.',
+      }),
     ),
     vxlanPort: Type.Optional(
       Type.Integer({

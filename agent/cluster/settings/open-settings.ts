@@ -4,7 +4,15 @@ import type { HostId } from '../../../proto/ids.ts';
 import type { Setting } from '../../../proto/rest/cluster/setting.ts';
 import type { SettingsReplica } from './replica.ts';
 import type { HostConfig, Settings } from './schema.ts';
-import { allKeys, findKey, hideSecrets, planChange, type SettingKey, valueIn } from './setting-key.ts';
+import {
+  allKeys,
+  findKey,
+  hideSecrets,
+  planChange,
+  replaceAt,
+  type SettingKey,
+  valueIn,
+} from './setting-key.ts';
 import { validate } from './validate.ts';
 
 export interface OwnSettings extends Settings {
@@ -38,7 +46,10 @@ export const openSettings = (replica: SettingsReplica, file: HostConfig): OwnSet
       if (value === undefined) unusable.push(name);
       else clusterWide[name] = value;
     }
-    current = { ...file, ...clusterWide };
+    current = Object.entries(clusterWide).reduce(
+      (config, [name, value]) => replaceAt(config, name.split('.'), value) as HostConfig,
+      file,
+    );
   };
   apply();
   replica.onChange(apply);

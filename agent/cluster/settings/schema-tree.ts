@@ -1,7 +1,7 @@
 /** Walks the schema of the settings, alone or together with a value. */
 import { distance } from 'fastest-levenshtein';
 
-/** The keywords of JSON Schema that settings use, and our own `size` and `restart`. */
+/** The keywords of JSON Schema that settings use, and our own `size`, `restart` and `clusterWide`. */
 export interface SchemaNode {
   readonly type?: string;
   readonly enum?: readonly unknown[];
@@ -11,6 +11,8 @@ export interface SchemaNode {
   readonly writeOnly?: boolean;
   readonly size?: boolean;
   readonly restart?: boolean;
+  /** Marks a cluster-wide setting inside a section of the host's. */
+  readonly clusterWide?: boolean;
 }
 
 /** Keys and array indexes, from the top. */

@@ -10,7 +10,7 @@ const hidden = '(hidden)';
 
 export interface SettingKey {
   readonly text: string;
-  /** The top-level setting, which is replicated as a whole, and the keys below it. */
+  /** The setting that is replicated as a whole, usually a top-level one, and the keys below it. */
   readonly name: string;
   readonly below: Path;
   readonly schema: SchemaNode;
@@ -34,6 +34,8 @@ export const findKey = (text: string): SettingKey => {
     needsRestart ||= child.restart === true;
     schema = child;
   }
+  if (schema.clusterWide)
+    return { text, name: text, below: [], schema, isClusterWide: true, needsRestart: false };
   return { text, name, below, schema, isClusterWide, needsRestart };
 };
 
@@ -44,7 +46,10 @@ export const allKeys = ({ properties }: SchemaNode = settingsSchema, path: Path 
     : [findKey(path.join('.'))];
 
 export const valueIn = (settings: object, { name, below }: SettingKey): unknown =>
-  [name, ...below].reduce<unknown>((value, key) => (isObject(value) ? value[key] : undefined), settings);
+  [...name.split('.'), ...below].reduce<unknown>(
+    (value, key) => (isObject(value) ? value[key] : undefined),
+    settings,
+  );
 
 export const hideSecrets = ({ schema }: SettingKey, value: unknown): unknown =>
   mapValue(schema, value, {
@@ -65,7 +70,7 @@ const fromText = ({ type, items }: SchemaNode, text: string): unknown => {
 };
 
 /** Undefined removes the key, and the object around it if nothing else is left. */
-const replaceAt = (whole: unknown, [key, ...rest]: Path, value: unknown): unknown => {
+export const replaceAt = (whole: unknown, [key, ...rest]: Path, value: unknown): unknown => {
   if (key === undefined) return value;
   const { [key]: before, ...others } = isObject(whole) ? whole : {};
   const after = replaceAt(before, rest, value);

@@ -2,6 +2,7 @@
 
 import ipaddr from 'ipaddr.js';
 import { isRemote } from '../../hypervisor/kinds.ts';
+import { standardMtu } from '../../network/mtu.ts';
 import type { StaticRoute, SubnetSpec } from '../../network/topology.ts';
 import { subnetAddressesOf } from '../server/server-ports.ts';
 import type { Instance } from './instance.ts';
@@ -61,7 +62,7 @@ const linksOf = ({ server, ports, isUserMode }: Instance): Link[] => {
   if (macAddress !== null) return [{ id, networkId: id, macAddress, mtu: 1500, networks: userMode }];
   return ports.map((port) => ({
     ...port,
-    mtu: port.network.mtu,
+    mtu: isUserMode ? Math.min(port.network.mtu, standardMtu) : port.network.mtu,
     networks: isUserMode
       ? userMode
       : withoutRepeats(

@@ -2,6 +2,7 @@
  * Keeps the host's copy of the records current. Each network is read by itself, so one whose records have no quorum
  * keeps its last copy and delays no other.
  */
+import { isDeepStrictEqual } from 'node:util';
 import type { HostId } from '../../../proto/ids.ts';
 import { coalesce } from '../../base/coalesce.ts';
 import { mapLimit } from '../../base/map-limit.ts';
@@ -16,11 +17,16 @@ import {
 import type { FabricState } from './state.ts';
 
 const parallelReads = 4;
+/** A network takes about ten quorum reads. This bounds what an idle host spends on them. */
+export const networksPerTurn = 4;
 
 export interface Follower {
   /** Resolves with a copy that was read after the call. */
   refresh(networkId: string): Promise<void>;
-  refreshAll(): Promise<void>;
+  /** Reads the networks that failed or have no copy, and the few that have waited longest. At first it reads all. */
+  refreshDue(): Promise<void>;
+  /** Announcements may have been lost: makes the next `refreshDue` read all networks. */
+  distrust(): void;
   /** Refreshes, in the background, whatever mentions one of the ids. */
   changed(ids: readonly string[]): void;
   /** All copies as one. Where they overlap, the whole one that was read last counts. */
@@ -33,7 +39,10 @@ export interface Follower {
 const uniqueById = <T extends { readonly id: string }>(items: readonly T[]): T[] =>
   [...new Map(items.map((item) => [item.id, item])).values()].sort((a, b) => (a.id < b.id ? -1 : 1));
 
-const externalNetworksOf = ({ routers }: Topology): Set<string> =>
+const routersOf = (all: readonly Topology[]): Topology['routers'] =>
+  uniqueById(all.flatMap(({ routers }) => routers));
+
+const externalNetworksOf = ({ routers }: Pick<Topology, 'routers'>): Set<string> =>
   new Set(routers.flatMap(({ gateway }) => gateway?.port.networkId ?? []));
 
 export const openFollower = (
@@ -47,6 +56,7 @@ export const openFollower = (
   const problems = new Map<string, Error>();
   /** By network, the ids that were announced while it is being read. */
   const reading = new Map<string, Set<string>>();
+  let isAllDue = true;
   const plugsOn = (networkId: string): PortRef[] =>
     Object.values(state.plugs).filter((plug) => plug.networkId === networkId);
   const networkIds = (): Set<string> =>
@@ -70,7 +80,7 @@ export const openFollower = (
         ...networks.filter(({ isGatewayOnly }) => isGatewayOnly),
         ...networks.filter(({ isGatewayOnly }) => !isGatewayOnly),
       ]),
-      routers: uniqueById(all.flatMap(({ routers }) => routers)),
+      routers: routersOf(all),
       rules: Object.assign({}, ...all.map(({ rules }) => rules)),
       groupAddresses: Object.assign({}, ...all.map(({ groupAddresses }) => groupAddresses)),
     };
@@ -81,27 +91,30 @@ export const openFollower = (
       .find((network) => network.id === networkId)
       ?.ports.find((port) => port.id === id && hostsOfPort(port).includes(self));
 
+  const externalNetworks = (): Set<string> =>
+    externalNetworksOf({ routers: routersOf(Object.values(state.topologies)) });
+
   const refreshHosts = coalesce(async (_: 'hosts') => {
-    state.hosts = await source.hosts();
+    const hosts = await source.hosts();
+    if (isDeepStrictEqual(hosts, state.hosts)) return;
+    state.hosts = hosts;
     updated();
   });
 
+  const snatAction = (id: string): string => `update this host's address on external network ${id}`;
   /** Takes or gives back this host's address on an external network. */
   const settleSnatPort = coalesce(async (networkId: string) => {
-    if (externalNetworksOf(merged()).has(networkId))
+    const before = state.snatPorts[networkId];
+    if (externalNetworks().has(networkId))
       state.snatPorts[networkId] = await source.ensureSnatPort(networkId, self);
     else {
       await source.releaseSnatPort(networkId, self);
       delete state.snatPorts[networkId];
     }
-    updated();
+    if (!isDeepStrictEqual(state.snatPorts[networkId], before)) updated();
   });
   const settleSnatPorts = (ids: Iterable<string>): Promise<unknown> =>
-    Promise.all(
-      [...new Set(ids)].map((id) =>
-        noting(`update this host's address on external network ${id}`, settleSnatPort(id)),
-      ),
-    );
+    Promise.all([...new Set(ids)].map((id) => noting(snatAction(id), settleSnatPort(id))));
 
   const refresh = coalesce(async (networkId: string): Promise<void> => {
     const plugs = plugsOn(networkId);
@@ -116,25 +129,44 @@ export const openFollower = (
     for (const plug of plugs)
       if (state.plugs[plug.id] === plug && !boundPort(plug)) delete state.plugs[plug.id];
     if (plugsOn(networkId).length === 0) delete state.topologies[networkId];
-    updated();
+    if (!isDeepStrictEqual(state.topologies[networkId], before) || plugsOn(networkId).length < plugs.length)
+      updated();
     if (topology && announced.values().some((id) => mentions(topology, id))) void refreshNoting(networkId);
     const isKnown = (port: PortSpec): boolean =>
       hostsOfPort(port).every((hostId) => state.hosts.some((host) => host.hostId === hostId));
     if (!before || topology?.networks.some(({ ports }) => !ports.every(isKnown))) await readHosts();
     await settleSnatPorts([before, topology].flatMap((copy) => (copy ? [...externalNetworksOf(copy)] : [])));
   });
+  const readAction = (id: string): string => `read network ${id}`;
   const readHosts = (): Promise<unknown> => noting('read the tunnel endpoints', refreshHosts('hosts'));
-  const refreshNoting = (id: string): Promise<unknown> => noting(`read network ${id}`, refresh(id));
+  const refreshNoting = (id: string): Promise<unknown> => noting(readAction(id), refresh(id));
+
+  const dueNetworks = (): Iterable<string> => {
+    const all = [...networkIds()];
+    const isUrgent = (id: string): boolean =>
+      isAllDue || !state.topologies[id] || problems.has(readAction(id));
+    // The copies are in the order in which they were read.
+    return [...all.filter(isUrgent), ...all.filter((id) => !isUrgent(id)).slice(0, networksPerTurn)];
+  };
 
   return {
     refresh,
-    async refreshAll() {
+    async refreshDue() {
       const earlier = new Map(problems);
+      const due = dueNetworks();
+      isAllDue = false;
       if (networkIds().size > 0) await readHosts();
-      await mapLimit(networkIds(), parallelReads, refreshNoting);
-      await settleSnatPorts(new Set(Object.keys(state.snatPorts)).difference(externalNetworksOf(merged())));
+      await mapLimit(due, parallelReads, refreshNoting);
+      const wanted = externalNetworks();
+      await settleSnatPorts([
+        ...wanted.symmetricDifference(new Set(Object.keys(state.snatPorts))),
+        ...wanted.values().filter((id) => problems.has(snatAction(id))),
+      ]);
       // Everything that still matters was just tried again.
       for (const [action, problem] of earlier) if (problems.get(action) === problem) problems.delete(action);
+    },
+    distrust() {
+      isAllDue = true;
     },
     changed(ids) {
       if (state.hosts.some(({ hostId }) => ids.includes(hostId))) void readHosts();

@@ -1,4 +1,5 @@
 /** The data plane of a host that runs as root: follows the records, plans, and applies the difference. */
+import { isDeepStrictEqual } from 'node:util';
 import { ShoalError } from '../../../proto/error.ts';
 import { type CheckResult, hostFinding } from '../../../proto/finding.ts';
 import type { HostId } from '../../../proto/ids.ts';
@@ -7,10 +8,11 @@ import type { Members } from '../../membership/port.ts';
 import { onReachabilityChange } from '../../membership/reachability.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { startReconciler } from '../../runtime/reconciler.ts';
-import type { PortRef, TopologySource } from '../topology.ts';
+import type { PortRef, Topology, TopologySource } from '../topology.ts';
 import { openFence } from './fence.ts';
 import { openFollower } from './follower.ts';
 import { openGuestServices } from './guest-services/guest-services.ts';
+import { linkProblems } from './link-problems.ts';
 import { Failures } from './plan/failures.ts';
 import { type HostView, type LocalPort, type Tunnel, tapName } from './plan/host-view.ts';
 import { withIndexes } from './plan/indexes.ts';
@@ -21,12 +23,12 @@ import { openState } from './state.ts';
 import { type Namespace, pathOf } from './system/command.ts';
 import { connectionTableProblems } from './system/connection-table.ts';
 import { openKernel } from './system/kernel.ts';
-import { readHostInterfaces } from './system/probe.ts';
+import { type HostInterfaces, readHostInterfaces } from './system/probe.ts';
 
-/** Changes are announced at once. This bounds the delay after a lost announcement, or a helper process that died. */
+/** Changes are announced at once. This is for lost announcements, the host's interfaces and helper processes that died. */
 const refreshPeriodMs = 5_000;
 /** How often the kernel is compared with the plan even though the plan has not changed. */
-const auditPeriodMs = 60_000;
+export const auditPeriodMs = 60_000;
 /** How long a switch without ports is kept for a machine that is about to start in it. */
 const switchGraceMs = 5_000;
 
@@ -40,6 +42,8 @@ export interface FabricParts {
 export interface FabricSettings {
   readonly directory: string;
   readonly tunnel: Tunnel;
+  /** The setting `network.mtu`, which may change while the agent runs. */
+  mtu(): number;
   /** The host's interface for each physical network. */
   readonly providers: Readonly<Record<string, string>>;
   readonly resolvers: readonly string[];
@@ -54,6 +58,8 @@ interface Applied {
 
 export interface RunningFabric extends Fabric {
   problems(): CheckResult[];
+  /** Runs the periodic audit now. Resolves with the namespaces in which it found drift, once they are repaired. */
+  audit(): Promise<string[]>;
   /** Packets, DHCP and local DNS go on. */
   stop(): Promise<void>;
 }
@@ -71,30 +77,43 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
   const { self } = members;
   const kernel = openKernel(settings.directory);
   const { state, save } = await openState(runtime.log, settings.directory);
-  const follower = openFollower({ source, state, updated: () => applying.poke() }, self);
+  const follower = openFollower({ source, state, updated: () => replan() }, self);
   const localPorts = (): LocalPort[] =>
     Object.values(state.plugs).flatMap((plug) => {
       const port = follower.boundPort(plug);
-      return port ? { ...port, device: plug.device } : [];
+      return port ? { ...port, device: plug.device, bandwidth: plug.bandwidth } : [];
     });
   const services = openGuestServices({ localPorts, resolvers: settings.resolvers });
   const fence = openFence(runtime, follower.merged);
-  let interfaces = await readHostInterfaces(settings.providers);
+  const readInterfaces = (): Promise<HostInterfaces> =>
+    readHostInterfaces(settings.providers, settings.tunnel.address);
+  let interfaces = await readInterfaces();
   let problems: CheckResult[] = [];
   const reporting = new Set<string>();
   let keepSwitchUntilMs = 0;
-  let auditedMs = runtime.clock.monotonicMs();
+  let crowded: string[] = [];
+  /** What the last plan was made from, besides the records. Undefined if it must be made again, or has partly failed. */
+  let settled: { readonly interfaces: HostInterfaces; readonly peers: HostView['peers'] } | undefined;
+  let switched: Namespace | undefined;
+
+  const replan = (): void => {
+    settled = undefined;
+    applying.poke();
+  };
+
+  const peers = (): HostView['peers'] =>
+    new Map(
+      state.hosts.flatMap(({ hostId, tunnel }) =>
+        tunnel && hostId !== self && parts.isOnRoster(hostId) ? [[hostId, tunnel]] : [],
+      ),
+    );
 
   const viewWith = (indexOf: HostView['indexOf']): HostView => ({
     ...follower.merged(),
     ...interfaces,
     self,
     tunnel: settings.tunnel,
-    peers: new Map(
-      state.hosts.flatMap(({ hostId, tunnel }) =>
-        tunnel && hostId !== self && parts.isOnRoster(hostId) ? [[hostId, tunnel]] : [],
-      ),
-    ),
+    peers: peers(),
     localPorts: localPorts(),
     snatPorts: state.snatPorts,
     guestPorts: settings.guestPorts,
@@ -106,8 +125,9 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
 
   const makePlan = async (failures: Failures): Promise<HostPlan> => {
     const isIdle = Object.keys(state.plugs).length === 0 && runtime.clock.monotonicMs() >= keepSwitchUntilMs;
-    if (!isIdle || interfaces.problems.length > 0) interfaces = await readHostInterfaces(settings.providers);
+    if (!isIdle || interfaces.problems.length > 0) interfaces = await readInterfaces();
     if (isIdle) return { namespaces: [] };
+    settled = { interfaces, peers: peers() };
     const { result, indexes } = withIndexes(state.indexes, (indexOf) =>
       planHost(viewWith(indexOf), failures),
     );
@@ -115,14 +135,12 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
     return result;
   };
 
-  const missingProviders = (): string[] =>
-    follower
-      .merged()
-      .networks.flatMap(({ id, segment }) =>
-        segment.type === 'vxlan' || Object.hasOwn(settings.providers, segment.physicalNetwork)
-          ? []
-          : `Servers here need network ${id}, but network.providers lacks its physical network ${segment.physicalNetwork}`,
-      );
+  const missingProviders = (networks: Topology['networks']): string[] =>
+    networks.flatMap(({ id, segment }) =>
+      segment.type === 'vxlan' || Object.hasOwn(settings.providers, segment.physicalNetwork)
+        ? []
+        : `Servers here need network ${id}, but network.providers lacks its physical network ${segment.physicalNetwork}`,
+    );
 
   /** A port that had to be closed is DOWN until it works again. If that is not recorded, the next plan repeats it. */
   const reportStatuses = (planned: readonly LocalPort[], failures: Failures): void => {
@@ -133,17 +151,19 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
         : isPlugged === false && !obstacleOf(port, failures);
       if (!isWrong || hostId !== self || !state.plugs[id] || reporting.has(id)) continue;
       reporting.add(id);
-      const done = (): boolean => reporting.delete(id);
-      void source.setPlugged(port, self, !isPlugged).then(done, done);
+      const retry = (): void => {
+        settled = undefined;
+      };
+      void source
+        .setPlugged(port, self, !isPlugged)
+        .catch(retry)
+        .finally(() => reporting.delete(id));
     }
   };
 
   const store = coalesce<void, void>(save);
   const apply = coalesce<void, Applied>(async () => {
-    if (runtime.clock.monotonicMs() - auditedMs > auditPeriodMs) {
-      auditedMs = runtime.clock.monotonicMs();
-      kernel.forget();
-    }
+    settled = undefined;
     try {
       const failures = new Failures();
       const plan = await makePlan(failures);
@@ -157,15 +177,34 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
       const namespaces = await kernel.apply(plan, failures);
       await fence.follow(namespaces.get(switchNamespace));
       await services.follow(plan, namespaces, failures);
-      const switched = namespaces.get(switchNamespace);
-      const crowded = switched ? await connectionTableProblems(switched) : [];
-      problems = [...[...unsaved, ...crowded].map(hostProblem), ...failures.findings()];
+      switched = namespaces.get(switchNamespace);
+      problems = [...unsaved.map(hostProblem), ...failures.findings()];
+      if (problems.length > 0) settled = undefined;
+      crowded = switched ? await connectionTableProblems(switched) : [];
       reportStatuses(planned, failures);
       return { namespaces, failures };
     } catch (error) {
+      settled = undefined;
       problems = [hostProblem(`Cannot configure the network: ${(error as Error).message}`)];
       throw error;
     }
+  });
+
+  /** Planning takes long on a host with many networks, so it is left out while nothing has changed. */
+  const isUnchanged = async (): Promise<boolean> => {
+    if (!settled || Object.keys(state.plugs).length === 0 || kernel.hasLostProcess()) return false;
+    const now = { interfaces: await readInterfaces(), peers: peers() };
+    crowded = switched ? await connectionTableProblems(switched) : [];
+    return isDeepStrictEqual(now, settled);
+  };
+
+  /** Runs beside `apply`, so no change waits for it. Only a repair takes a turn there. */
+  const audit = coalesce<void, string[]>(async () => {
+    // A host without ports reads them nowhere else.
+    if (!settled) interfaces = await readInterfaces();
+    const drifted = await kernel.audit();
+    if (drifted.length > 0) await apply();
+    return drifted;
   });
 
   let logged = '';
@@ -173,7 +212,7 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
     {
       runtime,
       async reconcile() {
-        await apply();
+        if (!(await isUnchanged())) await apply();
         // Not thrown: a failure of one port must not lengthen the period in which the others are repaired.
         const texts = problems.map(({ text }) => text).join('; ');
         if (texts && texts !== logged)
@@ -184,12 +223,20 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
     { name: 'data plane', periodMs: refreshPeriodMs },
   );
   const following = startReconciler(
-    { runtime, reconcile: follower.refreshAll },
+    { runtime, reconcile: follower.refreshDue },
     { name: 'network records', periodMs: refreshPeriodMs },
+  );
+  const auditing = startReconciler(
+    { runtime, reconcile: () => audit() },
+    { name: 'data plane audit', periodMs: auditPeriodMs, firstAfterMs: auditPeriodMs, backoffPeriodsMax: 1 },
   );
   const subscriptions = [
     source.onChange(follower.changed),
-    onReachabilityChange(members, () => applying.poke()),
+    onReachabilityChange(members, () => {
+      // A host may have died before it announced a change, or this one was cut off.
+      follower.distrust();
+      replan();
+    }),
   ];
 
   return {
@@ -202,8 +249,10 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
         if (failures.has('the switch')) throw new Error(failures.get('the switch'));
       }
     },
-    async plug({ id, networkId }, device) {
-      state.plugs[id] = { id, networkId, device };
+    async plug({ id, networkId }, device, bandwidth) {
+      state.plugs[id] = { id, networkId, device, ...(bandwidth && { bandwidth }) };
+      // The port is wired up even if this call fails before it applies.
+      settled = undefined;
       await follower.refresh(networkId);
       if (!state.plugs[id])
         throw new ShoalError('NOT_FOUND', `Cannot plug port ${id}: it is not bound to this host`);
@@ -223,13 +272,23 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
     },
     fence: fence.renew,
     serveMetadata: services.serveMetadata,
-    problems: () => [
-      ...[...interfaces.problems, ...missingProviders(), ...follower.problems()].map(hostProblem),
-      ...problems,
-    ],
+    audit: () => audit(),
+    problems() {
+      const { networks } = follower.merged();
+      const underlay = { mtu: settings.mtu(), address: settings.tunnel.address };
+      const texts = [
+        ...[
+          ...interfaces.problems,
+          ...missingProviders(networks),
+          ...linkProblems(networks, interfaces, underlay),
+        ],
+        ...[...follower.problems(), ...crowded],
+      ];
+      return [...texts.map(hostProblem), ...problems];
+    },
     async stop() {
       for (const cancel of subscriptions) cancel();
-      await Promise.all([following.stop(), applying.stop()]);
+      await Promise.all([following.stop(), applying.stop(), auditing.stop()]);
       services.close();
     },
   };

@@ -8,12 +8,12 @@ import { writeFileAtomic } from '../../base/atomic-file.ts';
 import type { Log } from '../../runtime/ports.ts';
 import type { NetworkHost, PortRef, PortSpec, Topology } from '../topology.ts';
 import type { Indexes } from './plan/indexes.ts';
-import type { PortDevice } from './port.ts';
+import type { Bandwidth, PortDevice } from './port.ts';
 
 export interface FabricState {
   readonly version: 1;
   /** By port id. */
-  readonly plugs: Record<string, PortRef & { readonly device: PortDevice }>;
+  readonly plugs: Record<string, PortRef & { readonly device: PortDevice; readonly bandwidth?: Bandwidth }>;
   /** By the id of the network that each was read for. The one read last comes last. */
   readonly topologies: Record<string, Topology>;
   /** By the id of their external network. */

@@ -3,8 +3,10 @@ import { conflict, invalidInput } from '../errors.ts';
 import { differs, requireAdminFor } from '../model/access.ts';
 import { withChanges } from '../model/collection.ts';
 import { floatingIps, networks, ports, subnets, subnetsOf } from '../model/collections.ts';
+import { listHosts } from '../model/hosts.ts';
 import { admitResource } from '../model/new-resource.ts';
 import { deviceOwners, isGatewayPort, isSnatPort } from '../model/port-kinds.ts';
+import { defaultMtuOf, mtuMaxOf } from '../mtu.ts';
 import type { Caller } from '../port.ts';
 import type { NetworkRecord, PortRecord } from '../records.ts';
 import type { Reader, Transaction } from '../store/port.ts';
@@ -12,8 +14,6 @@ import { removePort } from './port-records.ts';
 import { claimSegment, releaseSegment } from './segments.ts';
 import { checkMtuFits } from './subnet-settings.ts';
 
-/** Also the defaults. VXLAN takes 50 bytes of a 1500-byte underlay. */
-const mtuMax = { vxlan: 1450, flat: 1500, vlan: 1500 };
 /** The smallest that IPv4 allows. */
 const mtuMin = 68;
 
@@ -21,6 +21,21 @@ const holdsFloatingIp = (port: PortRecord): boolean => port.deviceOwner === devi
 
 export const defaultExternalNetwork = async (reader: Reader): Promise<NetworkRecord | undefined> =>
   (await networks.find(reader, 'flag', 'external')).find(({ isDefault }) => isDefault);
+
+/** 0 asks for the default. A network keeps the MTU that it has, even if `network.mtu` was lowered since. */
+const chooseMtu = async (
+  reader: Reader,
+  { mtu, segment: { type } }: NetworkRecord,
+  asked: number,
+): Promise<number> => {
+  if (asked !== 0 && asked === mtu) return mtu;
+  const hosts = await listHosts(reader);
+  if (asked === 0) return defaultMtuOf(hosts, type);
+  const max = mtuMaxOf(hosts, type);
+  if (asked >= mtuMin && asked <= max) return asked;
+  const hint = asked > max ? '. For more, the setting network.mtu must be raised on all hosts' : '';
+  throw invalidInput(`the MTU of a ${type} network is ${mtuMin} to ${max}, got ${asked}${hint}`);
+};
 
 const applyBody = async (
   reader: Reader,
@@ -41,13 +56,8 @@ const applyBody = async (
     isExternal: body['router:external'],
     isDefault: body.is_default ?? (current.isDefault && body['router:external']),
     portSecurity: body.port_security_enabled,
-    mtu: body.mtu === 0 ? mtuMax[current.segment.type] : body.mtu,
+    mtu: body.mtu === undefined ? undefined : await chooseMtu(reader, current, body.mtu),
   });
-  const { mtu, segment } = network;
-  if (mtu < mtuMin || mtu > mtuMax[segment.type])
-    throw invalidInput(
-      `the MTU of a ${segment.type} network is ${mtuMin} to ${mtuMax[segment.type]}, got ${mtu}`,
-    );
   for (const subnet of await subnetsOf(reader, network)) checkMtuFits(network, subnet);
   if (network.isDefault && !network.isExternal)
     throw invalidInput('only an external network can be the default');
@@ -78,11 +88,11 @@ export const createNetwork = async (
     isExternal: false,
     isDefault: false,
     portSecurity: true,
-    mtu: mtuMax[segment.type],
+    mtu: 0,
     segment,
     subnetIds: [],
   };
-  return networks.insert(tx, await applyBody(tx, caller, defaults, body));
+  return networks.insert(tx, await applyBody(tx, caller, defaults, { ...body, mtu: body.mtu ?? 0 }));
 };
 
 export const updateNetwork = async (

@@ -4,15 +4,14 @@ import { drawUuid } from '../../base/uuid.ts';
 import { exists, type Outcome, restored } from '../../flow/restoring.ts';
 import { visibleNetworks } from '../model/access.ts';
 import { networks, rules, securityGroups, subnets } from '../model/collections.ts';
+import { listHosts } from '../model/hosts.ts';
 import { checkQuota } from '../model/quotas.ts';
+import { mtuMaxOf } from '../mtu.ts';
 import type { NetworkRecord, RuleRecord, SecurityGroupRecord } from '../records.ts';
 import { matchKey } from '../resources/rule-match.ts';
 import { defaultKey, defaultName } from '../resources/security-groups.ts';
 import { claimSegment, physicalNetworkOf, segmentationId } from '../resources/segments.ts';
 import type { NetworkRestore } from './saved-network.ts';
-
-/** What VXLAN leaves of a 1500-byte underlay. */
-const vxlanMtuMax = 1450;
 
 export const restoreNetwork = (work: NetworkRestore, saved: NetworkRecord): Promise<Outcome> =>
   work.restoring.item('network', saved, async () => {
@@ -35,6 +34,8 @@ export const restoreNetwork = (work: NetworkRestore, saved: NetworkRecord): Prom
       'provider:physical_network': physicalNetworkOf(saved.segment) ?? '',
       'provider:segmentation_id': segmentationId(saved.segment),
     };
+    const type = isPrivileged ? saved.segment.type : 'vxlan';
+    const mtu = Math.min(saved.mtu, mtuMaxOf(await listHosts(work.store.reader()), type));
     await work.change(async (tx) => {
       if (await networks.get(tx, id)) return;
       await checkQuota(tx, restoring.projectId, { network: 1, subnet: copies.length });
@@ -49,7 +50,7 @@ export const restoreNetwork = (work: NetworkRestore, saved: NetworkRecord): Prom
           isDefault: false,
         },
         ...{ segment, subnetIds: copies.map(([, subnetId]) => subnetId) },
-        mtu: segment.type === 'vxlan' ? Math.min(saved.mtu, vxlanMtuMax) : saved.mtu,
+        mtu,
       });
     });
     const wasSpecial = saved.isShared || saved.isExternal || isProvider;
@@ -57,6 +58,7 @@ export const restoreNetwork = (work: NetworkRestore, saved: NetworkRecord): Prom
       ...(wasSpecial && !isPrivileged
         ? ['It was a shared, external or provider network, and is a private one now.']
         : []),
+      ...(mtu < saved.mtu ? [`Its MTU was ${saved.mtu}, and is ${mtu} now.`] : []),
       ...(saved.isDefault ? ['It is no longer the default external network.'] : []),
       ...savedSubnets.flatMap(({ cidr, subnetPoolId }) =>
         subnetPoolId ? `Subnet ${cidr} is no longer in a subnet pool.` : [],

@@ -19,15 +19,17 @@ const externalNetworkIds = async (reader: Reader, networkIds: readonly string[])
 export const hostFilter = async (
   reader: Reader,
   networkIds: readonly string[],
+  needsDataPlane = false,
 ): Promise<(hostId: HostId) => boolean> => {
   const own = await physicalSegments(reader, networkIds);
   const external = await physicalSegments(reader, await externalNetworkIds(reader, networkIds));
-  if (own.length + external.length === 0) return () => true;
+  if (own.length + external.length === 0 && !needsDataPlane) return () => true;
   const hosts = await listHosts(reader);
   // An external network that no host has any more should not keep servers from starting.
   const needed = [...own, ...external.filter((segment) => hosts.some((host) => canCarry(host, segment)))];
   return (id) => {
     const host = hosts.find(({ hostId }) => hostId === id);
+    if (needsDataPlane && !host?.tunnel) return false;
     return needed.every((segment) => canCarry(host, segment));
   };
 };

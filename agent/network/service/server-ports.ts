@@ -141,6 +141,6 @@ export const openServerPorts = (store: Store, ownShards: () => readonly string[]
         for await (const port of store.walk<PortRecord>(ports.kind, shard, signal))
           if (isServerPort(port)) yield port;
     },
-    hostFilter: (networkIds) => hostFilter(store.reader(), networkIds),
+    hostFilter: (networkIds, needsDataPlane) => hostFilter(store.reader(), networkIds, needsDataPlane),
   };
 };

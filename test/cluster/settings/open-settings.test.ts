@@ -122,3 +122,26 @@ test('settings: a value that this release cannot use is reported and not applied
   t.deepEqual(b.current(), { region: 'RegionOne' });
   t.is(b.findings().length, 3);
 });
+
+test("settings: network.mtu is cluster-wide, and leaves the rest of each host's section alone", async (t) => {
+  const network = { mtu: 1600, vxlanPort: 5000 };
+  const { a, b } = await openCluster(t, { network });
+  await a.set('network.mtu', '9000');
+  t.deepEqual(b.current().network, { mtu: 9000, vxlanPort: 5000 });
+  t.like(b.describe(findKey('network.mtu')), {
+    value: 9000,
+    scope: 'cluster',
+    source: 'cluster',
+    needsRestart: false,
+  });
+  t.deepEqual(b.findings(), []);
+  for (const [name, value] of [
+    ['network.mtu', 9001],
+    ['network.mtu', 1349],
+    ['network.vxlanPort', 1],
+    ['network', {}],
+  ])
+    await t.throwsAsync(a.set(name, value), { code: 'BAD_REQUEST' });
+  await b.set('network.mtu', undefined);
+  t.deepEqual(a.current().network, network);
+});

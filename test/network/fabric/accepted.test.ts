@@ -173,6 +173,7 @@ for (let seed = 1; seed <= seeds; seed++)
       {
         directory,
         tunnel,
+        mtu: () => 1500,
         providers: { public: 'outside' },
         resolvers: [],
         guestPorts: [],

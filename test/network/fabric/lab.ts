@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { openFabric } from '../../../agent/network/fabric/open-fabric.ts';
+import { auditPeriodMs, openFabric } from '../../../agent/network/fabric/open-fabric.ts';
 import { openKernel } from '../../../agent/network/fabric/system/kernel.ts';
 import { systemRuntime } from '../../../agent/runtime/system/runtime.ts';
 import { ShoalError } from '../../../proto/error.ts';
@@ -52,6 +52,13 @@ const portOn = (network, addresses, fields = {}) => ({
   ...{ securityGroupIds: ['open'], addressPairs: [], dhcpOptions: [], ...fields },
 });
 
+/** For a test that runs the audits itself. */
+export const withoutAudits = () => {
+  const runtime = systemRuntime({ level: 'error' });
+  const after = (ms, call) => (ms === auditPeriodMs ? () => {} : runtime.timers.after(ms, call));
+  return { ...runtime, timers: { ...runtime.timers, after } };
+};
+
 export const openLab = async (hostIds, settings = {}) => {
   const open = [4, 6].flatMap((ipVersion) => ['ingress', 'egress'].map((way) => rule(way, { ipVersion })));
   const topology = { networks: [], routers: [], rules: { open }, groupAddresses: {} };
@@ -83,7 +90,8 @@ export const openLab = async (hostIds, settings = {}) => {
     },
     hosts: async () => structuredClone(endpoints),
   };
-  const plug = (port) => lab.hosts[port.hostId].plug(port, { kind: 'veth', peerName: 'eth0' });
+  const plug = (port) =>
+    lab.hosts[port.hostId].plug(port, { kind: 'veth', peerName: 'eth0' }, port.bandwidth);
 
   const lab = {
     ...{ topology, endpoints, hosts: {}, snatPorts: {}, roster: new Set(hostIds), hasQuorum: true, portOn },
@@ -92,7 +100,7 @@ export const openLab = async (hostIds, settings = {}) => {
       const { tunnel } = endpoints.find(({ hostId }) => hostId === self);
       lab.hosts[self] = await openFabric(
         {
-          runtime: systemRuntime({ level: 'error' }),
+          runtime: settings.runtime ?? systemRuntime({ level: 'error' }),
           source,
           members,
           isOnRoster: (id) => lab.roster.has(id),
@@ -100,6 +108,7 @@ export const openLab = async (hostIds, settings = {}) => {
         {
           directory: directories[self],
           tunnel,
+          mtu: () => 1500,
           providers: {},
           resolvers: [],
           guestPorts: [],

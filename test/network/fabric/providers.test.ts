@@ -70,3 +70,49 @@ for (const hostInterface of ['nic', 'bridge0'])
       t.deepEqual(lab.hosts.a.problems(), []);
     },
   );
+
+skipIf(ava.serial, lacksVlan)(
+  'a bridge that filters VLANs carries them, and says which its ports lack',
+  async (t) => {
+    const { lab, outside, network } = await openHost(t, 'bridge0');
+    const problems = () =>
+      lab.hosts.a
+        .problems()
+        .map(({ text }) => text)
+        .join();
+    const ownPort = async () =>
+      JSON.parse(await sh('bridge -json vlan show')).find(({ ifname }) => /up\d+$/.test(ifname));
+    const ownVlans = async () => (await ownPort()).vlans.map(({ vlan }) => vlan);
+    await sh('ip link set bridge0 type bridge vlan_filtering 1; bridge vlan add dev nic vid 5-15');
+    for (const id of [10, 20])
+      await outside.sh(
+        `ip link add link eth0 name v${id} up type vlan id ${id}; ip address add 10.0.${id}.1/24 dev v${id}`,
+      );
+    const vlan = (vlanId) =>
+      lab.guest('a', network(`10.0.${vlanId}.0/24`, { type: 'vlan', vlanId }), [`10.0.${vlanId}.5`]);
+    const red = await vlan(10);
+    t.true(await outside.ping('-M do -s 1472 10.0.10.5'));
+    t.deepEqual(await ownVlans(), [10]);
+    t.is(problems(), '');
+
+    const blue = await vlan(20);
+    t.regex(problems(), /needs VLAN 20, which no port of bridge bridge0 carries/);
+    await sh('bridge vlan add dev nic vid 20');
+    t.true(await blue.ping('10.0.20.1'));
+    // The flat network travels in the VLAN that the cable has untagged.
+    await sh('bridge vlan delete dev nic vid 1; bridge vlan add dev nic vid 7 pvid untagged');
+    const flat = await lab.guest('a', network('192.0.2.0/24', { type: 'flat' }), ['192.0.2.5']);
+    t.true(await flat.ping('192.0.2.1'));
+    t.is(problems(), '');
+
+    await sh(`bridge vlan delete dev ${(await ownPort()).ifname} vid 10`);
+    await lab.hosts.a.audit();
+    t.true(await red.ping('10.0.10.1'));
+    await lab.hosts.a.unplug(blue.port.id);
+    blue.port.hostId = null;
+    lab.topology.networks.splice(1, 1);
+    await lab.sync();
+    t.deepEqual(await ownVlans(), [7, 10]);
+    await t.throwsAsync(vlan(7), { message: /VLAN 7 of bridge bridge0 carries the flat network/ });
+  },
+);

@@ -8,12 +8,21 @@ import {
   type RouterSpec,
   type Topology,
 } from '../../topology.ts';
-import type { PortDevice } from '../port.ts';
+import type { Bandwidth, PortDevice } from '../port.ts';
 
 export type Tunnel = NonNullable<NetworkHost['tunnel']>;
 
 export interface LocalPort extends PortSpec {
   readonly device: PortDevice;
+  readonly bandwidth?: Bandwidth | undefined;
+}
+
+/** Of a provider bridge with `vlan_filtering`. */
+export interface VlanFilter {
+  /** The VLAN in which a flat network travels, if there is one. */
+  readonly untaggedVlan: number | undefined;
+  /** The ranges of VLANs that the operator's ports carry. */
+  readonly carried: readonly (readonly [from: number, to: number])[];
 }
 
 export interface Uplink {
@@ -22,6 +31,7 @@ export interface Uplink {
   readonly ifindex: number;
   readonly isBridge: boolean;
   readonly mtu: number;
+  readonly vlanFilter?: VlanFilter;
 }
 
 export interface HostView extends Topology {
@@ -61,6 +71,14 @@ export const macsOf = (port: PortSpec): string[] => [
 ];
 
 export const bridgeName = (view: HostView, networkId: string): string => `br${view.indexOf(networkId)}`;
+
+export const uplinkName = (view: HostView, physicalNetwork: string): string =>
+  `up${view.indexOf(`uplink ${physicalNetwork}`)}`;
+
+export const networksOn = (view: HostView, physicalNetwork: string): NetworkSpec[] =>
+  view.networks.filter(
+    ({ segment }) => segment.type !== 'vxlan' && segment.physicalNetwork === physicalNetwork,
+  );
 
 export const localPortsOn = (view: HostView, network: NetworkSpec): LocalPort[] =>
   view.localPorts.filter((port) => port.networkId === network.id);

@@ -8,7 +8,8 @@ export const switchNamespace = 'switch';
 /** How a link is created. A link whose definition changes is replaced. */
 export type LinkDefinition =
   | { readonly kind: 'bridge' }
-  | { readonly kind: 'tap'; readonly uid: number }
+  | { readonly kind: 'tap'; readonly uid: number; readonly isMultiQueue?: true }
+  | { readonly kind: 'ifb' }
   | { readonly kind: 'veth'; readonly peerName: string; readonly peerNamespace?: string }
   | { readonly kind: 'vlan'; readonly parent: string; readonly vlanId: number }
   | { readonly kind: 'vxlan'; readonly vni: number; readonly address: string; readonly port: number }
@@ -28,6 +29,10 @@ export interface Link {
   readonly macAddress?: string;
   readonly master?: string;
   readonly isDown?: boolean;
+  /** Limits what it sends: the arguments of a `tbf` qdisc. */
+  readonly tokenBucket?: string;
+  /** The ifb link through which everything that it receives passes first. */
+  readonly redirectTo?: string;
   /** Whom its failures concern, if not the subject of its namespace. */
   readonly subject?: Subject;
 }

@@ -6,6 +6,7 @@
  *                └─ rt ─ [router] ─ tr ─ [edge] ─ ed ──┘
  */
 import { versionOf } from './addresses.ts';
+import { type BridgePort, planBridgePorts } from './bridge-ports.ts';
 import { planEdge } from './edge.ts';
 import type { Failures } from './failures.ts';
 import { gatewayOf, statelessIpsOf } from './gateway.ts';
@@ -21,6 +22,7 @@ export interface HostPlan {
   readonly namespaces: readonly NamespacePlan[];
   /** The one chain in the host's own namespace. */
   readonly tunnelFilter?: string;
+  readonly bridgePorts?: readonly BridgePort[];
 }
 
 /** VXLAN has no authentication, so it is accepted only from the roster's addresses. */
@@ -73,5 +75,6 @@ export const planHost = (records: HostView, failures: Failures): HostPlan => {
   return {
     namespaces: [planSwitch(view, attached, statelessIps, failures), ...attached.map(({ plan }) => plan)],
     tunnelFilter: tunnelFilter(view),
+    bridgePorts: planBridgePorts(view, failures),
   };
 };

@@ -6,16 +6,24 @@ import type { AttachedPlan } from './attachment.ts';
 import { bridgeFilter, portFilter, routerLinkFilter } from './bridge-filter.ts';
 import { trackingSysctls } from './connection-limits.ts';
 import type { Failures } from './failures.ts';
-import { bridgeName, type HostView, hostsOf, networkOf, type Tunnel, tapName } from './host-view.ts';
+import {
+  bridgeName,
+  type HostView,
+  hostsOf,
+  networkOf,
+  networksOn,
+  type Tunnel,
+  tapName,
+  uplinkName,
+} from './host-view.ts';
 import { type Link, type NamespacePlan, switchNamespace } from './namespace-plan.ts';
 import { portGroups, securityGroups, switchLimits } from './security-groups.ts';
+import { ifbLinks, shapingOf } from './shaping.ts';
 
 /** The forwarding entries with this address say where broadcast, multicast and unknown unicast go. */
 const floodMac = '00:00:00:00:00:00';
 
 const tunnelName = (view: HostView, network: NetworkSpec): string => `vx${view.indexOf(network.id)}`;
-const uplinkName = (view: HostView, physicalNetwork: string): string =>
-  `up${view.indexOf(`uplink ${physicalNetwork}`)}`;
 
 const onBridge = (view: HostView, network: NetworkSpec): Pick<Link, 'master' | 'mtu' | 'subject'> => ({
   subject: `network ${network.id}`,
@@ -24,10 +32,8 @@ const onBridge = (view: HostView, network: NetworkSpec): Pick<Link, 'master' | '
 });
 
 const uplinks = (view: HostView): Link[] =>
-  [...view.uplinks].flatMap(([physicalNetwork, { mtu, ...uplink }]): Link[] => {
-    const carried = view.networks.filter(
-      ({ segment }) => segment.type !== 'vxlan' && segment.physicalNetwork === physicalNetwork,
-    );
+  [...view.uplinks].flatMap(([physicalNetwork, { mtu, vlanFilter: _, ...uplink }]): Link[] => {
+    const carried = networksOn(view, physicalNetwork);
     if (carried.length === 0) return [];
     const flat = carried.find(({ segment }) => segment.type === 'flat');
     const name = uplinkName(view, physicalNetwork);
@@ -133,11 +139,13 @@ export const planSwitch = (
         }),
       ),
     ),
+    ...view.localPorts.flatMap((port) => ifbLinks(view, port)),
     ...view.localPorts.map(
       (port): Link => ({
         name: tapName(port.id),
         definition: port.device,
         isDown: !port.adminStateUp,
+        ...shapingOf(view, port),
         ...onBridge(view, networkOf(view, port)),
         subject: `port ${port.id}`,
       }),

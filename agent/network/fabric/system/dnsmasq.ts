@@ -17,24 +17,15 @@ const writeForDnsmasq = async (file: string, content: string): Promise<void> => 
   await rename(`${file}.new`, file);
 };
 
-export const findDnsmasq = async (namespace: Namespace, folder: string): Promise<number | undefined> => {
+const findDnsmasq = async (namespace: Namespace, folder: string): Promise<number | undefined> => {
   const pid = Number(await readOrEmpty(join(folder, 'dnsmasq.pid')));
   return namespaceInodeOf(pid) === namespace.inode && argumentsOf(pid).includes(configArgument(folder))
     ? pid
     : undefined;
 };
 
-/**
- * A change of names or options reloads it. Any other change restarts it, which also drops its leases: it would refuse an
- * address to a new port while a deleted port's lease lasts. Without a plan it is stopped.
- */
-export const applyDnsmasq = async (
-  namespace: Namespace,
-  folder: string,
-  plan: DnsmasqPlan | undefined,
-): Promise<void> => {
-  const pid = await findDnsmasq(namespace, folder);
-  if (!plan) return pid ? endProcess(pid) : undefined;
+/** The files whose content differs from the plan, with the right one. */
+const changedFiles = async (folder: string, plan: DnsmasqPlan): Promise<Map<string, string>> => {
   const config = [
     ...['user=nobody', 'no-hosts', 'no-resolv', 'leasefile-ro', 'quiet-dhcp', 'quiet-dhcp6', 'quiet-ra'],
     `pid-file=${join(folder, 'dnsmasq.pid')}`,
@@ -54,6 +45,27 @@ export const applyDnsmasq = async (
     const content = `${lines.join('\n')}\n`;
     if (content !== (await readOrEmpty(join(folder, name)))) changed.set(name, content);
   }
+  return changed;
+};
+
+export const hasPlannedFiles = async (folder: string, plan: DnsmasqPlan | undefined): Promise<boolean> =>
+  !plan || (await changedFiles(folder, plan)).size === 0;
+
+/**
+ * A change of names or options reloads it. Any other change restarts it, which also drops its leases: it would refuse an
+ * address to a new port while a deleted port's lease lasts. Without a plan it is stopped. Resolves with its pid.
+ */
+export const applyDnsmasq = async (
+  namespace: Namespace,
+  folder: string,
+  plan: DnsmasqPlan | undefined,
+): Promise<number | undefined> => {
+  const pid = await findDnsmasq(namespace, folder);
+  if (!plan) {
+    if (pid) await endProcess(pid);
+    return undefined;
+  }
+  const changed = await changedFiles(folder, plan);
   const mustRestart = changed.has('dnsmasq.conf') || changed.has('leases');
   if (pid && mustRestart) await endProcess(pid);
   for (const [name, content] of changed) await writeForDnsmasq(join(folder, name), content);
@@ -61,5 +73,8 @@ export const applyDnsmasq = async (
     // Whatever the agent's umask, dnsmasq must reach its files.
     for (const path of [folder, dirname(folder)]) await chmod(path, 0o711);
     await run(inside(namespace, ['dnsmasq', configArgument(folder)]));
-  } else if (changed.size > 0) process.kill(pid, 'SIGHUP');
+    return findDnsmasq(namespace, folder);
+  }
+  if (changed.size > 0) process.kill(pid, 'SIGHUP');
+  return pid;
 };

@@ -1,6 +1,7 @@
 /** Makes the addresses, routes, neighbors, rules and forwarding entries of a namespace match a plan. */
 import { asCidr, defaultRoute } from '../plan/addresses.ts';
 import { type EntryKind, type NamespacePlan, type NextHop, routeEntry } from '../plan/namespace-plan.ts';
+import type { Check } from './checks.ts';
 import { inside, type Namespace, run, runBatch } from './command.ts';
 import type { KernelLink } from './links.ts';
 
@@ -99,18 +100,30 @@ const types: Record<EntryKind, EntryType> = {
   },
 };
 
-/** Does nothing if the plan does not list the kind. Resolves with what failed. */
-const applyKind = async (namespace: Namespace, plan: NamespacePlan, kind: EntryKind): Promise<string[]> => {
-  const [type, entries] = [types[kind], plan.entries[kind]];
-  if (!entries) return [];
-  const program = inside(namespace, type.program.split(' '));
-  const rows: Row[] = JSON.parse(await run([...program, '-json', ...type.list.split(' ')]));
-  const [found, wanted] = [new Set(rows.flatMap(type.read)), new Set(entries)];
-  return runBatch(program, [
+const missingCommands = (plan: NamespacePlan, kind: EntryKind, listing: string): string[] => {
+  const type = types[kind];
+  const rows: Row[] = JSON.parse(listing);
+  const [found, wanted] = [new Set(rows.flatMap(type.read)), new Set(plan.entries[kind])];
+  return [
     ...[...found.difference(wanted)].map((entry) => `${type.remove} ${entry}`),
     ...[...wanted.difference(found)].flatMap((entry) => type.add(entry, plan)),
-  ]);
+  ];
 };
+
+const listCommand = (kind: EntryKind): string => `${types[kind].program} -json ${types[kind].list}`;
+
+/** Does nothing if the plan does not list the kind. Resolves with what failed. */
+const applyKind = async (namespace: Namespace, plan: NamespacePlan, kind: EntryKind): Promise<string[]> => {
+  if (!plan.entries[kind]) return [];
+  const listing = await run(inside(namespace, listCommand(kind).split(' ')));
+  return runBatch(inside(namespace, types[kind].program.split(' ')), missingCommands(plan, kind, listing));
+};
+
+export const entryChecks = (plan: NamespacePlan): Check[] =>
+  (Object.keys(plan.entries) as EntryKind[]).map((kind) => ({
+    command: listCommand(kind),
+    isRight: (listing) => missingCommands(plan, kind, listing).length === 0,
+  }));
 
 /** All but the proxy entries. Resolves with what failed. */
 export const applyEntries = async (namespace: Namespace, plan: NamespacePlan): Promise<string[]> => {

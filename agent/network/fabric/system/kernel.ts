@@ -4,15 +4,20 @@ import { realpathSync } from 'node:fs';
 import { rmdir } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { Failures, type Subject } from '../plan/failures.ts';
-import type { NamespacePlan } from '../plan/namespace-plan.ts';
-import { dropTable, hookChain, table } from '../plan/nftables.ts';
+import { type NamespacePlan, switchNamespace } from '../plan/namespace-plan.ts';
 import type { HostPlan } from '../plan/plan-host.ts';
-import { inside, type Namespace, nftCommand, run } from './command.ts';
-import { applyDnsmasq, findDnsmasq } from './dnsmasq.ts';
-import { applyEntries, applyProxies } from './entries.ts';
-import { applyLinks, type LinkContext } from './links.ts';
+import { openAuditRota } from './audit.ts';
+import { type CheckGroup, failedGroups } from './checks.ts';
+import type { Namespace } from './command.ts';
+import { applyDnsmasq, hasPlannedFiles } from './dnsmasq.ts';
+import { applyEntries, applyProxies, entryChecks } from './entries.ts';
+import { openHostSide } from './host-side.ts';
+import { applyLinks, type LinkContext, linkCheck } from './links.ts';
 import { openNamespaces } from './namespaces.ts';
+import { namespaceInodeOf } from './processes.ts';
 import { openRuleset, type Ruleset } from './rulesets.ts';
+import { applyShaping, shapingChecks } from './shaping.ts';
+import { setSysctls, sysctlCheck } from './sysctls.ts';
 
 export interface Kernel {
   /**
@@ -22,8 +27,13 @@ export interface Kernel {
   apply(plan: HostPlan, failures: Failures): Promise<ReadonlyMap<string, Namespace>>;
   /** Removes the whole data plane. */
   clear(): Promise<void>;
-  /** Makes the next `apply` compare everything, to repair what others changed. */
-  forget(): void;
+  /** Has the holder of a namespace, or a dnsmasq, ended since the last `apply`? Starts no process. */
+  hasLostProcess(): boolean;
+  /**
+   * Looks for what others have changed, and resolves with the namespaces that the next `apply` repairs. It only reads,
+   * so `apply` may run meanwhile. What that changes may be taken for drift, which costs one needless repair.
+   */
+  audit(): Promise<string[]>;
 }
 
 const subjectOf = ({ links, subject }: NamespacePlan, linkName: string | undefined): Subject => {
@@ -32,12 +42,17 @@ const subjectOf = ({ links, subject }: NamespacePlan, linkName: string | undefin
   return link?.subject ?? (linkName && subject === 'the switch' ? `link ${linkName}` : subject);
 };
 
-/** A setting that the kernel lacks, such as one of IPv6, is skipped. */
-const setSysctls = (namespace: Namespace, { sysctls }: NamespacePlan): Promise<string> =>
-  run(inside(namespace, ['sh', '-e']), [
-    'cd /proc/sys/net',
-    ...Object.entries(sysctls).map(([path, value]) => `[ ! -e ${path} ] || echo ${value} >${path}`),
-  ]);
+interface AppliedNamespace {
+  readonly pid: number;
+  readonly plan: NamespacePlan;
+  readonly dnsmasqPid: number | undefined;
+}
+
+const runsIn = (pid: number | undefined, { inode }: Namespace): boolean =>
+  pid !== undefined && namespaceInodeOf(pid) === inode;
+
+/** Stands for the host's own namespace among those that an audit reads. */
+const hostName = 'host';
 
 export const openKernel = (dataDirectory: string): Kernel => {
   // Several agents may share a machine.
@@ -45,22 +60,22 @@ export const openKernel = (dataDirectory: string): Kernel => {
   const hostPrefix = `s${tag.slice(0, 7)}`;
   const runDirectory = `/run/shoal-net-${tag}`;
   const held = openNamespaces(runDirectory);
-  const applied = new Map<string, { readonly pid: number; readonly plan: NamespacePlan }>();
+  const applied = new Map<string, AppliedNamespace>();
   const rulesets = new Map<string, Ruleset & Pick<Namespace, 'pid'>>();
-  let appliedHostRules: string[] | undefined;
+  const hostSide = openHostSide(tag, hostPrefix);
+  const rota = openAuditRota();
+  /** What the last `apply` worked on. */
+  let latest: { readonly plan: HostPlan; readonly context: LinkContext } | undefined;
+  /** What audits have found wrong since the last `apply` began. */
+  const drifted = new Set<string>();
 
-  /** Replaces shoal's two tables in the host's namespace and touches no other. */
-  const applyHostRules = async (tunnelFilter: string | undefined): Promise<void> => {
-    // The switch filters guests' unicast to the host by address; broadcast and multicast end here.
-    const uplinkFilter = hookChain('filter', 'input', 0, [
-      `iifname "${hostPrefix}up*" meta pkttype { broadcast, multicast } meta l4proto udp drop`,
-    ]);
-    const rules = Object.entries({ inet: tunnelFilter, bridge: uplinkFilter }).flatMap(([family, filter]) => {
-      const name = `${family} shoal_${tag}`;
-      return [...dropTable(name), ...(tunnelFilter ? [table(name, [filter])] : [])];
-    });
-    if (!isDeepStrictEqual(rules, appliedHostRules)) await run(nftCommand, rules);
-    appliedHostRules = rules;
+  const forgetDrifted = (): void => {
+    for (const name of drifted) {
+      applied.delete(name);
+      rulesets.get(name)?.forget();
+    }
+    if (drifted.has(hostName)) hostSide.forget();
+    drifted.clear();
   };
 
   /**
@@ -86,7 +101,7 @@ export const openKernel = (dataDirectory: string): Kernel => {
     context: LinkContext,
   ): Promise<string[]> => {
     const folder = held.folderOf(plan.name);
-    const before = applied.get(plan.name)?.plan;
+    let { plan: before, dnsmasqPid } = applied.get(plan.name) ?? {};
     const isSame = (part: keyof NamespacePlan): boolean => isDeepStrictEqual(plan[part], before?.[part]);
     applied.delete(plan.name);
     const failures: string[] = [];
@@ -98,10 +113,12 @@ export const openKernel = (dataDirectory: string): Kernel => {
         await applyDnsmasq(await held.ensure(name), held.folderOf(name), undefined);
       }
       failures.push(...links.failures, ...(await applyEntries(namespace, plan)));
+      failures.push(...(await applyShaping(namespace, plan.links)));
+      rota.noteApplied(plan.name, namespace);
     }
-    if (!before || !isSame('dnsmasq') || !(await findDnsmasq(namespace, folder)))
-      await applyDnsmasq(namespace, folder, plan.dnsmasq);
-    if (failures.length === 0) applied.set(plan.name, { pid: namespace.pid, plan });
+    if (!before || !isSame('dnsmasq') || (plan.dnsmasq && !runsIn(dnsmasqPid, namespace)))
+      dnsmasqPid = await applyDnsmasq(namespace, folder, plan.dnsmasq);
+    if (failures.length === 0) applied.set(plan.name, { pid: namespace.pid, plan, dnsmasqPid });
     return failures;
   };
 
@@ -117,6 +134,7 @@ export const openKernel = (dataDirectory: string): Kernel => {
 
   const kernel: Kernel = {
     async apply(plan, failures) {
+      forgetDrifted();
       const namespaces = new Map<string, Namespace>();
       const context = { hostPrefix, namespaces };
       for (const { name, subject } of plan.namespaces)
@@ -134,7 +152,7 @@ export const openKernel = (dataDirectory: string): Kernel => {
           prepared.push([part, namespace]);
         else applied.delete(part.name);
       }
-      if (plan.tunnelFilter) await applyHostRules(plan.tunnelFilter);
+      if (plan.tunnelFilter) await hostSide.applyRules(plan.tunnelFilter);
       const attempt = async (part: NamespacePlan, work: Promise<string[]>): Promise<void> => {
         for (const reason of await work.catch((error: Error) => [error.message])) {
           applied.delete(part.name);
@@ -146,6 +164,8 @@ export const openKernel = (dataDirectory: string): Kernel => {
         earlier.set(part.name, applied.get(part.name)?.plan);
         await attempt(part, applyNamespace(part, namespace, context));
       }
+      // A switch that was built or repaired may have new uplinks.
+      await hostSide.applyPorts(plan.bridgePorts ?? [], !earlier.get(switchNamespace), failures);
       // Last, because an announced floating IP draws its traffic here at once, and its router must be ready.
       for (const [part, namespace] of prepared)
         if (part.entries.proxy && !isDeepStrictEqual(part, earlier.get(part.name)))
@@ -155,10 +175,11 @@ export const openKernel = (dataDirectory: string): Kernel => {
       );
       for (const name of unwanted) await failures.attempt('unused namespaces', remove(name, context));
       if (!plan.tunnelFilter && unwanted.length > 0) {
-        await applyHostRules(undefined);
+        await hostSide.applyRules(undefined);
         // It is not empty while a machine without a port still runs in the switch namespace.
         await rmdir(runDirectory).catch(() => {});
       }
+      latest = { plan, context };
       return namespaces;
     },
     async clear() {
@@ -166,10 +187,30 @@ export const openKernel = (dataDirectory: string): Kernel => {
       await kernel.apply({ namespaces: [] }, failures);
       if (failures.size > 0) throw new Error([...failures.values()].join('; '));
     },
-    forget() {
-      applied.clear();
-      for (const ruleset of rulesets.values()) ruleset.forget();
-      appliedHostRules = undefined;
+    hasLostProcess: () =>
+      [...(latest?.context.namespaces ?? [])].some(([name, namespace]) => {
+        const { plan, dnsmasqPid } = applied.get(name) ?? {};
+        return !runsIn(namespace.pid, namespace) || (plan?.dnsmasq && !runsIn(dnsmasqPid, namespace));
+      }),
+    async audit() {
+      if (!latest || latest.plan.namespaces.length === 0) return [];
+      const { plan, context } = latest;
+      const due = rota.next(context.namespaces);
+      const parts = plan.namespaces.filter(({ name }) => due.has(name));
+      const groups = parts.flatMap((part): (CheckGroup & { name: string })[] => {
+        const namespace = context.namespaces.get(part.name);
+        const checks = [
+          ...[sysctlCheck(part), linkCheck(part.links, context), ...entryChecks(part)],
+          ...[...shapingChecks(part.links), ...(rulesets.get(part.name)?.checks() ?? [])],
+        ];
+        return namespace ? [{ name: part.name, namespace, checks }] : [];
+      });
+      const failed = await failedGroups([{ name: hostName, checks: hostSide.checks() }, ...groups]);
+      const wrong = new Set(failed.map(({ name }) => name));
+      for (const { name, dnsmasq } of parts)
+        if (!(await hasPlannedFiles(held.folderOf(name), dnsmasq))) wrong.add(name);
+      for (const name of wrong) drifted.add(name);
+      return [...wrong];
     },
   };
   return kernel;

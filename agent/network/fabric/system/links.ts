@@ -1,5 +1,6 @@
 /** Makes the links of a namespace match a plan. A link's alias records its definition. */
 import type { Link, LinkDefinition } from '../plan/namespace-plan.ts';
+import type { Check } from './checks.ts';
 import { inside, type Namespace, run, runBatch } from './command.ts';
 
 /** From `ip -json -details link` and `address`. */
@@ -11,7 +12,14 @@ export interface KernelLink {
   readonly mtu: number;
   readonly address?: string;
   readonly master?: string;
-  readonly linkinfo?: { readonly info_kind?: string };
+  readonly linkinfo?: {
+    readonly info_kind?: string;
+    readonly info_data?: {
+      readonly vlan_filtering?: number;
+      readonly vlan_protocol?: string;
+      readonly vlan_default_pvid?: number;
+    };
+  };
   readonly addr_info?: readonly {
     readonly local: string;
     readonly prefixlen: number;
@@ -41,7 +49,11 @@ const creation = (
     case 'bridge':
       return { inner: `${add} type bridge mcast_snooping 0 forward_delay 0` };
     case 'tap':
-      return { inner: `tuntap add dev ${name} mode tap user ${definition.uid}` };
+      return {
+        inner: `tuntap add dev ${name} mode tap user ${definition.uid}${definition.isMultiQueue ? ' multi_queue' : ''}`,
+      };
+    case 'ifb':
+      return { inner: `${add} type ifb` };
     case 'vlan':
       return { inner: `${add} link ${definition.parent} type vlan id ${definition.vlanId}` };
     case 'veth': {
@@ -70,20 +82,42 @@ const creation = (
   }
 };
 
-/** A veth pair is replaced when the namespace of its other end is. */
-const aliasOf = (definition: LinkDefinition, context: LinkContext): string => {
+/** A veth pair is replaced when the namespace of its other end is, and any link when it gains or loses a limit. */
+const aliasOf = ({ definition, tokenBucket, redirectTo }: Link, context: LinkContext): string | undefined => {
+  if (!definition) return undefined;
   const peer =
     definition.kind === 'veth' ? context.namespaces.get(definition.peerNamespace ?? '') : undefined;
-  return ['shoal', ...Object.values(definition), ...(peer ? [peer.inode] : [])].join(',');
+  const marks = [peer?.inode, tokenBucket && 'limited', redirectTo && 'redirected'].filter(Boolean);
+  return ['shoal', ...Object.values(definition), ...marks].join(',');
 };
 
-const settings = (link: Link, found: KernelLink | undefined): string[] =>
+const aliasesOf = (links: readonly Link[], context: LinkContext): Map<string, string | undefined> =>
+  new Map(links.map((link) => [link.name, aliasOf(link, context)]));
+
+const staleLinks = (
+  found: readonly KernelLink[],
+  aliases: ReadonlyMap<string, string | undefined>,
+): KernelLink[] => found.filter(({ ifname, ifalias }) => ifname !== 'lo' && ifalias !== aliases.get(ifname));
+
+export const linkSettings = (link: Link, found: KernelLink | undefined): string[] =>
   [
     link.mtu !== found?.mtu && `mtu ${link.mtu}`,
     link.macAddress && link.macAddress !== found?.address && `address ${link.macAddress}`,
     link.master !== found?.master && (link.master ? `master ${link.master}` : 'nomaster'),
     !link.isDown !== Boolean(found?.flags.includes('UP')) && (link.isDown ? 'down' : 'up'),
   ].flatMap((setting) => (setting ? `link set dev ${link.name} ${setting}` : []));
+
+export const linkCheck = (links: readonly Link[], context: LinkContext): Check => ({
+  command: 'ip -json link',
+  isRight(output) {
+    const found: KernelLink[] = JSON.parse(output);
+    const byName = new Map(found.map((link) => [link.ifname, link]));
+    return (
+      staleLinks(found, aliasesOf(links, context)).length === 0 &&
+      links.every((link) => linkSettings(link, byName.get(link.name)).length === 0)
+    );
+  },
+});
 
 /** Resolves with what failed, and with the namespaces that got a new end of a veth pair. */
 export const applyLinks = async (
@@ -92,11 +126,9 @@ export const applyLinks = async (
   context: LinkContext,
 ): Promise<{ readonly failures: string[]; readonly rewired: string[] }> => {
   const ip = inside(namespace, ['ip']);
-  const aliases = new Map(
-    links.map(({ name, definition }) => [name, definition && aliasOf(definition, context)]),
-  );
+  const aliases = aliasesOf(links, context);
   let found = await readLinks(namespace);
-  const stale = found.filter(({ ifname, ifalias }) => ifname !== 'lo' && ifalias !== aliases.get(ifname));
+  const stale = staleLinks(found, aliases);
   if (stale.length > 0) {
     // Deleting a link also deletes those that depend on it, so a line may fail.
     await runBatch(
@@ -120,7 +152,7 @@ export const applyLinks = async (
       );
       if (definition.kind === 'veth' && definition.peerNamespace) rewired.push(definition.peerNamespace);
     }
-    inner.push(...settings(link, byName.get(name)));
+    inner.push(...linkSettings(link, byName.get(name)));
   }
   return { failures: [...(await runBatch(['ip'], outer)), ...(await runBatch(ip, inner))], rewired };
 };

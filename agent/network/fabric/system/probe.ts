@@ -1,6 +1,7 @@
 /** What this machine offers to the data plane. */
 import { existsSync } from 'node:fs';
-import type { Uplink } from '../plan/host-view.ts';
+import type { Uplink, VlanFilter } from '../plan/host-view.ts';
+import type { PortVlans } from './bridge-ports.ts';
 import { run } from './command.ts';
 import type { KernelLink } from './links.ts';
 
@@ -28,13 +29,51 @@ export const probeKernel = async (): Promise<
 
 export interface HostInterfaces {
   readonly ownAddresses: readonly string[];
+  /** The link that has the tunnel's address. */
+  readonly tunnelLink: { readonly name: string; readonly mtu: number } | undefined;
   readonly uplinks: ReadonlyMap<string, Uplink>;
   /** Why a provider interface cannot be used. */
   readonly problems: readonly string[];
 }
 
+/** As `kernel.ts` names them. */
+const isAgentPort = (name: string): boolean => /^s[\da-f]{7}up\d+$/.test(name);
+
+/** To a bridge that filters 802.1ad tags, our frames are untagged. */
+const vlanFilterOf = async (
+  bridge: KernelLink,
+  ports: readonly KernelLink[],
+): Promise<{ vlanFilter?: VlanFilter }> => {
+  const { vlan_filtering, vlan_protocol, vlan_default_pvid } = bridge.linkinfo?.info_data ?? {};
+  if (!vlan_filtering || vlan_protocol !== '802.1Q') return {};
+  const all: PortVlans[] = JSON.parse(await run(['bridge', '-json', '-compressvlans', 'vlan', 'show']));
+  // The bridge itself counts only if it has no ports, as where the host routes the provider network.
+  const vlans = (ports.length > 0 ? ports : [bridge]).flatMap(
+    (link) => all.find(({ ifname }) => ifname === link.ifname)?.vlans ?? [],
+  );
+  const untagged = vlans.flatMap(({ vlan, flags }) => (flags?.includes('PVID') ? vlan : []));
+  return {
+    vlanFilter: {
+      untaggedVlan: untagged.find((vlan) => vlan === vlan_default_pvid) ?? untagged[0],
+      carried: vlans.map(({ vlan, vlanEnd = vlan }) => [vlan, vlanEnd]),
+    },
+  };
+};
+
+const uplinkOf = async (link: KernelLink, links: readonly KernelLink[]): Promise<Uplink> => {
+  const { ifname: hostInterface, ifindex } = link;
+  const isBridge = link.linkinfo?.info_kind === 'bridge';
+  const ports = links.filter(
+    ({ master, ifname }) => isBridge && master === hostInterface && !isAgentPort(ifname),
+  );
+  // A bridge takes the MTU of its smallest port, so ours would keep it from following the others upwards.
+  const mtu = Math.max(link.mtu, ports.length > 0 ? Math.min(...ports.map((port) => port.mtu)) : 0);
+  return { hostInterface, ifindex, isBridge, mtu, ...(await vlanFilterOf(link, ports)) };
+};
+
 export const readHostInterfaces = async (
   providers: Readonly<Record<string, string>>,
+  tunnelAddress: string,
 ): Promise<HostInterfaces> => {
   const links: KernelLink[] = JSON.parse(await run(['ip', '-json', '-details', 'address']));
   const uplinks = new Map<string, Uplink>();
@@ -47,8 +86,10 @@ export const readHostInterfaces = async (
     // A plain interface is taken over whole, which would cut the host off.
     else if (!isBridge && link.addr_info?.some(({ scope }) => scope === 'global'))
       problems.push(`${subject} has an address of the host; put it in a bridge and name the bridge`);
-    else uplinks.set(physicalNetwork, { hostInterface, ifindex: link.ifindex, isBridge, mtu: link.mtu });
+    else uplinks.set(physicalNetwork, await uplinkOf(link, links));
   }
-  const ownAddresses = links.flatMap(({ addr_info = [] }) => addr_info.map(({ local }) => local));
-  return { ownAddresses, uplinks, problems };
+  const addressesOf = ({ addr_info = [] }: KernelLink): string[] => addr_info.map(({ local }) => local);
+  const own = links.find((link) => addressesOf(link).includes(tunnelAddress));
+  const tunnelLink = own && { name: own.ifname, mtu: own.mtu };
+  return { ownAddresses: links.flatMap(addressesOf), tunnelLink, uplinks, problems };
 };

@@ -1,4 +1,5 @@
 /** The data plane's helper processes outlive the agent, which finds them again in /proc. */
+import { hash } from 'node:crypto';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathOf } from './command.ts';
@@ -22,6 +23,15 @@ export const argumentsOf = (pid: number): string[] =>
 
 export const namespaceInodeOf = (pid: number): string =>
   orEmpty(() => readlinkSync(pathOf({ pid }))).replace(/\D/g, '');
+
+/** Changes with the addresses and the IPv4 routes in the process's network namespace. */
+export const routingDigestOf = (pid: number): string =>
+  hash(
+    'sha256',
+    ['fib_trie', 'route', 'if_inet6']
+      .map((name) => orEmpty(() => readFileSync(`/proc/${pid}/net/${name}`, 'utf8')))
+      .join(),
+  );
 
 export const isRootProcess = (pid: number): boolean =>
   /^Uid:\s+0\s/m.test(orEmpty(() => readFileSync(`/proc/${pid}/status`, 'utf8')));

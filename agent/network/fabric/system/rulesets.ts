@@ -2,10 +2,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { NamespacePlan } from '../plan/namespace-plan.ts';
 import { dropTable } from '../plan/nftables.ts';
-import { inside, type Namespace, nftCheckCommand, nftCommand, run, runBatch } from './command.ts';
+import type { Check } from './checks.ts';
+import { inside, type Namespace, nftCheckCommand, run, runBatch } from './command.ts';
+import { listTable, loadTables } from './tables.ts';
 
 /** Not `flush ruleset`, which would also lift the fence and forget the connection counts. */
 const dropPlannedTables = ['inet shoal', 'bridge shoal'].flatMap(dropTable);
+/** Without the elements of its sets, which are the counts. In nft's own syntax, `list` takes the name for a keyword. */
+const listLimits = `nft --json --stateless --terse '{"nftables":[{"list":{"table":{"family":"inet","name":"limits"}}}]}'`;
 
 export interface Ruleset {
   /**
@@ -14,6 +18,8 @@ export interface Ruleset {
    */
   load(plan: NamespacePlan): Promise<ReadonlyMap<string, string>>;
   loadLimits(plan: NamespacePlan): Promise<void>;
+  /** Whether the kernel still has what was loaded. */
+  checks(): Check[];
   /** Makes the next calls load even what has not changed. */
   forget(): void;
 }
@@ -42,6 +48,7 @@ export const openRuleset = (namespace: Namespace): Ruleset => {
   let loaded: NamespacePlan | undefined;
   let loadedScript: readonly string[] | undefined;
   let loadedLimits: string | undefined;
+  const checks: { rules?: Check; limits?: Check } = {};
   /** The link that has waited longest for another try comes first. */
   const refused = new Map<string, string>();
 
@@ -67,7 +74,9 @@ export const openRuleset = (namespace: Namespace): Ruleset => {
 
   const write = async (plan: NamespacePlan, links: readonly string[]): Promise<void> => {
     const script = scriptOf(plan, links);
-    if (!isDeepStrictEqual(script, loadedScript)) await run(inside(namespace, nftCommand), script);
+    const tables = ['inet shoal', ...(plan.linkRules ? ['bridge shoal'] : [])];
+    if (!isDeepStrictEqual(script, loadedScript))
+      checks.rules = await loadTables(namespace, script, tables.map(listTable));
     loaded = plan;
     loadedScript = script;
   };
@@ -98,9 +107,12 @@ export const openRuleset = (namespace: Namespace): Ruleset => {
       }
     },
     async loadLimits({ limits }) {
-      if (limits && limits !== loadedLimits) await run(inside(namespace, nftCommand), [limits]);
+      if (limits && limits !== loadedLimits)
+        checks.limits = await loadTables(namespace, [limits], [listLimits]);
+      if (!limits) delete checks.limits;
       loadedLimits = limits;
     },
+    checks: () => Object.values(checks),
     forget() {
       loadedScript = undefined;
       loadedLimits = undefined;

@@ -1,0 +1,58 @@
+/** What the data plane has in the host's own namespace: two nftables tables, and a port on each provider bridge. */
+import { isDeepStrictEqual } from 'node:util';
+import type { BridgePort } from '../plan/bridge-ports.ts';
+import type { Failures } from '../plan/failures.ts';
+import { dropTable, hookChain, table } from '../plan/nftables.ts';
+import { applyBridgePort, bridgePortChecks } from './bridge-ports.ts';
+import type { Check } from './checks.ts';
+import { listTable, loadTables } from './tables.ts';
+
+export interface HostSide {
+  /** Replaces shoal's two tables and touches no other. Without a filter it removes them. */
+  applyRules(tunnelFilter: string | undefined): Promise<void>;
+  /** The uplinks must exist. A port whose plan has not changed is skipped, unless its link `mayBeNew`. */
+  applyPorts(ports: readonly BridgePort[], mayBeNew: boolean, failures: Failures): Promise<void>;
+  checks(): Check[];
+  /** Makes the next calls apply even what has not changed. */
+  forget(): void;
+}
+
+export const openHostSide = (tag: string, hostPrefix: string): HostSide => {
+  const tableName = (family: string): string => `${family} shoal_${tag}`;
+  let loaded: { readonly rules: readonly string[]; readonly check: Check } | undefined;
+  let appliedPorts: BridgePort[] = [];
+
+  return {
+    async applyRules(tunnelFilter) {
+      // The switch filters guests' unicast to the host by address; broadcast and multicast end here.
+      const uplinkFilter = hookChain('filter', 'input', 0, [
+        `iifname "${hostPrefix}up*" meta pkttype { broadcast, multicast } meta l4proto udp drop`,
+      ]);
+      const filters = { inet: tunnelFilter, bridge: uplinkFilter };
+      const rules = Object.entries(filters).flatMap(([family, filter]) => [
+        ...dropTable(tableName(family)),
+        ...(tunnelFilter ? [table(tableName(family), [filter])] : []),
+      ]);
+      if (isDeepStrictEqual(rules, loaded?.rules)) return;
+      const listings = Object.keys(filters).map(tableName).map(listTable);
+      loaded = { rules, check: await loadTables(undefined, rules, listings) };
+    },
+    async applyPorts(ports, mayBeNew, failures) {
+      const done: BridgePort[] = [];
+      for (const port of ports) {
+        const isSame = !mayBeNew && appliedPorts.some((known) => isDeepStrictEqual(known, port));
+        const subject = `physical network ${port.physicalNetwork}` as const;
+        if (isSame || (await failures.attempt(subject, applyBridgePort(port, hostPrefix)))) done.push(port);
+      }
+      appliedPorts = done;
+    },
+    checks: () => [
+      ...(loaded ? [loaded.check] : []),
+      ...appliedPorts.flatMap((port) => bridgePortChecks(port, hostPrefix)),
+    ],
+    forget() {
+      loaded = undefined;
+      appliedPorts = [];
+    },
+  };
+};
