@@ -12,8 +12,9 @@ import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { cache, cachedImage } from './cache.ts';
 import { buildDisk } from './disk.ts';
+import { findKernel } from './kernel.ts';
 import { kernelPackage, unpacked } from './packages.ts';
-import { addGuestAgent, buildInitrd, buildRoot, findKernel, packRoot } from './tree.ts';
+import { addGuestAgent, buildInitrd, buildRoot, packRoot } from './tree.ts';
 
 /** The image's path. Builds it when the cache has none of this recipe; throws an error that names what is missing. */
 export const guestImage = (tell: (line: string) => void = () => undefined): Promise<string> =>

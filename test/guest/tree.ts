@@ -1,15 +1,16 @@
 /** The guest's two file trees: the initial RAM disk that finds the root, and the root itself. */
-import { chmod, copyFile, cp, mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { chmod, copyFile, cp, mkdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { mke2fs } from './disk.ts';
+import { copyModules, type Kernel } from './kernel.ts';
 import { run } from './run.ts';
 
-/** In load order: what a boot disk needs on virtio, SCSI and IDE. */
-const bootModules =
-  'virtio_ring virtio virtio_pci_legacy_dev virtio_pci_modern_dev virtio_pci virtio_blk scsi_common scsi_mod sd_mod virtio_scsi libata ata_piix';
+/** What a boot disk needs on virtio, SCSI and IDE. */
+const bootModules = 'virtio_pci virtio_blk sd_mod virtio_scsi ata_piix';
 /** Network, randomness, the config drive's CD, the power button. */
 const lateModules =
-  'failover net_failover virtio_net virtio-rng virtio_balloon virtio_console cdrom sr_mod isofs fat vfat nls_cp437 nls_iso8859-1 button evdev';
+  'virtio_net virtio_rng virtio_balloon virtio_console sr_mod isofs vfat nls_cp437 nls_iso8859-1 button evdev';
 
 /** Taken from the build host, where busybox has no such program or lacks options that Tempest uses. */
 const hostPrograms = [
@@ -32,35 +33,6 @@ const place = async (name: string, target: string): Promise<void> => {
   await chmod(target, 0o755);
 };
 
-export interface Kernel {
-  readonly image: string;
-  readonly version: string;
-  readonly modules: string;
-}
-
-export const findKernel = async (folder: string): Promise<Kernel> => {
-  const [version] = await readdir(join(folder, 'lib/modules'));
-  if (!version) throw new Error(`Cannot find a kernel in ${folder}`);
-  return {
-    version,
-    image: join(folder, 'boot', `vmlinuz-${version}`),
-    modules: join(folder, 'lib/modules', version, 'kernel'),
-  };
-};
-
-const copyModules = async (
-  kernel: Kernel,
-  names: string,
-  targetOf: (name: string, order: number) => string,
-) => {
-  const all = await readdir(kernel.modules, { recursive: true });
-  for (const [order, name] of names.split(' ').entries()) {
-    const path = all.find((file) => basename(file) === `${name}.ko`);
-    if (!path) throw new Error(`Cannot find module ${name} in kernel ${kernel.version}`);
-    await run('strip', ['--strip-debug', '-o', targetOf(name, order), join(kernel.modules, path)]);
-  }
-};
-
 /** Debian's static busybox will do here: its crashes are in name look-ups only. */
 export const buildInitrd = async (kernel: Kernel, tree: string, out: string): Promise<void> => {
   for (const folder of ['bin', 'dev', 'proc', 'sys', 'root', 'modules'])
@@ -76,6 +48,8 @@ export const buildInitrd = async (kernel: Kernel, tree: string, out: string): Pr
 
 const copyLibraries = async (programs: readonly string[], tree: string): Promise<void> => {
   const listed = await run('ldd', programs);
+  const lost = /(\S+) => not found/.exec(listed)?.[1];
+  if (lost) throw new Error(`Cannot build the guest: this machine lacks the library ${lost}`);
   const paths = new Set([...listed.matchAll(/=> (\/\S+)/g)].map(([, path]) => path ?? ''));
   for (const path of paths)
     await cp(path, join(tree, 'lib/x86_64-linux-gnu', basename(path)), { dereference: true });
@@ -89,7 +63,7 @@ export const buildRoot = async (kernel: Kernel, busybox: string, tree: string): 
     'bin sbin dev proc sys run tmp mnt boot etc/dropbear root/.ssh home/cloud/.ssh var/log var/lib/cloud usr/bin usr/sbin lib64 lib/x86_64-linux-gnu';
   for (const folder of [...folders.split(' '), `lib/modules/${kernel.version}`])
     await mkdir(join(tree, folder), { recursive: true });
-  const program = join(busybox, 'bin/busybox');
+  const program = ['usr/bin/busybox', 'bin/busybox'].map((path) => join(busybox, path)).find(existsSync);
   await cp(program, join(tree, 'bin/busybox'));
   const applets = (await run(program, ['--list'])).split('\n').filter((name) => name && name !== 'busybox');
   for (const name of applets) await symlink('busybox', join(tree, 'bin', name));
@@ -102,7 +76,9 @@ export const buildRoot = async (kernel: Kernel, busybox: string, tree: string): 
   await place('ping', join(tree, 'bin/ping6'));
   await place('dhclient', join(tree, 'sbin/dhclient'));
   await symlink('../run', join(tree, 'var/run'));
-  await copyModules(kernel, lateModules, (name) => join(tree, 'lib/modules', kernel.version, `${name}.ko`));
+  const modules = await copyModules(kernel, lateModules, (name) =>
+    join(tree, 'lib/modules', kernel.version, `${name}.ko`),
+  );
   for (const name of ['rc', 'cloud', 'udhcpc', 'inittab', 'guest-agent'])
     await place(name, join(tree, 'etc', name));
   await place('power-button', join(tree, 'etc/acpi/PWRF/00000080'));
@@ -114,7 +90,7 @@ export const buildRoot = async (kernel: Kernel, busybox: string, tree: string): 
     'resolv.conf': '',
     'nsswitch.conf': 'passwd: files\nhosts: files dns\n',
     hosts: '127.0.0.1 localhost\n',
-    modules: `${lateModules}\n`,
+    modules: `${modules.join(' ')}\n`,
   };
   for (const [name, text] of Object.entries(texts)) await writeFile(join(tree, 'etc', name), text);
   await chmod(join(tree, 'etc/shadow'), 0o600);

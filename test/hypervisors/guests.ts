@@ -6,9 +6,10 @@ import { basename, join } from 'node:path';
 import { cache } from '../guest/cache.ts';
 import { buildDisk } from '../guest/disk.ts';
 import { guestImage } from '../guest/guest.ts';
+import { copyModules, findKernel } from '../guest/kernel.ts';
 import { kernelPackage, unpacked } from '../guest/packages.ts';
 import { run } from '../guest/run.ts';
-import { buildInitrd, buildRoot, findKernel, packRoot } from '../guest/tree.ts';
+import { buildInitrd, buildRoot, packRoot } from '../guest/tree.ts';
 
 const replaceIn = async (path, from, to) => {
   const text = await readFile(path, 'utf8');
@@ -51,8 +52,11 @@ const builders = {
     const initrd = join(work, 'initrd');
     await buildInitrd(kernel, initrd, join(work, 'unused.gz'));
     for (const name of await readdir(`${initrd}/modules`)) await rm(`${initrd}/modules/${name}`);
-    for (const path of ['block/xen-blkfront.ko', 'net/xen-netfront.ko'])
-      await copyFile(`${kernel.modules}/drivers/${path}`, `${initrd}/modules/${basename(path)}`);
+    await copyModules(
+      kernel,
+      'xen_blkfront xen_netfront',
+      (name, order) => `${initrd}/modules/${order + 10}-${name}.ko`,
+    );
     await run('sh', ['-c', 'find . | cpio -o -H newc -R 0:0 --quiet > "$0"', `${root}/boot/initrd`], {
       cwd: initrd,
     });
@@ -67,13 +71,8 @@ const builders = {
     await replaceIn(`${root}/etc/cloud`, '/dev/sr0', '/dev/sr0 /dev/xvdb');
     const initrd = join(work, 'initrd');
     await buildInitrd(kernel, initrd, join(work, 'unused.gz'));
-    const modules =
-      'vmw_pvscsi vmxnet3 hv_vmbus scsi_transport_fc hv_storvsc hv_netvsc hv_utils xen-blkfront xen-netfront';
-    const paths = await readdir(kernel.modules, { recursive: true });
-    for (const [order, name] of modules.split(' ').entries()) {
-      const path = paths.find((each) => basename(each) === `${name}.ko`);
-      await copyFile(`${kernel.modules}/${path}`, `${initrd}/modules/${order + 50}-${name}.ko`);
-    }
+    const modules = 'vmw_pvscsi vmxnet3 hv_storvsc hv_netvsc hv_utils xen_blkfront xen_netfront';
+    await copyModules(kernel, modules, (name, order) => `${initrd}/modules/${order + 50}-${name}.ko`);
     await run(
       'sh',
       ['-c', 'find . | cpio -o -H newc -R 0:0 --quiet | gzip > "$0"', `${root}/boot/initrd.gz`],

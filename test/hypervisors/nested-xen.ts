@@ -4,17 +4,16 @@
  */
 import type { ChildProcess } from 'node:child_process';
 import { existsSync, globSync } from 'node:fs';
-import { copyFile, mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { copyFile, mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { activityOf } from '../../agent/disk/process/run-directory.ts';
 import { cache } from '../guest/cache.ts';
+import { copyModules, findKernel } from '../guest/kernel.ts';
 import { unpacked } from '../guest/packages.ts';
 import { run } from '../guest/run.ts';
-import { findKernel } from '../guest/tree.ts';
 
-/** In load order. */
-const modules = `virtio_ring virtio virtio_pci_legacy_dev virtio_pci_modern_dev virtio_pci netfs fscache 9pnet 9pnet_virtio 9p
-  overlay loop llc stp bridge veth xen-evtchn xen-gntdev xen-gntalloc xen-privcmd xenfs xen-blkback xen-netback`;
+const modules = `virtio_pci 9pnet_virtio 9p overlay loop bridge veth
+  xen-evtchn xen-gntdev xen-gntalloc xen-privcmd xenfs xen-blkback xen-netback`;
 
 const packages = join(cache, 'packages');
 const dependencyOf = async (name, pattern) =>
@@ -72,11 +71,7 @@ export const inNestedXen = async (work: string, command: readonly string[]): Pro
     await mkdir(join(initrd, folder), { recursive: true });
   await copyFile('/bin/busybox', join(initrd, 'bin/busybox'));
   await copyFile(join(import.meta.dirname, 'dom0-init'), join(initrd, 'init'));
-  const all = await readdir(kernel.modules, { recursive: true });
-  for (const [order, name] of modules.split(/\s+/).entries()) {
-    const path = all.find((file) => basename(file) === `${name}.ko`);
-    await copyFile(join(kernel.modules, path), join(initrd, 'modules', `${order + 10}-${name}.ko`));
-  }
+  await copyModules(kernel, modules, (name, order) => join(initrd, 'modules', `${order + 10}-${name}.ko`));
   const settings = `folder=${quoted(process.cwd())} cache=${quoted(join(cache, '../..'))}`;
   await writeFile(join(initrd, 'settings'), `${settings}\nset -- ${command.map(quoted).join(' ')}\n`);
   await run('sh', ['-c', 'find . | cpio -o -H newc -R 0:0 --quiet > ../initrd.cpio'], { cwd: initrd });
