@@ -155,7 +155,7 @@ const points: Readonly<Record<keyof typeof pointBugs, readonly [number, RegExp]>
 const names: Readonly<Record<keyof typeof clearingBugs, number>> = {
   'registers cleared where an owner still lacks a value': 6,
   'registers cleared before all owners have promised': 1,
-  'a change taken below what was promised for all registers': 6,
+  'a change taken below what was promised for all registers': 63,
   'a change that cannot tell that its register was cleared': 10,
   'a copy taken below what was cleared': 10,
 };

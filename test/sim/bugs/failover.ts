@@ -39,5 +39,5 @@ export const failoverBugs = {
   'a stale epoch accepted by a host that returns': { plant: thawOldTerms, seed: 81 },
   'a guard that freezes 15 s late': { plant: freezeLate, seed: 13 },
   'a lease that is revoked although it was just renewed': { plant: revokeBlindly, seed: 6 },
-  'both sides resumed after a live migration': { plant: resumeSource, seed: 1 },
+  'both sides resumed after a live migration': { plant: resumeSource, seed: 2 },
 };

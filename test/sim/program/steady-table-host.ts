@@ -14,5 +14,11 @@ export const steadyTableHost = (host, everyone) => {
     parts: soundParts,
     watch,
   });
-  return { program, runtime: shellRuntime(host, watch) };
+  const { rows, registers } = program.calls.tables;
+  // A wide table cannot be opened after the start. The scenario `wide` covers those.
+  const tables = {
+    rows: (schema) => rows({ ...schema, wide: false }),
+    registers: (schema) => registers({ ...schema, wide: false }),
+  };
+  return { program, tables, runtime: shellRuntime(host, watch) };
 };

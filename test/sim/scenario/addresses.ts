@@ -28,12 +28,11 @@ const quietMs = 120 * secondMs;
 const storm = { ...fairWeather, lossRate: 0.2, duplicateRate: 0.1, delayMaxMs: 100 };
 
 const networkHost = (host: Host, everyone: HostId[]) => {
-  const { program, runtime } = steadyTableHost(host, everyone);
+  const { program, tables, runtime } = steadyTableHost(host, everyone);
   // MACs and VNIs are three random bytes. With only 32 values, the draws of different hosts collide.
   const bytes = (length: number) =>
     length === 3 ? Uint8Array.of(0, 0, 1 + host.random.int(32)) : runtime.chance.bytes(length);
   const opened = new Map();
-  const { tables } = program.calls;
   const store = openStore({
     runtime: { ...runtime, chance: { ...runtime.chance, bytes } },
     tables: {

@@ -35,9 +35,7 @@ const hostsUp = everyone.map((id) => ({ hostId: id, state: 'alive', vitals: aVit
 
 /** Real tables and rules. Ports, volumes and the hosts' capacity are left out, except that a claim may be refused. */
 const computeHost = (host, plantBug) => {
-  const { program, runtime } = steadyTableHost(host, everyone);
-  const { rows, registers } = program.calls.tables;
-  const tables = { rows, registers: (schema) => registers({ ...schema, wide: false }) };
+  const { program, tables, runtime } = steadyTableHost(host, everyone);
   const state = plantBug(openState({ runtime, tables, formats: fixedFormats() }));
   const ports = { ofDevice: async () => [], hostFilter: async () => () => true };
   const claim = async () => {
