@@ -102,8 +102,11 @@ const blockDevice = (
   ];
 };
 
-const placeOf = ({ disks, hardware }: MachineDefinition, { id }: Disk): Place => {
+const placeOf = ({ disks, hardware }: MachineDefinition, { id, isOnBootBus }: Disk): Place => {
   const index = bootBusDisksOf({ disks }).findIndex((disk) => disk.id === id);
+  // IDE has four places, and a CD takes one.
+  if (isOnBootBus && hardware?.diskBus === 'ide' && index >= (hardware.cdromId ? 3 : 4))
+    return { bus: 'sata' };
   return hardware?.diskBus && index >= 0 ? { bus: hardware.diskBus, index } : undefined;
 };
 
