@@ -1,0 +1,112 @@
+/** `shoal server export`. The file gets its name only when it is complete. */
+import { lstat, open, rename, rm } from 'node:fs/promises';
+import { neutron } from '../../proto/client/network.ts';
+import { type DataFrame, decodeFrames, type Frame } from '../../proto/disk-stream.ts';
+import { ShoalError } from '../../proto/error.ts';
+import type { ExportMessage } from '../../proto/rest/cluster/server-export.ts';
+import type { Server } from '../../proto/rest/compute/server-answer.ts';
+import { MiB } from '../../proto/units.ts';
+import { baseCompute, type Client } from '../client.ts';
+import { quoted } from '../import/machine.ts';
+import { progressSteps } from '../import/progress-steps.ts';
+import { say } from '../output.ts';
+import { unlessMissing } from '../resource/kind.ts';
+import type { OvfContent } from './ovf-text.ts';
+import { vmdkStream } from './vmdk-stream.ts';
+import { writeOva } from './write-ova.ts';
+
+const brokenOff = (cause?: unknown): ShoalError =>
+  new ShoalError('UNREACHABLE', 'The export has broken off, because the connection was lost. Run it again', {
+    cause,
+  });
+
+/** Skips `waiting`, and throws an `error`. */
+const nextOf = async (frames: AsyncIterator<Frame>): Promise<DataFrame | ExportMessage> => {
+  for (;;) {
+    const { done, value } = await frames.next().catch((cause: unknown) => Promise.reject(brokenOff(cause)));
+    if (done) throw brokenOff();
+    const next = 'message' in value ? (JSON.parse(value.message) as ExportMessage) : value;
+    if ('error' in next) throw new ShoalError(next.error.code, next.error.message);
+    if (!('waiting' in next)) return next;
+  }
+};
+
+const nicsOf = async (api: Client, serverId: string): Promise<OvfContent['nics']> => {
+  const { interfaceAttachments } = await baseCompute(api).call('GET /servers/:serverId/os-interface', {
+    serverId,
+  });
+  return Promise.all(
+    interfaceAttachments.map(async ({ net_id, mac_addr }) => ({
+      network: (await neutron.network.show(api, net_id).catch(unlessMissing))?.name || net_id,
+      macAddress: mac_addr,
+    })),
+  );
+};
+
+const receive = async (api: Client, { id, name }: Server, draft: string): Promise<number> => {
+  await using handle = await open(draft, 'wx', 0o600);
+  const nics = await nicsOf(api, id);
+  const leave = new AbortController();
+  using progress = progressSteps();
+  try {
+    const { body } = await api.cluster.send('POST /servers/:id/export', { id, signal: leave.signal });
+    if (!body) throw brokenOff();
+    const frames = decodeFrames(body);
+    const first = await nextOf(frames);
+    if (!('machine' in first)) throw brokenOff();
+    for (const note of first.machine.notes) say(`Note: ${note}`);
+    const disks = first.machine.disks.map((disk) => ({
+      ...disk,
+      sizeBytes: Math.ceil(disk.sizeBytes / MiB) * MiB,
+    }));
+    async function* grainsOf(label: string, sizeBytes: number): AsyncGenerator<DataFrame> {
+      for (let next = await nextOf(frames); 'bytes' in next; next = await nextOf(frames)) {
+        progress.show(label, next.offset, sizeBytes);
+        yield next;
+      }
+      progress.show(label, sizeBytes, sizeBytes);
+    }
+    const fileBytes = await writeOva(
+      handle,
+      { name, nics, machine: { ...first.machine, disks } },
+      (index) => {
+        const sizeBytes = disks[index]?.sizeBytes ?? 0;
+        return vmdkStream(sizeBytes, grainsOf(`Disk ${index + 1} of ${disks.length}`, sizeBytes));
+      },
+    );
+    await handle.sync();
+    return fileBytes;
+  } finally {
+    leave.abort();
+  }
+};
+
+export const exportServer = async (
+  api: Client,
+  server: Server,
+  wanted: string | undefined,
+): Promise<object> => {
+  const file = wanted ?? `${server.name.replace(/[^\p{L}\p{N}_-]+/gu, '_').slice(0, 60)}.ova`;
+  if (await lstat(file).catch(() => undefined))
+    throw new ShoalError(
+      'CONFLICT',
+      `Cannot export to ${quoted(file)}: it exists. Give another name with --file`,
+    );
+  const draft = `${file}.partial`;
+  try {
+    // What a killed export has left.
+    await rm(draft, { force: true });
+    const size = await receive(api, server, draft);
+    await rename(draft, file);
+    return { id: server.id, name: server.name, file, size };
+  } catch (cause) {
+    await rm(draft, { force: true }).catch(() => {});
+    const { syscall, code, message } = cause as NodeJS.ErrnoException;
+    if (!syscall) throw cause;
+    throw new ShoalError(
+      code === 'ENOSPC' ? 'DISK_FULL' : 'BAD_REQUEST',
+      `Cannot write ${quoted(file)}: ${message}`,
+      { cause },
+    );
+  }
+};

@@ -1,0 +1,99 @@
+/** The flavor of an imported server: one of its size, else a new one if the user may make it, else the next larger. */
+import { hasCode, ShoalError } from '../../proto/error.ts';
+import type { Flavor } from '../../proto/rest/compute/flavor.ts';
+import type { Client } from '../client.ts';
+import { find } from '../resource/kind.ts';
+import { sayCreated } from '../resource/report.ts';
+import { flavors } from '../server/flavors.ts';
+import type { Machine } from './machine.ts';
+
+type Size = Pick<Machine, 'vcpus' | 'memoryMiB'>;
+
+export interface FlavorChoice extends Pick<Flavor, 'name' | 'vcpus' | 'ram'> {
+  /** Undefined if it is yet to be created. */
+  readonly id: string | undefined;
+}
+
+const nameFor = ({ vcpus, memoryMiB }: Size): string => `import.${vcpus}c.${memoryMiB}m`;
+const isExact = ({ vcpus, ram }: FlavorChoice, size: Size): boolean =>
+  vcpus === size.vcpus && ram === size.memoryMiB;
+
+const remedyFor = (size: Size): string =>
+  `An admin can add one: shoal flavor create ${nameFor(size)} --vcpus ${size.vcpus} --ram ${size.memoryMiB} --disk 0`;
+
+/** One with swap or an ephemeral disk would add a disk. One with extra specs may need special hosts, or limit the guest. */
+export const closestFlavor = (all: readonly Flavor[], size: Size): Flavor | undefined => {
+  const specsOf = ({ extra_specs = {} }: Flavor): number =>
+    Object.keys(extra_specs).filter((key) => !key.startsWith('shoal:')).length;
+  return all
+    .filter(
+      (flavor) =>
+        !flavor.swap &&
+        !flavor['OS-FLV-EXT-DATA:ephemeral'] &&
+        flavor.vcpus >= size.vcpus &&
+        flavor.ram >= size.memoryMiB,
+    )
+    .sort(
+      (a, b) =>
+        Number(isExact(b, size)) - Number(isExact(a, size)) ||
+        specsOf(a) - specsOf(b) ||
+        a.ram - b.ram ||
+        a.vcpus - b.vcpus,
+    )[0];
+};
+
+/** By a call that only admins may make, and that changes nothing. */
+const mayCreateFlavors = (api: Client): Promise<boolean> =>
+  api.compute.call('GET /os-aggregates').then(
+    () => true,
+    (thrown: unknown) => (hasCode(thrown, 'FORBIDDEN') ? false : Promise.reject(thrown)),
+  );
+
+/** Changes nothing. Throws NOT_FOUND. */
+export const chooseFlavor = async (
+  api: Client,
+  size: Size,
+  wanted: string | undefined,
+): Promise<FlavorChoice> => {
+  if (wanted !== undefined) return find(api, flavors, wanted);
+  const closest = closestFlavor(await flavors.list(api), size);
+  if (closest && isExact(closest, size)) return closest;
+  if (await mayCreateFlavors(api))
+    return { id: undefined, name: nameFor(size), vcpus: size.vcpus, ram: size.memoryMiB };
+  if (closest) return closest;
+  throw new ShoalError(
+    'NOT_FOUND',
+    `Cannot find a flavor with ${size.vcpus} vCPUs and ${size.memoryMiB} MiB of memory. Give a smaller one with --flavor. ${remedyFor(size)}`,
+  );
+};
+
+export const flavorNotes = (flavor: FlavorChoice, size: Size): string[] =>
+  isExact(flavor, size)
+    ? []
+    : [
+        `It had ${size.vcpus} vCPUs and ${size.memoryMiB} MiB, and gets ${flavor.vcpus} and ${flavor.ram} MiB. A flavor of its size would keep them. ${remedyFor(size)}`,
+      ];
+
+/** Resolves with its id. A new flavor is private, and the flavors that imports have made are opened to the project. */
+export const ensureFlavor = async (api: Client, { id, name, vcpus, ram }: FlavorChoice): Promise<string> => {
+  const unless =
+    (...codes: Parameters<typeof hasCode>[1][]) =>
+    (thrown: unknown): void => {
+      if (!hasCode(thrown, ...codes)) throw thrown;
+    };
+  if (id === undefined) {
+    const flavor = { id: name, name, vcpus, ram, disk: 0, 'os-flavor-access:is_public': false };
+    await api.compute
+      .call('POST /flavors', { body: { flavor } })
+      .then(() => sayCreated({ kind: 'flavor', name }), unless('CONFLICT'));
+  }
+  const flavorId = id ?? name;
+  if (flavorId === nameFor({ vcpus, memoryMiB: ram }))
+    await api.compute
+      .call('POST /flavors/:flavorId/action', {
+        flavorId,
+        body: { addTenantAccess: { tenant: api.projectId } },
+      })
+      .catch(unless('CONFLICT', 'FORBIDDEN'));
+  return flavorId;
+};

@@ -1,0 +1,198 @@
+/**
+ * `shoal server import`. Every step first looks for what an earlier run has made, so running it again resumes it.
+ *
+ *   plan -> checksums -> ports -> volumes -> data -> server -> the volumes become the server's
+ */
+import { neutron } from '../../proto/client/network.ts';
+import { hasCode, ShoalError } from '../../proto/error.ts';
+import type { Server } from '../../proto/rest/compute/server-answer.ts';
+import type { Volume } from '../../proto/rest/volume/answers.ts';
+import type { Client } from '../client.ts';
+import { waitUntil } from '../command/wait.ts';
+import { bytes, say } from '../output.ts';
+import { unlessMissing } from '../resource/kind.ts';
+import { servers, waitForStart } from '../server/servers.ts';
+import { ensureFlavor } from './flavor.ts';
+import type { DiskPlaces } from './libvirt.ts';
+import { quoted, type Source } from './machine.ts';
+import { openSource } from './open-source.ts';
+import { type Plan, type PlanOptions, planImport, serverNameOf, viewOf } from './plan.ts';
+import { ensurePorts, freePorts } from './ports.ts';
+import { progressSteps } from './progress-steps.ts';
+import { persistently, sendDisks } from './send-disks.ts';
+import {
+  ensureVolumes,
+  importKeys,
+  importVolumes,
+  isComplete,
+  positionOf,
+  releaseVolume,
+  removeVolume,
+  savePosition,
+} from './volumes.ts';
+
+export interface ImportOptions extends PlanOptions, Partial<DiskPlaces> {
+  readonly volumeType?: string;
+  readonly zone?: string;
+  readonly dryRun?: boolean;
+  readonly abandon?: boolean;
+}
+
+const named = async (api: Client, name: string): Promise<Server[]> =>
+  (await servers.list(api)).filter((server) => server.name === name);
+
+/** It found no host, so its disks are as they were sent. */
+const isFailedImport = (server: Server): boolean =>
+  importKeys.source in server.metadata && server.status === 'ERROR' && !server['OS-SRV-USG:launched_at'];
+
+/** Its volumes and ports stay. */
+const removeFailed = async (api: Client, name: string): Promise<void> => {
+  for (const { id: serverId } of (await named(api, name)).filter(isFailedImport)) {
+    await api.compute.call('DELETE /servers/:serverId', { serverId }).catch(unlessMissing);
+    await waitUntil(600, async () =>
+      (await servers.show(api, serverId).catch(unlessMissing))
+        ? 'the server of the last attempt is being deleted'
+        : undefined,
+    );
+  }
+};
+
+/** Deletes what an unfinished import has made. */
+const abandon = async (api: Client, name: string) => {
+  await removeFailed(api, name);
+  const volumes = (await importVolumes(api, name)).filter(({ attachments }) => attachments.length === 0);
+  const ports = await freePorts(api, name);
+  for (const volume of volumes) await removeVolume(api, volume);
+  for (const port of ports) await neutron.port.remove(api, port).catch(unlessMissing);
+  return { name, deleted_volumes: volumes.length, deleted_ports: ports.length };
+};
+
+const fillVolumes = async (api: Client, source: Source, volumes: readonly Volume[]): Promise<void> => {
+  if (volumes.every(isComplete)) return;
+  const targets = volumes.map((volume) => ({
+    id: volume.id,
+    position: isComplete(volume) ? Number.MAX_SAFE_INTEGER : positionOf(volume),
+  }));
+  let sentBytes: number;
+  {
+    using progress = progressSteps();
+    const pieces = source.read(
+      targets.map(({ position }) => position),
+      progress.show,
+    );
+    sentBytes = await sendDisks(api, pieces, targets);
+  }
+  for (const { id } of volumes) await persistently(() => savePosition(api, id, 'complete'));
+  say(`Sent ${bytes(sentBytes)} of data`);
+};
+
+const describeRoot = async (api: Client, id: string, { properties }: Plan): Promise<void> => {
+  const act = (body: Record<string, object>) =>
+    api.volume.call('POST /volumes/:id/action', { id, body, isRepeatable: true });
+  const { volume } = await api.volume.call('GET /volumes/:id', { id });
+  // An earlier run may have had another --property.
+  for (const key of Object.keys(volume.volume_image_metadata ?? {}))
+    if (!Object.hasOwn(properties, key)) await act({ 'os-unset_image_metadata': { key } });
+  await act({ 'os-set_image_metadata': { metadata: properties } });
+  await act({ 'os-set_bootable': { bootable: true } });
+};
+
+const startedBy = async (api: Client, name: string, { fingerprint }: Source): Promise<Server | undefined> =>
+  (await named(api, name)).find(
+    (server) => server.metadata[importKeys.source] === fingerprint && !isFailedImport(server),
+  );
+
+/** Resolves with the server's id. */
+const build = async (api: Client, source: Source, plan: Plan, options: ImportOptions): Promise<string> => {
+  const { name } = plan;
+  const flavorRef = await persistently(() => ensureFlavor(api, plan.flavor));
+  const portIds = await persistently(() => ensurePorts(api, name, plan.nics));
+  const volumes = await persistently(() => ensureVolumes(api, name, source, options.volumeType));
+  await fillVolumes(api, source, volumes);
+  await persistently(() => describeRoot(api, volumes[0]?.id ?? '', plan));
+  const server = {
+    name,
+    flavorRef,
+    availability_zone: options.zone,
+    metadata: { [importKeys.source]: source.fingerprint },
+    networks: portIds.length > 0 ? portIds.map((port) => ({ port })) : ('none' as const),
+    block_device_mapping_v2: volumes.map(({ id: uuid }, index) => ({
+      ...({ uuid, source_type: 'volume', destination_type: 'volume' } as const),
+      boot_index: index === 0 ? 0 : -1,
+      disk_bus: plan.buses[index],
+    })),
+  };
+  // A volume is reserved only once, so a repeated request cannot make a second server.
+  return persistently(
+    async () =>
+      (await startedBy(api, name, source))?.id ??
+      (await api.compute.call('POST /servers', { body: { server } })).server?.id ??
+      '',
+  );
+};
+
+/** Until the server runs, deleting it must not cost the data that was sent. */
+const finish = async (api: Client, name: string, serverId: string): Promise<Server> => {
+  await waitForStart(api, serverId);
+  for (const volume of await importVolumes(api, name)) {
+    if (!volume.attachments.some(({ server_id }) => server_id === serverId)) continue;
+    const body = { volumeAttachment: { volumeId: volume.id, delete_on_termination: true } };
+    await api.compute.call('PUT /servers/:serverId/os-volume_attachments/:volumeId', {
+      serverId,
+      volumeId: volume.id,
+      body,
+    });
+    await releaseVolume(api, volume);
+  }
+  return servers.show(api, serverId);
+};
+
+/** Throws CONFLICT if the name belongs to something else. Resolves with whether an earlier run has begun. */
+const checkName = async (api: Client, name: string, { fingerprint }: Source): Promise<boolean> => {
+  if (!(await named(api, name)).every(isFailedImport))
+    throw new ShoalError('CONFLICT', `A server named ${quoted(name)} exists. Give another name with --name`);
+  const earlier = await importVolumes(api, name);
+  if (earlier.every(({ metadata }) => metadata[importKeys.source] === fingerprint)) return earlier.length > 0;
+  throw new ShoalError(
+    'CONFLICT',
+    `An unfinished import of ${quoted(name)} is from other files, or they have changed. Delete it with --abandon, or give another name with --name`,
+  );
+};
+
+const resumeAdvice = (name: string): string =>
+  `The import of ${quoted(name)} is unfinished. Run the command again to resume it, or add --abandon to delete its volumes and ports.`;
+
+/** Resolves with the running server, or with the result of `dryRun` or `abandon`. */
+export const importServer = async (api: Client, path: string, options: ImportOptions): Promise<object> => {
+  if (options.abandon && options.name !== undefined) return abandon(api, options.name);
+  await using source = await openSource(path, options);
+  const name = serverNameOf(path, source.machine, options.name);
+  if (options.abandon) return await abandon(api, name);
+  const started = options.dryRun ? undefined : await startedBy(api, name, source);
+  if (started) {
+    say(`Server ${quoted(name)} was made from this file already`);
+    return await persistently(() => finish(api, name, started.id));
+  }
+  const plan = await planImport(api, path, source.machine, options);
+  if (options.dryRun) return viewOf(plan, source.machine);
+  const isResumed = await checkName(api, name, source);
+  for (const note of plan.notes) say(`Note: ${note}`);
+  if (isResumed) say(`Resuming the import of ${quoted(name)}`);
+  else {
+    using progress = progressSteps();
+    await source.verify(progress.show);
+  }
+  try {
+    await removeFailed(api, name);
+    const id = await build(api, source, plan, options);
+    return await persistently(() => finish(api, name, id));
+  } catch (thrown) {
+    const kept = await importVolumes(api, name).catch(() => undefined);
+    const hasData = kept?.some((volume) => isComplete(volume) || positionOf(volume) > 0) ?? true;
+    // What came from a damaged file is of no use, and empty volumes save nothing.
+    if (hasCode(thrown, 'UNPROCESSABLE') || !hasData)
+      await abandon(api, name).catch(() => say(resumeAdvice(name)));
+    else say(resumeAdvice(name));
+    throw thrown;
+  }
+};

@@ -1,0 +1,148 @@
+/** An OVF descriptor with its files, in a folder or in an OVA. */
+import { createHash } from 'node:crypto';
+import { posix } from 'node:path';
+import type { XmlNode } from '../../proto/xml.ts';
+import { parseDescriptor } from './descriptor-xml.ts';
+import { formatOf, gzippedDisk, type OpenedDisk, openDiskFile, readerOfFiles } from './disk-file.ts';
+import {
+  type Folder,
+  type InputFile,
+  inputFile,
+  requireFile,
+  segmentsOf,
+  streamOf,
+  textIn,
+} from './input.ts';
+import { damaged, quoted, type Reader, unsupported } from './machine.ts';
+import { type OvfDisk, type OvfFile, parseOvf } from './ovf.ts';
+import { openTarFolder } from './tar-folder.ts';
+
+interface Checksum {
+  readonly file: InputFile;
+  readonly algorithm: string;
+  readonly digest: string;
+}
+
+const joined = (name: string, chunks: readonly InputFile[]): InputFile =>
+  inputFile(
+    name,
+    chunks.reduce((sum, chunk) => sum + chunk.sizeBytes, 0),
+    async (offset, length) => {
+      const parts: Buffer[] = [];
+      let start = 0;
+      for (const { sizeBytes, read } of chunks) {
+        const [from, to] = [Math.max(0, offset - start), Math.min(sizeBytes, offset + length - start)];
+        if (from < to) parts.push(await read(from, to - from));
+        start += sizeBytes;
+      }
+      return Buffer.concat(parts);
+    },
+  );
+
+const findChunked = async (folder: Folder, name: string): Promise<InputFile | undefined> => {
+  const chunks: InputFile[] = [];
+  for (;;) {
+    const chunk = await folder.find(`${name}.${String(chunks.length).padStart(9, '0')}`);
+    if (!chunk) return chunks.length > 0 ? joined(name, chunks) : undefined;
+    chunks.push(chunk);
+  }
+};
+
+/** An href is a URL, but most programs write the file's name as it is. */
+const spellingsOf = (href: string): string[] => {
+  try {
+    return [...new Set([href, decodeURIComponent(href)])];
+  } catch {
+    return [href];
+  }
+};
+
+const findFile = async (folder: Folder, href: string, isChunked: boolean): Promise<InputFile | undefined> => {
+  for (const name of spellingsOf(href)) {
+    const file = (isChunked ? await findChunked(folder, name) : undefined) ?? (await folder.find(name));
+    if (file) return file;
+  }
+  return undefined;
+};
+
+const openReferenced = async (
+  folder: Folder,
+  { href, isChunked, sizeBytes }: OvfFile,
+): Promise<InputFile> => {
+  const file = (await findFile(folder, href, isChunked)) ?? (await requireFile(folder, href));
+  // A larger file is common: templates are edited and their sizes are not.
+  if (file.sizeBytes < (sizeBytes ?? 0))
+    throw damaged(file.name, `it has ${file.sizeBytes} bytes, and the descriptor states ${sizeBytes}`);
+  return file;
+};
+
+const openDisk = async (
+  folder: Folder,
+  { file: reference, isVmdk, ...disk }: OvfDisk,
+): Promise<OpenedDisk> => {
+  if (!reference) return { ...disk, file: undefined };
+  const stored = await openReferenced(folder, reference);
+  const format = await formatOf(stored);
+  if (format === 'raw' && isVmdk && stored.sizeBytes !== disk.sizeBytes)
+    throw damaged(stored.name, 'it is not a VMDK file');
+  const file = await (format === 'gzip' ? gzippedDisk(stored, disk.sizeBytes) : openDiskFile(stored, folder));
+  return { ...disk, file, sizeBytes: Math.max(disk.sizeBytes, file.sizeBytes) };
+};
+
+/** A listed file that is missing, such as an ISO or an NVRAM file that was deleted, is not needed. */
+const checksumsIn = async (manifest: InputFile, folder: Folder): Promise<Checksum[]> => {
+  const checksums: Checksum[] = [];
+  for (const line of (await textIn(manifest)).split('\n').map((each) => each.trim())) {
+    if (line === '') continue;
+    const [, bits, name, digest] = /^SHA2?-?(1|256|512) ?\((.+)\) ?= ?([\da-f]+)$/i.exec(line) ?? [];
+    if (!name || !digest) throw damaged(manifest.name, `the line ${quoted(line)} is not a checksum`);
+    const file = (await findFile(folder, name, false)) ?? (await findChunked(folder, name));
+    if (file) checksums.push({ file, algorithm: `sha${bits}`, digest: digest.toLowerCase() });
+  }
+  return checksums;
+};
+
+/** `name` is the descriptor's within `folder`. */
+export const openOvf = async (
+  name: string,
+  envelope: XmlNode,
+  folder: Folder,
+  manifestName?: string,
+): Promise<Reader> => {
+  const machine = parseOvf(name, envelope);
+  const disks: OpenedDisk[] = [];
+  for (const disk of machine.disks) disks.push(await openDisk(folder, disk));
+  const manifest = await folder.find(manifestName ?? `${name.replace(/\.[^.]*$/, '')}.mf`);
+  const checksums = manifest ? await checksumsIn(manifest, folder) : [];
+  return readerOfFiles({ ...machine, disks }, async (show) => {
+    for (const { file, algorithm, digest } of checksums) {
+      const hash = createHash(algorithm);
+      for await (const bytes of streamOf(file, (done) => show(`Checking ${file.name}`, done, file.sizeBytes)))
+        hash.update(bytes);
+      if (hash.digest('hex') !== digest)
+        throw damaged(file.name, 'it does not match its checksum in the manifest');
+    }
+  });
+};
+
+export const openOva = async (file: InputFile): Promise<Reader> => {
+  const tar = await openTarFolder(file);
+  // macOS adds a `._` file for each member.
+  const named = (ending: RegExp): string[] =>
+    tar.names.filter((name) => ending.test(name) && !posix.basename(name).startsWith('._'));
+  const descriptors = named(/\.ovf$/i);
+  const [path] = descriptors;
+  if (!path || descriptors.length > 1)
+    throw unsupported(file.name, `it holds ${descriptors.length} .ovf files, and an OVA has one`);
+  const folder: Folder = {
+    find: async (name) => tar.find(posix.join(posix.dirname(path), ...segmentsOf(name))),
+  };
+  const envelope = parseDescriptor(path, await textIn(await requireFile(tar, path)));
+  const [manifest, other] = named(/\.mf$/i);
+  return openOvf(
+    posix.basename(path),
+    envelope,
+    folder,
+    manifest && !other ? posix.basename(manifest) : undefined,
+  );
+};

@@ -1,0 +1,82 @@
+/** What an import will make. Planning changes nothing. */
+import { basename } from 'node:path';
+import type { Client } from '../client.ts';
+import type { Pairs } from '../command/values.ts';
+import { chooseDevices, type Devices } from './devices.ts';
+import { chooseFlavor, type FlavorChoice, flavorNotes } from './flavor.ts';
+import { type Machine, quoted, unsupported } from './machine.ts';
+import { type NetworkOptions, type NicPlan, planNics } from './ports.ts';
+import { gibOf } from './volumes.ts';
+
+/** Compute's limits, which it would apply only after the disks were sent. */
+const [disksMax, nicsMax] = [26, 16];
+
+export interface PlanOptions extends NetworkOptions {
+  readonly name?: string;
+  readonly flavor?: string;
+  readonly property?: Pairs;
+}
+
+export interface Plan extends Devices {
+  readonly name: string;
+  readonly flavor: FlavorChoice;
+  readonly nics: readonly NicPlan[];
+}
+
+export const serverNameOf = (
+  path: string,
+  { name: own }: Pick<Machine, 'name'>,
+  wanted: string | undefined,
+): string => {
+  const name = wanted ?? (own || basename(path).replace(/(?<=.)(\.(ova|ovf|xml|vma|zst|gz))+$/i, ''));
+  if (name.length <= 255 && name !== '' && name === name.trim() && !/\p{Cc}/u.test(name)) return name;
+  throw unsupported(path, `a server cannot be named ${quoted(name)}. Give another name with --name`);
+};
+
+export const planImport = async (
+  api: Client,
+  path: string,
+  machine: Machine,
+  options: PlanOptions,
+): Promise<Plan> => {
+  const { disks, nics } = machine;
+  if (disks.length === 0) throw unsupported(path, 'the machine has no disk');
+  if (disks.length > disksMax || nics.length > nicsMax)
+    throw unsupported(
+      path,
+      `it has ${disks.length} disks and ${nics.length} NICs, and a server has at most ${disksMax} and ${nicsMax}`,
+    );
+  const devices = chooseDevices(machine, options.property);
+  const flavor = await chooseFlavor(api, machine, options.flavor);
+  return {
+    ...devices,
+    name: serverNameOf(path, machine, options.name),
+    flavor,
+    nics: await planNics(api, nics, options),
+    notes: [
+      ...machine.notes,
+      ...devices.notes,
+      ...(options.flavor === undefined ? flavorNotes(flavor, machine) : []),
+    ],
+  };
+};
+
+/** What `--dry-run` prints. */
+export const viewOf = ({ name, flavor, properties, buses, nics, notes }: Plan, { disks }: Machine) => ({
+  name,
+  flavor: flavor.name,
+  vcpus: flavor.vcpus,
+  ram: flavor.ram,
+  properties,
+  disks: disks.map(({ label, sizeBytes }, index) => ({
+    source: label,
+    size: gibOf(sizeBytes),
+    bus: buses[index],
+  })),
+  nics: nics.map(({ source, network, macAddress }) => ({
+    source,
+    network: network ? network.name || network.id : null,
+    mac_address: macAddress ?? null,
+  })),
+  notes,
+});

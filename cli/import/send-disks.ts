@@ -1,0 +1,115 @@
+/** Sends the blocks that are not zeros, in batches. One batch is sent while the next is read. */
+import { type DataFrame, encodeData } from '../../proto/disk-stream.ts';
+import { hasCode, ShoalError } from '../../proto/error.ts';
+import { MiB } from '../../proto/units.ts';
+import type { Client } from '../client.ts';
+import { isTransient, retries } from '../library/session.ts';
+import type { DiskPiece } from './machine.ts';
+import { savePosition } from './volumes.ts';
+
+const blockBytes = 4096;
+const batchBytes = 32 * MiB;
+/** No piece is larger. */
+const zeros = Buffer.alloc(4 * MiB);
+
+export interface Target {
+  readonly id: string;
+  /** What is stored already. */
+  readonly position: number;
+}
+
+/** By disk. */
+type Batch = Map<
+  number,
+  { position: number; readonly frames: { readonly offset: number; readonly frame: Uint8Array }[] }
+>;
+
+const isZero = (bytes: Uint8Array): boolean => zeros.subarray(0, bytes.length).equals(bytes);
+
+/** A last block that is short is filled with zeros. */
+export function* dataIn({ offset, bytes }: DataFrame): Generator<DataFrame> {
+  if (isZero(bytes)) return;
+  for (let at = 0; at < bytes.length; at += blockBytes) {
+    const start = at;
+    while (at < bytes.length && !isZero(bytes.subarray(at, at + blockBytes))) at += blockBytes;
+    if (at === start) continue;
+    const run = bytes.subarray(start, at);
+    yield { offset: offset + start, bytes: at > bytes.length ? Buffer.concat([run], at - start) : run };
+  }
+}
+
+/** Repeats `work` for two minutes while hosts fail. */
+export const persistently = async <T>(work: () => Promise<T>): Promise<T> => {
+  const retry = retries({});
+  for (;;)
+    try {
+      return await work();
+    } catch (thrown) {
+      if (!isTransient(thrown) || hasCode(thrown, 'NO_CAPACITY')) throw thrown;
+      await retry.after(thrown);
+    }
+};
+
+const write = (api: Client, id: string, bytes: Uint8Array): Promise<unknown> =>
+  api.volume
+    .call('PUT /volumes/:id/shoal-data', {
+      id,
+      bytes,
+      headers: { 'content-type': 'application/octet-stream' },
+      isRepeatable: true,
+    })
+    .catch((cause: unknown) => {
+      // The cluster's own cleaning, or an earlier attempt on another host, has changed the disk meanwhile.
+      throw hasCode(cause, 'CONFLICT')
+        ? new ShoalError('CONTENDED', (cause as Error).message, { cause })
+        : cause;
+    });
+
+const send = async (api: Client, targets: readonly Target[], batch: Batch): Promise<void> => {
+  for (const [disk, { frames, position }] of batch) {
+    const id = targets[disk]?.id ?? '';
+    const bytes = Buffer.concat(
+      frames
+        .splice(0)
+        .sort((a, b) => a.offset - b.offset)
+        .map(({ frame }) => frame),
+    );
+    if (bytes.length > 0) await persistently(() => write(api, id, bytes));
+    await persistently(() => savePosition(api, id, position));
+  }
+};
+
+/** Resolves with the number of bytes sent. Nothing is under way when it rejects. */
+export const sendDisks = async (
+  api: Client,
+  pieces: AsyncIterable<DiskPiece>,
+  targets: readonly Target[],
+): Promise<number> => {
+  let batch: Batch = new Map();
+  let [heldBytes, sentBytes] = [0, 0];
+  let sending = Promise.resolve();
+  const flush = async (): Promise<void> => {
+    await sending;
+    sending = send(api, targets, batch);
+    sending.catch(() => {});
+    [batch, heldBytes, sentBytes] = [new Map(), 0, sentBytes + heldBytes];
+  };
+  try {
+    for await (const piece of pieces) {
+      const { disk, position } = piece;
+      if (position <= (targets[disk]?.position ?? 0)) continue;
+      const frames = batch.get(disk)?.frames ?? [];
+      batch.set(disk, { frames, position });
+      for (const data of dataIn(piece)) {
+        frames.push({ offset: data.offset, frame: encodeData(data) });
+        heldBytes += data.bytes.length;
+      }
+      if (heldBytes >= batchBytes) await flush();
+    }
+    await flush();
+    await sending;
+    return sentBytes;
+  } finally {
+    await sending.catch(() => {});
+  }
+};
