@@ -1,6 +1,5 @@
 /** CPU models in a cloud of mixed hosts, on fake hypervisors. The real QEMU is in test/hypervisors/cpu.slow.test.ts. */
 import test from 'ava';
-import { hasLocalDisks } from '../../../agent/compute/host/description.ts';
 import { chooseCpu, cpuRequestOf } from '../../../agent/compute/place/cpu-choice.ts';
 import { openCpuOffers } from '../../../agent/compute/place/cpu-offers.ts';
 import { lackToContinue } from '../../../agent/hypervisor/cpu.ts';
@@ -8,80 +7,8 @@ import { downtimeMs } from '../../../agent/hypervisor/qemu/downtime.ts';
 import { fixedFormats } from '../../../agent/membership/formats.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import { GiB } from '../../../proto/units.ts';
-import { fakeHypervisor } from '../../fake/hypervisor.ts';
 import { fakeTables } from '../../fake/tables.ts';
-import { until } from '../../until.ts';
-import { createServer, showServer, startCloud, untilStatus } from '../cloud.ts';
-
-const admin = { token: 'admin:p1', headers: { 'openstack-api-version': 'compute 2.80' } };
-const live = (host = null) => ({ 'os-migrateLive': { host, block_migration: 'auto' } });
-
-const offerOf = (model, changes = {}) => ({
-  ...{ accel: 'kvm', vendor: 'GenuineIntel', addressBits: 46, models: [], machineTypes: ['pc-7.2'] },
-  features: cpuRequestOf(model).features.sort(),
-  ...changes,
-});
-const [newest, newer, old] = ['x86-64-v3,+aes,+pdcm,+sha-ni', 'x86-64-v3,+aes,+pdcm', 'x86-64-v2,+aes'].map(
-  (model) => offerOf(model),
-);
-
-const setUp = async (t, firstOptions = {}) => {
-  const cloud = await startCloud(t);
-  const settings = {};
-  const offers = openCpuOffers({ tables: cloud.tables, members: { get: () => ({}) } });
-  const addHost = async (name, cpu, { memoryMiB = 4096, ...options } = {}) => {
-    const hypervisor = fakeHypervisor(new Map());
-    hypervisor.name = `qemu-${cpu.accel}`;
-    hypervisor.capabilities = { ...hypervisor.capabilities, cpu };
-    hypervisor.cpuInUse = async (id) => (await hypervisor.definition(id)).cpu;
-    const capacity = { vcpus: 8, memoryMiB, diskGiB: 100 };
-    const host = await cloud.addHost(name, {
-      hypervisor,
-      capacity,
-      cpuModel: () => settings.cpuModel,
-      ...options,
-    });
-    await until('its offer', async () =>
-      (await offers.list()).some(({ hostIds }) => hostIds.includes(host.id)),
-    );
-    return host;
-  };
-  const a = await addHost('a', newest, firstOptions);
-  const api = await cloud.addHost('api', {
-    capacity: { vcpus: 0, memoryMiB: 0, diskGiB: 0 },
-    ...firstOptions,
-  });
-  const call = (method, path, body) => api.call(method, `/v2.1${path}`, { ...admin, body });
-  const act = (id, body) => call('POST', `/servers/${id}/action`, body);
-  const actUntil = async (id, body, status) => {
-    const answer = await act(id, body);
-    t.true(answer.status < 300, answer.text);
-    await untilStatus(api, id, status);
-  };
-  const flavorWith = async (model) => {
-    const { id } = (await call('POST', '/flavors', { flavor: { name: model, ram: 128, vcpus: 1, disk: 1 } }))
-      .body.flavor;
-    const { status } = await call('POST', `/flavors/${id}/os-extra_specs`, {
-      extra_specs: { 'shoal:cpu_model': model },
-    });
-    return { flavorRef: id, status };
-  };
-  /** With a replicated disk. */
-  const create = async (model) => {
-    const id = await createServer(api, cloud, model && { flavorRef: (await flavorWith(model)).flavorRef });
-    await untilStatus(api, id, 'ACTIVE');
-    if (!hasLocalDisks(await cloud.records.servers.get('p1', id))) return id;
-    await actUntil(id, { 'os-stop': null }, 'SHUTOFF');
-    await actUntil(id, { 'shoal-convertDisks': null }, 'SHUTOFF');
-    await actUntil(id, { 'os-start': null }, 'ACTIVE');
-    return id;
-  };
-  const faultOf = async (fields) =>
-    (await untilStatus(api, await createServer(api, cloud, fields), 'ERROR')).fault.message;
-  const reboot = (id) => actUntil(id, { reboot: { type: 'HARD' } }, 'ACTIVE');
-  const cpuOn = (host, id) => host.hypervisor.disk.get(id)?.definition.cpu;
-  return { cloud, settings, addHost, a, api, act, actUntil, flavorWith, create, faultOf, reboot, cpuOn };
-};
+import { live, newer, newest, offerOf, old, setUp } from './mixed-hosts.ts';
 
 test('cpu: the common model is what the hosts of one vendor and accelerator share', (t) => {
   const strangers = [
@@ -151,35 +78,6 @@ test('cpu: a host that joins later refuses by name what it cannot run, and count
   const c = await addHost('c', newer);
   await actUntil(id, live(), 'ACTIVE');
   t.truthy(cpuOn(c, id));
-});
-
-test('cpu: a server keeps its x86-64 level wherever a host has it, and fails over to an older one only as the last', async (t) => {
-  const { cloud, addHost, a, create, reboot, cpuOn } = await setUp(t);
-  const id = await create();
-  const [b, c] = [await addHost('b', old, { memoryMiB: 8192 }), await addHost('c', newer)];
-  await reboot(id);
-  t.true(cpuOn(a, id).features.includes('avx2'));
-  await a.kill();
-  await cloud.fastForwardUntil('the failover', async () => c.hypervisor.disk.get(id)?.power === 'running');
-  t.true(cpuOn(c, id).features.includes('avx2'));
-  await c.kill();
-  await cloud.fastForwardUntil('the next', async () => b.hypervisor.disk.get(id)?.power === 'running');
-  t.deepEqual(cpuOn(b, id).features, old.features);
-});
-
-test("cpu: a flavor's model binds creation, cold moves and failover", async (t) => {
-  const { cloud, addHost, a, api, act, flavorWith, create, faultOf, cpuOn } = await setUp(t);
-  await addHost('b', old, { memoryMiB: 8192 });
-  for (const model of ['host,pmu=on', 'a b', '-x', 'host,'])
-    t.is((await flavorWith(model)).status, 400, model);
-  const { flavorRef } = await flavorWith('Skylake-Server');
-  t.regex(await faultOf({ flavorRef }), /lack a CPU that can run the model Skylake-Server/);
-  const id = await create('x86-64-v3');
-  t.deepEqual(cpuOn(a, id).features, offerOf('x86-64-v3').features);
-  t.regex((await act(id, { migrate: null })).text, /lack the CPU features abm, avx, avx2/);
-  await a.kill();
-  await cloud.fastForwardUntil('no host', async () => (await showServer(api, id)).status === 'ERROR');
-  t.regex((await showServer(api, id)).fault.message, /lack the CPU features abm, avx, avx2/);
 });
 
 test('cpu: the setting applies at the next start, and a wrong one stops only new servers', async (t) => {
