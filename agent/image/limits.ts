@@ -68,17 +68,21 @@ export const preparePollMs = secondMs;
 
 /** A server outside the cluster may be silent this long. */
 export const outsideIdleMs = 60 * secondMs;
-/** For each of a server's addresses. Node's default gives up on a distant server after one lost packet. */
+/** For each address of a server or proxy. Node's 250 ms give up on a distant one, or after one lost packet. */
 export const connectAttemptMs = 5 * secondMs;
-/** A request to an outside S3 is repeated with waits of up to 0.2, 0.4, 0.8 and 1.6 s, but not after it has taken this long. */
-export const s3AttemptsMax = 5;
-export const s3BackoffMs = 200;
-export const s3RetryForMs = 45 * secondMs;
+/** A request to an outside server is repeated with waits of up to 0.2, 0.4, 0.8 and 1.6 s, but not after it has taken this long. */
+export const outsideAttemptsMax = 5;
+export const outsideBackoffMs = 200;
+export const outsideRetryForMs = 45 * secondMs;
 export const redirectsMax = 10;
+/** For the abort of a failed upload, whose own signal may be spent. */
+export const abortUploadMs = 10 * secondMs;
 /** A token with its catalog, or an XML answer. */
 export const answerBytesMax = MiB;
 /** Swift joins 1,000 segments by default, so this allows the largest image. */
 export const swiftSegmentMiB = 2048;
+/** A segment is streamed. It can be sent again only if it fails within these first MiB, which are kept in memory. */
+export const swiftReplayMiB = 32;
 /** S3 joins 10,000 parts, so this allows 312 GiB. */
 export const s3PartBytes = 32 * MiB;
 

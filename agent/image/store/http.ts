@@ -1,16 +1,18 @@
-/** The read-only store whose keys are URLs. Every request, each redirect included, is checked against the allow-list. */
+/** The read-only store whose keys are URLs. Every request, each redirect included, is checked against the allow-list,
+ * whether or not it then goes through a proxy. */
 import { redirectsMax } from '../limits.ts';
 import { parseAllowedUrl } from './allow-list.ts';
 import type { ImageStore } from './port.ts';
-import { type Answer, bodyOf, lengthOf, type Request, rangeHeader, send, serverFailure } from './send.ts';
+import { sendRetrying } from './retry.ts';
+import { type Answer, bodyOf, lengthOf, type Request, rangeHeader, serverFailure } from './send.ts';
 
 const redirects = [301, 302, 303, 307, 308];
 
 export const openHttpStore = (allowed: () => readonly string[]): ImageStore => {
-  const follow = async (key: string, request: Request): Promise<Answer> => {
+  const follow = async (key: string, request: Omit<Request, 'body'>): Promise<Answer> => {
     let url = parseAllowedUrl(allowed(), key);
     for (let hops = 0; hops <= redirectsMax; hops++) {
-      const answer = await send(url, request);
+      const answer = await sendRetrying(url, request);
       const target = answer.header('location');
       if (!redirects.includes(answer.status) || target === undefined) return answer;
       answer.discard();

@@ -1,14 +1,12 @@
 /** Signed requests to one bucket of an outside S3, addressed by path. Image stores and backup targets both use it. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { hasCode, ShoalError } from '../../../proto/error.ts';
-import { backoffMs } from '../../base/backoff.ts';
 import { quoteUri } from '../../base/quote-uri.ts';
 import { hmacSha256Hex } from '../../object/s3/sign/hmac.ts';
 import { scopeOf, signingKey, stringToSign } from '../../object/s3/sign/signature-v4.ts';
 import { parseXml, textOf, type XmlNode } from '../../object/s3/xml-reader.ts';
 import type { Clock } from '../../runtime/ports.ts';
-import { s3AttemptsMax, s3BackoffMs, s3RetryForMs } from '../limits.ts';
 import { bodyDigests } from './body-digests.ts';
+import { mayPass, retrying } from './retry.ts';
 import { type Answer, type Connection, type Request, send, serverFailure } from './send.ts';
 
 export const defaultRegion = 'us-east-1';
@@ -75,12 +73,9 @@ const refusalOf = (url: URL, answer: Answer, body: XmlNode | undefined): ShoalEr
 };
 
 /** 200 is an error in the body of an answer that had begun well. */
-const passingStatuses = [200, 408, 429, 500, 502, 503, 504];
-
-const mayPass = (error: ShoalError): boolean => {
+const mayPassInS3 = (error: ShoalError): boolean => {
   const { status, s3Code }: S3Refusal = error.details;
-  if (status === undefined) return !/certificate/i.test(error.message);
-  return passingStatuses.includes(status) || s3Code === 'RequestTimeout';
+  return mayPass(error) || status === 200 || s3Code === 'RequestTimeout';
 };
 
 export const openS3Client = (clock: Pick<Clock, 'wallMs'>, settings: S3Bucket): S3Client => {
@@ -117,30 +112,25 @@ export const openS3Client = (clock: Pick<Clock, 'wallMs'>, settings: S3Bucket): 
 
   const call: S3Client['call'] = async (key, request, read) => {
     const digests = await bodyDigests(request.body ?? new Uint8Array());
-    const startMs = clock.wallMs();
-    for (let attempt = 1; ; attempt++) {
-      const [url, signedFor] = [urlOf(key, request.query), region];
+    let signedFor = region;
+    const attempt = async () => {
+      signedFor = region;
+      const url = urlOf(key, request.query);
       const headers = { ...request.headers, ...headersOf(url, request, digests) };
-      let answer: Answer | undefined;
+      const answer = await send(url, { ...request, headers }, connection);
       try {
-        answer = await send(url, { ...request, headers }, connection);
         if (answer.status >= 200 && answer.status < 300) return await read(answer);
         throw refusalOf(url, answer, xmlOrNothing(await answer.text().catch(() => '')));
       } catch (thrown) {
-        answer?.discard();
-        request.signal.throwIfAborted();
-        if (!hasCode(thrown, 'UNREACHABLE') || attempt >= s3AttemptsMax) throw thrown;
-        region = settings.region ?? (thrown.details as S3Refusal).region ?? region;
-        if (region !== signedFor) continue;
-        if (!mayPass(thrown) || clock.wallMs() - startMs > s3RetryForMs) throw thrown;
+        answer.discard();
+        throw thrown;
       }
-      const waitMs = backoffMs(attempt - 1, {
-        baseMs: s3BackoffMs,
-        capMs: s3RetryForMs,
-        random: Math.random,
-      });
-      await sleep(waitMs, undefined, { signal: request.signal }).catch(() => request.signal.throwIfAborted());
-    }
+    };
+    const shouldRepeat = (failure: ShoalError): boolean => {
+      region = settings.region ?? (failure.details as S3Refusal).region ?? region;
+      return region !== signedFor || mayPassInS3(failure);
+    };
+    return retrying(request.signal, attempt, shouldRepeat, () => clock.wallMs());
   };
 
   return {

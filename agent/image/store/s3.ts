@@ -1,12 +1,17 @@
 /** An outside S3. An image is one object, uploaded in parts. */
+import { ShoalError } from '../../../proto/error.ts';
 import { childrenOf, textOf, type XmlNode } from '../../object/s3/xml-reader.ts';
 import type { Clock } from '../../runtime/ports.ts';
-import { s3PartBytes } from '../limits.ts';
+import { abortUploadMs, s3PartBytes } from '../limits.ts';
 import type { StoreSettings } from '../settings.ts';
 import { blocks } from './blocks.ts';
 import type { ImageStore } from './port.ts';
 import { defaultRegion, openS3Client, unlessMissing } from './s3-client.ts';
 import { bodyOf, lengthOf, rangeHeader } from './send.ts';
+
+/** The key lacks the right, the bucket is missing, or the server has no such call. */
+const isRefusal = (thrown: unknown): boolean =>
+  thrown instanceof ShoalError && [403, 404, 405, 501].includes(Number(thrown.details.status));
 
 export const openS3Store = (clock: Clock, settings: StoreSettings, partBytes = s3PartBytes): ImageStore => {
   const { url: endpoint, container: bucket = 'images', user = '', secret = '', region } = settings;
@@ -25,40 +30,58 @@ export const openS3Store = (clock: Clock, settings: StoreSettings, partBytes = s
     return textOf(begun, 'UploadId') ?? '';
   };
 
+  const upload = async (
+    key: string,
+    uploadId: string,
+    source: AsyncIterable<Uint8Array>,
+    signal: AbortSignal,
+  ): Promise<void> => {
+    const parts: string[] = [];
+    const putPart = async (body: Uint8Array): Promise<void> => {
+      const partNumber = String(parts.length + 1);
+      const etag = await s3.call(
+        key,
+        { method: 'PUT', query: { partNumber, uploadId }, body, signal },
+        (answer) => {
+          answer.discard();
+          return answer.header('etag');
+        },
+      );
+      parts.push(`<Part><PartNumber>${partNumber}</PartNumber><ETag>${etag}</ETag></Part>`);
+    };
+    for await (const block of blocks(source, partBytes)) await putPart(block);
+    if (parts.length === 0) await putPart(new Uint8Array());
+    const body = Buffer.from(`<CompleteMultipartUpload>${parts.join('')}</CompleteMultipartUpload>`);
+    await s3.xml(key, { method: 'POST', query: { uploadId }, body, signal });
+  };
+
+  const abortUpload = (key: string, uploadId: string, signal: AbortSignal): Promise<void> =>
+    unlessMissing(s3.run(key, { method: 'DELETE', query: { uploadId }, signal }));
+
+  /** For those of a host that died. */
+  const abortUploads = async (key: string, signal: AbortSignal): Promise<void> => {
+    const listing = await s3.xml('', { method: 'GET', query: { uploads: '', prefix: key }, signal });
+    for (const found of childrenOf(listing, 'Upload'))
+      await abortUpload(key, textOf(found, 'UploadId') ?? '', signal);
+  };
+
   return {
     async put(key, source, signal) {
       const uploadId = await beginUpload(key, signal);
-      const parts: string[] = [];
-      const putPart = async (body: Uint8Array): Promise<void> => {
-        const partNumber = String(parts.length + 1);
-        const etag = await s3.call(
-          key,
-          { method: 'PUT', query: { partNumber, uploadId }, body, signal },
-          (answer) => {
-            answer.discard();
-            return answer.header('etag');
-          },
-        );
-        parts.push(`<Part><PartNumber>${partNumber}</PartNumber><ETag>${etag}</ETag></Part>`);
-      };
-      for await (const block of blocks(source, partBytes)) await putPart(block);
-      if (parts.length === 0) await putPart(new Uint8Array());
-      const body = Buffer.from(`<CompleteMultipartUpload>${parts.join('')}</CompleteMultipartUpload>`);
-      await s3.xml(key, { method: 'POST', query: { uploadId }, body, signal });
+      await upload(key, uploadId, source, signal).catch(async (thrown: unknown) => {
+        // `delete` finds this upload only with the right to list uploads.
+        await abortUpload(key, uploadId, AbortSignal.timeout(abortUploadMs)).catch(() => undefined);
+        throw thrown;
+      });
     },
     get: (key, signal, range) =>
       s3.call(key, { method: 'GET', headers: rangeHeader(range), signal }, (answer) => bodyOf(answer, range)),
     size: (key, signal) => s3.call(key, { method: 'HEAD', signal }, lengthOf),
     async delete(key, signal) {
-      const listing = await unlessMissing(
-        s3.xml('', { method: 'GET', query: { uploads: '', prefix: key }, signal }),
-      );
-      if (!listing) return;
-      const unfinished = childrenOf(listing, 'Upload').map((upload) => ({
-        uploadId: textOf(upload, 'UploadId') ?? '',
-      }));
-      for (const query of [...unfinished, {}])
-        await unlessMissing(s3.run(key, { method: 'DELETE', query, signal }));
+      await abortUploads(key, signal).catch((thrown: unknown) => {
+        if (!isRefusal(thrown)) throw thrown;
+      });
+      await unlessMissing(s3.run(key, { method: 'DELETE', signal }));
     },
   };
 };

@@ -1,8 +1,11 @@
 /** One HTTP request to a server outside the cluster. Unlike `fetch`, it follows no redirect and decodes no body. */
+import { addAbortListener } from 'node:events';
 import type { Agent, ClientRequest, IncomingMessage } from 'node:http';
+import type { AgentOptions } from 'node:https';
 import { getBuiltinModule } from 'node:process';
 import type { SecureContext } from 'node:tls';
 import { ShoalError } from '../../../proto/error.ts';
+import { proxyFor } from '../../../proto/proxy.ts';
 import { answerBytesMax, connectAttemptMs, outsideIdleMs } from '../limits.ts';
 import type { ByteRange } from './port.ts';
 
@@ -16,7 +19,7 @@ export interface Request {
 
 /** For many requests to one server. */
 export interface Connection {
-  readonly agent: Agent;
+  agentFor(proxy: string | undefined): Agent;
   /** How long the server may be silent. */
   readonly idleMs: number;
 }
@@ -33,18 +36,19 @@ export interface Answer {
 }
 
 /** Names the server alone, because a path or a query may hold a secret. */
-export const serverFailure = (url: URL, reason: string, cause?: unknown): ShoalError =>
-  new ShoalError('UNREACHABLE', `The server ${url.origin} ${reason}`, { cause });
+export const serverFailure = (url: URL, reason: string, cause?: unknown, status?: number): ShoalError =>
+  new ShoalError('UNREACHABLE', `The server ${url.origin} ${reason}`, {
+    cause,
+    ...(status && { details: { status } }),
+  });
 
-const failureOf = (url: URL, signal: AbortSignal, cause: unknown): unknown => {
+const failureOf = (url: URL, signal: AbortSignal, cause: unknown, proxy?: string): unknown => {
   if (signal.aborted) return signal.reason;
-  return cause instanceof ShoalError
-    ? cause
-    : serverFailure(
-        url,
-        `failed: ${(cause as Error).message || (cause as NodeJS.ErrnoException).code}`,
-        cause,
-      );
+  if (cause instanceof ShoalError) return cause;
+  // `statusCode` is that of a proxy which refuses a tunnel.
+  const { message, code, statusCode } = cause as NodeJS.ErrnoException & { statusCode?: number };
+  const way = proxy ? ` through the proxy ${new URL(proxy).host}` : '';
+  return serverFailure(url, `failed${way}: ${message || code}`, cause, statusCode);
 };
 
 const answerOf = (url: URL, message: IncomingMessage, signal: AbortSignal): Answer => {
@@ -76,7 +80,7 @@ const answerOf = (url: URL, message: IncomingMessage, signal: AbortSignal): Answ
       answer.discard();
       if (status === 404)
         throw new ShoalError('NOT_FOUND', `The server ${url.origin} answered with status 404`);
-      throw serverFailure(url, `answered with status ${status}`);
+      throw serverFailure(url, `answered with status ${status}`, undefined, status);
     },
   };
   return answer;
@@ -105,14 +109,28 @@ const trusted = (): SecureContext => {
   return trust;
 };
 
+const agentOf = (isSecure: boolean, proxy: string | undefined, options: AgentOptions): Agent =>
+  new (getBuiltinModule(isSecure ? 'node:https' : 'node:http').Agent)({
+    ...options,
+    ...(proxy && { proxyEnv: { http_proxy: proxy, https_proxy: proxy } }),
+  });
+
 /** Keeps sockets open between requests. Idle ones close by themselves, and keep no process alive. */
 export const keptConnection = (isSecure: boolean, idleMs: number, caCertificate?: string): Connection => {
-  const options = { keepAlive: true, timeout: idleMs };
-  if (!isSecure) return { idleMs, agent: new (getBuiltinModule('node:http').Agent)(options) };
-  const secureContext = caCertificate === undefined ? trusted() : trusting(caCertificate);
-  return { idleMs, agent: new (getBuiltinModule('node:https').Agent)({ ...options, secureContext }) };
+  const secureContext = isSecure && (caCertificate === undefined ? trusted() : trusting(caCertificate));
+  const options = { keepAlive: true, timeout: idleMs, ...(secureContext && { secureContext }) };
+  const agents = new Map<string | undefined, Agent>();
+  return {
+    idleMs,
+    agentFor(proxy) {
+      const agent = agents.get(proxy) ?? agentOf(isSecure, proxy, options);
+      agents.set(proxy, agent);
+      return agent;
+    },
+  };
 };
 
+/** Goes through the proxy that the agent's environment names for this URL, if any. */
 export const send = (
   url: URL,
   { method, headers, body, signal }: Request,
@@ -121,18 +139,22 @@ export const send = (
   new Promise((resolve, reject) => {
     const isSecure = url.protocol === 'https:';
     const client = isSecure ? getBuiltinModule('node:https') : getBuiltinModule('node:http');
+    const proxy = proxyFor(url, process.env);
     const request = client.request(url, {
       method,
       headers: { 'user-agent': 'shoal', ...headers },
-      agent: connection?.agent ?? false,
-      ...(isSecure && !connection && { secureContext: trusted() }),
+      agent:
+        connection?.agentFor(proxy) ?? agentOf(isSecure, proxy, isSecure ? { secureContext: trusted() } : {}),
       ...{ autoSelectFamilyAttemptTimeout: connectAttemptMs },
       timeout: connection?.idleMs ?? outsideIdleMs,
       signal,
     });
     let response: IncomingMessage | undefined;
     request.on('timeout', () => (response ?? request).destroy(serverFailure(url, 'stopped answering')));
-    request.on('error', (cause) => reject(failureOf(url, signal, cause)));
+    // A request that waits for a proxy's tunnel does not report its abort.
+    const onAbort = addAbortListener(signal, () => reject(signal.reason));
+    request.on('close', () => onAbort[Symbol.dispose]());
+    request.on('error', (cause) => reject(failureOf(url, signal, cause, proxy)));
     request.on('response', (message) => {
       response = message;
       // The server has refused early. The rest of the body must not be sent, for its caller may now reuse the memory.

@@ -1,6 +1,7 @@
 /** Logs in to an outside Swift, through Keystone v3 or Swift's own v1 auth. */
 import type { StoreSettings } from '../settings.ts';
-import { send, serverFailure } from './send.ts';
+import { sendRetrying } from './retry.ts';
+import { serverFailure } from './send.ts';
 
 export interface SwiftSession {
   readonly token: string;
@@ -31,7 +32,7 @@ const withKeystone: Login = async (
     identity: { methods: ['password'], password: { user: { name: user, password: secret, domain } } },
     scope: { project: { name: project, domain } },
   };
-  const answer = await send(new URL(url.replace(/\/?$/, '/auth/tokens')), {
+  const answer = await sendRetrying(new URL(url.replace(/\/?$/, '/auth/tokens')), {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
     body: Buffer.from(JSON.stringify({ auth })),
@@ -46,7 +47,7 @@ const withKeystone: Login = async (
 
 const withV1: Login = async ({ url, user = '', secret = '' }, signal) => {
   const headers = { 'x-auth-user': user, 'x-auth-key': secret };
-  const answer = await send(new URL(url), { method: 'GET', headers, signal });
+  const answer = await sendRetrying(new URL(url), { method: 'GET', headers, signal });
   answer.ok().discard();
   return [answer.header('x-auth-token'), answer.header('x-storage-url')];
 };

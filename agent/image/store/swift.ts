@@ -2,10 +2,12 @@
 import { createHash } from 'node:crypto';
 import { MiB } from '../../../proto/units.ts';
 import { quoteUri } from '../../base/quote-uri.ts';
-import { swiftSegmentMiB } from '../limits.ts';
+import { swiftReplayMiB, swiftSegmentMiB } from '../limits.ts';
 import type { StoreSettings } from '../settings.ts';
 import { blocks } from './blocks.ts';
 import type { ImageStore } from './port.ts';
+import { replayable } from './replayable.ts';
+import { mayPass, retrying, sendRetrying } from './retry.ts';
 import { type Answer, bodyOf, lengthOf, type Request, rangeHeader, send } from './send.ts';
 import { logInToSwift, type SwiftSession } from './swift-login.ts';
 
@@ -13,8 +15,13 @@ export const openSwiftStore = (settings: StoreSettings, segmentMiB = swiftSegmen
   const { container = 'images' } = settings;
   let session: SwiftSession | undefined;
 
-  const sendAs = ({ token, accountUrl }: SwiftSession, path: string, request: Request): Promise<Answer> =>
-    send(new URL(`${accountUrl}/${quoteUri(container)}${path}`), {
+  const sendAs = <Sent extends Request>(
+    { token, accountUrl }: SwiftSession,
+    path: string,
+    request: Sent,
+    how: (url: URL, request: Sent) => Promise<Answer>,
+  ): Promise<Answer> =>
+    how(new URL(`${accountUrl}/${quoteUri(container)}${path}`), {
       ...request,
       headers: { ...request.headers, 'x-auth-token': token },
     });
@@ -25,11 +32,11 @@ export const openSwiftStore = (settings: StoreSettings, segmentMiB = swiftSegmen
   };
 
   /** For requests that can be sent again when the token has expired. */
-  const call = async (path: string, request: Request): Promise<Answer> => {
-    const answer = session && (await sendAs(session, path, request));
+  const call = async (path: string, request: Request & { readonly body?: Uint8Array }): Promise<Answer> => {
+    const answer = session && (await sendAs(session, path, request, sendRetrying));
     if (answer && answer.status !== 401) return answer;
     answer?.discard();
-    return sendAs(await logIn(request.signal), path, request);
+    return sendAs(await logIn(request.signal), path, request, sendRetrying);
   };
 
   const remove = async (path: string, signal: AbortSignal): Promise<void> => {
@@ -51,8 +58,13 @@ export const openSwiftStore = (settings: StoreSettings, segmentMiB = swiftSegmen
         }
       }
       const path = `/${key}/${segments.length}`;
-      // A stream cannot be sent twice, so each segment gets a fresh token.
-      (await sendAs(await logIn(signal), path, { method: 'PUT', body: segment(), signal })).ok().discard();
+      // A long stream cannot be sent twice, so each segment gets a fresh token.
+      const [fresh, body] = [await logIn(signal), replayable(segment(), swiftReplayMiB)];
+      await retrying(
+        signal,
+        async () => (await sendAs(fresh, path, { method: 'PUT', body, signal }, send)).ok().discard(),
+        (failure) => body.canReplay() && mayPass(failure),
+      );
       segments.push({ path: `/${container}${path}`, etag: md5.digest('hex'), size_bytes: bytes });
     }
     return segments;
