@@ -5,7 +5,7 @@
  */
 import './set-up.ts';
 import { spawnSync } from 'node:child_process';
-import { globSync } from 'node:fs';
+import { globSync, statfsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { markMemoryOption } from './marked-memory.ts';
 
@@ -26,6 +26,10 @@ if (args.join() === '--full') {
 
 /** See agent/http/check-answer.ts. */
 const checkAnswersOption = `--import=data:text/javascript,${encodeURIComponent('globalThis[Symbol.for("shoal.checkAnswers")]=true')}`;
+
+// Debian 13 keeps /tmp in memory, which is too small for the tests' clusters.
+const tmpfsMagic = 0x01021994;
+if (statfsSync('/tmp').type === tmpfsMagic) process.env.TMPDIR ??= '/var/tmp';
 
 process.env.SHOAL_TEST_NODE = process.execPath;
 process.env.NODE_COMPILE_CACHE = resolve('node_modules/.cache/node');
