@@ -4,29 +4,10 @@ import type { Principal } from '../http/port.ts';
 import type { Hardware } from '../hypervisor/port.ts';
 import { directBootOf } from '../image/disk/kind.ts';
 import type { Image, Images } from '../image/port.ts';
+import { chooseHardware, type Properties } from './hardware-choices.ts';
 import type { DiskOrigin } from './host/description.ts';
 import { badRequestOn } from './server/server-ports.ts';
 import { isReplacement, replacedImage } from './server/source-image.ts';
-
-type Properties = Readonly<Record<string, string>>;
-
-const x86 = ['x86_64', 'amd64', 'x64', 'i686', 'i386'];
-
-/** The first value is the default. */
-const supported: Readonly<Record<string, readonly string[]>> = {
-  hw_firmware_type: ['bios', 'uefi'],
-  hw_machine_type: ['pc', 'q35'],
-  hw_disk_bus: ['virtio', 'scsi', 'sata', 'ide'],
-  hw_vif_model: ['virtio', 'e1000', 'e1000e', 'rtl8139', 'vmxnet3'],
-  hw_scsi_model: ['virtio-scsi'],
-  hw_architecture: x86,
-  architecture: x86,
-  os_secure_boot: ['disabled', 'optional'],
-  hw_cpu_policy: ['shared'],
-  hw_tpm_version: [],
-  hw_numa_nodes: [],
-  hw_mem_encryption: ['false'],
-};
 
 const fields = {
   firmware: 'hw_firmware_type',
@@ -37,34 +18,48 @@ const fields = {
 
 const bad = (message: string): ShoalError => new ShoalError('BAD_REQUEST', message);
 
-/** Undefined for the default. A machine type with a version, such as `pc-q35-6.2`, gives the newest of its chipset. */
-const choiceOf = (properties: Properties, name: string): string | undefined => {
-  const value = properties[name]
-    ?.toLowerCase()
-    .replace(/^pc-q35-.*/, 'q35')
-    .replace(/^pc-i440fx-.*/, 'pc');
-  const values = supported[name] ?? [];
-  if (!value || value === values[0]) return undefined;
-  if (values.includes(value)) return value;
-  throw bad(
-    `The image property ${name}=${properties[name]} is not supported.${values.length > 0 ? ` Use ${values.join(', ')}.` : ''}`,
-  );
+/** A release before 0.7.0 refused other values of these, and ignored the rest. */
+const alwaysChecked =
+  /^(hw_(firmware_type|machine_type|disk_bus|vif_model|scsi_model|cpu_policy|tpm_version|numa_nodes|mem_encryption)|(hw_)?architecture|os_secure_boot)$/;
+
+const conflictOf = (
+  properties: Properties,
+  { diskBus, chipset, secureBoot }: Hardware,
+): string | undefined => {
+  const isQ35 = chipset === 'q35';
+  if (secureBoot && !isQ35) return 'Secure Boot needs the machine type q35. Use hw_machine_type=q35.';
+  if (isQ35 && diskBus === 'ide') return 'The machine type q35 has no IDE bus. Use hw_disk_bus=sata.';
+  const rescueBus = properties.hw_rescue_bus?.toLowerCase();
+  if (rescueBus && rescueBus !== (diskBus ?? 'virtio'))
+    return 'A rescue disk is on the bus that hw_disk_bus names. Give hw_rescue_bus the same value.';
+  if (isQ35 && properties.hw_cdrom_bus?.toLowerCase() === 'ide')
+    return 'The machine type q35 has no IDE bus. Use hw_cdrom_bus=sata.';
+  return undefined;
 };
 
-const devicesOf = (properties: Properties): Hardware => {
-  for (const name of Object.keys(supported)) choiceOf(properties, name);
-  const chosen = Object.entries(fields).map(([field, name]) => [field, choiceOf(properties, name)]);
-  const hardware: Hardware = Object.fromEntries(chosen.filter(([, value]) => value));
-  if (hardware.diskBus === 'ide' && hardware.chipset === 'q35')
-    throw bad('The machine type q35 has no IDE bus. Use hw_disk_bus=sata.');
+const devicesOf = (given: Properties, isOwnImage: boolean): Hardware => {
+  const properties = Object.fromEntries(Object.entries(given).filter(([name]) => !name.includes(':')));
+  const chosen = chooseHardware(properties);
+  for (const [name, refusal] of chosen.refusals)
+    if (!isOwnImage || alwaysChecked.test(name)) throw bad(`The image property ${refusal}`);
+  const hardware: Hardware = {
+    ...chosen.hardware,
+    ...(chosen.hardware.secureBoot && !properties.hw_machine_type && { chipset: 'q35' }),
+  };
+  const conflict = conflictOf(isOwnImage ? {} : properties, hardware);
+  if (conflict) throw bad(conflict);
   return hardware;
 };
 
-/** `source` is an image, or the image metadata of a root volume. Undefined: all is default. Throws BAD_REQUEST. */
+/**
+ * `source` is an image, or the image metadata of a root volume. Undefined: all is default. Throws BAD_REQUEST.
+ * `isOwnImage`: the server was built from it, perhaps by a release that ignored a property which is now refused.
+ */
 export const resolveHardware = async (
   images: Pick<Images, 'get'>,
   principal: Principal,
   source: Pick<Image, 'properties'> & Partial<Pick<Image, 'id' | 'diskFormat' | 'owner' | 'updatedAtMs'>>,
+  isOwnImage = false,
 ): Promise<Hardware | undefined> => {
   const { properties } = source;
   const directBoot = directBootOf(source);
@@ -75,7 +70,7 @@ export const resolveHardware = async (
       throw replacedImage(image.id);
   }
   const hardware: Hardware = {
-    ...devicesOf(properties),
+    ...devicesOf(properties, isOwnImage),
     ...(source.diskFormat === 'iso' && source.id && { cdromId: source.id }),
     ...(directBoot && { kernelId: directBoot.kernelId }),
     ...(directBoot?.ramdiskId && { ramdiskId: directBoot.ramdiskId }),

@@ -4,7 +4,7 @@
  *   server           registers  pk project           sk server id   the API's record: what is wanted and what is so
  *   server-boot      rows       pk server id         sk "boot"      user data, files, password, image properties: large
  *   server-base      rows       pk server id         sk "boot"      the chunks of its image, which it keeps alive
- *   server-uefi      rows       pk server id         sk "boot"      a copy of its UEFI variables
+ *   server-uefi      rows       pk server id         sk epoch       a copy of its UEFI variables and TPM state
  *   server-copy      registers  pk server id         sk "copies"    the hidden copies of its local disks, for backups
  *   server-index     rows       pk first 2 digits    sk server id   which project: for admins, over all projects
  *   server-by-host   rows       pk host              sk server id   which project: what a host that lost its disk had
@@ -25,6 +25,7 @@ import type { CopyRecord } from './guest/copy-record.ts';
 import type { MachineDescription } from './host/description.ts';
 import type { StoredImage } from './host/image-files.ts';
 import { walkPageRows } from './limits.ts';
+import type { FirmwareRow } from './server/firmware-rows.ts';
 import type { ImageFacts } from './server/image-facts.ts';
 
 export interface Flavor {
@@ -130,7 +131,7 @@ export interface Server extends MachineDescription<Flavor, TaskState> {
   readonly image: { readonly id: string; readonly name: string | null };
   /** As it was: a flavor that is deleted later does not change its servers. */
   readonly flavor: Flavor;
-  /** From its image's properties. Absent: the default. */
+  /** From its image's properties. Its flavor may add to it: see `flavor-hardware.ts`. Absent: the default. */
   readonly hardware?: Hardware | undefined;
   /** The same from the rescue image, while it is rescued. */
   readonly rescueHardware?: Hardware | undefined;
@@ -206,7 +207,7 @@ export interface Records {
   readonly servers: Registers<Server>;
   readonly boots: Rows<ServerBoot>;
   readonly bases: Rows<StoredImage & { readonly isRetained: boolean }>;
-  readonly uefiVariables: Rows<{ readonly deflated: string }>;
+  readonly uefiVariables: Rows<FirmwareRow>;
   readonly copies: Registers<CopyRecord>;
   readonly index: Rows<ServerRef>;
   readonly byHost: Rows<ServerRef>;

@@ -36,11 +36,14 @@ export const featuresOf = (driver: MachineDriver): string[] => {
   ];
 };
 
-/** In the form of `Capabilities.hardware`. */
-export const hardwareFeaturesOf = (hardware: Hardware = {}): string[] =>
+/** In the form of `Capabilities.hardware`. The other hypervisors run Windows with their own defaults. */
+export const hardwareFeaturesOf = ({ osType: _, ...hardware }: Hardware = {}): string[] =>
   Object.entries(hardware).map(([field, value]) =>
-    /Id$|^commandLine$/.test(field) ? field : `${field}=${value}`,
+    value === true || /Id$|^commandLine$/.test(field) ? field : `${field}=${value}`,
   );
+
+/** The features that QEMU has only on a host with the right packages. */
+export const packagedFeatures: readonly string[] = ['firmware=uefi', 'secureBoot', 'tpm'];
 
 const descriptions: Readonly<Record<string, string>> = {
   pause: 'pausing',
@@ -59,6 +62,9 @@ const descriptions: Readonly<Record<string, string>> = {
   nbd: 'volumes and replicated disks',
   fabric: 'tenant networks',
   cdromId: 'ISO images',
+  extraCdromId: 'a second CD',
+  secureBoot: 'Secure Boot',
+  tpm: 'a TPM',
   kernelId: 'a separate kernel image',
   ramdiskId: 'a separate ramdisk image',
   commandLine: 'a kernel command line',

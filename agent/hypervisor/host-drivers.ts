@@ -64,8 +64,9 @@ export const combineDrivers = async (drivers: Drivers, guard: Guard): Promise<Hy
       owners.delete(id);
     },
     sshPort: async (id) => ownerOf(id).sshPort?.(id),
-    readFirmware: async (id) => ownerOf(id).readFirmware?.(id),
-    writeFirmware: async (id, bytes) => ownerOf(id).writeFirmware?.(id, bytes),
+    readFirmware: async (id, store) => ownerOf(id).readFirmware?.(id, store),
+    writeFirmware: async (id, store, bytes) => ownerOf(id).writeFirmware?.(id, store, bytes),
+    onFirmwareChange: (listener) => drivers.get('qemu')?.onFirmwareChange?.(listener) ?? (() => undefined),
     attach: forward('attach'),
     detach: forward('detach'),
     diskSocket: forward('diskSocket'),

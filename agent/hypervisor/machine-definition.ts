@@ -3,6 +3,7 @@
 import type { IoLimits } from '../disk/io-limits.ts';
 import type { GuestCpu } from './cpu.ts';
 import type { CpuLimits } from './cpu-limits.ts';
+import type { HardwareOptions } from './hardware-options.ts';
 
 export type DriverName = 'qemu' | 'lxc' | 'uml' | 'xen' | 'xenserver' | 'esx' | 'hyperv';
 
@@ -74,10 +75,10 @@ export interface Nic {
   readonly slot?: number | undefined;
 }
 
-export type BootFile = 'cdrom' | 'kernel' | 'ramdisk';
+export type BootFile = 'cdrom' | 'extraCdrom' | 'kernel' | 'ramdisk';
 
 /** Where a machine differs from the default: BIOS, the i440FX chipset, and virtio devices. */
-export interface Hardware {
+export interface Hardware extends HardwareOptions {
   readonly firmware?: 'uefi';
   readonly chipset?: 'q35';
   /** Of the boot disk and the disks without a serial number of their own. The others are virtio, for hot-plug. */
@@ -114,6 +115,10 @@ export interface MachineDefinition {
   readonly hasAgentChannel?: boolean | undefined;
   /** It has a balloon, through which the guest returns free pages. Hosts before format level 7 cannot take over its memory. */
   readonly hasBalloon?: boolean | undefined;
+  /** It has a USB tablet. The same holds for those hosts. */
+  readonly hasTablet?: boolean | undefined;
+  /** The Hyper-V enlightenments that its driver gave it, by QEMU's names. */
+  readonly enlightenments?: readonly string[] | undefined;
   /** The server's last rebuild before this config drive was made. */
   readonly rebuiltAtMs?: number | undefined;
   /** What a Linux guest calls each disk and the config drive now, by id. Absent if the driver does not know. */

@@ -1,6 +1,7 @@
 /**
  * The layout of a machine's folder. The folder belongs to the agent, so the machine's process cannot replace its
- * entries. That process can create files only in `run/`, where the agent does nothing but connect to sockets.
+ * entries. That process can create files only in `run/`, where the agent does nothing but connect to sockets, and
+ * in `tpm/`, whose content the agent does not trust.
  */
 
 import { once } from 'node:events';
@@ -14,9 +15,13 @@ export const machineFiles = {
   definition: 'machine.json',
   configDrive: 'config.iso',
   cdrom: 'cdrom.iso',
+  extraCdrom: 'extra-cdrom.iso',
   kernel: 'kernel',
   ramdisk: 'ramdisk',
   uefiVariables: 'uefi-variables.fd',
+  secureVariables: 'secure-variables.fd',
+  /** A folder with the TPM's state. */
+  tpm: 'tpm',
   /** Of a suspended guest. */
   memory: 'memory.state',
   /** While a snapshot is taken. */
@@ -38,6 +43,7 @@ export const machineFiles = {
   legacyMonitor: 'monitor.sock',
   serial: 'run/serial.sock',
   vnc: 'run/vnc.sock',
+  tpmSocket: 'run/tpm.sock',
   incoming: 'run/incoming.sock',
   /** The agent listens here for the memory of a machine that leaves. */
   outgoing: 'outgoing.sock',

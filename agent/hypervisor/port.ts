@@ -14,8 +14,8 @@ import type { Fabric } from '../network/fabric/port.ts';
 import type { UserFirewall } from '../network/user-firewall.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import type { CpuInUse, CpuOffer } from './cpu.ts';
+import type { MachineBootFiles } from './firmware-port.ts';
 import type {
-  BootFile,
   Device,
   DiskLimits,
   DiskSource,
@@ -49,7 +49,7 @@ export interface Capabilities {
   readonly devicesMax: number;
   readonly consoles: readonly ConsoleKind[];
   readonly canPause: boolean;
-  /** The fields of `Hardware` that take effect, as `firmware=uefi` or, for any value, `kernelId`. QEMU takes all. */
+  /** The fields of `Hardware` that take effect, as `firmware=uefi` or, for any value, `kernelId`. QEMU takes all, and lists only those that need a package. */
   readonly hardware?: readonly string[];
   /** The physical networks that `outside` links can name. */
   readonly outsideNetworks?: readonly string[];
@@ -167,15 +167,6 @@ export interface Diagnostics {
   readonly diskRequests?: Readonly<Record<'read' | 'write' | 'flush', Requests>>;
   /** By NIC id, as the guest sees the directions. A NIC that the driver cannot count is absent. */
   readonly nics?: Readonly<Record<string, Readonly<Record<'received' | 'sent', Traffic>>>>;
-}
-
-interface MachineBootFiles {
-  /** `path` is a verified image file, which is never written. */
-  setBootFile(id: string, kind: BootFile, path: string): Promise<void>;
-  /** The machine's UEFI variable store. Undefined until it has started with UEFI here. */
-  readFirmware(id: string): Promise<Uint8Array | undefined>;
-  /** Gives a stopped machine the variables that it had on another host. */
-  writeFirmware(id: string, bytes: Uint8Array): Promise<void>;
 }
 
 interface MachineSnapshots {

@@ -23,7 +23,7 @@ export interface MemberCard {
 
 type Room = Readonly<Record<'vcpus' | 'memoryMiB' | 'diskGiB', number>>;
 
-/** A hypervisor driver of a host, other than QEMU. */
+/** A hypervisor driver of a host. QEMU lists only the features that need a package. */
 export interface DriverOffer {
   readonly name: string;
   readonly features: string[];
@@ -55,7 +55,7 @@ export interface Vitals {
   readonly hypervisors: readonly string[];
   /** Why compute is off, where it is. */
   readonly computeRefusal: string | null;
-  /** Absent where there is only QEMU. */
+  /** Absent where there is only QEMU, before 0.7.0. */
   readonly drivers?: DriverOffer[];
 }
 

@@ -68,6 +68,7 @@ export const serverCommands = (program: Command): void => {
     verb(server, 'create <name>', 'boot a server from an image or a volume')
       .option('--image <image>', 'name or id')
       .addOption(new Option('--volume <volume>', 'boot from this volume instead').conflicts('image'))
+      .option('--cdrom <image>', 'an ISO image for a second CD drive, such as one with drivers')
       .requiredOption('--flavor <flavor>', 'name or id')
       .option('--key-name <name>', 'key pair whose owner may log in')
       .option('--user-data <file>', 'script or cloud-config for its first boot')

@@ -24,6 +24,7 @@ import { ensureKeyPair } from './ssh-key.ts';
 export interface CreateOptions {
   readonly image?: string;
   readonly volume?: string;
+  readonly cdrom?: string;
   readonly flavor: string;
   readonly keyName?: string;
   readonly publicKey?: string;
@@ -57,6 +58,7 @@ const specOf = async (
     name,
     imageRef: await findId(api, images, image),
     volumeId: await findId(api, volumes, volume),
+    cdromId: await findId(api, images, options.cdrom),
     flavorRef: (await find(api, baseFlavors, options.flavor)).id,
     networkIds: await idsOf(api, networks, options.network),
     user_data: options.userData && readUserData(options.userData),

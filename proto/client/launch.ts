@@ -108,6 +108,8 @@ export interface ServerSpec
   extends Omit<Body<'compute', 'POST /servers'>['server'], 'networks' | 'security_groups'> {
   /** To boot from, instead of `imageRef`. */
   readonly volumeId?: string | undefined;
+  /** An ISO image for a CD drive that does not boot. */
+  readonly cdromId?: string | undefined;
   /** Default: the project's network. */
   readonly networkIds?: readonly string[] | undefined;
   /** Names or ids. Default: the group `default`. */
@@ -127,11 +129,18 @@ const releasing =
 
 /** Returns the server's id. `reserved` is a floating IP for `connectFloatingIp`, which a failure releases. */
 export const createServer = async (api: Api, spec: ServerSpec, reserved?: FloatingIp): Promise<string> => {
-  const { volumeId: uuid, networkIds, groups, ...fields } = spec;
+  const { volumeId: uuid, cdromId, networkIds, groups, ...fields } = spec;
   const root = { uuid, source_type: 'volume', destination_type: 'volume', boot_index: 0 } as const;
+  const cdrom = {
+    uuid: cdromId,
+    source_type: 'image',
+    destination_type: 'local',
+    device_type: 'cdrom',
+  } as const;
+  const devices = [root, cdrom].filter((device) => device.uuid !== undefined);
   const server = {
     ...fields,
-    block_device_mapping_v2: uuid === undefined ? undefined : [root],
+    block_device_mapping_v2: devices.length > 0 ? devices : undefined,
     networks: networkIds?.map((id) => ({ uuid: id })),
     security_groups: groups?.map((name) => ({ name })),
     ...(reserved && { metadata: { ...fields.metadata, ...metadataFor(reserved) } }),

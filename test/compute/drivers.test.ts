@@ -18,7 +18,14 @@ import { aVitals } from './samples.ts';
 const plainDriver = (name, capabilities = {}, extra = {}, disk = new Map()) => {
   const model = fakeHypervisor(disk);
   const { list, define, definition, power, setPower, destroy, onChange, close } = model;
-  const none = { diskSources: ['image'], nicLinks: ['fabric'], hotPlug: [], consoles: [], canPause: false };
+  const none = {
+    hardware: [],
+    diskSources: ['image'],
+    nicLinks: ['fabric'],
+    hotPlug: [],
+    consoles: [],
+    canPause: false,
+  };
   Object.assign(model.capabilities, none, capabilities);
   const core = { list, define, definition, power, setPower, destroy, onChange, close };
   return { name, capabilities: model.capabilities, disk, ...core, ...extra };

@@ -36,6 +36,8 @@ export interface FakeMachine {
   /** A test sets it to give the guest an agent. */
   agent?: { holders: Set<string>; passwords: Record<string, string> };
   firmware?: Uint8Array;
+  secureVariables?: Uint8Array;
+  tpmState?: Uint8Array;
   /** The content of local disks, by id. */
   files: Record<string, string>;
 }
@@ -46,6 +48,8 @@ export interface FakeHypervisor extends Hypervisor {
   readonly disk: FakeDisk;
   /** Called before each step; what it throws the step throws. */
   onStep?: (step: string, id: string) => void | Promise<void>;
+  /** The guest changes its UEFI variables or its TPM. */
+  guestStores(id: string, store: string, text: string): void;
   /** The guest powers itself off, or its process vanishes. */
   guestTurns(id: string, power: 'off' | 'stopped'): void;
 }
@@ -77,6 +81,8 @@ const named = (machine) => ({
   diskNames: nameDisks(machine, diskIdsOf(machine), machine.diskNames),
 });
 
+const fieldOf = (store) => (store === 'uefiVariables' ? 'firmware' : store);
+
 const textOf = async (bytes: AsyncIterable<Uint8Array>) =>
   Buffer.concat(await Array.fromAsync(bytes)).toString();
 
@@ -86,6 +92,7 @@ export const fakeHypervisor = (
   { nowMs = () => performance.now(), soon = setImmediate } = {},
 ): FakeHypervisor => {
   const listeners = new Set<(id: string) => void>();
+  const firmwareListeners = new Set<(id: string) => void>();
   const tell = (id: string): void => {
     soon(() => {
       for (const listener of listeners) listener(id);
@@ -119,6 +126,7 @@ export const fakeHypervisor = (
       devicesMax: 58,
       consoles: ['serial', 'vnc'],
       canPause: true,
+      hardware: ['firmware=uefi', 'secureBoot', 'tpm'],
     },
     disk,
     list: async () => [...disk.keys()],
@@ -155,9 +163,17 @@ export const fakeHypervisor = (
       defined(id).machine.files[diskId] = await textOf(bytes);
     },
     setBootFile: async (id) => void defined(id),
-    readFirmware: async (id) => disk.get(id)?.firmware,
-    async writeFirmware(id, bytes) {
-      defined(id).machine.firmware = bytes;
+    readFirmware: async (id, store) => disk.get(id)?.[fieldOf(store)],
+    async writeFirmware(id, store, bytes) {
+      defined(id).machine[fieldOf(store)] = bytes;
+    },
+    onFirmwareChange(listener) {
+      firmwareListeners.add(listener);
+      return () => void firmwareListeners.delete(listener);
+    },
+    guestStores(id, store, text) {
+      defined(id).machine[fieldOf(store)] = Buffer.from(text);
+      for (const listener of firmwareListeners) listener(id);
     },
     async *exportDisk(id, diskId, _signal, atInstant = (cut) => cut()) {
       await atInstant(async () => fake.onStep?.('export', id));

@@ -1,5 +1,6 @@
 /** Rewinding and copying servers and volumes, on fake hypervisors and disks. */
 import test from 'ava';
+import { newestFirmware } from '../../agent/compute/server/firmware-rows.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { boot, clientOf } from '../compute/calls.ts';
 import { callApi, showServer, startCloud, untilGone } from '../compute/cloud.ts';
@@ -63,7 +64,7 @@ test('a rewind crosses a rebuild and a grown volume, and brings back the image a
   const first = await cloud.addImage({ properties: { hw_firmware_type: 'uefi' } }, Buffer.from('first'));
   const { id, path, volumeId } = await rig.newServer({ imageRef: first.id });
   a.hypervisor.disk.get(id).firmware = Buffer.from('old variables');
-  await cloud.fastForwardUntil('the variables are saved', () => cloud.records.uefiVariables.get(id, 'boot'));
+  await cloud.fastForwardUntil('the variables are saved', () => newestFirmware(cloud.records, id));
   await writeAll(id, 'old');
   const point = await take(path);
   await nova.act(id, { rebuild: { imageRef: cloud.image.id } });

@@ -32,11 +32,13 @@ const named = prefixed('identity.', ['application_credential', 'user', 'group', 
 /** In the order of the export. What is referred to comes later, so that a new record finds what it refers to. */
 export const savedTables: ReadonlyMap<string, SavedTable> = new Map([
   ['server', registers],
-  ...all(ofServer, ['server-boot', 'server-base', 'server-uefi', 'server-event']),
+  ...all(ofServer, ['server-boot', 'server-base', 'server-event']),
   ...all({ ...rows, isStreamed: true }, ['server-deleted', 'server-deleted-index']),
   ...all(registers, ['server-group', 'key-pair', 'flavor', 'compute-fleet']),
   ...all(registers, ['compute-quota', 'compute-quota-class']),
   ...all(derived(rows), ['server-index', 'server-by-host', 'server-group-index']),
+  // Saved with each server's disks.
+  ['server-uefi', derived(rows)],
   ...all(derived(registers), ['flavor-name', 'compute-ledger', 'host-lease']),
 
   ['rewind-policy', registers],

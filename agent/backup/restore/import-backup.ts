@@ -3,8 +3,8 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { RestoreReport } from '../../../proto/restore.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { Claim, Content, ContentStore } from '../../chunk/port.ts';
-import type { Server } from '../../compute/records.ts';
 import { chunkUser as serverChunkUser } from '../../compute/server/base-images.ts';
+import { firmwareOf } from '../../compute/server/firmware-rows.ts';
 import type { DiskCatalog } from '../../disk/port.ts';
 import { RestoreDraft } from '../../flow/restore-draft.ts';
 import { imageTable } from '../../image/records.ts';
@@ -15,12 +15,12 @@ import type { Tables } from '../../table/port.ts';
 import type { Cell } from '../../table/transaction/cells.ts';
 import { shards } from '../../table/transaction/keys.ts';
 import type { Archive, Manifest, PartRef, StoredChunk, TargetAccess } from '../archive/port.ts';
-import type { DisksItem, SavedDisk, VolumeItem } from '../items.ts';
+import type { DisksItem, VolumeItem } from '../items.ts';
 import { bucketListTable, contentOf, settingsTable } from '../records/export-rows.ts';
 import type { SavedRow } from '../records/port.ts';
 import { savedTables } from '../records/saved-tables.ts';
 import type { PendingChunks } from './pending-chunks.ts';
-import { type Captured, planRestore } from './plan-restore.ts';
+import { type Captured, type CapturedServer, planRestore } from './plan-restore.ts';
 import { type RestoredSettings, restoreSettings, restoreTargets } from './restore-settings.ts';
 
 /** Writes in flight share a commit. */
@@ -110,12 +110,17 @@ const readCaptured = async (
   work: Import,
   parts: readonly PartRef[],
 ): Promise<Omit<Captured, 'hasBucket'>> => {
-  const servers = new Map<string, { record: Server; disks: readonly SavedDisk[] }>();
+  const servers = new Map<string, CapturedServer>();
   const volumes = new Map<string, VolumeItem>();
   await mapLimit(parts, partsAtOnce, async (part) => {
     for await (const item of work.read<DisksItem>(part))
       if (item.kind === 'volume') volumes.set(item.volume.id, item);
-      else servers.set(item.server.record.id, { record: item.server.record, disks: item.disks });
+      else
+        servers.set(item.server.record.id, {
+          record: item.server.record,
+          disks: item.disks,
+          firmware: firmwareOf(item.server),
+        });
   });
   return { servers, volumes };
 };

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import type { VolumeDisk } from '../../compute/host/description.ts';
 import type { Server } from '../../compute/records.ts';
 import { restoreCompute } from '../../compute/restore/restore-records.ts';
+import type { SavedFirmware } from '../../compute/server/firmware-rows.ts';
 import type { AdoptedDisk } from '../../disk/port.ts';
 import type { RestoreDraft } from '../../flow/restore-draft.ts';
 import { restoreIdentity } from '../../identity/restore-records.ts';
@@ -12,9 +13,15 @@ import { restoreVolumes, volumeIdsIn } from '../../volume/restore-records.ts';
 import type { SavedDisk, VolumeItem } from '../items.ts';
 import { bucketListTable } from '../records/export-rows.ts';
 
+export interface CapturedServer {
+  readonly record: Server;
+  readonly disks: readonly SavedDisk[];
+  readonly firmware?: SavedFirmware;
+}
+
 /** What the backup has besides the records. */
 export interface Captured {
-  readonly servers: ReadonlyMap<string, { readonly record: Server; readonly disks: readonly SavedDisk[] }>;
+  readonly servers: ReadonlyMap<string, CapturedServer>;
   readonly volumes: ReadonlyMap<string, VolumeItem>;
   hasBucket(projectId: string, name: string): boolean;
 }
@@ -60,7 +67,7 @@ export const planRestore = async (
     keepsStopped,
     captureOf(serverId) {
       const found = captured.servers.get(serverId);
-      return found && { record: found.record, diskIds: found.disks.map(({ id }) => id) };
+      return found && { ...found, diskIds: found.disks.map(({ id }) => id) };
     },
     diskOfVolume(volumeId, serverId) {
       const item = volumes.get(volumeId);

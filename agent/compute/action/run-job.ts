@@ -16,7 +16,6 @@ import { changeServer, isStillHere } from '../server/change-server.ts';
 import { failTask } from '../server/outcomes.ts';
 import { bindingOf } from '../server/server-ports.ts';
 import { failed } from '../server/server-state.ts';
-import { saveUefiVariables } from '../server/uefi-variables.ts';
 import type { Job } from './job.ts';
 import { cleanUpJob, rootOf, snapshotOf } from './job-files.ts';
 
@@ -134,7 +133,7 @@ const offload: Run<'offload'> = async (parts, server, _job, signal) => {
   if (server.vmState === 'error') return {};
   if (server.shelvedImageId) await fillImage(parts, server, server.shelvedImageId, signal);
   if (hasLocalDisks(server)) return {};
-  await saveUefiVariables(parts, server);
+  await parts.firmware.save(server);
   await releaseExports(parts, server.id);
   if (server.macAddress === null)
     await parts.ports.rebind(await bindingOf(parts.fleet, { ...server, host: null }));

@@ -16,8 +16,10 @@ import {
 } from '../action/transitions.ts';
 import { mediumBound, rootBoundOf } from '../disk/image-bounds.ts';
 import { checkRootFits } from '../disk/root-size.ts';
+import { checkFlavorSpecs, checkWithFlavor } from '../flavor-hardware.ts';
 import { resolveHardware } from '../hardware.ts';
 import { requireBootable } from '../place/offers.ts';
+import { requireQemuFeatures } from '../place/qemu-features.ts';
 import { bootKey, type Server } from '../records.ts';
 import { drawPassword } from '../server/create-server.ts';
 import { badRequestOn } from '../server/server-ports.ts';
@@ -78,7 +80,14 @@ const rescue: Act<Rescue> = async (context, request, value, version) => {
   if (!value?.rescue_image_ref) await refuseReplacement(context, server, image);
   checkImageFits(image, { ...server.flavor, diskGiB: Infinity }, mediumBound(rootBoundOf(server)));
   requireBootable(server, image.properties);
-  const hardware = await resolveHardware(context.images, principalOf(request), image);
+  const hardware = await resolveHardware(
+    context.images,
+    principalOf(request),
+    image,
+    !value?.rescue_image_ref || imageId === server.image.id,
+  );
+  if (hardware?.secureBoot || hardware?.tpm) checkWithFlavor(context.formats, hardware, server.flavor);
+  requireQemuFeatures(context.members, { ...server, hardware });
   const adminPass = value?.adminPass ?? drawPassword(context.runtime.chance);
   const { boots } = context.records;
   await beginTask(
@@ -132,6 +141,8 @@ const resize: Act<Resize> = async (context, request, { flavorRef, 'OS-DCF:diskCo
   checkMemoryFits((await findSourceImage(context, server))?.minRamMiB ?? 0, flavor);
   await checkRootFits(context, server, flavor);
   context.formats.require(2, 'resize a server');
+  checkFlavorSpecs(flavor);
+  checkWithFlavor(context.formats, server.hardware, flavor);
   await serverQuota.resize(server, flavor);
   await moves.cold(server, { flavor, asker: request, ...(diskConfig && { diskConfig }) });
   // Until the move began, the server was idle, and a repair of the ledger may have taken the larger size back.

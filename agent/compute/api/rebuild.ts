@@ -1,17 +1,21 @@
 /** The action `rebuild`: a server starts again from an image, and keeps its id, its ports and its volumes. */
 
-import { ShoalError } from '../../../proto/error.ts';
+import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { Rebuild } from '../../../proto/rest/compute/action.ts';
 import { GiB } from '../../../proto/units.ts';
 import type { SnapshotRef } from '../../disk/port.ts';
 import type { Call } from '../../http/frame.ts';
 import { principalOf } from '../../http/port.ts';
 import { hardwareFeaturesOf } from '../../hypervisor/features.ts';
+import type { Hardware } from '../../hypervisor/port.ts';
+import type { Image } from '../../image/port.ts';
 import { sourceOfImage } from '../../volume/resources/create-volume.ts';
 import { rootOf } from '../action/job-files.ts';
 import { beginRebuild, type NewId } from '../action/transitions.ts';
+import { checkWithFlavor } from '../flavor-hardware.ts';
 import { originOf, resolveHardware } from '../hardware.ts';
 import { requireBootable, requireFeatures } from '../place/offers.ts';
+import { requireQemuFeatures } from '../place/qemu-features.ts';
 import { checkLimit } from '../quota/quotas.ts';
 import { bootKey, type Server } from '../records.ts';
 import { drawPassword } from '../server/create-server.ts';
@@ -76,6 +80,31 @@ const rootSnapshotOf = async (
   return ref;
 };
 
+/** A volume need not come from an image. */
+const unlessRefused = (thrown: unknown): undefined => {
+  if (!hasCode(thrown, 'BAD_REQUEST')) throw thrown;
+};
+
+/** The second CD stays as long as the server boots from the same image, or from another ISO image. */
+const rebuiltHardware = async (
+  context: Context,
+  request: Call,
+  server: Server,
+  image: Image,
+): Promise<Hardware | undefined> => {
+  const isVolumeBacked = server.image.id === '';
+  const ownId = isVolumeBacked
+    ? await sourceImageOf(context, server).then(({ id }) => id, unlessRefused)
+    : server.image.id;
+  const source = isVolumeBacked ? { properties: image.properties } : image;
+  const ofImage = await resolveHardware(context.images, principalOf(request), source, image.id === ownId);
+  const extraCdromId = (ofImage?.cdromId || image.id === ownId) && server.hardware?.extraCdromId;
+  const hardware = extraCdromId ? { ...ofImage, extraCdromId } : ofImage;
+  checkWithFlavor(context.formats, hardware, server.flavor, image.id === ownId);
+  requireQemuFeatures(context.members, { ...server, hardware });
+  return hardware;
+};
+
 const rebuild: Act<Rebuild> = async (context, request, asked, version) => {
   checkRequest(asked);
   const server = await serverIn(context, request);
@@ -102,11 +131,7 @@ const rebuild: Act<Rebuild> = async (context, request, asked, version) => {
   await checkPersonality(context, server, asked.personality);
   const changes = {
     ...(await changesOf(context, server, asked)),
-    hardware: await resolveHardware(
-      context.images,
-      principalOf(request),
-      isVolumeBacked ? { properties: image.properties } : image,
-    ),
+    hardware: await rebuiltHardware(context, request, server, image),
     guestPassword: '',
     ...(needsConfigDrive(image.properties, asked) && { hasConfigDrive: true }),
     rebuiltAtMs: context.runtime.clock.wallMs(),

@@ -31,7 +31,7 @@ export const measureRoom = (disk: DiskSpace, settings: RoomSettings): Room => {
 
 const noRoom: Room = { vcpus: 0, memoryMiB: 0, diskGiB: 0 };
 
-type Host = Pick<Hypervisor, 'name' | 'drivers'> | Refusal;
+type Host = (Pick<Hypervisor, 'name' | 'drivers'> & Partial<Pick<Hypervisor, 'capabilities'>>) | Refusal;
 
 const driversOf = (host: Host): [DriverName, MachineDriver][] => [
   ...(('drivers' in host && host.drivers) || []),
@@ -86,6 +86,13 @@ const offerOf = (
 
 export type ComputeVitals = Omit<Vitals, 'atMs' | 'storageUsedBytes' | 'storageFreeBytes'>;
 
+/** Of QEMU, only the features that depend on the host's packages. */
+const qemuOfferOf = (host: Host): DriverOffer[] => {
+  const qemu = 'refusal' in host ? undefined : host.drivers ? host.drivers.get('qemu') : host;
+  const features = qemu?.capabilities?.hardware;
+  return features ? [{ name: 'qemu', features: [...features] }] : [];
+};
+
 /** `capacity` is this host's own, and counts only if machines can run here. */
 export const vitalsOf = (
   claims: Claims,
@@ -97,9 +104,12 @@ export const vitalsOf = (
   const drivers = driversOf(host);
   const names = 'name' in host ? [...new Set([host.name, ...drivers.map(([, { name }]) => name)])] : [];
   const total = names.some((name) => !hasOwnRoom(driverNameOf(name))) ? capacity : noRoom;
-  const offers = drivers.flatMap(([name, driver]) =>
-    name === 'qemu' ? [] : offerOf(claims, name, driver, remoteCapacity),
-  );
+  const offers = [
+    ...drivers.flatMap(([name, driver]) =>
+      name === 'qemu' ? [] : offerOf(claims, name, driver, remoteCapacity),
+    ),
+    ...qemuOfferOf(host),
+  ];
   return {
     vcpusTotal: total.vcpus,
     vcpusClaimed: claimed.vcpus,

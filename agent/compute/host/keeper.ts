@@ -17,6 +17,7 @@ import { startReconciler } from '../../runtime/reconciler.ts';
 import { walkRows } from '../../table/rows/walk-rows.ts';
 import { keeperParallelMax, keeperPeriodMs, looksInARowMax, walkPageRows } from '../limits.ts';
 import { indexPartition, type Server } from '../records.ts';
+import { openFirmwareCopies } from '../server/firmware-copies.ts';
 import { checkCopy } from './copy-check.ts';
 import { type KeeperParts, openKeeperSteps } from './keeper-steps.ts';
 import { machineExports } from './machine-disks.ts';
@@ -53,7 +54,7 @@ const lookSoonMs = 1_000;
 /** Requests of other hosts that wait for one server. */
 const waitersMax = 16;
 
-export const startKeeper = (given: Omit<KeeperParts, 'lookSoon'>): Keeper => {
+export const startKeeper = (given: Omit<KeeperParts, 'lookSoon' | 'firmware'>): Keeper => {
   const { runtime, records, claims, hypervisor } = given;
   const { self } = given.members;
   const timers = new Map<string, () => void>();
@@ -65,7 +66,7 @@ export const startKeeper = (given: Omit<KeeperParts, 'lookSoon'>): Keeper => {
     };
     timers.set(serverId, runtime.timers.after(lookSoonMs, lookAgain));
   };
-  const parts = { ...given, lookSoon };
+  const parts = { ...given, lookSoon, firmware: openFirmwareCopies(given) };
   const locks = keyedSerial('server', waitersMax);
   const own = new Map<string, Server>();
   const log = runtime.log.with({ part: 'keeper' });
@@ -189,6 +190,8 @@ export const startKeeper = (given: Omit<KeeperParts, 'lookSoon'>): Keeper => {
   );
   const subscriptions = [
     hypervisor.onChange(poke),
+    // Beside the steps, which can take minutes while the guest runs.
+    hypervisor.onFirmwareChange((id) => parts.firmware.saveSoon(id, () => own.get(id))),
     parts.disks.onChange(({ writer }) => {
       if (own.has(writer.id)) poke(writer.id);
     }),
@@ -214,6 +217,7 @@ export const startKeeper = (given: Omit<KeeperParts, 'lookSoon'>): Keeper => {
       for (const cancel of [...subscriptions, ...timers.values()]) cancel();
       await reconciler.stop();
       await Promise.all([...tendings.values()].map(({ done }) => done));
+      await parts.firmware.stop();
     },
   };
 };

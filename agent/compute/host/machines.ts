@@ -15,8 +15,8 @@ import { type InstanceParts, loadInstance } from '../metadata/instance.ts';
 import type { Cpus } from '../place/cpus.ts';
 import type { Server } from '../records.ts';
 import { changeServer, isStillHere } from '../server/change-server.ts';
+import type { FirmwareCopies } from '../server/firmware-copies.ts';
 import { portsOf } from '../server/server-ports.ts';
-import { restoreUefiVariables, saveUefiVariables } from '../server/uefi-variables.ts';
 import { hardwareOf, provideBootFiles } from './boot-files.ts';
 import { disksOf, hasPendingDisks } from './description.ts';
 import { diskSpecsOf, originalOf } from './disk-specs.ts';
@@ -39,6 +39,7 @@ import { bindPorts, hasFabric, nicOf, syncNics } from './machine-nics.ts';
 export interface MachineParts extends InstanceParts, DiskParts {
   readonly formats: Pick<Formats, 'level'>;
   readonly cpus?: Pick<Cpus, 'choose'>;
+  readonly firmware: FirmwareCopies;
 }
 
 export interface Machines {
@@ -115,7 +116,10 @@ export const openMachines = (parts: MachineParts): Machines => {
     // A new boot disk, as after a rebuild, may need another key or other user data.
     const isSameGuest =
       known !== undefined && known.disks[0]?.id === disks[0]?.id && known.rebuiltAtMs === server.rebuiltAtMs;
-    const [hardware, diskOrder] = [hardwareOf(server), diskOrderOf(server)];
+    // Saved memory fits only the hardware that it was saved with.
+    const isSuspended = known && server.mode === 'suspended';
+    const hardware = isSuspended ? known.hardware : hardwareOf(server, parts.formats.level());
+    const diskOrder = diskOrderOf(server);
     const isForOldHosts = parts.formats.level() < 5;
     // The drive tells cloud-init where its swap and ephemeral disks are. In the old layout it comes after all disks.
     const names = namesAtStart(
@@ -133,7 +137,7 @@ export const openMachines = (parts: MachineParts): Machines => {
       epoch,
       ...(server.driver
         ? { driver: server.driver }
-        : parts.formats.level() >= 7 && { hasAgentChannel: true, hasBalloon: true }),
+        : parts.formats.level() >= 7 && { hasAgentChannel: true, hasTablet: true, hasBalloon: true }),
       vcpus,
       ...(cpu && { cpu }),
       memoryMiB,
@@ -147,9 +151,10 @@ export const openMachines = (parts: MachineParts): Machines => {
       nics,
       ...config,
     };
+    await parts.firmware.refresh(server);
     const definition = await hypervisor.define(spec, signal);
     await provideBootFiles(parts, server, signal);
-    await restoreUefiVariables(parts, server);
+    await parts.firmware.restore(server);
     return definition;
   };
 
@@ -201,7 +206,7 @@ export const openMachines = (parts: MachineParts): Machines => {
       await syncNics(parts, server, signal);
       if (power === 'running' || power === 'paused') await syncLiveDisks(parts, server, signal);
       else if (server.vmState === 'error') await syncIdleVolumes(parts, server, signal);
-      await saveUefiVariables(parts, server);
+      await parts.firmware.save(server);
       if (!server.isBaseRetained && !server.disks) await retainOldBase(server);
       await restoreBases(server, signal);
     },

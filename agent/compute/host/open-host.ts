@@ -25,7 +25,7 @@ import { type HostCalls, serveHostCalls } from './host-calls.ts';
 import { type Keeper, startKeeper } from './keeper.ts';
 import type { KeeperParts } from './keeper-steps.ts';
 
-type OwnParts = 'hypervisor' | 'lease' | 'source' | 'departures' | 'migrations' | 'lookSoon';
+type OwnParts = 'hypervisor' | 'lease' | 'source' | 'departures' | 'migrations' | 'lookSoon' | 'firmware';
 
 export interface HostParts
   extends Omit<KeeperParts, OwnParts | 'hosts'>,

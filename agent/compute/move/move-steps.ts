@@ -18,7 +18,6 @@ import type { LeaseHolder } from '../lease/holder.ts';
 import { shutdownGraceMs } from '../limits.ts';
 import type { Server } from '../records.ts';
 import { failTask } from '../server/outcomes.ts';
-import { saveUefiVariables } from '../server/uefi-variables.ts';
 import type { Departures, SourceCalls } from './departures.ts';
 import type { MoveStep } from './move-plan.ts';
 import { abort, advance, changeMove, pokeBoth, type RecordParts, tellOfMove } from './move-record.ts';
@@ -63,7 +62,7 @@ export const openMoveSteps = (parts: MoveParts, machines: Machines, self: string
   const leave = async (server: Server, signal: AbortSignal): Promise<void> => {
     if (await hypervisor.definition(server.id))
       await hypervisor.setPower(server.id, 'stopped', { graceMs: shutdownGraceMs, signal });
-    await saveUefiVariables(parts, server);
+    await parts.firmware.save(server);
     await releaseExports(parts, server.id);
     await advanceOrThrow(server, (current) => inPhase(current, 'copying'));
     pokeBoth(parts, server);
@@ -103,6 +102,8 @@ export const openMoveSteps = (parts: MoveParts, machines: Machines, self: string
     const epoch = move?.epoch ?? 0;
     await hypervisor.defineTwin(await source.describe(server), epoch);
     await provideBootFiles(parts, server, signal);
+    // QEMU writes the variables that it has received only when the guest runs again.
+    await parts.firmware.restore(server);
     await releaseExports(parts, id);
     const term = await lease.hold();
     await lease.guard(id, term);

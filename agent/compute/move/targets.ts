@@ -9,6 +9,7 @@ import { candidatesMax } from '../limits.ts';
 import { rankHosts } from '../place/place.ts';
 import type { Placer } from '../place/placer.ts';
 import type { Promises } from '../place/promises.ts';
+import { qemuRulesOf } from '../place/qemu-features.ts';
 import type { Server } from '../records.ts';
 
 export interface TargetParts {
@@ -47,7 +48,9 @@ export const findTarget = async (
   const ranking = rankHosts(others, placement, promises.current(), runtime.chance.random);
   const hosts = new Set(ranking.candidates.slice(0, candidatesMax).map(({ hostId }) => hostId));
   const reasons = [ranking.reasons];
-  let ownHost = (mayStay && server.host) || undefined;
+  const own = members.list().find(({ hostId }) => hostId === server.host);
+  const isEquipped = !own || qemuRulesOf(server).every((rule) => rule.allows(own));
+  let ownHost = (mayStay && isEquipped && server.host) || undefined;
   for (;;) {
     const attemptId = drawUuid(runtime.chance);
     const other =

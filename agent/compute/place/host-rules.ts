@@ -7,14 +7,16 @@ const aggregateScope = 'aggregate_instance_extra_specs:';
 
 /** Extra specs that ask for hardware which shoal does not manage. Nova, too, then finds no host. */
 const hardwareSpecs: readonly (readonly [key: RegExp, value: RegExp])[] = [
-  [/^(pci_passthrough:alias|accel:device_profile|hw:(pmem|numa_nodes|tpm_version))$/, /./],
+  [/^(pci_passthrough:alias|accel:device_profile|hw:(pmem|numa_nodes))$/, /./],
   [/^hw:cpu_policy$/, /^(dedicated|mixed)$/],
   [/^hw:mem_page_size$/, /^(?!small$|any$)/],
   [/^hw:(mem_encryption|ephemeral_encryption|cpu_realtime|locked_memory)$/, /^(true|yes|on|1)$/i],
-  [/^os:secure_boot$/, /^required$/],
   [/^resources\w*:/, /^(?!0$)/],
   [/^trait\w*:/, /^required$/],
 ];
+
+export const findsNoHost = (key: string, value: string): boolean =>
+  hardwareSpecs.some(([keys, values]) => keys.test(key) && values.test(value));
 
 const valuesOf = (fleet: Fleet, hostId: string, isWanted: (key: string) => boolean): string[] =>
   aggregatesOf(fleet, hostId).flatMap(({ metadata }) =>
@@ -24,8 +26,7 @@ const valuesOf = (fleet: Fleet, hostId: string, isWanted: (key: string) => boole
   );
 
 const specRule = (fleet: Fleet, key: string, value: string): HostRule[] => {
-  if (hardwareSpecs.some(([keys, values]) => keys.test(key) && values.test(value)))
-    return [{ why: `do not offer ${key}=${value}`, allows: () => false }];
+  if (findsNoHost(key, value)) return [{ why: `do not offer ${key}=${value}`, allows: () => false }];
   if (!key.startsWith(aggregateScope)) return [];
   const name = key.slice(aggregateScope.length);
   return [

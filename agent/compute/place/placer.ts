@@ -11,6 +11,7 @@ import type { Attempt, Groups } from './groups.ts';
 import { hostRulesOf } from './host-rules.ts';
 import { machineNeedsOf, networkNeedOf, offerOf } from './offers.ts';
 import type { HostRule, Placement } from './place.ts';
+import { qemuRulesOf } from './qemu-features.ts';
 import { zoneRuleOf } from './server-zone.ts';
 
 export interface Placer extends Pick<Groups, 'reserve' | 'release'> {
@@ -71,7 +72,17 @@ export const openPlacer = (parts: {
         parts.cpus?.rulesFor(server, isLive),
       ]);
       const ofZone = zoneRuleOf(await fleet.zones(hosts), server);
-      return { rules: [ofZone, ...hostRulesOf(hosts, server), ...ofGroup, ...rules, ...ofCpu], ...ofPorts };
+      return {
+        rules: [
+          ofZone,
+          ...hostRulesOf(hosts, server),
+          ...qemuRulesOf(server),
+          ...ofGroup,
+          ...rules,
+          ...ofCpu,
+        ],
+        ...ofPorts,
+      };
     },
   };
 };

@@ -9,6 +9,7 @@ import type { ServerGroup } from '../place/group-policy.ts';
 import { backupHost } from '../place/server-zone.ts';
 import { pack } from '../quota/ledger.ts';
 import {
+  bootKey,
   type Flavor,
   flavorPartition,
   indexPartition,
@@ -16,19 +17,28 @@ import {
   type KeyPair,
   type Server,
 } from '../records.ts';
+import { hasFirmware, rowOf, type SavedFirmware } from '../server/firmware-rows.ts';
 import { type RestoredServer, restoredServer } from './restored-server.ts';
 
 /** What the backup has besides the records. */
 export interface ComputeFacts {
   readonly keepsStopped: boolean;
-  /** The record at the instant of the disks, and the ids of the own disks that were saved. */
-  captureOf(serverId: string): { readonly record: Server; readonly diskIds: readonly string[] } | undefined;
+  /** The record and the firmware's stores at the instant of the disks, and the ids of the own disks that were saved. */
+  captureOf(serverId: string):
+    | {
+        readonly record: Server;
+        readonly diskIds: readonly string[];
+        readonly firmware?: SavedFirmware | undefined;
+      }
+    | undefined;
   /** The volume's disk, unless the volume is gone or was saved with another server. */
   diskOfVolume(volumeId: string, serverId: string): string | undefined;
 }
 
 const restoreServers = (draft: RestoreDraft, facts: ComputeFacts): RestoredServer[] => {
   const { clock, chance } = draft.runtime;
+  // A backup of an earlier release has them among its rows too, from another instant.
+  draft.take('server-uefi');
   const takenVolumes = new Set<string>();
   let moveId = clock.wallMs() * idsPerMs;
   return draft.take<Server>('server').flatMap((latest) => {
@@ -62,6 +72,8 @@ const restoreServers = (draft: RestoreDraft, facts: ComputeFacts): RestoredServe
     for (const [kind, text] of notes) draft.note(kind, 'server', server, text);
     draft.set('server', projectId, id, server);
     draft.set(indexTable, indexPartition(id), id, { projectId });
+    if (capture?.firmware && hasFirmware(capture.firmware))
+      draft.set('server-uefi', id, bootKey, rowOf(capture.firmware));
     if (server.host !== null) draft.set('server-by-host', backupHost, id, { projectId });
     return restored;
   });

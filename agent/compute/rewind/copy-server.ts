@@ -16,6 +16,7 @@ import type { ServerQuota } from '../quota/server-quota.ts';
 import { flavorPartition, type Records, type Server } from '../records.ts';
 import { type CreateState, createSagaName } from '../server/create-saga.ts';
 import { drawPassword } from '../server/create-server.ts';
+import { firmwareOf } from '../server/firmware-rows.ts';
 import type { Recordings } from '../server/recordings.ts';
 import { badRequestOn, type Ports } from '../server/server-ports.ts';
 import { hostNameOf } from '../server/server-request.ts';
@@ -141,7 +142,7 @@ const planCopy = async (parts: CopyParts, caller: Caller, copy: ServerCopy): Pro
     adminPassword: saved.boot.adminPassword || drawPassword(parts.runtime.chance),
   };
   return {
-    ...{ server, boot, nics, volumes, copies, uefiVariables: saved.uefiVariables, isAdmin: caller.isAdmin },
+    ...{ server, boot, nics, volumes, copies, ...firmwareOf(saved), isAdmin: caller.isAdmin },
     ...{ isRecorded: false, candidates: [], reasons: '', host: null },
   };
 };

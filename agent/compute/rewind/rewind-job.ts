@@ -10,7 +10,6 @@ import { bootKey, type Server } from '../records.ts';
 import { changeServer, isStillHere } from '../server/change-server.ts';
 import { failTask } from '../server/outcomes.ts';
 import { failed } from '../server/server-state.ts';
-import { replaceUefiVariables, saveUefiVariables } from '../server/uefi-variables.ts';
 import type { SavedServer } from './saved-server.ts';
 
 /** Keeps the present as the job's undo point unless the server is half rewound, and reads the job's point. Idempotent. */
@@ -25,7 +24,7 @@ const stopMachine = async (parts: RewindParts, server: Server): Promise<void> =>
   const { disks, hypervisor } = parts;
   if (await hypervisor.definition(server.id)) await hypervisor.setPower(server.id, 'stopped');
   await releaseExports(parts, server.id);
-  await saveUefiVariables(parts, server);
+  await parts.firmware.save(server);
   for (const { id } of pluggedDisksOf(server)) {
     // An earlier host may have died as the writer. A later one has taken the job from this host.
     const writer = (await disks.get(id))?.writer;
@@ -48,7 +47,7 @@ const restoreGuest = async (
   saved: SavedServer,
 ): Promise<Partial<Server>> => {
   const { image, hardware, key, createdAtMs, rebuiltAtMs = createdAtMs, guestPassword = '' } = saved.record;
-  if (saved.uefiVariables) await replaceUefiVariables(parts, server, saved.uefiVariables);
+  await parts.firmware.replace(server, saved);
   if (rebuiltAtMs === (server.rebuiltAtMs ?? createdAtMs)) return {};
   const { boots } = parts.records;
   const boot = await boots.get(server.id, bootKey);

@@ -2,6 +2,7 @@
 import type { SnapshotRef } from '../../disk/port.ts';
 import type { SavedVolume } from '../../volume/port.ts';
 import type { Server, ServerBoot } from '../records.ts';
+import type { SavedFirmware } from '../server/firmware-rows.ts';
 
 export interface SavedNic {
   readonly networkId: string;
@@ -13,12 +14,10 @@ export interface SavedNic {
 }
 
 /** Plain data. */
-export interface SavedServer {
+export interface SavedServer extends SavedFirmware {
   readonly record: Server;
   /** Holds the admin password and the user data. */
   readonly boot: ServerBoot;
-  /** Deflated, in base64. */
-  readonly uefiVariables: string | null;
   readonly nics: readonly SavedNic[];
   /** The attached ones. An admin may have attached one of another project. */
   readonly volumes: readonly SavedVolume[];

@@ -5,7 +5,10 @@ import { hardwareFeaturesOf } from '../../hypervisor/features.ts';
 import type { Caller } from '../../volume/port.ts';
 import { volumesOf } from '../disk/volume-disks.ts';
 import { requireFeatures } from '../place/offers.ts';
+import { requireQemuFeatures } from '../place/qemu-features.ts';
 import { bootKey, findServer, projectServers, type Server } from '../records.ts';
+import { hasStores } from '../server/firmware-copies.ts';
+import { firmwareOf, newestFirmware } from '../server/firmware-rows.ts';
 import { portsOf } from '../server/server-ports.ts';
 import { isUuid } from '../server/server-request.ts';
 import { type Asker, listAction, requireAllowed, type SubmitParts, submit } from '../server/submit.ts';
@@ -57,16 +60,16 @@ export const openServerRewinds = (
     async save(record) {
       const held = async ({ volumeId }: { readonly volumeId: string }) =>
         (await volumes.attachments.isHeld(volumeId, record.id)) ? volumes.rewinds.find(volumeId) : undefined;
-      const [boot, variables, ports, attached] = await Promise.all([
+      const [boot, firmware, ports, attached] = await Promise.all([
         records.boots.get(record.id, bootKey),
-        record.hardware?.firmware ? records.uefiVariables.get(record.id, bootKey) : undefined,
+        hasStores(record) ? newestFirmware(records, record.id) : undefined,
         portsOf(parts.ports, record),
         Promise.all(volumesOf(record).map(held)),
       ]);
       return {
         record,
         boot: boot ?? { userData: null, adminPassword: '' },
-        uefiVariables: variables?.deflated ?? null,
+        ...firmwareOf(firmware?.saved ?? {}),
         nics: ports.map(({ networkId, securityGroupIds, portSecurity }) => ({
           networkId,
           securityGroupIds,
@@ -81,6 +84,7 @@ export const openServerRewinds = (
       const problem = localDisksProblem(seen);
       if (problem) throw new ShoalError('CONFLICT', problem);
       requireFeatures(parts.members, seen, ...hardwareFeaturesOf(saved.record.hardware));
+      requireQemuFeatures(parts.members, { ...seen, hardware: saved.record.hardware });
       const { disks, notes } = planRewind(withoutReplacements(seen), saved, contents);
       const nowMs = parts.runtime.clock.wallMs();
       await submit(parts, seen, { asker, action: 'rewind' }, (server) => {

@@ -35,10 +35,11 @@ import type { Promises } from '../place/promises.ts';
 import type { ServerQuota } from '../quota/server-quota.ts';
 import { bootKey, indexPartition, type Records, type Server, type ServerBoot } from '../records.ts';
 import { changeServer } from './change-server.ts';
+import { deleteFirmware, hasFirmware, rowOf, type SavedFirmware } from './firmware-rows.ts';
 import { bindingOf, type Ports, releasePorts } from './server-ports.ts';
 import { failed } from './server-state.ts';
 
-export interface CreateState {
+export interface CreateState extends SavedFirmware {
   readonly server: Server;
   readonly boot: ServerBoot;
   /** Absent in sagas of format 1, like the next three. */
@@ -46,9 +47,8 @@ export interface CreateState {
   readonly volumes?: readonly VolumePlan[];
   readonly isAdmin?: boolean;
   readonly hints?: HostHints;
-  /** Own disks that are clones, and the variables that go with them. */
+  /** Own disks that are clones, which the UEFI variables and the TPM state go with. */
   readonly copies?: readonly { readonly diskId: string; readonly source: SnapshotRef }[];
-  readonly uefiVariables?: string | null;
   /** The client may know of the server, so an undo keeps its record. */
   readonly isRecorded: boolean;
   readonly candidates: readonly string[];
@@ -128,7 +128,7 @@ export const createSaga = (parts: {
   const deleteCopies = async ({ server, copies }: CreateState): Promise<void> => {
     if (!copies) return;
     for (const { diskId } of copies) await parts.disks.delete(diskId);
-    await records.uefiVariables.delete(server.id, bootKey);
+    await deleteFirmware(records, server.id);
   };
 
   return {
@@ -169,14 +169,14 @@ export const createSaga = (parts: {
       {
         name: 'copies',
         async act(state) {
-          const { server, copies, uefiVariables } = state;
+          const { server, copies } = state;
           if (!copies) return state;
           const { id, projectId } = server;
           for (const { diskId, source } of copies) {
             const { sizeBytes } = await parts.disks.describe(source);
             await parts.disks.create({ id: diskId, projectId, sizeBytes, source: { snapshot: source } });
           }
-          if (uefiVariables) await records.uefiVariables.put(id, bootKey, { deflated: uefiVariables });
+          if (hasFirmware(state)) await records.uefiVariables.put(id, bootKey, rowOf(state));
           // A deletion may have looked for the disks before they existed.
           const now = await records.servers.get(projectId, id);
           if (!now || now.wanted === 'deleted') await deleteCopies(state);

@@ -5,6 +5,7 @@ import { deleteCopies } from '../guest/copy-record.ts';
 import type { ServerQuota } from '../quota/server-quota.ts';
 import { bootKey, indexPartition, type Records, type Server } from '../records.ts';
 import type { BaseImages } from './base-images.ts';
+import { deleteFirmware } from './firmware-rows.ts';
 import type { History } from './history.ts';
 import { type Ports, releasePorts } from './server-ports.ts';
 
@@ -38,7 +39,7 @@ export const purgeServer = async (
   await deleteCopies(parts, id);
   await baseImages.release(id);
   await records.boots.delete(id, bootKey);
-  await records.uefiVariables.delete(id, bootKey);
+  await deleteFirmware(records, id);
   if (host !== null) await records.byHost.delete(host, id);
   await records.servers.change(projectId, id, () => undefined);
   await records.index.delete(indexPartition(id), id);

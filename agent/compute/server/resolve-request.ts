@@ -18,8 +18,10 @@ import {
   ownRootOf,
 } from '../disk/block-devices.ts';
 import { type BootVolumes, planVolumes } from '../disk/boot-volumes.ts';
+import { isCdrom, resolveExtraCdrom } from '../disk/extra-cdrom.ts';
 import { parseImageDevices } from '../disk/image-devices.ts';
 import { ownDisksOf, storageFor } from '../disk/own-disks.ts';
+import { checkFlavorSpecs, checkSecureBootAgrees, checkWithFlavor, withFlavor } from '../flavor-hardware.ts';
 import type { Flavors } from '../flavors.ts';
 import { resolveHardware } from '../hardware.ts';
 import type { OwnDisk } from '../host/description.ts';
@@ -90,7 +92,8 @@ export const openResolveRequest = (parts: ResolveParts) => {
   const resolveDisks = async (principal: Principal, asked: Asked, flavor: Flavor) => {
     const getImage = (id: string) =>
       parts.images.get(principal, id).catch(missing('Can not find requested image'));
-    const devices = devicesOf(asked);
+    const extraCdromId = await resolveExtraCdrom(devicesOf(asked), flavor, getImage);
+    const devices = devicesOf(asked).filter((device) => !isCdrom(device));
     const imageId = imageIdOf(asked.imageRef, devices);
     const image = imageId === '' ? undefined : await getImage(imageId);
     const mappings = mappingsOf(imageId, devices, parseImageDevices(image?.properties.block_device_mapping));
@@ -109,7 +112,11 @@ export const openResolveRequest = (parts: ResolveParts) => {
     const imageFacts = factsOfImage({ ...(image ?? ofRoot), properties });
     checkMemoryFits(imageFacts.minRamMiB, flavor);
     const source = ownImage ?? { properties };
-    const hardware = await resolveHardware(parts.images, principal, source);
+    const ofImage = await resolveHardware(parts.images, principal, source);
+    const hardware = extraCdromId ? { ...ofImage, extraCdromId } : ofImage;
+    checkFlavorSpecs(flavor);
+    checkSecureBootAgrees(properties, flavor);
+    checkWithFlavor(formats, hardware, flavor);
     const ownRoot = ownRootOf(devices);
     checkBuses(ownRoot ? [ownRoot, ...mappings] : mappings, hardware?.diskBus);
     if (mappings.some(isDataOnBootBus)) formats.require(7, 'put a data volume on another bus than virtio');
@@ -205,7 +212,7 @@ export const openResolveRequest = (parts: ResolveParts) => {
       properties,
       needs: [
         ...machineNeedsOf({
-          ...disks,
+          hardware: withFlavor(disks.hardware, flavor),
           flavor,
           disks: ownDisksOf(flavor, undefined, disks.mappings, 'local'),
         }),

@@ -16,6 +16,8 @@ import { cpuOption } from './cpu-model.ts';
 import type { QemuDefinition } from './definition.ts';
 import { ioThreadId } from './disk-io.ts';
 import type { Machine } from './machine.ts';
+import { cpuFlagsOf, platformArguments, smpOf } from './platform.ts';
+import { sharedSlotPlace, sharesSlot } from './shared-slot.ts';
 import { hasDiskBridge, pciSlots } from './slots.ts';
 
 /**
@@ -26,10 +28,7 @@ const emulationExtraKiB = 8;
 
 /** A second function in the slot of the random number generator, so that no device moves and no slot is lost. */
 const agentArguments = [
-  ...[
-    '-device',
-    `virtio-serial-pci,id=ports,max_ports=2,bus=${pciBus},addr=${pciSlots.random.toString(16)}.1`,
-  ],
+  ...['-device', `virtio-serial-pci,id=ports,max_ports=2,${sharedSlotPlace('agentChannel')}`],
   ...['-chardev', `pipe,id=${agentChardev},path=${agentChardev}`],
   ...['-device', `virtserialport,bus=ports.0,nr=1,chardev=${agentChardev},name=org.qemu.guest_agent.0`],
 ];
@@ -37,7 +36,7 @@ const agentArguments = [
 /** Its third function. The balloon is never inflated: the guest only reports its free pages, which the host takes back. */
 const balloonArguments = [
   '-device',
-  `virtio-balloon-pci,id=balloon,free-page-reporting=on,bus=${pciBus},addr=${pciSlots.random.toString(16)}.2`,
+  `virtio-balloon-pci,id=balloon,free-page-reporting=on,${sharedSlotPlace('balloon')}`,
 ];
 
 export const qemuArguments = (
@@ -54,14 +53,14 @@ export const qemuArguments = (
     '-accel',
     accel === 'kvm' ? 'kvm' : 'tcg,tb-size=128',
   ],
-  ...['-cpu', cpuOption(accel, offer, machine.cpu)],
+  ...['-cpu', cpuOption(accel, offer, machine.cpu) + cpuFlagsOf(machine)],
   ...[
     '-smp',
-    String(machine.vcpus),
+    smpOf(machine),
     '-m',
     `${machine.memoryMiB * 1024 + (accel === 'tcg' ? emulationExtraKiB : 0)}K`,
   ],
-  ...['-nodefaults', '-no-user-config', '-display', 'none', '-vga', 'std'],
+  ...['-nodefaults', '-no-user-config', '-display', 'none'],
   // The process stays after the guest powers off, which tells that case from a crash.
   '-no-shutdown',
   ...['-sandbox', 'on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny'],
@@ -76,12 +75,9 @@ export const qemuArguments = (
   ...bootArguments(machine.hardware),
   ...devices.flatMap(({ option }) => option),
   ...(machine.hasConfigDrive ? configDriveComponents(machine).flatMap(({ option }) => option) : []),
-  ...pciDevice(
-    'virtio-rng-pci',
-    pciSlots.random,
-    machine.hasAgentChannel || machine.hasBalloon ? { multifunction: 'on' } : {},
-  ).option,
+  ...pciDevice('virtio-rng-pci', pciSlots.random, sharesSlot(machine) ? { multifunction: 'on' } : {}).option,
   ...(machine.hasAgentChannel ? agentArguments : []),
+  ...platformArguments(machine),
   ...(machine.hasBalloon ? balloonArguments : []),
   '-chardev',
   // In append mode, so that the log can be trimmed while QEMU has it open.

@@ -31,40 +31,30 @@ export const featuresIn = ({ model }: Expansion): string[] =>
 const readAddressBits = async (): Promise<number | undefined> =>
   Number(/(\d+) bits physical/.exec(await readFile('/proc/cpuinfo', 'utf8'))?.[1]) || undefined;
 
-export const probeCpu = async ({ system, accel }: QemuPrograms): Promise<CpuOffer | Refusal> => {
-  const commands = [
-    ['qmp_capabilities'],
-    expansionOf(hostModel),
-    ['query-cpu-definitions'],
-    ['query-machines'],
-    ['quit'],
-  ];
-  const { stdout, stderr } = await runProgram(
-    system,
-    [
-      '-machine',
-      'none',
-      '-accel',
-      accel,
-      '-nodefaults',
-      '-no-user-config',
-      '-display',
-      'none',
-      '-qmp',
-      'stdio',
-    ],
-    {
-      timeoutMs: programTimeoutMs,
-      input: commands
-        .map(([execute, values]) => `${JSON.stringify({ execute, arguments: values })}\n`)
-        .join(''),
-    },
-  );
+/** Asks a QEMU without a machine. `answers` lacks those of commands that failed. */
+export const askQemu = async (
+  { system, accel }: QemuPrograms,
+  questions: readonly (readonly unknown[])[],
+): Promise<{ readonly answers: unknown[]; readonly problem: string; readonly hasEnded: boolean }> => {
+  const options = ['-machine', 'none', '-accel', accel, '-nodefaults', '-no-user-config', '-display', 'none'];
+  const { status, stdout, stderr } = await runProgram(system, [...options, '-qmp', 'stdio'], {
+    timeoutMs: programTimeoutMs,
+    input: [['qmp_capabilities'], ...questions, ['quit']]
+      .map(([execute, values]) => `${JSON.stringify({ execute, arguments: values })}\n`)
+      .join(''),
+  });
   const lines = stdout.split('\n').slice(0, -1);
   const answers = lines.filter((line) => line.startsWith('{"return"')).map((line) => JSON.parse(line).return);
-  const [expansion, models, machines] = answers.slice(1) as Answers;
+  return { answers: answers.slice(1), problem: stderr || (lines.at(-1) ?? ''), hasEnded: status === 0 };
+};
+
+export const probeCpu = async (programs: QemuPrograms): Promise<CpuOffer | Refusal> => {
+  const { system, accel } = programs;
+  const questions = [expansionOf(hostModel), ['query-cpu-definitions'], ['query-machines']];
+  const { answers, problem } = await askQemu(programs, questions);
+  const [expansion, models, machines] = answers as Answers;
   if (![models, machines].every(Array.isArray))
-    return { refusal: `${system} does not tell its CPU models: ${stderr || lines.at(-1)}`.slice(0, 300) };
+    return { refusal: `${system} does not tell its CPU models: ${problem}`.slice(0, 300) };
   const addressBits = accel === 'kvm' && (await readAddressBits());
   return {
     accel,

@@ -11,6 +11,7 @@ import { createFolder, machineFiles } from '../machine-folder.ts';
 import { findMachineProcess } from '../machine-process.ts';
 import type { Disk, MachineSpec } from '../port.ts';
 import { layOut, loadDefinition, type QemuDefinition, saveDefinition } from './definition.ts';
+import { enlightenmentsFor } from './enlightenments.ts';
 import { inferNames } from './inferred-names.ts';
 import { createDisk } from './local-disks.ts';
 import { type Machine, releaseDevice } from './machine.ts';
@@ -98,9 +99,20 @@ const layoutOf = ({
   diskNames,
   hasAgentChannel = false,
   hasBalloon = false,
+  hasTablet = false,
+  enlightenments,
   cpuLimits,
   cpu,
-}: QemuDefinition) => [slots, diskNames, hasAgentChannel, hasBalloon, cpuLimits, cpu];
+}: QemuDefinition) => [
+  slots,
+  diskNames,
+  hasAgentChannel,
+  hasBalloon,
+  hasTablet,
+  enlightenments,
+  cpuLimits,
+  cpu,
+];
 
 /** For a machine that is otherwise as it should be. It can start on a full disk, with its disks where they are. */
 const rearrange = async (
@@ -132,8 +144,15 @@ export const define = async (
   const definition = redefined(
     known,
     isSuspended
-      ? { ...spec, hasAgentChannel: known.hasAgentChannel, hasBalloon: known.hasBalloon, cpu: known.cpu }
-      : spec,
+      ? {
+          ...spec,
+          hasAgentChannel: known.hasAgentChannel,
+          hasBalloon: known.hasBalloon,
+          cpu: known.cpu,
+          hasTablet: known.hasTablet,
+          enlightenments: known.enlightenments,
+        }
+      : { ...spec, enlightenments: await enlightenmentsFor(machine.programs, spec) },
   );
   if (spec.configDrive === 'keep' && known && essenceOf(definition) === essenceOf(known))
     return rearrange(folder, known, definition);

@@ -20,7 +20,7 @@ import { diskSocketFile, isMachineId, machineFolder } from '../machine-folder.ts
 import { findMachineProcess, isSuspended } from '../machine-process.ts';
 import type { Capabilities, ConsoleKind, Driver, DriverParts, Hypervisor, QemuSettings } from '../port.ts';
 import { clearCopies, copyFilesIn } from './block-jobs.ts';
-import { readFirmware, setBootFile, writeFirmware } from './boot.ts';
+import { setBootFile } from './boot.ts';
 import { isLegacyProcess, openConnections } from './connections.ts';
 import { limitBandwidth } from './cpu-bandwidth.ts';
 import { cpuInUse } from './cpu-model.ts';
@@ -29,6 +29,8 @@ import { define, destroy, recordInferredNames, recordReset } from './define.ts';
 import { loadDefinition } from './definition.ts';
 import { diagnose } from './diagnostics.ts';
 import { copyDisks, powerBesideCopy } from './disk-copies.ts';
+import { probeFirmware, readFirmware, writeFirmware } from './firmware.ts';
+import { watchFirmware } from './firmware-watch.ts';
 import { openGuestAgent } from './guest-agent.ts';
 import { attach, detach, growDisk, hasLiveGuest } from './hot-plug.ts';
 import { fillDisk, readDiskFile, writeDiskFile } from './local-disks.ts';
@@ -85,6 +87,7 @@ const maintain = async (machine: Machine, inferNames: () => void): Promise<void>
   const definition = await loadDefinition(folder);
   const found = await findMachineProcess(folder, id);
   if (!definition || !found || (await isSuspended(found))) return;
+  machine.firmwareWatch.start(definition.hardware);
   // A silent guest must not hold up the other machines. The next pass tries again.
   guest.recover().catch(() => undefined);
   await qemu.relayFrames(definition);
@@ -100,8 +103,9 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
   if ('refusal' in offer) return offer;
   const programs = { ...found, offer };
   const launcher = await openLauncher(runtime);
-  const capabilities = { ...capabilitiesOf(parts), cpu: offer };
+  const capabilities = { ...capabilitiesOf(parts), cpu: offer, hardware: await probeFirmware() };
   const listeners = new Set<(id: string) => void>();
+  const firmwareListeners = new Set<(id: string) => void>();
   const machines = new Map<string, Machine>();
   const queuedRenames = new Set<string>();
   /** The copies of local disks that hold their machine's lock or wait for it. */
@@ -138,7 +142,10 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
       () => renameSoon(id, recordReset),
     );
     const guest = openGuestAgent(runtime, { id, folder, qemu });
-    const machine = { ...parts, id, folder, qemu, guest, programs, launcher, capabilities };
+    const firmwareWatch = watchFirmware(folder, () => {
+      for (const listener of firmwareListeners) listener(id);
+    });
+    const machine = { ...parts, id, folder, qemu, guest, firmwareWatch, programs, launcher, capabilities };
     machines.set(id, machine);
     return machine;
   };
@@ -197,8 +204,12 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
     readDiskFile: (id, diskId) => readDiskFile(machineOf(id), diskId),
     writeDiskFile: (id, diskId, bytes) => locks.run(id, () => writeDiskFile(machineOf(id), diskId, bytes)),
     setBootFile: (id, kind, path) => locks.run(id, () => setBootFile(machineOf(id), kind, path)),
-    readFirmware: async (id) => readFirmware(folderOf(id)),
-    writeFirmware: (id, bytes) => locks.run(id, () => writeFirmware(machineOf(id), bytes)),
+    readFirmware: async (id, store) => readFirmware(folderOf(id), store),
+    writeFirmware: (id, store, bytes) => locks.run(id, () => writeFirmware(machineOf(id), store, bytes)),
+    onFirmwareChange(listener) {
+      firmwareListeners.add(listener);
+      return () => void firmwareListeners.delete(listener);
+    },
     async *exportDisk(id, diskId, signal, atInstant) {
       const copy = async (): Promise<FileHandle> => {
         const path = await copyDisk(machineOf(id), diskId, signal, atInstant);
@@ -244,7 +255,10 @@ export const openQemu: Driver<QemuSettings, Hypervisor> = async (parts, { direct
       listeners.clear();
       await maintenance.stop();
       await Promise.allSettled([...machines.values()].map(({ guest }) => guest.close()));
-      for (const { qemu } of machines.values()) await qemu.close();
+      for (const { qemu, firmwareWatch } of machines.values()) {
+        firmwareWatch.stop();
+        await qemu.close();
+      }
     },
   };
 };

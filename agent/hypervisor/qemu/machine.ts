@@ -12,6 +12,7 @@ import { type Component, diskComponents, tapComponents, userComponents } from '.
 import type { Connections } from './connections.ts';
 import { diskFile, loadDefinition, type QemuDefinition } from './definition.ts';
 import { takesDirectIo } from './disk-io.ts';
+import type { FirmwareWatch } from './firmware-watch.ts';
 import type { GuestAgent } from './guest-agent.ts';
 import type { QemuPrograms } from './probe.ts';
 import { slotOf } from './slots.ts';
@@ -21,6 +22,7 @@ export interface Machine extends DriverParts {
   readonly folder: string;
   readonly qemu: Connections;
   readonly guest: GuestAgent;
+  readonly firmwareWatch: FirmwareWatch;
   readonly programs: QemuPrograms & { readonly offer: CpuOffer };
   readonly launcher: Launcher;
   readonly capabilities: Capabilities;

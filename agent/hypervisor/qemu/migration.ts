@@ -19,6 +19,7 @@ import { cpuInUse } from './cpu-model.ts';
 import { destroy, saveConfigDrive } from './define.ts';
 import { type QemuDefinition, saveDefinition } from './definition.ts';
 import { firstDowntimeMs, raisingDowntime } from './downtime.ts';
+import { requireEnlightenments } from './enlightenments.ts';
 import { grant, type Machine, requireDefinition } from './machine.ts';
 import { powerOf, start } from './power.ts';
 
@@ -70,6 +71,7 @@ const cpuProblemOf = async (machine: Machine, twin: Twin): Promise<string | unde
 export const defineTwin = async (machine: Machine, twin: Twin, epoch: number): Promise<void> => {
   const problem = await cpuProblemOf(machine, twin);
   if (problem) throw new ShoalError('CONFLICT', `Cannot take machine ${machine.id}: ${problem}`);
+  await requireEnlightenments(machine.programs, twin.definition);
   checkDevices(machine.capabilities, twin.definition);
   await destroy(machine);
   await createFolder(machine);

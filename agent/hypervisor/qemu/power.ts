@@ -13,12 +13,13 @@ import { findMachineProcess, isSuspended, killMachine, waitGone } from '../machi
 import type { Power, PowerOptions } from '../port.ts';
 import { agentPipes, createAgentPipes } from './agent-channel.ts';
 import { qemuArguments } from './arguments.ts';
-import { prepareFirmware } from './boot.ts';
 import { baseFilesOf, type Component } from './components.ts';
 import { limitBandwidth } from './cpu-bandwidth.ts';
 import type { QemuDefinition } from './definition.ts';
+import { prepareFirmware } from './firmware.ts';
 import { grant, type Machine, prepareDevice, requireDefinition } from './machine.ts';
 import { applyLimits } from './throttle.ts';
+import { prepareTpm, tpmPrefix } from './tpm.ts';
 
 /** QEMU's run states (qapi/run-state.json). In any other state the machine runs or is about to. */
 const powerOfState: ReadonlyMap<string, Power> = new Map([
@@ -48,7 +49,10 @@ export const powerOf = async ({ id, folder, qemu, runtime }: Machine): Promise<P
 };
 
 /** Ends the process, if there is one, and cleans up after it. `quit` lets QEMU flush its disks first. */
-export const endProcess = async ({ id, folder, qemu, runtime }: Machine, isForced = false): Promise<void> => {
+export const endProcess = async (
+  { id, folder, qemu, runtime, firmwareWatch }: Machine,
+  isForced = false,
+): Promise<void> => {
   const found = await findMachineProcess(folder, id);
   if (found) {
     if (isForced || (await isSuspended(found))) await killMachine(found);
@@ -61,6 +65,7 @@ export const endProcess = async ({ id, folder, qemu, runtime }: Machine, isForce
     });
     await rm(join(folder, machineFiles.pid), { force: true });
   }
+  firmwareWatch.stop();
   await removeCgroups(runtime, folder);
 };
 
@@ -80,6 +85,7 @@ const launch = async (
     ...(definition.hasConfigDrive ? [machineFiles.configDrive] : []),
   ]);
   await prepareFirmware(machine, definition.hardware);
+  await prepareTpm(machine, definition.hardware);
   const devices: Component[] = [];
   for (const device of devicesOf(definition))
     devices.push(...(await prepareDevice(machine, definition, device)));
@@ -88,7 +94,12 @@ const launch = async (
   const networkNamespace = isUserMode ? undefined : await machine.fabric?.namespace();
   return launcher.launch({
     folder,
-    command: [programs.system, ...qemuArguments(programs, definition, devices), ...extra],
+    command: [
+      ...tpmPrefix(definition.hardware),
+      programs.system,
+      ...qemuArguments(programs, definition, devices),
+      ...extra,
+    ],
     size: definition,
     sharedFiles: baseFilesOf(definition),
     deviceNodes: [
@@ -117,6 +128,7 @@ export const start = async (
     // The process found may be one that an earlier agent launched just before it died. Ours then exits.
     const found = await findMachineProcess(folder, id);
     if (found && (await qemu.execute('query-status').catch(() => false))) {
+      machine.firmwareWatch.start(definition.hardware);
       await applyLimits(machine, definition);
       await limitBandwidth(machine, definition, found);
       return qemu.relayFrames(definition);

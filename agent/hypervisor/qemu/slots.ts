@@ -6,7 +6,7 @@
  *   0 to 2     chipset, display  the same
  *   3 to 29    disks and NICs    the boot disk and NICs
  *   30         config drive      the disk bridge (on q35 that is on the root bus)
- *   31         random numbers    the same. Its second function is the guest agent's channel, if there is one,
+ *   31         random numbers    the same. Its other functions are in shared-slot.ts
  *                                and its third the balloon
  *   33 to 63                     slots 1 to 31 of the disk bridge: the other disks and the config drive
  *

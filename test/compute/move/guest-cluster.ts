@@ -17,7 +17,7 @@ import { recordWriter } from '../../guest/record-writer.ts';
 import { skipIf } from '../../skip.ts';
 import { until } from '../../until.ts';
 
-const textOf = (path) => {
+export const textOf = (path) => {
   try {
     return readFileSync(path, 'latin1');
   } catch {
@@ -48,7 +48,7 @@ const must = async (...[program, ...words]) => {
 /** Tests that have begun and not passed. */
 let unfinished = 0;
 
-const openCluster = async (cleanUp: AsyncDisposableStack) => {
+export const openCluster = async (cleanUp: AsyncDisposableStack) => {
   const directory = mkdtempSync(join(tmpdir(), 'shoal-failover-'));
   cleanUp.defer(() =>
     unfinished > 0
