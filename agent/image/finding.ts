@@ -6,6 +6,8 @@ export interface Finding {
   readonly virtualBytes: number | null;
   /** Why it is refused. */
   readonly fault?: string;
+  /** It holds no disk that can be unpacked here: what to do with it instead. */
+  readonly advice?: string;
   /** Compressed or packed: the disk is inside. */
   readonly isArchive?: true;
   /** For a format with a footer: why the file's last bytes are refused. */

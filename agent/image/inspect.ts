@@ -8,7 +8,9 @@
 
 import { ShoalError } from '../../proto/error.ts';
 import { type BytesView, bytesView, diskBytes } from './bytes-view.ts';
+import { isContainerRoot } from './disk/kind.ts';
 import type { Finding } from './finding.ts';
+import { inspectMisfit } from './inspect-misfits.ts';
 import { inspectQcow2 } from './inspect-qcow2.ts';
 import { inspectVmdk } from './inspect-vmdk.ts';
 import { headBytesMax, tailBytesMax } from './limits.ts';
@@ -70,6 +72,8 @@ export const detect = (head: Uint8Array): readonly Finding[] => {
   const disks = inspectors.flatMap((inspect) => inspect(view) ?? []);
   if (disks.length > 0) return disks;
   const [archive] = archives.flatMap((inspect) => inspect(view) ?? []);
+  const misfit = inspectMisfit(head, archive?.format);
+  if (misfit) return [misfit];
   return archive ? [{ ...archive, isArchive: true }] : [];
 };
 
@@ -89,6 +93,7 @@ export interface Declared {
   readonly containerFormat: string | null;
   /** May the bytes be of another format than declared, if they are harmless? Default no. */
   readonly lenient?: boolean;
+  readonly properties?: Readonly<Record<string, string>>;
 }
 
 /** Formats that have no mark: nothing that is recognised may pass for them. */
@@ -104,7 +109,10 @@ export const judge = (found: readonly Finding[], declared: Declared, bytes: numb
   if (found.length > 1)
     throw refuse(`Image looks like several formats at once: ${found.map(({ format }) => format).join(', ')}`);
   const format = found[0]?.format ?? 'raw';
-  const { diskFormat } = declared;
+  const { diskFormat, properties = {} } = declared;
+  // A kernel, a ramdisk and the root of a container are not read as disks.
+  const isDisk = diskFormat !== 'aki' && diskFormat !== 'ari' && !isContainerRoot({ properties });
+  if (found[0]?.advice && isDisk) throw refuse(`Image is not a disk: ${found[0].advice}`);
   // What is inside is checked when it is unpacked.
   if (found[0]?.isArchive) return null;
   if (diskFormat === 'raw') return bytes;

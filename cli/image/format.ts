@@ -1,6 +1,9 @@
 /** Guesses an image's formats for a user who did not state them. The cluster checks the guess. */
 import { spawn } from 'node:child_process';
 import { createReadStream } from 'node:fs';
+import { ShoalError } from '../../proto/error.ts';
+import { openInput } from '../import/input.ts';
+import { openTarFolder } from '../import/tar-folder.ts';
 import type { ContainerFormat, DiskFormat } from '../library/api.d.ts';
 
 const signatures: readonly (readonly [DiskFormat, offset: number, text: string])[] = [
@@ -55,9 +58,27 @@ const unpackedHead = async (path: string): Promise<string> => {
   return isArchive ? outputOf('bsdtar', '-xOf', path, ...diskNames) : head;
 };
 
+const machineError = (path: string, what: string): ShoalError =>
+  new ShoalError(
+    'UNSUPPORTED_MEDIA',
+    `Cannot make an image of ${JSON.stringify(path)}: it is ${what}. Make a server of it with "shoal server import"`,
+  );
+
+/** 0 if it cannot be read as a plain tar file. */
+const diskCountOf = async (path: string): Promise<number> => {
+  await using input = openInput();
+  const tar = await openTarFolder(await input.openNamed(path)).catch(() => undefined);
+  return tar?.names.filter((name) => /\.vmdk(\.gz)?$/i.test(name) && !/(^|\/)\._/.test(name)).length ?? 0;
+};
+
 export const formatsOfFile = async (path: string): Promise<ReturnType<typeof formatsByName>> => {
   const named = formatsByName(path);
   const head = await unpackedHead(path);
+  // The cluster may see this only after the whole upload.
+  if (head.startsWith('VMA\0\0\0\0') || (head === '' && /\.vma\.\w+$/i.test(path)))
+    throw machineError(path, 'a Proxmox backup');
+  if (named.container_format === 'ova' && (await diskCountOf(path)) > 1)
+    throw machineError(path, 'a machine with several disks');
   const [found] = signatures.find(([, offset, text]) => head.startsWith(text, offset)) ?? [];
   if (found) return { ...named, disk_format: found };
   // A fixed VHD begins like a raw disk.

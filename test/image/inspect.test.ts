@@ -3,6 +3,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { gzipSync, zstdCompressSync } from 'node:zlib';
 import test from 'ava';
 import { detect, inspectStream, judge } from '../../agent/image/inspect.ts';
 import { headBytesMax } from '../../agent/image/limits.ts';
@@ -204,4 +205,22 @@ skipIf(test, lacking('qemu-utils'))('inspect: what qemu-img writes is known and 
   await t.throwsAsync(inspect(await make('vmdk', '-o', 'subformat=monolithicFlat'), 'vmdk'), {
     message: /description alone/,
   });
+});
+
+test('a backup, a machine description and an unknown packaging are refused as a raw disk, with the way out', (t) => {
+  const vma = Buffer.from('VMA\0\0\0\0\x01'.padEnd(20_000, '\0'));
+  const lz4 = Buffer.from('\x04"M\x18data');
+  const check = (bytes, declared = {}) =>
+    judge(detect(bytes), { diskFormat: 'raw', containerFormat: 'bare', ...declared }, bytes.length);
+  const texts = ['<?xml version="1.0"?><!-- x -->\n<ovf:Envelope >', "<domain type='kvm'>", '\x89LZO\0'];
+  for (const bytes of [
+    vma,
+    gzipSync(vma),
+    zstdCompressSync(vma),
+    lz4,
+    ...texts.map((text) => Buffer.from(text, 'latin1')),
+  ])
+    t.throws(() => check(bytes), { code: 'UNSUPPORTED_MEDIA', message: /shoal server import/ });
+  t.is(check(lz4, { diskFormat: 'ari' }), null);
+  t.is(check(lz4, { properties: { img_hv_type: 'lxc' } }), lz4.length);
 });

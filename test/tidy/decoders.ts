@@ -56,6 +56,7 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/identity/api/assignment.ts': 'words of a query, one comparison each',
   'agent/identity/api/credential.ts': 'after keyPairOf of credentials.ts, which is fuzzed',
   'agent/identity/grants.ts': 'own rows only',
+  'agent/image/inspect-misfits.ts': 'target "image head", through detect',
   'agent/image/inspect-qcow2.ts': 'target "image head", through detect',
   'agent/image/inspect-vmdk.ts': 'target "image head", through detect',
   'agent/journal/limits.ts': 'a name that begins so',

@@ -16,8 +16,6 @@ const notDisks: readonly (readonly [name: string, mark: RegExp])[] = [
   ['a Linux kernel', /^.{514}HdrS/s],
   ['an executable', /^\x7fELF/],
   ['a cpio archive', /^07070[127]/],
-  ['a 7z archive', /^7z\xbc\xaf/],
-  ['a RAR archive', /^Rar!/],
   ['a PDF document', /^%PDF-/],
   ['a squashfs file system', /^hsqs/],
 ];

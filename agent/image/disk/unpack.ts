@@ -24,7 +24,7 @@ const diskIn = (listing: string): string => {
   const [only, ...more] = disks ?? files;
   if (only !== undefined && more.length === 0) return only;
   throw unusable(
-    `the archive holds ${disks?.length ?? 'no'} files in a disk format, and must hold exactly one`,
+    `the archive holds ${disks?.length ?? 'no'} files in a disk format, and must hold exactly one. For an OVA with more, use "shoal server import"`,
   );
 };
 
