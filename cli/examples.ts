@@ -12,6 +12,10 @@ server show web --output json
 server delete web db --wait
 server set web --name www --metadata role=frontend
 server convert web
+server import web.ova
+server import vzdump-qemu-100.vma.zst --network vmbr0=lan --fixed-ip 10.0.0.5
+server import db.xml --disk-dir /var/lib/libvirt/images
+server export web --file web.ova
 server start web --wait
 server stop web --wait 60
 server reboot web --hard

@@ -61,6 +61,8 @@ const contentOf = async (parts: Parts, { subject }: CaptureRef, point: Point) =>
     refs.push(ref);
   }
   if (record.hardware?.kernelId) notes.push('It boots a kernel from an image, which is left out.');
+  if (record.hardware?.firmware) notes.push('Its UEFI variables are left out.');
+  if (record.hardware?.tpm) notes.push('The content of its TPM is left out.');
   const properties = { ...saved.boot.image?.properties, ...propertiesOf(record.hardware) };
   const { vcpus, memoryMiB } = record.flavor;
   return { refs, machine: { vcpus, memoryMiB, properties, disks, notes } };

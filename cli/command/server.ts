@@ -15,6 +15,7 @@ import { servers } from '../server/servers.ts';
 import { runSsh, type SshOptions, withSshOptions } from '../server/ssh.ts';
 import { settingsOf } from './options.ts';
 import { addRewindVerbs } from './rewind.ts';
+import { addImportVerbs } from './server-import.ts';
 import { type Pairs, pairs, repeatable, wholeNumber } from './values.ts';
 
 const one = async (command: Command, wanted: string): Promise<[Client, Server]> => {
@@ -119,6 +120,7 @@ export const serverCommands = (program: Command): void => {
     },
   );
 
+  addImportVerbs(server);
   actionCommands(server);
   addRewindVerbs(server, 'server');
   addLoginVerbs(server);

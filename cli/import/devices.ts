@@ -8,6 +8,7 @@ export const portableProperties: readonly string[] = [
   'hw_machine_type',
   'hw_disk_bus',
   'hw_vif_model',
+  'hw_video_model',
   'hw_tpm_version',
   'hw_tpm_model',
   'hw_qemu_guest_agent',

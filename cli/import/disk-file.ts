@@ -22,8 +22,9 @@ export const formatOf = async (file: InputFile): Promise<string> =>
 /** `folder` holds the extents that a VMDK descriptor names. */
 export const openDiskFile = async (file: InputFile, folder: Folder): Promise<DiskFile> => {
   const head = await headOf(file, headBytes);
-  const { format = 'raw', fault } = findingOf(head) ?? {};
+  const { format = 'raw', fault, advice } = findingOf(head) ?? {};
   const mark = head.toString('latin1', 0, 4);
+  if (advice) throw unsupported(file.name, `it is not a disk: ${advice}`);
   if (format === 'raw') return rawDisk(file);
   if (format === 'vmdk' && mark !== 'COWD')
     return mark === 'KDMV' ? sparseVmdk(file) : describedVmdk(file, folder);

@@ -41,7 +41,11 @@ const openReader = async (input: Input, path: string, places: Partial<DiskPlaces
   if (places.diskDir) throw unsupported(path, '--disk-dir is only for a libvirt XML file or an OVF');
   if (format === 'tar') return openOva(file);
   if (await isVma(file)) return openVma(file);
-  throw unsupported(path, adviceFor(format));
+  const isLzo = (await headOf(file, 4)).toString('latin1') === '\x89LZO';
+  throw unsupported(
+    path,
+    isLzo ? 'it is packed with lzop. Unpack it with "lzop -d" first' : adviceFor(format),
+  );
 };
 
 /** Throws BAD_REQUEST, NOT_FOUND, and UNPROCESSABLE for damage, which `verify` and `read` may also find. */

@@ -4,6 +4,7 @@ import type { Address, Server } from '../rest/compute/server-answer.ts';
 import type { Image } from '../rest/image-answers.ts';
 import type { FloatingIp, Network } from '../rest/network/answers.ts';
 import { GiB } from '../units.ts';
+import { importedPortsOf } from './import-marks.ts';
 import {
   allocateFloatingIp,
   associationWith,
@@ -180,9 +181,14 @@ export const addressesOf = (server: Server, type?: Address['OS-EXT-IPS:type']): 
     .filter((address) => type === undefined || address['OS-EXT-IPS:type'] === type)
     .map(({ addr }) => addr);
 
-/** Also releases the floating IP of its launch. An address that the user added, or has since taken off, is kept. */
+/**
+ * Also deletes the ports of its import, and releases the floating IP of its launch. An address that the user added, or has
+ * since taken off, is kept.
+ */
 export const deleteServer = async (api: Api, server: Server): Promise<void> => {
+  const ownPorts = await importedPortsOf(api, server);
   await api.compute.at(undefined).call('DELETE /servers/:serverId', { serverId: server.id });
+  for (const port of ownPorts) await neutron.port.remove(api, port).catch(ignoring(404));
   const address = server.metadata[ownFloatingIpKey];
   if (address === undefined || !addressesOf(server, 'floating').includes(address)) return;
   const [found] = await neutron.floatingip.query(api, { floating_ip_address: address });
