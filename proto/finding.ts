@@ -197,6 +197,10 @@ export const findingTable = {
     'Remove the cause that the finding names, or migrate or delete the server yourself.',
   ),
   SERVERS_RETURNING: info('Servers are moving back to a host after its maintenance', endsByItself),
+  HOST_OVERCOMMITTED: warning(
+    'The servers of a host take more memory or vCPUs than it offers',
+    'Migrate servers away, or change `reservedMemoryMiB` or `vcpuRatio`. Until then it takes no new servers.',
+  ),
   FAILOVER_NO_ROOM: warning(
     'The other hosts have no room for the servers of a host',
     'Invite another host, or delete or shrink servers. Stopped servers count too.',

@@ -162,7 +162,14 @@ export const openServices = async (core: Core): Promise<Services> => {
       journal,
       http,
     },
-    { directory, cpuModel: () => liveConfig.cpuModel, accel: config.accel, hypervisors: config.hypervisors },
+    {
+      directory,
+      cpuModel: () => liveConfig.cpuModel,
+      accel: config.accel,
+      hypervisors: config.hypervisors,
+      reservedMemoryMiB: config.reservedMemoryMiB,
+      vcpuRatio: config.vcpuRatio,
+    },
   );
   closing('compute', () => compute.stop());
   core.addHealthCheck(compute.findings);

@@ -42,12 +42,14 @@ import {
   type ComputeVitals,
   capacityOf,
   driverFindings,
+  hypervisorsOf,
   measureRoom,
-  type RoomSettings,
+  overcommitFindings,
   vitalsOf,
 } from './host/host-room.ts';
 import { openImageFiles } from './host/image-files.ts';
 import { type Host, openHost } from './host/open-host.ts';
+import type { RoomSettings } from './host/room-settings.ts';
 import { openKeyPairs } from './key-pair/key-pairs.ts';
 import type { KeyAlgorithm } from './key-pair/ssh-key.ts';
 import { openMetadataService } from './metadata/service.ts';
@@ -156,7 +158,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
   shared.volumes.onGrown((volume, serverId) => growVolume(shared, volume, serverId));
   shared.volumes.onTaken((attachmentId, serverId) => forgetVolume(shared, attachmentId, serverId));
   shared.volumes.onSnapshot(shared.agentCalls.quiesceWriter);
-  const claims = openClaims(parts.keyValue);
+  const claims = openClaims(parts.keyValue, hypervisorsOf(hypervisor));
   const disk = openDiskSpace({ clock: runtime.clock, claims }, settings);
   const ownRoom = (): Room => settings.capacity ?? measureRoom(disk, settings);
 
@@ -211,6 +213,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
       ...[...problems, ...driverFindings(hypervisor, claims)].map((text) =>
         hostFinding('HYPERVISOR_PROBLEM', text),
       ),
+      ...overcommitFindings(claims.total(), ownRoom()),
       ...host.findings(),
       ...cpus.findings(),
     ],

@@ -14,7 +14,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { planCgroups, removeCgroups } from '../../agent/hypervisor/confine/cgroup.ts';
+import { canCreateCgroups, planCgroups, removeCgroups } from '../../agent/hypervisor/confine/cgroup.ts';
 import { grantFiles, machineUid } from '../../agent/hypervisor/confine/machine-user.ts';
 import { connectIn } from '../../agent/hypervisor/machine-folder.ts';
 import { MiB } from '../../proto/units.ts';
@@ -77,6 +77,7 @@ asRoot('cgroups: an agent without /sys/fs/cgroup creates groups, and one with it
     .split('\n')
     .map((path) => join('/sys/fs/cgroup', path));
   t.true(groups.every(existsSync));
+  t.true(await canCreateCgroups());
   await removeCgroups(fakeRuntime(), folder);
   t.false(groups.some(existsSync));
 });

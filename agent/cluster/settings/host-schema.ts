@@ -6,6 +6,7 @@
  */
 
 import { Type } from 'typebox';
+import { roomSettingFields } from '../../compute/host/room-settings.ts';
 import { diskProcessesMax } from '../../disk/limits.ts';
 import { HypervisorSettings } from '../../hypervisor/settings.ts';
 import { isHostAddress } from './address.ts';
@@ -73,6 +74,7 @@ export const HostSettings = Type.Object({
         'How servers run. `auto` uses KVM where it works, else emulation (TCG). With `kvm`, a host without KVM runs no servers.',
     }),
   ),
+  ...roomSettingFields,
   diskProcesses: Type.Optional(
     Type.Integer({
       minimum: 1,

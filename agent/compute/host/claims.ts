@@ -6,6 +6,7 @@
 import { codec } from '../../../proto/codec.ts';
 import { ShoalError } from '../../../proto/error.ts';
 import { hasOwnRoom } from '../../hypervisor/kinds.ts';
+import { withOverhead } from '../../hypervisor/overhead.ts';
 import type { DriverName } from '../../hypervisor/port.ts';
 import type { KeyValue, KeyValueReader } from '../../store/key-value.ts';
 
@@ -36,7 +37,7 @@ export interface Claims {
   release(serverId: string): Promise<void>;
   get(serverId: string): Claim | undefined;
   list(): readonly Claim[];
-  /** Of the claims on the same capacity as this driver's. */
+  /** Of the claims on the same capacity as this driver's, with the hypervisor's own memory for each. */
   total(driver?: DriverName): Room;
 }
 
@@ -57,7 +58,7 @@ const sum = (claims: readonly Claim[]): Room => ({
   diskGiB: claims.reduce((total, claim) => total + claim.diskGiB, 0),
 });
 
-const roomKinds = [
+export const roomKinds = [
   ['vcpus', 'vCPUs'],
   ['memoryMiB', 'MiB of memory'],
   ['diskGiB', 'GiB of disk'],
@@ -76,13 +77,18 @@ const shortOf = (wanted: Room, taken: Room, capacity: Capacity, held?: Room): st
   return undefined;
 };
 
-export const openClaims = (keyValue: KeyValue): Claims => ({
+/**
+ * `hypervisors` are the host's, as its vitals name them. A stored claim has the flavor's size, and the overhead is added
+ * when claims are counted. So it also counts for the servers of an earlier release, and they keep their claims.
+ */
+export const openClaims = (keyValue: KeyValue, hypervisors: readonly string[] = []): Claims => ({
   take: (claim, capacity) =>
     keyValue.transact((writer) => {
-      const all = sharingWith(claim.driver, listIn(writer));
+      const wanted = withOverhead(hypervisors, claim);
+      const all = sharingWith(claim.driver, listIn(writer)).map((each) => withOverhead(hypervisors, each));
       const held = all.find(({ serverId }) => serverId === claim.serverId);
-      if (held && isSameRoom(held, claim)) return;
-      const short = shortOf(claim, sum(all.filter((other) => other !== held)), capacity, held);
+      if (held && isSameRoom(held, wanted)) return;
+      const short = shortOf(wanted, sum(all.filter((other) => other !== held)), capacity, held);
       if (short) throw new ShoalError('NO_CAPACITY', `Cannot take server ${claim.serverId}: ${short}`);
       writer.put(keyOf(claim.serverId), records.encode(claim));
     }),
@@ -92,5 +98,6 @@ export const openClaims = (keyValue: KeyValue): Claims => ({
     return bytes && records.decode(bytes);
   },
   list: () => listIn(keyValue),
-  total: (driver) => sum(sharingWith(driver, listIn(keyValue))),
+  total: (driver) =>
+    sum(sharingWith(driver, listIn(keyValue)).map((each) => withOverhead(hypervisors, each))),
 });

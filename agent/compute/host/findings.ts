@@ -1,9 +1,11 @@
 /** What this host reports to `shoal health` about its servers. */
 import { type CheckResult, hostFinding } from '../../../proto/finding.ts';
 import { minuteMs } from '../../../proto/units.ts';
+import { canCreateCgroups } from '../../hypervisor/confine/cgroup.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
+import { cpuLimitsOf } from '../flavor-cpu-limits.ts';
 import { findUnplaceable, type RulesByServer } from '../place/dry-run.ts';
 import type { Placer } from '../place/placer.ts';
 import type { Server } from '../records.ts';
@@ -54,10 +56,23 @@ const findingsOf = (parts: FindingParts, rules: RulesByServer): CheckResult[] =>
   ].filter((found) => found !== false);
 };
 
+const unlimitedFindings = (count: number): CheckResult[] =>
+  count > 0
+    ? [
+        hostFinding(
+          'HYPERVISOR_PROBLEM',
+          `It cannot enforce the CPU limits of ${count} of its servers: that needs root and writable cgroups`,
+        ),
+      ]
+    : [];
+
 export const startFindings = (parts: FindingParts): Reconciler & { findings(): CheckResult[] } => {
   const { runtime, members, placer } = parts;
   let rules: RulesByServer = new Map();
+  let unlimitedCount = 0;
   const reconcile = async (signal: AbortSignal): Promise<void> => {
+    const limited = parts.servers().filter(({ driver, flavor }) => !driver && cpuLimitsOf(flavor.extraSpecs));
+    unlimitedCount = limited.length > 0 && !(await canCreateCgroups()) ? limited.length : 0;
     const read = new Map();
     for (const server of parts.servers().filter(failsOver)) {
       signal.throwIfAborted();
@@ -67,6 +82,6 @@ export const startFindings = (parts: FindingParts): Reconciler & { findings(): C
   };
   return {
     ...startReconciler({ runtime, reconcile }, { name: 'failover check', periodMs: rulesPeriodMs }),
-    findings: () => findingsOf(parts, rules),
+    findings: () => [...findingsOf(parts, rules), ...unlimitedFindings(unlimitedCount)],
   };
 };

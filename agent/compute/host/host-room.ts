@@ -1,30 +1,21 @@
 /** What this host has to give away, and what of it is given: for claims and for the vitals that others place by. */
 
 import { availableParallelism, loadavg, totalmem } from 'node:os';
+import { type CheckResult, hostFinding } from '../../../proto/finding.ts';
 import { MiB } from '../../../proto/units.ts';
 import { featuresOf } from '../../hypervisor/features.ts';
 import { driverNameOf, hasOwnRoom, isRemote, kinds } from '../../hypervisor/kinds.ts';
 import type { DriverName, Hypervisor, MachineDriver, Refusal } from '../../hypervisor/port.ts';
 import type { DriverOffer, Vitals } from '../../membership/port.ts';
-import type { Capacity, Claims, Room } from './claims.ts';
+import { type Capacity, type Claims, type Room, roomKinds } from './claims.ts';
 import type { DiskSpace } from './disk-space.ts';
-
-export interface RoomSettings {
-  /** Virtual CPUs per real one: most machines idle. Default 4. */
-  readonly vcpuRatio?: number;
-  /** Machine memory per real memory, after the reserve. Above 1 the host may swap. Default 1. */
-  readonly memoryRatio?: number;
-  /** Memory for the agent and the system. Default 1024. */
-  readonly reservedMemoryMiB?: number;
-  /** Disk promised per real disk: layers grow only as they are written. Default 1. */
-  readonly diskRatio?: number;
-}
+import { defaultReserveMiB, type RoomSettings, vcpuRatioDefault } from './room-settings.ts';
 
 export const measureRoom = (disk: DiskSpace, settings: RoomSettings): Room => {
-  const memoryMiB = Math.max(0, totalmem() / MiB - (settings.reservedMemoryMiB ?? 1024));
+  const totalMiB = Math.floor(totalmem() / MiB);
   return {
-    vcpus: Math.floor(availableParallelism() * (settings.vcpuRatio ?? 4)),
-    memoryMiB: Math.floor(memoryMiB * (settings.memoryRatio ?? 1)),
+    vcpus: Math.floor(availableParallelism() * (settings.vcpuRatio ?? vcpuRatioDefault)),
+    memoryMiB: Math.max(0, totalMiB - (settings.reservedMemoryMiB ?? defaultReserveMiB(totalMiB))),
     diskGiB: disk.capacityGiB(),
   };
 };
@@ -37,11 +28,25 @@ const driversOf = (host: Host): [DriverName, MachineDriver][] => [
   ...(('drivers' in host && host.drivers) || []),
 ];
 
+/** As vitals show them. */
+export const hypervisorsOf = (host: Host): string[] =>
+  'name' in host ? [...new Set([host.name, ...driversOf(host).map(([, { name }]) => name)])] : [];
+
+/** After an upgrade, a change of settings or the loss of hardware. The servers stay, and can be restarted. */
+export const overcommitFindings = (claimed: Room, capacity: Room): CheckResult[] => {
+  const excesses = roomKinds
+    .filter(([kind]) => kind !== 'diskGiB' && claimed[kind] > capacity[kind])
+    .map(([kind, words]) => `${claimed[kind]} ${words}, and it offers ${capacity[kind]}`);
+  return excesses.length > 0
+    ? [hostFinding('HOST_OVERCOMMITTED', `Its servers take ${excesses.join('; and ')}`)]
+    : [];
+};
+
 /** What a driver may give away. `local` measures this host. */
 export const capacityOf = (
   host: Host,
   local: () => Room,
-  { vcpuRatio = 4 }: RoomSettings,
+  { vcpuRatio = vcpuRatioDefault }: RoomSettings,
   name: DriverName = 'qemu',
 ): Capacity => {
   const driver = 'drivers' in host ? host.drivers?.get(name) : undefined;
@@ -102,7 +107,7 @@ export const vitalsOf = (
 ): ComputeVitals => {
   const claimed = claims.total();
   const drivers = driversOf(host);
-  const names = 'name' in host ? [...new Set([host.name, ...drivers.map(([, { name }]) => name)])] : [];
+  const names = hypervisorsOf(host);
   const total = names.some((name) => !hasOwnRoom(driverNameOf(name))) ? capacity : noRoom;
   const offers = [
     ...drivers.flatMap(([name, driver]) =>

@@ -4,7 +4,7 @@ import type { Room } from '../host/claims.ts';
 import { roomOf } from '../host/server-room.ts';
 import type { Server } from '../records.ts';
 import { hostsForMember, type ServerGroup } from './group-policy.ts';
-import { rankHosts } from './place.ts';
+import { rankHosts, roomOn } from './place.ts';
 import { groupRuleOf, type Placer } from './placer.ts';
 
 /** By server id. */
@@ -43,7 +43,11 @@ export const findUnplaceable = (
       groupsById.set(group.id, { ...group, reservations: [...group.reservations, reservation] });
     }
     const { vcpus = 0, memoryMiB = 0 } = placed.get(host) ?? {};
-    placed.set(host, { vcpus: vcpus + room.vcpus, memoryMiB: memoryMiB + room.memoryMiB, diskGiB: 0 });
+    const taken = roomOn(
+      hosts.find(({ hostId }) => hostId === host),
+      room,
+    );
+    placed.set(host, { vcpus: vcpus + taken.vcpus, memoryMiB: memoryMiB + taken.memoryMiB, diskGiB: 0 });
     return [];
   });
 };

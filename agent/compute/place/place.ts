@@ -3,6 +3,7 @@
  * gossip tells may be seconds old, so this is advice; the claim at the host decides.
  */
 
+import { withOverhead } from '../../hypervisor/overhead.ts';
 import type { Member } from '../../membership/port.ts';
 import type { Room } from '../host/claims.ts';
 import { fitsHints, type HostHints } from './hints.ts';
@@ -41,6 +42,10 @@ interface Filter {
 const refusalsShownMax = 3;
 
 const nothing: Room = { vcpus: 0, memoryMiB: 0, diskGiB: 0 };
+
+/** What a server of this size takes of the host, with the hypervisor's own memory. */
+export const roomOn = (member: Member | undefined, { vcpus, memoryMiB, diskGiB, driver }: Room): Room =>
+  withOverhead(member?.vitals?.hypervisors ?? [], { vcpus, memoryMiB, diskGiB, driver });
 
 const freeOf = (member: Member, { driver }: Placement, promised: Promised): Room => {
   const { hostId, vitals } = member;
@@ -81,7 +86,10 @@ const filters: readonly Filter[] = [
     passes: (member, { driver, vcpus }) => vcpus <= (offerOf(member, driver)?.remote?.vcpusMax ?? vcpus),
   },
   { why: 'lack vCPUs', passes: (_, { vcpus }, free) => free.vcpus >= vcpus },
-  { why: 'lack memory', passes: (_, { memoryMiB }, free) => free.memoryMiB >= memoryMiB },
+  {
+    why: 'lack memory',
+    passes: (member, placement, free) => free.memoryMiB >= roomOn(member, placement).memoryMiB,
+  },
   { why: 'lack disk', passes: (_, { diskGiB }, free) => free.diskGiB >= diskGiB },
 ];
 
@@ -124,7 +132,7 @@ export const rankHosts = (
     if (failed) lost.set(failed.why, (lost.get(failed.why) ?? 0) + 1);
     else {
       const draw = random();
-      const weightedDraw = -Math.log(1 - draw) / slotsOf(free, placement);
+      const weightedDraw = -Math.log(1 - draw) / slotsOf(free, roomOn(member, placement));
       const misses = placement.rules?.filter((rule) => rule.isPreference && !rule.allows(member)).length ?? 0;
       passing.push({ candidate: { hostId: member.hostId, free }, draw, weightedDraw, misses });
     }

@@ -4,7 +4,7 @@ import { hasOwnRoom } from '../../hypervisor/kinds.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import type { Room } from '../host/claims.ts';
-import type { Promised } from './place.ts';
+import { type Promised, roomOn } from './place.ts';
 
 /** Up to 300 hosts, vitals have told of a claim by then. Beyond that, a promise that ends early costs one refused claim at most. */
 const promiseKeptMs = 30_000;
@@ -18,7 +18,9 @@ export const openPromises = (parts: { readonly clock: Clock; readonly members: M
   let made: { hostId: string; room: Room; atMs: number }[] = [];
   return {
     add(hostId, room) {
-      if (!hasOwnRoom(room.driver)) made.push({ hostId, room, atMs: parts.clock.wallMs() });
+      if (hasOwnRoom(room.driver)) return;
+      const member = parts.members.list().find((each) => each.hostId === hostId);
+      made.push({ hostId, room: roomOn(member, room), atMs: parts.clock.wallMs() });
     },
     current() {
       const nowMs = parts.clock.wallMs();

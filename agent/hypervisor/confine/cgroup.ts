@@ -7,7 +7,7 @@
  */
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, readFile, rm, rmdir, writeFile } from 'node:fs/promises';
+import { access, constants, mkdir, readdir, readFile, rm, rmdir, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { MiB } from '../../../proto/units.ts';
 import type { Runtime } from '../../runtime/ports.ts';
@@ -113,6 +113,18 @@ const makeGroup = async (group: string): Promise<void> => {
     await mkdir(folder).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== 'EEXIST') throw error;
     });
+};
+
+/** An agent without root, or in a container whose cgroups are read-only, sets no limits. */
+export const canCreateCgroups = async (): Promise<boolean> => {
+  if (process.getuid?.() !== 0) return false;
+  const files = await Promise.all(
+    ['cpu/cgroup.procs', 'cpu,cpuacct/cgroup.procs', 'cgroup.subtree_control'].map(groupFolder),
+  );
+  return Promise.any(files.map((file) => access(file, constants.W_OK))).then(
+    () => true,
+    () => false,
+  );
 };
 
 /** Creates the group if it is missing. */
