@@ -3,6 +3,7 @@ import { setDefaultAutoSelectFamilyAttemptTimeout } from 'node:net';
 import { startAgent } from '../compose.ts';
 import { connectAttemptMs } from '../image/limits.ts';
 import type { Runtime } from '../runtime/ports.ts';
+import { protectFromOomKiller } from './oom-protection.ts';
 import { openSpareRoom } from './spare-room.ts';
 import { readinessNotifier } from './systemd.ts';
 
@@ -11,6 +12,7 @@ export const runAgent = async (world: { readonly runtime: Runtime }, directory: 
   // Also for the connections that take no such option: to proxies, webhooks, mail servers and remote hypervisors.
   setDefaultAutoSelectFamilyAttemptTimeout(connectAttemptMs);
   const notifyReady = readinessNotifier(world.runtime.log);
+  protectFromOomKiller(world.runtime.log);
   const room = openSpareRoom(world.runtime, directory);
   room.give();
   let agent = await startAgent(world, directory);
