@@ -61,6 +61,10 @@ export const checkWithFlavor = (
     throw bad('Secure Boot needs an image with the property hw_firmware_type=uefi.');
   if (hardware.secureBoot && hardware.diskBus === 'ide')
     throw bad('Secure Boot needs the machine type q35, which has no IDE bus. Use hw_disk_bus=sata.');
+  if (flavor.vcpus > 1 && ofImage?.multiqueue !== undefined && ofImage.multiqueue !== hardware.multiqueue)
+    throw bad(
+      `Flavor ${flavor.name} has hw:vif_multiqueue_enabled=${hardware.multiqueue}, but the image has hw_vif_multiqueue_enabled=${ofImage.multiqueue}.`,
+    );
   if (!hasBothAlready && !chooseTopology(flavor.vcpus, hardware))
     throw bad(
       `The ${flavor.vcpus} vCPUs of flavor ${flavor.name} do not fit the highest numbers of sockets, cores and threads.`,

@@ -44,6 +44,7 @@ const choices: Readonly<Record<string, Choice>> = {
   hw_rescue_device: only('disk'),
   hw_rescue_bus: only('virtio', 'scsi', 'sata', 'ide'),
   hw_vif_model: field('nicModel', 'virtio', 'e1000', 'e1000e', 'rtl8139', 'vmxnet3'),
+  hw_vif_multiqueue_enabled: oneOf({ true: { multiqueue: true }, false: { multiqueue: false } }),
   hw_virtio_packed_ring: only('false'),
 
   hw_video_model: field('videoModel', 'vga', 'cirrus', 'virtio', 'vmvga'),

@@ -26,6 +26,7 @@ export const featuresOf = (driver: MachineDriver): string[] => {
     ...Object.entries(parts).flatMap(([feature, method]) => (driver[method] ? feature : [])),
     // Ports for outside networks are checked only when a server is created.
     ...(driver.attach && nicLinks.includes('fabric') ? ['attach'] : []),
+    ...(nicLinks.includes('fabric') ? ['nicLimits'] : []),
     ...(driver.capabilities.hasOneCpu ? [] : ['smp']),
     ...(canPause ? ['pause'] : []),
     ...consoles,
@@ -37,8 +38,8 @@ export const featuresOf = (driver: MachineDriver): string[] => {
 };
 
 /** In the form of `Capabilities.hardware`. The other hypervisors run Windows with their own defaults. */
-export const hardwareFeaturesOf = ({ osType: _, ...hardware }: Hardware = {}): string[] =>
-  Object.entries(hardware).map(([field, value]) =>
+export const hardwareFeaturesOf = ({ osType: _, multiqueue, ...hardware }: Hardware = {}): string[] =>
+  Object.entries({ ...hardware, ...(multiqueue && { multiqueue }) }).map(([field, value]) =>
     value === true || /Id$|^commandLine$/.test(field) ? field : `${field}=${value}`,
   );
 
@@ -58,6 +59,8 @@ const descriptions: Readonly<Record<string, string>> = {
   move: 'migration, evacuation, resizing, shelving, rescue and keeping ephemeral disks',
   diskLimits: 'the disk limits of this flavor (quota:disk_*)',
   cpuLimits: 'the CPU limits of this flavor (quota:cpu_*)',
+  nicLimits: 'the bandwidth limits of this flavor (quota:vif_*)',
+  multiqueue: 'multiqueue NICs',
   blank: 'ephemeral and swap disks',
   nbd: 'volumes and replicated disks',
   fabric: 'tenant networks',

@@ -25,12 +25,14 @@ export interface HardwareOptions extends TopologyRequest {
   readonly hidesHypervisor?: true;
   readonly hpet?: false;
   readonly pmu?: false;
+  /** As it was asked for. The machine gets `nicQueues`. */
+  readonly multiqueue?: boolean;
 }
 
 const optionFields: readonly string[] = [
   ...(['cpuSockets', 'cpuCores', 'cpuThreads', 'cpuSocketsMax', 'cpuCoresMax', 'cpuThreadsMax'] as const),
   ...(['secureBoot', 'tpm', 'tpmModel', 'extraCdromId', 'cdromBus', 'osType', 'videoModel'] as const),
-  ...(['watchdog', 'bootMenu', 'hidesHypervisor', 'hpet', 'pmu'] as const),
+  ...(['watchdog', 'bootMenu', 'hidesHypervisor', 'hpet', 'pmu', 'multiqueue'] as const),
 ] satisfies (keyof HardwareOptions)[];
 
 /** For a machine that a host before format level 7 must be able to take over. */

@@ -1,6 +1,7 @@
 /** What a machine consists of, in terms that every driver understands. */
 
 import type { IoLimits } from '../disk/io-limits.ts';
+import type { Bandwidth } from '../network/fabric/port.ts';
 import type { GuestCpu } from './cpu.ts';
 import type { CpuLimits } from './cpu-limits.ts';
 import type { HardwareOptions } from './hardware-options.ts';
@@ -71,6 +72,8 @@ export interface Nic {
   readonly mtu: number;
   /** All NICs of a machine have the same kind of link. */
   readonly link: NicLink;
+  /** The data plane enforces it, so only a `fabric` link can have it. */
+  readonly bandwidth?: Bandwidth;
   /** The PCI slot that it had on another host, and gets again if it is free. Guests name interfaces by slot. */
   readonly slot?: number | undefined;
 }
@@ -119,6 +122,8 @@ export interface MachineDefinition {
   readonly hasTablet?: boolean | undefined;
   /** The Hyper-V enlightenments that its driver gave it, by QEMU's names. */
   readonly enlightenments?: readonly string[] | undefined;
+  /** The queue pairs of each virtio NIC on a tap. Absent: one, and no vhost-net, as before format level 7. */
+  readonly nicQueues?: number | undefined;
   /** The server's last rebuild before this config drive was made. */
   readonly rebuiltAtMs?: number | undefined;
   /** What a Linux guest calls each disk and the config drive now, by id. Absent if the driver does not know. */

@@ -6,6 +6,7 @@ import { principalOf } from '../../http/port.ts';
 import { checkFlavorLimits } from '../disk/flavor-limits.ts';
 import { checkCpuLimit, isCpuLimitKey } from '../flavor-cpu-limits.ts';
 import { extraSpecsMax } from '../limits.ts';
+import { checkBandwidth, isBandwidthKey } from '../nic-settings.ts';
 import type { Flavor } from '../records.ts';
 import { type Context, param, requireProject, type Serve } from './context.ts';
 import { checkExtraSpec } from './extra-specs.ts';
@@ -43,8 +44,11 @@ const addSpecs = async <Body>(
   for (const [key, value] of specs) checkExtraSpec(key, value, version);
   for (const [key, value] of specs) checkCpuLimit(key, value);
   if (specs.some(([key]) => isCpuLimitKey(key))) context.formats.require(7, 'limit the CPU time of a flavor');
+  if (specs.some(([key]) => isBandwidthKey(key)))
+    context.formats.require(7, 'limit the bandwidth of a flavor');
   await change(context, request, (flavor) => {
     const extraSpecs = { ...flavor.extraSpecs, ...Object.fromEntries(specs) };
+    checkBandwidth(extraSpecs, Object.fromEntries(specs));
     checkFlavorLimits(extraSpecs, Object.fromEntries(specs));
     if (Object.keys(extraSpecs).length > extraSpecsMax)
       throw new ShoalError('BAD_REQUEST', `A flavor can have at most ${extraSpecsMax} extra specs.`);

@@ -5,8 +5,10 @@ import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import { driverOf } from '../../hypervisor/host-drivers.ts';
 import { isRemote } from '../../hypervisor/kinds.ts';
 import type { Hypervisor, Nic, NicLink, UserLink } from '../../hypervisor/port.ts';
+import { standardMtu } from '../../network/mtu.ts';
 import type { PortDetails } from '../../network/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import { bandwidthOf } from '../nic-settings.ts';
 import type { FleetStore } from '../place/fleet.ts';
 import type { Records, Server } from '../records.ts';
 import { changeServer, isStillHere } from '../server/change-server.ts';
@@ -45,13 +47,18 @@ const linkOf = (hypervisor: Hypervisor, server: Server, port: PortDetails): NicL
     : userLinkOf(port);
 };
 
-export const nicOf = (hypervisor: Hypervisor, server: Server, port: PortDetails): Nic => ({
-  id: port.id,
-  slot: server.nicSlots?.[port.id],
-  macAddress: port.macAddress,
-  mtu: port.network.mtu,
-  link: linkOf(hypervisor, server, port),
-});
+export const nicOf = (hypervisor: Hypervisor, server: Server, port: PortDetails): Nic => {
+  const link = linkOf(hypervisor, server, port);
+  const bandwidth = link.kind === 'fabric' && bandwidthOf(server.flavor.extraSpecs);
+  return {
+    id: port.id,
+    slot: server.nicSlots?.[port.id],
+    macAddress: port.macAddress,
+    mtu: link.kind === 'user' ? Math.min(port.network.mtu, standardMtu) : port.network.mtu,
+    link,
+    ...(bandwidth && { bandwidth }),
+  };
+};
 
 /** Takes the port off the list of those to attach or detach. With a reason, that has failed. */
 const endChange = async (

@@ -12,6 +12,7 @@ import { diskOrderOf, withDiskNames } from '../disk/device-names.ts';
 import { cpuLimitsOf } from '../flavor-cpu-limits.ts';
 import { buildConfigDrive, configFilesOf } from '../metadata/config-drive.ts';
 import { type InstanceParts, loadInstance } from '../metadata/instance.ts';
+import { nicQueuesOf } from '../nic-settings.ts';
 import type { Cpus } from '../place/cpus.ts';
 import type { Server } from '../records.ts';
 import { changeServer, isStillHere } from '../server/change-server.ts';
@@ -149,6 +150,7 @@ export const openMachines = (parts: MachineParts): Machines => {
       isForOldHosts,
       rebuiltAtMs: server.rebuiltAtMs,
       nics,
+      ...(!server.driver && parts.formats.level() >= 7 && { nicQueues: nicQueuesOf(vcpus, hardware) }),
       ...config,
     };
     await parts.firmware.refresh(server);

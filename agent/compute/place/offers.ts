@@ -7,6 +7,7 @@ import type { DriverOffer, Member, Members } from '../../membership/port.ts';
 import type { NetworkRecord } from '../../network/records.ts';
 import { flavorLimitsOf } from '../disk/flavor-limits.ts';
 import { cpuLimitsOf } from '../flavor-cpu-limits.ts';
+import { bandwidthOf } from '../nic-settings.ts';
 import type { Server } from '../records.ts';
 
 type Properties = Readonly<Record<string, string>>;
@@ -30,6 +31,7 @@ export const machineNeedsOf = ({
   ...(flavor.vcpus > 1 ? ['smp'] : []),
   ...(Object.keys(flavorLimitsOf(flavor.extraSpecs)).length > 0 ? ['diskLimits'] : []),
   ...(cpuLimitsOf(flavor.extraSpecs) ? ['cpuLimits'] : []),
+  ...(bandwidthOf(flavor.extraSpecs) ? ['nicLimits'] : []),
   ...hardwareFeaturesOf(hardware),
   ...disks.flatMap((disk) => {
     if (disk.storage !== 'local') return 'nbd';

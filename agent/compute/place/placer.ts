@@ -2,6 +2,7 @@
 import { describeFeature } from '../../hypervisor/features.ts';
 import { isRemote, kinds } from '../../hypervisor/kinds.ts';
 import type { DriverName } from '../../hypervisor/port.ts';
+import { bandwidthOf } from '../nic-settings.ts';
 import type { Server } from '../records.ts';
 import type { Ports } from '../server/server-ports.ts';
 import type { Cpus } from './cpus.ts';
@@ -58,6 +59,11 @@ export const openPlacer = (parts: {
         ])
       : [];
     if (isRemote(driver)) return { rules };
+    if (bandwidthOf(server.flavor.extraSpecs)) {
+      const hasDataPlane = await ports.hostFilter([], true);
+      const why = 'have user-mode networking, which cannot limit bandwidth';
+      rules.push({ why, allows: ({ hostId }) => hasDataPlane(hostId) });
+    }
     return { rules, reachesNetworks: await ports.hostFilter(own.map(({ networkId }) => networkId)) };
   };
 

@@ -77,7 +77,11 @@ const plugNics = async (backend: Backend, machine: Machine, { nics }: MachineDef
     if (!fabric || nic.link.kind !== 'fabric')
       throw new ShoalError('CONFLICT', `Cannot connect machine ${id}: this host has no data plane`);
     const device = await backend.portDevice(machine, nic);
-    const { linkName } = await fabric.plug({ id: nic.id, networkId: nic.link.networkId }, device);
+    const { linkName } = await fabric.plug(
+      { id: nic.id, networkId: nic.link.networkId },
+      device,
+      nic.bandwidth,
+    );
     plugged.push({ ...nic, linkName: device.kind === 'veth' ? device.peerName : linkName });
   }
   return { nics: plugged, namespace: plugged.length > 0 ? await fabric?.namespace() : undefined };

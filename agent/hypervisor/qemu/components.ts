@@ -8,10 +8,11 @@ import type { Disk, Hardware, MachineDefinition, Nic, UserLink } from '../port.t
 import { diskFile, type QemuDefinition } from './definition.ts';
 import { type DiskIo, ioThreadId } from './disk-io.ts';
 import { pciSlots, slotOf, slotsPerBus } from './slots.ts';
+import type { TapOptions } from './tap-options.ts';
 import { userNetwork } from './user-network.ts';
 
 export type QmpCommand = readonly [name: string, parameters: Readonly<Record<string, unknown>>];
-type Properties = Readonly<Record<string, string | number>>;
+type Properties = Readonly<Record<string, string | number | boolean>>;
 
 export interface Component {
   readonly option: readonly [flag: string, value: string];
@@ -189,23 +190,31 @@ export const configDriveComponents = (machine: QemuDefinition): Component[] =>
 
 type NicModel = Hardware['nicModel'];
 
-const nicDevice = (slot: number, nic: Nic, model: NicModel): Component =>
+const nicDevice = (slot: number, nic: Nic, model: NicModel, more: Properties = {}): Component =>
   pciDevice(model ?? 'virtio-net-pci', slot, {
     netdev: slotIds(slot).backend,
     mac: nic.macAddress,
     ...(!model && { host_mtu: nic.mtu }),
     romfile: '',
+    ...more,
   });
 
-export const tapComponents = (slot: number, nic: Nic, ifname: string, model?: NicModel): Component[] => [
+export const tapComponents = (
+  slot: number,
+  nic: Nic,
+  ifname: string,
+  tap: TapOptions,
+  model?: NicModel,
+): Component[] => [
   component('-netdev', 'netdev_add', {
     type: 'tap',
     id: slotIds(slot).backend,
     ifname,
     script: 'no',
     downscript: 'no',
+    ...tap.backend,
   }),
-  nicDevice(slot, nic, model),
+  nicDevice(slot, nic, model, tap.device),
 ];
 
 /** A filter on the frames that the guest sends. */

@@ -103,11 +103,13 @@ const layoutOf = ({
   enlightenments,
   cpuLimits,
   cpu,
+  nicQueues,
 }: QemuDefinition) => [
   slots,
   diskNames,
   hasAgentChannel,
   hasBalloon,
+  nicQueues,
   hasTablet,
   enlightenments,
   cpuLimits,
@@ -149,6 +151,7 @@ export const define = async (
           hasAgentChannel: known.hasAgentChannel,
           hasBalloon: known.hasBalloon,
           cpu: known.cpu,
+          nicQueues: known.nicQueues,
           hasTablet: known.hasTablet,
           enlightenments: known.enlightenments,
         }

@@ -16,6 +16,7 @@ import type { FirmwareWatch } from './firmware-watch.ts';
 import type { GuestAgent } from './guest-agent.ts';
 import type { QemuPrograms } from './probe.ts';
 import { slotOf } from './slots.ts';
+import { tapOptionsOf } from './tap-options.ts';
 
 export interface Machine extends DriverParts {
   readonly id: string;
@@ -63,8 +64,10 @@ export const prepareDevice = async (
   if (!fabric || link.kind !== 'fabric')
     throw new ShoalError('CONFLICT', `Cannot connect machine ${id}: this host has no data plane`);
   const uid = (await machineUid(folder)) ?? 0;
-  const { linkName } = await fabric.plug({ id: device.id, networkId: link.networkId }, { kind: 'tap', uid });
-  return tapComponents(slot, device, linkName, definition.hardware?.nicModel);
+  const options = await tapOptionsOf(machine, definition);
+  const tap = { kind: 'tap', uid, ...(options.isMultiQueue && { isMultiQueue: true as const }) } as const;
+  const { linkName } = await fabric.plug({ id: device.id, networkId: link.networkId }, tap, device.bandwidth);
+  return tapComponents(slot, device, linkName, options, definition.hardware?.nicModel);
 };
 
 export const releaseDevice = async (

@@ -18,6 +18,7 @@ import { limitBandwidth } from './cpu-bandwidth.ts';
 import type { QemuDefinition } from './definition.ts';
 import { prepareFirmware } from './firmware.ts';
 import { grant, type Machine, prepareDevice, requireDefinition } from './machine.ts';
+import { startsWithVhost, vhostNode } from './tap-options.ts';
 import { applyLimits } from './throttle.ts';
 import { prepareTpm, tpmPrefix } from './tpm.ts';
 
@@ -105,6 +106,7 @@ const launch = async (
     deviceNodes: [
       ...(programs.accel === 'kvm' ? ['/dev/kvm'] : []),
       ...(networkNamespace ? ['/dev/net/tun'] : []),
+      ...(networkNamespace && (await startsWithVhost(machine, definition)) ? [vhostNode] : []),
     ],
     networkNamespace,
   });

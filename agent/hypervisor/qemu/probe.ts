@@ -30,7 +30,7 @@ export const chooseAccel = (
   return { refusal: `KVM is asked for but ${why}` };
 };
 
-const opens = async (path: string): Promise<boolean> => {
+export const opens = async (path: string): Promise<boolean> => {
   try {
     await (await open(path, 'r+')).close();
     return true;
