@@ -289,6 +289,10 @@ test('a server goes through its actions, and a quota refusal keeps the launch fo
 
   await openRow(page, 'servers', 'db');
   await see(page, /ssh -i marlin-key.pem debian@/);
+  await choose(page, null, 'Resize');
+  await page.getByRole('radio').first().waitFor();
+  t.is(await page.getByRole('radio', { checked: true }).count(), 0, 'no size is preselected');
+  await page.keyboard.press('Escape');
   const steps = [
     [() => submit(page, 'Stop'), 'Stopped', 'Start'],
     [() => choose(page, null, 'Pause'), 'Paused', 'Unpause'],

@@ -39,6 +39,7 @@ test('a wrong password is refused at its field, and a link leads to its page aft
   t.is(await page.getByLabel('User').inputValue(), 'admin');
   await panels.fillLogIn(page, 'admin');
   await see(row(page, 'shoal-2'), 'Alive');
+  await see(page.locator('.tile', { hasText: 'Usable storage' }), 'With 2 replicas');
 });
 
 test('an admin creates a project and its users, and the events name them', async (t) => {
@@ -65,6 +66,8 @@ test('an admin creates a project and its users, and the events name them', async
 
 test('a member uploads an image and a file, and names stay text', async (t) => {
   await logInAs('nemo');
+  t.is(new URL(page.url()).hash, '#/overview');
+  await page.evaluate(() => location.assign('#/hosts'));
   await see(page, 'This page is only for admins.');
   await visit(page, 'overview');
   await see(page, '0 of 7');
@@ -91,7 +94,9 @@ test('a member uploads an image and a file, and names stay text', async (t) => {
 });
 
 test('a reader can look and download, and is offered nothing else', async (t) => {
+  const folder = page.url();
   await logInAs('dory');
+  await page.goto(folder);
   t.is((await downloaded(page, () => choose(page, 'wave ü?.txt', 'Download'))).text, 'seven waves');
   for (const path of ['servers', 'volumes', 'networks', 'objects', 'images']) {
     await visit(page, path);
@@ -118,6 +123,7 @@ test('logging out revokes both tokens, and a revoked token leads back to the log
       patienceMs,
       async () => (await request('GET', each)).status === 401,
     );
+  await visit(page, 'images');
   await request('DELETE', (await tokens()).token);
   await see(page, 'Your session has ended');
   t.is(await page.evaluate(() => sessionStorage.length), 0);
@@ -126,6 +132,7 @@ test('logging out revokes both tokens, and a revoked token leads back to the log
 test('when its host dies the page says so, and continues through another', async (t) => {
   await fill(page, { User: 'admin', Password: panels.adminPassword });
   await click(page, 'Log in');
+  await page.waitForURL(/#\/overview$/);
   await visit(page, 'hosts');
   await panels.cloud.shoalOk('dev', 'kill', 'shoal-1');
   const notice = page.getByRole('alert').filter({ hasText: 'This host does not answer.' });

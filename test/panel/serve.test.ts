@@ -2,6 +2,7 @@ import { globSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { dirname, join } from 'node:path';
 import test from 'ava';
+import { usableStorage } from '../../agent/panel/page/cluster/usable-storage.ts';
 import { openPanel } from '../../agent/panel/serve.ts';
 
 const panel = openPanel();
@@ -145,4 +146,15 @@ test('panel: whoever holds a file gets its tag and no bytes; another tag gets th
   }
   for (const held of ['"old"', '', tag.slice(1, -1), (await panel('panel/page/ui/live.ts')).headers.etag])
     t.is((await panel('panel/page/main.ts', held)).status, 200, held);
+});
+
+test('usable storage counts a replicated byte once, and ends where the first host is full', (t) => {
+  const host = (partitions, capacityBytes, used) => ({
+    ...{ partitions, capacityBytes },
+    vitals: used === undefined ? null : { storageUsedBytes: used, storageFreeBytes: capacityBytes - used },
+  });
+  const uneven = [host(256, 100, 10), host(256, 900, 10), host(256, 900), host(0, 0, 0)];
+  t.deepEqual(usableStorage(uneven, 3), { usedBytes: 10, totalBytes: 100 });
+  t.deepEqual(usableStorage(Array(6).fill(host(128, 100, 10)), 3), { usedBytes: 20, totalBytes: 200 });
+  t.deepEqual(usableStorage([], 3), { usedBytes: 0, totalBytes: 0 });
 });

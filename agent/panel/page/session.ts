@@ -2,6 +2,7 @@
 import type { AuthRequest } from '../../../proto/rest/identity/auth.ts';
 import { passcodeNeeded } from '../../../proto/rest/identity/passcode.ts';
 import { ApiError, anonymous, hasStatus } from './call.ts';
+import { href, navigate } from './ui/router.ts';
 import { createStore } from './ui/store.ts';
 
 export interface Named {
@@ -54,7 +55,12 @@ export const hasRole = (role: Role): boolean =>
 export const mayChange = (projectId: string): boolean =>
   hasRole('admin') || (hasRole('member') && projectId === session().project.id);
 
+/** Where the last session ended. Its user goes on there after a login, and anybody else starts anew. */
+let left: { readonly userId: string; readonly page: string } | undefined;
+
 export const endSession = (notice = ''): void => {
+  const userId = login.get().session?.user.id;
+  if (userId) left = { userId, page: location.hash };
   sessionStorage.clear();
   login.set({ notice });
 };
@@ -81,6 +87,8 @@ const enter = async (key: string, projectId: string): Promise<void> => {
     roles: (token.roles ?? []).map(({ name }) => name).filter((name) => name !== 'admin' || !token.is_domain),
     region: token.catalog?.[0]?.endpoints[0]?.region_id ?? '',
   };
+  if (left && left.userId !== token.user.id && left.page === location.hash) navigate(href('overview'));
+  left = undefined;
   sessionStorage.setItem(storageKey, JSON.stringify(next));
   localStorage.setItem(lastProjectKey, projectId);
   login.set({ session: next });
@@ -159,6 +167,7 @@ export const switchProject = async (projectId: string): Promise<void> => {
 export const logOut = async (): Promise<void> => {
   const { key, token } = session();
   endSession();
+  navigate(href('overview'));
   await revoke(token);
   await revoke(key);
 };

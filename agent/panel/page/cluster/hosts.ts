@@ -1,7 +1,7 @@
 /** All hosts, with their state and how full they are. */
 import type { Host } from '../../../../proto/rest/cluster/host.ts';
 import { all } from '../api.ts';
-import { count, words } from '../ui/format.ts';
+import { bytes, count, plural, words } from '../ui/format.ts';
 import { type Children, element, html } from '../ui/html.ts';
 import { list } from '../ui/list.ts';
 import { useLive } from '../ui/live.ts';
@@ -13,22 +13,31 @@ import { hostTabs, isUp, listHosts, movingText, showLayout, stateOf, vitalsOf } 
 import { hostActions } from './host-actions.ts';
 import { HostPage } from './host-page.ts';
 import { inviteAction } from './invites.ts';
-import { type Resource, resources } from './resources.ts';
+import { computeResources, type Resource, resources } from './resources.ts';
+import { usableStorage } from './usable-storage.ts';
 
 const periodMs = 2_000;
 
-const totals = (hosts: readonly Host[]): Children => {
+const usageTile = (
+  title: string,
+  used: number,
+  total: number,
+  format: Resource['format'],
+  note?: string,
+): Children =>
+  tile(title, html`${format(used)} <small>of ${format(total)}</small>`, [
+    usageBar(title, used, total),
+    note && html`<small>${note}</small>`,
+  ]);
+
+const totals = (hosts: readonly Host[], replicas: number): Children => {
+  const { usedBytes, totalBytes } = usableStorage(hosts, replicas);
   const up = hosts.filter(isUp);
   const sum = (part: (host: Host) => number): number => up.reduce((total, host) => total + part(host), 0);
   return html`<div class="tiles">
     ${tile('Hosts up', html`${up.length} <small>of ${hosts.length}</small>`, bar('Hosts up', up.length / hosts.length, up.length < hosts.length ? 'warning' : 'good'))}
-    ${resources.map(({ title, used, total, format }) =>
-      tile(
-        title,
-        html`${format(sum(used))} <small>of ${format(sum(total))}</small>`,
-        usageBar(title, sum(used), sum(total)),
-      ),
-    )}
+    ${computeResources.map(({ title, used, total, format }) => usageTile(title, sum(used), sum(total), format))}
+    ${usageTile('Usable storage', usedBytes, totalBytes, bytes, `With ${plural(replicas, 'replica')}`)}
   </div>`;
 };
 
@@ -46,7 +55,7 @@ const HostList = (): Children =>
       ({ hosts, layout }) => [
         !layout.settled &&
           banner('busy', html`${link('Data is moving between hosts.', 'layout')} ${movingText(layout)}`),
-        totals(hosts),
+        totals(hosts, layout.replicas),
         list<Host>({
           live: { value: hosts },
           noun: 'hosts',

@@ -9,7 +9,7 @@ export interface Resource {
   format(value: number): string;
 }
 
-export const resources: readonly Resource[] = [
+export const computeResources: readonly Resource[] = [
   {
     title: 'vCPUs',
     used: ({ vitals }) => vitals?.vcpusClaimed ?? 0,
@@ -22,6 +22,10 @@ export const resources: readonly Resource[] = [
     total: ({ vitals }) => vitals?.memoryTotalMiB ?? 0,
     format: mebibytes,
   },
+];
+
+export const resources: readonly Resource[] = [
+  ...computeResources,
   {
     title: 'Storage',
     used: ({ vitals }) => vitals?.storageUsedBytes ?? 0,

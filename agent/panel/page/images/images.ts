@@ -1,5 +1,6 @@
 /** The images that the project can use, and the page of one. */
 import { glance } from '../api.ts';
+import { listKnownProjects } from '../identity/known-projects.ts';
 import { session } from '../session.ts';
 import { bytes, dateTime, gibibytes, mebibytes, nameOf, none, words } from '../ui/format.ts';
 import { type Children, element, html } from '../ui/html.ts';
@@ -18,15 +19,21 @@ import { Members, Offers } from './sharing.ts';
 const statusOf = (image: Image): string =>
   image.status === 'queued' && image.os_glance_failed_import ? 'import failed' : image.status;
 
-const ownerOf = ({ owner }: Image): string =>
-  owner === session().project.id ? 'This project' : 'Another project';
+/** An admin's list has the images of all projects. */
+const useOwnerOf = (): ((image: Image) => string) => {
+  const projects = useLive(listKnownProjects, { periodMs: 30_000 }).value;
+  const names = new Map(projects?.map(({ id, name }) => [id, name]));
+  return ({ owner }) =>
+    owner === session().project.id ? 'This project' : (names.get(owner ?? '') ?? 'Another project');
+};
 
 const communitySwitch = (isShown: boolean): Children => html`<label class="check">
   <input type="checkbox" checked=${isShown} onChange=${() => showsCommunity.set(!isShown)} />Show community images
 </label>`;
 
-const ImageList = (): Children =>
-  page(
+const ImageList = (): Children => {
+  const ownerOf = useOwnerOf();
+  return page(
     { title: 'Images', actions: [importAction, uploadAction] },
     element(Offers, {}),
     communitySwitch(useStore(showsCommunity)),
@@ -65,6 +72,7 @@ const ImageList = (): Children =>
       },
     }),
   );
+};
 
 const load = async (id: string) => {
   const image = await glance.call('GET /images/:image', { image: id });
@@ -75,8 +83,9 @@ const load = async (id: string) => {
   return { image, problem: tasks.find(({ message }) => message)?.message };
 };
 
-const ImagePage = ({ id }: { readonly id: string }): Children =>
-  detailPage(
+const ImagePage = ({ id }: { readonly id: string }): Children => {
+  const ownerOf = useOwnerOf();
+  return detailPage(
     useLive(() => load(id)),
     { label: 'Images', href: href('images') },
     ({ image, problem }) => [
@@ -107,6 +116,7 @@ const ImagePage = ({ id }: { readonly id: string }): Children =>
       image.visibility === 'shared' && image.owner === session().project.id && element(Members, { image }),
     ],
   );
+};
 
 export const ImagesPage = ({ segments: [id] }: PageProps): Children =>
   id ? element(ImagePage, { id }) : element(ImageList, {});

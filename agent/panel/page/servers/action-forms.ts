@@ -66,7 +66,9 @@ export const openResize = async (server: Server): Promise<void> => {
   if (flavors.length === 0) throw new Error('No other flavor has a disk that is large enough.');
   openForm(`Resize ${server.name}`, {
     intro: `It is now ${current}. It restarts with the new size, which you then confirm or revert.`,
-    fields: [{ name: 'flavorRef', label: 'New size', type: 'cards', options: flavors.map(flavorOption) }],
+    fields: [
+      { name: 'flavorRef', label: 'New size', type: 'cards', value: '', options: flavors.map(flavorOption) },
+    ],
     submitLabel: 'Resize',
     submit: (values) => act(server, 'resize', values),
   });
@@ -80,7 +82,7 @@ export const rebuild = (server: Server, imageRef: string): Promise<unknown> =>
 
 export const openRebuild = async (server: Server): Promise<void> => {
   const options = optionsOf(await listBootImages());
-  const value = options.find((option) => option.value === imageIdOf(server))?.value;
+  const value = options.find((option) => option.value === imageIdOf(server))?.value ?? '';
   openForm(`Rebuild ${server.name}?`, {
     intro: 'The root disk is erased and made again from the image. Addresses and other volumes are kept.',
     fields: [{ name: 'image', label: 'Image', options, value }],
