@@ -21,6 +21,7 @@ export interface HostParts extends MaintenanceParts {
   readonly clock: Pick<Clock, 'wallMs'>;
   /** Also for a host that is down. Throws QUORUM_MISSED. */
   serversOn(hostId: HostId): Promise<readonly HostServer[]>;
+  listProjects(): Promise<readonly { readonly id: string; readonly name: string }[]>;
 }
 
 /** How long a removal waits for a drained host to hand over its replica, before it asks to be repeated. */
@@ -154,9 +155,16 @@ export const serveHosts = (parts: HostParts): void => {
   http.serve(clusterRoutes.showHost, async ({ params }) => ({
     body: { host: views([findHost(members, params.host)])[0] as Host },
   }));
-  http.serve(clusterRoutes.listHostServers, async ({ params }) => ({
-    body: { servers: await parts.serversOn(findHost(members, params.host).hostId) },
-  }));
+  http.serve(clusterRoutes.listHostServers, async ({ params }) => {
+    const [servers, projects] = await Promise.all([
+      parts.serversOn(findHost(members, params.host).hostId),
+      parts.listProjects().catch(() => []),
+    ]);
+    const names = new Map(projects.map(({ id, name }) => [id, { projectName: name }]));
+    return {
+      body: { servers: servers.map((server) => ({ ...server, ...names.get(server.projectId ?? '') })) },
+    };
+  });
 
   http.serve(clusterRoutes.showHostMoves, async ({ params }) => ({
     body: { moves: await movesOf(parts, findHost(members, params.host).hostId) },

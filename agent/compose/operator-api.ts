@@ -46,6 +46,7 @@ export const openOperatorApi = (
     },
     layout: ring,
     serversOn: compute.serversOn,
+    listProjects: identity.listProjects,
     maintenance: compute.upkeep,
     codesInUse: chunks.codesInUse,
     timers: runtime.timers,

@@ -53,6 +53,9 @@ const HostServer = Type.Object({
   status: Type.String(),
   /** It has no local disks, so it leaves a host that is drained. */
   isMovable: Type.Optional(Type.Boolean()),
+  projectId: Type.Optional(Type.String()),
+  /** Absent if the project is deleted, or its name cannot be read at the moment. */
+  projectName: Type.Optional(Type.String()),
 });
 export type HostServer = Static<typeof HostServer>;
 
