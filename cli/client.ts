@@ -14,6 +14,12 @@ export interface Client extends ProjectServices {
   /** For connections beside `fetch`, such as WebSockets. */
   tlsOptions(): TlsOptions;
   readonly userId: string;
+  readonly userName: string;
+  readonly isAdmin: boolean;
+  /** Set when an admin creates resources for `projectId` with a token of another project. Requests must then name it. */
+  readonly ownerId?: string;
+  /** Logs in to another of the user's projects, with the token. */
+  inProject(projectId: string): Promise<Client>;
 }
 
 /** Those that the commands are written for. */
@@ -42,10 +48,8 @@ const send = async (hosts: Hosts, ...request: Parameters<Hosts['send']>): Promis
   return response;
 };
 
-interface LoggedIn {
+interface LoggedIn extends Pick<Client, 'projectId' | 'userId' | 'userName' | 'isAdmin'> {
   readonly token: string;
-  readonly projectId: string;
-  readonly userId: string;
   /** On this process's clock, because the cloud's may differ. */
   readonly renewAtMs: number;
 }
@@ -67,11 +71,14 @@ const logIn = async (hosts: Hosts, cloud: Cloud, auth: object, hasPasscode: bool
   const answer = (await response.json()) as Partial<Answer<'identity', 'POST /auth/tokens'>>;
   if (token === null)
     throw new ShoalError('NOT_AUTHENTICATED', `Cannot log in at ${base}: the answer has no token`);
-  const { project, user, issued_at = '', expires_at = '' } = answer.token ?? {};
+  const { project, user, roles = [], issued_at = '', expires_at = '' } = answer.token ?? {};
   // A login that needs the user is put off for as long as possible.
   const usedShare = hasPasscode ? 0.98 : 0.5;
   const renewAtMs = performance.now() + (Date.parse(expires_at) - Date.parse(issued_at)) * usedShare;
-  const login = { token, projectId: project?.id ?? '', userId: user?.id ?? '', renewAtMs };
+  const login = {
+    ...{ token, renewAtMs, projectId: project?.id ?? '', userId: user?.id ?? '', userName: user?.name ?? '' },
+    isAdmin: roles.some(({ name }) => name === 'admin'),
+  };
   if (hasPasscode) passcodeLogins.set(loginKey(cloud), login);
   return login;
 };
@@ -84,17 +91,15 @@ const currentLogin = async (hosts: Hosts, cloud: Cloud): Promise<LoggedIn> => {
   );
 };
 
-export const connect = async (choice: CloudChoice): Promise<Client> => {
-  const cloud = readCloud(choice);
-  const hosts = await openHosts(cloud);
-  let login = await currentLogin(hosts, cloud);
+const openClient = async (hosts: Hosts, cloud: Cloud, newLogin: () => Promise<LoggedIn>): Promise<Client> => {
+  let login = await newLogin();
   let renewal: Promise<LoggedIn> | undefined;
-  const { projectId, userId } = login;
+  const { projectId, userId, userName, isAdmin } = login;
 
   /** A long transfer or wait outlasts its token. */
   const freshToken = async (): Promise<string> => {
     if (performance.now() > login.renewAtMs) {
-      renewal ??= currentLogin(hosts, cloud).finally(() => {
+      renewal ??= newLogin().finally(() => {
         renewal = undefined;
       });
       login = await renewal;
@@ -118,7 +123,17 @@ export const connect = async (choice: CloudChoice): Promise<Client> => {
       return hosts.origin();
     },
     tlsOptions: () => tlsOptionsOf(cloud.tls),
-    projectId,
-    userId,
+    ...{ projectId, userId, userName, isAdmin },
+    inProject: (id) =>
+      openClient(hosts, cloud, async () => {
+        const identity = { methods: ['token'], token: { id: await freshToken() } };
+        return logIn(hosts, cloud, { identity, scope: { project: { id } } }, false);
+      }),
   };
+};
+
+export const connect = async (choice: CloudChoice): Promise<Client> => {
+  const cloud = readCloud(choice);
+  const hosts = await openHosts(cloud);
+  return openClient(hosts, cloud, () => currentLogin(hosts, cloud));
 };

@@ -1,14 +1,16 @@
 /**
  * Which cloud, and as whom: `clouds.yaml` and `OS_*`, read as openstacksdk reads them. The order is `--data DIR` (its
  * clouds.yaml), `--cloud` or OS_CLOUD, OS_AUTH_URL and its companions, then the entry `shoal` or the only entry. The
- * installed host's own clouds.yaml comes last in the search path.
+ * installed host's own clouds.yaml comes last in the search path. Where none of these has the cloud, the dev cluster in
+ * the working directory is used.
  */
-import { existsSync, statSync } from 'node:fs';
+import { existsSync, lstatSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { ShoalError } from '../proto/error.ts';
 import { authRequestOf, type LoginOptions, type Option } from './cloud/auth-request.ts';
 import { type Fields, fieldsOf, findFile, merge, readSection } from './cloud/config-files.ts';
+import { defaultDevData, hasOwnDevCluster, isOwnFile, nearbyDevCluster } from './dev/nearby.ts';
 
 export interface Cloud extends LoginOptions {
   readonly authUrl: string;
@@ -60,7 +62,7 @@ const pathOf = (given: string | undefined, folder: string): string | undefined =
   return path === undefined || existsSync(path) ? path : resolve(folder, path);
 };
 
-const isWebUrl = (text: unknown): text is string =>
+export const isWebUrl = (text: unknown): text is string =>
   typeof text === 'string' && /^https?:\/\//i.test(text) && URL.canParse(text);
 
 const cloudOf = (source: string, options: Fields, folder = '.'): Cloud => {
@@ -100,6 +102,9 @@ const withProfile = (entry: unknown, env: NodeJS.ProcessEnv): Fields => {
   };
 };
 
+const entryName = (names: readonly string[], wanted: string | undefined): string =>
+  wanted ?? (names.length === 1 ? String(names[0]) : 'shoal');
+
 const fromFile = (
   file: string,
   secureFile: string | undefined,
@@ -108,7 +113,7 @@ const fromFile = (
 ): Cloud => {
   const clouds = merge(readSection(file, 'clouds'), readSection(secureFile, 'clouds'));
   const names = Object.keys(clouds);
-  const name = wanted ?? (names.length === 1 ? String(names[0]) : 'shoal');
+  const name = entryName(names, wanted);
   if (!names.includes(name))
     throw new ShoalError(
       'BAD_REQUEST',
@@ -139,13 +144,38 @@ const mayExist = (file: string): boolean => {
 const withoutCarriageReturns = (env: NodeJS.ProcessEnv): NodeJS.ProcessEnv =>
   Object.fromEntries(Object.entries(env).map(([name, value]) => [name, value?.replace(/\r+$/, '')]));
 
+const installedFile = join(installedData, 'clouds.yaml');
+
+/** Whether the choice leads to the dev cluster in the working directory. Any cloud that the user has set up comes first. */
+export const usesDevCluster = (
+  { cloud, data }: CloudChoice,
+  given: NodeJS.ProcessEnv = process.env,
+): boolean => {
+  const env = withoutCarriageReturns(given);
+  if (data !== undefined || env.OS_AUTH_URL || env.OS_CLIENT_CONFIG_FILE || !hasOwnDevCluster()) return false;
+  const name = cloud ?? (env.OS_CLOUD || undefined);
+  const has = (...files: (string | undefined)[]): boolean => {
+    const names = files.flatMap((file) => Object.keys(readSection(file, 'clouds')));
+    return names.includes(entryName([...new Set(names)], name));
+  };
+  if (!has(join(defaultDevData, 'clouds.yaml'))) return false;
+  const file = findFile('clouds', undefined, env);
+  if (file === undefined) return !mayExist(installedFile);
+  // In a shared folder, another user's ./clouds.yaml is not this user's choice.
+  if (name === undefined && dirname(file) === '.' && !isOwnFile(lstatSync(file))) return true;
+  return !has(file, findFile('secure', env.OS_CLIENT_SECURE_FILE, env));
+};
+
 /** Throws BAD_REQUEST, NOT_FOUND, FORBIDDEN. */
-export const readCloud = ({ cloud, data }: CloudChoice, given: NodeJS.ProcessEnv = process.env): Cloud => {
+export const readCloud = (choice: CloudChoice, given: NodeJS.ProcessEnv = process.env): Cloud => {
+  const { cloud, data } = choice;
   const env = withoutCarriageReturns(given);
   // A host's own file is complete, except for a code.
   const codeOnly = { OS_PASSCODE: env.OS_PASSCODE };
   if (data !== undefined) return fromFile(join(data, 'clouds.yaml'), undefined, cloud, codeOnly);
   const name = cloud ?? (env.OS_CLOUD || undefined);
+  if (usesDevCluster(choice, env))
+    return fromFile(join(defaultDevData, 'clouds.yaml'), undefined, name, codeOnly);
   const isEnvironment = name === undefined || name === (env.OS_CLOUD_NAME ?? 'envvars');
   if (isEnvironment && env.OS_AUTH_URL) return cloudOf('OS_*', environmentOptions(env));
   const file = findFile('clouds', env.OS_CLIENT_CONFIG_FILE, env);
@@ -153,8 +183,13 @@ export const readCloud = ({ cloud, data }: CloudChoice, given: NodeJS.ProcessEnv
     return fromFile(file, findFile('secure', env.OS_CLIENT_SECURE_FILE, env), name, env);
   // A named file that seems missing may lie in a folder that this user cannot enter. Reading it tells which.
   if (env.OS_CLIENT_CONFIG_FILE) return fromFile(env.OS_CLIENT_CONFIG_FILE, undefined, name, env);
-  const installed = join(installedData, 'clouds.yaml');
-  if (mayExist(installed)) return fromFile(installed, undefined, name, codeOnly);
+  if (mayExist(installedFile)) return fromFile(installedFile, undefined, name, codeOnly);
+  const { distrust } = nearbyDevCluster() ?? {};
+  if (distrust)
+    throw new ShoalError(
+      'BAD_REQUEST',
+      `Cannot tell which cloud to use: ./${defaultDevData} is ignored, because ${distrust}. If you trust it, give --data ${defaultDevData}`,
+    );
   throw new ShoalError(
     'BAD_REQUEST',
     'Cannot tell which cloud to use: give --data DIR, or --cloud NAME with a clouds.yaml, or set OS_AUTH_URL, OS_USERNAME, OS_PASSWORD',

@@ -2,6 +2,8 @@
 import type { Command } from 'commander';
 
 const lines = `
+launch debian-13
+launch https://example.org/images/appliance.qcow2
 launch debian-12-genericcloud-amd64.qcow2
 launch debian --name web --flavor m1.small -- uptime
 
@@ -219,10 +221,14 @@ backup restore list
 backup restore show 6f1c0b9e-3a52-4d7e-9c41-2b8f5e7a1d03
 backup restore cancel 6f1c0b9e-3a52-4d7e-9c41-2b8f5e7a1d03
 event list --follow
+logs --level warn --follow
+logs --grep req-5f0c9a2e
 
 user create nemo --project research --password-file -
 user list
 user show nemo
+user set nemo --password-file -
+user set nemo --disable
 user delete nemo
 project create research
 project list

@@ -1,12 +1,13 @@
 /** How an operator's command reaches the cluster: through a local admin socket if there is one, else by logging in. */
 
 import { accessSync, existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import type { Service } from '../proto/client/port.ts';
 import { ShoalError } from '../proto/error.ts';
 import { connectAdminSocket, type Operator } from './admin-socket.ts';
 import { connect } from './client.ts';
-import { type CloudChoice, installedData } from './clouds.ts';
+import { type CloudChoice, installedData, usesDevCluster } from './clouds.ts';
+import { defaultDevData, hasOwnDevCluster } from './dev/nearby.ts';
 import { openRehearsal, type Rehearsal } from './dev/rehearsal.ts';
 
 export const devClusterIn = (directory: string): Rehearsal | undefined =>
@@ -22,6 +23,10 @@ export const hostDirectories = (directory: string): string[] => {
     return devClusterIn(directory)?.hosts.map(({ dataDir }) => dataDir) ?? [];
   }
 };
+
+/** The default of `--data`: the installed host, or else the user's dev cluster in the working directory. */
+export const localData = (): string =>
+  hostDirectories(installedData).length === 0 && hasOwnDevCluster() ? resolve(defaultDevData) : installedData;
 
 /** The first agent in `directory` that answers. Throws NOT_FOUND, UNREACHABLE, FORBIDDEN. */
 export const connectLocal = async (directory: string): Promise<Service<'cluster'>> => {
@@ -45,7 +50,7 @@ const namesCloud = ({ cloud, data }: CloudChoice): boolean =>
     ['OS_CLOUD', 'OS_AUTH_URL', 'OS_CLIENT_CONFIG_FILE'].some((name) => process.env[name]));
 
 export const connectOperator = async (choice: CloudChoice): Promise<Operator> => {
-  const directory = choice.data ?? installedData;
+  const directory = choice.data ?? (usesDevCluster(choice) ? localData() : installedData);
   const logIn = async (): Promise<Operator> => (await connect(choice)).cluster;
   if (namesCloud(choice) || hostDirectories(directory).length === 0) return logIn();
   try {

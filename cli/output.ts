@@ -11,7 +11,7 @@ export interface Column<Row> {
 const control = /\p{Cc}/gu;
 
 /** A cell holds what the cloud's users typed: control characters must not reach the terminal. */
-const cell = (value: string | number | null | undefined): string =>
+export const cell = (value: string | number | null | undefined): string =>
   String(value ?? '-').replace(control, '?');
 
 /** A message for people, on standard error. It may quote users' text too. */
@@ -34,19 +34,46 @@ export const table = <Row>(rows: readonly Row[], columns: readonly Column<Row>[]
 export const printList = <Row>(format: Format, rows: readonly Row[], columns: readonly Column<Row>[]): void =>
   void process.stdout.write(`${format === 'json' ? JSON.stringify(rows, null, 2) : table(rows, columns)}\n`);
 
-/** One thing: a name and value a line. */
+type Field = readonly [name: string, text: string];
+
+/** An item of a list gets one line if that is no longer than this, and else one line for each of its fields. */
+const itemCharsMax = 100;
+
+const isNested = (value: unknown): value is object => typeof value === 'object' && value !== null;
+
+/** The operator API names a number's unit at the end of its field. */
+const scalarText = (name: string, value: unknown): string => {
+  if (typeof value === 'number' && name.endsWith('Bytes')) return bytes(value);
+  if (typeof value === 'number' && /atMs$/i.test(name)) return new Date(value).toJSON();
+  return String(value ?? '').replace(/\n$/, '') || '-';
+};
+
+/** Nested fields get dotted names, such as `metadata.role`. */
+const fieldsOf = (name: string, value: unknown): Field[] => {
+  if (!isNested(value)) return [[name, scalarText(name, value)]];
+  const entries = Object.entries(value).filter(([, each]) => each !== undefined);
+  if (entries.length === 0) return [[name, '-']];
+  if (!Array.isArray(value))
+    return entries.flatMap(([key, each]) => fieldsOf(name ? `${name}.${key}` : key, each));
+  if (!value.some(isNested)) return [[name, value.join(', ')]];
+  const lines = value.map((item) =>
+    fieldsOf('', item)
+      .map((field) => field.filter(Boolean).join('='))
+      .join(' '),
+  );
+  return lines.every((line) => line.length <= itemCharsMax)
+    ? lines.map((line) => [name, line])
+    : value.flatMap((item, at) => fieldsOf(`${name}.${at + 1}`, item));
+};
+
+/** One thing: a name and value a line. The API's `links` are of use only to programs. */
 export const printOne = (format: Format, thing: Readonly<Record<string, unknown>>): void => {
   if (format === 'json') return void process.stdout.write(`${JSON.stringify(thing, null, 2)}\n`);
-  const rows = Object.entries(thing).map(([name, value]) => ({
-    name,
-    value: typeof value === 'object' ? JSON.stringify(value) : String(value),
-  }));
-  process.stdout.write(
-    `${table(rows, [
-      { title: 'FIELD', value: (row) => row.name },
-      { title: 'VALUE', value: (row) => row.value },
-    ])}\n`,
-  );
+  const { links, ...shown } = thing;
+  printList(format, fieldsOf('', isNested(links) ? shown : thing), [
+    { title: 'FIELD', value: ([name]) => name },
+    { title: 'VALUE', value: ([, text]) => text },
+  ]);
 };
 
 const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];

@@ -19,6 +19,7 @@ import { inviteCommands } from './command/invite.ts';
 import { keypairCommands } from './command/keypair.ts';
 import { launchCommand } from './command/launch.ts';
 import { layoutCommands } from './command/layout.ts';
+import { logsCommand } from './command/logs.ts';
 import { networkCommands } from './command/network.ts';
 import { objectCommands } from './command/object.ts';
 import { quotaCommands } from './command/quota.ts';
@@ -54,6 +55,7 @@ const groups = {
     inviteCommands,
     hostCommands,
     healthCommands,
+    logsCommand,
     alertCommands,
     adminCommands,
     configCommands,

@@ -6,12 +6,11 @@ import type { Command } from 'commander';
 import { parseDocument } from 'yaml';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { Operator } from '../admin-socket.ts';
-import { installedData } from '../clouds.ts';
 import { writeCloudsFile } from '../dev/clouds-file.ts';
 import { connectLocal, devClusterIn } from '../operator.ts';
 import { printOne } from '../output.ts';
 import { readPassword } from '../user-file.ts';
-import { settingsOf } from './options.ts';
+import { onHost, settingsOf } from './options.ts';
 import { rotateKeysCommand } from './rotate-keys.ts';
 
 /** A dev cluster derives its clouds.yaml from that of its first host. */
@@ -83,7 +82,7 @@ export const adminCommands = (program: Command): void => {
     .command('admin')
     .description('get admin credentials and rotate keys on a host, without logging in');
   const verb = (name: string, description: string): Command =>
-    admin.command(name).description(description).option('--data <dir>', 'data directory', installedData);
+    onHost(admin.command(name).description(description));
 
   verb('reset-password', 'give the user admin a new password, print it, and end its sessions')
     .option('--password-stdin', 'read the password from standard input instead of generating one')

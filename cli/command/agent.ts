@@ -4,7 +4,7 @@ import { type Command, InvalidArgumentError } from 'commander';
 import { restoreEnv, restoreOptionNames, restoreOptions } from '../backup/restore-options.ts';
 import { installedData } from '../clouds.ts';
 import { requireNativeLibraries } from '../host-system.ts';
-import { hostDirectories } from '../operator.ts';
+import { hostDirectories, localData } from '../operator.ts';
 import { settingsOf } from './options.ts';
 
 export const agentMain = fileURLToPath(new URL('../../agent/main.ts', import.meta.url));
@@ -122,7 +122,8 @@ export const agentCommands = (program: Command): void => {
   )
     .hook('preAction', (doctor) => {
       // For a dev cluster, check its first host.
-      const [host] = hostDirectories(doctor.opts().data);
+      const isDefault = doctor.getOptionValueSource('data') === 'default';
+      const [host] = hostDirectories(isDefault ? localData() : doctor.opts().data);
       if (host) doctor.setOptionValue('data', host);
     })
     .action(handOver('doctor'));

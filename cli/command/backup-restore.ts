@@ -145,6 +145,7 @@ const list = async (_: unknown, command: Command): Promise<void> => {
     { title: 'BACKUP', value: (row) => row.backup },
     { title: 'STARTED', value: (row) => time(row.startedAtMs) },
     { title: 'STATUS', value: (row) => (row.progress ? progressText(row) : row.status) },
+    { title: 'PROJECT', value: (row) => row.projectId },
   ]);
 };
 

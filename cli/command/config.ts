@@ -6,11 +6,10 @@ import type { Command } from 'commander';
 import type { Answer } from '../../proto/client/port.ts';
 import type { Setting } from '../../proto/rest/cluster/setting.ts';
 import { decodeText } from '../../proto/text-file.ts';
-import { installedData } from '../clouds.ts';
 import { devClusterIn } from '../operator.ts';
 import { type Format, printList, printOne } from '../output.ts';
 import { runAgent } from './agent.ts';
-import { online, settingsOf } from './options.ts';
+import { onHost, online, settingsOf } from './options.ts';
 
 const valueText = ({ value }: Setting): string => (typeof value === 'string' ? value : JSON.stringify(value));
 
@@ -68,10 +67,8 @@ export const configCommands = (program: Command): void => {
     },
   );
 
-  config
-    .command('check [file]')
+  onHost(config.command('check [file]'))
     .description("check this host's config.json, or the given file; needs no running agent")
-    .option('--data <dir>', 'data directory', installedData)
     .action((file: string | undefined, { data }: { data: string }) => {
       const hosts = devClusterIn(data)?.hosts ?? [{ dataDir: data }];
       const files = file === undefined ? hosts.map(({ dataDir }) => join(dataDir, 'config.json')) : [file];

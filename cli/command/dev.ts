@@ -1,10 +1,13 @@
 /** shoal dev up|status|kill|start|down: a whole cluster on this machine, to try and to test. */
+import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { findingsIn } from '../../proto/finding.ts';
 import { type RestoreOptions, restoreEnv, restoreOptions } from '../backup/restore-options.ts';
+import { usesDevCluster } from '../clouds.ts';
 import { cutPower, killAgent, startAgent, stopAgent } from '../dev/agent-process.ts';
 import { caFileOf, httpsUrlOf } from '../dev/clouds-file.ts';
+import { defaultDevData } from '../dev/nearby.ts';
 import { closePublicBridge } from '../dev/public-bridge.ts';
 import { tryPublicBridge } from '../dev/public-network.ts';
 import { ensureRehearsal, hostNamed, openRehearsal, type Rehearsal } from '../dev/rehearsal.ts';
@@ -14,15 +17,23 @@ import { healthOf, statusOf } from '../dev/watch.ts';
 import { printList } from '../output.ts';
 import { settingsOf } from './options.ts';
 
-const defaultData = 'shoal-data';
 const defaultPort = '9700';
 const watchMs = 2_000;
 
 const say = (line: string): void => void process.stderr.write(`${line}\n`);
 
+const isDefaultCloud = ({ directory }: Rehearsal): boolean => {
+  try {
+    return directory === resolve(defaultDevData) && usesDevCluster({});
+  } catch {
+    // A broken clouds.yaml of the user's must not stop the cluster.
+    return false;
+  }
+};
+
 const welcome = async (rehearsal: Rehearsal): Promise<void> => {
   const shoal = process.env.npm_lifecycle_event ? 'npm run --silent shoal --' : 'shoal';
-  const data = `--data ${rehearsal.directory}`;
+  const data = isDefaultCloud(rehearsal) ? '' : ` --data ${rehearsal.directory}`;
   const health = await healthOf(rehearsal);
   const restore = health ? findingsIn(health).filter(({ code }) => code.startsWith('RESTORE_')) : [];
   const state = restore.length > 0 ? 'with data still in the backup' : 'everything fully replicated';
@@ -37,8 +48,9 @@ const welcome = async (rehearsal: Rehearsal): Promise<void> => {
     );
   say(`  admin credentials: ${rehearsal.directory}/clouds.yaml, for S3 ${rehearsal.directory}/s3.env`);
   say('Try next:');
-  say(`  ${shoal} host list ${data}`);
-  say(`  ${shoal} object put demo README.md ${data}`);
+  say(`  ${shoal} launch debian-13${data}`);
+  say(`  ${shoal} host list${data}`);
+  say(`  ${shoal} object put demo README.md${data}`);
   say(
     `  OS_CLIENT_CONFIG_FILE=${rehearsal.directory}/clouds.yaml openstack --os-cloud ${rehearsal.hosts.at(-1)?.name} token issue`,
   );
@@ -62,7 +74,7 @@ const watch = async (rehearsal: Rehearsal, stop: AbortSignal): Promise<void> => 
 /** The agents live in sessions of their own, so a Ctrl-C reaches only this process, which then stops them in order. */
 const inForeground = async (rehearsal: Rehearsal, options: UpOptions): Promise<void> => {
   const stop = new AbortController();
-  const stopped = new Promise<void>((resolve) => stop.signal.addEventListener('abort', () => resolve()));
+  const stopped = new Promise<void>((done) => stop.signal.addEventListener('abort', () => done()));
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => stop.abort());
   try {
     await Promise.race([bringUp(rehearsal, say, options).then(() => welcome(rehearsal)), stopped]);
@@ -80,7 +92,7 @@ const takeDown = async (rehearsal: Rehearsal): Promise<void> => {
 };
 
 const onData = (command: Command): Command =>
-  command.option('--data <dir>', 'folder of the dev cluster', defaultData);
+  command.option('--data <dir>', 'folder of the dev cluster', defaultDevData);
 
 export const devCommands = (program: Command): void => {
   const dev = program.command('dev').description('run a dev cluster on this machine');

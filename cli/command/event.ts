@@ -1,7 +1,7 @@
 /** shoal event list [--follow]: what was done, by whom, on every host. */
 import type { Command } from 'commander';
 import type { Event } from '../../proto/rest/cluster/event.ts';
-import { table } from '../output.ts';
+import { cell, table } from '../output.ts';
 import { online, settingsOf } from './options.ts';
 
 /** One long poll; the server ends it earlier when something happens. */
@@ -17,6 +17,7 @@ const columns = [
   { title: 'TARGET', value: targetText },
   { title: 'BY', value: (row: Event) => row.actor?.userName ?? 'agent' },
   { title: 'HOST', value: (row: Event) => row.host.slice(-8) },
+  { title: 'PROJECT', value: (row: Event) => row.actor?.projectId ?? '-' },
 ];
 
 export const eventCommands = (program: Command): void => {
@@ -39,7 +40,9 @@ export const eventCommands = (program: Command): void => {
         return;
       }
       const line = (event: Event): string =>
-        format === 'json' ? JSON.stringify(event) : columns.map((column) => column.value(event)).join('  ');
+        format === 'json'
+          ? JSON.stringify(event)
+          : columns.map((column) => cell(column.value(event))).join('  ');
       for (
         let page = first;
         ;

@@ -7,6 +7,7 @@ import { networks } from '../network/networks.ts';
 import { find, findId } from '../resource/kind.ts';
 import { addCommonVerbs, changing, verb } from '../resource/verbs.ts';
 import { servers } from '../server/servers.ts';
+import { withProject } from './options.ts';
 
 type Options = Readonly<Record<'server' | 'fixedIp' | 'description' | 'address', string | undefined>>;
 
@@ -14,7 +15,14 @@ export const floatingIpCommands = (program: Command): void => {
   const floatingIp = program.command('floating-ip').description('manage the public addresses of servers');
 
   changing(
-    verb(floatingIp, 'create [network]', 'allocate an address, by default from the default external network')
+    withProject(
+      verb(
+        floatingIp,
+        'create [network]',
+        'allocate an address, by default from the default external network',
+      ),
+      { adminNamesOwner: true },
+    )
       .option('--server <server>', 'attach it to this server')
       .option('--description <text>', 'description')
       .option('--address <address>', 'choose the address (admins only)'),
@@ -22,7 +30,11 @@ export const floatingIpCommands = (program: Command): void => {
     async (api, [network], { server, description, address }: Options) => {
       const target =
         server === undefined ? undefined : await portOfServer(api, (await find(api, servers, server)).id);
-      const fields = { description, floating_ip_address: address };
+      const fields = {
+        description,
+        floating_ip_address: address,
+        ...(api.ownerId && { project_id: api.ownerId }),
+      };
       return allocateFloatingIp(api, await findId(api, networks, network), target, fields);
     },
   );

@@ -10,6 +10,7 @@ export const serverColumns = [
   { title: 'ID', value: (row: HostServer) => row.id },
   { title: 'NAME', value: (row: HostServer) => row.name },
   { title: 'STATUS', value: (row: HostServer) => row.status },
+  { title: 'PROJECT', value: (row: HostServer) => row.projectName ?? row.projectId },
 ];
 
 /** A warning that names the servers with local disks on a host. Empty if it has none. */

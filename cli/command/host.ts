@@ -62,7 +62,10 @@ export const hostCommands = (program: Command): void => {
     async (name: string, _, command: Command) => {
       const { operator, format } = settingsOf(command);
       const { servers } = await operator.call('GET /hosts/:host/servers', { host: name });
-      printList(format, servers, serverColumns);
+      // The JSON keeps the fields that it was released with.
+      const rows =
+        format === 'json' ? servers.map(({ projectId, projectName, ...server }) => server) : servers;
+      printList(format, rows, serverColumns);
     },
   );
 

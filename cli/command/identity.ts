@@ -9,6 +9,7 @@ import { readPassword } from '../user-file.ts';
 import { findByNameOrId } from './find.ts';
 import { online, settingsOf } from './options.ts';
 import { addProjectDelete } from './project-delete.ts';
+import { addUserSet } from './user-set.ts';
 
 type Noun = 'user' | 'project' | 'role' | 'group' | 'domain';
 type Managed = 'user' | 'project' | 'role';
@@ -163,6 +164,7 @@ export const identityCommands = (program: Command): void => {
       .option('--project <project>', 'default project; the user gets the role member on it')
       .option('--password-file <file>', 'read the password from a file, or from standard input with -'),
   );
+  addUserSet(user);
 
   const project = program.command('project').description('manage projects');
   fourVerbs(project, 'project', [id, name, enabled, domain, description], (create) =>

@@ -8,7 +8,7 @@ import { printList, printOne } from '../output.ts';
 import { find } from '../resource/kind.ts';
 import { findProjectId } from '../resource/project.ts';
 import { addCommonVerbs, changing, requireChange, verb } from '../resource/verbs.ts';
-import { settingsOf } from './options.ts';
+import { settingsOf, withProject } from './options.ts';
 import { type Pairs, pairs, repeatable, wholeNumber } from './values.ts';
 
 interface SetOptions {
@@ -116,7 +116,9 @@ export const imageCommands = (program: Command): void => {
   const storeOption = ['--store <name>', "where to keep it (default: the cluster's default store)"] as const;
 
   changing(
-    verb(image, 'create <name>', 'make an image of a disk file or a URL')
+    withProject(verb(image, 'create <name>', 'make an image of a disk file or a URL'), {
+      adminNamesOwner: true,
+    })
       .option('--file <file>', 'the disk, which may be compressed or in an archive')
       .addOption(new Option('--url <url>', 'an allowed URL, or shoal://CONTAINER/OBJECT').conflicts('file'))
       .option(

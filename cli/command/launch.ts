@@ -1,25 +1,29 @@
 /** shoal launch: from an empty project to a shell in a new server. */
 
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import type { Created, Report } from '../../proto/client/launch.ts';
 import { ShoalError } from '../../proto/error.ts';
+import { catalogueNames } from '../launch/catalogue.ts';
+import { parseChecksum } from '../launch/checksum.ts';
 import { type LaunchOptions, launch, needsFixedIp } from '../launch/server.ts';
 import { printOne, say } from '../output.ts';
 import { sayCreated } from '../resource/report.ts';
 import { verb } from '../resource/verbs.ts';
 import { runSsh, withSshOptions } from '../server/ssh.ts';
-import { settingsOf } from './options.ts';
+import { settingsOf, withProject } from './options.ts';
 
-type Options = LaunchOptions & { readonly shell: boolean };
+type Options = LaunchOptions & { readonly shell: boolean; readonly project?: string };
 
 const quoted = (name: string): string =>
   /^\w[\w.-]*$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`;
 
 export const launchCommand = (program: Command): void => {
-  const command = verb(
-    program,
-    'launch <image-or-file> [command...]',
-    'boot a new server and log in, creating all that it needs',
+  const command = withProject(
+    verb(
+      program,
+      'launch <image-or-file> [command...]',
+      'boot a new server from an image, a file, a URL or a distribution, and log in',
+    ),
   )
     .option('--name <name>', "of the server; if it exists, log in to it (default: the image's name)")
     .option('--flavor <flavor>', 'name or id (default: the smallest that fits the image)')
@@ -29,8 +33,15 @@ export const launchCommand = (program: Command): void => {
       "key pair to install (default: the public half of --identity, else shoal's own key)",
     )
     .option('--user-data <file>', 'script or cloud-config for its first boot')
+    .option('--checksum <hex>', 'SHA-256 or SHA-512 that the file at a URL must have', parseChecksum)
+    .addOption(
+      new Option('--mirror <url>', "fetch a distribution's https://HOST/PATH from URL/HOST/PATH").env(
+        'SHOAL_IMAGE_MIRROR',
+      ),
+    )
     .option('--no-shell', 'return when the server runs; --output json implies this')
-    .option('--wait', 'wait until the server runs, which it always does');
+    .option('--wait', 'wait until the server runs, which it always does')
+    .addHelpText('after', `\nDistributions:\n  ${catalogueNames}`);
   withSshOptions(command).action(async (imageOrFile: string, remote: string[], options: Options) => {
     const { client, format } = settingsOf(command);
     const logsIn = options.shell && format !== 'json';
@@ -45,7 +56,9 @@ export const launchCommand = (program: Command): void => {
     const server = await launch(api, report, imageOrFile, options);
     if (format === 'json') return printOne(format, { ...server, created_resources: created });
     const fixedIp = await needsFixedIp(api, server);
-    say(`To log in later: shoal server ssh ${quoted(server.name)}${fixedIp ? ' --fixed-ip' : ''}`);
-    if (logsIn) process.exitCode = await runSsh(api, server, remote, { ...options, fixedIp });
+    const project = options.project === undefined ? '' : ` --project ${quoted(options.project)}`;
+    const isNew = created.some(({ id }) => id === server.id);
+    say(`To log in later: shoal server ssh ${quoted(server.name)}${project}${fixedIp ? ' --fixed-ip' : ''}`);
+    if (logsIn) process.exitCode = await runSsh(api, server, remote, { ...options, fixedIp, isNew });
   });
 };

@@ -12,6 +12,7 @@ import { addCommonVerbs, addRename, changing, verb } from '../resource/verbs.ts'
 import { follow, type Requested } from '../server/instance-actions.ts';
 import { servers } from '../server/servers.ts';
 import { findByNameOrId } from './find.ts';
+import { withProject } from './options.ts';
 import { repeatable, wholeNumber } from './values.ts';
 
 interface CreateOptions {
@@ -40,7 +41,7 @@ const create = async (api: Client, [name]: string[], options: CreateOptions): Pr
     throw new ShoalError('BAD_REQUEST', 'Give the range of an external or provider network with --subnet');
   const router = options.router === undefined ? undefined : await find(api, routers, options.router);
   const cidrs = (options.subnet ?? [await freeCidr(api)]) || [];
-  const network = await networks.create(api, { name, ...fieldsOf(options) });
+  const network = await networks.create(api, { name, project_id: api.ownerId, ...fieldsOf(options) });
   try {
     for (const cidr of cidrs) await addSubnet(api, network, cidr, options.dns);
     if (router) await attachNetwork(api, router.id, await networks.show(api, network.id));
@@ -112,7 +113,9 @@ export const networkCommands = (program: Command): void => {
   ] as const;
 
   changing(
-    verb(network, 'create <name>', 'create a network with its subnets')
+    withProject(verb(network, 'create <name>', 'create a network with its subnets'), {
+      adminNamesOwner: true,
+    })
       .option(
         '--subnet <cidr>',
         'an IPv4 or IPv6 range; repeatable (default: a free 10.N.0.0/24)',

@@ -3,8 +3,10 @@ import type { Command } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
 import type { Operator } from '../admin-socket.ts';
 import { type Client, connect } from '../client.ts';
-import { connectOperator } from '../operator.ts';
+import { installedData } from '../clouds.ts';
+import { connectOperator, localData } from '../operator.ts';
 import type { Format } from '../output.ts';
+import { enterProject, type ProjectUse } from '../resource/project.ts';
 
 export interface Settings {
   readonly format: Format;
@@ -19,6 +21,25 @@ export const online = (command: Command): Command =>
     .option('--data <dir>', 'data directory of a host or a dev cluster')
     .option('--cloud <name>', 'entry of clouds.yaml')
     .option('--output <format>', 'table or json');
+
+/** Other commands have a `--project` with another meaning. */
+const projectUses = new WeakMap<Command, ProjectUse>();
+
+/** Adds `--project`, after which the command's client looks up names and creates resources in that project. */
+export const withProject = (command: Command, use: ProjectUse = { adminNamesOwner: false }): Command => {
+  projectUses.set(command, use);
+  const who = use.adminNamesOwner ? 'you are an admin or have a role there' : 'you have a role there';
+  return command.option('--project <project>', `work in this project, if ${who}`);
+};
+
+/** `--data` for a command that works on a host's files or admin socket, and never logs in. */
+export const onHost = (command: Command): Command =>
+  command
+    .option('--data <dir>', 'data directory of a host or a dev cluster', installedData)
+    .hook('preAction', () => {
+      if (command.getOptionValueSource('data') === 'default')
+        command.setOptionValueWithSource('data', localData(), 'default');
+    });
 
 export const settingsOf = (command: Command): Settings => {
   // The root's default for --output must not hide what was typed behind the verb.
@@ -37,7 +58,11 @@ export const settingsOf = (command: Command): Settings => {
   let connected: Operator | undefined;
   return {
     format: output,
-    client: () => connect(choice),
+    async client() {
+      const api = await connect(choice);
+      const [use, { project }] = [projectUses.get(command), command.opts<{ project?: string }>()];
+      return use && project !== undefined ? enterProject(api, project, use) : api;
+    },
     operator: {
       async call(line, ...rest) {
         connected ??= await connectOperator(choice);

@@ -7,6 +7,7 @@ import { networks } from '../network/networks.ts';
 import { detachNetwork, routers } from '../network/routers.ts';
 import { find, findId } from '../resource/kind.ts';
 import { addCommonVerbs, changing, requireChange, verb } from '../resource/verbs.ts';
+import { withProject } from './options.ts';
 
 interface Options {
   readonly name?: string;
@@ -24,7 +25,7 @@ export const routerCommands = (program: Command): void => {
   const router = program.command('router').description('connect networks to each other and to the outside');
 
   changing(
-    verb(router, 'create <name>', 'create a router')
+    withProject(verb(router, 'create <name>', 'create a router'), { adminNamesOwner: true })
       .option('--gateway <network>', 'its external network (default: the default one)')
       .option('--no-gateway', 'without a way out')
       .option('--description <text>', 'description'),
@@ -34,7 +35,7 @@ export const routerCommands = (program: Command): void => {
         api,
         gateway ?? (await defaultExternalNetwork(api))?.id,
       );
-      return routers.create(api, { name, description, external_gateway_info });
+      return routers.create(api, { name, description, project_id: api.ownerId, external_gateway_info });
     },
   );
   addCommonVerbs(router, routers, 'delete routers that have no networks attached');

@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import type { Ec2Credential } from '../../proto/rest/identity/credential.ts';
 import type { Kind } from '../resource/kind.ts';
 import { addCommonVerbs, changing, verb } from '../resource/verbs.ts';
+import { withProject } from './options.ts';
 
 interface S3Key {
   readonly id: string;
@@ -40,7 +41,7 @@ export const s3KeyCommands = (program: Command): void => {
   const key = program.command('s3-key').description('manage your keys for S3 clients');
 
   changing(
-    verb(key, 'create', 'create a key for your project, and print its secret'),
+    withProject(verb(key, 'create', 'create a key for your project, and print its secret')),
     s3Keys,
     async (api) => {
       const request = { userId: api.userId, body: { tenant_id: api.projectId } };

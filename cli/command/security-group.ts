@@ -9,7 +9,7 @@ import { printList } from '../output.ts';
 import { find, findId } from '../resource/kind.ts';
 import { addCommonVerbs, addRename, changing, showing, verb } from '../resource/verbs.ts';
 import { servers } from '../server/servers.ts';
-import { settingsOf } from './options.ts';
+import { settingsOf, withProject } from './options.ts';
 import { waitOption } from './wait.ts';
 
 interface RuleOptions {
@@ -95,12 +95,12 @@ export const securityGroupCommands = (program: Command): void => {
   const group = program.command('security-group').description("manage servers' firewalls");
 
   changing(
-    verb(group, 'create <name>', 'create a group that allows outbound traffic only').option(
-      '--description <text>',
-      'description',
-    ),
+    withProject(verb(group, 'create <name>', 'create a group that allows outbound traffic only'), {
+      adminNamesOwner: true,
+    }).option('--description <text>', 'description'),
     securityGroups,
-    (api, [name], { description }: RuleOptions) => securityGroups.create(api, { name, description }),
+    (api, [name], { description }: RuleOptions) =>
+      securityGroups.create(api, { name, description, project_id: api.ownerId }),
   );
   addCommonVerbs(group, securityGroups);
   addRename(group, securityGroups);

@@ -4,7 +4,6 @@ import { type Command, Option } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
 import type { Volume } from '../../proto/rest/volume/answers.ts';
 import type { Client } from '../client.ts';
-import { installedData } from '../clouds.ts';
 import { images } from '../image/images.ts';
 import { find, findId } from '../resource/kind.ts';
 import { addCommonVerbs, addRename, changing, type Started, verb } from '../resource/verbs.ts';
@@ -12,7 +11,7 @@ import { follow, type Requested } from '../server/instance-actions.ts';
 import { servers } from '../server/servers.ts';
 import { serveVolume } from '../volume/serve.ts';
 import { backups, snapshots, volumes } from '../volume/volumes.ts';
-import { settingsOf } from './options.ts';
+import { onHost, settingsOf, withProject } from './options.ts';
 import { addRewindVerbs } from './rewind.ts';
 import { wholeNumber } from './values.ts';
 
@@ -26,10 +25,9 @@ const act = async (api: Client, wanted: string, body: Readonly<Record<string, un
 
 const addSnapshotVerbs = (snapshot: Command): void => {
   changing(
-    verb(snapshot, 'create <name>', 'take a snapshot, also of an attached volume').requiredOption(
-      '--volume <volume>',
-      'name or id',
-    ),
+    withProject(
+      verb(snapshot, 'create <name>', 'take a snapshot, also of an attached volume'),
+    ).requiredOption('--volume <volume>', 'name or id'),
     snapshots,
     async (api, [name], { volume = '' }: Names) => {
       const fields = { name, volume_id: (await find(api, volumes, volume)).id };
@@ -41,7 +39,7 @@ const addSnapshotVerbs = (snapshot: Command): void => {
 
 const addBackupVerbs = (backup: Command): void => {
   changing(
-    verb(backup, 'create <name>', 'copy a volume to the object store, also an attached one')
+    withProject(verb(backup, 'create <name>', 'copy a volume to the object store, also an attached one'))
       .requiredOption('--volume <volume>', 'name or id')
       .option('--incremental', 'store only what has changed since the last backup')
       .option('--container <container>', 'where to store it (default: volumebackups)'),
@@ -127,7 +125,9 @@ export const volumeCommands = (program: Command): void => {
   const volume = program.command('volume').description('manage replicated disks for servers');
 
   changing(
-    verb(volume, 'create <name>', 'create a blank volume, or a copy of an image, a snapshot or a volume')
+    withProject(
+      verb(volume, 'create <name>', 'create a blank volume, or a copy of an image, a snapshot or a volume'),
+    )
       .option('--size <GiB>', 'size (default: that of the snapshot or volume)', wholeNumber)
       .option('--type <type>', 'volume type')
       .addOption(new Option('--image <image>', 'start from this image').conflicts(['snapshot', 'clone']))
@@ -170,11 +170,9 @@ export const volumeCommands = (program: Command): void => {
   addRewindVerbs(volume, 'volume');
   addServerVerbs(volume);
 
-  volume
-    .command('serve <volume>')
+  onHost(volume.command('serve <volume>'))
     .description('export an unattached volume over NBD until this command ends; run it on a host')
     .requiredOption('--socket <path>', 'the Unix socket to listen on')
-    .option('--data <dir>', 'data directory of a host or a dev cluster', installedData)
     .option('--output <format>', 'table or json')
     .action((wanted: string, options, command: Command) =>
       serveVolume(wanted, options, settingsOf(command).format),

@@ -14,7 +14,7 @@ const stopMaxMs = 15_000;
 const startMaxMs = 180_000;
 
 const pidFile = (host: RehearsalHost): string => join(host.dataDir, 'rehearsal.pid');
-export const logFile = (host: RehearsalHost): string => join(host.dataDir, 'agent.log');
+export const logFile = (host: Pick<RehearsalHost, 'dataDir'>): string => join(host.dataDir, 'agent.log');
 
 /** A pid that was given to another process since does not count. Any copy of shoal may have started it. */
 const runsFor = (pid: number, dataDir: string, program: RegExp): boolean => {

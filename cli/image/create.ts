@@ -80,7 +80,10 @@ export const createImage = async (api: Client, name: string, options: ImageOptio
   if (file !== undefined) checkFile(name, file);
   else if (!url) throw new ShoalError('BAD_REQUEST', `Cannot make image "${name}": give --file or --url`);
   const library = await libraryOf(api);
-  const { id } = await library.create(await fieldsOf(name, options));
+  const { id } = await library.create({
+    ...(await fieldsOf(name, options)),
+    ...(api.ownerId && { owner: api.ownerId }),
+  });
   const where = store ? { store } : {};
   try {
     if (file !== undefined) return await uploadImage(api, name, id, options);

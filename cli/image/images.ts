@@ -8,6 +8,10 @@ import { idColumn, type Kind, nameColumn, statusColumn } from '../resource/kind.
 /** The client renews its own token. */
 export const libraryOf = (api: Client): Promise<ImageClient> => openImageClient(async () => api);
 
+const sizeText = (size: number | null): string | null => (size === null ? null : `${size} (${bytes(size)})`);
+
+const list: Kind<Image>['list'] = async (api, query) => (await libraryOf(api)).list(query as ImageQuery);
+
 export const images: Kind<Image> = {
   noun: 'image',
   columns: [
@@ -18,7 +22,13 @@ export const images: Kind<Image> = {
     { title: 'FORMAT', value: (row) => row.disk_format },
     { title: 'SIZE', value: (row) => row.size && bytes(row.size), right: true },
   ],
-  list: async (api, query) => (await libraryOf(api)).list(query as ImageQuery),
+  list,
+  listAllProjects: list,
+  projectOf: (row) => row.owner,
+  describe: async (_, { size, virtual_size }) => ({
+    size: sizeText(size),
+    virtual_size: sizeText(virtual_size),
+  }),
   show: async (api, id) => (await libraryOf(api)).get(id),
   remove: async (api, { id }) => (await libraryOf(api)).delete(id),
 };

@@ -15,10 +15,10 @@ import { flavors } from '../server/flavors.ts';
 import { keyPairs } from '../server/key-pairs.ts';
 import { servers, sshForwardOf, waitForStart } from '../server/servers.ts';
 import type { SshOptions } from '../server/ssh.ts';
-import { chooseFlavor, ensureImage, unusedName } from './image.ts';
+import { chooseFlavor, ensureImage, type ImageChoice, unusedName } from './image.ts';
 import { ensureNetwork, isProviderNetwork, namedNetwork } from './network.ts';
 
-export interface LaunchOptions extends SshOptions {
+export interface LaunchOptions extends SshOptions, ImageChoice {
   readonly name?: string;
   readonly flavor?: string;
   readonly network?: string;
@@ -58,7 +58,7 @@ export const launch = async (
     return finish(api, report, findByNameOrId(servers.noun, existing, options.name ?? ''));
   }
 
-  const image = await ensureImage(api, report, imageOrFile);
+  const image = await ensureImage(api, report, imageOrFile, options);
   const flavor = namedFlavor ?? (await chooseFlavor(api, image));
   const { network, isRouted } = named ?? (await ensureNetwork(api, report));
   say(

@@ -57,6 +57,7 @@ export const addSubnet = (
   return subnets.create(api, {
     name: `${network.name.slice(0, 250)}-v${isV6 ? 6 : 4}`,
     network_id: network.id,
+    project_id: api.isAdmin ? network.project_id : undefined,
     ...rangeFields(cidr),
     dns_nameservers: dns?.filter((address) => address.includes(':') === isV6),
   });

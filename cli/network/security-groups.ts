@@ -34,4 +34,9 @@ export const securityGroups = {
     { title: 'RULES', value: (row) => row.security_group_rules.length, right: true },
     { title: 'DESCRIPTION', value: (row) => row.description },
   ],
+  async describe(api, { security_group_rules: rules }) {
+    const columns = ruleColumns(await neutron.security_group.list(api));
+    const lines = rules.map((rule) => columns.map(({ value }) => value(rule)).join(' '));
+    return { security_group_rules: Object.fromEntries(lines.map((line, at) => [at + 1, line])) };
+  },
 } satisfies Kind<SecurityGroup>;

@@ -9,6 +9,7 @@ export interface Resource {
   readonly id: string;
   readonly name?: string | null;
   readonly status?: string;
+  readonly project_id?: string | null;
 }
 
 export interface Kind<Row extends Resource> {
@@ -17,8 +18,12 @@ export interface Kind<Row extends Resource> {
   readonly columns: readonly Column<Row>[];
   /** What the project can use. */
   list(api: Client, query?: Query): Promise<Row[]>;
-  /** For admins. */
+  /** For admins. It is `list` itself where the API shows an admin all projects unasked. */
   listAllProjects?(api: Client): Promise<Row[]>;
+  /** The id of its project, if that is not its `project_id`. */
+  projectOf?(row: Row): string | null | undefined;
+  /** For people: more readable values for some of its fields. */
+  describe?(api: Client, row: Row): Promise<Readonly<Record<string, unknown>>>;
   show(api: Client, id: string): Promise<Row>;
   remove(api: Client, row: NoInfer<Row>, query?: Query): Promise<unknown>;
   /** What users call it, if that is not its `name`. */

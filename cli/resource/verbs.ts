@@ -6,8 +6,9 @@ import { ShoalError } from '../../proto/error.ts';
 import type { Client } from '../client.ts';
 import { online, settingsOf } from '../command/options.ts';
 import { type Wait, waitOption, waitUntil } from '../command/wait.ts';
-import { printList, printOne } from '../output.ts';
+import { type Format, printList, printOne } from '../output.ts';
 import { find, type Kind, nameOf, type Resource, unlessMissing } from './kind.ts';
+import { projectNames } from './project.ts';
 
 export const verb = (noun: Command, usage: string, description: string): Command =>
   online(noun.command(usage).description(description));
@@ -21,6 +22,18 @@ export const showing = <Options>(
     const { client, format } = settingsOf(command);
     printOne(format, { ...(await read(await client(), command.args, command.opts() as Options)) });
   });
+
+/** All fields of a resource. People get its id, name and status first. */
+export const printResource = async <Row extends Resource>(
+  api: Client,
+  format: Format,
+  kind: Kind<Row>,
+  row: Row,
+): Promise<void> => {
+  if (format === 'json') return printOne(format, Object(row));
+  const { id, name, status } = row;
+  printOne(format, { id, name, status, ...Object(row), ...(await kind.describe?.(api, row)) });
+};
 
 export interface Started<Row> {
   readonly id: string;
@@ -44,7 +57,8 @@ export const changing = <Row extends Resource, Options>(
     const { id, until = async (row: Row) => kind.pending?.(api, row) } = started;
     if (wait !== undefined) await waitUntil(wait, async () => until(await kind.show(api, id)));
     const row = await kind.show(api, id);
-    if (format === 'json' || ['create', 'set'].includes(command.name())) printOne(format, Object(row));
+    if (format === 'json' || ['create', 'set'].includes(command.name()))
+      await printResource(api, format, kind, row);
     else printList(format, [row], kind.columns);
   });
 
@@ -59,8 +73,16 @@ const addList = <Row extends Resource>(noun: Command, kind: Kind<Row>): void => 
   if (kind.listAllProjects) list.option('--all-projects', 'of all projects (admins only)');
   list.action(async ({ allProjects }: { allProjects?: true }) => {
     const { client, format } = settingsOf(list);
+    const api = await client();
     const read = (allProjects && kind.listAllProjects) || kind.list;
-    printList(format, await read(await client()), kind.columns);
+    const rows = await read(api);
+    const hasAllProjects = allProjects || (api.isAdmin && read === kind.listAllProjects);
+    if (format === 'json' || !hasAllProjects) return printList(format, rows, kind.columns);
+    const projectName = await projectNames(api);
+    printList(format, rows, [
+      ...kind.columns,
+      { title: 'PROJECT', value: (row) => projectName(kind.projectOf?.(row) ?? row.project_id) },
+    ]);
   });
 };
 
@@ -81,9 +103,12 @@ export const addCommonVerbs = <Row extends Resource>(
   deleteDescription = `delete ${kind.noun}s`,
 ): Command => {
   addList(noun, kind);
-  showing(verb(noun, `show <${noun.name()}>`, `show one ${kind.noun}`), (api, [wanted = '']) =>
-    find(api, kind, wanted),
-  );
+  const show = verb(noun, `show <${noun.name()}>`, `show one ${kind.noun}`);
+  show.action(async (wanted: string) => {
+    const { client, format } = settingsOf(show);
+    const api = await client();
+    await printResource(api, format, kind, await find(api, kind, wanted));
+  });
   const remove = verb(noun, `delete <${noun.name()}...>`, deleteDescription).addOption(
     waitOption('they are gone'),
   );

@@ -8,8 +8,12 @@ import type { Server } from '../../proto/rest/compute/server-answer.ts';
 import { baseCompute, type Client } from '../client.ts';
 import { waitUntil } from '../command/wait.ts';
 import { idColumn, type Kind, nameColumn, statusColumn } from '../resource/kind.ts';
+import { describeServer } from './describe.ts';
 
-const list = (api: Client, query?: Query) => baseCompute(api).list('GET /servers/detail', { query });
+const list = (api: Client, query?: Query) =>
+  baseCompute(api).list('GET /servers/detail', {
+    query: { ...(api.ownerId && { all_tenants: true, project_id: api.ownerId }), ...query },
+  });
 
 export const servers = {
   noun: 'server',
@@ -22,6 +26,8 @@ export const servers = {
   ],
   list,
   listAllProjects: (api) => list(api, { all_tenants: true }),
+  projectOf: (row) => row.tenant_id,
+  describe: describeServer,
   show: async (api, serverId) => (await baseCompute(api).call('GET /servers/:serverId', { serverId })).server,
   remove: deleteServer,
 } satisfies Kind<Server>;

@@ -13,6 +13,9 @@ import type { Server } from '../../proto/rest/compute/server-answer.ts';
 import { KiB, secondMs } from '../../proto/units.ts';
 import type { Client } from '../client.ts';
 import { wholeNumber } from '../command/values.ts';
+import { images } from '../image/images.ts';
+import { say } from '../output.ts';
+import { showBootProgress } from './boot-progress.ts';
 import { plainText } from './plain-text.ts';
 import { sshForwardOf, waitForStart } from './servers.ts';
 import { configFolder, ownKeyFor } from './ssh-key.ts';
@@ -23,11 +26,13 @@ export interface SshOptions {
   readonly fixedIp?: boolean;
   /** Seconds. */
   readonly timeout: number;
+  /** The server was created a moment ago, and is known to be booting. */
+  readonly isNew?: boolean;
 }
 
 export const withSshOptions = (command: Command): Command =>
   command
-    .option('-l, --login <user>', 'user name (default: root, or the user that cloud-init names)')
+    .option('-l, --login <user>', 'user name (default: root, or the user that cloud-init or the image names)')
     .option('-i, --identity <file>', 'private key')
     .option('--timeout <seconds>', 'how long to wait for the guest to boot', wholeNumber, 300);
 
@@ -42,6 +47,9 @@ const probeTimeoutMs = 60 * secondMs;
 const probeOutputCharsMax = 4 * KiB;
 /** What cloud-init answers to a login as root. */
 const redirection = /Please login as the user "([\w.][\w.-]*)"/;
+const keyRefused = /Permission denied \(/;
+/** A new guest may answer SSH before cloud-init has created the user and installed the key. */
+const keyWaitMs = 30 * secondMs;
 const stillBooting = /Connection (refused|reset|closed|timed out)|No route to host|System is booting up/;
 
 const isThisMachine = (host: string): boolean =>
@@ -104,24 +112,49 @@ const probe = async (args: readonly string[]): Promise<{ isUp: boolean; output: 
   return { isUp: (await exitStatusOf(ssh)) !== sshFailed || !stillBooting.test(output), output };
 };
 
-/** Returns the user to log in as. */
-const waitForLogin = async (name: string, args: readonly string[], options: SshOptions): Promise<string> => {
+/** The image's `os_admin_user`. Its owner chose the text, so only a plain name is passed to ssh. */
+const imageUserOf = async (api: Client, { image }: Server): Promise<string | undefined> => {
+  const found = image === '' ? undefined : await images.show(api, image.id).catch(() => undefined);
+  return /^\w[\w.-]*$/.exec(String(found?.os_admin_user ?? ''))?.[0];
+};
+
+/** Returns the user to log in as: root if that works, else the one that cloud-init or the image names. */
+const waitForLogin = async (
+  api: Client,
+  server: Server,
+  args: readonly string[],
+  options: SshOptions,
+): Promise<string> => {
   const endMs = performance.now() + options.timeout * secondMs;
-  let user = options.login ?? 'root';
-  for (let isFirst = true; ; isFirst = false) {
-    const { isUp, output } = await probe(['-l', user, ...args]);
-    const suggested = options.login === undefined && user === 'root' && redirection.exec(output)?.[1];
-    if (suggested && suggested !== user) user = suggested;
-    else if (isUp) return user;
-    else if (performance.now() >= endMs)
+  using waiting = new DisposableStack();
+  let isWaiting = false;
+  const beginWaiting = (): void => {
+    if (isWaiting) return;
+    isWaiting = true;
+    say('Waiting for the server to answer SSH...');
+    waiting.use(showBootProgress(api, server.id));
+  };
+  if (options.isNew) beginWaiting();
+  let keyDueMs: number | undefined;
+  for (; ; await sleep(secondMs)) {
+    let user = options.login ?? 'root';
+    let tried = await probe(['-l', user, ...args]);
+    if (options.login === undefined) {
+      const named = keyRefused.test(tried.output)
+        ? await imageUserOf(api, server)
+        : redirection.exec(tried.output)?.[1];
+      user = named ?? user;
+      if (user !== 'root') tried = await probe(['-l', user, ...args]);
+    }
+    const isKeyLate = options.isNew && ownKeyFor(server.key_name) && keyRefused.test(tried.output);
+    if (isKeyLate) keyDueMs ??= Math.min(endMs, performance.now() + keyWaitMs);
+    if (tried.isUp && !(isKeyLate && performance.now() < (keyDueMs ?? 0))) return user;
+    if (performance.now() >= endMs)
       throw new ShoalError(
         'TIMEOUT',
-        `Server "${name}" did not answer SSH within ${options.timeout} s (${plainText(output).trim().split('\n').at(-1)}). Check its security groups and its console log`,
+        `Server "${server.name}" did not answer SSH within ${options.timeout} s (${plainText(tried.output).trim().split('\n').at(-1)}). Check its security groups and its console log`,
       );
-    else {
-      if (isFirst) process.stderr.write('Waiting for the server to answer SSH...\n');
-      await sleep(secondMs);
-    }
+    beginWaiting();
   }
 };
 
@@ -136,6 +169,6 @@ export const runSsh = async (
   const target = await findTarget(api, server, options);
   mkdirSync(configFolder(), { recursive: true, mode: 0o700 });
   const args = argumentsOf(server.id, target, options.identity ?? ownKeyFor(server.key_name));
-  const user = await waitForLogin(server.name, args, options);
+  const user = await waitForLogin(api, server, args, options);
   return exitStatusOf(spawn('ssh', ['-l', user, ...args, ...command], { stdio: 'inherit' }));
 };

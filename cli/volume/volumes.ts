@@ -16,7 +16,7 @@ const failureOf = async (api: Client, noun: string, { id, name, status }: Stored
 
 const kindOf = <Row extends Stored>(
   noun: 'volume' | 'snapshot' | 'backup',
-  { list, show }: Pick<Kind<Row>, 'list' | 'show'>,
+  { list, show, projectOf }: Required<Pick<Kind<Row>, 'list' | 'show' | 'projectOf'>>,
   ...columns: Column<Row>[]
 ) =>
   ({
@@ -30,6 +30,7 @@ const kindOf = <Row extends Stored>(
     ],
     list,
     listAllProjects: (api) => list(api, { all_tenants: true }),
+    projectOf,
     show,
     remove: (api, { id }, query?: Query) => api.volume.call(`DELETE /${noun}s/:id`, { id, query }),
     async pending(api, row) {
@@ -48,6 +49,7 @@ export const volumes = kindOf<Volume>(
   {
     list: (api, query) => api.volume.list('GET /volumes/detail', { query }),
     show: async (api, id) => (await api.volume.call('GET /volumes/:id', { id })).volume,
+    projectOf: (row) => row['os-vol-tenant-attr:tenant_id'],
   },
   {
     title: 'ATTACHED TO',
@@ -61,6 +63,7 @@ export const snapshots = kindOf<Snapshot>(
   {
     list: (api, query) => api.volume.list('GET /snapshots/detail', { query }),
     show: async (api, id) => (await api.volume.call('GET /snapshots/:id', { id })).snapshot,
+    projectOf: (row) => row['os-extended-snapshot-attributes:project_id'],
   },
   ...ofVolume,
 );
@@ -70,6 +73,7 @@ export const backups = kindOf<Backup>(
   {
     list: (api, query) => api.volume.list('GET /backups/detail', { query }),
     show: async (api, id) => (await api.volume.call('GET /backups/:id', { id })).backup,
+    projectOf: (row) => row['os-backup-project-attr:project_id'],
   },
   { title: 'KIND', value: (row) => (row.is_incremental ? 'incremental' : 'full') },
   ...ofVolume,

@@ -1,8 +1,9 @@
-import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import test from 'ava';
 import { readCloud } from '../../cli/clouds.ts';
+import { skipIf } from '../skip.ts';
 
 const folder = (files): string => {
   const directory = mkdtempSync(join(tmpdir(), 'shoal-clouds-'));
@@ -99,3 +100,49 @@ test('clouds: what is missing or wrong is named', (t) => {
     message: /line 2/,
   });
 });
+
+/** Returns the host that a choice leads to, in a folder where `dev up` has run. */
+const besideDevCluster = (t, files = {}) => {
+  const dev = `${simple.replace('//a/', '//dev/').slice(0, -1)}, shoal-2: {auth_url: "http://dev2", token: t}}`;
+  const [before, home] = [
+    process.cwd(),
+    folder({ 'shoal-data/rehearsal.json': '{}', 'shoal-data/clouds.yaml': dev, ...files }),
+  ];
+  process.chdir(home);
+  t.teardown(() => process.chdir(before));
+  chmodSync('shoal-data', 0o700);
+  return (choice = {}, env = {}) => new URL(readCloud(choice, { HOME: home, ...env }).authUrl).host;
+};
+
+test.serial(
+  'clouds: the dev cluster in this folder is used only if the user has chosen no other cloud',
+  (t) => {
+    const hostOf = besideDevCluster(t, { 'other/.config/openstack/clouds.yaml': simple });
+    t.is(hostOf(), 'dev');
+    t.is(hostOf({ cloud: 'shoal-2' }), 'dev2');
+    t.is(hostOf({}, { HOME: 'other' }), 'a');
+    t.is(hostOf({}, { HOME: 'other', OS_CLOUD: 'shoal-2' }), 'dev2');
+    t.is(hostOf({}, { ...user, OS_AUTH_URL: 'http://b' }), 'b');
+    t.throws(() => hostOf({}, { OS_CLOUD: 'production' }), { code: 'BAD_REQUEST' });
+    t.throws(() => hostOf({}, { OS_CLIENT_CONFIG_FILE: 'missing.yaml' }), { code: 'NOT_FOUND' });
+    chmodSync('shoal-data', 0o777);
+    t.throws(hostOf, { code: 'BAD_REQUEST', message: /other users may write to it/ });
+  },
+);
+
+skipIf(test.serial, process.getuid() !== 0 && 'it needs root')(
+  "clouds: another user's files are not picked up",
+  (t) => {
+    const hostOf = besideDevCluster(t);
+    for (const path of ['shoal-data', 'shoal-data/clouds.yaml', 'shoal-data/rehearsal.json']) {
+      chownSync(path, 4242, 0);
+      t.throws(hostOf, { code: 'BAD_REQUEST', message: /belongs to another user/ }, path);
+      t.is(hostOf({ data: 'shoal-data' }), 'dev');
+      chownSync(path, 0, 0);
+    }
+    writeFileSync('clouds.yaml', simple);
+    t.is(hostOf(), 'a');
+    chownSync('clouds.yaml', 4242, 0);
+    t.is(hostOf(), 'dev');
+  },
+);

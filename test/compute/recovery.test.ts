@@ -28,9 +28,7 @@ test('dead host: its server is UNKNOWN and refuses actions until the host return
   await untilStatus(api, id, 'ACTIVE');
   cloud.setState(worker.id, 'dead');
   t.like(await showServer(api, id), { status: 'UNKNOWN', 'OS-EXT-STS:power_state': 0 });
-  t.deepEqual(await api.compute.serversOn(worker.id), [
-    { id, name: 'one', status: 'UNKNOWN', isMovable: false },
-  ]);
+  t.like(await api.compute.serversOn(worker.id), [{ id, name: 'one', status: 'UNKNOWN', isMovable: false }]);
   t.regex((await reboot()).text, /409.*its host is down/);
   cloud.setState(worker.id, 'alive');
   t.is((await showServer(api, id)).status, 'ACTIVE');

@@ -31,8 +31,6 @@ const openShell = async (t, dropsRoot) => {
   const env = {
     HOME: home,
     XDG_CONFIG_HOME: '',
-    OS_CLIENT_CONFIG_FILE: join(home, 'shoal-data/clouds.yaml'),
-    OS_CLOUD: 'shoal',
     disk,
     code,
   };
