@@ -5,7 +5,7 @@ import type { Server } from '../../proto/rest/compute/server-answer.ts';
 import { baseCompute, type Client } from '../client.ts';
 import { find } from '../resource/kind.ts';
 import { sayCreated } from '../resource/report.ts';
-import { addCommonVerbs, changing, requireChange, showing, verb } from '../resource/verbs.ts';
+import { addCommonVerbs, changing, printResource, requireChange, showing, verb } from '../resource/verbs.ts';
 import { actionCommands } from '../server/actions.ts';
 import { runConsole } from '../server/console.ts';
 import { convertServer } from '../server/convert.ts';
@@ -13,7 +13,7 @@ import { type CreateOptions, createServer } from '../server/create.ts';
 import { plainText } from '../server/plain-text.ts';
 import { servers } from '../server/servers.ts';
 import { runSsh, type SshOptions, withSshOptions } from '../server/ssh.ts';
-import { settingsOf } from './options.ts';
+import { settingsOf, withProject } from './options.ts';
 import { addRewindVerbs } from './rewind.ts';
 import { addImportVerbs } from './server-import.ts';
 import { type Pairs, pairs, repeatable, wholeNumber } from './values.ts';
@@ -24,7 +24,9 @@ const one = async (command: Command, wanted: string): Promise<[Client, Server]> 
 };
 
 const addLoginVerbs = (server: Command): void => {
-  withSshOptions(verb(server, 'ssh <server> [command...]', 'log in, or run the command after --'))
+  withSshOptions(
+    withProject(verb(server, 'ssh <server> [command...]', 'log in, or run the command after --')),
+  )
     .option('--fixed-ip', 'connect to its fixed IP instead of its floating IP')
     .action(async (wanted: string, remote: string[], options: SshOptions, command: Command) => {
       process.exitCode = await runSsh(...(await one(command, wanted)), remote, options);
@@ -65,25 +67,27 @@ const addLoginVerbs = (server: Command): void => {
 export const serverCommands = (program: Command): void => {
   const server = program.command('server').description('manage virtual machines');
 
-  showing<CreateOptions>(
-    verb(server, 'create <name>', 'boot a server from an image or a volume')
-      .option('--image <image>', 'name or id')
-      .addOption(new Option('--volume <volume>', 'boot from this volume instead').conflicts('image'))
-      .option('--cdrom <image>', 'an ISO image for a second CD drive, such as one with drivers')
-      .requiredOption('--flavor <flavor>', 'name or id')
-      .option('--key-name <name>', 'key pair whose owner may log in')
-      .option('--user-data <file>', 'script or cloud-config for its first boot')
-      .addOption(new Option('--public-key <file>', 'public key whose owner may log in').conflicts('keyName'))
-      .option('--network <network>', "name or id; repeatable (default: the project's network)", repeatable)
-      .option('--security-group <group>', 'name or id; repeatable (default: "default")', repeatable)
-      .option('--floating-ip [network]', 'give it a new floating IP from an external network')
-      .option('--zone <zone>', 'availability zone')
-      .option('--metadata <key=value>', 'a metadata item; repeatable', pairs)
-      .option('--config-drive', 'also provide its metadata on a disk')
-      .option('--ssh', 'prepare for "server ssh": install a key, open port 22, add a floating IP')
-      .option('--wait', 'wait until it is running'),
-    (api, [name = ''], options) => createServer(api, sayCreated, name, options),
-  );
+  const create = withProject(verb(server, 'create <name>', 'boot a server from an image or a volume'))
+    .option('--image <image>', 'name or id')
+    .addOption(new Option('--volume <volume>', 'boot from this volume instead').conflicts('image'))
+    .requiredOption('--flavor <flavor>', 'name or id')
+    .option('--key-name <name>', 'key pair whose owner may log in')
+    .option('--user-data <file>', 'script or cloud-config for its first boot')
+    .addOption(new Option('--public-key <file>', 'public key whose owner may log in').conflicts('keyName'))
+    .option('--network <network>', "name or id; repeatable (default: the project's network)", repeatable)
+    .option('--security-group <group>', 'name or id; repeatable (default: "default")', repeatable)
+    .option('--floating-ip [network]', 'give it a new floating IP from an external network')
+    .option('--zone <zone>', 'availability zone')
+    .option('--metadata <key=value>', 'a metadata item; repeatable', pairs)
+    .option('--config-drive', 'also provide its metadata on a disk')
+    .option('--cdrom <image>', 'an ISO image for a second CD drive, such as one with drivers')
+    .option('--ssh', 'prepare for "server ssh": install a key, open port 22, add a floating IP')
+    .option('--wait', 'wait until it is running');
+  create.action(async (name: string, options: CreateOptions) => {
+    const { client, format } = settingsOf(create);
+    const api = await client();
+    await printResource(api, format, servers, await createServer(api, sayCreated, name, options));
+  });
 
   addCommonVerbs(server, servers, 'delete servers and their own disks');
 
