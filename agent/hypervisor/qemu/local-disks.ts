@@ -91,7 +91,7 @@ export const convertConfined = async (
   const child = await machine.launcher.launch({
     folder: machine.folder,
     command: [machine.programs.image, 'convert', `json:${node}`, ...target],
-    size: { vcpus: 1, memoryMiB: 0 },
+    size: { cpusMax: 1.25, memoryMiB: 0 },
     sharedFiles,
     deviceNodes: [],
     networkNamespace: undefined,
