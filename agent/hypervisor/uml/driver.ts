@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
+import { KiB, MiB } from '../../../proto/units.ts';
 import { runAs } from '../../base/unprivileged.ts';
 import { machineUid } from '../confine/machine-user.ts';
 import { programTimeoutMs } from '../limits.ts';
@@ -11,12 +12,15 @@ import { openLocalDriver } from '../local/driver.ts';
 import { writeConfigFolder } from '../local/files.ts';
 import { createRawDisk, isPartitioned, rawFile, rawSnapshots } from '../local/raw-disks.ts';
 import { machineFiles } from '../machine-folder.ts';
-import type { Driver, MachineDefinition } from '../port.ts';
+import type { Driver, MachineDefinition, MachineSpec } from '../port.ts';
 import { missingPrograms } from '../program.ts';
 import { supervised, umlDirectory, umlFiles, umlId } from './supervisor.ts';
 
-/** Holds the user data of at most 64 KiB, and the metadata. */
-const configDriveSize = '2M';
+/** The drive repeats the metadata and the user data for each version. mke2fs makes one inode for every 8 KiB or less. */
+const configDriveSize = ({ configFiles = {} }: MachineSpec): string => {
+  const sizes = Object.values(configFiles).map((content) => 1.25 * Buffer.byteLength(content) + 8 * KiB);
+  return `${Math.ceil(sizes.reduce((sum, size) => sum + size, MiB) / MiB)}M`;
+};
 const socket = `${umlDirectory}/${umlId}/mconsole`;
 
 const uidOf = async ({ id, folder, launcher }: Machine, files: readonly string[] = []): Promise<number> => {
@@ -64,7 +68,7 @@ const backendFor = (needsPreload: boolean): Backend => ({
     // Debian's UML kernel has ext4 built in, but ISO 9660 and FAT only as modules.
     await writeConfigFolder(machine, spec);
     const format = ['mke2fs', '-qF', '-t', 'ext2', '-L', 'config-2', '-d', localFiles.configFolder];
-    await runFor(machine, 'make the config drive', [...format, umlFiles.configDrive, configDriveSize]);
+    await runFor(machine, 'make the config drive', [...format, umlFiles.configDrive, configDriveSize(spec)]);
     await rm(join(machine.folder, localFiles.configFolder), { recursive: true });
   },
   portDevice: async (machine) => ({ kind: 'tap', uid: await uidOf(machine) }),
