@@ -13,7 +13,9 @@ const parentsFile = 'cgroup-parents';
 const removeAttemptsMax = 100;
 
 /** Also records where the groups will be, because the agent that removes them may itself run in others. */
-export const prepareCgroups = async ({ folder }: Machine): Promise<Omit<HostFacts, 'rootId'>> => {
+export const prepareCgroups = async ({
+  folder,
+}: Machine): Promise<Omit<HostFacts, 'rootId' | 'hasAppArmor'>> => {
   const lines = [
     ...(await readFile('/proc/self/cgroup', 'utf8')).matchAll(/^\d+:(?:name=)?([^:\n]*):(.*)$/gm),
   ];

@@ -3,6 +3,7 @@ import { MiB } from '../../../proto/units.ts';
 import type { Wiring } from '../local/backend.ts';
 import { machineFiles } from '../machine-folder.ts';
 import type { MachineDefinition } from '../port.ts';
+import { appArmorLines } from './apparmor.ts';
 import { idsPerContainer, mountPoint } from './root-disk.ts';
 
 const cpuPeriodUs = 100_000;
@@ -11,6 +12,7 @@ const processesPerVcpu = 2_048;
 
 export interface HostFacts {
   readonly rootId: number;
+  readonly hasAppArmor: boolean;
   readonly hasCgroupV1: boolean;
   /** With cgroup v1 this takes swap accounting in the kernel. */
   readonly canLimitSwap: boolean;
@@ -41,6 +43,9 @@ export const lxcConfig = (machine: MachineDefinition, { nics }: Wiring, host: Ho
     `idmap = u 0 ${host.rootId} ${idsPerContainer}`,
     `idmap = g 0 ${host.rootId} ${idsPerContainer}`,
     'seccomp.profile = /usr/share/lxc/config/common.seccomp',
+    // They are of no use in a user namespace, but systemd takes them as a sign to start units that then fail.
+    'cap.drop = audit_read mac_admin mac_override sys_module sys_rawio',
+    ...(host.hasAppArmor ? appArmorLines : []),
     // The container manages a child of the group that has the limits, and so cannot raise them.
     `cgroup.dir.monitor = shoal-${machine.id}-monitor`,
     `cgroup.dir.container = shoal-${machine.id}`,

@@ -8,6 +8,7 @@ import { openLocalDriver } from '../local/driver.ts';
 import { machineFiles } from '../machine-folder.ts';
 import type { Driver } from '../port.ts';
 import { missingPrograms } from '../program.ts';
+import { appArmorScript, hasAppArmor, unloadProfile } from './apparmor.ts';
 import { prepareCgroups, removeContainerCgroups } from './cgroups.ts';
 import { lxcConfig } from './config.ts';
 import { createRoot, mountPoint, packRoot, rootIdOf, withoutSubuid, withRoot } from './root-disk.ts';
@@ -39,9 +40,14 @@ const backend: Backend = {
   create: createRoot,
   portDevice: async (_machine, nic) => vethFor(nic),
   async prepare(machine, definition, wiring) {
-    const host = { rootId: await rootIdOf(machine.folder), ...(await prepareCgroups(machine)) };
+    const host = {
+      rootId: await rootIdOf(machine.folder),
+      hasAppArmor: await hasAppArmor(),
+      ...(await prepareCgroups(machine)),
+    };
     await writeFile(join(machine.folder, configFile), lxcConfig(definition, wiring, host));
-    return { command: withRoot(supervisor, machine.id), networkNamespace: wiring.namespace };
+    const script = host.hasAppArmor ? appArmorScript + supervisor : supervisor;
+    return { command: withRoot(script, machine.id), networkNamespace: wiring.namespace };
   },
   isUp: async (machine, pid) =>
     (await control(machine, pid, 'lxc-info', '-sH').catch(() => '')).trim() === 'RUNNING',
@@ -50,7 +56,10 @@ const backend: Backend = {
   requestShutdown: async (machine, pid) =>
     void (await control(machine, pid, 'lxc-stop', '--nowait', '--nokill')),
   kill: async (machine, pid) => void (await control(machine, pid, 'lxc-stop', '--kill')),
-  cleanUp: removeContainerCgroups,
+  async cleanUp(machine) {
+    await removeContainerCgroups(machine);
+    await unloadProfile(machine);
+  },
   openInput(machine, pid) {
     // The escape character that this gives is none, so all input reaches the guest.
     const child = spawn('env', tool(machine, pid, 'lxc-console', '--tty=0', '--escape=`'), {
@@ -63,5 +72,9 @@ const backend: Backend = {
 };
 
 export const openLxc: Driver = async (parts, { directory }) =>
-  (await missingPrograms({ 'lxc-start': 'lxc', bsdtar: 'libarchive-tools', mke2fs: 'e2fsprogs' })) ??
-  openLocalDriver(parts, directory, backend);
+  (await missingPrograms({
+    'lxc-start': 'lxc',
+    bsdtar: 'libarchive-tools',
+    mke2fs: 'e2fsprogs',
+    ...((await hasAppArmor()) && { apparmor_parser: 'apparmor' }),
+  })) ?? openLocalDriver(parts, directory, backend);

@@ -33,13 +33,13 @@ const drawRootId = async ({ folder }: Machine): Promise<number> => {
 };
 
 /** LXC insists on an entry in /etc/subuid, even for root, if it finds `newuidmap` on the PATH. */
-export const withoutSubuid = (program: string): string => `PATH=/nonexistent "$(type -P ${program})"`;
+export const withoutSubuid = (program: string): string => `PATH=${mountPoint}/bin "$(type -P ${program})"`;
 
 /** A second mount finds the loop device of the first, so both see one file system. */
 const mountScript = `
 mkdir -p ${mountPoint}
-mount -n -t tmpfs -o mode=755,size=64k shoal ${mountPoint}
-mkdir -m 755 ${mountPoint}/root
+mount -n -t tmpfs -o mode=755,size=1m shoal ${mountPoint}
+mkdir -m 755 ${mountPoint}/root ${mountPoint}/bin
 mount -n -t ext4 -o loop,nodev,discard,noinit_itable ${diskFile} ${mountPoint}/root`;
 
 /** A command that runs the script in a mount namespace of its own, with the root mounted at `mountPoint`/root. */
