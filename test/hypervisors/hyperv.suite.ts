@@ -1,7 +1,9 @@
 import { join } from 'node:path';
 import { openHyperV } from '../../agent/hypervisor/hyperv/driver.ts';
-import { commandOf } from '../../agent/hypervisor/hyperv/powershell.ts';
+import { command } from '../../agent/hypervisor/hyperv/powershell.ts';
+import { steadyTimers } from '../fake/steady-time.ts';
 import { run } from '../guest/run.ts';
+import { until } from '../until.ts';
 import { makeKey, startHyperV } from './hyperv/test-host.ts';
 import { pwshProgram } from './hyperv-setup.ts';
 import { never, openBench } from './remote/bench.ts';
@@ -26,6 +28,33 @@ withTestHost(
   },
 );
 
+for (const [fault, how] of [
+  ['dropAll', 'closes'],
+  ['strand', 'falls silent'],
+])
+  withTestHost(`hyperv: a relay and a script that hangs end when their connection ${how}`, async (t) => {
+    const { host, open, boot, specOf, fails } = await openBench(t, remote);
+    const driver = await open({ timeoutSeconds: 20 });
+    const running = await boot(driver);
+    const { id } = await driver.define(specOf(), never);
+    host.starts.mode = 'hang';
+    const starting = fails(driver.setPower(id, 'running'), { code: 'UNREACHABLE' });
+    await until('the task', () => host.starts.hung > 0);
+    t.true(host.processCount() >= 3);
+    if (fault === 'strand') {
+      // Heartbeats keep a quiet relay and a long task alive.
+      const session = (await driver.openConsole(running, 'serial')).resume();
+      await steadyTimers.sleep(25_000);
+      t.false(session.readableEnded);
+      t.true(host.processCount() >= 3);
+    }
+    host.link[fault]();
+    host.link.cut();
+    await starting;
+    await driver.close();
+    await until('no PowerShell is left', () => host.processCount() === 0);
+  });
+
 withTestHost('hyperv: only the pinned host key and the configured user key open a session', async (t) => {
   const { host, folder, open } = await openBench(t, remote);
   const keyFile = join(folder, 'other');
@@ -39,7 +68,7 @@ withTestHost('hyperv: command lines are fixed, and a stopped service is not a mi
   const { host, open, boot, fails } = await openBench(t, remote);
   const driver = await open();
   const id = await boot(driver);
-  t.deepEqual(host.commandLines(), new Set([commandOf('bootstrap'), 'sftp', commandOf('serial')]));
+  t.deepEqual(host.commandLines(), new Set([command, 'sftp']));
   host.service.isDown = true;
   await fails(driver.setPower(id, 'running'), { code: 'UNREACHABLE', message: /service is not running/ });
   await fails(driver.destroy(id), { code: 'UNREACHABLE' });

@@ -65,10 +65,22 @@ test("remote drivers: the room is what is free and what shoal's machines hold, u
     memoryBytes: { total: 8192 * MiB, free: 2048 * MiB },
     diskBytes: { total: 100 * GiB, free: 50 * GiB },
   };
-  const machine = (isStarted: boolean) => ({
-    isStarted,
+  const machine = {
+    isStarted: true,
     definition: { memoryMiB: 1024, disks: [{ source: { sizeBytes: 30 * GiB } }] },
-  });
-  t.deepEqual(roomOf(usage, []), { vcpus: 8, memoryMiB: 1536, diskGiB: 50 });
-  t.deepEqual(roomOf(usage, [machine(true), machine(false)]), { vcpus: 8, memoryMiB: 2560, diskGiB: 100 });
+  };
+  const roomWith = (...held) =>
+    roomOf(
+      { ...usage, held },
+      held.map(() => machine),
+    );
+  const [thin, large] = [
+    { memoryBytes: 100 * MiB, diskBytes: 2 * GiB },
+    { memoryBytes: 1100 * MiB, diskBytes: 45 * GiB },
+  ];
+  for (const room of [roomWith(), roomWith(undefined), roomWith(null, { diskBytes: Number.NaN })])
+    t.deepEqual(room, { vcpus: 8, memoryMiB: 1536, diskGiB: 50 });
+  t.deepEqual(roomWith(thin, thin), { vcpus: 8, memoryMiB: 1736, diskGiB: 54 });
+  t.deepEqual(roomWith(large), { vcpus: 8, memoryMiB: 2560, diskGiB: 80 });
+  t.is(roomWith(large, large).diskGiB, 100);
 });

@@ -72,7 +72,9 @@ const openHost = (vim: Vim, settings: EsxSettings): RemoteHost => {
 
   return {
     diskFormat: 'raw',
-    usage: async (signal) => readUsage(vim, (await layout(signal)).host, settings, signal),
+    memoryStepMiB: 4,
+    usage: async (machines, signal) =>
+      readUsage(vim, (await layout(signal)).host, settings, machines, signal),
     powers: async (machines, signal) =>
       (await find(machines, signal)).map((vm) => vm && powerOf(vm.properties)),
     async create(machine, contents, signal) {

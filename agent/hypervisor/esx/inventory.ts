@@ -2,7 +2,7 @@
 import { ShoalError } from '../../../proto/error.ts';
 import { MiB } from '../../../proto/units.ts';
 import { childrenOf, type XmlNode } from '../../object/s3/xml-reader.ts';
-import type { Identity, RemotePower, Usage } from '../remote/remote-host.ts';
+import type { Held, Identity, RemotePower, SizedMachine, Usage } from '../remote/remote-host.ts';
 import type { EsxSettings } from '../remote/settings.ts';
 import { type Ref, refOf } from './soap.ts';
 import type { Found, Vim } from './vim.ts';
@@ -65,10 +65,28 @@ export const checkPortGroups = async (
   for (const name of names) if (!all.map(nameOf).includes(name)) throw missing('port group', name, all);
 };
 
+const heldPaths = [
+  'summary.quickStats.hostMemoryUsage',
+  'summary.storage.committed',
+  'summary.storage.uncommitted',
+];
+
+/**
+ * ESXi gives a VM memory as the guest touches it, and a disk on NFS is thin. `committed` includes the swap file, so the
+ * disk's growth is taken from `uncommitted`: all that the VM may still need.
+ */
+const heldBy = ({ properties }: Found, sizeBytes: number): Held => {
+  const [usedMiB = 0, committed = 0, uncommitted = 0] = heldPaths.map((path) =>
+    Number(properties.get(path)?.text ?? 0),
+  );
+  return { memoryBytes: usedMiB * MiB, diskBytes: Math.min(committed, sizeBytes - uncommitted) };
+};
+
 export const readUsage = async (
   vim: Vim,
   host: Ref,
   settings: EsxSettings,
+  machines: readonly SizedMachine[],
   signal: AbortSignal,
 ): Promise<Usage> => {
   await checkPortGroups(vim, host, Object.values(settings.networks ?? {}), signal);
@@ -78,6 +96,7 @@ export const readUsage = async (
     'summary.quickStats.overallMemoryUsage',
     'runtime.inMaintenanceMode',
   ];
+  const vms = machines.length > 0 ? await findVms(vim, host, settings, machines, signal, heldPaths) : [];
   const properties = await vim.read(host, paths, signal);
   const [cpus, memoryBytes, usedMiB = '0', inMaintenance] = paths.map((path) => properties.get(path)?.text);
   if (inMaintenance === 'true') throw new ShoalError('BUSY', `${settings.address} is in maintenance mode`);
@@ -85,6 +104,7 @@ export const readUsage = async (
     cpus: Number(cpus),
     memoryBytes: { total: Number(memoryBytes), free: Number(memoryBytes) - Number(usedMiB) * MiB },
     diskBytes: await readDatastore(vim, host, settings.datastore, signal),
+    held: vms.map((vm, index) => vm && heldBy(vm, machines[index]?.diskBytes ?? 0)),
   };
 };
 
@@ -101,8 +121,9 @@ export const findVms = async (
   { datastore }: EsxSettings,
   machines: readonly Identity[],
   signal: AbortSignal,
+  morePaths: readonly string[] = [],
 ): Promise<(Found | undefined)[]> => {
-  const paths = ['config.instanceUuid', 'summary.config.vmPathName', 'runtime.powerState'];
+  const paths = ['config.instanceUuid', 'summary.config.vmPathName', 'runtime.powerState', ...morePaths];
   const all = await vim.readLinked(host, 'vm', 'VirtualMachine', paths, signal);
   const byUuid = Map.groupBy(all, ({ properties }) => properties.get('config.instanceUuid')?.text);
   // A VM whose files the host cannot read has no configuration for the time being. It is not gone.

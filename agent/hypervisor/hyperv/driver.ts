@@ -28,8 +28,9 @@ const openHost = (
   ssh: Ssh,
   settings: HyperVSettings & { readonly directory: string },
 ): RemoteHost => {
-  const run = openPowerShell(timers, ssh, settings);
-  const serial = openSerialPorts(ssh, settings.directory);
+  const shell = openPowerShell(timers, ssh, settings);
+  const { run } = shell;
+  const serial = openSerialPorts(timers, shell, settings.directory);
   const pathOf = ({ name }: Identity, file: string): string => `${settings.folder}\\${name}\\${file}`;
   const power =
     (action: string) =>
@@ -38,7 +39,11 @@ const openHost = (
 
   return {
     diskFormat: 'vhdx',
-    usage: (signal) => run('usage', { switches: Object.values(settings.networks ?? {}) }, signal),
+    memoryStepMiB: 2,
+    usage(machines, signal) {
+      const switches = Object.values(settings.networks ?? {});
+      return run('usage', { switches, machines: machines.map(requestOf) }, signal);
+    },
     async powers(machines, signal) {
       const states = await run<Record<string, string>>('states', {}, signal);
       return machines.map((machine) => {
@@ -53,8 +58,7 @@ const openHost = (
         notes: `Server ${machine.id}, managed by shoal`,
         generation: hardware.firmware === 'uefi' ? 2 : 1,
         vcpus,
-        // Hyper-V takes only multiples of 2 MiB.
-        memoryBytes: (memoryMiB + (memoryMiB % 2)) * MiB,
+        memoryBytes: memoryMiB * MiB,
       };
       const remoteId = await run<string>('create', request, signal);
       await ssh.copy('put', disk.path, pathOf(machine, 'root.vhdx'), signal);

@@ -4,13 +4,14 @@
  */
 import { appendFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Duplex, type Writable } from 'node:stream';
+import { Duplex } from 'node:stream';
+import { KiB } from '../../../proto/units.ts';
+import type { Timers } from '../../runtime/ports.ts';
 import { readConsoleLog, trimLogs } from '../console-log.ts';
 import { consoleBytesMax } from '../limits.ts';
 import { machineFiles } from '../machine-folder.ts';
 import type { Identity } from '../remote/remote-host.ts';
-import { commandOf } from './powershell.ts';
-import type { Ssh } from './ssh.ts';
+import type { PipeSession, PowerShell } from './powershell.ts';
 
 export interface SerialPorts {
   /** Starts the relay unless there is one. Resolves when it waits for the pipe, or has failed. */
@@ -23,7 +24,7 @@ export interface SerialPorts {
 }
 
 interface Relay {
-  readonly input: Writable;
+  readonly session: PipeSession;
   readonly stopper: AbortController;
   readonly ready: PromiseWithResolvers<void>;
   ended?: Promise<void>;
@@ -31,10 +32,19 @@ interface Relay {
 }
 
 const readyByte = 1;
+/** PowerShell takes all input into its memory at once. This is 100 KiB a second, nine times a serial port's speed. */
+const [pieceBytes, piecePeriodMs] = [KiB, 10];
 
-const pump = async (relay: Relay, output: AsyncIterable<Buffer>, folder: string): Promise<void> => {
+const sendPaced = async (timers: Timers, { session, stopper }: Relay, bytes: Buffer): Promise<void> => {
+  for (let at = 0; at < bytes.length && !stopper.signal.aborted; at += pieceBytes) {
+    await session.send(bytes.subarray(at, at + pieceBytes));
+    await timers.sleep(piecePeriodMs);
+  }
+};
+
+const pump = async (relay: Relay, folder: string): Promise<void> => {
   let isReady = false;
-  for await (const piece of output) {
+  for await (const piece of relay.session.output) {
     const bytes = isReady ? piece : piece.subarray(piece.indexOf(readyByte) + 1);
     isReady ||= piece.includes(readyByte);
     if (!isReady) continue;
@@ -49,8 +59,7 @@ const pump = async (relay: Relay, output: AsyncIterable<Buffer>, folder: string)
   }
 };
 
-export const openSerialPorts = (ssh: Ssh, directory: string): SerialPorts => {
-  const command = commandOf('serial');
+export const openSerialPorts = (timers: Timers, shell: PowerShell, directory: string): SerialPorts => {
   const relays = new Map<string, Relay>();
   const closer = new AbortController();
 
@@ -58,11 +67,9 @@ export const openSerialPorts = (ssh: Ssh, directory: string): SerialPorts => {
     const known = relays.get(id);
     if (known) return known;
     const stopper = new AbortController();
-    const { stdin, stdout, stderr } = ssh.spawn(command, AbortSignal.any([stopper.signal, closer.signal]));
-    stderr.resume();
-    stdin.write(`${name}\n`);
-    const relay: Relay = { input: stdin, stopper, ready: Promise.withResolvers() };
-    relay.ended = pump(relay, stdout, join(directory, id))
+    const session = shell.relay(name, AbortSignal.any([stopper.signal, closer.signal]));
+    const relay: Relay = { session, stopper, ready: Promise.withResolvers() };
+    relay.ended = pump(relay, join(directory, id))
       .catch(() => undefined)
       .finally(() => {
         relays.delete(id);
@@ -82,7 +89,7 @@ export const openSerialPorts = (ssh: Ssh, directory: string): SerialPorts => {
       relay.console = new Duplex({
         allowHalfOpen: false,
         read() {},
-        write: (bytes, _encoding, done) => void relay.input.write(bytes, () => done()),
+        write: (bytes, _encoding, done) => void sendPaced(timers, relay, bytes).then(() => done(), done),
       });
       return relay.console;
     },

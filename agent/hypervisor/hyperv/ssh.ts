@@ -11,8 +11,8 @@ import { timeoutMsOf } from '../remote/timeouts.ts';
 export interface Ssh {
   /** The signal kills it. */
   spawn(command: string, signal: AbortSignal): ChildProcessWithoutNullStreams;
-  /** Returns the output. Throws UNREACHABLE unless the command ends with status 0. */
-  run(command: string, input: string, signal: AbortSignal): Promise<string>;
+  /** Of a command that was spawned with this signal. Throws UNREACHABLE unless it ends with status 0. */
+  outputOf(child: ChildProcessWithoutNullStreams, signal: AbortSignal): Promise<string>;
   /** By SFTP. `localPath` is in the driver's directory, and `remotePath` is a Windows path. */
   copy(direction: 'put' | 'get', localPath: string, remotePath: string, signal: AbortSignal): Promise<void>;
 }
@@ -69,11 +69,7 @@ export const openSsh = async (settings: HyperVSettings & { readonly directory: s
     return child;
   };
 
-  const finish = async (
-    child: ChildProcessWithoutNullStreams,
-    input: string,
-    signal: AbortSignal,
-  ): Promise<string> => {
+  const outputOf: Ssh['outputOf'] = async (child, signal) => {
     let [output, errors] = ['', ''];
     child.stdout.setEncoding('latin1').on('data', (piece: string) => {
       output = (output + piece).slice(-outputCharsMax);
@@ -81,7 +77,6 @@ export const openSsh = async (settings: HyperVSettings & { readonly directory: s
     child.stderr.setEncoding('utf8').on('data', (piece: string) => {
       errors = (errors + piece).slice(-errorCharsMax);
     });
-    child.stdin.end(input);
     const status = await new Promise((resolve) => child.on('close', resolve).on('error', resolve));
     signal.throwIfAborted();
     if (status === 0) return output;
@@ -91,16 +86,17 @@ export const openSsh = async (settings: HyperVSettings & { readonly directory: s
     throw new ShoalError('UNREACHABLE', `Cannot reach ${address} by SSH: ${reason}`);
   };
 
-  const spawnSsh: Ssh['spawn'] = (command, signal) => start(['ssh', '-T', ...target, command], signal);
   return {
-    spawn: spawnSsh,
-    run: (command, input, signal) => finish(spawnSsh(command, signal), input, signal),
+    spawn: (command, signal) => start(['ssh', '-T', ...target, command], signal),
+    outputOf,
     async copy(direction, localPath, remotePath, signal) {
       using limit = deadline(`copy ${remotePath}`, transferTimeoutMs, signal);
       // Neither path can hold a quote or a wildcard: one is the driver's own, and the settings' schema limits the other.
       const paths = [relative(directory, localPath), sftpPathOf(remotePath)].map((path) => `"${path}"`);
       const batch = [direction, ...(direction === 'put' ? paths : paths.reverse())].join(' ');
-      await finish(start(['sftp', '-b', '-', ...target], limit.signal), `${batch}\n`, limit.signal);
+      const child = start(['sftp', '-b', '-', ...target], limit.signal);
+      child.stdin.end(`${batch}\n`);
+      await outputOf(child, limit.signal);
     },
   };
 };

@@ -50,7 +50,8 @@ const create = async (
 ): Promise<MachineDefinition> => {
   const { host, records } = parts;
   const { configDrive, configFiles: _, ...rest } = spec;
-  const { id, vcpus, memoryMiB, hardware = {}, disks } = spec;
+  const { id, vcpus, hardware = {}, disks } = spec;
+  const memoryMiB = Math.ceil(spec.memoryMiB / host.memoryStepMiB) * host.memoryStepMiB;
   const source = disks[0]?.source;
   if (source?.kind !== 'image' || disks.length > 1)
     throw new ShoalError(

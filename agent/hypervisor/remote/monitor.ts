@@ -31,15 +31,20 @@ interface Reading {
   readonly atMs: number;
 }
 
-/** What is free, and what shoal's own machines hold. The rest belongs to the hypervisor and to other VMs. */
+const diskBytesOf = ({ definition }: CompleteRecord): number => definition.disks[0]?.source.sizeBytes ?? 0;
+
+/**
+ * What is free, and what shoal's own machines hold. The rest belongs to the hypervisor and to other VMs. What a machine
+ * holds beyond its flavor, such as a snapshot, is covered by no claim and so stays out.
+ */
 export const roomOf = (
-  { cpus, memoryBytes, diskBytes }: Usage,
+  { cpus, memoryBytes, diskBytes, held }: Usage,
   own: readonly CompleteRecord[],
 ): NonNullable<RemoteStatus['room']> => {
   let [memory, disk] = [memoryBytes.free, diskBytes.free];
-  for (const { definition, isStarted } of own) {
-    if (isStarted) memory += definition.memoryMiB * MiB;
-    for (const { source } of definition.disks) disk += source.sizeBytes;
+  for (const [index, record] of own.entries()) {
+    memory += Math.min(held[index]?.memoryBytes || 0, record.definition.memoryMiB * MiB);
+    disk += Math.min(held[index]?.diskBytes || 0, diskBytesOf(record));
   }
   return {
     vcpus: cpus,
@@ -76,7 +81,9 @@ export const startMonitor = (parts: MonitorParts, name: string): Monitor => {
   const readRoom = async (): Promise<RemoteStatus['room']> => {
     if (status.room && !status.problem && nowMs() - capacityAtMs < capacityPeriodMs) return status.room;
     capacityAtMs = nowMs();
-    return roomOf(await host.usage(closing), records.allComplete());
+    const own = records.allComplete();
+    const sized = own.map((record) => ({ ...record, diskBytes: diskBytesOf(record) }));
+    return roomOf(await host.usage(sized, closing), own);
   };
 
   /** A host that takes no new machines, as in maintenance, may still tell the power of those it has. */

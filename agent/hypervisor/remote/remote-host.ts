@@ -18,6 +18,11 @@ export interface Identity {
   readonly remoteId?: string | undefined;
 }
 
+export interface SizedMachine extends Identity {
+  /** The size of its disk, as the guest sees it. */
+  readonly diskBytes: number;
+}
+
 export interface RemoteNic {
   readonly macAddress: string;
   readonly mtu: number;
@@ -35,10 +40,18 @@ export interface NewMachine {
   readonly configDrive: string | undefined;
 }
 
+/** What a VM takes from the host's free memory and disk at present. A thin disk takes only what has been written. */
+export type Held = Readonly<Record<'memoryBytes' | 'diskBytes', number>>;
+
 export interface Usage {
   readonly cpus: number;
   readonly memoryBytes: { readonly total: number; readonly free: number };
   readonly diskBytes: { readonly total: number; readonly free: number };
+  /**
+   * In the order of the machines given, and undefined for a VM that the host lacks. It is read before what is free, so
+   * that what a guest takes in between is not counted in both.
+   */
+  readonly held: readonly (Held | undefined)[];
 }
 
 /**
@@ -47,8 +60,10 @@ export interface Usage {
  */
 export interface RemoteHost {
   readonly diskFormat: 'raw' | 'vhdx';
+  /** The host takes only multiples of this as a VM's memory. */
+  readonly memoryStepMiB: number;
   /** Also checks that the storage and the networks of the settings exist. */
-  usage(signal: AbortSignal): Promise<Usage>;
+  usage(machines: readonly SizedMachine[], signal: AbortSignal): Promise<Usage>;
   /** In the order given. Undefined only if the host says that it has no such VM. */
   powers(machines: readonly Identity[], signal: AbortSignal): Promise<(RemotePower | undefined)[]>;
   /** Makes a VM that is off and has no NICs, and returns its `remoteId`. `remove` undoes any part of it. */

@@ -10,10 +10,12 @@ import { readText } from '../remote/https.ts';
 import type { Identity, RemoteHost, RemotePower } from '../remote/remote-host.ts';
 import type { XenServerSettings } from '../remote/settings.ts';
 import {
+  allRecords,
   findDisks,
   findNamed,
   findUnfinishedDisks,
   findVms,
+  readHeld,
   recordsOf,
   requireVm,
   type WithRef,
@@ -67,7 +69,8 @@ const openHost = (api: XenApi, settings: XenServerSettings): RemoteHost => {
 
   return {
     diskFormat: 'raw',
-    async usage(signal) {
+    memoryStepMiB: 1,
+    async usage(machines, signal) {
       const sr = await findNamed(api, 'SR', settings.storageRepository, signal);
       for (const name of Object.values(settings.networks ?? {}))
         await findNamed(api, 'network', name, signal);
@@ -80,6 +83,7 @@ const openHost = (api: XenApi, settings: XenServerSettings): RemoteHost => {
       if (!host.enabled) throw new ShoalError('BUSY', `${settings.address} is in maintenance mode`);
       const numberOf = async (method: string, of: string): Promise<number> =>
         Number(await api.call(method, [of], signal));
+      const held = await readHeld(api, sr, machines, signal);
       const total = await numberOf('SR.get_physical_size', sr);
       return {
         cpus: host.host_CPUs.length,
@@ -88,10 +92,11 @@ const openHost = (api: XenApi, settings: XenServerSettings): RemoteHost => {
           free: await numberOf('host.compute_free_memory', ref),
         },
         diskBytes: { total, free: total - (await numberOf('SR.get_physical_utilisation', sr)) },
+        held,
       };
     },
     async powers(machines, signal) {
-      const vms = Object.values(await api.call<Record<string, VmRecord>>('VM.get_all_records', [], signal));
+      const vms = await allRecords<VmRecord>(api, 'VM', signal);
       const byUuid = new Map(vms.map((vm) => [vm.uuid, powers[vm.power_state] ?? 'running']));
       return machines.map(({ remoteId = '' }) => byUuid.get(remoteId));
     },

@@ -1,6 +1,6 @@
 /** Finds shoal's own objects on a XenServer host, and those that the settings name. */
 import { ShoalError } from '../../../proto/error.ts';
-import type { Identity } from '../remote/remote-host.ts';
+import type { Held, Identity } from '../remote/remote-host.ts';
 import { hasMark, nullRef, type VdiRecord, type VmRecord } from './records.ts';
 import { isXenError, type XenApi } from './xen-api.ts';
 
@@ -16,6 +16,9 @@ export const recordsOf = async <T>(
   for (const ref of refs) records.push({ ...(await api.call<T>(`${kind}.get_record`, [ref], signal)), ref });
   return records;
 };
+
+export const allRecords = async <T>(api: XenApi, kind: string, signal: AbortSignal): Promise<T[]> =>
+  Object.values(await api.call<Record<string, T>>(`${kind}.get_all_records`, [], signal));
 
 const byName = (api: XenApi, kind: string, name: string, signal: AbortSignal): Promise<string[]> =>
   api.call(`${kind}.get_by_name_label`, [name], signal);
@@ -75,6 +78,33 @@ export const findDisks = async (
     .sort((a, b) => Number(a.userdevice) - Number(b.userdevice))
     .map(({ VDI }) => VDI);
   return (await recordsOf<VdiRecord>(api, 'VDI', refs, signal)).filter((vdi) => hasMark(machine, vdi));
+};
+
+/** In the order given. A suspended VM has no memory, and one that was moved within the pool has none on this host. */
+export const readHeld = async (
+  api: XenApi,
+  sr: string,
+  machines: readonly Identity[],
+  signal: AbortSignal,
+): Promise<Held[]> => {
+  if (machines.length === 0) return [];
+  const host = await api.thisHost(signal);
+  const vms = new Map((await allRecords<VmRecord>(api, 'VM', signal)).map((vm) => [vm.uuid, vm]));
+  const vdis = Map.groupBy(
+    await allRecords<VdiRecord>(api, 'VDI', signal),
+    (vdi) => vdi.other_config.shoal_token,
+  );
+  return machines.map(({ remoteId = '', token }) => {
+    const vm = vms.get(remoteId);
+    // A clone has the mark too, but is not attached to this VM.
+    const disks = (vdis.get(token) ?? []).filter(
+      ({ SR, VBDs }) => SR === sr && VBDs.some((vbd) => vm?.VBDs.includes(vbd)),
+    );
+    return {
+      memoryBytes: vm?.resident_on === host ? Number(vm.memory_dynamic_min) : 0,
+      diskBytes: disks.reduce((sum, vdi) => sum + Number(vdi.physical_utilisation), 0),
+    };
+  });
 };
 
 /** What an interrupted `create` has made, whether or not it has attached it. */

@@ -10,12 +10,16 @@ export interface Marked {
 export interface VmRecord extends Marked {
   readonly uuid: string;
   readonly power_state: 'Halted' | 'Paused' | 'Running' | 'Suspended';
+  readonly resident_on: string;
+  readonly memory_dynamic_min: number;
   readonly VBDs: readonly string[];
   readonly VIFs: readonly string[];
 }
 
 export interface VdiRecord extends Marked {
   readonly name_label: string;
+  readonly SR: string;
+  readonly physical_utilisation: number;
   readonly VBDs: readonly string[];
   readonly snapshots: readonly string[];
 }

@@ -28,10 +28,17 @@ const expiredAnswers = [
 ];
 const noTools = `<e:Envelope><e:Body><e:Fault><faultstring>VMware Tools is not running</faultstring>
 <detail><ToolsUnavailableFault xsi:type="ToolsUnavailable"/></detail></e:Fault></e:Body></e:Envelope>`;
-const noMemory =
-  '<error><fault xsi:type="InsufficientMemoryResourcesFault"/><localizedMessage>Not enough memory</localizedMessage></error>';
+/** The tasks that fail, by their ids. */
+const failures = {
+  fail: ['InsufficientMemoryResourcesFault', 'Not enough memory'],
+  oddMemory: ['GenericVmConfigFault', 'Memory (RAM) size is invalid.'],
+  manyCpus: ['NotEnoughCpus', 'Virtual machine requires more CPUs than the host hardware provides.'],
+};
+const taskAnswer = (method: string, task: string) =>
+  envelope(method, `<returnval type="Task">${task}</returnval>`);
 
-export const openFront = (tls: object, port: number) => {
+/** `refresh` is that of vcsim.go. */
+export const openFront = (tls: object, port: number, refresh: () => Promise<string[]>) => {
   const state = {
     requests: new Set<string>(),
     sessions: new Set<string>(),
@@ -44,7 +51,7 @@ export const openFront = (tls: object, port: number) => {
   let expiredCount = 0;
 
   /** Undefined: vcsim answers. */
-  const ownAnswer = (body: string, isLoggedIn: boolean): string | undefined => {
+  const ownAnswer = async (body: string, isLoggedIn: boolean): Promise<string | undefined> => {
     const method = /Body><(\w+)/.exec(body)?.[1];
     const task = /<obj type="Task">([^<]+)/.exec(body)?.[1];
     if (method === 'Login') state.loginAttempts++;
@@ -52,14 +59,22 @@ export const openFront = (tls: object, port: number) => {
       return method === 'RetrievePropertiesEx' ? expiredAnswers[expiredCount++ % 2] : undefined;
     if (method === 'PowerOnVM_Task' && state.starts.mode !== 'work') {
       if (state.starts.mode === 'hang') state.starts.hung++;
-      return envelope(method, `<returnval type="Task">${state.starts.mode}</returnval>`);
+      return taskAnswer(method, state.starts.mode);
     }
+    if (Number(/<memoryMB>(\d+)/.exec(body)?.[1] ?? 0) % 4 > 0) return taskAnswer(method, 'oddMemory');
+    if (method === 'PowerOnVM_Task' && (await refresh()).some((vm) => body.includes(`>${vm}<`)))
+      return taskAnswer(method, 'manyCpus');
+    if (/quickStats|freeSpace/.test(body)) await refresh();
     if (method === 'ShutdownGuest' && !state.hasTools) return noTools;
     if (method === 'AcquireTicket') {
       state.secrets.push(randomUUID());
       return envelope(method, `<returnval><ticket>${state.secrets.at(-1)}</ticket></returnval>`);
     }
-    if (task === 'fail') return taskInfo(`<state>error</state>${noMemory}`);
+    if (task in failures) {
+      const [fault, message] = failures[task];
+      const error = `<fault xsi:type="${fault}"/><localizedMessage>${message}</localizedMessage>`;
+      return taskInfo(`<state>error</state><error>${error}</error>`);
+    }
     if (!task || (task !== 'hang' && seenTasks.has(task))) return undefined;
     seenTasks.add(task);
     return taskInfo('<state>running</state>');
@@ -72,7 +87,7 @@ export const openFront = (tls: object, port: number) => {
     if (!isCall && !isLoggedIn) return void response.writeHead(401).end();
     const body = isCall ? await text(request).catch(() => '') : '';
     if (body) state.requests.add(body);
-    const answer = body && ownAnswer(body, isLoggedIn);
+    const answer = body && (await ownAnswer(body, isLoggedIn));
     if (answer) return void response.end(answer);
     const headers = isLoggedIn ? request.headers : anonymous;
     const options = {

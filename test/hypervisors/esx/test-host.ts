@@ -7,6 +7,7 @@ import { createInterface } from 'node:readline';
 import { serial } from '../../../agent/base/serial.ts';
 import { vcsimProgram } from '../esx-setup.ts';
 import {
+  growFile,
   listen,
   makeCredentials,
   networks,
@@ -43,9 +44,10 @@ export const startEsx = async () => {
   const admin = (...request: unknown[]) => python.ask(JSON.stringify(request));
   const port = await vcsim.ask(password);
   await admin('connect', port, password, Object.values(networks));
-  await vcsim.ask('list the port groups');
+  const refresh = () => vcsim.ask('refresh');
+  await refresh();
   const { tls, settings } = await makeCredentials(folder);
-  const { server, state } = openFront(tls, port);
+  const { server, state } = openFront(tls, port, refresh);
   const link = await startLink(await listen(server));
   const files = (pattern: string) => globSync(join(folder, 'govcsim-*', pattern));
   const folderOf = (id: string) => files(`shoal-${id}-*`)[0];
@@ -59,6 +61,7 @@ export const startEsx = async () => {
     inventory: async () => [...(await admin('inventory')), ...files('*'), ...files('*/*')].sort(),
     describe: (id) => admin('describe', id),
     configDrive: (id) => readFileSync(join(folderOf(id), 'config.iso'), 'latin1'),
+    grow: (id, bytes) => growFile(join(folderOf(id), 'root-flat.vmdk'), bytes),
     powerOff: (id) => admin('power_off', id),
     unregister: (id) => admin('unregister', id),
     async copy(id) {

@@ -7,6 +7,8 @@ $builtIn = @{
     'ConvertFrom-Json' = 'InputObject'
     'ConvertTo-Json' = 'InputObject', 'Depth', 'Compress'
     'ForEach-Object' = @()
+    'Get-Item' = 'LiteralPath', 'ErrorAction'
+    'Import-Module' = 'Name'
     'Join-Path' = 'Path', 'ChildPath'
     'Remove-Item' = 'LiteralPath', 'Recurse', 'Force'
     'Test-Path' = 'LiteralPath', 'PathType'
@@ -20,6 +22,8 @@ foreach ($file in Get-ChildItem -LiteralPath $Path) {
     $ast = [Parser]::ParseFile($file.FullName, [ref]$tokens, [ref]$errors)
     $found = @($errors.Message) + @($tokens | Where-Object { "$($_.Kind)" -in $newTokens } | ForEach-Object Text)
     if ($ast.Extent.Text -cmatch '[^\x00-\x7f]|`[eu]|\$Is(Windows|Linux)') { $found += $Matches[0] }
+    # Under Windows' sshd, the console's own readers hang on input that has not arrived yet.
+    if ($ast.Extent.Text -match 'Console\]::(In\b|OpenStandardInput|Read)|UI\.Read') { $found += $Matches[0] }
     foreach ($command in $ast.FindAll({ $args[0] -is [CommandAst] }, $true)) {
         $name = $command.GetCommandName()
         if (-not $name -or $name -match 'VM|^Get-(CimInstance|Volume)$') { continue }

@@ -19,4 +19,5 @@ esac
 # .NET makes a named pipe a socket in TMPDIR.
 export TMPDIR="$1" POWERSHELL_TELEMETRY_OPTOUT=1 POWERSHELL_UPDATECHECK=Off DOTNET_EnableDiagnostics=0
 printf 'A login script says hello.\r\n'
-exec "$pwsh" -ConfigurationFile "$1/session.pssc" ${line#powershell.exe }
+mkdir -p "$1/home"
+PSModulePath="$1/modules" exec "$pwsh" -WorkingDirectory "$1/home" ${line#powershell.exe }

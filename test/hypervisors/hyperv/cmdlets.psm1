@@ -7,7 +7,7 @@ enum StartAction { Nothing; StartIfRunning; Start }
 enum StopAction { TurnOff; Save; ShutDown }
 
 class Managed { [guid]$Id; [string]$Name }
-class VirtualMachine : Managed { [VMState]$State; [int]$Generation; [bool]$AutomaticCheckpointsEnabled }
+class VirtualMachine : Managed { [VMState]$State; [int]$Generation; [long]$MemoryAssigned; [bool]$AutomaticCheckpointsEnabled }
 class VMSwitch : Managed {}
 class VMSnapshot : Managed {}
 class VMNetworkAdapter : Managed { [string]$MacAddress }

@@ -2,10 +2,10 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { GiB, MiB } from '../../../proto/units.ts';
+import { GiB, KiB, MiB } from '../../../proto/units.ts';
 import { run } from '../../guest/run.ts';
 import { bootGuest } from '../remote/guest.ts';
-import { networks } from '../remote/test-host.ts';
+import { freeDiskBytes, freeMemoryBytes, networks } from '../remote/test-host.ts';
 
 const refusal = (errorId: string, message: string) => Object.assign(new Error(message), { errorId });
 const check = (holds: unknown, message: string) => {
@@ -31,7 +31,9 @@ export const openCmdlets = (folder: string) => {
       );
   };
   const shown = ({ Id, Name, Path, MacAddress }) => ({ Id, Name, Path, MacAddress });
+  const memoryOf = (vm) => (powerOf(vm) === 'off' ? 0 : vm.MemoryStartupBytes);
   const shownVm = (vm) => ({
+    MemoryAssigned: memoryOf(vm),
     Id: vm.Id,
     Name: vm.Name,
     Generation: vm.Generation,
@@ -52,8 +54,18 @@ export const openCmdlets = (folder: string) => {
   const cmdlets = {
     'Get-VMHost': () => [{ LogicalProcessorCount: 4, MemoryCapacity: 16 * GiB }],
     'Get-CimInstance': ({ ClassName }) =>
-      check(ClassName === 'Win32_OperatingSystem', ClassName) ?? [{ FreePhysicalMemory: 12 * MiB }],
-    'Get-Volume': () => [{ Size: 100 * GiB, SizeRemaining: 80 * GiB }],
+      check(ClassName === 'Win32_OperatingSystem', ClassName) ?? [
+        { FreePhysicalMemory: all('VM').reduce((free, vm) => free - memoryOf(vm), freeMemoryBytes) / KiB },
+      ],
+    'Get-Volume': () => [
+      {
+        Size: 100 * GiB,
+        SizeRemaining: all('disk').reduce(
+          (free, { Path }) => free - (statSync(fileOf(Path), { throwIfNoEntry: false })?.size ?? 0),
+          freeDiskBytes,
+        ),
+      },
+    ],
     'Get-VMSwitch': list('switch'),
     'Get-VM': () => all('VM').map(shownVm),
     'New-VM'(args) {
@@ -85,6 +97,11 @@ export const openCmdlets = (folder: string) => {
       expect(VM, 'off');
       if (starts.mode === 'fail') throw refusal('OutOfMemory', 'Not enough memory in the system');
       if (starts.mode === 'hang') await new Promise(() => starts.hung++);
+      if (VM.ProcessorCount > 4)
+        throw refusal(
+          'OperationFailed',
+          'The processor settings for the virtual machine are incompatible with the host.',
+        );
       check(!VM.AutomaticCheckpointsEnabled, 'An automatic checkpoint would take the place of the disk');
       const drives = [
         ...all('disk', VM).map(({ Path }) => `format=vhdx,file=${fileOf(Path)}`),

@@ -5,12 +5,13 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writ
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { allPids, argumentsOf } from '../../../agent/network/fabric/system/processes.ts';
 import { MiB } from '../../../proto/units.ts';
 import { run } from '../../guest/run.ts';
 import { takePorts } from '../../ports.ts';
 import { until } from '../../until.ts';
 import { pwshProgram } from '../hyperv-setup.ts';
-import { listen, networks, scratchFolder, startLink, type TestHost } from '../remote/test-host.ts';
+import { growFile, listen, networks, scratchFolder, startLink, type TestHost } from '../remote/test-host.ts';
 import { openCmdlets } from './cmdlets.ts';
 
 const vmFolder = 'C:\\Virtual machines';
@@ -22,11 +23,7 @@ export const makeKey = async (file: string): Promise<string> => {
 
 const startSshd = async (folder: string, cmdletPort: number) => {
   const port = await takePorts();
-  const module = join(import.meta.dirname, 'cmdlets.psm1');
-  writeFileSync(
-    join(folder, 'session.pssc'),
-    `@{ SchemaVersion = '2.0.0.0'; ModulesToImport = '${module}' }`,
-  );
+  cpSync(join(import.meta.dirname, 'cmdlets.psm1'), join(folder, 'modules/Hyper-V/Hyper-V.psm1'));
   const config = [
     `ListenAddress 127.0.0.1:${port}`,
     `HostKey ${folder}/host`,
@@ -119,6 +116,7 @@ export const startHyperV = async () => {
         nics: all('adapter', vm).map((adapter) => `${host.macOf(adapter)} ${adapter.switchName}`),
       };
     },
+    grow: (id, bytes) => growFile(fileOf(all('disk', vmOf(id))[0].Path), bytes),
     powerOff: onVm('Stop-VM', { TurnOff: true, Force: true }),
     unregister: onVm('Remove-VM', { Force: true }),
     async copy(id) {
@@ -142,6 +140,8 @@ export const startHyperV = async () => {
   return {
     ...testHost,
     service,
+    /** The PowerShell processes that sshd has started. */
+    processCount: () => allPids().filter((pid) => argumentsOf(pid).includes(`${folder}/home`)).length,
     checkpoint: onVm('Checkpoint-VM', { SnapshotName: 'backup' }),
     commandLines: () => new Set(readFileSync(join(folder, 'commands'), 'utf8').trim().split('\n')),
   };

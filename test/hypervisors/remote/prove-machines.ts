@@ -52,8 +52,7 @@ export const proveMachines = (remote: Remote): void => {
       const { open, specOf, fails } = await openBench(t, remote);
       const { room, problem } = (await open()).remoteStatus();
       t.is(problem, undefined);
-      if (remote.runsGuests) t.deepEqual(room, { vcpus: 4, memoryMiB: (12 * GiB) / MiB - 512, diskGiB: 80 });
-      else t.true(room.vcpus === 2 && room.memoryMiB > 1024 && room.diskGiB > 0, JSON.stringify(room));
+      t.deepEqual(room, { vcpus: 4, memoryMiB: (12 * GiB) / MiB - 512, diskGiB: 80 });
 
       for (const lab of ['*', `No ${oddText}`]) {
         const driver = await open({ networks: { lab } }, `agent ${lab.length}`);
@@ -62,6 +61,44 @@ export const proveMachines = (remote: Remote): void => {
       }
     },
   );
+
+  test.serial(
+    `${name}: capacity: it stays the same as a thin disk grows and a VM takes or frees memory`,
+    async (t) => {
+      const { host, open, boot, specOf } = await openBench(t, remote);
+      let driver = await open();
+      const { room } = driver.remoteStatus();
+      const roomNow = async () => {
+        await driver.close();
+        driver = await open();
+        return driver.remoteStatus().room;
+      };
+      const [{ source }] = specOf().disks;
+      const id = await boot(driver, {
+        memoryMiB: 256,
+        disks: [{ id: 'root', source: { ...source, sizeBytes: 20 * GiB } }],
+      });
+      t.deepEqual(await roomNow(), room);
+      await driver.setPower(id, 'paused');
+      t.deepEqual(await roomNow(), room);
+      await host.powerOff(id);
+      host.grow(id, 5 * GiB);
+      t.deepEqual(await roomNow(), room);
+    },
+  );
+
+  test.serial(`${name}: any amount of memory starts, and as many vCPUs as the host has CPUs`, async (t) => {
+    const { host, open, boot, fails } = await openBench(t, remote);
+    const driver = await open();
+    const { vcpus } = driver.remoteStatus().room;
+    const memoryMiB = { esx: 68, hyperv: 66, xenserver: 65 }[name];
+    t.like(await host.describe(await boot(driver, { vcpus, memoryMiB: 65 })), {
+      power: 'running',
+      vcpus,
+      memoryMiB,
+    });
+    await fails(boot(driver, { vcpus: vcpus + 1 }), { code: 'CONFLICT', message: /CPUs|processor/i });
+  });
 
   test.serial(
     `${name}: snapshot: it holds the disk of a running VM, and leaves nothing on the host`,

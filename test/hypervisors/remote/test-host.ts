@@ -1,9 +1,10 @@
 /** What the stand-ins for ESX, XenServer and Hyper-V have in common. */
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { GiB } from '../../../proto/units.ts';
 import { run } from '../../guest/run.ts';
 
 /** As the host's own tools show it. */
@@ -33,6 +34,8 @@ export interface TestHost {
   /** These two are for a host that runs no guests. */
   configDrive?(id: string): string;
   refuseShutdowns?(): void;
+  /** Storage is thin. This makes the disk of a VM that is off take more of it, as if the guest had written. */
+  grow(id: string, bytes: number): void;
   /** What an administrator might do. `copy` starts a VM that has the same name and marks, and returns its power. */
   powerOff(id: string): Promise<void>;
   unregister(id: string): Promise<void>;
@@ -49,6 +52,12 @@ export interface TestHost {
 export const oddText = `a<b>&amp;"c'$(d)\`e[*]%f%;|é\\`;
 export const password = `secret ${oddText}`;
 export const networks = { lab: `Lab ${oddText}`, other: 'Other' };
+
+/** Of each test host, apart from what its VMs take. The half GiB keeps a few MiB from changing a rounded figure. */
+export const [freeMemoryBytes, freeDiskBytes] = [12 * GiB, 80.5 * GiB];
+
+export const growFile = (path: string, bytes: number): void =>
+  truncateSync(path, statSync(path).size + bytes);
 
 export const scratchFolder = (): string => mkdtempSync(join(tmpdir(), 'shoal-remote-'));
 
@@ -77,6 +86,7 @@ export type Link = Awaited<ReturnType<typeof startLink>>;
 /** The network between agent and host. Every request of a driver is a connection of its own. */
 export const startLink = async (target: number) => {
   const open = new Set<Socket>();
+  const [hostEnds, frozen] = [new Map<Socket, Socket>(), new Set<Socket>()];
   const whole = {
     connectionsLeft: Number.POSITIVE_INFINITY,
     bytesMax: Number.POSITIVE_INFINITY,
@@ -90,7 +100,11 @@ export const startLink = async (target: number) => {
     if (link.isSilent) return void link.unanswered++;
     if (link.connectionsLeft-- <= 0) return void client.destroy();
     const host = connect(target, '127.0.0.1').on('error', () => client.destroy());
-    client.on('close', () => host.destroy());
+    client.on('close', () => frozen.has(client) || host.destroy());
+    hostEnds.set(
+      client,
+      host.on('close', () => hostEnds.delete(client)),
+    );
     let bytes = 0;
     for (const [from, to] of [
       [client, host],
@@ -109,6 +123,11 @@ export const startLink = async (target: number) => {
     /** Connections that were accepted while it was silent. */
     unanswered: 0,
     dropAll,
+    /** The agent's end of each connection closes, and the host hears nothing of it, as when the agent's host dies. */
+    strand() {
+      for (const [client, host] of hostEnds) frozen.add(client.unpipe(host));
+      dropAll();
+    },
     cut() {
       link.connectionsLeft = 0;
       dropAll();
@@ -119,6 +138,7 @@ export const startLink = async (target: number) => {
     },
     close() {
       dropAll();
+      for (const host of hostEnds.values()) host.destroy();
       server.close();
     },
   };

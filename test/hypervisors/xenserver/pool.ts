@@ -1,11 +1,11 @@
 /** The objects of the XenAPI test server, and what each call does to them. A VDI is a raw file and a VM runs in QEMU. */
 import { randomUUID } from 'node:crypto';
-import { rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { GiB, MiB } from '../../../proto/units.ts';
 import { run } from '../../guest/run.ts';
 import { bootGuest, type Guest } from '../remote/guest.ts';
-import { networks } from '../remote/test-host.ts';
+import { freeDiskBytes, freeMemoryBytes, networks } from '../remote/test-host.ts';
 import { XenError } from './published-api.ts';
 
 export const openPool = (folder: string) => {
@@ -31,17 +31,26 @@ export const openPool = (folder: string) => {
   };
   const disksOf = (vm: string) => all('VBD', 'VM', vm).sort((a, b) => a.userdevice - b.userdevice);
 
+  const takenBy = ({ ref, grownBytes = 0 }) => statSync(fileOf(ref)).blocks * 512 + grownBytes;
+  const recordsOf = (kind: string) => Object.fromEntries(all(kind).map(({ ref }) => [ref, recordOf(ref)]));
+
   const recordOf = (ref: string) => {
     const { kind, ref: _, ...fields } = objects.get(ref);
     if (kind === 'VM')
       return {
         ...fields,
         power_state: stateOf(ref),
+        resident_on: powerOf(ref) === 'off' ? 'OpaqueRef:NULL' : host,
         VBDs: refs('VBD', 'VM', ref),
         VIFs: refs('VIF', 'VM', ref),
       };
     if (kind === 'VDI')
-      return { ...fields, VBDs: refs('VBD', 'VDI', ref), snapshots: refs('VDI', 'snapshot_of', ref) };
+      return {
+        ...fields,
+        physical_utilisation: takenBy(objects.get(ref)),
+        VBDs: refs('VBD', 'VDI', ref),
+        snapshots: refs('VDI', 'snapshot_of', ref),
+      };
     return fields;
   };
   const destroy = (ref: string, field: string) => {
@@ -66,7 +75,7 @@ export const openPool = (folder: string) => {
     metrics: add('host_metrics', { memory_total: 16 * GiB }),
   });
   add('VM', { name_label: 'Control domain', other_config: {}, is_a_snapshot: false });
-  add('SR', { name_label: 'Local storage', physical_size: 100 * GiB, physical_utilisation: 20 * GiB });
+  add('SR', { name_label: 'Local storage', physical_size: 100 * GiB });
   for (const name of Object.values(networks)) add('network', { name_label: name });
 
   const calls = {
@@ -74,14 +83,23 @@ export const openPool = (folder: string) => {
     'session.logout': (session) => void objects.delete(session),
     'task.create': () => add('task', { status: 'pending', result: '', error_info: [] }),
     'task.destroy': (task) => void objects.delete(task),
-    'host.compute_free_memory': () => 12 * GiB,
-    'VM.get_all_records': () => Object.fromEntries(all('VM').map(({ ref }) => [ref, recordOf(ref)])),
+    'host.compute_free_memory': () =>
+      all('VM').reduce(
+        (free, vm) => free - (powerOf(vm.ref) === 'off' ? 0 : vm.memory_dynamic_max),
+        freeMemoryBytes,
+      ),
+    'SR.get_physical_utilisation': () =>
+      all('VDI').reduce((sum, vdi) => sum + takenBy(vdi), 100 * GiB - freeDiskBytes),
+    'VM.get_all_records': () => recordsOf('VM'),
+    'VDI.get_all_records': () => recordsOf('VDI'),
     'VM.create'(record) {
       const limits = ['static_min', 'dynamic_min', 'dynamic_max', 'static_max'].map(
         (name) => record[`memory_${name}`],
       );
       if (limits.some((bytes, index) => bytes < (limits[index - 1] ?? 1)))
         throw new XenError('MEMORY_CONSTRAINT_VIOLATION');
+      if (record.VCPUs_at_startup < 1 || record.VCPUs_at_startup > record.VCPUs_max)
+        throw new XenError('INVALID_VALUE', 'VCPUs-at-startup');
       return add('VM', { ...record, is_a_snapshot: false });
     },
     'VM.destroy'(vm) {
@@ -92,7 +110,8 @@ export const openPool = (folder: string) => {
       expect(vm, 'Halted');
       if (starts.mode === 'fail') throw new XenError('HOST_NOT_ENOUGH_FREE_MEMORY', '2', '1');
       if (starts.mode === 'hang') await new Promise(() => starts.hung++);
-      const { VCPUs_at_startup: vcpus, memory_dynamic_max: memory } = objects.get(vm);
+      const { VCPUs_at_startup: vcpus, VCPUs_max, memory_dynamic_max: memory } = objects.get(vm);
+      if (VCPUs_max > 4) throw new XenError('HOST_NOT_ENOUGH_PCPUS', `${VCPUs_max}`, '4');
       const drives = disksOf(vm).map(
         ({ VDI, userdevice, mode }) =>
           `format=raw,file=${fileOf(VDI)},index=${userdevice},readonly=${mode === 'RO' ? 'on' : 'off'}`,

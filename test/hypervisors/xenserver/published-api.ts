@@ -19,6 +19,7 @@ export const methods: Record<string, string[]> = {
   'VM.clean_shutdown': ['VM ref'],
   'VM.hard_shutdown': ['VM ref'],
   'VM.get_all_records': [],
+  'VDI.get_all_records': [],
   'VM.get_uuid': ['VM ref'],
   'VDI.create': ['VDI record'],
   'VDI.destroy': ['VDI ref'],

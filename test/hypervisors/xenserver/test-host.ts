@@ -147,6 +147,9 @@ export const startXenServer = async (): Promise<TestHost> => {
       const file = pool.fileOf(vmOf(id).ref, 'log');
       return existsSync(file) ? readFileSync(file, 'latin1') : '';
     },
+    grow(id, bytes) {
+      objects.get(pool.disksOf(vmOf(id).ref)[0].VDI).grownBytes = bytes;
+    },
     powerOff: (id) => pool.execute('VM.hard_shutdown', [vmOf(id).ref]),
     unregister: (id) => pool.execute('VM.destroy', [vmOf(id).ref]),
     async copy(id) {

@@ -1,4 +1,6 @@
-# Precedes every script. Values of the request are compared with -eq and never given to -Name, which takes wildcards.
+# Precedes every script but the serial relay. Values of the request are compared with -eq and never given to -Name, which
+# takes wildcards. The module is named because others, such as VMware's, have a Get-VM too.
+Import-Module -Name Hyper-V
 $folder = Join-Path -Path $request.root -ChildPath ([string]$request.name)
 $diskPath = Join-Path -Path $folder -ChildPath 'root.vhdx'
 $exportName = 'shoal export'
