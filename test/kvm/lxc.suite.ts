@@ -40,7 +40,7 @@ systemd-run -q sh -c 'sh /root/report > /dev/console 2>&1'
 `;
 
 const subject = await localSubject(openLxc, {});
-let tearDown;
+let tearDown: () => Promise<void>;
 const directory = subject.directory({ teardown: (work) => (tearDown = work) });
 const driver = await subject.open(directory);
 test.after.always(() => driver.close().then(tearDown));
