@@ -1,6 +1,11 @@
+import { randomUUID } from 'node:crypto';
+import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { openHyperV } from '../../agent/hypervisor/hyperv/driver.ts';
-import { command } from '../../agent/hypervisor/hyperv/powershell.ts';
+import { command, openPowerShell } from '../../agent/hypervisor/hyperv/powershell.ts';
+import { openSerialPorts } from '../../agent/hypervisor/hyperv/serial-ports.ts';
+import { openSsh } from '../../agent/hypervisor/hyperv/ssh.ts';
+import { MiB } from '../../proto/units.ts';
 import { steadyTimers } from '../fake/steady-time.ts';
 import { run } from '../guest/run.ts';
 import { until } from '../until.ts';
@@ -33,26 +38,41 @@ for (const [fault, how] of [
   ['strand', 'falls silent'],
 ])
   withTestHost(`hyperv: a relay and a script that hangs end when their connection ${how}`, async (t) => {
-    const { host, open, boot, specOf, fails } = await openBench(t, remote);
-    const driver = await open({ timeoutSeconds: 20 });
-    const running = await boot(driver);
-    const { id } = await driver.define(specOf(), never);
+    const { host, folder, runtime, fails } = await openBench(t, remote);
+    const settings = { ...host.settings, timeoutSeconds: 20, directory: folder };
+    const shell = openPowerShell(runtime.timers, await openSsh(settings), settings);
+    const serial = openSerialPorts(runtime.timers, shell, folder);
+    const machine = { id: randomUUID(), name: 'echo' };
+    const echo = createServer((socket) => socket.on('error', () => undefined).pipe(socket));
+    t.teardown(() => serial.close().then(() => echo.close()));
+    echo.listen(host.pipeOf(machine.name));
+    const [session, received] = [serial.open(machine), []];
+    session.on('data', (piece) => received.push(piece));
+    const roundTrip = async () => {
+      const bytes = Buffer.from(Array.from({ length: 5_000 }, (_, index) => index % 256));
+      session.write(bytes);
+      await until('the echo', () => session.readableEnded || Buffer.concat(received).length >= bytes.length);
+      t.deepEqual(Buffer.concat(received.splice(0)), bytes);
+    };
+    await roundTrip();
+
+    await shell.run('create', { ...machine, generation: 1, vcpus: 1, memoryBytes: 64 * MiB }, never);
     host.starts.mode = 'hang';
-    const starting = fails(driver.setPower(id, 'running'), { code: 'UNREACHABLE' });
+    const starting = fails(shell.run('power', { ...machine, action: 'start' }, never), {
+      code: 'UNREACHABLE',
+    });
     await until('the task', () => host.starts.hung > 0);
-    t.true(host.processCount() >= 3);
-    if (fault === 'strand') {
-      // Heartbeats keep a quiet relay and a long task alive.
-      const session = (await driver.openConsole(running, 'serial')).resume();
-      await steadyTimers.sleep(25_000);
-      t.false(session.readableEnded);
-      t.true(host.processCount() >= 3);
-    }
+    // Heartbeats keep a quiet relay and a long task alive.
+    if (fault === 'strand') await steadyTimers.sleep(22_000);
+    await roundTrip();
+    t.is(host.processCount(), 2);
     host.link[fault]();
-    host.link.cut();
     await starting;
-    await driver.close();
-    await until('no PowerShell is left', () => host.processCount() === 0);
+    await until(
+      'no PowerShell is left',
+      () => host.processCount() === 0,
+      fault === 'strand' ? 60_000 : 12_000,
+    );
   });
 
 withTestHost('hyperv: only the pinned host key and the configured user key open a session', async (t) => {

@@ -140,6 +140,7 @@ export const startHyperV = async () => {
   return {
     ...testHost,
     service,
+    pipeOf: (name: string) => join(folder, `CoreFxPipe_${name}`),
     /** The PowerShell processes that sshd has started. */
     processCount: () => allPids().filter((pid) => argumentsOf(pid).includes(`${folder}/home`)).length,
     checkpoint: onVm('Checkpoint-VM', { SnapshotName: 'backup' }),
