@@ -16,7 +16,7 @@ export interface OvfContent {
 
 const cim = 'http://schemas.dmtf.org/wbem/wscim/1/cim-schema/2';
 const streamOptimized = 'http://www.vmware.com/interfaces/specifications/vmdk.html#streamOptimized';
-const controllerId = 3;
+const [controllerId, firstDiskId] = [3, 100];
 
 /** XML cannot hold control characters, not even escaped. */
 const escaped = (text: string | number): string =>
@@ -33,17 +33,11 @@ const section = (name: string, info: string, lines: readonly string[], attribute
 ];
 
 /** The schema wants the fields in alphabetical order. */
-const item = (
-  fields: Readonly<Record<string, string | number>>,
-  extensions: readonly string[] = [],
-): string[] => {
+const item = (fields: Readonly<Record<string, string | number>>): string[] => {
   const sorted = Object.entries(fields).sort(([a], [b]) => (a < b ? -1 : 1));
   return [
     '<Item>',
-    ...indented([
-      ...sorted.map(([name, value]) => `<rasd:${name}>${escaped(value)}</rasd:${name}>`),
-      ...extensions,
-    ]),
+    ...indented(sorted.map(([name, value]) => `<rasd:${name}>${escaped(value)}</rasd:${name}>`)),
     '</Item>',
   ];
 };
@@ -83,18 +77,15 @@ const hardwareOf = ({ name, machine, nics }: OvfContent): string[] => {
       ResourceSubType: 'vmware.sata.ahci',
       Address: 0,
     }),
-    ...disks.flatMap(({ isVirtio }, index) =>
-      item(
-        {
-          ElementName: `Hard disk ${index + 1}`,
-          InstanceID: 100 + index,
-          ResourceType: resourceType.disk,
-          HostResource: `ovf:/disk/vmdisk${index + 1}`,
-          Parent: controllerId,
-          AddressOnParent: index,
-        },
-        isVirtio ? ['<shoal:Bus ovf:required="false" shoal:value="virtio"/>'] : [],
-      ),
+    ...disks.flatMap((_, index) =>
+      item({
+        ElementName: `Hard disk ${index + 1}`,
+        InstanceID: firstDiskId + index,
+        ResourceType: resourceType.disk,
+        HostResource: `ovf:/disk/vmdisk${index + 1}`,
+        Parent: controllerId,
+        AddressOnParent: index,
+      }),
     ),
     ...nics.flatMap(({ network, macAddress }, index) =>
       item({
@@ -109,6 +100,12 @@ const hardwareOf = ({ name, machine, nics }: OvfContent): string[] => {
     ),
     vmwareSetting('firmware', has('hw_firmware_type', 'uefi') ? 'efi' : 'bios'),
     ...(has('os_secure_boot', 'required') ? [vmwareSetting('bootOptions.efiSecureBootEnabled', 'true')] : []),
+    // Not inside the item, where older versions of VirtualBox refuse an unknown element.
+    ...disks.flatMap(({ isVirtio }, index) =>
+      isVirtio
+        ? `<shoal:DiskBus ovf:required="false" shoal:key="${firstDiskId + index}" shoal:value="virtio"/>`
+        : [],
+    ),
     ...Object.entries(properties).map(
       ([key, value]) =>
         `<shoal:ImageProperty ovf:required="false" shoal:key="${key}" shoal:value="${escaped(value)}"/>`,

@@ -147,11 +147,25 @@ const finish = async (api: Client, name: string, serverId: string): Promise<Serv
   return servers.show(api, serverId);
 };
 
+/** A run may have died just after it created the server, whose guest has then changed the disks. */
+const wereUsed = async (api: Client, { created_at, metadata }: Volume): Promise<boolean> =>
+  (await servers.list(api, { 'changes-since': created_at })).some(
+    (server) =>
+      server.metadata[importKeys.source] === metadata[importKeys.source] &&
+      server.name === metadata[importKeys.server] &&
+      Date.parse(`${server['OS-SRV-USG:launched_at']}Z`) > Date.parse(`${created_at}Z`),
+  );
+
 /** Throws CONFLICT if the name belongs to something else. Resolves with whether an earlier run has begun. */
 const checkName = async (api: Client, name: string, { fingerprint }: Source): Promise<boolean> => {
   if (!(await named(api, name)).every(isFailedImport))
     throw new ShoalError('CONFLICT', `A server named ${quoted(name)} exists. Give another name with --name`);
   const earlier = await importVolumes(api, name);
+  if (earlier[0] && (await wereUsed(api, earlier[0])))
+    throw new ShoalError(
+      'CONFLICT',
+      `A server that is deleted has run on the volumes of an unfinished import of ${quoted(name)}. Delete them with --abandon`,
+    );
   if (earlier.every(({ metadata }) => metadata[importKeys.source] === fingerprint)) return earlier.length > 0;
   throw new ShoalError(
     'CONFLICT',

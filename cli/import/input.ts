@@ -60,7 +60,13 @@ export async function* streamOf(file: InputFile, onRead?: (done: number) => void
 export const textIn = async (file: InputFile): Promise<string> => {
   if (file.sizeBytes > textBytesMax)
     throw unsupported(file.name, `it is larger than ${textBytesMax / MiB} MiB`);
-  return decodeText(await file.read(0, file.sizeBytes), { isLenient: true });
+  const bytes = await file.read(0, file.sizeBytes);
+  const isLatin1 = /^<\?xml[^>]*encoding=["'](iso-8859-1|windows-1252)["']/i.test(
+    bytes.toString('latin1', 0, 200),
+  );
+  return decodeText(isLatin1 ? Buffer.from(new TextDecoder('windows-1252').decode(bytes)) : bytes, {
+    isLenient: true,
+  });
 };
 
 /** The parts of a relative path. Throws BAD_REQUEST for a URL, an absolute path, and one with `..`. */

@@ -145,6 +145,11 @@ const busOf = (controller: XmlNode | undefined): Bus => {
 const diskOf = (descriptor: Descriptor, item: XmlNode, bus: Bus): OvfDisk => {
   const { name, envelope } = descriptor;
   const [, kind, id = ''] = /(?:(disk|file)\/)?([^/]*)$/.exec(textOf(item, 'HostResource') ?? '') ?? [];
+  if (id === '') {
+    const count = countOf(name, 'the size of an empty disk', textOf(item, 'VirtualQuantity'));
+    const sizeBytes = bytesOf(name, count, textOf(item, 'AllocationUnits') || 'byte');
+    return { label: textOf(item, 'ElementName') ?? 'empty', sizeBytes, bus, file: undefined, isVmdk: false };
+  }
   if (kind === 'file') {
     const file = fileOf(descriptor, id);
     return { label: file.href, sizeBytes: 0, bus, file, isVmdk: /\.vmdk$/i.test(file.href) };
@@ -162,12 +167,13 @@ const diskOf = (descriptor: Descriptor, item: XmlNode, bus: Bus): OvfDisk => {
 /** By the kind of controller that comes first, then by the controller's number and the place on it. */
 const disksOf = (descriptor: Descriptor, notes: string[]): readonly OvfDisk[] => {
   const { items, system } = descriptor;
+  const buses = settingsOf(system, 'DiskBus');
   const placed = items
     .filter((item) => typeOf(item) === resourceType.disk || typeOf(item) === resourceType.logicalDisk)
     .map((item) => {
       const parent = textOf(item, 'Parent');
       const controller = parent === undefined ? undefined : items.find((each) => idOf(each) === parent);
-      const isVirtio = attributeOf(descendantsOf(item, 'Bus')[0], 'value') === 'virtio';
+      const isVirtio = buses[idOf(item) ?? ''] === 'virtio';
       return {
         item,
         type: typeOf(controller) || 0,

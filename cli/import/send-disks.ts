@@ -58,7 +58,14 @@ const write = (api: Client, id: string, bytes: Uint8Array): Promise<unknown> =>
       headers: { 'content-type': 'application/octet-stream' },
       isRepeatable: true,
     })
-    .catch((cause: unknown) => {
+    .catch(async (cause: unknown) => {
+      if (
+        hasCode(cause, 'NOT_FOUND', 'METHOD_NOT_ALLOWED') &&
+        (await api.volume.call('GET /volumes/:id', { id }))
+      )
+        throw new ShoalError('CONFLICT', `Cannot import through ${api.origin}: upgrade that host first`, {
+          cause,
+        });
       // The cluster's own cleaning, or an earlier attempt on another host, has changed the disk meanwhile.
       throw hasCode(cause, 'CONFLICT')
         ? new ShoalError('CONTENDED', (cause as Error).message, { cause })

@@ -248,6 +248,17 @@ test('a file that is written to during the import is refused', async (t) => {
   await t.throwsAsync(Array.fromAsync(source.read([], quiet)), { message: /was changed while it was read/ });
 });
 
+test('a descriptor is read in UTF-16 and in Latin-1', async (t) => {
+  const text = ovf({ name: 'büro', disks: [{ capacity: 1 }] });
+  for (const bytes of [
+    Buffer.from(`\ufeff${text}`, 'utf16le'),
+    Buffer.from(text.replace('UTF-8', 'ISO-8859-1'), 'latin1'),
+  ]) {
+    await using source = await openSource(scratch(t).write('vm.ovf', bytes));
+    t.is(source.machine.name, 'büro');
+  }
+});
+
 test('an OVA has members of 8 GiB and more as tar writes them', async (t) => {
   const { write, sh } = scratch(t);
   const descriptor = Buffer.concat([
