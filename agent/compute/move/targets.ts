@@ -49,8 +49,10 @@ export const findTarget = async (
   const hosts = new Set(ranking.candidates.slice(0, candidatesMax).map(({ hostId }) => hostId));
   const reasons = [ranking.reasons];
   const own = members.list().find(({ hostId }) => hostId === server.host);
-  const isEquipped = !own || qemuRulesOf(server).every((rule) => rule.allows(own));
-  let ownHost = (mayStay && isEquipped && server.host) || undefined;
+  const needs = [...qemuRulesOf(server), ...(placement.rules ?? []).filter(({ isHardware }) => isHardware)];
+  const unmet = mayStay && own && needs.find((rule) => !rule.allows(own));
+  if (unmet) reasons.push(`its own host is one of those that ${unmet.why}`);
+  let ownHost = (mayStay && !unmet && server.host) || undefined;
   for (;;) {
     const attemptId = drawUuid(runtime.chance);
     const other =

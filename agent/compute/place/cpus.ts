@@ -74,13 +74,20 @@ const rulesAgainst = (
   offers.flatMap(({ offer, hostIds }): HostRule[] => {
     const lack = lackOf(offer);
     return lack
-      ? [{ why: `lack ${lack}`, isPreference, allows: ({ hostId }) => !hostIds.includes(hostId) }]
+      ? [
+          {
+            why: `lack ${lack}`,
+            isPreference,
+            isHardware: !isPreference,
+            allows: ({ hostId }) => !hostIds.includes(hostId),
+          },
+        ]
       : [];
   });
 
 const refuseSpec = ({ flavor }: Server, when: string): HostRule[] =>
   cpuModelKey in flavor.extraSpecs
-    ? [{ why: `cannot offer ${cpuModelKey} ${when}`, allows: () => false }]
+    ? [{ why: `cannot offer ${cpuModelKey} ${when}`, isHardware: true, allows: () => false }]
     : [];
 
 /** A server of an earlier release has run with all that its host has. */
@@ -109,8 +116,10 @@ export const openCpus = (parts: CpuParts, hypervisor: Hypervisor | Refusal, sett
     );
 
   /** A setting that this host cannot follow must not keep its servers from starting. */
-  const requestOn = (offer: CpuOffer, { id, flavor }: Server): CpuRequest => {
-    const spec = flavor.extraSpecs[cpuModelKey];
+  const requestOn = (offer: CpuOffer, { id, flavor, move }: Server): CpuRequest => {
+    // The target of a resize defines the machine before the record has the new flavor.
+    const coming = move?.phase === 'copying' ? move.resize?.to.flavor : undefined;
+    const spec = (coming ?? flavor).extraSpecs[cpuModelKey];
     const request = cpuRequestOf(spec ?? setting());
     const lack = lackOfModel(offer, request);
     if (!lack) return request;
@@ -152,7 +161,8 @@ export const openCpus = (parts: CpuParts, hypervisor: Hypervisor | Refusal, sett
       if (server.driver) return refuseSpec(server, 'with this hypervisor');
       if (!isLive) return coldRules(server);
       const known = formats.level() < offersFormat ? [] : await offers.list();
-      const cpu = known.length > 0 ? await askHost(server) : undefined;
+      const cpu =
+        known.length > 0 && members.isReachable(server.host as HostId) ? await askHost(server) : undefined;
       return cpu ? rulesAgainst(known, (offer) => lackToContinue(offer, cpu)) : [];
     },
     findings() {

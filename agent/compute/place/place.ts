@@ -14,6 +14,8 @@ export interface HostRule {
   readonly why: string;
   /** A host that it does not allow is still asked, after the others. */
   readonly isPreference?: boolean;
+  /** The machine cannot start otherwise, so it also binds a resize that stays on its host. */
+  readonly isHardware?: boolean;
   allows(member: Member): boolean;
 }
 

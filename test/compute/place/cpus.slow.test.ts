@@ -1,6 +1,6 @@
-/** Failover between hosts with different CPUs, on fake hypervisors. */
+/** Failover and resizes between hosts with different CPUs, on fake hypervisors. */
 import test from 'ava';
-import { showServer } from '../cloud.ts';
+import { createServer, showServer, untilStatus } from '../cloud.ts';
 import { newer, offerOf, old, setUp } from './mixed-hosts.ts';
 
 test('cpu: a server keeps its x86-64 level wherever a host has it, and fails over to an older one only as the last', async (t) => {
@@ -30,4 +30,18 @@ test("cpu: a flavor's model binds creation, cold moves and failover", async (t) 
   await a.kill();
   await cloud.fastForwardUntil('no host', async () => (await showServer(api, id)).status === 'ERROR');
   t.regex((await showServer(api, id)).fault.message, /lack the CPU features abm, avx, avx2/);
+});
+
+test('cpu: a resize needs a host for the new model, and none for the old one', async (t) => {
+  const { cloud, addHost, api, act, actUntil, flavorWith, cpuOn } = await setUp(t);
+  const id = await createServer(api, cloud, { flavorRef: (await flavorWith('x86-64-v3')).flavorRef });
+  await untilStatus(api, id, 'ACTIVE');
+  const resizeTo = async (model) => ({ resize: { flavorRef: (await flavorWith(model)).flavorRef } });
+  t.regex(
+    (await act(id, await resizeTo('x86-64-v4'))).text,
+    /its own host .* lack the CPU features avx512bw/,
+  );
+  const b = await addHost('b', old);
+  await actUntil(id, await resizeTo('x86-64-v2'), 'VERIFY_RESIZE');
+  t.deepEqual(cpuOn(b, id).features, offerOf('x86-64-v2').features);
 });
