@@ -14,7 +14,6 @@ mkdirSync(directory, { recursive: true });
 const driver = await openQemu({ runtime }, { directory });
 for (const id of await driver.list()) await driver.setPower(id, isHalting ? 'stopped' : 'running');
 await driver.close();
-if (!isHalting) {
-  notifyReady();
-  setInterval(() => {}, 60_000);
-}
+if (isHalting) process.exit(0);
+notifyReady();
+setInterval(() => {}, 60_000);
