@@ -122,7 +122,9 @@ export interface Compute extends Pick<DiskSpace, 'promisedBytes'>, Pick<Host, 'h
   /** For `shoal health`. */
   findings(): CheckResult[];
   /** The servers of any host, dead ones included. Throws QUORUM_MISSED. */
-  serversOn(hostId: string): Promise<{ id: string; name: string; status: string; isMovable: boolean }[]>;
+  serversOn(
+    hostId: string,
+  ): Promise<{ id: string; name: string; status: string; isMovable: boolean; projectId: string }[]>;
   readonly upkeep: HostUpkeep;
   readonly guests: Guests;
   readonly projectResources: ProjectResources;
@@ -234,6 +236,7 @@ export const openCompute = async (parts: ComputeParts, settings: ComputeSettings
         name: server.name,
         status: statusOf(asObserved(members, server)),
         isMovable: !hasLocalDisks(server),
+        projectId: server.projectId,
       }));
     },
     async stop() {

@@ -4,14 +4,17 @@ import type { ImportOptions } from '../import/import-server.ts';
 import { find } from '../resource/kind.ts';
 import { showing, verb } from '../resource/verbs.ts';
 import { servers } from '../server/servers.ts';
+import { withProject } from './options.ts';
 import { pairs, repeatable } from './values.ts';
 
 export const addImportVerbs = (server: Command): void => {
   showing<ImportOptions>(
-    verb(
-      server,
-      'import <file>',
-      'make a server of an OVA, OVF, Proxmox backup or libvirt XML file; run it again to resume',
+    withProject(
+      verb(
+        server,
+        'import <file>',
+        'make a server of an OVA, OVF, Proxmox backup or libvirt XML file; run it again to resume',
+      ),
     )
       .option('--name <name>', "name of the server (default: the machine's)")
       .option('--flavor <flavor>', "name or id (default: the machine's size, or the next larger)")

@@ -15,11 +15,12 @@ import test from 'ava';
 import { parse, stringify } from 'yaml';
 import { connectImages } from '../../cli/library/image.ts';
 import { bootSector } from '../compute/samples.ts';
-import { qemuMissing, startCloud } from '../e2e/cloud.ts';
+import { qemuMissing, run, shoalBin, startCloud } from '../e2e/cloud.ts';
 import { qcow2 } from '../image/disks.ts';
 import { notIsolated } from '../network/fabric/box.ts';
 import { skipIf } from '../skip.ts';
 import { runInProcess, wordsOf } from './in-process.ts';
+import { redirect, startWebServer } from './web-server.ts';
 
 const context = {};
 const withServers = skipIf(test.serial, notIsolated() || qemuMissing());
@@ -27,6 +28,8 @@ const withServers = skipIf(test.serial, notIsolated() || qemuMissing());
 const as = (cloud) => async (line) =>
   JSON.parse((await runInProcess(['--cloud', cloud, '--output', 'json', ...wordsOf(line)])).out || 'null');
 const [admin, nemo] = [as('shoal'), as('nemo')];
+const printed = async (cloud, line) =>
+  (await runInProcess([...wordsOf(line), '--cloud', cloud, '--output', 'table'])).out;
 const fails = (t, promise, code, message) => t.throwsAsync(promise, { code, message });
 
 test.before(async () => {
@@ -36,6 +39,7 @@ test.before(async () => {
   Object.assign(process.env, {
     OS_CLIENT_CONFIG_FILE: join(directory, 'clouds.yaml'),
     XDG_CONFIG_HOME: directory,
+    XDG_CACHE_HOME: directory,
   });
   writeFileSync('password', 'anemone');
   writeFileSync('tiny.img', bootSector('A'));
@@ -88,6 +92,55 @@ withServers('launch: finishes the upload and the floating IP of an interrupted r
   await nemo('server delete other --wait');
 });
 
+withServers('launch: a distribution is fetched and verified once, and so is a URL', async (t) => {
+  const { origin, paths, requests } = await startWebServer(t);
+  const [folder, file] = ['/m/cloud.debian.org/images/cloud/trixie/latest', 'debian-13-generic-amd64.qcow2'];
+  const disk = bootSector('D');
+  const launch = `launch debian-13 --mirror ${origin}/m/`;
+  const before = await nemo('image list');
+  paths[`${folder}/SHA512SUMS`] = '';
+  await fails(t, nemo(launch), 'NOT_FOUND', /has no checksum of debian-13/);
+  paths[`${folder}/SHA512SUMS`] = `${hash('sha512', disk)}  ${file}\n`;
+  paths[`${folder}/${file}`] = redirect('/appliance.img');
+  paths['/appliance.img'] = bootSector('E');
+  await fails(t, nemo(launch), 'UNPROCESSABLE', /sha512 checksum/);
+  paths['/huge.img'] = Buffer.alloc(2 ** 21);
+  await admin('quota set reef --image-size 1');
+  await fails(t, nemo(`launch ${origin}/huge.img`), 'TOO_LARGE', /image_size_total/);
+  await admin('quota reset reef');
+  t.deepEqual([await nemo('image list'), readdirSync('shoal/downloads')], [before, []]);
+
+  paths['/appliance.img'] = disk;
+  const images = await connectImages({ cloud: 'nemo' });
+  await images.create({ name: 'debian-13', disk_format: 'raw', shoal_source: 'debian-13' });
+  const first = await nemo(launch);
+  t.like(await nemo('image show debian-13'), { id: first.image.id, os_admin_user: 'debian', min_ram: 512 });
+  const fromUrl = await nemo(
+    `launch ${origin}/appliance.img --flavor m1.nano --checksum ${hash('sha256', disk)}`,
+  );
+  t.is(fromUrl.name, 'appliance');
+  await nemo('server delete debian-13 appliance --wait');
+
+  // A flavor that is too small ends a launch after it has chosen its image.
+  const chosen = async (who, line) =>
+    (await t.throwsAsync(who(`${line} --flavor m1.nano`), { message: /memory/i })).err;
+  await nemo('image set appliance --min-ram 512');
+  await nemo('image set tiny --name debian-12 --min-ram 512');
+  requests.length = 0;
+  t.regex(await chosen(nemo, launch), /^Using image debian-13,/);
+  t.regex(await chosen(nemo, `launch ${origin}/appliance.img`), /^Using image appliance,/);
+  t.regex(await chosen(nemo, `launch debian-12 --mirror ${origin}`), /^Using image debian-12,/);
+  t.is(requests.length, 0);
+  await nemo('image set debian-12 --name tiny --min-ram 0');
+  await fails(
+    t,
+    nemo(`launch ${origin}/appliance.img --checksum ${'0'.repeat(64)}`),
+    'UNPROCESSABLE',
+    /checksum/,
+  );
+  await fails(t, admin(`launch debian-13 --mirror ${origin}`), 'NOT_FOUND', /status 404/);
+});
+
 withServers('a server gets and loses a network, a floating IP and a security group', async (t) => {
   await nemo('router create edge');
   t.like(await nemo('network create blue --router edge'), { cidrs: ['10.1.0.0/24'] });
@@ -109,6 +162,18 @@ withServers('a server gets and loses a network, a floating IP and a security gro
     { action: 'create' },
   ]);
   t.like(await admin('server list --all-projects'), [{ name: 'www' }]);
+  t.regex(await printed('shoal', 'server list --all-projects'), /PROJECT\n.* www .* reef\n$/);
+  t.regex(await printed('shoal', 'host servers shoal-1'), /PROJECT\n.* www .* reef\n$/);
+  const shown = await printed('nemo', 'server show www');
+  for (const line of [
+    /^flavor +m1\.nano \(/m,
+    /^image +tiny \(/m,
+    /^addresses\.blue +10\.1\./m,
+    /^metadata\.a +b$/m,
+  ])
+    t.regex(shown, line);
+  for (const line of ['server show www', 'router show edge', 'security-group show extra', 'user show nemo'])
+    t.notRegex(await printed(line.startsWith('user') ? 'shoal' : 'nemo', line), /[{"]|null|undefined/, line);
   await nemo('server delete www --wait');
   t.like(await nemo('floating-ip list'), [{ floating_ip_address: address }], 'the user made this one');
 });
@@ -213,6 +278,85 @@ test.serial('quota: an admin sets limits in three services, and a member sees th
   await fails(t, admin('quota set reef'), 'BAD_REQUEST', /Nothing to change/);
   await admin('quota reset reef');
   t.like(await limits('quota show reef'), { instances: 1000, gigabytes: 10_000, floatingip: 50 });
+});
+
+test.serial(
+  '--project: an admin names the owner where the API allows it, and else needs a role',
+  async (t) => {
+    const { id } = await admin('project create kelp');
+    await admin('router create way --project kelp');
+    await admin('router create way');
+    await admin('network create weed --router way --project kelp');
+    await admin('security-group create weed --project kelp');
+    await admin('floating-ip create --project kelp');
+    await admin('image create weed --file tiny.img --project kelp');
+    t.like(await admin('router show way'), { networks: { length: 0 } });
+    await fails(t, admin('volume create weed --size 1 --project kelp'), 'FORBIDDEN', /shoal role add member/);
+    await fails(t, nemo('network create weed --project kelp'), 'NOT_FOUND', /project "kelp"/);
+    await fails(t, nemo(`network create weed --project ${id}`), 'FORBIDDEN', /no role there/);
+    await admin('role add member --user nemo --project kelp');
+    await nemo('volume create weed --size 1 --project kelp --wait');
+    await nemo('volume snapshot create weed --volume weed --project kelp');
+    for (const noun of ['router', 'network', 'security-group', 'floating-ip', 'volume', 'volume snapshot'])
+      t.regex(await printed('shoal', `${noun} list --all-projects`), / kelp$/m, noun);
+    t.regex(await printed('shoal', 'image list'), / weed .* kelp$/m);
+    t.notRegex(await printed('nemo', 'image list'), /PROJECT/);
+  },
+);
+
+test.serial('user set: an admin changes a user, and a member only their own password', async (t) => {
+  writeFileSync('new-password', 'coral');
+  await fails(t, nemo('user set nemo --password-file new-password'), 'FORBIDDEN', /--old-password-file/);
+  await nemo('user set nemo --password-file new-password --old-password-file password');
+  await fails(t, nemo('keypair list'), 'NOT_AUTHENTICATED', /./);
+  t.like(await admin('user set nemo --disable --email n@reef.test'), {
+    enabled: false,
+    email: 'n@reef.test',
+  });
+  t.like(await admin('user set nemo --enable --password-file password'), { enabled: true, name: 'nemo' });
+  await t.notThrowsAsync(nemo('keypair list'));
+  await fails(t, admin('user set admin --disable'), 'CONFLICT', /logged in as this user/);
+  await fails(t, admin('user set nemo'), 'BAD_REQUEST', /Nothing to change/);
+});
+
+test.serial('logs: the last entries of all hosts, in order of time, filtered and harmless', async (t) => {
+  const line = (second, level, message, more) =>
+    JSON.stringify({ time: new Date(second * 1000).toISOString(), level, message, ...more });
+  const filler = Array.from({ length: 3000 }, (_, at) => line(3, 'info', `größe ${at}`));
+  const logs = [
+    [
+      line(1, 'warn', 'first', { error: { message: 'no \u001b[2Jroom' } }),
+      ...filler,
+      line(5, 'error', 'last'),
+    ],
+    [line(2, 'warn', 'second'), 'Error: \u001b[2Jcrash', line(4, 'info', 'started')],
+  ];
+  for (const [at, lines] of logs.entries()) {
+    mkdirSync(`logged/shoal-${at + 1}`, { recursive: true });
+    writeFileSync(`logged/shoal-${at + 1}/agent.log`, `${lines.join('\n')}\n`);
+  }
+  writeFileSync('logged/rehearsal.json', JSON.stringify({ hosts: 2, port: 1 }));
+  // In a process of its own, because the program keeps the --cloud of earlier commands.
+  const logsOf = async (words) => {
+    const { out, err } = await run(process.execPath, [
+      shoalBin,
+      'logs',
+      '--data',
+      'logged',
+      ...wordsOf(words),
+    ]);
+    return (out + err).trimEnd().split('\n');
+  };
+  t.deepEqual(await logsOf('--level warn'), [
+    '1970-01-01T00:00:01.000Z shoal-1 WARN  first error.message="no \\u001b[2Jroom"',
+    '1970-01-01T00:00:02.000Z shoal-2 WARN  second',
+    'shoal-2 Error: ?[2Jcrash',
+    '1970-01-01T00:00:05.000Z shoal-1 ERROR last',
+  ]);
+  t.deepEqual(
+    (await logsOf('shoal-1 --grep größe -n 2999 --output json')).map((each) => JSON.parse(each)),
+    filler.slice(1).map((each) => ({ ...JSON.parse(each), agent: 'shoal-1' })),
+  );
 });
 
 test.serial('flavor, keypair and s3-key: created, shown and deleted', async (t) => {
