@@ -16,6 +16,6 @@ export const protectFromOomKiller = (log: Log): void => {
   try {
     if (Number(readFileSync(file, 'utf8')) > adjustment) writeFileSync(file, String(adjustment));
   } catch (error) {
-    log.info('the agent runs without protection from the OOM killer', { error: String(error) });
+    log.debug('the agent runs without protection from the OOM killer', { error: String(error) });
   }
 };
