@@ -38,11 +38,11 @@ const cpuOn = ({ capabilities }, text, others = []) =>
 const openHosts = async (t, count) =>
   Array.fromAsync({ length: count }, () => openDriver(machinesDirectory(t)));
 
-const startTiny = async (t, source, content, cpu) => {
+const startTiny = async (t, source, content, cpu, hardware) => {
   const id = randomUUID();
   const [root, serve] = [nbdDisk('root', MiB), openServers(t, id)];
   await source.define(
-    { id, vcpus: 1, memoryMiB: 8, cpu, disks: [root], nics: [], configDrive: null },
+    { id, vcpus: 1, memoryMiB: 8, cpu, hardware, disks: [root], nics: [], configDrive: null },
     signal,
   );
   await serve({ ...root, content }, source);
@@ -56,7 +56,7 @@ const startTiny = async (t, source, content, cpu) => {
     await to.setPower(id, 'running');
     await from.destroy(id);
   };
-  return { id, migrate };
+  return { id, serve, migrate };
 };
 
 withQemu('cpu: a guest sees the features that all hosts have, and no others', async (t) => {
@@ -150,6 +150,21 @@ withQemu(
     t.is(await target.power(id), 'running');
   },
 );
+
+withQemu('disks: one on NBD grows under a running guest, with an iothread and without', async (t) => {
+  const directory = machinesDirectory(t);
+  const driver = await openDriver(directory);
+  for (const diskBus of [undefined, 'scsi']) {
+    const { id, serve } = await startTiny(t, driver, idleGuest, undefined, { diskBus });
+    const pid = readFileSync(join(directory, id, 'pid'), 'utf8').trim();
+    t.is(readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('iothread=disk-io'), !diskBus);
+    for (const sizeBytes of [2 * MiB, 3 * MiB]) {
+      await serve(nbdDisk('root', sizeBytes), driver);
+      await driver.growDisk(id, 'root', sizeBytes);
+      t.is(await driver.power(id), 'running');
+    }
+  }
+});
 
 /** For each open qcow2 file of the machine's own: whether it bypasses the page cache. */
 const directFiles = (directory, id) => {

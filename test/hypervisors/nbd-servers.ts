@@ -26,5 +26,6 @@ export const openServers = (t, id) => {
       linkSync(socket, socketPath);
       if (owner) chownSync(socketPath, owner.uid, owner.gid);
     }
+    return server;
   };
 };

@@ -169,7 +169,8 @@ export const diskComponents = (machine: QemuDefinition, disk: Disk, io: DiskIo):
         rawNode(disk, nbdNode(disk)),
         { ...properties, werror: 'stop', rerror: 'stop' },
         place,
-        io,
+        // See `offIoThread`.
+        place ? undefined : io,
       )
     : blockDevice(
         slot,

@@ -7,7 +7,7 @@ import { blockNodesOf } from './block-jobs.ts';
 import { nbdNode, rawNode, removeBackendCommands, slotIds } from './components.ts';
 import { isLegacyProcess } from './connections.ts';
 import { layOut, type QemuDefinition, saveDefinition } from './definition.ts';
-import { hasIoThread } from './disk-io.ts';
+import { hasIoThread, offIoThread } from './disk-io.ts';
 import { createDisk } from './local-disks.ts';
 import { type Machine, prepareDevice, releaseDevice, requireDefinition } from './machine.ts';
 import { powerOf } from './power.ts';
@@ -116,9 +116,9 @@ const reconnect = async (machine: Machine, slot: number, disk: Disk): Promise<vo
   const { backend } = slotIds(slot);
   const name = `${backend}-${Buffer.from(machine.runtime.chance.bytes(4)).toString('hex')}`;
   await machine.qemu.execute('blockdev-add', { 'node-name': name, ...nbdNode(disk) });
-  await machine.qemu.execute('blockdev-reopen', {
-    options: [{ 'node-name': backend, ...rawNode(disk, name) }],
-  });
+  await offIoThread(machine.qemu, () =>
+    machine.qemu.execute('blockdev-reopen', { options: [{ 'node-name': backend, ...rawNode(disk, name) }] }),
+  );
   await removeGrownNodes(machine, slot);
 };
 

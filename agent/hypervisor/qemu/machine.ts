@@ -57,7 +57,7 @@ export const prepareDevice = async (
   if (!isNic(device)) {
     if (isLocal(device)) await grant(machine, [diskFile(definition, device)]);
     const isDirect = isLocal(device) && (await takesDirectIo(join(folder, diskFile(definition, device))));
-    return diskComponents(definition, device, { hasIoThread: hasIoThread && isLocal(device), isDirect });
+    return diskComponents(definition, device, { hasIoThread, isDirect });
   }
   const { link } = device;
   if (link.kind === 'user') return userComponents(slot, device, link, definition.hardware?.nicModel);
