@@ -23,7 +23,7 @@ import { openState } from './state.ts';
 import { type Namespace, pathOf } from './system/command.ts';
 import { connectionTableProblems } from './system/connection-table.ts';
 import { openKernel } from './system/kernel.ts';
-import { type HostInterfaces, readHostInterfaces } from './system/probe.ts';
+import { type HostInterfaces, interfaceSummary, readHostInterfaces } from './system/probe.ts';
 
 /** Changes are announced at once. This is for lost announcements, the host's interfaces and helper processes that died. */
 const refreshPeriodMs = 5_000;
@@ -190,18 +190,31 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
     }
   });
 
+  const hostProblems = (): string[] => {
+    const { networks } = follower.merged();
+    const underlay = { mtu: settings.mtu(), address: settings.tunnel.address };
+    return [
+      ...interfaces.problems,
+      ...missingProviders(networks),
+      ...linkProblems(networks, interfaces, underlay),
+    ];
+  };
+
+  let summary = '';
   /** Planning takes long on a host with many networks, so it is left out while nothing has changed. */
   const isUnchanged = async (): Promise<boolean> => {
     if (!settled || Object.keys(state.plugs).length === 0 || kernel.hasLostProcess()) return false;
-    const now = { interfaces: await readInterfaces(), peers: peers() };
+    const before = summary;
+    summary = interfaceSummary();
+    // An operator who removes the cause of a problem should not have to wait for the audit.
+    if (summary !== before || hostProblems().length > 0) interfaces = await readInterfaces();
     crowded = switched ? await connectionTableProblems(switched) : [];
-    return isDeepStrictEqual(now, settled);
+    return isDeepStrictEqual({ interfaces, peers: peers() }, settled);
   };
 
   /** Runs beside `apply`, so no change waits for it. Only a repair takes a turn there. */
   const audit = coalesce<void, string[]>(async () => {
-    // A host without ports reads them nowhere else.
-    if (!settled) interfaces = await readInterfaces();
+    interfaces = await readInterfaces();
     const drifted = await kernel.audit();
     if (drifted.length > 0) await apply();
     return drifted;
@@ -273,19 +286,10 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
     fence: fence.renew,
     serveMetadata: services.serveMetadata,
     audit: () => audit(),
-    problems() {
-      const { networks } = follower.merged();
-      const underlay = { mtu: settings.mtu(), address: settings.tunnel.address };
-      const texts = [
-        ...[
-          ...interfaces.problems,
-          ...missingProviders(networks),
-          ...linkProblems(networks, interfaces, underlay),
-        ],
-        ...[...follower.problems(), ...crowded],
-      ];
-      return [...texts.map(hostProblem), ...problems];
-    },
+    problems: () => [
+      ...[...hostProblems(), ...follower.problems(), ...crowded].map(hostProblem),
+      ...problems,
+    ],
     async stop() {
       for (const cancel of subscriptions) cancel();
       await Promise.all([following.stop(), applying.stop(), auditing.stop()]);

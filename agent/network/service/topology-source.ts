@@ -1,4 +1,5 @@
 /** The records, as a host's data plane reads and updates them. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { HostId } from '../../../proto/ids.ts';
 import { boundPortsOf } from '../model/bound-ports.ts';
@@ -109,28 +110,44 @@ const findSnatPort = async (
 ): Promise<PortRecord | undefined> =>
   (await ports.find(reader, 'snatOn', networkId)).find((port) => port.hostId === hostId);
 
-export const openTopologySource = (store: Store, onChange: TopologySource['onChange']): TopologySource => ({
-  onChange,
-  read: (networkId, hostId) => topologyAround(store.reader(), networkId, hostId),
-  ensureSnatPort: (networkId, hostId) =>
-    store.transact(networkId, async (tx) => {
-      const port = await findSnatPort(tx, networkId, hostId);
-      if (port) return addMissingVersions(tx, port);
-      return insertServicePort(tx, { networkId, hostId, deviceId: hostId, deviceOwner: deviceOwners.snat });
-    }),
-  releaseSnatPort: (networkId, hostId) =>
-    store.transact(networkId, async (tx) => {
-      const port = await findSnatPort(tx, networkId, hostId);
-      if (port) await removePort(tx, port);
-    }),
-  setPlugged: ({ id }, hostId, isPlugged) =>
-    store.transact(id, async (tx) => {
-      const port = await ports.get(tx, id);
-      if (port?.hostId === hostId && port.isPlugged !== isPlugged) ports.update(tx, port, { isPlugged });
-    }),
-  publishHost: (host) =>
-    store.transact(host.hostId, async (tx) => {
-      if (!isDeepStrictEqual(await getHost(tx, host.hostId), host)) setHost(tx, host.hostId, host);
-    }),
-  hosts: () => listHosts(store.reader()),
-});
+/**
+ * A change of a security group or an external network has a host read many networks, which have records in common.
+ * Calls of one turn share a reader. It is opened after them all, so none gets a value from before it asked.
+ */
+const sharedReader = (store: Store): (() => Promise<Reader>) => {
+  let next: Promise<Reader> | undefined;
+  return () =>
+    (next ??= nextTurn().then(() => {
+      next = undefined;
+      return store.reader();
+    }));
+};
+
+export const openTopologySource = (store: Store, onChange: TopologySource['onChange']): TopologySource => {
+  const openReader = sharedReader(store);
+  return {
+    onChange,
+    read: async (networkId, hostId) => topologyAround(await openReader(), networkId, hostId),
+    ensureSnatPort: (networkId, hostId) =>
+      store.transact(networkId, async (tx) => {
+        const port = await findSnatPort(tx, networkId, hostId);
+        if (port) return addMissingVersions(tx, port);
+        return insertServicePort(tx, { networkId, hostId, deviceId: hostId, deviceOwner: deviceOwners.snat });
+      }),
+    releaseSnatPort: (networkId, hostId) =>
+      store.transact(networkId, async (tx) => {
+        const port = await findSnatPort(tx, networkId, hostId);
+        if (port) await removePort(tx, port);
+      }),
+    setPlugged: ({ id }, hostId, isPlugged) =>
+      store.transact(id, async (tx) => {
+        const port = await ports.get(tx, id);
+        if (port?.hostId === hostId && port.isPlugged !== isPlugged) ports.update(tx, port, { isPlugged });
+      }),
+    publishHost: (host) =>
+      store.transact(host.hostId, async (tx) => {
+        if (!isDeepStrictEqual(await getHost(tx, host.hostId), host)) setHost(tx, host.hostId, host);
+      }),
+    hosts: () => listHosts(store.reader()),
+  };
+};

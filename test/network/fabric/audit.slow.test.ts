@@ -24,7 +24,7 @@ const pidOf = (argument) => allPids().find((pid) => argumentsOf(pid).some((each)
 const inNamespace = (name, script) =>
   sh(name === 'host' ? script : `nsenter --net -t ${pidOf(`${world.tag}/${name}`)} sh -ec '${script}'`);
 
-test('an audit of a host that is as planned finds nothing, and the agent starts one process for it', async (t) => {
+test('an audit of a host that is as planned finds nothing, and the agent starts few processes for it', async (t) => {
   await sh('ip link add outside up type bridge');
   const lab = await openLab(['a'], { providers: { public: 'outside' }, runtime: withoutAudits() });
   const { external } = await lab.outside();

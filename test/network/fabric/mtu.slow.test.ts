@@ -93,7 +93,7 @@ test('a provider bridge follows its port to jumbo frames, and until then the net
 test('a link below the setting, and a setting below a network, are reported until they fit', async (t) => {
   const { lab, jumbo, big } = world;
   await sh('ip link set under mtu 1600');
-  await until('the finding', () => problems() !== '', 30_000);
+  await lab.hosts.a.audit();
   t.regex(problems(), /^Interface under has an MTU of 1600, but network.mtu is 9000/);
   world.mtu = 1550;
   t.regex(

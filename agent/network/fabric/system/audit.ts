@@ -6,8 +6,8 @@ import { switchNamespace } from '../plan/namespace-plan.ts';
 import type { Namespace } from './command.ts';
 import { routingDigestOf } from './processes.ts';
 
-/** Each takes about 15 ms of CPU. */
-export const namespacesPerAudit = 12;
+/** Each takes about 20 ms of CPU. */
+export const namespacesPerAudit = 8;
 
 export interface AuditRota {
   /** Call it when a namespace has just been made to match its plan. */

@@ -201,7 +201,7 @@ export const openKernel = (dataDirectory: string): Kernel => {
         const namespace = context.namespaces.get(part.name);
         const checks = [
           ...[sysctlCheck(part), linkCheck(part.links, context), ...entryChecks(part)],
-          ...[...shapingChecks(part.links), ...(rulesets.get(part.name)?.checks() ?? [])],
+          ...[...shapingChecks(part.links), ...(rulesets.get(part.name)?.nextChecks() ?? [])],
         ];
         return namespace ? [{ name: part.name, namespace, checks }] : [];
       });

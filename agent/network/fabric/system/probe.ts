@@ -1,5 +1,6 @@
 /** What this machine offers to the data plane. */
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
+import { networkInterfaces } from 'node:os';
 import type { Uplink, VlanFilter } from '../plan/host-view.ts';
 import type { PortVlans } from './bridge-ports.ts';
 import { run } from './command.ts';
@@ -70,6 +71,10 @@ const uplinkOf = async (link: KernelLink, links: readonly KernelLink[]): Promise
   const mtu = Math.max(link.mtu, ports.length > 0 ? Math.min(...ports.map((port) => port.mtu)) : 0);
   return { hostInterface, ifindex, isBridge, mtu, ...(await vlanFilterOf(link, ports)) };
 };
+
+/** Changes with the names and addresses of the host's interfaces. Unlike `readHostInterfaces` it starts no process. */
+export const interfaceSummary = (): string =>
+  JSON.stringify([readFileSync('/proc/net/dev', 'utf8').match(/^[^:|]+:/gm), networkInterfaces()]);
 
 export const readHostInterfaces = async (
   providers: Readonly<Record<string, string>>,

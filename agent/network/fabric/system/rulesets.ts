@@ -10,6 +10,8 @@ import { listTable, loadTables } from './tables.ts';
 const dropPlannedTables = ['inet shoal', 'bridge shoal'].flatMap(dropTable);
 /** Without the elements of its sets, which are the counts. In nft's own syntax, `list` takes the name for a keyword. */
 const listLimits = `nft --json --stateless --terse '{"nftables":[{"list":{"table":{"family":"inet","name":"limits"}}}]}'`;
+/** Listing a link's rules takes about 1 ms, so a switch with more links than this skips some audits. */
+const linksPerAudit = 100;
 
 export interface Ruleset {
   /**
@@ -18,8 +20,8 @@ export interface Ruleset {
    */
   load(plan: NamespacePlan): Promise<ReadonlyMap<string, string>>;
   loadLimits(plan: NamespacePlan): Promise<void>;
-  /** Whether the kernel still has what was loaded. */
-  checks(): Check[];
+  /** For one audit: whether the kernel still has what was loaded. */
+  nextChecks(): Check[];
   /** Makes the next calls load even what has not changed. */
   forget(): void;
 }
@@ -49,6 +51,7 @@ export const openRuleset = (namespace: Namespace): Ruleset => {
   let loadedScript: readonly string[] | undefined;
   let loadedLimits: string | undefined;
   const checks: { rules?: Check; limits?: Check } = {};
+  let audits = 0;
   /** The link that has waited longest for another try comes first. */
   const refused = new Map<string, string>();
 
@@ -112,7 +115,13 @@ export const openRuleset = (namespace: Namespace): Ruleset => {
       if (!limits) delete checks.limits;
       loadedLimits = limits;
     },
-    checks: () => Object.values(checks),
+    nextChecks() {
+      const period = Math.ceil(Object.keys(loaded?.linkRules ?? {}).length / linksPerAudit) || 1;
+      // The small table of limits shows at once if all rules were flushed.
+      return [checks.limits, audits++ % period === 0 ? checks.rules : undefined].flatMap(
+        (check) => check ?? [],
+      );
+    },
     forget() {
       loadedScript = undefined;
       loadedLimits = undefined;
