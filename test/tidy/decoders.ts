@@ -48,6 +48,7 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/hypervisor/qemu/definition.ts': 'own store only',
   'agent/hypervisor/esx/datastore.ts': 'gives bytes as they are',
   'agent/hypervisor/esx/inventory.ts': 'after target "vSphere answer"',
+  'agent/hypervisor/xenserver/inventory.ts': 'it only adds up records that xen-api.ts has parsed',
   'agent/hypervisor/remote/https.ts': 'gives bytes as they are',
   'agent/hypervisor/remote/machine-records.ts': 'own store only',
   'agent/http/body.ts': 'target "json body" and the routes behind it',
