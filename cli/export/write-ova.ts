@@ -31,6 +31,13 @@ export const tarHeader = (name: string, sizeBytes: number): Buffer => {
 const member = (name: string, bytes: Buffer): Buffer =>
   Buffer.concat([tarHeader(name, bytes.length), bytes], tarBlockBytes + padded(bytes.length));
 
+/** Joins grains, since each write waits for a thread. */
+async function* gathered(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const held: Uint8Array[] = [];
+  for await (const piece of pieces) if (held.push(piece) === 64) yield Buffer.concat(held.splice(0));
+  yield Buffer.concat(held);
+}
+
 /** `vmdkOf` is called for each disk in turn. Resolves with the file's size. */
 export const writeOva = async (
   handle: FileHandle,
@@ -62,7 +69,7 @@ export const writeOva = async (
   for (const [index, file] of files.entries()) {
     const digest = createHash('sha256');
     file.sizeBytes = 0;
-    for await (const bytes of vmdkOf(index)) {
+    for await (const bytes of gathered(vmdkOf(index))) {
       await writeAt(offset + tarBlockBytes + file.sizeBytes, bytes);
       digest.update(bytes);
       file.sizeBytes += bytes.length;

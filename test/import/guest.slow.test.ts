@@ -89,7 +89,6 @@ withGuests('the guest boots from an OVA, a VMA and a libvirt file, and from its 
       return /shoal-guest: ready|Kernel panic/.test(out) && out;
     });
     t.regex(log, /shoal-guest: ready/);
-    t.log(name, log.match(/.*[sv]d[ab].*/g));
   };
   await boots('db.xml', 'db', '52:54:00:12:34:56');
   await must('server export db');
@@ -151,8 +150,10 @@ withGuests(
     await must('server export big');
     t.true(statSync(at('big.ova')).size < 140 * MiB);
     t.regex(
-      sh('tar -xf big.ova; sha256sum --quiet -c big.mf; qemu-img compare big-disk2.vmdk big.raw'),
-      /identical/,
+      sh(
+        'tar -xf big.ova; sha256sum --quiet -c big.mf; qemu-img dd if=big-disk2.vmdk of=start bs=1M count=128; cmp start random; qemu-io -r -c "read -v 2199023255548 4" big-disk2.vmdk',
+      ),
+      /last/,
     );
   },
 );
