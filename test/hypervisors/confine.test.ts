@@ -15,8 +15,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { canCreateCgroups, planCgroups, removeCgroups } from '../../agent/hypervisor/confine/cgroup.ts';
+import { openLauncher } from '../../agent/hypervisor/confine/launcher.ts';
 import { grantFiles, machineUid } from '../../agent/hypervisor/confine/machine-user.ts';
-import { connectIn } from '../../agent/hypervisor/machine-folder.ts';
+import { connectIn, machineFiles } from '../../agent/hypervisor/machine-folder.ts';
 import { MiB } from '../../proto/units.ts';
 import { fakeRuntime } from '../fake/http.ts';
 import { skipIf } from '../skip.ts';
@@ -108,3 +109,24 @@ test('sockets: the agent does not follow a link in place of a socket', async (t)
   (await connectIn(folder, 'real.sock')).destroy();
   await t.throwsAsync(connectIn(folder, 'link.sock'), { message: /not a socket/ });
 });
+
+skipIf(test, (process.getuid() !== 0 || !existsSync('/dev/net/tun')) && 'it needs root and /dev/net/tun')(
+  'devices: a machine gets a node of its own for the same device',
+  async (t) => {
+    const data = mkdtempSync(join(tmpdir(), 'shoal-devices-'));
+    t.teardown(() => rmSync(data, { recursive: true }));
+    const folder = join(data, 'machines', 'one');
+    mkdirSync(join(folder, 'run'), { recursive: true });
+    const launcher = await openLauncher(fakeRuntime());
+    await launcher.grant(folder, []);
+    const command = ['stat', '-c', '%F %t:%T %u', '/dev/net/tun'];
+    const child = await launcher.launch({ folder, command, sharedFiles: [], deviceNodes: ['/dev/net/tun'] });
+    child.ref();
+    if (child.exitCode === null) await once(child, 'exit');
+    t.is(
+      readFileSync(join(folder, machineFiles.output), 'utf8'),
+      `character special file a:c8 ${await machineUid(folder)}\n`,
+    );
+    t.is(statSync('/dev/net/tun').uid, 0);
+  },
+);

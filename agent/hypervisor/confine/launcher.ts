@@ -27,7 +27,7 @@ export interface Launch {
   readonly staysRoot?: boolean;
   /** Opened read-only by the agent, and passed as descriptors from `firstSharedFd` on. */
   readonly sharedFiles: readonly string[];
-  /** Paths under /dev that the process must be able to open. */
+  /** Character devices under /dev that the process must be able to open. */
   readonly deviceNodes: readonly string[];
   readonly networkNamespace: string | undefined;
 }
@@ -60,13 +60,14 @@ const joinCgroupScript = 'echo $$ > "$1/cgroup.procs"';
 
 /**
  * Hides the data directory ($1), and covers each device node ($3) with a copy that the user ($2) owns, so the host's
- * nodes keep their modes. In a container that cannot create nodes, the originals stay.
+ * nodes keep their modes. In a container that cannot create nodes, the originals stay. Only GNU's cp can copy a node.
  */
 const mountScript = `
 mount -n -t tmpfs -o mode=700,size=4k shoal "$1"
 for node in $3; do
   copy=$1/\${node##*/}
-  if cp -R "$node" "$copy"; then chown "$2" "$copy"; mount -n --bind "$copy" "$node"; fi
+  numbers=$(printf '%d ' $(stat -Lc '0x%t 0x%T' "$node"))
+  if mknod -m 600 "$copy" c $numbers; then chown "$2" "$copy"; mount -n --bind "$copy" "$node"; fi
 done`;
 
 const unshareMounts = ['unshare', '--mount', '--ipc', '--propagation=slave'];
