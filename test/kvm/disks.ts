@@ -7,6 +7,7 @@ import { existsSync, globSync, readdirSync, readFileSync, realpathSync } from 'n
 import { link, mkdir, rename, rm } from 'node:fs/promises';
 import { stripTypeScriptTypes } from 'node:module';
 import { join } from 'node:path';
+import { bundleLibraries } from '../../cli/packaging/bundle-libraries.ts';
 import { systemPackages } from '../../cli/system-packages.ts';
 import { bootstrapDebian } from '../debian-root.ts';
 import { run } from '../guest/run.ts';
@@ -71,25 +72,24 @@ const initrdScript = `mount -t tmpfs tmpfs /tmp; cd /tmp; mkdir bin dev modules 
     'exec busybox switch_root /root /bin/bash ${nestedTree}/test/kvm/init' >init
   chmod +x init; find . | busybox cpio -o -H newc`;
 
-/** Erasing types takes minutes under emulation, so the agents' cache (cli/erased.js) is filled here. */
-const eraseTypes = async (tree: string) => {
+/** Loading sources takes minutes under emulation. This fills the cache of cli/erased.js, and bundles the libraries. */
+const compile = async (tree: string) => {
   process.env.XDG_CACHE_HOME = nestedCache;
   const { kept } = await import('../../cli/kept.js');
+  const modules: string[] = [];
   for (const file of globSync('{agent,cli,proto,test}/**/*.ts', { cwd: tree, exclude: ['**/*.d.ts'] })) {
     const source = readFileSync(join(tree, file), 'utf8');
-    kept('erased', `file://${nestedTree}/${file}`, source, () => stripTypeScriptTypes(source));
+    const text = kept('erased', `file://${nestedTree}/${file}`, source, () => stripTypeScriptTypes(source));
+    if (!file.startsWith('test/')) modules.push(text);
   }
+  bundleLibraries(modules, join(tree, 'dist/vendor'));
 };
 
 const buildTreeDisk = async (out: string) => {
   const [stage, tree] = [join(out, 'srv'), join(out, nestedTree)];
   await mkdir(join(tree, 'node_modules'), { recursive: true });
-  await sh(
-    `cp -R agent cli proto test docs package.json README.md install.sh "$0"
-    if [ -d dist/vendor ]; then mkdir "$0/dist"; cp -R dist/vendor "$0/dist"; fi`,
-    tree,
-  );
-  await eraseTypes(tree);
+  await sh('cp -R agent cli proto test docs package.json README.md install.sh "$0"', tree);
+  await compile(tree);
   await sh(
     `mkdir -p "$0/cache/shoal"; mount --bind "$1/shoal" "$0/cache/shoal"; ${mke2fs} -d "$0" "$0.raw" 8G`,
     stage,

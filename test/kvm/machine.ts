@@ -21,17 +21,13 @@ export interface NestedRun {
   readonly script: string;
   /** Whether systemd is the first process. That makes the start slower. */
   readonly hasSystemd: boolean;
-  readonly onOutput: (text: string) => void;
+  readonly onLine: (line: string) => void;
 }
 
 const kernelOptions =
   'console=ttyS0 loglevel=1 panic=-1 mitigations=off nowatchdog tsc=reliable cryptomgr.notests init_on_alloc=0 bonding.max_bonds=0';
 
-/** `disks` is the folder that disks.ts has filled. Resolves with the console's output when the machine has ended. */
-export const runNested = async (
-  disks: string,
-  { script, hasSystemd, onOutput }: NestedRun,
-): Promise<string> => {
+const boot = async (disks: string, { script, hasSystemd, onLine }: NestedRun) => {
   const words = [
     // -icount ties the clock to the instructions. Without it, guests do not boot while this machine is busy.
     ...['-accel', 'tcg,tb-size=512', '-icount', 'shift=0', '-cpu', 'EPYC,+svm,+npt', '-m', '4096'],
@@ -52,14 +48,25 @@ export const runNested = async (
     stdio: ['ignore', 'pipe', 'pipe'],
     timeout: runMsMax,
   });
-  killIfFrozen(qemu, () => console.error('The nested machine froze.'));
+  let isFrozen = false;
+  killIfFrozen(qemu, () => (isFrozen = true));
   let output = '';
-  const add = (text: string): void => {
-    output += text;
-    onOutput(text);
-  };
-  qemu.stdout.setEncoding('utf8').on('data', (text: string) => add(text.replaceAll('\r', '')));
-  createInterface(qemu.stderr).on('line', (line) => line.includes("TCG doesn't support") || add(`${line}\n`));
+  for (const stream of [qemu.stdout, qemu.stderr])
+    createInterface({ input: stream, crlfDelay: Infinity }).on('line', (line) => {
+      if (line.includes("TCG doesn't support")) return;
+      output += `${line}\n`;
+      onLine(line);
+    });
   await once(qemu, 'close');
-  return output;
+  if (isFrozen) console.error('The emulated machine froze.');
+  return { output, isFrozen };
+};
+
+/** `disks` is the folder that disks.ts has filled. Resolves with the console's output when the machine has ended. */
+export const runNested = async (disks: string, run: NestedRun): Promise<string> => {
+  const { output, isFrozen } = await boot(disks, run);
+  // A test that has already failed is reported, and gets no second chance.
+  if (!isFrozen || /^not ok /m.test(output)) return output;
+  console.error('Starting it once more.');
+  return (await boot(disks, run)).output;
 };

@@ -4,7 +4,7 @@
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, globSync, mkdirSync, mkdtempDisposableSync, readFileSync } from 'node:fs';
-import { availableParallelism } from 'node:os';
+import { availableParallelism, loadavg } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { installPackages, systemPackages } from '../../cli/system-packages.ts';
@@ -57,8 +57,6 @@ const prepare = [process.execPath, '--no-warnings', join(import.meta.dirname, 'd
 if (spawnSync('flock', [join(nestedCache, 'lock'), ...prepare], { stdio: 'inherit' }).status !== 0)
   process.exit(1);
 
-const show = (text: string): void => void process.stderr.write(text);
-
 const versionsScript = `echo "Ran on Linux $(uname -r | cut -d+ -f1), QEMU $(dpkg-query -W qemu-system-x86 | grep -oP ':\\K[0-9.]+')"`;
 
 /** The first sentence of the comment that opens the file. */
@@ -73,13 +71,13 @@ const runSuite = async (name: string): Promise<void> => {
   const output = await runNested(disks.path, {
     script: `${versionsScript}\nnode node_modules/.bin/ava --tap ${match} test/kvm/${file}`,
     hasSystemd: file.includes('.systemd.'),
-    onOutput: values.verbose ? show : () => {},
+    onLine: (line) => values.verbose && console.error(`${name}: ${line}`),
   });
   const tests = parseTap(output);
   // This machine exists for what others must skip, so a skipped test fails the run.
   if (tests.some(({ outcome }) => outcome !== 'passed')) {
     process.exitCode = 1;
-    if (!values.verbose) show(output);
+    if (!values.verbose) console.error(output);
   }
   console.log(`${name}: ${summaryOf(tests)}`);
   const against = /^Ran on (.*)/m.exec(output)?.[1] ?? '';
@@ -87,12 +85,13 @@ const runSuite = async (name: string): Promise<void> => {
 };
 
 if (script) {
-  const output = await runNested(disks.path, { script, hasSystemd: values.systemd, onOutput: show });
+  const output = await runNested(disks.path, { script, hasSystemd: values.systemd, onLine: console.error });
   process.exitCode = Number(/The script ended with status (\d+)/.exec(output)?.[1] ?? 1);
 }
+const idleCores = Math.max(1, availableParallelism() - Math.floor(loadavg()[0]));
 const waiting = names.values();
 await Promise.all(
-  Array.from({ length: availableParallelism() }, async () => {
+  Array.from({ length: idleCores }, async () => {
     for (const name of waiting) await runSuite(name);
   }),
 );
