@@ -46,6 +46,7 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/hypervisor/qemu/boot.ts': 'gives bytes as they are',
   'agent/hypervisor/local/files.ts': 'own store only',
   'agent/hypervisor/qemu/definition.ts': 'own store only',
+  'agent/hypervisor/qemu/cpu-offer.ts': 'JSON output of a QEMU without a guest',
   'agent/hypervisor/esx/datastore.ts': 'gives bytes as they are',
   'agent/hypervisor/esx/inventory.ts': 'after target "vSphere answer"',
   'agent/hypervisor/xenserver/inventory.ts': 'it only adds up records that xen-api.ts has parsed',

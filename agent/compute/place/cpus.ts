@@ -184,9 +184,18 @@ export const openCpus = (parts: CpuParts, hypervisor: Hypervisor | Refusal, sett
       ].filter((found) => found !== false);
     },
     start() {
+      let isStored = false;
       // Until the offer is stored, servers elsewhere start with features that this host may lack.
-      const reconcile = async (): Promise<number | undefined> =>
-        formats.level() < offersFormat ? undefined : offers.publish(own).then(() => publishPeriodMs);
+      const reconcile = async (): Promise<number> => {
+        try {
+          if (formats.level() < offersFormat) return publishRetryMs;
+          await offers.publish(own);
+          isStored = true;
+        } catch (error) {
+          if (!hasCode(error, 'QUORUM_MISSED')) throw error;
+        }
+        return isStored ? publishPeriodMs : publishRetryMs;
+      };
       publisher ??= startReconciler({ runtime, reconcile }, { name: 'CPU offer', periodMs: publishRetryMs });
     },
     stop: async () => publisher?.stop(),
