@@ -13,7 +13,7 @@ import type { Flavor, Server } from './records.ts';
 const bad = (message: string): ShoalError => new ShoalError('BAD_REQUEST', message);
 
 /** Nova reads these from images only. */
-const imageOnly = /^(hw:((firmware|machine)_type|(disk|cdrom)_bus|vif_model)|os:type)$/;
+const imageOnly = /^(hw:((firmware|machine)_type|(disk|cdrom)_bus|vif_model)|os:(type|shutdown_timeout))$/;
 
 const specsOf = ({ extraSpecs }: Flavor): Properties =>
   Object.fromEntries(Object.entries(extraSpecs).filter(([key]) => key.includes(':') && !imageOnly.test(key)));

@@ -3,6 +3,7 @@
  * give. Every other value is refused. Pure. The support table is in docs/api/server-hardware.md.
  */
 import type { Hardware } from '../hypervisor/port.ts';
+import { shutdownSecondsMax } from './limits.ts';
 
 export type Properties = Readonly<Record<string, string>>;
 
@@ -11,11 +12,12 @@ interface Choice {
   readonly values: Readonly<Record<string, Hardware>>;
   /** It takes any count, for this field. */
   readonly count?: keyof Hardware;
+  readonly countMax?: number;
 }
 
 const oneOf = (values: Choice['values']): Choice => ({ values });
 const only = (...values: string[]): Choice => oneOf(Object.fromEntries(values.map((value) => [value, {}])));
-const count = (field: keyof Hardware): Choice => ({ values: {}, count: field });
+const count = (field: keyof Hardware, countMax = 65_536): Choice => ({ values: {}, count: field, countMax });
 const field = (name: keyof Hardware, usual: string, ...others: string[]): Choice =>
   oneOf({ [usual]: {}, ...Object.fromEntries(others.map((value) => [value, { [name]: value }])) });
 
@@ -28,6 +30,7 @@ const choices: Readonly<Record<string, Choice>> = {
   hw_architecture: x86,
   hw_emulation_architecture: x86,
   os_type: field('osType', 'linux', 'windows'),
+  os_shutdown_timeout: count('shutdownSeconds', shutdownSecondsMax),
 
   hw_firmware_type: field('firmware', 'bios', 'uefi'),
   hw_firmware_stateless: only('false'),
@@ -113,7 +116,10 @@ const spelled = ({ values }: Choice, text: string): string => {
 };
 
 const effectOf = (choice: Choice, text: string): Hardware | undefined => {
-  if (choice.count) return /^[1-9]\d{0,5}$/.test(text) ? { [choice.count]: Number(text) } : undefined;
+  if (choice.count)
+    return /^[1-9]\d*$/.test(text) && Number(text) <= (choice.countMax ?? 0)
+      ? { [choice.count]: Number(text) }
+      : undefined;
   const value = spelled(choice, text);
   return Object.hasOwn(choice.values, value) ? choice.values[value] : undefined;
 };
@@ -133,7 +139,9 @@ export const chooseHardware = (given: Properties): Chosen => {
     const effect = choice && effectOf(choice, text);
     hardware = { ...hardware, ...effect };
     if (!choice || effect) continue;
-    const values = choice.count ? 'a number from 1' : Object.keys(choice.values).join(', ');
+    const values = choice.count
+      ? `a number from 1 to ${choice.countMax}`
+      : Object.keys(choice.values).join(', ');
     refusals.set(key, `${key}=${text} is not supported. ${values ? `Use ${values}` : 'Remove it'}.`);
   }
   return { hardware, refusals };

@@ -1,11 +1,14 @@
 /** The image properties that decide what machine a server gets. A value that cannot take effect is refused. */
 import { ShoalError } from '../../proto/error.ts';
+import { secondMs } from '../../proto/units.ts';
 import type { Principal } from '../http/port.ts';
 import type { Hardware } from '../hypervisor/port.ts';
 import { directBootOf } from '../image/disk/kind.ts';
 import type { Image, Images } from '../image/port.ts';
 import { chooseHardware, type Properties } from './hardware-choices.ts';
 import type { DiskOrigin } from './host/description.ts';
+import { shutdownGraceMs } from './limits.ts';
+import type { Server } from './records.ts';
 import { badRequestOn } from './server/server-ports.ts';
 import { isReplacement, replacedImage } from './server/source-image.ts';
 
@@ -63,6 +66,10 @@ export const resolveHardware = async (
 ): Promise<Hardware | undefined> => {
   const { properties } = source;
   const directBoot = directBootOf(source);
+  if (properties.os_command_line && !directBoot && !isOwnImage)
+    throw bad(
+      'The image property os_command_line needs kernel_id. Remove it, and set the command line in the boot loader.',
+    );
   for (const id of [directBoot?.kernelId, directBoot?.ramdiskId]) {
     const image = id && (await images.get(principal, id).catch(badRequestOn('NOT_FOUND')));
     if (image && image.status !== 'active') throw bad(`Image ${id} is not active.`);
@@ -85,6 +92,9 @@ export const propertiesOf = (hardware: Hardware = {}): Properties => {
   const entries = Object.entries(names).map(([field, name]) => [name, hardware[field as keyof Hardware]]);
   return Object.fromEntries(entries.filter(([, value]) => value));
 };
+
+export const shutdownGraceOf = ({ hardware }: Pick<Server, 'hardware'>): number =>
+  hardware?.shutdownSeconds ? hardware.shutdownSeconds * secondMs : shutdownGraceMs;
 
 /** An ISO image is a CD beside an empty disk. */
 export const originOf = (imageId: string, hardware: Hardware | undefined): DiskOrigin =>

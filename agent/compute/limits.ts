@@ -4,6 +4,8 @@ import { dayMs, GiB, hourMs, KiB, minuteMs, secondMs } from '../../proto/units.t
 // --- machines ---
 /** Time for a guest to stop when its user says stop or soft reboot: Nova's `shutdown_timeout`. */
 export const shutdownGraceMs = minuteMs;
+/** The most that an image can ask for instead. A host's drain waits this long for one guest. */
+export const shutdownSecondsMax = 300;
 /** A console answer: Nova's own bound. */
 export const consoleAnswerBytesMax = 100 * KiB;
 

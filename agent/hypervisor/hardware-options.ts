@@ -27,6 +27,8 @@ export interface HardwareOptions extends TopologyRequest {
   readonly pmu?: false;
   /** As it was asked for. The machine gets `nicQueues`. */
   readonly multiqueue?: boolean;
+  /** How long its guest may take to shut down. Its host waits, not its driver. */
+  readonly shutdownSeconds?: number;
 }
 
 const optionFields: readonly string[] = [

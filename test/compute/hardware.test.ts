@@ -133,6 +133,12 @@ test("a restored cloud has the TPM of the disks' instant, a snapshot has none, a
     [['boot', 'tpmState']],
   );
 
+  // The host is busy with the snapshot, and saves the TPM all the same.
+  host.hypervisor.onStep = async (step) => {
+    if (step !== 'export') return;
+    host.hypervisor.guestStores(id, 'tpmState', 'changed');
+    await cloud.fastForwardUntil('the copy', async () => (await copyOf(id)) === 'changed');
+  };
   const { image_id } = await admin.ok('POST', `/servers/${id}/action`, { createImage: { name: 'copy' } });
   await untilStatus(api, id, 'ACTIVE');
   const copy = machineOn(host, (await start({ imageRef: image_id })).id);
@@ -141,7 +147,7 @@ test("a restored cloud has the TPM of the disks' instant, a snapshot has none, a
   await act(id, { rebuild: { imageRef: await imageWith(windows) } }, 'ACTIVE');
   t.deepEqual(
     [machineOn(host, id).secureVariables, String(machineOn(host, id).tpmState)],
-    [undefined, 'tpmState'],
+    [undefined, 'changed'],
   );
 });
 
@@ -192,6 +198,8 @@ test('what cannot take effect is refused for a new server, and a server that has
     [{ hw_sound_model: 'ac97' }, {}, /Remove it/],
     [{ hw_video_model: 'constructor' }, {}, /hw_video_model/],
     [{ hw_cpu_cores: '0' }, {}, /a number from 1/],
+    [{ os_shutdown_timeout: '301' }, {}, /from 1 to 300/],
+    [{ os_command_line: 'quiet' }, {}, /needs kernel_id/],
     [{ hw_tpm_version: '1.2' }, {}, /Use 2.0/],
     [{ ...windows, hw_machine_type: 'pc' }, {}, /needs the machine type q35/],
     [{}, { 'os:secure_boot': 'required' }, /hw_firmware_type=uefi/],
@@ -209,13 +217,17 @@ test('what cannot take effect is refused for a new server, and a server that has
     t.regex(text, message);
   }
 
-  const properties = { hw_cpu_cores: '4' };
+  const properties = { hw_cpu_cores: '4', os_shutdown_timeout: '300' };
   const imageRef = await imageWith(properties);
   const { id } = await start({
     imageRef,
     flavorRef: await flavorWith({ 'hw:cpu_cores': '2', 'hw:boot_menu': 'Yes' }),
   });
-  t.deepEqual(machineOn(api, id).definition.hardware, { cpuCores: 2, bootMenu: true });
+  t.deepEqual(machineOn(api, id).definition.hardware, { cpuCores: 2, bootMenu: true, shutdownSeconds: 300 });
+  const [graces, { setPower }] = [[], api.hypervisor];
+  api.hypervisor.setPower = (...words) => setPower(...words).then(() => graces.push(words[2]?.graceMs));
+  await act(id, { reboot: { type: 'SOFT' } }, 'ACTIVE');
+  t.is(graces[0], 300_000);
   t.is(await admin.act(id, { resize: { flavorRef: await flavorWith({ 'hw:pmu': 'true' }) } }), 400);
   // As an earlier release has accepted them.
   properties.hw_video_model = 'qxl';

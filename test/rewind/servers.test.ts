@@ -61,15 +61,20 @@ test('a rewind returns all disks, keeps the present, and leaves a stopped server
 test('a rewind crosses a rebuild and a grown volume, and brings back the image and the UEFI variables', async (t) => {
   const rig = await openRig(t);
   const { cloud, a, ok, nova, writeAll, readAll, take, reaches, record } = rig;
-  const first = await cloud.addImage({ properties: { hw_firmware_type: 'uefi' } }, Buffer.from('first'));
+  const first = await cloud.addImage(
+    { properties: { hw_firmware_type: 'uefi', hw_tpm_version: '2.0' } },
+    Buffer.from('first'),
+  );
   const { id, path, volumeId } = await rig.newServer({ imageRef: first.id });
   a.hypervisor.disk.get(id).firmware = Buffer.from('old variables');
+  a.hypervisor.disk.get(id).tpmState = Buffer.from('old TPM');
   await cloud.fastForwardUntil('the variables are saved', () => newestFirmware(cloud.records, id));
   await writeAll(id, 'old');
   const point = await take(path);
   await nova.act(id, { rebuild: { imageRef: cloud.image.id } });
   await reaches(id, 'ACTIVE');
   a.hypervisor.disk.get(id).firmware = Buffer.from('new variables');
+  a.hypervisor.disk.get(id).tpmState = Buffer.from('new TPM');
   await callApi(`${a.url}/volume/v3/volumes/${volumeId}/action`, 'POST', {
     body: { 'os-extend': { new_size: 2 } },
     headers: { 'openstack-api-version': 'volume 3.42' },
@@ -80,6 +85,7 @@ test('a rewind crosses a rebuild and a grown volume, and brings back the image a
   t.is((await reaches(id, 'ACTIVE')).image.id, first.id);
   t.deepEqual(await readAll(id), ['old', 'old']);
   t.is(String(a.hypervisor.disk.get(id).firmware), 'old variables');
+  t.is(String(a.hypervisor.disk.get(id).tpmState), 'old TPM');
   await ok('POST', `${path}/rewind`, { to: undoPointId });
   t.is((await reaches(id, 'ACTIVE')).image.id, cloud.image.id);
   t.deepEqual(await readAll(id), ['new', 'new']);
@@ -132,11 +138,19 @@ test('a copy has its own disks, volumes and ports, and counts against the quotas
   const uuid = await neutron('network', {});
   await neutron('subnet', { network_id: uuid, ip_version: 4, cidr: '10.0.0.0/24' });
   const closed = await neutron('port', { network_id: uuid, security_groups: [] });
+  const iso = await cloud.addImage(
+    { diskFormat: 'iso', properties: { hw_tpm_version: '2.0' } },
+    Buffer.from('cd'),
+  );
   const { id, path } = await rig.newServer({
+    imageRef: iso.id,
     networks: [{ uuid }, { port: closed }],
     config_drive: true,
     user_data: btoa('format everything'),
   });
+  await cloud.deleteImage(iso.id);
+  rig.a.hypervisor.guestStores(id, 'tpmState', 'sealed');
+  await until('the TPM is saved', () => newestFirmware(cloud.records, id));
   await writeAll(id, 'old');
   await take(path);
   await writeAll(id, 'new');
@@ -151,6 +165,7 @@ test('a copy has its own disks, volumes and ports, and counts against the quotas
 
   const copy = await ok('POST', `${path}/rewind`, { to: 'now', as: 'copy' }, 'admin:other');
   t.like(await reaches(copy.id, 'ACTIVE'), { name: 'copy', tenant_id: 'p1' });
+  t.is(String(rig.a.hypervisor.disk.get(copy.id).tpmState), 'sealed');
   t.deepEqual(
     [await readAll(copy.id), await readAll(id)],
     [

@@ -6,14 +6,8 @@
 import { asShoalError } from '../../../proto/error.ts';
 import { cleanUpJob } from '../action/job-files.ts';
 import { failJob, type JobParts, runJob } from '../action/run-job.ts';
-import {
-  buildAttemptsMax,
-  claimGraceMs,
-  keeperPeriodMs,
-  restartsMax,
-  restartWindowMs,
-  shutdownGraceMs,
-} from '../limits.ts';
+import { shutdownGraceOf } from '../hardware.ts';
+import { buildAttemptsMax, claimGraceMs, keeperPeriodMs, restartsMax, restartWindowMs } from '../limits.ts';
 import { abort } from '../move/move-record.ts';
 import { type MoveParts, openMoveSteps } from '../move/move-steps.ts';
 import { failedInMove } from '../move/transitions.ts';
@@ -127,15 +121,18 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
   };
 
   /** A host that lost its disk has no machine for a server whose own disks are replicated. */
-  const stop = async (serverId: string, gently: boolean, signal: AbortSignal): Promise<void> => {
-    if (await hypervisor.definition(serverId))
-      await hypervisor.setPower(serverId, 'stopped', { graceMs: gently ? shutdownGraceMs : 0, signal });
+  const stop = async (server: Server, gently: boolean, signal: AbortSignal): Promise<void> => {
+    if (await hypervisor.definition(server.id))
+      await hypervisor.setPower(server.id, 'stopped', {
+        graceMs: gently ? shutdownGraceOf(server) : 0,
+        signal,
+      });
   };
 
   const reboot = async (server: Server, gently: boolean, signal: AbortSignal): Promise<void> => {
     const request = `${server.tasksEnded} ${server.taskState} ${server.updatedAtMs}`;
     if (rebooted.get(server.id) !== request) {
-      await stop(server.id, gently, signal);
+      await stop(server, gently, signal);
       await machines.start(server, signal);
       rebooted.set(server.id, request);
     }
@@ -237,7 +234,7 @@ export const openKeeperSteps = (parts: KeeperParts, self: string): KeeperSteps =
           await restart(server, signal);
           break;
         case 'stop':
-          await stop(serverId, step.gently, signal);
+          await stop(server, step.gently, signal);
           break;
         case 'reboot':
           await reboot(server, step.gently, signal);

@@ -7,6 +7,7 @@ import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { GiB, MiB, minuteMs, secondMs } from '../../../proto/units.ts';
 import { deadline } from '../../base/deadline.ts';
+import { shutdownGraceOf } from '../hardware.ts';
 import { provideBootFiles } from '../host/boot-files.ts';
 import { disksOf, pluggedDisksOf } from '../host/description.ts';
 import { exportDisks, releaseExports } from '../host/machine-disks.ts';
@@ -15,7 +16,6 @@ import type { MachineParts, Machines } from '../host/machines.ts';
 import { type RegisterParts, register } from '../host/register.ts';
 import { roomAfterMove } from '../host/server-room.ts';
 import type { LeaseHolder } from '../lease/holder.ts';
-import { shutdownGraceMs } from '../limits.ts';
 import type { Server } from '../records.ts';
 import { failTask } from '../server/outcomes.ts';
 import type { Departures, SourceCalls } from './departures.ts';
@@ -61,7 +61,7 @@ export const openMoveSteps = (parts: MoveParts, machines: Machines, self: string
 
   const leave = async (server: Server, signal: AbortSignal): Promise<void> => {
     if (await hypervisor.definition(server.id))
-      await hypervisor.setPower(server.id, 'stopped', { graceMs: shutdownGraceMs, signal });
+      await hypervisor.setPower(server.id, 'stopped', { graceMs: shutdownGraceOf(server), signal });
     await parts.firmware.save(server);
     await releaseExports(parts, server.id);
     await advanceOrThrow(server, (current) => inPhase(current, 'copying'));

@@ -3,6 +3,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import { newUuid } from '../../../proto/ids.ts';
 import { deadline } from '../../base/deadline.ts';
 import type { Sagas } from '../../flow/port.ts';
+import type { Images } from '../../image/port.ts';
 import type { Members } from '../../membership/port.ts';
 import { requireRoom } from '../../membership/storage-room.ts';
 import type { NicPlan } from '../../network/port.ts';
@@ -31,6 +32,7 @@ export interface CopyParts {
   readonly serverQuota: ServerQuota;
   readonly ports: Ports;
   readonly volumes: Volumes;
+  readonly images: Pick<Images, 'find'>;
 }
 
 const pollMs = 250;
@@ -113,9 +115,19 @@ export const checkCopy = async (parts: CopyParts, caller: Caller, saved: Server)
   return now ? [] : [`Its flavor ${flavor.name} is gone. It has the size that it had.`];
 };
 
+/** An installer's images are often deleted while the server lives on. Its copy then lacks those CDs. */
+const hardwareForCopy = async ({ images }: CopyParts, { hardware }: Server): Promise<Server['hardware']> => {
+  if (!hardware) return undefined;
+  const kept = { ...hardware };
+  for (const field of ['cdromId', 'extraCdromId'] as const)
+    if (kept[field] && (await images.find(kept[field]))?.status !== 'active') delete kept[field];
+  return kept;
+};
+
 const planCopy = async (parts: CopyParts, caller: Caller, copy: ServerCopy): Promise<CreateState> => {
   const { id, name, saved } = copy;
-  const { image, flavor, hardware, key, metadata, description = null, tags = [], diskConfig } = saved.record;
+  const hardware = await hardwareForCopy(parts, saved.record);
+  const { image, flavor, key, metadata, description = null, tags = [], diskConfig } = saved.record;
   const { own, copies, volumes } = planDisks(copy);
   const nics = await planNics(parts, caller, copy.nics ?? saved.nics);
   const nowMs = parts.runtime.clock.wallMs();
