@@ -38,7 +38,12 @@ export const featuresOf = (driver: MachineDriver): string[] => {
 };
 
 /** In the form of `Capabilities.hardware`. The other hypervisors run Windows with their own defaults. */
-export const hardwareFeaturesOf = ({ osType: _, shutdownSeconds: __, multiqueue, ...hardware }: Hardware = {}): string[] =>
+export const hardwareFeaturesOf = ({
+  osType: _,
+  shutdownSeconds: __,
+  multiqueue,
+  ...hardware
+}: Hardware = {}): string[] =>
   Object.entries({ ...hardware, ...(multiqueue && { multiqueue }) }).map(([field, value]) =>
     value === true || /Id$|^commandLine$/.test(field) ? field : `${field}=${value}`,
   );

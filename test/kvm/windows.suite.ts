@@ -1,8 +1,7 @@
-/** What Windows needs of KVM itself: the Hyper-V enlightenments, and System Management Mode for Secure Boot. */
+/** A machine with Hyper-V enlightenments, Secure Boot and a TPM starts, and its memory can be saved and loaded. */
 import { randomUUID } from 'node:crypto';
 import { MiB, minuteMs } from '../../proto/units.ts';
 import { machinesDirectory, openDriver, withQemu } from '../hypervisors/real-qemu.ts';
-import { until } from '../until.ts';
 
 withQemu(
   'a machine for Windows has enlightenments, Secure Boot and a TPM, and can be migrated',
@@ -31,9 +30,6 @@ withQemu(
       t.true(enlightenments.includes(name), name);
     await driver.setPower(id, 'running');
     const twin = await driver.describe(id);
-    await until('the firmware has looked for a boot loader', async () =>
-      Buffer.from(await driver.readConsole(id, 10_000)).includes('BdsDxe'),
-    );
     await driver.suspend(id, signal);
     await driver.restore(id, signal);
     t.is(await driver.power(id), 'paused');

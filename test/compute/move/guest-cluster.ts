@@ -170,7 +170,7 @@ const openGuest = async (cleanUp: AsyncDisposableStack) => {
   };
 };
 
-const obstacle = qemuMissing() ?? (await namespacesMissing());
+export const obstacle = qemuMissing() ?? (await namespacesMissing());
 const cleanUp = new AsyncDisposableStack();
 let opening: ReturnType<typeof openGuest> | undefined;
 test.after.always(() => cleanUp.disposeAsync());

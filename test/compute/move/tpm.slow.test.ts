@@ -3,17 +3,15 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
+import { connectIn, machineFiles } from '../../../agent/hypervisor/machine-folder.ts';
 import { findMachineProcess, killMachine } from '../../../agent/hypervisor/machine-process.ts';
 import { minuteMs } from '../../../proto/units.ts';
-import { namespacesMissing } from '../../chaos/network.ts';
 import { secureGuestImage, secureGuestMissing } from '../../hypervisors/secure-guest.ts';
 import { skipIf } from '../../skip.ts';
 import { until } from '../../until.ts';
-import { openCluster, textOf } from './guest-cluster.ts';
+import { obstacle, openCluster, textOf } from './guest-cluster.ts';
 
-const obstacle = secureGuestMissing() ?? (await namespacesMissing());
-
-skipIf(test, obstacle)(
+skipIf(test, obstacle ?? secureGuestMissing())(
   'a guest with Secure Boot unseals its secret after a failover and a live migration',
   async (t) => {
     t.timeout(20 * minuteMs);
@@ -52,8 +50,11 @@ skipIf(test, obstacle)(
 
     await call('POST', `${path}/action`, { 'os-migrateLive': { host: null, block_migration: 'auto' } });
     const third = await runsOnOther(second);
-    t.notRegex(textOf(join(folderOn(third), 'console.log')), /secure-guest/);
-    await call('POST', `${path}/action`, { reboot: { type: 'HARD' } });
-    t.deepEqual(await bootOn(third), [mode, 'unsealed', secret]);
+    const serial = await connectIn(folderOn(third), machineFiles.serial);
+    cleanUp.defer(() => void serial.destroy());
+    serial.resume().write('echo "migrated: $(tpm2 unseal -c 0x81000010 -p pcr:sha256:7)."\n');
+    const log = () => textOf(join(folderOn(third), 'console.log'));
+    t.is((await until('the answer', () => /migrated: ([\w-]*)\./.exec(log())))[1], secret);
+    t.notRegex(log(), /secure-guest/, 'it has not booted again');
   },
 );
