@@ -71,6 +71,7 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/network/address/routes.ts': 'parses through ip.ts',
   'agent/network/api/views.ts': 'own rows only',
   'agent/network/fabric/state.ts': 'own store only',
+  'agent/network/fabric/system/bridge-ports.ts': 'JSON output of iproute2',
   'agent/network/fabric/system/entries.ts': 'JSON output of iproute2',
   'agent/network/fabric/system/links.ts': 'JSON output of iproute2',
   'agent/network/fabric/system/probe.ts': 'JSON output of iproute2',
