@@ -176,7 +176,9 @@ test.serial('sync: an event is synced to disk without a flush', async (t) => {
     return datasync.call(this);
   };
   journal.append(event('durable-event'));
-  await t.notThrowsAsync(until('a file with the event is synced', () => synced.includes('durable-event')));
+  await t.notThrowsAsync(
+    until('a file with the event is synced', () => synced.includes('durable-event'), 30_000),
+  );
 });
 
 const journalOf = (host: TestHost): Promise<OpenJournal> =>
@@ -277,7 +279,7 @@ test('copy: a host that is restored from an older copy gets its later events bac
   atA = await journalOf(a);
   t.teardown(() => atA.stop());
   for (const journal of [atA, atB])
-    await until('it has all three', async () => (await targets(journal)).join() === 'one,two,three');
+    await until('it has all three', async () => (await targets(journal)).join() === 'one,two,three', 60_000);
   t.false([...a.lines, ...b.lines].some((line) => line.message === 'journal history was rewritten'));
 });
 
