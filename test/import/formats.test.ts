@@ -240,6 +240,19 @@ test('a file that is cut or changed gives the right bytes or one error, by seed'
     }
 });
 
+test('OVF: a disk or a descriptor that differs from the manifest is refused', async (t) => {
+  const { at, write, sh, manifest } = scratch(t);
+  const text = ovf({ disks: [{ href: 'flat', capacity: 1 }] });
+  write('flat', diskOf(1));
+  write('vm.ovf', text);
+  write('vm.mf', manifest('vm.ovf', 'flat'));
+  write('flat', diskOf(2));
+  sh('tar -cf vm.ova vm.ovf flat vm.mf');
+  for (const name of ['vm.ovf', 'vm.ova'])
+    await refuses(t, at(name), /flat" is damaged .* checksum in the manifest/);
+  await refuses(t, write('vm.ovf', `${text}\n`), /vm.ovf" is damaged .* checksum in the manifest/);
+});
+
 test('a file that is written to during the import is refused', async (t) => {
   const { at, write } = scratch(t);
   write('d', diskOf(1));
