@@ -119,6 +119,17 @@ withServers('launch: a distribution is fetched and verified once, and so is a UR
     `launch ${origin}/appliance.img --flavor m1.nano --checksum ${hash('sha256', disk)}`,
   );
   t.is(fromUrl.name, 'appliance');
+
+  // A boot sector has no SSH server. This client is refused as root, and records whom it last came as.
+  const ssh = `#!/bin/sh
+echo "$*" >ssh-arguments
+case "$*" in *'-l root '*) echo 'root@guest: Permission denied (publickey).' >&2; exit 255; esac`;
+  mkdirSync('bin');
+  writeFileSync('bin/ssh', ssh, { mode: 0o755 });
+  const { PATH } = process.env;
+  process.env.PATH = `${process.cwd()}/bin:${PATH}`;
+  await nemo('server ssh debian-13 -- id').finally(() => Object.assign(process.env, { PATH }));
+  t.regex(readFileSync('ssh-arguments', 'utf8'), /^-l debian .* id$/m);
   await nemo('server delete debian-13 appliance --wait');
 
   // A flavor that is too small ends a launch after it has chosen its image.
