@@ -17,8 +17,8 @@ import { sized } from './size.ts';
 import { printTable, round } from './table.ts';
 
 const [projects, networksPerProject] = sized([20, 10], [1, 1]);
-/** One period of the audit. */
-const secondsMin = sized(62, 0.5);
+/** Four audits, one of which lists the filters of the switch. */
+const secondsMin = sized(245, 0.5);
 
 const openNeutron = async (cloud) => {
   const { token, storageUrl } = await cloud.token('shoal');

@@ -2,6 +2,7 @@
 import ava from 'ava';
 import { probeKernel } from '../../../agent/network/fabric/system/probe.ts';
 import { lacking, skipIf } from '../../skip.ts';
+import { until } from '../../until.ts';
 import { notIsolated, sh } from './box.ts';
 import { openLab, subnet } from './lab.ts';
 
@@ -111,8 +112,8 @@ skipIf(ava.serial, lacksVlan)(
     await lab.hosts.a.unplug(blue.port.id);
     blue.port.hostId = null;
     lab.topology.networks.splice(1, 1);
-    await lab.sync();
-    t.deepEqual(await ownVlans(), [7, 10]);
+    // The lab gives each network the whole topology, so all copies must be read again.
+    await until('VLAN 20 is gone', async () => `${await ownVlans()}` === '7,10', 60_000);
     await t.throwsAsync(vlan(7), { message: /VLAN 7 of bridge bridge0 carries the flat network/ });
   },
 );
