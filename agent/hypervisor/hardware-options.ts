@@ -37,6 +37,9 @@ const optionFields: readonly string[] = [
   ...(['watchdog', 'bootMenu', 'hidesHypervisor', 'hpet', 'pmu', 'multiqueue'] as const),
 ] satisfies (keyof HardwareOptions)[];
 
+export const hasOptions = (hardware: HardwareOptions = {}): boolean =>
+  optionFields.some((field) => field in hardware);
+
 /** For a machine that a host before format level 7 must be able to take over. */
 export const withoutOptions = <T extends HardwareOptions>(hardware: T | undefined): T | undefined => {
   const entries = Object.entries(hardware ?? {}).filter(([field]) => !optionFields.includes(field));

@@ -1,9 +1,23 @@
+import { mkdtempDisposable, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import test from 'ava';
 import { qemuArguments } from '../../agent/hypervisor/qemu/arguments.ts';
+import { loadDefinition, saveDefinition } from '../../agent/hypervisor/qemu/definition.ts';
 
 test('an emulated machine gets a memory size at which QEMU 7 tracks its writes during a migration', (t) => {
   const machine = { id: 'id', vcpus: 1, memoryMiB: 512, disks: [], nics: [] };
   const memoryOf = (accel) =>
     qemuArguments({ accel }, machine, []).find((_, at, all) => all[at - 1] === '-m');
   t.deepEqual([memoryOf('kvm'), memoryOf('tcg')], ['524288K', '524296K']);
+});
+
+test('a machine that an earlier release defined lacks the hardware options which that release ignored', async (t) => {
+  await using folder = await mkdtempDisposable(join(tmpdir(), 'shoal-definition-'));
+  const hardware = { chipset: 'q35', osType: 'windows', videoModel: 'cirrus' };
+  const machine = { format: 3, id: 'id', disks: [], nics: [], slots: [], hardware };
+  await writeFile(join(folder.path, 'machine.json'), JSON.stringify(machine));
+  t.deepEqual((await loadDefinition(folder.path)).hardware, { chipset: 'q35' });
+  await saveDefinition(folder.path, machine);
+  t.deepEqual((await loadDefinition(folder.path)).hardware, hardware);
 });

@@ -101,13 +101,17 @@ withQemu(
   async (t) => {
     const [source, target] = await openHosts(t, 2);
     const { id, migrate } = await startTiny(t, source, idleGuest);
-    const asOld = ({ cpuInUse: _, ...twin }) => twin;
+    // Such a host passes on hardware options that its machine lacks.
+    const asOld = ({ cpuInUse: _, ...twin }) => ({
+      ...twin,
+      definition: { ...twin.definition, hardware: { videoModel: 'cirrus' } },
+    });
     await t.throwsAsync(
       migrate(source, target, undefined, (twin) => ({ ...asOld(twin), cpu: 'another' })),
       { message: /Upgrade shoal/ },
     );
     await migrate(source, target, undefined, asOld);
-    t.is((await target.definition(id)).cpu, undefined);
+    t.like(await target.definition(id), { cpu: undefined, hardware: undefined });
   },
 );
 

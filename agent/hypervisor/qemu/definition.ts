@@ -6,6 +6,7 @@ import { ShoalError } from '../../../proto/error.ts';
 import { readFileIfExists, writeFileAtomic } from '../../base/atomic-file.ts';
 import { allDisksOf, defaultUserNic, isLocal } from '../devices.ts';
 import { diskIdsOf, nameDisks } from '../disk-names.ts';
+import { hasOptions, withoutOptions } from '../hardware-options.ts';
 import { machineFiles } from '../machine-folder.ts';
 import { findMachineProcess } from '../machine-process.ts';
 import type { Disk, DiskSource, MachineDefinition } from '../port.ts';
@@ -23,6 +24,15 @@ interface DefinitionV1 extends Omit<MachineDefinition, 'disks' | 'nics'> {
   readonly disk: Omit<Extract<DiskSource, { kind: 'image' }>, 'kind'>;
   readonly nic: { readonly macAddress: string; readonly hostName: string } | null;
 }
+
+interface StoredDefinition extends QemuDefinition {
+  /** The machine has the options that its `hardware` lists. */
+  readonly optionsApply?: true;
+}
+
+/** A release before 0.7.0 copies a server's hardware options into its definition, and starts the machine without them. */
+export const withoutIgnoredOptions = (machine: QemuDefinition): QemuDefinition =>
+  hasOptions(machine.hardware) ? { ...machine, hardware: withoutOptions(machine.hardware) } : machine;
 
 /** The name that format 1 expects of the boot disk. */
 const firstDiskFile = 'disk.qcow2';
@@ -77,10 +87,13 @@ const namesIfStopped = async (
 export const loadDefinition = async (folder: string): Promise<QemuDefinition | undefined> => {
   const bytes = await readFileIfExists(join(folder, machineFiles.definition));
   if (!bytes) return undefined;
-  const stored = JSON.parse(Buffer.from(bytes).toString()) as QemuDefinition | DefinitionV1;
+  const stored = JSON.parse(Buffer.from(bytes).toString()) as StoredDefinition | DefinitionV1;
   if (stored.format === undefined) return migrate(stored);
-  if (stored.format === 2 || stored.format === 3)
-    return layOut({ ...stored, diskNames: stored.diskNames ?? (await namesIfStopped(folder, stored)) });
+  if (stored.format === 2 || stored.format === 3) {
+    const { optionsApply, ...listed } = stored;
+    const machine = optionsApply ? listed : withoutIgnoredOptions(listed);
+    return layOut({ ...machine, diskNames: machine.diskNames ?? (await namesIfStopped(folder, machine)) });
+  }
   throw new ShoalError(
     'CONFLICT',
     `Cannot read the machine in ${folder}: a newer release of shoal defined it`,
@@ -96,6 +109,10 @@ const formatOneFields = ({ disks: [disk], nics: [nic] }: MachineDefinition): obj
 export const saveDefinition = (folder: string, machine: QemuDefinition): Promise<void> =>
   writeFileAtomic(
     join(folder, machineFiles.definition),
-    JSON.stringify({ ...machine, ...formatOneFields(machine) }),
+    JSON.stringify({
+      ...machine,
+      ...formatOneFields(machine),
+      ...(hasOptions(machine.hardware) && { optionsApply: true }),
+    }),
     { mode: 0o600 },
   );

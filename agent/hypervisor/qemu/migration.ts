@@ -17,7 +17,7 @@ import { connectIn, createFolder, machineFiles } from '../machine-folder.ts';
 import type { MigrationProgress } from '../port.ts';
 import { cpuInUse } from './cpu-model.ts';
 import { destroy, saveConfigDrive } from './define.ts';
-import { type QemuDefinition, saveDefinition } from './definition.ts';
+import { type QemuDefinition, saveDefinition, withoutIgnoredOptions } from './definition.ts';
 import { firstDowntimeMs, raisingDowntime } from './downtime.ts';
 import { requireEnlightenments } from './enlightenments.ts';
 import { grant, type Machine, requireDefinition } from './machine.ts';
@@ -76,9 +76,11 @@ export const defineTwin = async (machine: Machine, twin: Twin, epoch: number): P
   await destroy(machine);
   await createFolder(machine);
   if (twin.configDrive) await saveConfigDrive(machine, twin.configDrive);
-  // An earlier release passes on a `cpu` that it has ignored.
-  const cpu = twin.cpuInUse && twin.definition.cpu;
-  await saveDefinition(machine.folder, { ...twin.definition, cpu, epoch });
+  // An earlier release passes on a `cpu` and hardware options that it has ignored.
+  const definition = twin.cpuInUse
+    ? twin.definition
+    : { ...withoutIgnoredOptions(twin.definition), cpu: undefined };
+  await saveDefinition(machine.folder, { ...definition, epoch });
 };
 
 export const awaitMemory = async (machine: Machine): Promise<void> =>
