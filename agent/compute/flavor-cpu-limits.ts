@@ -36,9 +36,12 @@ export const cpuLimitsOf = (extraSpecs: ExtraSpecs): CpuLimits | undefined => {
   return shares || bandwidth ? { ...(shares ? { shares } : {}), ...(bandwidth && { bandwidth }) } : undefined;
 };
 
-/** Throws BAD_REQUEST. Other keys pass. */
+/** Throws BAD_REQUEST. Keys outside `quota:cpu_*` pass. */
 export const checkCpuLimit = (key: string, text: string): void => {
-  if (!isCpuLimitKey(key) || parseLimit(key, text) !== undefined) return;
+  if (!key.startsWith('quota:cpu_')) return;
+  if (!isCpuLimitKey(key))
+    throw new ShoalError('BAD_REQUEST', `${key} is not supported. Use quota:cpu_{shares,period,quota}.`);
+  if (parseLimit(key, text) !== undefined) return;
   const { min, max, off } = ranges[key];
   throw new ShoalError(
     'BAD_REQUEST',

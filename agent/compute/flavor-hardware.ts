@@ -38,8 +38,8 @@ export const checkFlavorSpecs = (flavor: Flavor): void => {
       throw bad(`Flavor ${flavor.name} cannot be used: its extra spec ${refusal}`);
 };
 
-/** For a new server, whose record will not tell a property that asks for the default from an absent one. Throws BAD_REQUEST. */
-export const checkSecureBootAgrees = (properties: Properties, { name, extraSpecs }: Flavor): void => {
+/** A server's record does not tell a property that asks for the default from an absent one. Throws BAD_REQUEST. */
+export const checkPropertiesAgree = (properties: Properties, { name, extraSpecs }: Flavor): void => {
   const [ofImage, ofFlavor] = [properties.os_secure_boot, extraSpecs['os:secure_boot']].map((text) =>
     text?.toLowerCase(),
   );
@@ -47,6 +47,9 @@ export const checkSecureBootAgrees = (properties: Properties, { name, extraSpecs
     throw bad(`Secure Boot is ${ofImage} by the image, and ${ofFlavor} by flavor ${name}.`);
   if (ofFlavor === 'required' && !/q35|^$/i.test(properties.hw_machine_type ?? ''))
     throw bad(`Flavor ${name} asks for Secure Boot, which needs the machine type q35.`);
+  const [imageTpm, flavorTpm] = [properties.hw_tpm_model, extraSpecs['hw:tpm_model']];
+  if (imageTpm && flavorTpm && imageTpm.toLowerCase() !== flavorTpm.toLowerCase())
+    throw bad(`The TPM model is ${imageTpm} by the image, and ${flavorTpm} by flavor ${name}.`);
 };
 
 /** Throws BAD_REQUEST unless the two go together, and CONFLICT if that takes hosts which are all upgraded. */

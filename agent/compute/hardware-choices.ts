@@ -23,6 +23,7 @@ const field = (name: keyof Hardware, usual: string, ...others: string[]): Choice
 
 const x86 = only('x86_64', 'amd64', 'x64', 'i686', 'i386');
 const never = only();
+const hiding = oneOf({ false: {}, true: { hidesHypervisor: true } });
 
 /** By image property. An extra spec has a colon for the first underscore. */
 const choices: Readonly<Record<string, Choice>> = {
@@ -67,7 +68,8 @@ const choices: Readonly<Record<string, Choice>> = {
   hw_cpu_max_sockets: count('cpuSocketsMax'),
   hw_cpu_max_cores: count('cpuCoresMax'),
   hw_cpu_max_threads: count('cpuThreadsMax'),
-  hw_hide_hypervisor_id: oneOf({ false: {}, true: { hidesHypervisor: true } }),
+  hw_hide_hypervisor_id: hiding,
+  img_hide_hypervisor_id: hiding,
   hw_pmu: oneOf({ false: { pmu: false } }),
   hw_cpu_policy: only('shared'),
   hw_cpu_thread_policy: only('prefer'),

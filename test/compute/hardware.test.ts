@@ -243,7 +243,50 @@ test('what cannot take effect is refused for a new server, and a server that has
   await act(id, { migrate: null }, 'VERIFY_RESIZE');
 });
 
-test('a second CD holds an ISO image, and stays in a rebuild from an ISO image', async (t) => {
+test('an image and a flavor that disagree are refused at a resize and a rebuild too', async (t) => {
+  const { api, admin, imageWith, flavorWith, create, start } = await setUp(t);
+  const uefi = { hw_firmware_type: 'uefi' };
+  for (const [properties, specs] of [
+    [{ ...uefi, hw_machine_type: 'pc' }, { 'os:secure_boot': 'required' }],
+    [windows, { 'os:secure_boot': 'disabled' }],
+    [{ ...windows, hw_tpm_model: 'tpm-crb' }, { 'hw:tpm_model': 'tpm-tis' }],
+  ]) {
+    const [imageRef, flavorRef] = [await imageWith(properties), await flavorWith(specs)];
+    t.is((await create({ imageRef, flavorRef })).status, 400);
+    const [first, second] = [
+      await start({ imageRef }),
+      await start({ imageRef: await imageWith(uefi), flavorRef }),
+    ];
+    for (const [{ id }, action] of [
+      [first, { resize: { flavorRef } }],
+      [second, { rebuild: { imageRef } }],
+    ]) {
+      t.regex(
+        (await admin.call('POST', `/servers/${id}/action`, action)).text,
+        /by the image|needs the machine type q35/,
+      );
+      await admin.ok('DELETE', `/servers/${id}`);
+      await untilGone(api, id);
+    }
+  }
+});
+
+test("the newest API version takes the manual's extra specs, and none that would be ignored", async (t) => {
+  const { admin, flavorWith } = await setUp(t);
+  const path = `/flavors/${await flavorWith({})}/os-extra_specs`;
+  await admin.ok('POST', path, {
+    extra_specs: {
+      ...{ 'hw:cpu_max_sockets': '2', 'hw:cpu_max_cores': '2', 'hw:cpu_max_threads': '2' },
+      ...{ 'hw:tpm_secret_security': 'deployment', 'hw:usb_model': 'qemu-xhci' },
+      ...{ 'hw:redirected_usb_ports': '0', 'hw:virtio_packed_ring': 'false' },
+    },
+  });
+  for (const key of ['hw:max_cpu_sockets', 'quota:cpu_limit', 'quota:cpu_reservation'])
+    t.is(await admin.status('POST', path, { extra_specs: { [key]: '2' } }), 400, key);
+  t.deepEqual(chooseHardware({ img_hide_hypervisor_id: 'True' }).hardware, { hidesHypervisor: true });
+});
+
+test('a second CD holds an ISO image, and stays in a rescue and in a rebuild from an ISO image', async (t) => {
   const { cloud, api, imageWith, create, act, start } = await setUp(t);
   const [imageRef, uuid] = [
     await imageWith({}, { diskFormat: 'iso' }),
@@ -260,6 +303,9 @@ test('a second CD holds an ISO image, and stays in a rebuild from an ISO image',
     t.is((await create({ imageRef, block_device_mapping_v2: devices })).status, 400);
   const { id } = await start({ imageRef, block_device_mapping_v2: [cdrom] });
   await cloud.deleteImage(uuid);
+  await act(id, { rescue: { rescue_image_ref: cloud.image.id } }, 'RESCUE');
+  t.deepEqual(machineOn(api, id).definition.hardware, { extraCdromId: uuid });
+  await act(id, { unrescue: null }, 'ACTIVE');
   await act(id, { rebuild: { imageRef } }, 'ACTIVE');
   t.deepEqual(machineOn(api, id).definition.hardware, { cdromId: imageRef, extraCdromId: uuid });
   await act(id, { rebuild: { imageRef: cloud.image.id } }, 'ACTIVE');

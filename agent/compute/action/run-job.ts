@@ -88,9 +88,10 @@ const reimage: Run<'reimage'> = async (parts, server, { imageId, snapshot, scrat
     source: snapshot ? { snapshot } : { image: await openImage() },
   });
   await disks.snapshot(ref);
+  if (await hypervisor.definition(server.id)) await hypervisor.setPower(server.id, 'stopped');
+  await parts.firmware.save(server);
   // Without a definition, the machine gets a new config drive.
-  if (hasLocalDisks(server)) await hypervisor.setPower(server.id, 'stopped');
-  else await hypervisor.destroy(server.id);
+  if (!hasLocalDisks(server)) await hypervisor.destroy(server.id);
   await releaseExports(parts, server.id);
   await disks.detach(root.id, server.id);
   // The write takes effect after its last extent, and the volume may be another project's by then.

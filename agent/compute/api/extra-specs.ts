@@ -16,16 +16,19 @@ const known: readonly (readonly [string, RegExp])[] = [
   ['hw:emulator_threads_policy', /^(isolate|share)$/],
   ['hw:mem_page_size', /^(large|small|any|\d+([kKMGT]i?)?(b|bit|B)?)$/],
   ['hw:watchdog_action', /^(none|pause|poweroff|reset|disabled)$/],
-  ['hw:(numa_nodes|numa_mem\\.\\d+|(max_)?cpu_(sockets|cores|threads)|serial_port_count)', number],
   [
-    'hw:(cpu_realtime|hide_hypervisor_id|locked_memory|boot_menu|vif_multiqueue_enabled|pmu|(mem|ephemeral)_encryption)',
+    'hw:(numa_nodes|numa_mem\\.\\d+|cpu_(max_)?(sockets|cores|threads)|serial_port_count|redirected_usb_ports)',
+    number,
+  ],
+  [
+    'hw:(cpu_realtime|hide_hypervisor_id|locked_memory|boot_menu|vif_multiqueue_enabled|pmu|virtio_packed_ring|(mem|ephemeral)_encryption)',
     flag,
   ],
   [
-    'hw:(cpu_(realtime|dedicated)_mask|numa_cpus\\.\\d+|pci_numa_affinity_policy|pmem|tpm_(model|version))',
+    'hw:(cpu_(realtime|dedicated)_mask|numa_cpus\\.\\d+|pci_numa_affinity_policy|pmem|tpm_(model|version|secret_security))',
     any,
   ],
-  ['hw:(viommu_model|ephemeral_encryption_format)', any],
+  ['hw:((viommu|sound|usb|mem_encryption)_model|ephemeral_encryption_format)', any],
   ['hw_rng:allowed', flag],
   ['hw_rng:rate_(bytes|period)|hw_video:ram_max_mb|os:monitors', number],
   ['os:secure_boot', /^(disabled|required|optional)$/],

@@ -16,7 +16,7 @@ import {
 } from '../action/transitions.ts';
 import { mediumBound, rootBoundOf } from '../disk/image-bounds.ts';
 import { checkRootFits } from '../disk/root-size.ts';
-import { checkFlavorSpecs, checkWithFlavor } from '../flavor-hardware.ts';
+import { checkFlavorSpecs, checkPropertiesAgree, checkWithFlavor } from '../flavor-hardware.ts';
 import { resolveHardware } from '../hardware.ts';
 import { requireBootable } from '../place/offers.ts';
 import { requireQemuFeatures } from '../place/qemu-features.ts';
@@ -142,6 +142,10 @@ const resize: Act<Resize> = async (context, request, { flavorRef, 'OS-DCF:diskCo
   await checkRootFits(context, server, flavor);
   context.formats.require(2, 'resize a server');
   checkFlavorSpecs(flavor);
+  checkPropertiesAgree(
+    (await context.records.boots.get(server.id, bootKey))?.image?.properties ?? {},
+    flavor,
+  );
   checkWithFlavor(context.formats, server.hardware, flavor);
   await serverQuota.resize(server, flavor);
   await moves.cold(server, { flavor, asker: request, ...(diskConfig && { diskConfig }) });

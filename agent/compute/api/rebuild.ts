@@ -7,12 +7,13 @@ import type { SnapshotRef } from '../../disk/port.ts';
 import type { Call } from '../../http/frame.ts';
 import { principalOf } from '../../http/port.ts';
 import { hardwareFeaturesOf } from '../../hypervisor/features.ts';
+import { withoutOptions } from '../../hypervisor/hardware-options.ts';
 import type { Hardware } from '../../hypervisor/port.ts';
 import type { Image } from '../../image/port.ts';
 import { sourceOfImage } from '../../volume/resources/create-volume.ts';
 import { rootOf } from '../action/job-files.ts';
 import { beginRebuild, type NewId } from '../action/transitions.ts';
-import { checkWithFlavor } from '../flavor-hardware.ts';
+import { checkPropertiesAgree, checkWithFlavor } from '../flavor-hardware.ts';
 import { originOf, resolveHardware } from '../hardware.ts';
 import { requireBootable, requireFeatures } from '../place/offers.ts';
 import { requireQemuFeatures } from '../place/qemu-features.ts';
@@ -98,6 +99,9 @@ const rebuiltHardware = async (
     : server.image.id;
   const source = isVolumeBacked ? { properties: image.properties } : image;
   const ofImage = await resolveHardware(context.images, principalOf(request), source, image.id === ownId);
+  // An earlier release has ignored the options that another hypervisor lacks.
+  if (server.driver && image.id === ownId) return withoutOptions(ofImage);
+  if (image.id !== ownId) checkPropertiesAgree(image.properties, server.flavor);
   const extraCdromId = (ofImage?.cdromId || image.id === ownId) && server.hardware?.extraCdromId;
   const hardware = extraCdromId ? { ...ofImage, extraCdromId } : ofImage;
   checkWithFlavor(context.formats, hardware, server.flavor, image.id === ownId);

@@ -8,8 +8,12 @@ import type { Server } from '../records.ts';
 import { pluggedDisksOf } from './description.ts';
 import type { SpecParts } from './disk-specs.ts';
 
-const ofImage = (server: Server): Hardware | undefined =>
-  server.mode === 'rescued' ? server.rescueHardware : server.hardware;
+/** A rescue system may need the drivers on the second CD to see the server's disks. */
+const ofImage = ({ mode, hardware, rescueHardware }: Server): Hardware | undefined => {
+  if (mode !== 'rescued') return hardware;
+  const extraCdromId = hardware?.extraCdromId;
+  return extraCdromId ? { ...rescueHardware, extraCdromId } : rescueHardware;
+};
 
 /** What the machine gets when it boots. */
 export const hardwareOf = (server: Server, formatLevel: number): Hardware | undefined => {

@@ -21,7 +21,7 @@ import { type BootVolumes, planVolumes } from '../disk/boot-volumes.ts';
 import { isCdrom, resolveExtraCdrom } from '../disk/extra-cdrom.ts';
 import { parseImageDevices } from '../disk/image-devices.ts';
 import { ownDisksOf, storageFor } from '../disk/own-disks.ts';
-import { checkFlavorSpecs, checkSecureBootAgrees, checkWithFlavor, withFlavor } from '../flavor-hardware.ts';
+import { checkFlavorSpecs, checkPropertiesAgree, checkWithFlavor, withFlavor } from '../flavor-hardware.ts';
 import type { Flavors } from '../flavors.ts';
 import { resolveHardware } from '../hardware.ts';
 import type { OwnDisk } from '../host/description.ts';
@@ -115,7 +115,7 @@ export const openResolveRequest = (parts: ResolveParts) => {
     const ofImage = await resolveHardware(parts.images, principal, source);
     const hardware = extraCdromId ? { ...ofImage, extraCdromId } : ofImage;
     checkFlavorSpecs(flavor);
-    checkSecureBootAgrees(properties, flavor);
+    checkPropertiesAgree(properties, flavor);
     checkWithFlavor(formats, hardware, flavor);
     const ownRoot = ownRootOf(devices);
     checkBuses(ownRoot ? [ownRoot, ...mappings] : mappings, hardware?.diskBus);
