@@ -5,7 +5,6 @@ import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { bootstrapDebian } from '../debian-root.ts';
 import { cache } from '../guest/cache.ts';
-import { guestFor } from '../hypervisors/guests.ts';
 
 const options = [
   '--variant=minbase',
@@ -18,7 +17,6 @@ const recipe = createHash('sha256').update(options.join()).digest('hex').slice(0
 export const debianRoot = join(cache, `${recipe}-debian.tar`);
 
 export const install = async (): Promise<void> => {
-  await guestFor('lxc');
   if (existsSync(debianRoot)) return;
   console.error("Installing Debian 13 as a container's root, which takes a few minutes");
   await bootstrapDebian('trixie', `${debianRoot}.new`, options, console.error);

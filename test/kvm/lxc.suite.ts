@@ -8,7 +8,6 @@ import { GiB, MiB } from '../../proto/units.ts';
 import { aServer } from '../compute/samples.ts';
 import { steadyTimers } from '../fake/steady-time.ts';
 import { run } from '../guest/run.ts';
-import { guestFor } from '../hypervisors/guests.ts';
 import { localSubject } from '../hypervisors/local-subject.ts';
 import { until } from '../until.ts';
 import { debianRoot } from './lxc-setup.ts';
@@ -39,6 +38,9 @@ END
 systemd-run -q sh -c 'sh /root/report > /dev/console 2>&1'
 `;
 
+const idleRoot = `cd "$(mktemp -d)"; chmod 755 .; mkdir dev proc sys sbin; cp /bin/busybox sbin
+printf '#!/sbin/busybox sh\\nexec /sbin/busybox sleep 1d\\n' > sbin/init; chmod +x sbin/init; tar -cf /tmp/idle.tar .`;
+
 const subject = await localSubject(openLxc, {});
 let tearDown: () => Promise<void>;
 const directory = subject.directory({ teardown: (work) => (tearDown = work) });
@@ -56,7 +58,8 @@ test.serial(
   async (t) => {
     t.notRegex(profiles(), /lxc/);
     const { id } = aServer();
-    await boot(await guestFor('lxc'), { id });
+    await run('sh', ['-ec', idleRoot]);
+    await boot('/tmp/idle.tar', { id });
     t.true(profiles().includes(`lxc-${id}_</run/shoal-lxc> (enforce)`), profiles());
     process.kill(-Number(readFileSync(join(directory, id, 'pid'), 'utf8')), 'SIGKILL');
     await until('it has stopped', async () => (await driver.power(id)) === 'stopped');
