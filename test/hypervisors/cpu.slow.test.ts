@@ -75,7 +75,9 @@ withQemu('cpu: a guest sees the features that all hosts have, and no others', as
 withQemu('cpu: a machine moves to a host with more features, and keeps its own', async (t) => {
   const [first, second, older] = await openHosts(t, 3);
   takeAway(older, 'aes', 'popcnt');
-  for (const model of ['common', 'Westmere', 'host', undefined]) {
+  // KVM inside an emulated CPU cannot run Westmere.
+  const named = first.capabilities.cpu.models.includes('Westmere') ? 'Westmere' : 'qemu64-v1,+aes,+popcnt';
+  for (const model of ['common', named, 'host', undefined]) {
     const { id, migrate } = await startTiny(t, first, idleGuest, model && cpuOn(first, model));
     const before = await first.cpuInUse(id);
     await t.throwsAsync(
