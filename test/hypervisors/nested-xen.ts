@@ -110,12 +110,18 @@ export const inNestedXen = async (work: string, command: readonly string[]): Pro
   ];
 };
 
-/** The emulated machine can halt for good, and the timeouts inside it then never fire. A live one always uses some CPU. */
+const threadsOf = (pid: number): number[] => globSync('*', { cwd: `/proc/${pid}/task` }).map(Number);
+
+/**
+ * The emulated machine can halt for good, and the timeouts inside it then never fire. A live one always uses some CPU,
+ * or on a busy machine waits for it.
+ */
 export const killIfFrozen = (qemu: ChildProcess, onFrozen: () => void): void => {
   let seenMs: number | undefined;
   const timer = setInterval(() => {
     const cpuMs = activityOf(qemu.pid)?.cpuMs;
-    if (cpuMs !== undefined && cpuMs === seenMs) {
+    const isWaiting = threadsOf(qemu.pid).some((id) => activityOf(id)?.state === 'busy');
+    if (cpuMs !== undefined && cpuMs === seenMs && !isWaiting) {
       onFrozen();
       qemu.kill('SIGKILL');
     }
