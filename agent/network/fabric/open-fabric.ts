@@ -216,7 +216,9 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
   const audit = coalesce<void, string[]>(async () => {
     interfaces = await readInterfaces();
     const drifted = await kernel.audit();
-    if (drifted.length > 0) await apply();
+    if (drifted.length === 0) return drifted;
+    runtime.log.info('Repairing the data plane', { namespaces: drifted });
+    await apply();
     return drifted;
   });
 
