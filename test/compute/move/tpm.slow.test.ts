@@ -15,7 +15,8 @@ skipIf(test, obstacle ?? secureGuestMissing())(
   'a guest with Secure Boot unseals its secret after a failover and a live migration',
   async (t) => {
     t.timeout(20 * minuteMs);
-    await using cleanUp = new AsyncDisposableStack();
+    const cleanUp = new AsyncDisposableStack();
+    t.teardown(() => cleanUp.disposeAsync());
     const { hosts, call } = await openCluster(cleanUp);
     const image = await call('POST', '/image/v2/images', {
       ...{ name: 'secure', disk_format: 'qcow2', container_format: 'bare' },
