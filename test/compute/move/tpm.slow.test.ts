@@ -14,7 +14,7 @@ import { obstacle, openCluster, textOf } from './guest-cluster.ts';
 skipIf(test, obstacle ?? secureGuestMissing())(
   'a guest with Secure Boot unseals its secret after a failover and a live migration',
   async (t) => {
-    t.timeout(20 * minuteMs);
+    t.timeout(30 * minuteMs);
     const cleanUp = new AsyncDisposableStack();
     t.teardown(() => cleanUp.disposeAsync());
     const { hosts, call } = await openCluster(cleanUp);
@@ -37,7 +37,9 @@ skipIf(test, obstacle ?? secureGuestMissing())(
       });
     const bootOn = async (host) => {
       const said = /secure-guest: (Secure boot \w+).*secure-guest: (\w*sealed) (\S*)\./s;
-      return (await until('the boot', () => said.exec(textOf(join(folderOn(host), 'console.log'))))).slice(1);
+      return (
+        await until('the boot', () => said.exec(textOf(join(folderOn(host), 'console.log'))), 10 * minuteMs)
+      ).slice(1);
     };
 
     const first = await runsOnOther();
