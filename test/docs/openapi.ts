@@ -17,8 +17,9 @@ export const answersWithoutSchema = {
   'object.checkHealth': ['text/plain', 'The word OK.'],
   'object.showCrossDomain': ['application/xml', 'The policy file of old browser plug-ins.'],
   'cluster.exportVolume': ['*/*', 'A stream of JSON events, one per line, for as long as the export lasts.'],
+  'cluster.exportServer': ['application/octet-stream', 'Frames that describe the server and hold its disks.'],
 };
-const byteBodies = ['image.uploadImage', 'image.stageImage', 'object.putObject'];
+const byteBodies = ['image.uploadImage', 'image.stageImage', 'object.putObject', 'volume.writeVolumeData'];
 
 /** Without those that are only ever refused. */
 export const describedRoutes = allRoutes.filter(({ status }) => status < 400);
