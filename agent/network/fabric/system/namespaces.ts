@@ -13,8 +13,9 @@ import { allPids, argumentsOf, endProcess, isRootProcess, namespaceInodeOf } fro
 /**
  * Closes its error output when it is ready. The alias identifies the namespace if its holder is lost. The holder is a
  * shell that reads an empty pipe: `sleep` may be a multi-call program, which does not run under another name.
+ * Bash 5.2 now and then fails to wait for a process substitution that has ended already.
  */
-const holderScript = `ip link set lo up alias "$0" && exec 3<> <(:) && wait $! &&
+const holderScript = `ip link set lo up alias "$0" && exec 3<> <(:) && { wait $! || true; } &&
   exec -a "$0" bash --norc -c 'read -u 3' 2>&-`;
 
 export interface Namespaces {
