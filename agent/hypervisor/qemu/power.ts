@@ -74,6 +74,7 @@ const launch = async (
   machine: Machine,
   definition: QemuDefinition,
   extra: readonly string[],
+  starting: AbortSignal,
 ): Promise<ChildProcess> => {
   const { folder, launcher, programs } = machine;
   await rm(join(folder, machineFiles.legacyMonitor), { force: true });
@@ -92,7 +93,7 @@ const launch = async (
     devices.push(...(await prepareDevice(machine, definition, device)));
   // User-mode NICs need the host's network, which the data plane's namespace cannot reach.
   const isUserMode = definition.nics.some(({ link }) => link.kind === 'user');
-  const networkNamespace = isUserMode ? undefined : await machine.fabric?.namespace();
+  const networkNamespace = isUserMode ? undefined : await machine.fabric?.namespace(starting);
   return launcher.launch({
     folder,
     command: [
@@ -124,7 +125,9 @@ export const start = async (
   if (!extra.includes('-incoming'))
     for (const name of [machineFiles.memory, machineFiles.frozenMark])
       await rm(join(folder, name), { force: true });
-  const child = await launch(machine, definition, extra);
+  using cleanUp = new DisposableStack();
+  const starting = cleanUp.adopt(new AbortController(), (controller) => controller.abort());
+  const child = await launch(machine, definition, extra, starting.signal);
   const endMs = clock.monotonicMs() + machineStartTimeoutMs;
   while (clock.monotonicMs() < endMs) {
     // The process found may be one that an earlier agent launched just before it died. Ours then exits.

@@ -91,6 +91,7 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
   let problems: CheckResult[] = [];
   const reporting = new Set<string>();
   let keepSwitchUntilMs = 0;
+  let starts: AbortSignal[] = [];
   let crowded: string[] = [];
   /** What the last plan was made from, besides the records. Undefined if it must be made again, or has partly failed. */
   let settled: { readonly interfaces: HostInterfaces; readonly peers: HostView['peers'] } | undefined;
@@ -124,7 +125,11 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
   });
 
   const makePlan = async (failures: Failures): Promise<HostPlan> => {
-    const isIdle = Object.keys(state.plugs).length === 0 && runtime.clock.monotonicMs() >= keepSwitchUntilMs;
+    starts = starts.filter(({ aborted }) => !aborted);
+    const isIdle =
+      Object.keys(state.plugs).length === 0 &&
+      starts.length === 0 &&
+      runtime.clock.monotonicMs() >= keepSwitchUntilMs;
     if (!isIdle || interfaces.problems.length > 0) interfaces = await readInterfaces();
     if (isIdle) return { namespaces: [] };
     settled = { interfaces, peers: peers() };
@@ -255,7 +260,8 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
   ];
 
   return {
-    async namespace() {
+    async namespace(starting) {
+      if (starting) starts.push(starting);
       for (;;) {
         keepSwitchUntilMs = runtime.clock.monotonicMs() + switchGraceMs;
         const { namespaces, failures } = await apply();

@@ -32,9 +32,10 @@ export type MetadataHandler = (port: PortSpec, request: IncomingMessage, respons
 export interface Fabric {
   /**
    * The path, for `nsenter --net=`, of the network namespace that holds the taps. It has no IP address. A machine
-   * runs in it to open its taps. The path may change, so ask before each start.
+   * runs in it to open its taps. The path may change, so ask before each start. On a host without ports it lasts
+   * only a few seconds while nothing runs in it, or as long as `starting` is not aborted.
    */
-  namespace(): Promise<string>;
+  namespace(starting?: AbortSignal): Promise<string>;
   /**
    * Wires up a port that is bound or moving to this host. When it resolves, its security groups and `bandwidth` are in
    * force and DHCP answers. Idempotent, and remembered across restarts. Throws NOT_FOUND if the port is not bound

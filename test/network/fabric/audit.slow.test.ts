@@ -1,8 +1,9 @@
 /** The audit finds what others have changed, costs little when they have not, and holds up no change. */
 import { createHook } from 'node:async_hooks';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import ava from 'ava';
 import { namespacesPerAudit } from '../../../agent/network/fabric/system/audit.ts';
 import { commandEnv } from '../../../agent/network/fabric/system/command.ts';
@@ -108,4 +109,24 @@ test('among many namespaces each gets its turn, and a changed route is repaired 
   t.deepEqual(await audit(), [routers.at(-1)]);
   for (const name of routers) await inNamespace(name, 'nft flush ruleset');
   t.deepEqual([...(await audit()), ...(await audit()), ...(await audit())].sort(), routers.sort());
+});
+
+test('a host without ports keeps its switch for a machine that is slow to start, also if bash fails to wait', async (t) => {
+  const runtime = withoutAudits();
+  let aheadMs = 0;
+  const clock = { ...runtime.clock, monotonicMs: () => runtime.clock.monotonicMs() + aheadMs };
+  const lab = await openLab(['idle'], { runtime: { ...runtime, clock } });
+  commandEnv['BASH_FUNC_wait%%'] = '() { builtin wait "$@"; return 255; }';
+  t.teardown(async () => {
+    delete commandEnv['BASH_FUNC_wait%%'];
+    await lab.powerOff('idle');
+  });
+  const starting = new AbortController();
+  const path = await lab.hosts.idle.namespace(starting.signal);
+  aheadMs = 60_000;
+  // Longer than the period in which the host plans again.
+  await sleep(7_000);
+  t.true(existsSync(path));
+  starting.abort();
+  await until('the switch is gone', () => !existsSync(path), 60_000);
 });
