@@ -21,7 +21,13 @@ export const findProjectId = async (api: Client, wanted: string): Promise<string
 export const projectNames = async (
   api: Client,
 ): Promise<(id: string | null | undefined) => string | null | undefined> => {
-  const known = (await allProjects(api)) ?? (await api.identity.list('GET /auth/projects'));
+  // An application credential's access rules may allow the list that is shown, and nothing of Identity.
+  const known = await allProjects(api)
+    .then((all) => all ?? api.identity.list('GET /auth/projects'))
+    .catch((thrown: unknown) => {
+      if (!hasCode(thrown, 'NOT_AUTHENTICATED', 'FORBIDDEN')) throw thrown;
+      return [];
+    });
   const unique = [...Map.groupBy(known, ({ name }) => name).values()].filter((same) => same.length === 1);
   const names = new Map(unique.flat().map(({ id, name }) => [id, name]));
   return (id) => names.get(id ?? '') ?? id;

@@ -1,5 +1,12 @@
 import test from 'ava';
 import { bytes, table } from '../../cli/output.ts';
+import { projectNames } from '../../cli/resource/project.ts';
+import { ShoalError } from '../../proto/error.ts';
+
+test('a list shows the ids of projects to a login that may not ask for their names', async (t) => {
+  const list = () => Promise.reject(new ShoalError('NOT_AUTHENTICATED', 'no access rule allows it'));
+  t.is((await projectNames({ identity: { list } }))('p1'), 'p1');
+});
 
 test('table: columns are as wide as their widest cell, numbers stand on the right', (t) => {
   const rows = [
