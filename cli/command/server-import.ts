@@ -1,47 +1,52 @@
 /** shoal server import and export. Their code loads only when they run. */
 import { type Command, Option } from 'commander';
+import type { Server } from '../../proto/rest/compute/server-answer.ts';
 import type { ImportOptions } from '../import/import-server.ts';
+import { printOne } from '../output.ts';
 import { find } from '../resource/kind.ts';
-import { showing, verb } from '../resource/verbs.ts';
+import { printResource, showing, verb } from '../resource/verbs.ts';
 import { servers } from '../server/servers.ts';
-import { withProject } from './options.ts';
+import { settingsOf, withProject } from './options.ts';
 import { pairs, repeatable } from './values.ts';
 
 export const addImportVerbs = (server: Command): void => {
-  showing<ImportOptions>(
-    withProject(
-      verb(
-        server,
-        'import <file>',
-        'make a server of an OVA, OVF, Proxmox backup or libvirt XML file; run it again to resume',
-      ),
+  const command = withProject(
+    verb(
+      server,
+      'import <file>',
+      'make a server of an OVA, OVF, Proxmox backup or libvirt XML file; run it again to resume',
+    ),
+  )
+    .option('--name <name>', "name of the server (default: the machine's)")
+    .option('--flavor <flavor>', "name or id (default: the machine's size, or the next larger)")
+    .option(
+      '--network <[source=]network>',
+      'network for the NICs on that source network, or for all; repeatable',
+      repeatable,
     )
-      .option('--name <name>', "name of the server (default: the machine's)")
-      .option('--flavor <flavor>', "name or id (default: the machine's size, or the next larger)")
-      .option(
-        '--network <[source=]network>',
-        'network for the NICs on that source network, or for all; repeatable',
-        repeatable,
-      )
-      .option('--fixed-ip <address>', 'address of the next NIC; repeatable', repeatable)
-      .option('--new-macs', 'give the NICs new MAC addresses')
-      .option('--security-group <group>', 'name or id; repeatable (default: "default")', repeatable)
-      .option('--disk-dir <folder>', 'where the disks of an XML or OVF file are (default: beside it)')
-      .option(
-        '--disk <target=path>',
-        'file or block device for one disk of a libvirt XML file; repeatable',
-        pairs,
-      )
-      .option('--property <key=value>', 'override an image property, such as hw_disk_bus; repeatable', pairs)
-      .option('--volume-type <type>', 'type of its volumes')
-      .option('--zone <zone>', 'availability zone')
-      .option('--dry-run', 'only show what it would make')
-      .addOption(
-        new Option('--abandon', 'delete the volumes and ports of an unfinished import').conflicts('dryRun'),
-      ),
-    async (api, [file = ''], options) =>
-      (await import('../import/import-server.ts')).importServer(api, file, options),
-  );
+    .option('--fixed-ip <address>', 'address of the next NIC; repeatable', repeatable)
+    .option('--new-macs', 'give the NICs new MAC addresses')
+    .option('--security-group <group>', 'name or id; repeatable (default: "default")', repeatable)
+    .option('--disk-dir <folder>', 'where the disks of an XML or OVF file are (default: beside it)')
+    .option(
+      '--disk <target=path>',
+      'file or block device for one disk of a libvirt XML file; repeatable',
+      pairs,
+    )
+    .option('--property <key=value>', 'override an image property, such as hw_disk_bus; repeatable', pairs)
+    .option('--volume-type <type>', 'type of its volumes')
+    .option('--zone <zone>', 'availability zone')
+    .option('--dry-run', 'only show what it would make')
+    .addOption(
+      new Option('--abandon', 'delete the volumes and ports of an unfinished import').conflicts('dryRun'),
+    );
+  command.action(async (file: string, options: ImportOptions) => {
+    const { client, format } = settingsOf(command);
+    const api = await client();
+    const result = await (await import('../import/import-server.ts')).importServer(api, file, options);
+    if (options.dryRun || options.abandon) printOne(format, { ...result });
+    else await printResource(api, format, servers, result as Server);
+  });
 
   showing<{ file?: string }>(
     verb(server, 'export <server>', 'write a server with all its disks to an OVA file').option(

@@ -12,6 +12,7 @@ import { waitUntil } from '../command/wait.ts';
 import { bytes, say } from '../output.ts';
 import { unlessMissing } from '../resource/kind.ts';
 import { servers, waitForStart } from '../server/servers.ts';
+import { checkQuota, checkZone } from './admission.ts';
 import { ensureFlavor } from './flavor.ts';
 import type { DiskPlaces } from './libvirt.ts';
 import { quoted, type Source } from './machine.ts';
@@ -188,8 +189,11 @@ export const importServer = async (api: Client, path: string, options: ImportOpt
     return await persistently(() => finish(api, name, started.id));
   }
   const plan = await planImport(api, path, source.machine, options);
+  await checkZone(api, options.zone);
   if (options.dryRun) return viewOf(plan, source.machine);
   const isResumed = await checkName(api, name, source);
+  // The failed server of an earlier run still counts, and is about to be deleted.
+  if (!isResumed) await checkQuota(api, plan.flavor);
   for (const note of plan.notes) say(`Note: ${note}`);
   if (isResumed) say(`Resuming the import of ${quoted(name)}`);
   else {

@@ -5,7 +5,7 @@ import { decodeText } from '../../proto/text-file.ts';
 import { decompressed } from './decompress.ts';
 import { parseDescriptor } from './descriptor-xml.ts';
 import { formatOf } from './disk-file.ts';
-import { headOf, type Input, type InputFile, openInput, textIn } from './input.ts';
+import { type Folder, headOf, type Input, type InputFile, openInput, textIn } from './input.ts';
 import { type DiskPlaces, openDomain } from './libvirt.ts';
 import { damaged, type Reader, type Source, unsupported } from './machine.ts';
 import { openOva, openOvf } from './ovf-package.ts';
@@ -24,6 +24,14 @@ const adviceFor = (format: string): string => {
     : `it is packed with ${format}. Unpack it first. Of Proxmox's backups only those of virtual machines can be imported`;
 };
 
+/** With `--disk-dir`, the descriptor and its manifest are still where they were. */
+const folderOfOvf = (input: Input, path: string, diskDir = dirname(path)): Folder => {
+  const [own, disks] = [input.folder(dirname(path)), input.folder(diskDir)];
+  return {
+    find: async (name) => (/\.(ovf|mf)$/i.test(name) ? await own.find(name) : undefined) ?? disks.find(name),
+  };
+};
+
 const openReader = async (input: Input, path: string, places: Partial<DiskPlaces>): Promise<Reader> => {
   const file = await input.openNamed(path);
   if (file.sizeBytes === 0) throw damaged(path, 'it is empty');
@@ -37,7 +45,7 @@ const openReader = async (input: Input, path: string, places: Partial<DiskPlaces
     });
   if (places.disk) throw unsupported(path, '--disk is only for a libvirt XML file');
   if (root?.name === 'Envelope')
-    return openOvf(basename(path), root, input.folder(places.diskDir ?? dirname(path)));
+    return openOvf(basename(path), root, folderOfOvf(input, path, places.diskDir));
   if (places.diskDir) throw unsupported(path, '--disk-dir is only for a libvirt XML file or an OVF');
   if (format === 'tar') return openOva(file);
   if (await isVma(file)) return openVma(file);

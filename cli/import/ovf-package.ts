@@ -39,13 +39,15 @@ const joined = (name: string, chunks: readonly InputFile[]): InputFile =>
     },
   );
 
+/** A file may be split into `NAME.000000000` and so on, also without a `chunkSize` in the descriptor. */
 const findChunked = async (folder: Folder, name: string): Promise<InputFile | undefined> => {
+  const nameOf = (index: number): string => `${name}.${String(index).padStart(9, '0')}`;
   const chunks: InputFile[] = [];
-  for (;;) {
-    const chunk = await folder.find(`${name}.${String(chunks.length).padStart(9, '0')}`);
-    if (!chunk) return chunks.length > 0 ? joined(name, chunks) : undefined;
+  for (let chunk = await folder.find(nameOf(0)); chunk; chunk = await folder.find(nameOf(chunks.length)))
     chunks.push(chunk);
-  }
+  if (await folder.find(nameOf(chunks.length + 1)))
+    throw damaged(name, `its part ${quoted(nameOf(chunks.length))} is missing`);
+  return chunks.length > 0 ? joined(name, chunks) : undefined;
 };
 
 /** An href is a URL, but most programs write the file's name as it is. */
@@ -57,19 +59,16 @@ const spellingsOf = (href: string): string[] => {
   }
 };
 
-const findFile = async (folder: Folder, href: string, isChunked: boolean): Promise<InputFile | undefined> => {
+const findFile = async (folder: Folder, href: string): Promise<InputFile | undefined> => {
   for (const name of spellingsOf(href)) {
-    const file = (isChunked ? await findChunked(folder, name) : undefined) ?? (await folder.find(name));
+    const file = (await folder.find(name)) ?? (await findChunked(folder, name));
     if (file) return file;
   }
   return undefined;
 };
 
-const openReferenced = async (
-  folder: Folder,
-  { href, isChunked, sizeBytes }: OvfFile,
-): Promise<InputFile> => {
-  const file = (await findFile(folder, href, isChunked)) ?? (await requireFile(folder, href));
+const openReferenced = async (folder: Folder, { href, sizeBytes }: OvfFile): Promise<InputFile> => {
+  const file = (await findFile(folder, href)) ?? (await requireFile(folder, href));
   // A larger file is common: templates are edited and their sizes are not.
   if (file.sizeBytes < (sizeBytes ?? 0))
     throw damaged(file.name, `it has ${file.sizeBytes} bytes, and the descriptor states ${sizeBytes}`);
@@ -90,13 +89,19 @@ const openDisk = async (
 };
 
 /** A listed file that is missing, such as an ISO or an NVRAM file that was deleted, is not needed. */
-const checksumsIn = async (manifest: InputFile, folder: Folder): Promise<Checksum[]> => {
+const checksumsIn = async (
+  manifest: InputFile,
+  folder: Folder,
+  disks: readonly OpenedDisk[],
+): Promise<Checksum[]> => {
   const checksums: Checksum[] = [];
   for (const line of (await textIn(manifest)).split('\n').map((each) => each.trim())) {
     if (line === '') continue;
     const [, bits, name, digest] = /^SHA2?-?(1|256|512) ?\((.+)\) ?= ?([\da-f]+)$/i.exec(line) ?? [];
     if (!name || !digest) throw damaged(manifest.name, `the line ${quoted(line)} is not a checksum`);
-    const file = (await findFile(folder, name, false)) ?? (await findChunked(folder, name));
+    const file = await findFile(folder, name);
+    if (!file && disks.some(({ label }) => spellingsOf(label).includes(name.replace(/\.\d{9}$/, ''))))
+      throw damaged(name, 'the manifest lists this part of a disk, but it is missing');
     if (file) checksums.push({ file, algorithm: `sha${bits}`, digest: digest.toLowerCase() });
   }
   return checksums;
@@ -113,7 +118,7 @@ export const openOvf = async (
   const disks: OpenedDisk[] = [];
   for (const disk of machine.disks) disks.push(await openDisk(folder, disk));
   const manifest = await folder.find(manifestName ?? `${name.replace(/\.[^.]*$/, '')}.mf`);
-  const checksums = manifest ? await checksumsIn(manifest, folder) : [];
+  const checksums = manifest ? await checksumsIn(manifest, folder, disks) : [];
   return readerOfFiles({ ...machine, disks }, async (show) => {
     for (const { file, algorithm, digest } of checksums) {
       const hash = createHash(algorithm);

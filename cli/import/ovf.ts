@@ -18,8 +18,6 @@ export interface OvfFile {
   readonly href: string;
   readonly sizeBytes: number | undefined;
   readonly isGzipped: boolean;
-  /** It is split into `href.000000000` and so on. */
-  readonly isChunked: boolean;
 }
 
 /** `sizeBytes` is 0 if only its file tells. */
@@ -118,12 +116,10 @@ const fileOf = ({ name, envelope }: Descriptor, id: string): OvfFile => {
     throw unsupported(name, `it does not list the file ${quoted(id)} exactly once`);
   if (!['', 'identity', 'gzip'].includes(compression))
     throw unsupported(name, `the compression ${quoted(compression)} is unknown`);
-  const isChunked = attributeOf(files[0], 'chunkSize') !== undefined;
   return {
     href,
     sizeBytes: Number(size) > 0 ? Number(size) : undefined,
     isGzipped: compression === 'gzip',
-    isChunked,
   };
 };
 

@@ -5,7 +5,7 @@ import type { Pairs } from '../command/values.ts';
 import { chooseDevices, type Devices } from './devices.ts';
 import { chooseFlavor, type FlavorChoice, flavorNotes } from './flavor.ts';
 import { type Machine, quoted, unsupported } from './machine.ts';
-import { type NetworkOptions, type NicPlan, planNics } from './ports.ts';
+import { type NetworkOptions, type NicPlan, nicNotes, planNics } from './ports.ts';
 import { gibOf } from './volumes.ts';
 
 /** Compute's limits, which it would apply only after the disks were sent. */
@@ -48,14 +48,16 @@ export const planImport = async (
     );
   const devices = chooseDevices(machine, options.property);
   const flavor = await chooseFlavor(api, machine, options.flavor);
+  const name = serverNameOf(path, machine, options.name);
   return {
     ...devices,
-    name: serverNameOf(path, machine, options.name),
+    name,
     flavor,
     nics: await planNics(api, nics, options),
     notes: [
       ...machine.notes,
       ...devices.notes,
+      ...nicNotes(name, nics),
       ...(options.flavor === undefined ? flavorNotes(flavor, machine) : []),
     ],
   };

@@ -89,6 +89,13 @@ export const planNics = async (
 
 const prefixOf = (server: string): string => `${server.slice(0, 240)}-nic`;
 
+export const nicNotes = (server: string, nics: readonly SourceNic[]): string[] =>
+  nics.flatMap(({ isDown, network }, index) =>
+    isDown
+      ? `Its NIC on ${quoted(network)} was disconnected, and stays so. To connect it: openstack port set --enable ${quoted(prefixOf(server) + index)}`
+      : [],
+  );
+
 /** Those that an import of this name has made, and that no server has. */
 export const freePorts = async (api: Client, server: string): Promise<Port[]> =>
   (await neutron.port.list(api, { description: importedPortMark })).filter(

@@ -250,7 +250,22 @@ test('OVF: a disk or a descriptor that differs from the manifest is refused', as
   sh('tar -cf vm.ova vm.ovf flat vm.mf');
   for (const name of ['vm.ovf', 'vm.ova'])
     await refuses(t, at(name), /flat" is damaged .* checksum in the manifest/);
+  sh('mkdir disks; cp flat disks');
+  await refuses(t, at('vm.ovf'), /flat" is damaged .* checksum in the manifest/, { diskDir: at('disks') });
   await refuses(t, write('vm.ovf', `${text}\n`), /vm.ovf" is damaged .* checksum in the manifest/);
+});
+
+test('OVF: the parts of a split disk are joined without a chunk size, and none may be missing', async (t) => {
+  const { at, write, sh, manifest } = scratch(t);
+  write('whole', diskOf(1));
+  sh('split -b 256K -d -a 9 whole flat.');
+  write('vm.ovf', ovf({ disks: [{ href: 'flat', capacity: 1 }] }).replace(/ovf:format="[^"]*"/, ''));
+  await reads(t, at('vm.ovf'), [diskOf(1)]);
+  write('vm.mf', manifest('flat.000000003'));
+  sh('rm flat.000000003');
+  await refuses(t, at('vm.ovf'), /flat.000000003" is damaged .* missing/);
+  sh('rm vm.mf flat.000000001');
+  await refuses(t, at('vm.ovf'), /its part "flat.000000001" is missing/);
 });
 
 test('a file that is written to during the import is refused', async (t) => {

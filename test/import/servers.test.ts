@@ -85,6 +85,26 @@ skipIf(test, lacking('qemu-utils'))(
   },
 );
 
+test('a quota or a zone that stands in the way is found before anything is made', async (t) => {
+  const { rig, member, write, sparse, counts } = await open(t);
+  sparse('d', MiB, { 0: 'boot' });
+  const text = domain({ devices: domainDisk('vda', '/x/d') });
+  const path = write('db.xml', text.replace('</interface>', "<link state='down'/>$&"));
+  const refuses = (options, message) => t.throwsAsync(importServer(member, path, options), { message });
+  await refuses({ zone: 'moon' }, /zone "moon". The zones are: nova/);
+  await clientOf(rig, 'admin:p-admin').compute.call('PUT /os-quota-sets/:projectId', {
+    projectId: 'p1',
+    body: { quota_set: { ram: 511 } },
+  });
+  await refuses({}, /ram: the server needs 512, and the project uses 0 of 511/);
+  t.deepEqual(await counts(), [0, 0, 0]);
+  t.like(await importServer(member, path, { dryRun: true, zone: 'nova' }), {
+    notes: [
+      'Its NIC on "br0" was disconnected, and stays so. To connect it: openstack port set --enable "db-nic0"',
+    ],
+  });
+});
+
 test('a write is refused if the volume changes hands while its body arrives', async (t) => {
   const begun = Promise.withResolvers();
   const { rig, member } = await open(t);
