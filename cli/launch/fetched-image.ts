@@ -76,7 +76,15 @@ export const fetchImage = async (
   const [library, sha512, formats] = await Promise.all([
     libraryOf(api),
     hashOfFile(file),
-    formatsOfFile(file),
+    formatsOfFile(file).catch((cause: unknown) => {
+      if (!hasCode(cause, 'UNSUPPORTED_MEDIA')) throw cause;
+      // Its message names the file, which is about to be removed.
+      throw new ShoalError(
+        cause.code,
+        `Cannot launch ${publicUrl(url)}: it is a whole machine. Download it, and use "shoal server import"`,
+        { cause },
+      );
+    }),
   ]);
   const verified = checksum && checksumText(checksum);
   const begun = unfinished.find(

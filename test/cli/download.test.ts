@@ -1,11 +1,12 @@
 /** What `shoal launch` downloads, from a server on loopback. `resources.test.ts` makes servers of it. */
 import { hash } from 'node:crypto';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { findChecksum, parseChecksum } from '../../cli/launch/checksum.ts';
 import { downloadText, downloadTo } from '../../cli/launch/download.ts';
+import { fetchImage } from '../../cli/launch/fetched-image.ts';
 import { imageNameOf } from '../../cli/launch/image.ts';
 import { redirectTarget } from '../../cli/launch/web.ts';
 import { diskOf, mountTest } from '../small-disk.ts';
@@ -124,6 +125,18 @@ test('download: a redirect is followed through the proxy, and the password stays
   t.is(await download(t, `${first.origin.replace('//', '//ann:p%40ss@')}/disk`), data);
   t.is(first.requests[0].headers.authorization, `Basic ${btoa('ann:p@ss')}`);
   t.is(proxy.requests[0].headers.authorization, undefined);
+});
+
+test('launch: a URL of a Proxmox backup is refused by its URL, and leaves no file', async (t) => {
+  const { origin, paths } = await startWebServer(t);
+  const cache = mkdtempSync(join(tmpdir(), 'shoal-download-'));
+  t.teardown(() => rmSync(cache, { recursive: true }));
+  process.env.XDG_CACHE_HOME = cache;
+  paths['/vm?secret'] = 'VMA\0\0\0\0\x01';
+  await t.throwsAsync(fetchImage({}, { url: new URL(`${origin}/vm?secret`), unfinished: [] }), {
+    message: `Cannot launch ${origin}/vm: it is a whole machine. Download it, and use "shoal server import"`,
+  });
+  t.deepEqual(readdirSync(join(cache, 'shoal/downloads')), []);
 });
 
 mountTest('download: a disk that fills on the way is reported as full', async (t) => {
