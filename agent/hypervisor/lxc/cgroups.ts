@@ -22,10 +22,9 @@ export const prepareCgroups = async ({
   const paths = lines.map(([, list, own = '']) => join(list || 'unified', own));
   const memory = paths.find((path) => path.startsWith('memory'));
   await writeFile(join(folder, parentsFile), memory ? paths.join('\n') : '.');
-  const swapFile = memory
-    ? join(memory, 'memory.memsw.limit_in_bytes')
-    : join(lines[0]?.[2] ?? '', 'memory.swap.max');
-  return { hasCgroupV1: memory !== undefined, canLimitSwap: existsSync(await groupFolder(swapFile)) };
+  // v2 limits swap on every kernel that has swap. The agent's own group may lack the file, as the root does.
+  const swapFile = memory ? await groupFolder(join(memory, 'memory.memsw.limit_in_bytes')) : '/proc/swaps';
+  return { hasCgroupV1: memory !== undefined, canLimitSwap: existsSync(swapFile) };
 };
 
 const killMembers = async (group: string): Promise<void> => {
