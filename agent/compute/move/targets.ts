@@ -9,7 +9,6 @@ import { candidatesMax } from '../limits.ts';
 import { rankHosts } from '../place/place.ts';
 import type { Placer } from '../place/placer.ts';
 import type { Promises } from '../place/promises.ts';
-import { qemuRulesOf } from '../place/qemu-features.ts';
 import type { Server } from '../records.ts';
 
 export interface TargetParts {
@@ -49,8 +48,7 @@ export const findTarget = async (
   const hosts = new Set(ranking.candidates.slice(0, candidatesMax).map(({ hostId }) => hostId));
   const reasons = [ranking.reasons];
   const own = members.list().find(({ hostId }) => hostId === server.host);
-  const needs = [...qemuRulesOf(server), ...(placement.rules ?? []).filter(({ isHardware }) => isHardware)];
-  const unmet = mayStay && own && needs.find((rule) => !rule.allows(own));
+  const unmet = mayStay && own && placement.rules?.find((rule) => rule.isHardware && !rule.allows(own));
   if (unmet) reasons.push(`its own host is one of those that ${unmet.why}`);
   let ownHost = (mayStay && !unmet && server.host) || undefined;
   for (;;) {

@@ -23,6 +23,7 @@ const needsOf = (server: Needy): string[] =>
 export const qemuRulesOf = (server: Needy): HostRule[] =>
   needsOf(server).map((need) => ({
     why: `lack ${lacks[need]}`,
+    isHardware: true,
     // A host before 0.7.0 names no features. One whose load is not known yet is left out for that reason.
     allows: (member) =>
       offerOf(member, 'qemu')?.features.includes(need) ?? (need === 'firmware=uefi' || !member.vitals),
