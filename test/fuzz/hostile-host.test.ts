@@ -57,10 +57,15 @@ const startThree = async (t: ExecutionContext) => {
       user = openUser(join(options.data, 'clouds.yaml'));
     } else {
       const [first] = hosts as [Host];
-      const answer = await user.call(first, 'POST', '/cluster/v1/invites', {
-        headers: { 'content-type': 'application/json' },
-        body: JSON.stringify({ expiresInSeconds: 300 }),
+      // A quorum may be missed while the host before this one enters the layout.
+      const answer = await until('an invite is not refused with 503', async () => {
+        const tried = await user.call(first, 'POST', '/cluster/v1/invites', {
+          headers: { 'content-type': 'application/json' },
+          body: JSON.stringify({ expiresInSeconds: 300 }),
+        });
+        return tried.status !== 503 && tried;
       });
+      t.true(answer.status < 300, `${answer.status} ${answer.body}`);
       const { invite } = JSON.parse(answer.body.toString()) as { invite: { token: string } };
       await joinHost({ runtime }, invite.token, {
         ...options,
