@@ -79,7 +79,7 @@ withFirmware('a signed system boots, and its TPM keeps a secret through a suspen
 withFirmware('a boot loader without a signature is refused', async (t) => {
   const { driver, id, says } = await openMachine(t, { hardware: secure }, await secureGuestImage('unsigned'));
   await driver.setPower(id, 'running');
-  t.regex((await says(/failed to load Boot.*\n|GRUB|secure-guest/))[0], /Access Denied/);
+  t.regex((await says(/failed to load Boot.*\r\n|GRUB|secure-guest/))[0], /Access Denied/);
 });
 
 withFirmware(
