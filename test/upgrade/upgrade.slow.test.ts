@@ -39,6 +39,11 @@ const releases = [
     commit: 'fb56b4a',
     refusal: /its data has format \d+, and this release reads formats up to 6/,
   },
+  {
+    format: 7,
+    commit: '503777f',
+    refusal: /its data has format \d+, and this release reads formats up to 7/,
+  },
 ];
 
 const uploadImage = async (host, token, bytes) => {
