@@ -7,6 +7,7 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import { installPackages, systemPackages } from '../../cli/system-packages.ts';
 import { startCloud } from '../e2e/cloud.ts';
 import { guestImage } from '../guest/guest.ts';
+import { packageOf, plugins } from './plugins.ts';
 import { prepareCloud } from './prepare.ts';
 import { countResults } from './results.ts';
 import { runTempest } from './tempest.ts';
@@ -21,6 +22,9 @@ const options = new Command('npm run conformance --')
   .option('--cloud <name>', "an admin's entry in clouds.yaml; default: a new dev cluster of three hosts")
   .option('--list <file>', 'test ids, one a line; default: OpenStack Powered Platform 2022.11', path)
   .addOption(new Option('--regex <pattern>', 'the tests whose ids match').conflicts('list'))
+  .addOption(
+    new Option('--plugin <name>', "a plug-in's tests of what shoal supports").choices(Object.keys(plugins)),
+  )
   .option('--no-ssh', 'do not log in to guests, which skips some tests')
   .option('--concurrency <count>', "Tempest's workers", count, 6)
   .option('--out <dir>', "a new folder for Tempest's configuration and logs", path)
@@ -28,10 +32,13 @@ const options = new Command('npm run conformance --')
   .parse()
   .opts();
 
+const plugin = plugins[options.plugin];
+const regex = options.regex ?? (options.list ? undefined : plugin?.regex);
+
 const setUp = () => {
   const { runtime, guest, conformance } = systemPackages;
   const missing = installPackages(
-    { ...(!options.cloud && runtime), ...guest, ...conformance },
+    { ...(!options.cloud && runtime), ...guest, ...conformance, ...(plugin && packageOf(plugin)) },
     console.error,
   );
   if (missing.length > 0) throw new Error(`As root, run: apt-get install ${missing.join(' ')}`);
@@ -40,13 +47,14 @@ const setUp = () => {
 
 const test = async (image, env) => {
   const listFile = options.list ?? join(import.meta.dirname, 'powered.txt');
-  const listed = options.regex ? [] : readFileSync(listFile, 'utf8').match(/^[^#\s]\S*/gm);
+  const listed = regex ? [] : readFileSync(listFile, 'utf8').match(/^[^#\s]\S*/gm);
   if (!listed) throw new Error(`${listFile} names no test`);
   const out = options.out ?? mkdtempSync(join(tmpdir(), 'shoal-tempest-'));
   mkdirSync(out, { recursive: true, mode: 0o700 });
   await using cloud = await prepareCloud({ ...env, OS_CLOUD: env.OS_CLOUD ?? options.cloud }, image);
   console.error(`Running Tempest. Its output goes to ${join(out, 'run.log')}`);
-  const { lines, isPassed } = countResults(await runTempest(out, cloud, { ...options, listed }), listed);
+  const results = await runTempest(out, cloud, { ...options, plugin, regex, listed });
+  const { lines, isPassed } = countResults(results, listed);
   for (const line of lines) console.log(line);
   return isPassed ? 0 : 1;
 };

@@ -27,5 +27,5 @@ export const prepareCloud = async (env, image) => {
   const images = [await addImage(), await addImage()];
   const flavors = [await addFlavor('128', '1'), await addFlavor('192', '2')];
   const kept = made.move();
-  return { config, external, image, images, flavors, [Symbol.asyncDispose]: () => kept.disposeAsync() };
+  return { json, config, external, image, images, flavors, [Symbol.asyncDispose]: () => kept.disposeAsync() };
 };

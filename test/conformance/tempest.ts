@@ -89,7 +89,7 @@ const iniOf = (settings) =>
     .join('\n');
 
 /** Resolves with each test's id and status. */
-export const runTempest = async (out, cloud, { listed, regex, concurrency, ssh }) => {
+export const runTempest = async (out, cloud, { listed, regex, plugin, concurrency, ssh }) => {
   const workspace = join(out, 'workspace');
   const [empty, list] = [join(out, 'empty'), join(out, 'list.txt')];
   mkdirSync(empty, { recursive: true });
@@ -97,11 +97,16 @@ export const runTempest = async (out, cloud, { listed, regex, concurrency, ssh }
   const env = { ...process.env, HOME: out };
   const made = await run('tempest', ['init', '--config-dir', empty, workspace], env, out);
   if (made.status !== 0) throw new Error(`tempest init: ${made.err.trim().split('\n').at(-1)}`);
-  writeFileSync(join(workspace, 'etc/tempest.conf'), iniOf(settingsOf(workspace, cloud, ssh)));
+  const settings = settingsOf(workspace, cloud, ssh);
+  for (const [section, values] of Object.entries((await plugin?.settings(cloud)) ?? {}))
+    settings[section] = { ...settings[section], ...values };
+  writeFileSync(join(workspace, 'etc/tempest.conf'), iniOf(settings));
   writeFileSync(list, listed.join('\n'));
 
   const log = openSync(join(out, 'run.log'), 'w');
-  const selection = regex ? ['--regex', regex] : ['--load-list', list];
+  // Tempest finds every plug-in that is installed.
+  const others = `^(?!${plugin?.module ?? 'tempest'}\\.)`;
+  const selection = regex ? ['--regex', regex, '--exclude-regex', others] : ['--load-list', list];
   const args = ['run', '--concurrency', String(concurrency), ...selection];
   await once(spawn('tempest', args, { cwd: workspace, env, stdio: ['ignore', log, log] }), 'close');
   const reader = [join(import.meta.dirname, 'read-subunit.py'), join(workspace, '.stestr/0')];
