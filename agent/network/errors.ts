@@ -19,7 +19,8 @@ export const forbidden = (message: string): ShoalError =>
 /** Returns the items, or throws BAD_REQUEST if two are equal. */
 export const refuseDuplicates = <Item>(what: string, items: readonly Item[]): readonly Item[] => {
   const texts = items.map((item) => JSON.stringify(item));
-  const duplicate = texts.find((text, index) => texts.indexOf(text) !== index);
+  const unseen = new Set(texts);
+  const duplicate = texts.find((text) => !unseen.delete(text));
   if (duplicate) throw invalidInput(`duplicate ${what} ${duplicate}`);
   return items;
 };

@@ -313,7 +313,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
         append: (event) => void events.push(event),
         read: async () => ({ records: [], next: {} }),
       };
-      serveNetworkApi({ http, store: network.store, journal, members: members(id) });
+      serveNetworkApi({ http, store: network.store, journal, members: members(id), formats });
       const storage = {
         runtime,
         tables,

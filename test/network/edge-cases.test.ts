@@ -4,8 +4,8 @@ import { updateBodies } from '../../proto/rest/network/bodies.ts';
 import { collectionPath } from '../../proto/rest/network.ts';
 import { startNetworkApi } from './serve.ts';
 
-const start = async (t) => {
-  const api = await startNetworkApi(t);
+const start = async (t, formatLevel?) => {
+  const api = await startNetworkApi(t, formatLevel);
   const { call, create } = api;
   const pathOf = (kind, { id }) => `${collectionPath(kind)}/${id}`;
   const external = await create('network', { 'router:external': true }, 'admin');
@@ -328,4 +328,34 @@ test('page links lead past the last page and all the way back', async (t) => {
     'a:next,previous',
     ':next',
   ]);
+});
+
+const podRoutes = (from, count) =>
+  Array.from({ length: count }, (_, at) => ({
+    destination: `100.${64 + ((from + at) >> 8)}.${(from + at) & 255}.0/24`,
+    nexthop: `10.0.0.${2 + ((from + at) % 250)}`,
+  }));
+
+test('network API: a router takes 1,000 routes, also from parallel callers, and 30 to one destination', async (t) => {
+  const { call, show, update, router } = await start(t);
+  const change = (action, routes) =>
+    call('PUT', `/routers/${router.id}/${action}_extraroutes`, { router: { routes } });
+  const paths = podRoutes(0, 31).map(({ nexthop }) => ({ destination: '10.9.0.0/16', nexthop }));
+  t.is((await change('add', paths.slice(1))).status, 200);
+  t.like(await change('add', paths), { status: 400, body: { NeutronError: { type: 'RoutesExhausted' } } });
+
+  t.is((await update('router', router, { routes: podRoutes(0, 996) })).status, 200);
+  const answers = await Promise.all(podRoutes(996, 5).map((route) => change('add', [route])));
+  t.deepEqual(answers.map(({ status }) => status).sort(), [200, 200, 200, 200, 400]);
+  t.is((await update('router', router, { routes: podRoutes(0, 1001) })).status, 400);
+  t.is((await show('router', router)).routes.length, 1000);
+  t.deepEqual((await change('remove', podRoutes(1, 1000))).body.router.routes, podRoutes(0, 1));
+});
+
+test('network API: the 31st route waits until every host is upgraded', async (t) => {
+  const { call, update, router } = await start(t, 7);
+  t.is((await update('router', router, { routes: podRoutes(0, 30) })).status, 200);
+  t.is((await update('router', router, { routes: podRoutes(0, 31) })).status, 409);
+  const body = { router: { routes: podRoutes(30, 1) } };
+  t.is((await call('PUT', `/routers/${router.id}/add_extraroutes`, body)).status, 409);
 });

@@ -3,6 +3,7 @@
 import type { Route } from '../../../proto/rest/route.ts';
 import type { Answer, Call as FrameCall } from '../../http/frame.ts';
 import type { Journal } from '../../journal/port.ts';
+import type { Formats } from '../../membership/formats.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Store } from '../store/port.ts';
 
@@ -10,6 +11,7 @@ export interface ApiParts {
   readonly store: Store;
   readonly journal: Pick<Journal, 'append'>;
   readonly members: Pick<Members, 'get' | 'list'>;
+  readonly formats: Pick<Formats, 'level' | 'require'>;
 }
 
 export interface Call extends Omit<ApiParts, 'journal'>, FrameCall {

@@ -23,6 +23,7 @@ import {
   subnets,
 } from '../model/collections.ts';
 import type { Caller } from '../port.ts';
+import type { RouterRecord } from '../records.ts';
 import { createFloatingIp, deleteFloatingIp, updateFloatingIp } from '../resources/floating-ips.ts';
 import { createNetwork, deleteNetwork, updateNetwork } from '../resources/networks.ts';
 import type { PortBody } from '../resources/port-settings.ts';
@@ -59,13 +60,21 @@ const withDefaultGroup = ({ store, caller, query }: Call): Promise<void> =>
     (caller.isAdmin && (query.get('project_id') ?? query.get('tenant_id'))) || caller.projectId,
   );
 
-const serveRouters = (serve: Serve): void => {
+/** An agent before format level 8 refuses even to remove a route from a router that has more. */
+const oldRoutesMax = 30;
+
+const serveRouters = (serve: Serve, { formats }: ApiParts): void => {
+  const checkFormat = (router: RouterRecord): RouterRecord => {
+    if (router.routes.length > oldRoutesMax)
+      formats.require(8, `give a router more than ${oldRoutesMax} routes`);
+    return router;
+  };
   const api = { kind: 'router', collection: routers } as const;
   serveResource(serve, {
     ...api,
     view: routerView,
     create: createRouter,
-    update: updateRouter,
+    update: (...change) => updateRouter(...change).then(checkFormat),
     delete: deleteRouter,
   });
   for (const action of ['add', 'remove'] as const) {
@@ -90,7 +99,7 @@ const serveRouters = (serve: Serve): void => {
     serve(networkRoutes[`${action}ExtraRoutes`], async (call) => {
       const { routes } = unwrap(call.body, 'router') as UpdateBody<'router'>;
       const router = await changeResource(api, call, 'update', (tx, current) =>
-        changeRoutes(tx, call.caller, current, action, routes ?? []),
+        changeRoutes(tx, call.caller, current, action, routes ?? []).then(checkFormat),
       );
       return { body: { router: await render(routerView, router, { ...call, reader: call.store.reader() }) } };
     });
@@ -192,5 +201,5 @@ export const serveResources = (serve: Serve, parts: ApiParts): void => {
     delete: deleteRule,
   });
   servePorts(serve, parts);
-  serveRouters(serve);
+  serveRouters(serve, parts);
 };

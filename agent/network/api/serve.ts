@@ -50,10 +50,10 @@ const selfLinks = (origin: string, path: string) => [
 ];
 
 export const serveNetworkApi = (parts: ApiParts & { readonly http: ApiServer }): void => {
-  const { http, journal, store, members } = parts;
+  const { http, journal, store, members, formats } = parts;
   const api = frame(http, journal);
   const serve: Serve = (route, handler) =>
-    api.serve(route, (call) => handler({ ...call, store, members, id: call.params.id ?? '' }));
+    api.serve(route, (call) => handler({ ...call, store, members, formats, id: call.params.id ?? '' }));
   serve(routes.listVersions, async ({ origin }) => ({
     body: { versions: [{ id: 'v2.0', status: 'CURRENT', links: selfLinks(origin, '/') }] },
   }));

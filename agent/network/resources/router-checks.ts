@@ -1,5 +1,5 @@
 /** What must hold for a router after any change to its ports. */
-import { findOverlap, isHostOf, parseCidr } from '../address/ip.ts';
+import { contains, findOverlap, hostRange, isHostOf, parseCidr, parseIp } from '../address/ip.ts';
 import { badRequest, conflict } from '../errors.ts';
 import { floatingIps, ports, routers, subnets } from '../model/collections.ts';
 import { isInterfacePort } from '../model/port-kinds.ts';
@@ -20,11 +20,12 @@ export const findUnreachableRoute = async (
   router: RouterRecord,
 ): Promise<StaticRoute | undefined> => {
   const attached = await ports.find(reader, 'router', router.id);
-  const connected = await subnetsOfPorts(reader, attached);
+  const connected = (await subnetsOfPorts(reader, attached)).map(({ cidr }) => hostRange(parseCidr(cidr)));
   const own = attached.flatMap((port) => port.fixedIps.map((ip) => ip.address));
-  return router.routes.find(
-    ({ nexthop }) => own.includes(nexthop) || !connected.some(({ cidr }) => isHostOf(cidr, nexthop)),
-  );
+  return router.routes.find(({ nexthop }) => {
+    const ip = parseIp(nexthop);
+    return own.includes(nexthop) || !connected.some((hosts) => contains(hosts, ip));
+  });
 };
 
 export const checkRouter = async (reader: Reader, id: string): Promise<void> => {

@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from 'node:util';
 import {
   type CreateBody,
   type GatewayBody,
@@ -19,6 +18,16 @@ import type { Transaction } from '../store/port.ts';
 import type { StaticRoute } from '../topology.ts';
 import { insertServicePort, removePort } from './port-records.ts';
 import { checkRouter, findUnreachableRoute } from './router-checks.ts';
+
+/** A route with all its next hops is one command for `ip`, which takes a limited number of words. */
+const nextHopsMax = 30;
+
+const checkNextHops = (routes: readonly StaticRoute[]): readonly StaticRoute[] => {
+  for (const [destination, same] of Map.groupBy(routes, (route) => route.destination))
+    if (same.length > nextHopsMax)
+      throw badRequest('RoutesExhausted', `A router has at most ${nextHopsMax} routes to ${destination}.`);
+  return routes;
+};
 
 const changeGateway = async (
   tx: Transaction,
@@ -56,12 +65,12 @@ const applyBody = async (
 ): Promise<RouterRecord> => {
   requireAdminFor(caller, { distributed: body.distributed !== undefined });
   if (body.distributed === false) throw invalidInput('every router is distributed');
-  const { external_gateway_info: gateway, routes = current.routes } = body;
+  const { external_gateway_info: gateway, routes } = body;
   return withChanges(current, {
     name: body.name,
     description: body.description,
     adminStateUp: body.admin_state_up,
-    routes: parseRoutes(routes),
+    routes: routes === undefined ? undefined : checkNextHops(parseRoutes(routes)),
     gateway: gateway === undefined ? undefined : await changeGateway(tx, caller, current, gateway ?? {}),
   });
 };
@@ -102,7 +111,9 @@ export const changeRoutes = (
   given: readonly StaticRoute[],
 ): Promise<RouterRecord> => {
   const named = parseRoutes(given);
-  const others = router.routes.filter((route) => !named.some((each) => isDeepStrictEqual(each, route)));
+  const keyOf = ({ destination, nexthop }: StaticRoute): string => `${destination} ${nexthop}`;
+  const keys = new Set(named.map(keyOf));
+  const others = router.routes.filter((route) => !keys.has(keyOf(route)));
   const routes = action === 'add' ? [...others, ...named] : others;
   if (routes.length > routerRoutesMax)
     throw badRequest('RoutesExhausted', `A router has at most ${routerRoutesMax} routes.`);

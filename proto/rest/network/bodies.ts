@@ -11,7 +11,7 @@ import {
 } from 'typebox';
 
 export const tagsMax = 50;
-export const routerRoutesMax = 30;
+export const routerRoutesMax = 1_000;
 export const dhcpOptionsMax = 50;
 
 const closed = { additionalProperties: false };

@@ -78,6 +78,21 @@ const routes = (router: RouterSpec, links: readonly RouterLink[], gateway: Gatew
 };
 
 /**
+ * What extra routes send to a guest, such as the traffic between pods. Each copy of the router sees one direction of
+ * it, so its entries would stay long after the connections have ended, and fill the port's limit.
+ */
+const untrackedRoutes = (router: RouterSpec, gateway: Gateway): string | false => {
+  const ipv4 = (cidrs: readonly string[]): string[] =>
+    cidrs.filter((cidr) => versionOf(cidr) === 4 && cidr !== defaultRoute[4]);
+  const outside = ipv4([
+    ...gateway.network.subnets.map(({ cidr }) => cidr),
+    ...gateway.routes.map(({ destination }) => destination),
+  ]);
+  const routed = ipv4(router.routes.map(({ destination }) => destination));
+  return withSet(`iifname "rt*" ${withSet('ip daddr !=', outside) || ''} ip daddr`, routed, 'notrack accept');
+};
+
+/**
  * Only what is translated is tracked. It is marked for the connection limits: with the local port and the direction,
  * or with the router for what belongs to no port.
  */
@@ -107,7 +122,12 @@ const tracking = (view: HostView, gateway: Gateway, inside: readonly RouterLink[
   ];
 };
 
-const translation = (view: HostView, gateway: Gateway, inside: readonly RouterLink[]): Lines => {
+const translation = (
+  view: HostView,
+  router: RouterSpec,
+  gateway: Gateway,
+  inside: readonly RouterLink[],
+): Lines => {
   const { localIps, enableSnat, transitAddress } = gateway;
   const statelessIps = statelessIpsOf(gateway);
   const inward = (ips: typeof localIps): string[] => ips.map((ip) => `${ip.address} : ${ip.fixedAddress}`);
@@ -117,6 +137,7 @@ const translation = (view: HostView, gateway: Gateway, inside: readonly RouterLi
     localIps.map((ip) => `${ip[key]} : ${view.indexOf(`${ip.address} ${ip.portId} ${ip.fixedAddress}`)}`);
   return [
     hookChain('filter', 'prerouting', -300, [
+      untrackedRoutes(router, gateway),
       ...tracking(view, gateway, inside),
       withSet('iifname "tr*" ct zone set ip daddr map', zones('address')),
       withSet('iifname "rt*" ct zone set ip saddr map', zones('fixedAddress')),
@@ -179,7 +200,7 @@ export const planRouter = (
     entries: { address, neighbor, route: routes(router, inside, gateway) },
     ruleset: table('inet shoal', [
       hookChain('filter', 'input', 0, [acceptIcmp, 'drop']),
-      ...(gateway ? translation(view, gateway, inside) : []),
+      ...(gateway ? translation(view, router, gateway, inside) : []),
     ]),
     ...(gateway && {
       limits: connectionLimits([{ when: '', key: 'meta mark', connectionsMax: view.portConnections }]),
