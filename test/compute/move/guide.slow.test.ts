@@ -102,6 +102,7 @@ test('a local disk is converted, and keeps its files', async (t) => {
   await reaches('SHUTOFF');
   await follow('shoal server convert db1');
   await follow('openstack server start db1');
+  await reaches('ACTIVE');
   t.like(await show('/shoal-disks'), { disks: [{ storage: 'replicated' }] });
   t.is(await ssh('cat note'), 'kept');
 });
