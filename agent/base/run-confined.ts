@@ -9,7 +9,7 @@ import { chmod, chown } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { KiB } from '../../proto/units.ts';
-import { canRunWith, probeUidRange, runAs, type UidRange } from './unprivileged.ts';
+import { canRunWith, enterCleanly, probeUidRange, runAs, type UidRange } from './unprivileged.ts';
 
 export interface Confinement {
   /** Private to this run, inside a directory that only the agent can enter. */
@@ -35,10 +35,8 @@ export interface Ended<Output> {
 const stderrCharsMax = KiB;
 const isolate = ['unshare', '--net', '--ipc'];
 
-/** Native modules, such as the database, leak descriptors. If the host runs out of memory, the tool is killed first. */
-const enterScript = `
-for fd in /proc/$$/fd/*; do fd=\${fd##*/}; if ((fd > 2)); then exec {fd}>&-; fi; done
-echo 1000 2> /dev/null > /proc/$$/oom_score_adj; exec "$@"`;
+/** If the host runs out of memory, the tool is killed first. */
+const oomScore = 1000;
 
 let probed: Promise<readonly [UidRange | undefined, boolean]> | undefined;
 
@@ -68,7 +66,7 @@ export const runConfined = async <Output>(
     ...['--pdeathsig=KILL', ...command],
   ];
   signal?.throwIfAborted();
-  const child = spawn('bash', ['--norc', '-c', enterScript, 'shoal-tool', ...chain], {
+  const child = spawn('env', [...enterCleanly(oomScore), ...chain], {
     cwd: folder,
     // By default, glibc reserves 64 MiB of address space for each thread.
     env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C.UTF-8', MALLOC_ARENA_MAX: '1' },

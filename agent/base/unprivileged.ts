@@ -24,6 +24,16 @@ export const runAs = (uid: number, groups: readonly number[] = []): string[] => 
   groups.length > 0 ? `--groups=${groups.join(',')}` : '--clear-groups',
 ];
 
+const enterScript = `
+for fd in /proc/$$/fd/*; do fd=\${fd##*/}; if ((fd > 2)); then exec {fd}>&-; fi; done
+echo $1 2> /dev/null > /proc/$$/oom_score_adj; shift; exec "$@"`;
+
+/** A command prefix that closes the descriptors which native modules leak, such as the database's, and sets the OOM score. */
+export const enterCleanly = (oomScore: number): string[] => [
+  ...['bash', '--norc', '-c', enterScript, 'shoal-tool'],
+  String(oomScore),
+];
+
 /** Can this process run a program behind the command prefix? */
 export const canRunWith = (prefix: readonly string[]): Promise<boolean> =>
   new Promise((resolve) => {

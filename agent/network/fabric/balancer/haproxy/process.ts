@@ -1,0 +1,137 @@
+/**
+ * Starts and finds haproxy processes. One starts as root with four capabilities, binds its ports, moves into a jail
+ * that it cannot write to, and becomes a user of its own without any capability before it accepts a connection.
+ * It runs as a daemon without a master process, which would double the memory of an idle load balancer.
+ */
+import { hash } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { KiB, MiB, secondMs } from '../../../../../proto/units.ts';
+import { enterCleanly, probeUidRange, type UidRange } from '../../../../base/unprivileged.ts';
+import type { BalancerSpec } from '../../../balancer/spec.ts';
+import { commandEnv, inside, type Namespace, run } from '../../system/command.ts';
+import { allPids, argumentsOf, endProcess, namespaceInodeOf } from '../../system/processes.ts';
+import type { ProxySite } from '../proxies-port.ts';
+import { checkedPools, haproxyFiles, localPeer, type ProcessLimits } from './config.ts';
+
+const connectionsMax = 20_000;
+/** A connection takes about 2 KiB, and 32 KiB more while data waits in both directions. At the limit, some wait for buffers. */
+export const memoryBytesMax = 512 * MiB;
+/** For haproxy's own sockets and pipes. */
+const spareFiles = 200;
+/** The same as a guest's: if the host runs out of memory, the kernel kills the larger of them, and never the agent. */
+const oomScore = 500;
+const peerTimeoutMs = 5 * secondMs;
+
+export const missingHaproxy = 'haproxy is not installed';
+
+export const hasHaproxy = (): boolean =>
+  commandEnv.PATH.split(':').some((folder) => existsSync(join(folder, 'haproxy')));
+
+export const fileOf = ({ folder }: ProxySite, path = '.'): string => join(folder, 'haproxy/jail', path);
+
+let uidRange: UidRange | undefined;
+
+/** The same for all processes of a load balancer, also after a restart of the agent. */
+export const uidOf = async (balancerId: string): Promise<number> => {
+  uidRange ??= await probeUidRange();
+  if (!uidRange) throw new Error('setpriv cannot switch users on this host');
+  const { first, last } = uidRange;
+  return first + (hash('sha256', balancerId, 'buffer').readUInt32BE() % (last - first + 1));
+};
+
+/** A connection takes two files, and a check or a listener one. haproxy sets its own limit to that sum. */
+export const limitsOf = async (spec: BalancerSpec): Promise<ProcessLimits> => {
+  const filesMax = Number(
+    /^Max open files +\S+ +(\d+)/m.exec(await readFile('/proc/self/limits', 'utf8'))?.[1],
+  );
+  const others = checkedPools(spec).reduce((sum, { members }) => sum + members.length, spec.listeners.length);
+  return {
+    uid: await uidOf(spec.id),
+    connectionsMax: Math.min(connectionsMax, Math.floor((filesMax - others - spareFiles) / 2)),
+  };
+};
+
+export const isHaproxyIn = (pid: number, { inode }: Namespace): boolean =>
+  namespaceInodeOf(pid) === inode && argumentsOf(pid)[0] === 'haproxy';
+
+export const findHaproxies = (namespace: Namespace): number[] =>
+  allPids().filter((pid) => isHaproxyIn(pid, namespace));
+
+/** Their connections end with them. */
+export const endHaproxies = async (namespace: Namespace): Promise<void> => {
+  await Promise.all(findHaproxies(namespace).map(endProcess));
+};
+
+/** The process stops listening, and exits with its last connection. */
+export const drain = (pid: number): void => {
+  try {
+    process.kill(pid, 'SIGUSR1');
+  } catch {
+    // It has exited already.
+  }
+};
+
+/** Without the pages that it shares with other processes. 0 if it has exited. */
+export const privateBytesOf = (pid: number): number => {
+  try {
+    return Number(/^RssAnon:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? 0) * KiB;
+  } catch {
+    return 0;
+  }
+};
+
+/** The process that was started last, if it still runs. */
+export const newestPid = async (site: ProxySite): Promise<number | undefined> => {
+  const pid = Number(await readFile(fileOf(site, haproxyFiles.pid), 'utf8').catch(() => ''));
+  return isHaproxyIn(pid, site.namespace) ? pid : undefined;
+};
+
+const alertsIn = (message: string): string =>
+  [...message.matchAll(/^\[ALERT\][^:]*: (.*)/gm)].map(([, alert]) => alert).join(' ') || message;
+
+/**
+ * With `takesOver`, it gets the listening sockets from the running process, so that no connection is refused. That
+ * process is not touched, whether this succeeds or throws.
+ */
+export const startHaproxy = async (
+  site: ProxySite,
+  files: { readonly config: string; readonly serverStates: string },
+  takesOver: boolean,
+): Promise<number> => {
+  if (!hasHaproxy()) throw new Error(missingHaproxy);
+  await mkdir(fileOf(site), { recursive: true, mode: 0o700 });
+  await chmod(fileOf(site), 0o711);
+  await writeFile(fileOf(site, haproxyFiles.config), files.config);
+  await writeFile(fileOf(site, haproxyFiles.serverStates), files.serverStates);
+  const command = [
+    ...['env', `--chdir=${fileOf(site)}`, 'MALLOC_ARENA_MAX=1'],
+    ...['prlimit', `--as=${memoryBytesMax}`, '--core=0'],
+    ...['setpriv', '--no-new-privs', '--clear-groups', '--inh-caps=-all'],
+    '--bounding-set=-all,+net_bind_service,+sys_chroot,+setuid,+setgid',
+    ...['haproxy', '-D', '-f', haproxyFiles.config, '-p', haproxyFiles.pid],
+    ...(takesOver ? ['-x', haproxyFiles.adminSocket] : []),
+  ];
+  await run([...enterCleanly(oomScore), ...inside(site.namespace, command)]).catch(({ message }: Error) => {
+    throw new Error(`haproxy does not start: ${alertsIn(message)}`);
+  });
+  const pid = await newestPid(site);
+  if (!pid) throw new Error('haproxy has exited right after its start');
+  return pid;
+};
+
+/**
+ * Tells a process, in the peers protocol, that no predecessor has stick tables for it. It would wait 10 s for them,
+ * and lose its own in a reload during that time.
+ */
+export const skipTableTransfer = (site: ProxySite): Promise<void> =>
+  new Promise((resolve) => {
+    const synchronizationFinished = Uint8Array.of(0, 1);
+    const socket = connect(fileOf(site, haproxyFiles.peerSocket));
+    socket.write(`HAProxyS 2.1\n${localPeer}\n${localPeer} ${process.pid} 1\n`);
+    socket.once('data', () => socket.end(synchronizationFinished));
+    socket.setTimeout(peerTimeoutMs, () => socket.destroy());
+    socket.on('error', () => {}).on('close', () => resolve());
+  });
