@@ -33,13 +33,12 @@ export const startCopy = (parts: ProxyParts, first: BalancerCopy): RunningCopy =
     if (!site)
       return { revision: spec.revision, problem: problem ?? 'It has no namespace', failedMemberIds: [] };
     const outcome = current?.programs.outcome();
-    return (
-      outcome && {
-        revision: outcome.spec.revision,
-        problem: outcome.problem ?? problem ?? null,
-        failedMemberIds: current?.programs.failedMemberIds(outcome.spec) ?? [],
-      }
-    );
+    if (outcome?.spec !== spec) return undefined;
+    return {
+      revision: spec.revision,
+      problem: outcome.problem ?? problem ?? null,
+      failedMemberIds: current?.programs.failedMemberIds(spec) ?? [],
+    };
   };
 
   const updated = (): void => {

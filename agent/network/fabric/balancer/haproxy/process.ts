@@ -6,15 +6,14 @@
 import { hash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises';
-import { connect } from 'node:net';
 import { join } from 'node:path';
-import { KiB, MiB, secondMs } from '../../../../../proto/units.ts';
+import { KiB, MiB } from '../../../../../proto/units.ts';
 import { enterCleanly, probeUidRange, type UidRange } from '../../../../base/unprivileged.ts';
 import type { BalancerSpec } from '../../../balancer/spec.ts';
 import { commandEnv, inside, type Namespace, run } from '../../system/command.ts';
 import { allPids, argumentsOf, endProcess, namespaceInodeOf } from '../../system/processes.ts';
 import type { ProxySite } from '../proxies-port.ts';
-import { checkedPools, haproxyFiles, localPeer, type ProcessLimits } from './config.ts';
+import { checkedPools, haproxyFiles, type ProcessLimits } from './config.ts';
 
 const connectionsMax = 20_000;
 /** A connection takes about 2 KiB, and 32 KiB more while data waits in both directions. At the limit, some wait for buffers. */
@@ -23,7 +22,12 @@ export const memoryBytesMax = 512 * MiB;
 const spareFiles = 200;
 /** The same as a guest's: if the host runs out of memory, the kernel kills the larger of them, and never the agent. */
 const oomScore = 500;
-const peerTimeoutMs = 5 * secondMs;
+
+/**
+ * haproxy expects stick tables only if it has signalled a predecessor. This shell takes the signals, because the real
+ * one would be told to pause if the new process cannot bind a port, and would refuse connections meanwhile.
+ */
+const predecessorScript = 'trap : USR1 TTOU TTIN; "$@" -sf $$; exit';
 
 export const missingHaproxy = 'haproxy is not installed';
 
@@ -111,6 +115,7 @@ export const startHaproxy = async (
     ...['prlimit', `--as=${memoryBytesMax}`, '--core=0'],
     ...['setpriv', '--no-new-privs', '--clear-groups', '--inh-caps=-all'],
     '--bounding-set=-all,+net_bind_service,+sys_chroot,+setuid,+setgid',
+    ...['sh', '-c', predecessorScript, 'sh'],
     ...['haproxy', '-D', '-f', haproxyFiles.config, '-p', haproxyFiles.pid],
     ...(takesOver ? ['-x', haproxyFiles.adminSocket] : []),
   ];
@@ -121,17 +126,3 @@ export const startHaproxy = async (
   if (!pid) throw new Error('haproxy has exited right after its start');
   return pid;
 };
-
-/**
- * Tells a process, in the peers protocol, that no predecessor has stick tables for it. It would wait 10 s for them,
- * and lose its own in a reload during that time.
- */
-export const skipTableTransfer = (site: ProxySite): Promise<void> =>
-  new Promise((resolve) => {
-    const synchronizationFinished = Uint8Array.of(0, 1);
-    const socket = connect(fileOf(site, haproxyFiles.peerSocket));
-    socket.write(`HAProxyS 2.1\n${localPeer}\n${localPeer} ${process.pid} 1\n`);
-    socket.once('data', () => socket.end(synchronizationFinished));
-    socket.setTimeout(peerTimeoutMs, () => socket.destroy());
-    socket.on('error', () => {}).on('close', () => resolve());
-  });

@@ -13,6 +13,7 @@ import { endProcess } from '../../system/processes.ts';
 import type { HealthByMember } from '../monitors/monitored-pools.ts';
 import type { ProxySite, StatisticsByListener } from '../proxies-port.ts';
 import { sumStatistics, withoutActive } from '../statistics.ts';
+import type { AdminSocket } from './admin-socket.ts';
 import { checkedPools, haproxyConfig, monitorBackend, needsHaproxy } from './config.ts';
 import {
   drain,
@@ -22,10 +23,10 @@ import {
   memoryBytesMax,
   newestPid,
   privateBytesOf,
-  skipTableTransfer,
   startHaproxy,
 } from './process.ts';
 import { parseServerStates, serverStatesFile } from './server-states.ts';
+import { hasStickTables, settleStickTables } from './stick-tables.ts';
 import { connectTo, readCounters, type Worker } from './worker.ts';
 
 /** An old process stays only while it has connections, so this takes as many changes with a lasting connection between each two. */
@@ -89,10 +90,11 @@ export const openSupervisor = async (
     if (worker === newest) newest = undefined;
   };
 
-  const connect = async (worker: Worker): Promise<void> => {
+  const connect = async (worker: Worker): Promise<AdminSocket> => {
     const { admin, description } = await connectTo(site, worker.pid, onLoss);
     worker.admin = admin;
     running = description;
+    return admin;
   };
 
   const readHealth = async (spec: BalancerSpec): Promise<void> => {
@@ -101,20 +103,19 @@ export const openSupervisor = async (
     let output = '';
     for (const { id } of checkedPools(spec))
       output += await admin.ask(`show servers state ${monitorBackend(id)}`);
-    health = parseServerStates(output, spec);
+    health = parseServerStates(output, spec, health);
   };
 
   const start = async (spec: BalancerSpec, config: string): Promise<void> => {
     await readHealth(spec);
     const before = newest;
+    const hadTables = before?.admin !== undefined && (await hasStickTables(before.admin));
     const files = { config, serverStates: serverStatesFile(spec, health) };
     const worker = { pid: await startHaproxy(site, files, before !== undefined), counters: {} };
     workers.push(worker);
     newest = worker;
-    const hasTables = await before?.admin?.ask('show table').catch(() => '');
-    if (config.includes('stick-table') && !hasTables?.trim()) await skipTableTransfer(site);
     if (before) drain(before.pid);
-    await connect(worker);
+    await settleStickTables(site, await connect(worker), hadTables);
   };
 
   const isOverBound = (): boolean =>

@@ -5,8 +5,8 @@ export type MonitoredPool = PoolSpec & { readonly monitor: MonitorSpec };
 
 export interface MemberHealth {
   readonly isUp: boolean;
-  /** How many of the latest checks in a row said the opposite. */
-  readonly streak: number;
+  /** How many of the latest checks in a row said the opposite. Absent where haproxy counts them. */
+  readonly streak?: number;
 }
 
 /** By member id. A member that has not been checked yet is absent, and takes traffic. */
@@ -24,10 +24,12 @@ export const afterCheck = (
   before: MemberHealth | undefined,
   hasPassed: boolean,
   { rise, fall }: MonitorSpec,
-): MemberHealth =>
-  before && before.isUp !== hasPassed && before.streak + 1 < (hasPassed ? rise : fall)
-    ? { isUp: before.isUp, streak: before.streak + 1 }
-    : { isUp: hasPassed, streak: 0 };
+): MemberHealth => {
+  const streak = (before?.streak ?? 0) + 1;
+  return before && before.isUp !== hasPassed && streak < (hasPassed ? rise : fall)
+    ? { isUp: before.isUp, streak }
+    : { isUp: hasPassed };
+};
 
 export const failedMemberIds = (pools: readonly MonitoredPool[], health: HealthByMember): string[] =>
   pools.flatMap(({ members }) => members.flatMap(({ id }) => (health[id]?.isUp === false ? id : []))).sort();
