@@ -1,7 +1,6 @@
 /** An outside client logs in to a guest through its floating IP, and sends a megabyte there and back. */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import test from 'ava';
 import { consoleOf, specOf } from '../conform/hypervisor.ts';
 import { guestImage } from '../guest/guest.ts';
