@@ -31,6 +31,12 @@ const aptGet = (...args: string[]): void => {
   });
 };
 
+/** Debian starts a haproxy that has nothing to serve. The agent runs its own. */
+const disableHaproxyService = (): void => {
+  if (existsSync('/run/systemd/system')) spawnSync('systemctl', ['disable', '--now', 'haproxy']);
+  else spawnSync('invoke-rc.d', ['haproxy', 'stop']);
+};
+
 /** Installs the missing packages when run as root on a system with apt. Returns those that are still missing. */
 export const installPackages = (packages: Packages, say: (line: string) => void): string[] => {
   const missing = missingPackages(packages);
@@ -38,5 +44,6 @@ export const installPackages = (packages: Packages, say: (line: string) => void)
   say(`Installing with apt: ${missing.join(' ')} ...`);
   aptGet('update');
   aptGet('install', '-y', '--no-install-recommends', ...missing);
+  if (missing.includes('haproxy')) disableHaproxyService();
   return missingPackages(packages);
 };

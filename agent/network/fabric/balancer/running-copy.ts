@@ -53,7 +53,8 @@ export const startCopy = (parts: ProxyParts, first: BalancerCopy): RunningCopy =
     const left = current;
     current = undefined;
     if (!left) return;
-    await left.programs.stop();
+    // Twice: the supervisor may be waiting for a process that hangs, or starting another.
+    await Promise.all([left.programs.stop(), endHaproxies(left.site.namespace)]);
     await endHaproxies(left.site.namespace);
   };
 

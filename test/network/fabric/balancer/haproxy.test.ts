@@ -6,6 +6,7 @@ import {
   isMonitorDomain,
   isMonitorPath,
 } from '../../../../agent/network/balancer/user-text.ts';
+import { openClusterStatistics } from '../../../../agent/network/fabric/balancer/cluster-statistics.ts';
 import { haproxyConfig } from '../../../../agent/network/fabric/balancer/haproxy/config.ts';
 import { parseServerStates } from '../../../../agent/network/fabric/balancer/haproxy/server-states.ts';
 import { afterCheck } from '../../../../agent/network/fabric/balancer/monitors/monitored-pools.ts';
@@ -23,9 +24,9 @@ const pieces = [
   ...Array.from({ length: 94 }, (_, index) => String.fromCharCode(33 + index)),
   ...[
     '$PATH',
-    '${PATH}',
+    `\${PATH}`,
     '"$PATH"',
-    '${.LINE}',
+    `\${.LINE}`,
     '%[env(PATH)]',
     '%ci',
     '%%',
@@ -132,12 +133,36 @@ ava("any output of haproxy gives the health of the spec's members and of no othe
 });
 
 ava('a member leaves after `fall` failures in a row, and returns after `rise` passes', (t) => {
-  let health;
-  const states = [...'+--+---+-++'].map((result) => {
-    health = afterCheck(health, result === '+', { rise: 2, fall: 3 });
-    return health.isUp ? 'U' : 'd';
+  const states = [];
+  for (const result of '+--+---+-++')
+    states.push(afterCheck(states.at(-1), result === '+', { rise: 2, fall: 3 }));
+  t.is(states.map(({ isUp }) => (isUp ? 'U' : 'd')).join(''), 'UUUUUUddddU');
+});
+
+ava('statistics are the sum of the hosts that give a valid answer', async (t) => {
+  const counts = (count) => ({
+    ...{ activeConnections: count, totalConnections: count, requestErrors: count },
+    ...{ bytesIn: count, bytesOut: count },
   });
-  t.is(states.join(''), 'UUUUUUddddU');
+  const locals = {
+    a: async (id) => ({ [id]: counts(1), other: counts(5) }),
+    b: async (id) => ({ [id]: counts(2) }),
+    down: async (id) => ({ [id]: counts(100) }),
+    wrong: async (id) => ({ [id]: counts('7') }),
+    failing: () => Promise.reject(new Error('timeout')),
+    withoutDataPlane: undefined,
+  };
+  const handlers = {};
+  const members = {
+    list: () => Object.keys(locals).map((hostId) => ({ hostId })),
+    isReachable: (id) => id !== 'down',
+  };
+  const request = async (to, _, body) => handlers[to]('a', body);
+  const readers = Object.entries(locals).map(([hostId, local]) => {
+    const handle = (_, handler) => Object.assign(handlers, { [hostId]: handler });
+    return openClusterStatistics({ rpc: { handle, request }, members, local });
+  });
+  t.deepEqual(await readers.at(-1)('web'), { web: counts(3), other: counts(5) });
 });
 
 test.serial('algorithms, weights, backups and cookies choose the member', async (t) => {

@@ -4,7 +4,7 @@
  * It runs as a daemon without a master process, which would double the memory of an idle load balancer.
  */
 import { hash } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { KiB, MiB } from '../../../../../proto/units.ts';
@@ -22,6 +22,8 @@ export const memoryBytesMax = 512 * MiB;
 const spareFiles = 200;
 /** The same as a guest's: if the host runs out of memory, the kernel kills the larger of them, and never the agent. */
 const oomScore = 500;
+/** Under systemd it shares a cgroup with the agent and the disk processes, which flooded load balancers must not starve. */
+const niceness = 5;
 
 /**
  * haproxy expects stick tables only if it has signalled a predecessor. This shell takes the signals, because the real
@@ -31,8 +33,13 @@ const predecessorScript = 'trap : USR1 TTOU TTIN; "$@" -sf $$; exit';
 
 export const missingHaproxy = 'haproxy is not installed';
 
-export const hasHaproxy = (): boolean =>
-  commandEnv.PATH.split(':').some((folder) => existsSync(join(folder, 'haproxy')));
+/** Changes when the package is upgraded. Undefined if it is not installed. */
+export const haproxyIdentity = (): string | undefined =>
+  commandEnv.PATH.split(':')
+    .flatMap((folder) => statSync(join(folder, 'haproxy'), { throwIfNoEntry: false }) ?? [])
+    .map(({ size, mtimeMs }) => `${size} ${mtimeMs}`)[0];
+
+export const hasHaproxy = (): boolean => haproxyIdentity() !== undefined;
 
 export const fileOf = ({ folder }: ProxySite, path = '.'): string => join(folder, 'haproxy/jail', path);
 
@@ -112,7 +119,7 @@ export const startHaproxy = async (
   await writeFile(fileOf(site, haproxyFiles.serverStates), files.serverStates);
   const command = [
     ...['env', `--chdir=${fileOf(site)}`, 'MALLOC_ARENA_MAX=1'],
-    ...['prlimit', `--as=${memoryBytesMax}`, '--core=0'],
+    ...['prlimit', `--as=${memoryBytesMax}`, '--core=0', 'nice', `-n${niceness}`],
     ...['setpriv', '--no-new-privs', '--clear-groups', '--inh-caps=-all'],
     '--bounding-set=-all,+net_bind_service,+sys_chroot,+setuid,+setgid',
     ...['sh', '-c', predecessorScript, 'sh'],

@@ -18,6 +18,7 @@ import { checkedPools, haproxyConfig, monitorBackend, needsHaproxy } from './con
 import {
   drain,
   findHaproxies,
+  haproxyIdentity,
   isHaproxyIn,
   limitsOf,
   memoryBytesMax,
@@ -75,7 +76,7 @@ export const openSupervisor = async (
     if (workers.every((worker) => worker.pid !== pid)) workers.push({ pid, counters: {} });
   const adoptedPid = await newestPid(site);
   let newest = workers.find(({ pid }) => pid === adoptedPid);
-  /** The hash of the newest process's configuration. */
+  /** The hash of the newest process's program and configuration. */
   let running = '';
   const isAlive = ({ pid }: Worker): boolean => isHaproxyIn(pid, site.namespace);
   const draining = (): Worker[] => workers.filter((worker) => worker !== newest);
@@ -126,7 +127,9 @@ export const openSupervisor = async (
     async apply(spec) {
       const lost = newest?.admin?.isOpen() ? undefined : newest;
       if (lost)
-        await connect(lost).catch((error: Error) => {
+        await connect(lost).catch((error: NodeJS.ErrnoException) => {
+          // The agent's own shortage says nothing about haproxy.
+          if (['EMFILE', 'ENFILE', 'ENOMEM', 'ENOBUFS'].includes(error.code ?? '')) throw error;
           log.warn('haproxy has died or hangs, and is started again', { error });
           return end(lost);
         });
@@ -136,7 +139,7 @@ export const openSupervisor = async (
         return;
       }
       const config = haproxyConfig(spec, await limitsOf(spec));
-      const digest = hash('sha256', config);
+      const digest = hash('sha256', `${haproxyIdentity()} ${config}`);
       if (!newest || running !== digest) await start(spec, `${config}global\n  description ${digest}\n`);
     },
     hasLostProcess: () => newest !== undefined && !newest.admin?.isOpen(),
