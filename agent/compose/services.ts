@@ -15,6 +15,7 @@ import type { Images } from '../image/port.ts';
 import type { Zones } from '../membership/availability-zones.ts';
 import { recentHosts } from '../membership/storage-room.ts';
 import { serveNetworkApi } from '../network/api/serve.ts';
+import { serveBalancerApi } from '../network/balancer/api/serve.ts';
 import { type NetworkService, openNetwork } from '../network/open-network.ts';
 import { networkResources } from '../network/project-resources.ts';
 import { openUserFirewall } from '../network/user-firewall.ts';
@@ -84,6 +85,7 @@ export const openServices = async (core: Core): Promise<Services> => {
         'network',
         'block-storage',
         'volumev3',
+        'load-balancer',
         'shoal-cluster',
       ] as const,
     })),
@@ -137,6 +139,7 @@ export const openServices = async (core: Core): Promise<Services> => {
   closing('network', () => network.stop());
   serveNetworkApi({ http, store: network.store, journal, members, formats });
   const fabric = await openDataPlane(core, network.topology);
+  serveBalancerApi({ runtime, http, journal, formats, store: network.store, statistics: async () => ({}) });
   const compute = await openCompute(
     {
       runtime,

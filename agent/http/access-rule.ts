@@ -13,6 +13,7 @@ const serviceOf: Readonly<Record<ApiName, string>> = {
   image: 'image',
   network: 'network',
   volume: 'block-storage',
+  loadBalancer: 'load-balancer',
   object: 'object-store',
   cluster: 'shoal-cluster',
 };

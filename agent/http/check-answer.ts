@@ -8,7 +8,7 @@ import { compileCheck } from './validate.ts';
 const isOn = Symbol.for('shoal.checkAnswers') in globalThis;
 
 /** Their answers may have no field that the schema lacks. Keystone's and Glance's also hold what users stored. */
-const closedApis: readonly ApiName[] = ['compute', 'volume', 'network'];
+const closedApis: readonly ApiName[] = ['compute', 'volume', 'network', 'loadBalancer'];
 
 const closed = (schema: TSchema): TSchema =>
   JSON.parse(JSON.stringify(schema), (_key, node) =>
@@ -32,7 +32,7 @@ export const checkingAnswers = <R extends Route>(route: R, handler: Handler<R>):
   let check: ReturnType<typeof compileCheck> | undefined;
   return async (request) => {
     const answer = await handler(request);
-    const isPartial = api === 'network' && request.query.has('fields');
+    const isPartial = (api === 'network' || api === 'loadBalancer') && request.query.has('fields');
     const json = isPartial || (answer.status ?? route.status) >= 400 ? undefined : jsonOf(answer);
     if (json === undefined) return answer;
     try {

@@ -48,6 +48,13 @@ const neutronShape: ErrorShape = (error, request) => {
   return { status: error.status, body: { NeutronError: { type, message: error.message, detail: '' } } };
 };
 
+/** `{"faultcode", "faultstring", "debuginfo"}` */
+const octaviaShape: ErrorShape = (error, request) => {
+  if (error.status === 401) return keystoneShape(error, request);
+  const faultcode = error.status < 500 ? 'Client' : 'Server';
+  return { status: error.status, body: { faultcode, faultstring: error.message, debuginfo: null } };
+};
+
 const escapeHtml = (text: string): string =>
   text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
 
@@ -83,6 +90,7 @@ export const defaultShapes: Readonly<Record<ApiName, ErrorShape>> = {
   image: glanceShape,
   network: neutronShape,
   volume: novaShape,
+  loadBalancer: octaviaShape,
   object: swiftShape,
   cluster: clusterShape,
 };

@@ -19,6 +19,7 @@ const known = {
   network: { name: 'neutron', path: apiPrefix.network },
   'block-storage': { name: 'cinder', path: `${apiPrefix.volume}/v3/%(project_id)s` },
   volumev3: { name: 'cinderv3', path: `${apiPrefix.volume}/v3/%(project_id)s` },
+  'load-balancer': { name: 'octavia', path: apiPrefix.loadBalancer },
   'object-store': { name: 'swift', path: `${apiPrefix.object}/v1/AUTH_%(project_id)s` },
   'shoal-cluster': { name: 'shoal', path: `${apiPrefix.cluster}/v1` },
 } as const;

@@ -67,6 +67,8 @@ export interface PortRecord extends Resource, PortSpec {
   readonly unknownHost?: string;
   /** As in its binding. */
   readonly isOutside?: boolean;
+  /** The load balancer whose VIP it holds. */
+  readonly balancerId?: string | null;
   /** Compute created it for its server, so releasing it deletes it. */
   readonly deleteOnRelease: boolean;
 }

@@ -6,6 +6,7 @@ import { clusterRoutes } from './cluster.ts';
 import { computeRoutes } from './compute.ts';
 import { identityRoutes } from './identity.ts';
 import { imageRoutes } from './image.ts';
+import { balancerRoutes, emptyListRoutes, partRoutes } from './load-balancer.ts';
 import { createBodies, type ResourceKind } from './network/bodies.ts';
 import { networkRoutes, resourceRoutes } from './network.ts';
 import { objectRoutes } from './object.ts';
@@ -33,6 +34,7 @@ const tables = {
     networkRoutes,
     Object.keys(createBodies).map((kind) => resourceRoutes(kind as never) as object as ResourceRoutes),
   ],
+  loadBalancer: [balancerRoutes, partRoutes, emptyListRoutes],
   object: objectRoutes,
   cluster: [clusterRoutes, rewindRoutes, exportServer, socketRoutes],
 } as const;

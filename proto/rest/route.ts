@@ -7,7 +7,15 @@ import type { Static, TSchema } from 'typebox';
 export type Method = 'GET' | 'HEAD' | 'PUT' | 'POST' | 'PATCH' | 'DELETE' | 'COPY' | 'OPTIONS';
 
 /** Which API a route belongs to: it decides the prefix and the shape of errors. */
-export type ApiName = 'identity' | 'compute' | 'image' | 'network' | 'volume' | 'object' | 'cluster';
+export type ApiName =
+  | 'identity'
+  | 'compute'
+  | 'image'
+  | 'network'
+  | 'volume'
+  | 'loadBalancer'
+  | 'object'
+  | 'cluster';
 
 /** Path of each API below a host's address. */
 export const apiPrefix: Readonly<Record<ApiName, string>> = {
@@ -16,6 +24,7 @@ export const apiPrefix: Readonly<Record<ApiName, string>> = {
   image: '/image',
   network: '/network',
   volume: '/volume',
+  loadBalancer: '/load-balancer',
   object: '/object-store',
   cluster: '/cluster',
 };
@@ -27,6 +36,7 @@ export const apiRoot = {
   image: '/v2',
   network: '/v2.0',
   volume: '/v3',
+  loadBalancer: '/v2/lbaas',
   object: '/v1',
   cluster: '/v1',
 } as const;

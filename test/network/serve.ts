@@ -2,6 +2,7 @@
 import type { ExecutionContext } from 'ava';
 import { fixedFormats } from '../../agent/membership/formats.ts';
 import { serveNetworkApi } from '../../agent/network/api/serve.ts';
+import { serveBalancerApi } from '../../agent/network/balancer/api/serve.ts';
 import { openNetwork } from '../../agent/network/open-network.ts';
 import { collectionPath } from '../../proto/rest/network.ts';
 import { fakeRuntime, startApi } from '../fake/http.ts';
@@ -34,7 +35,15 @@ export const startNetworkApi = async (t: ExecutionContext, formatLevel?: number)
     };
   };
   const service = openNetwork(parts);
-  const api = await startApi((http) => serveNetworkApi({ ...parts, store: service.store, http }));
+  const events = [];
+  const statistics = new Map();
+  const api = await startApi((http) => {
+    serveNetworkApi({ ...parts, store: service.store, http });
+    serveBalancerApi({
+      ...{ ...parts, store: service.store, http, journal: { append: (event) => events.push(event) } },
+      statistics: async (id) => statistics.get(id) ?? {},
+    });
+  });
   t.teardown(api.stop);
 
   const call = async (method: string, path: string, body?: unknown, token = 'member:a', headers = {}) => {
@@ -50,5 +59,5 @@ export const startNetworkApi = async (t: ExecutionContext, formatLevel?: number)
     t.is(status, 201, JSON.stringify(body));
     return body[kind];
   };
-  return { service, call, create, reads };
+  return { url: api.url, runtime: parts.runtime, events, statistics, service, call, create, reads };
 };

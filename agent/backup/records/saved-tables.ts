@@ -47,7 +47,8 @@ export const savedTables: ReadonlyMap<string, SavedTable> = new Map([
   ...all(transactional, prefixed('block-storage.', ['default-type', 'type', 'qos', 'quota'])),
   ['block-storage.usage', derived(transactional)],
 
-  ...all(transactional, prefixed('network.', ['auto-topology', 'quota'])),
+  ...all(transactional, prefixed('network.', ['auto-topology', 'quota', 'balancer-quota'])),
+  ...all(indexed, prefixed('network.', ['healthmonitor', 'listener', 'pool', 'loadbalancer'])),
   ...all(indexed, prefixed('network.', ['floatingip', 'router', 'port', 'network', 'subnet', 'subnetpool'])),
   ...all(indexed, prefixed('network.', ['security_group_rule', 'security_group'])),
   ...all(
@@ -88,6 +89,7 @@ export const droppedTables: readonly string[] = [
   ...prefixed('backup-pick', ['.restore', '.job', '.transaction', '-item', '-copy']),
   // They are about the old hosts.
   ...['invite', 'host-liveness', 'network.host', 'server-migration', 'server-displaced', 'compute-cpu'],
+  'network.balancer-report',
   // The keys travel in the manifest.
   'key-rotation',
   // Work in progress. Undelivered bucket events stay with the cluster that may still send them.

@@ -1,15 +1,15 @@
 /** The resources of one kind. Each change also counts a revision and the usage, and tells the data plane. */
 
 import type { ShoalError } from '../../../proto/error.ts';
-import type { ResourceKind } from '../../../proto/rest/network/bodies.ts';
 import { type Indexes, indexedCollection, oldestFirst } from '../../table/transaction/collection.ts';
 import { addUsage } from '../../table/transaction/usage.ts';
 import { notFound } from '../errors.ts';
 import type { Resource } from '../records.ts';
-import type { Reader, Transaction } from '../store/port.ts';
+import type { Key, Reader, Transaction } from '../store/port.ts';
 
 interface Schema<R, Index extends string> {
-  readonly kind: ResourceKind;
+  /** The name of its table and of its usage counter. */
+  readonly kind: Key[0];
   /** As in Neutron's error types: `SecurityGroup`. */
   readonly title: string;
   readonly indexes: Indexes<R, Index>;
@@ -27,7 +27,8 @@ export const withChanges = <R extends object>(record: R, changes: Changes<NoInfe
 
 /** Lists are sorted oldest first. */
 export interface Collection<R extends Resource, Index extends string = never> {
-  readonly kind: ResourceKind;
+  readonly kind: Key[0];
+  readonly title: string;
   missing(id: string): ShoalError;
   get(reader: Reader, id: string): Promise<R | undefined>;
   /** Throws NOT_FOUND. */
@@ -61,6 +62,7 @@ export const collection = <R extends Resource, Index extends string>(
 
   return {
     kind,
+    title,
     missing,
     get,
     async require(reader, id) {

@@ -18,8 +18,11 @@ export const isInterfacePort = ({ deviceOwner }: Owned): boolean =>
   deviceOwner === deviceOwners.routerInterface;
 export const isRouterPort = (port: Owned): boolean => isInterfacePort(port) || isGatewayPort(port);
 
-/** Service ports exist on every host that needs them, so nobody reports them as plugged. */
+export const isVipPort = ({ balancerId }: PortRecord): boolean => Boolean(balancerId);
+
+/** Service ports and VIPs exist on every host that needs them, so nobody reports them as plugged. */
 export const portStatus = (port: PortRecord): 'ACTIVE' | 'DOWN' =>
-  port.adminStateUp && (port.isPlugged || (port.isOutside && port.hostId) || isServicePort(port))
+  port.adminStateUp &&
+  (port.isPlugged || (port.isOutside && port.hostId) || isServicePort(port) || isVipPort(port))
     ? 'ACTIVE'
     : 'DOWN';

@@ -1,4 +1,5 @@
 import type { CreateBody, UpdateBody } from '../../../proto/rest/network/bodies.ts';
+import { balancers } from '../balancer/collections.ts';
 import { conflict, invalidInput } from '../errors.ts';
 import { differs, requireAdminFor } from '../model/access.ts';
 import { withChanges } from '../model/collection.ts';
@@ -104,11 +105,11 @@ export const updateNetwork = async (
   const network = await applyBody(tx, caller, current, body);
   const { id } = network;
   if (current.isShared && !network.isShared) {
-    const attached = await ports.find(tx, 'network', id);
+    const attached = [...(await ports.find(tx, 'network', id)), ...(await balancers.find(tx, 'network', id))];
     if (attached.some(({ projectId }) => projectId && projectId !== network.projectId))
       throw conflict(
         'InvalidSharedSetting',
-        `Cannot stop sharing network ${id}: other projects have ports on it.`,
+        `Cannot stop sharing network ${id}: other projects have ports or load balancer members on it.`,
       );
   }
   if (current.isExternal && !network.isExternal) {
@@ -134,6 +135,12 @@ export const deleteNetwork = async (
     throw conflict(
       'NetworkInUse',
       `Cannot delete network ${network.id}. There are one or more ports still in use on the network.`,
+    );
+  const [balancer] = await balancers.find(tx, 'network', network.id);
+  if (balancer)
+    throw conflict(
+      'NetworkInUse',
+      `Cannot delete network ${network.id}: load balancer ${balancer.id} uses it.`,
     );
   for (const port of attached.filter(holdsFloatingIp)) {
     const floatingIp = await floatingIps.require(tx, port.deviceId);

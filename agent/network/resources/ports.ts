@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { CreateBody, FixedIpBody } from '../../../proto/rest/network/bodies.ts';
 import { claimRequestedIps } from '../address/fixed-ips.ts';
 import { claimMac, parseMac, releaseMac } from '../address/mac.ts';
@@ -5,7 +6,7 @@ import { conflict, forbidden, invalidInput } from '../errors.ts';
 import { getNetwork, owns, requireAdminFor, requireNetworkOwnerFor } from '../model/access.ts';
 import { floatingIps, ports } from '../model/collections.ts';
 import { admitResource } from '../model/new-resource.ts';
-import { isRouterPort, isServicePort } from '../model/port-kinds.ts';
+import { isRouterPort, isServicePort, isVipPort } from '../model/port-kinds.ts';
 import type { Caller } from '../port.ts';
 import type { PortRecord } from '../records.ts';
 import type { Transaction } from '../store/port.ts';
@@ -79,6 +80,27 @@ const changeMac = async (
   );
 };
 
+/** A load balancer's listeners decide what reaches its VIP, so the port's own filters would have no effect. */
+const checkVipChange = (current: PortRecord, port: PortRecord): void => {
+  const owner = `load balancer ${current.balancerId}`;
+  if (port.securityGroupIds.length > 0)
+    throw invalidInput(`the port of ${owner} takes no security groups. Set allowed_cidrs on its listeners`);
+  const fixed = [
+    'fixedIps',
+    'macAddress',
+    'addressPairs',
+    'deviceId',
+    'deviceOwner',
+    'hostId',
+    'adminStateUp',
+  ] as const;
+  if (fixed.some((field) => !isDeepStrictEqual(port[field], current[field])))
+    throw conflict(
+      'ServicePortInUse',
+      `Cannot change the addresses, device or state of port ${port.id}: it belongs to ${owner}.`,
+    );
+};
+
 export const updatePort = async (
   tx: Transaction,
   caller: Caller,
@@ -91,13 +113,14 @@ export const updatePort = async (
       : await changeMac(tx, caller, current, parseMac(body.mac_address));
   port = await applyPortBody(tx, caller, port, body);
   if (body.fixed_ips) port = await changeFixedIps(tx, port, body.fixed_ips);
+  if (isVipPort(current)) checkVipChange(current, port);
   port = ports.update(tx, current, port);
   if (body.fixed_ips && isRouterPort(port)) await reviseRouter(tx, port.deviceId);
   return port;
 };
 
 export const deletePort = async (tx: Transaction, port: PortRecord): Promise<void> => {
-  if (isServicePort(port))
+  if (isServicePort(port) || isVipPort(port))
     throw conflict(
       'ServicePortInUse',
       `Cannot delete port ${port.id} directly: it belongs to ${port.deviceOwner} ${port.deviceId}.`,

@@ -1,6 +1,7 @@
 import type { CreateBody, UpdateBody } from '../../../proto/rest/network/bodies.ts';
 import { claimSlaacAddress, joinsSlaac, usesSlaac } from '../address/fixed-ips.ts';
 import { formatIp, overlaps, type Prefix, parseCidr } from '../address/ip.ts';
+import { balancers, subnetsUsedBy } from '../balancer/collections.ts';
 import { badRequest, conflict, forbidden, invalidInput } from '../errors.ts';
 import { differs, getNetwork, getSubnetPool, owns } from '../model/access.ts';
 import { networks, ports, subnets, subnetsOf } from '../model/collections.ts';
@@ -146,6 +147,12 @@ export const deleteSubnet = async (tx: Transaction, subnet: SubnetRecord): Promi
       'SubnetInUse',
       `Cannot delete subnet ${subnet.id}: port ${blocker.id} has an address in it.`,
     );
+  for (const balancer of await balancers.find(tx, 'network', network.id))
+    if (subnetsUsedBy(balancer).some(({ subnetId }) => subnetId === subnet.id))
+      throw conflict(
+        'SubnetInUse',
+        `Cannot delete subnet ${subnet.id}: load balancer ${balancer.id} uses it.`,
+      );
   networks.update(tx, network, { subnetIds: network.subnetIds.filter((id) => id !== subnet.id) });
   await subnets.delete(tx, subnet);
   for (const user of users) {

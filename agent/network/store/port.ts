@@ -18,6 +18,12 @@ export const tableNames = [
   'default-group',
   'auto-topology',
   'host',
+  'loadbalancer',
+  'listener',
+  'pool',
+  'healthmonitor',
+  'balancer-report',
+  'balancer-quota',
   'rebuilt-index',
 ] as const;
 
