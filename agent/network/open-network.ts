@@ -7,9 +7,9 @@ import type { Runtime } from '../runtime/ports.ts';
 import type { Reconciler } from '../runtime/reconciler.ts';
 import type { Tables } from '../table/port.ts';
 import { ownShards } from '../table/transaction/own-shards.ts';
-import { visibleNetworks } from './model/access.ts';
 import type { Network } from './port.ts';
 import { openFloatingIps } from './service/floating-ips.ts';
+import { offeredNetworks } from './service/offered-networks.ts';
 import { openSecurityGroups } from './service/security-groups.ts';
 import { openServerPorts } from './service/server-ports.ts';
 import { startSweeper } from './service/sweeper.ts';
@@ -61,7 +61,7 @@ export const openNetwork = ({ runtime, tables, gossip, members, formats }: Netwo
     ports: openServerPorts(store, () => ownShards(members)),
     securityGroups: openSecurityGroups(store),
     floatingIps: openFloatingIps(store),
-    networks: ({ projectId }) => visibleNetworks(store.reader(), projectId),
+    networks: ({ projectId }) => offeredNetworks(store.reader(), projectId),
     topology: openTopologySource(store, (listener) => {
       listeners.add(listener);
       return () => listeners.delete(listener);

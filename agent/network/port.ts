@@ -2,7 +2,9 @@
  * The Network service, as Compute uses it. Each change is atomic. Errors have Neutron's status, with Neutron's error
  * type in `details.type` (`NetworkNotFound`, `PortInUse`, `OverQuota`, ...). Every call may throw QUORUM_MISSED.
  */
+
 import type { HostId } from '../../proto/ids.ts';
+import type { RbacAction } from '../../proto/rest/network/rbac.ts';
 import type {
   FloatingIpRecord,
   NetworkRecord,
@@ -140,10 +142,16 @@ interface FloatingIps {
   associate(caller: Caller, id: string, portId: string | null, fixedIp?: string): Promise<FloatingIpRecord>;
 }
 
+/** As one project sees it: `isExternal` is set only if the project may use it as that. */
+export interface OfferedNetwork extends NetworkRecord {
+  /** What it has as the owner or from an admin. Only this may be chosen on its behalf. */
+  readonly trusted: readonly RbacAction[];
+}
+
 export interface Network {
   readonly ports: ServerPorts;
   readonly securityGroups: SecurityGroups;
   readonly floatingIps: FloatingIps;
   /** The networks that the caller can see. The external ones are Nova's floating IP pools. */
-  networks(caller: Caller): Promise<NetworkRecord[]>;
+  networks(caller: Caller): Promise<OfferedNetwork[]>;
 }

@@ -1,4 +1,5 @@
 /** What a project owns in the Network service. Whatever another project still uses stays, and the purge names the user. */
+
 import { ShoalError } from '../../proto/error.ts';
 import {
   type OwnedKind,
@@ -12,6 +13,7 @@ import {
   floatingIps,
   networks,
   ports,
+  rbacPolicies,
   routers,
   rules,
   securityGroups,
@@ -26,6 +28,7 @@ import { deleteFloatingIp } from './resources/floating-ips.ts';
 import { deleteNetwork } from './resources/networks.ts';
 import { isOnSubnet, removePort } from './resources/port-records.ts';
 import { deletePort } from './resources/ports.ts';
+import { purgePolicy } from './resources/rbac-policies.ts';
 import { deleteRouter } from './resources/routers.ts';
 import { deleteRule } from './resources/rules.ts';
 import { deleteSecurityGroup } from './resources/security-groups.ts';
@@ -116,6 +119,17 @@ export const networkResources = ({
         },
         (port) => !isServicePort(port),
       ),
+      owned('network share', rbacPolicies, purgePolicy),
+      {
+        kind: 'received network share',
+        isSetting: true,
+        list: (projectId) => rbacPolicies.find(store.reader(), 'target', projectId),
+        remove: (id, { projectId }) =>
+          store.transact(projectId, async (tx) => {
+            const policy = await rbacPolicies.get(tx, id);
+            if (policy?.target === projectId) await purgePolicy(tx, policy);
+          }),
+      },
       owned('subnet', subnets, async (tx, subnet) => {
         const attached = await ports.find(tx, 'network', subnet.networkId);
         await requireUnshared(

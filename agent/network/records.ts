@@ -1,4 +1,5 @@
 /** The stored records of the Network service. Addresses and CIDRs are canonical, MAC addresses in lower case. */
+import type { RbacAction } from '../../proto/rest/network/rbac.ts';
 import type { PortSpec, RuleSpec, Segment, StaticRoute, SubnetSpec } from './topology.ts';
 
 export interface Resource {
@@ -15,8 +16,15 @@ export interface Resource {
 export interface NetworkRecord extends Resource {
   readonly name: string;
   readonly adminStateUp: boolean;
+  /** With all projects. To decide on access, use `model/access.ts` instead of these flags. */
   readonly isShared: boolean;
   readonly isExternal: boolean;
+  /** It is external only for its owner and the projects that its RBAC policies name. */
+  readonly isRestricted?: boolean;
+  /** It has RBAC policies that name a project. */
+  readonly hasPolicies?: boolean;
+  /** The identity of its RBAC policies for all projects. Without an entry, that is derived from the network. */
+  readonly wildcards?: { readonly [Action in RbacAction]?: Pick<Resource, 'id' | 'projectId'> };
   /** The external network of auto-allocated routers. */
   readonly isDefault: boolean;
   /** The default for new ports. */
@@ -25,6 +33,16 @@ export interface NetworkRecord extends Resource {
   readonly segment: Segment;
   /** Oldest first. */
   readonly subnetIds: readonly string[];
+}
+
+/** Its project is the one that made it. The API shows no description, tags, revision or times. */
+export interface RbacPolicyRecord extends Resource {
+  readonly networkId: string;
+  readonly action: RbacAction;
+  /** A project's id. A policy for `*` is not stored: see `model/wildcard-policies.ts`. */
+  readonly target: string;
+  /** An administrator chose the target. */
+  readonly isByAdmin: boolean;
 }
 
 /** Both ends are included. */

@@ -1,4 +1,5 @@
 /** The Network service's part of a restore: drops what refers to nothing, unbinds the ports, and claims the addresses anew. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { hasCode } from '../../proto/error.ts';
 import type { RestoreDraft } from '../flow/restore-draft.ts';
@@ -7,6 +8,7 @@ import { claimAddress } from './address/allocator.ts';
 import { claimMac } from './address/mac.ts';
 import type { Collection } from './model/collection.ts';
 import * as model from './model/collections.ts';
+import { isGrantedByName } from './model/grants.ts';
 import { deviceOwners, isGatewayPort, isRouterPort, isServerPort, isSnatPort } from './model/port-kinds.ts';
 import type { FloatingIpRecord, PortRecord, Resource, RouterRecord } from './records.ts';
 import { unbound } from './resources/port-records.ts';
@@ -105,14 +107,25 @@ export const restoreNetworks = async (
   const pools = await keep(work, model.subnetPools, take(work, model.subnetPools).values());
   const savedSubnets = [...take(work, model.subnets).values()];
   const byNetwork = Map.groupBy(savedSubnets.toReversed(), ({ networkId }) => networkId);
+  const policies = [...take(work, model.rbacPolicies).values()];
+  const named = new Set(policies.map(({ networkId }) => networkId));
   const networks = await keep(work, model.networks, take(work, model.networks).values(), async (network) => {
     if (await tx.get(segmentKey(network.segment))) return 'a newer network has its segment';
     tx.set(segmentKey(network.segment), network.id);
     const found = byNetwork.get(network.id)?.map(({ id }) => id) ?? [];
     return {
       ...network,
+      ...(named.has(network.id) && { hasPolicies: true }),
       subnetIds: [...new Set([...network.subnetIds.filter((id) => found.includes(id)), ...found])],
     };
+  });
+  await keep(work, model.rbacPolicies, policies, async (policy) => {
+    const { networkId, target, action } = policy;
+    const network = networks.get(networkId);
+    if (!network) return 'its network was deleted';
+    if (action === 'access_as_external' && !network.isExternal) return 'its network is no longer external';
+    if (await isGrantedByName(tx, target, network, action)) return 'a newer policy has its target';
+    return policy;
   });
   const subnets = await keep(work, model.subnets, savedSubnets, (subnet) => {
     if (!networks.has(subnet.networkId)) return 'its network is not in the backup';

@@ -1,7 +1,8 @@
 /** Puts a machine's NICs on the project's networks, with their MAC addresses. */
+
 import { importedPortMark } from '../../proto/client/import-marks.ts';
 import { ensureDefaultNetwork } from '../../proto/client/launch.ts';
-import { neutron, usableNetworks } from '../../proto/client/network.ts';
+import { isTrusted, neutron, usableNetworks } from '../../proto/client/network.ts';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { Network, Port } from '../../proto/rest/network/answers.ts';
 import type { Client } from '../client.ts';
@@ -48,7 +49,7 @@ const mapNetworks = async (api: Client, sources: readonly string[], rules: reado
       );
   }
   const usable = (await usableNetworks(api)).filter(
-    (each) => each.project_id === api.projectId || each.shared,
+    (each) => each.project_id === api.projectId || (each.shared && isTrusted(each, 'access_as_shared')),
   );
   const own = usable.filter((each) => each.project_id === api.projectId && !each['router:external']);
   for (const source of sources) {

@@ -1,7 +1,12 @@
 /** The network for `shoal launch`: one on which the user can reach the new server. */
 
 import { ensureDefaultNetwork, type Report } from '../../proto/client/launch.ts';
-import { defaultExternalNetwork, gatewayOf } from '../../proto/client/network.ts';
+import {
+  defaultExternalNetwork,
+  gatewayOf,
+  isTrusted,
+  isTrustedExternal,
+} from '../../proto/client/network.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { Network } from '../../proto/rest/network/answers.ts';
 import type { Client } from '../client.ts';
@@ -31,11 +36,12 @@ export const namedNetwork = async (api: Client, wanted: string): Promise<Placeme
 
 export const ensureNetwork = async (api: Client, report: Report): Promise<Placement> => {
   const known = await networks.list(api);
-  const usable = known.filter((network) => network.subnets.length > 0);
+  const withSubnets = known.filter((network) => network.subnets.length > 0);
+  const usable = withSubnets.filter((network) => isTrusted(network, 'access_as_shared'));
   const own = usable.filter((network) => !isProviderNetwork(network));
   for (const network of own) if (await gatewayOf(api, network.id)) return { network, isRouted: true };
   // Without floating IPs, a shared network is the only kind that may be reachable.
-  const [network] = usable.some((each) => each['router:external'])
+  const [network] = withSubnets.some(isTrustedExternal)
     ? []
     : [...usable.filter(({ shared }) => shared), ...own];
   if (network) return { network, isRouted: false };

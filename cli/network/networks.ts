@@ -1,6 +1,6 @@
 /** Networks and their subnets, for the commands that name one. */
 
-import { neutron, rangeFields, usableNetworks } from '../../proto/client/network.ts';
+import { isTrusted, neutron, rangeFields, usableNetworks } from '../../proto/client/network.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { Network, Subnet } from '../../proto/rest/network/answers.ts';
 import type { Client } from '../client.ts';
@@ -29,6 +29,7 @@ export const networks = {
     { title: 'ACCESS', value: accessOf },
     { title: 'SUBNETS', value: (row) => row.cidrs?.join(', ') },
   ],
+  isPreferred: (row) => isTrusted(row),
   list: async (api) => withCidrs(api, await usableNetworks(api)),
   listAllProjects: async (api) => withCidrs(api, await rows.query(api)),
   show: async (api, id) => (await withCidrs(api, [await rows.show(api, id)]))[0] as Row,
@@ -38,6 +39,7 @@ export const networks = {
 export const freeCidr = async (api: Client): Promise<string> => {
   const { default: ipaddr } = await import('ipaddr.js');
   const taken = (await networks.list(api))
+    .filter((row) => isTrusted(row, 'access_as_shared'))
     .flatMap(({ cidrs = [] }) => cidrs.filter((cidr) => !cidr.includes(':')))
     .map((cidr) => ipaddr.IPv4.parseCIDR(cidr));
   for (let n = 1; n < 256; n += 1) {

@@ -28,6 +28,8 @@ export interface Kind<Row extends Resource> {
   remove(api: Client, row: NoInfer<Row>, query?: Query): Promise<unknown>;
   /** What users call it, if that is not its `name`. */
   nameOf?(row: Row): string;
+  /** A name finds any other row only if no preferred one has that name. */
+  isPreferred?(row: Row): boolean;
   /** The work that is under way, as a clause, or undefined if there is none. Throws if the work has failed. */
   pending?(api: Client, row: Row): Promise<string | undefined>;
 }
@@ -56,7 +58,8 @@ export const find = async <Row extends Resource>(
   const byId = looksLikeId(wanted) && (await kind.show(api, wanted).catch(unlessMissing));
   if (byId) return byId;
   const named = (await kind.list(api)).map((row) => ({ id: row.id, name: nameOf(kind, row), row }));
-  return findByNameOrId(kind.noun, named, wanted).row;
+  const preferred = named.filter(({ name, row }) => name === wanted && kind.isPreferred?.(row));
+  return findByNameOrId(kind.noun, preferred.length > 0 ? preferred : named, wanted).row;
 };
 
 /** For an option that may be absent. */

@@ -41,6 +41,7 @@ export const allQuotas: readonly Quotas[] = [
       floatingip: ['--floating-ips <count>', 'floating IPs'],
       security_group: ['--security-groups <count>', 'security groups'],
       security_group_rule: ['--security-group-rules <count>', 'rules of all security groups'],
+      rbac_policy: ['--rbac-policies <count>', 'RBAC policies, which share networks'],
       subnetpool: ['--subnet-pools <count>', 'subnet pools'],
     },
   },

@@ -79,7 +79,7 @@ export const ensureDefaultNetwork = async (
   const network_id = isRouted ? undefined : (externalId ?? (await defaultExternalNetwork(api))?.id);
   if (network_id) {
     const fields = { external_gateway_info: { network_id } };
-    const [attached] = await routerInterfaces(api, { network_id: network.id });
+    const [attached] = await routerInterfaces(api, { network_id: network.id, project_id: api.projectId });
     const router = await (attached
       ? neutron.router.update(api, attached.device_id, fields)
       : neutron.router.create(api, { name: 'shoal-router', ...fields }));

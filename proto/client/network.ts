@@ -1,7 +1,9 @@
 /** The kinds of the Network API, and the steps that connect them. */
-import { ShoalError } from '../error.ts';
+
+import { hasCode, ShoalError } from '../error.ts';
 import type { FloatingIp, Network, Port, Shown } from '../rest/network/answers.ts';
 import type { CreateBody, ResourceKind, UpdateBody } from '../rest/network/bodies.ts';
+import type { RbacAction } from '../rest/network/rbac.ts';
 import type { Loose, ProjectServices, Query } from './port.ts';
 
 type Api = ProjectServices;
@@ -43,9 +45,19 @@ export const usableNetworks = async (api: Api, projectId = api.projectId): Promi
     (network) => network.project_id === projectId || network.shared || network['router:external'],
   );
 
+/**
+ * Any project may share a network with this one unasked, so only a trusted network is chosen for the user: one that
+ * the project owns, or that an admin has given it. Without `action`, either kind of access will do.
+ */
+export const isTrusted = (network: Network, action?: RbacAction): boolean =>
+  network['shoal:trusted_access']?.some((each) => !action || each === action) ?? true;
+
+export const isTrustedExternal = (network: Network): boolean =>
+  network['router:external'] && isTrusted(network, 'access_as_external');
+
 /** The default external network, or the only one. Undefined if there is none; throws if the user must choose. */
 export const defaultExternalNetwork = async (api: Api): Promise<Network | undefined> => {
-  const external = await neutron.network.query(api, { 'router:external': true });
+  const external = (await neutron.network.query(api, { 'router:external': true })).filter(isTrustedExternal);
   const chosen = external.find(({ is_default }) => is_default);
   if (chosen || external.length < 2) return chosen ?? external[0];
   const names = external.map(({ id, name }) => name || id).join(', ');
@@ -87,8 +99,11 @@ export const attachNetwork = async (api: Api, routerId: string, network: Network
 /** The id of the external network that a router connects this network to. */
 export const gatewayOf = async (api: Api, networkId: string): Promise<string | undefined> => {
   for (const { device_id } of await routerInterfaces(api, { network_id: networkId })) {
-    const gateway = (await neutron.router.show(api, device_id)).external_gateway_info;
-    if (gateway) return gateway.network_id;
+    // A network's owner also sees the interfaces of other projects' routers, but not those routers.
+    const router = await neutron.router.show(api, device_id).catch((error: unknown) => {
+      if (!hasCode(error, 'NOT_FOUND')) throw error;
+    });
+    if (router?.external_gateway_info) return router.external_gateway_info.network_id;
   }
   return undefined;
 };

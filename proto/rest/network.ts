@@ -15,7 +15,7 @@ import {
   Strs,
   Version,
 } from './answer.ts';
-import { InterfaceChange, quotasOf, resources, Topology } from './network/answers.ts';
+import { InterfaceChange, IpAvailability, quotasOf, resources, Topology } from './network/answers.ts';
 import {
   createBodies,
   ExtraRoutes,
@@ -25,6 +25,7 @@ import {
   Tags,
   updateBodies,
 } from './network/bodies.ts';
+import { NewRbacPolicy, RbacPolicy, RbacPolicyChange } from './network/rbac.ts';
 import type { Located, Method, Route } from './route.ts';
 
 /**
@@ -98,6 +99,8 @@ const routesChange = { body: ExtraRoutes, answer: One('router', resources.router
 const quota = One('quota', Type.Object(quotasOf(Int)));
 const quotaDetails = One('quota', Type.Object(quotasOf(Type.Object(each(Int, 'limit', 'used', 'reserved')))));
 
+const rbacPolicy = One('rbac_policy', RbacPolicy);
+
 export const networkRoutes = {
   listVersions: {
     ...v2('listVersions', 'GET', '', { policy: 'public', answer: Many('versions', Version) }),
@@ -137,6 +140,29 @@ export const networkRoutes = {
     answer: quota,
   }),
   resetQuota: v2('resetQuota', 'DELETE', '/quotas/:id', { policy: 'admin' }),
+
+  listRbacPolicies: v2('listRbacPolicies', 'GET', '/rbac-policies', {
+    answer: Page('rbac_policies', RbacPolicy),
+  }),
+  createRbacPolicy: v2('createRbacPolicy', 'POST', '/rbac-policies', {
+    ...enveloped('rbac_policy', NewRbacPolicy),
+    answer: rbacPolicy,
+  }),
+  showRbacPolicy: v2('showRbacPolicy', 'GET', '/rbac-policies/:id', { answer: rbacPolicy }),
+  updateRbacPolicy: v2('updateRbacPolicy', 'PUT', '/rbac-policies/:id', {
+    ...enveloped('rbac_policy', RbacPolicyChange),
+    answer: rbacPolicy,
+  }),
+  deleteRbacPolicy: v2('deleteRbacPolicy', 'DELETE', '/rbac-policies/:id'),
+
+  listIpAvailabilities: v2('listIpAvailabilities', 'GET', '/network-ip-availabilities', {
+    policy: 'admin',
+    answer: Page('network_ip_availabilities', IpAvailability),
+  }),
+  showIpAvailability: v2('showIpAvailability', 'GET', '/network-ip-availabilities/:id', {
+    policy: 'admin',
+    answer: One('network_ip_availability', IpAvailability),
+  }),
 
   allocateTopology: v2('allocateTopology', 'GET', '/auto-allocated-topology/:id', {
     policy: 'member',

@@ -15,6 +15,11 @@ const disk = (source_type, uuid) =>
       { source_type, uuid, destination_type: 'volume', volume_size: 1, boot_index: -1 },
     ],
   });
+const share = (fields) => [
+  'POST',
+  `${network}/rbac-policies`,
+  { rbac_policy: { object_type: 'network', target_tenant: 'f'.repeat(32), ...fields } },
+];
 const onServer = (action, value, headers?) => [
   'POST',
   `${compute}/servers/@server/action`,
@@ -89,6 +94,14 @@ export const references = [
 
   ...['network', 'router', 'security_group'].map((kind) => create(kind, { project_id: '$project' })),
   create('network', { tenant_id: '$project' }),
+  share({ object_id: '$network', action: 'access_as_shared' }),
+  share({ object_id: '$subnetNetwork', action: 'access_as_external' }),
+  share({
+    object_id: '@network',
+    action: 'access_as_shared',
+    project_id: '$project',
+    target_tenant: 'e'.repeat(32),
+  }),
   create('subnet', { ...subnet, network_id: '$network' }),
   create('subnet', { ip_version: 4, network_id: '@network', subnetpool_id: '$subnetpool' }),
   create('port', { network_id: '$network' }),

@@ -24,7 +24,7 @@ export const addCommons = async ({ must, admin }, projects) => {
       quota_set: unlimited('volumes gigabytes snapshots backups backup_gigabytes'),
     });
     const quota = unlimited(
-      'network subnet subnetpool port router floatingip security_group security_group_rule',
+      'network subnet subnetpool port router floatingip security_group security_group_rule rbac_policy',
     );
     await must(admin, 'PUT', `${network}/quotas/${id}`, { quota });
   }
@@ -94,6 +94,11 @@ const makersOf = ({ must, admin }, owner, mark, fill) => {
       neutron('subnetpool', { name: name(), prefixes: ['172.16.0.0/16'], default_prefixlen: 24 }),
     port: () => neutron('port', { network_id: '$network', fixed_ips: [{ subnet_id: '$subnet' }] }),
     router: () => neutron('router'),
+    rbacPolicy: async () =>
+      post(`${network}/rbac-policies`, 'rbac_policy', {
+        ...{ object_type: 'network', object_id: await neutron('network') },
+        ...{ action: 'access_as_shared', target_tenant: 'f'.repeat(32) },
+      }),
     floatingip: () => neutron('floatingip', { floating_network_id: '$external' }),
     floatingAddress: async () =>
       (await call('GET', `${network}/floatingips/$floatingip`)).floatingip.floating_ip_address,
@@ -337,6 +342,7 @@ export const resourceAfter = {
   },
   ...{ 'os-volume-transfer': 'transfer', 'volume-transfers': 'transfer' },
   ...{ networks: 'network', subnets: 'subnet', subnetpools: 'subnetpool', ports: 'port', routers: 'router' },
+  ...{ 'rbac-policies': 'rbacPolicy', 'network-ip-availabilities': 'network' },
   ...{ floatingips: 'floatingip', 'security-groups': 'securityGroup', 'security-group-rules': 'rule' },
   ...{
     users: 'user',

@@ -5,6 +5,8 @@ import { setLimits } from '../../agent/network/model/quotas.ts';
 import { chooseDefaultNetwork } from '../../agent/network/resources/auto-topology.ts';
 import { createNetwork, deleteNetwork } from '../../agent/network/resources/networks.ts';
 import { createPort } from '../../agent/network/resources/ports.ts';
+import { createPolicy, deletePolicy } from '../../agent/network/resources/rbac-policies.ts';
+import { createRouter } from '../../agent/network/resources/routers.ts';
 import { createSubnet } from '../../agent/network/resources/subnets.ts';
 import { openStore } from '../../agent/network/store/open-store.ts';
 import { shardOf, shards } from '../../agent/table/transaction/keys.ts';
@@ -83,6 +85,28 @@ test('transactions: of deleting a network and creating a port on it, exactly one
     t.deepEqual(await brokenInvariants(host.reader()), []);
   }
   t.deepEqual([...seen].sort(), ['NetworkInUse', 'NetworkNotFound']);
+});
+
+test('transactions: of deleting an RBAC policy and using it, exactly one succeeds', async (t) => {
+  const guest = { projectId: 'b'.repeat(32), isAdmin: false };
+  for (const [action, use] of Object.entries({
+    access_as_shared: (tx, network_id) => createPort(tx, guest, { network_id }),
+    access_as_external: (tx, network_id) =>
+      createRouter(tx, guest, { external_gateway_info: { network_id } }),
+  })) {
+    const seen = new Set();
+    for (let delay = 0; delay < 36; delay += 3) {
+      const { host, addHost, networkId } = await openCluster();
+      const body = { object_type: 'network', object_id: networkId, action, target_tenant: guest.projectId };
+      const policy = await host.run((tx) => createPolicy(tx, caller, body));
+      const remove = async () => {
+        for (let tick = 0; tick < delay; tick++) await nextTick();
+        await addHost().run((tx) => deletePolicy(tx, caller, policy));
+      };
+      seen.add(String(await refusals([remove(), addHost().run((tx) => use(tx, networkId))])));
+    }
+    t.deepEqual([...seen].sort(), ['NetworkNotFound', 'RbacPolicyInUse'], action);
+  }
 });
 
 test('transactions: a host that dies at any write leaves a whole port or nothing', async (t) => {

@@ -48,6 +48,7 @@ export const savedTables: ReadonlyMap<string, SavedTable> = new Map([
   ['block-storage.usage', derived(transactional)],
 
   ...all(transactional, prefixed('network.', ['auto-topology', 'quota', 'balancer-quota'])),
+  ['network.rbac_policy', indexed],
   ...all(indexed, prefixed('network.', ['healthmonitor', 'listener', 'pool', 'loadbalancer'])),
   ...all(indexed, prefixed('network.', ['floatingip', 'router', 'port', 'network', 'subnet', 'subnetpool'])),
   ...all(indexed, prefixed('network.', ['security_group_rule', 'security_group'])),

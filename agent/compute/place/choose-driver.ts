@@ -56,8 +56,10 @@ const outsideNics = async (
     bad(`The hypervisor ${title} cannot enforce security groups or port security. ${what}.`);
   if (hasSecurityGroups) throw unenforced('Name no security group');
   const visible = await network.networks(caller);
-  const usable = visible.filter((each) =>
-    offersOf(members, driver).some(({ features }) => features.includes(networkNeedOf(driver, each))),
+  const usable = visible.filter(
+    (each) =>
+      each.trusted.length > 0 &&
+      offersOf(members, driver).some(({ features }) => features.includes(networkNeedOf(driver, each))),
   );
   if (nics === 'default' && usable.length !== 1)
     throw bad(`Name a network for this server: ${title} is connected to ${usable.length} of your networks.`);

@@ -1,7 +1,7 @@
 /** Which addresses of a subnet are in use: one bitmap for each block of addresses that has any. */
 import { conflict } from '../errors.ts';
 import type { SubnetRecord } from '../records.ts';
-import type { Key, Transaction } from '../store/port.ts';
+import type { Key, Reader, Transaction } from '../store/port.ts';
 import type { FixedIp } from '../topology.ts';
 import { formatIp, parseIp } from './ip.ts';
 
@@ -56,6 +56,12 @@ export const releaseAddress = async (tx: Transaction, { subnetId, address }: Fix
   const block = await openBlock(tx, subnetId, first);
   block.save(block.used & ~(1n << (first - block.base)));
 };
+
+export const countClaimed = async (reader: Reader, subnetId: string): Promise<number> =>
+  (await reader.list<Block>('address-block', subnetId)).reduce(
+    (count, { used }) => count + BigInt(`0x${used}`).toString(2).replaceAll('0', '').length,
+    0,
+  );
 
 /** Claims an address from the first of the subnets whose allocation pools are not exhausted. */
 export const claimFreeAddress = async (

@@ -39,8 +39,8 @@ export interface ResourceApi<Kind extends ResourceKind, R extends Resource> {
   /** For kinds that other projects may see. */
   get?(reader: Reader, caller: Caller, id: string): Promise<R>;
   visible?(reader: Reader, projectId: string): Promise<R[]>;
-  /** Set if all who may see one may change it. Otherwise only its own project may. */
-  readonly hasSeveralOwners?: boolean;
+  /** The changes that are open to all who may see one. The others are for its own project. */
+  readonly othersMay?: readonly string[];
   /** By filter, the records that may match one of its values. An administrator's list then reads no others. */
   readonly lookups?: Readonly<Record<string, Lookup<R>>>;
   beforeList?(call: Call): Promise<void>;
@@ -51,7 +51,7 @@ export interface ResourceApi<Kind extends ResourceKind, R extends Resource> {
 
 type Access<R extends Resource> = Pick<
   ResourceApi<ResourceKind, R>,
-  'kind' | 'collection' | 'get' | 'hasSeveralOwners'
+  'kind' | 'collection' | 'get' | 'othersMay'
 >;
 
 const find = <R extends Resource>(api: Access<R>, reader: Reader, { caller, id }: Call): Promise<R> =>
@@ -82,7 +82,7 @@ export const changeResource = async <R extends Resource, Result>(
 ): Promise<Result> => {
   const { detail, result } = await call.store.transact(call.caller.projectId, async (tx) => {
     const record = await find(api, tx, call);
-    if (!api.hasSeveralOwners && !owns(call.caller, record))
+    if (!api.othersMay?.includes(verb) && !owns(call.caller, record))
       throw forbidden(`Only its owner may change ${api.kind} ${record.id}.`);
     checkRevision(call, record);
     return { detail: detailOf(record), result: await work(tx, record) };
@@ -177,6 +177,7 @@ export const serveResource = <Kind extends ResourceKind, R extends Resource>(
     };
     const all = await show(call, await candidates(call), view);
     const { items, links } = listPage(all, Object.keys(view), call);
+    for (const name of Object.keys(api.filters ?? {})) for (const item of items) delete item[name];
     return { body: { [plural]: items, [`${plural}_links`]: links } };
   });
   serve(routes.create, async (call) => {

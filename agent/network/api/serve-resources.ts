@@ -3,11 +3,13 @@ import type { RouterInterfaceBody, UpdateBody } from '../../../proto/rest/networ
 import { networkRoutes } from '../../../proto/rest/network.ts';
 import {
   getNetwork,
+  getPort,
   getRule,
   getSubnet,
   getSubnetPool,
   requireAdminFor,
   visibleNetworks,
+  visiblePorts,
   visibleRules,
   visibleSubnetPools,
   visibleSubnets,
@@ -118,6 +120,9 @@ const servePorts = (serve: Serve, { members }: ApiParts): void => {
     kind: 'port',
     collection: ports,
     view: portView,
+    get: getPort,
+    visible: visiblePorts,
+    othersMay: ['delete'],
     lookups: {
       network_id: (reader, id) => ports.find(reader, 'network', id),
       security_groups: (reader, id) => ports.find(reader, 'group', id),
@@ -144,7 +149,10 @@ export const serveResources = (serve: Serve, parts: ApiParts): void => {
     collection: subnets,
     view: subnetView,
     filters: {
-      shared: async ({ networkId }, { reader }) => (await networks.get(reader, networkId))?.isShared,
+      shared: async ({ networkId }, context) => {
+        const network = await networks.get(context.reader, networkId);
+        return network && networkView.shared(network, context);
+      },
     },
     lookups: {
       network_id: async (reader, id) =>
@@ -194,7 +202,7 @@ export const serveResources = (serve: Serve, parts: ApiParts): void => {
     view: ruleView,
     get: getRule,
     visible: visibleRules,
-    hasSeveralOwners: true,
+    othersMay: ['update', 'delete'],
     lookups: { security_group_id: (reader, id) => rules.find(reader, 'group', id) },
     beforeList: withDefaultGroup,
     create: createRule,

@@ -6,7 +6,9 @@ import { frame } from '../../http/frame.ts';
 import type { ApiServer } from '../../http/port.ts';
 import { notFound } from '../errors.ts';
 import type { ApiParts, Serve } from './context.ts';
+import { serveIpAvailability } from './serve-ip-availability.ts';
 import { serveProjects } from './serve-projects.ts';
+import { serveRbacPolicies } from './serve-rbac-policies.ts';
 import { serveResources } from './serve-resources.ts';
 
 /** Clients decide by these aliases which calls and attributes to use. */
@@ -25,6 +27,7 @@ const extensions = Object.entries({
   'ip-substring-filtering': 'Filtering ports by a part of an address',
   'net-mtu': 'Network MTU',
   'net-mtu-writable': 'Setting the network MTU',
+  'network-ip-availability': 'IP availability',
   pagination: 'Paging',
   'port-security': 'Port security',
   'port-security-groups-filtering': 'Filtering ports by security group',
@@ -32,6 +35,7 @@ const extensions = Object.entries({
   provider: 'Provider networks',
   quota_details: 'Quota usage',
   quotas: 'Quotas',
+  'rbac-policies': 'RBAC policies for networks',
   'revision-if-match': 'Conditional changes',
   router: 'Routers and floating IPs',
   'security-group': 'Security groups',
@@ -76,4 +80,6 @@ export const serveNetworkApi = (parts: ApiParts & { readonly http: ApiServer }):
   });
   serveResources(serve, parts);
   serveProjects(serve);
+  serveRbacPolicies(serve);
+  serveIpAvailability(serve);
 };

@@ -1,9 +1,11 @@
 /** Records in Neutron's JSON. Each attribute is a function, so the attribute names are known without a record. */
+
 import type { Loose } from '../../../proto/client/port.ts';
 import type { Shown } from '../../../proto/rest/network/answers.ts';
 import type { ResourceKind } from '../../../proto/rest/network/bodies.ts';
 import type { Members } from '../../membership/port.ts';
 import { ports, rules } from '../model/collections.ts';
+import { isGranted, trustedActions } from '../model/grants.ts';
 import { portStatus } from '../model/port-kinds.ts';
 import type { Caller } from '../port.ts';
 import type {
@@ -73,8 +75,9 @@ const onEveryHost = {
 
 export const networkView: ViewOf<NetworkRecord, 'network'> = {
   ...onEveryHost,
-  shared: ({ isShared }) => isShared,
+  shared: (network, { reader, caller }) => isGranted(reader, caller.projectId, network, 'access_as_shared'),
   'router:external': ({ isExternal }) => isExternal,
+  'shoal:trusted_access': (network, { reader, caller }) => trustedActions(reader, caller.projectId, network),
   is_default: ({ isDefault }) => isDefault,
   port_security_enabled: ({ portSecurity }) => portSecurity,
   mtu: ({ mtu }) => mtu,

@@ -1,10 +1,19 @@
 /** Who may see and change what, after Neutron's default policy. What a caller may not see is NOT_FOUND. */
-import { forbidden } from '../errors.ts';
+import { type RbacAction, rbacActions } from '../../../proto/rest/network/rbac.ts';
+import { badRequest, forbidden } from '../errors.ts';
 import type { Caller } from '../port.ts';
-import type { NetworkRecord, Resource, RuleRecord, SubnetPoolRecord, SubnetRecord } from '../records.ts';
+import type {
+  NetworkRecord,
+  PortRecord,
+  Resource,
+  RuleRecord,
+  SubnetPoolRecord,
+  SubnetRecord,
+} from '../records.ts';
 import type { Reader } from '../store/port.ts';
 import type { Collection } from './collection.ts';
-import { networks, rules, securityGroups, subnetPools, subnets } from './collections.ts';
+import { networks, ports, rules, securityGroups, subnetPools, subnets } from './collections.ts';
+import { grantedNetworks, isGranted } from './grants.ts';
 
 export const owns = (caller: Caller, { projectId }: Pick<Resource, 'projectId'>): boolean =>
   caller.isAdmin || caller.projectId === projectId;
@@ -39,17 +48,48 @@ export const getOwned = async <R extends Resource>(
   return record;
 };
 
+/** With `access_as_shared`: may the caller have ports on it? */
+export const mayUse = async (
+  reader: Reader,
+  caller: Caller,
+  network: NetworkRecord,
+  action: RbacAction,
+): Promise<boolean> => owns(caller, network) || isGranted(reader, caller.projectId, network, action);
+
 export const getNetwork = async (reader: Reader, caller: Caller, id: string): Promise<NetworkRecord> => {
   const network = await networks.require(reader, id);
-  if (owns(caller, network) || network.isShared || network.isExternal) return network;
+  for (const action of rbacActions) if (await mayUse(reader, caller, network, action)) return network;
   throw networks.missing(id);
 };
+
+/** For a router's gateway or a floating IP. */
+export const getExternalNetwork = async (
+  reader: Reader,
+  caller: Caller,
+  id: string,
+): Promise<NetworkRecord> => {
+  const network = await getNetwork(reader, caller, id);
+  if (!network.isExternal) throw badRequest('BadRequest', `Network ${id} is not an external network.`);
+  if (await mayUse(reader, caller, network, 'access_as_external')) return network;
+  throw forbidden(`No RBAC policy lets this project use network ${id} as an external network.`);
+};
+
+/** A network's owner also sees other projects' ports on it, and may delete them to end their access. */
+export const getPort = async (reader: Reader, caller: Caller, id: string): Promise<PortRecord> => {
+  const port = await ports.require(reader, id);
+  if (owns(caller, port)) return port;
+  const network = await networks.get(reader, port.networkId);
+  if (port.projectId && network && hostsOthers(network) && owns(caller, network)) return port;
+  throw ports.missing(id);
+};
+
+const hostsOthers = ({ isShared, hasPolicies = false }: NetworkRecord): boolean => isShared || hasPolicies;
 
 export const getSubnet = async (reader: Reader, caller: Caller, id: string): Promise<SubnetRecord> => {
   const subnet = await subnets.require(reader, id);
   if (owns(caller, subnet)) return subnet;
   const network = await networks.get(reader, subnet.networkId);
-  if (network && (network.isShared || owns(caller, network))) return subnet;
+  if (network && (await mayUse(reader, caller, network, 'access_as_shared'))) return subnet;
   throw subnets.missing(id);
 };
 
@@ -76,16 +116,39 @@ export const union = async <R extends Resource>(...lists: Promise<R[]>[]): Promi
   ...new Map((await Promise.all(lists)).flat().map((record) => [record.id, record])).values(),
 ];
 
-/** The networks on which the project may create ports. */
-export const usableNetworks = (reader: Reader, projectId: string): Promise<NetworkRecord[]> =>
-  union(networks.find(reader, 'project', projectId), networks.find(reader, 'flag', 'shared'));
+/** The networks that may be chosen for the project's servers: its own, and those that administrators share with it. */
+export const trustedNetworks = (reader: Reader, projectId: string): Promise<NetworkRecord[]> =>
+  union(
+    networks.find(reader, 'project', projectId),
+    networks.find(reader, 'flag', 'shared'),
+    grantedNetworks(reader, 'trustedBy', projectId, 'access_as_shared'),
+  );
 
+/** What members of other projects share comes last, because some clients take the first that fits. */
 export const visibleNetworks = (reader: Reader, projectId: string): Promise<NetworkRecord[]> =>
-  union(usableNetworks(reader, projectId), networks.find(reader, 'flag', 'external'));
+  union(
+    trustedNetworks(reader, projectId),
+    networks.find(reader, 'flag', 'external'),
+    grantedNetworks(reader, 'trustedBy', projectId),
+    grantedNetworks(reader, 'target', projectId),
+  );
 
 export const visibleSubnets = async (reader: Reader, projectId: string): Promise<SubnetRecord[]> => {
-  const ids = (await usableNetworks(reader, projectId)).flatMap(({ subnetIds }) => subnetIds);
+  const usable = await union(
+    trustedNetworks(reader, projectId),
+    grantedNetworks(reader, 'target', projectId, 'access_as_shared'),
+  );
+  const ids = usable.flatMap(({ subnetIds }) => subnetIds);
   return union(subnets.find(reader, 'project', projectId), subnets.getMany(reader, ids));
+};
+
+export const visiblePorts = async (reader: Reader, projectId: string): Promise<PortRecord[]> => {
+  const shared = (await networks.find(reader, 'project', projectId)).filter(hostsOthers);
+  const found = await union(
+    ports.find(reader, 'project', projectId),
+    ...shared.map(({ id }) => ports.find(reader, 'network', id)),
+  );
+  return found.filter((port) => port.projectId);
 };
 
 export const visibleRules = async (reader: Reader, projectId: string): Promise<RuleRecord[]> => {

@@ -3,6 +3,7 @@ import type {
   FloatingIpRecord,
   NetworkRecord,
   PortRecord,
+  RbacPolicyRecord,
   RouterRecord,
   RuleRecord,
   SecurityGroupRecord,
@@ -16,10 +17,25 @@ import { isInterfacePort, isRouterPort, isServerPort, isSnatPort } from './port-
 export const networks = collection({
   kind: 'network',
   title: 'Network',
-  indexes: ({ isShared, isExternal }: NetworkRecord) => ({
-    flag: [...(isShared ? ['shared'] : []), ...(isExternal ? ['external'] : [])],
+  indexes: ({ isShared, isExternal, isRestricted }: NetworkRecord) => ({
+    flag: [
+      ...(isShared ? ['shared'] : []),
+      ...(isExternal ? [isRestricted ? 'restricted' : 'external'] : []),
+    ],
   }),
   affects: ({ id }) => [id],
+});
+
+export const rbacPolicies = collection({
+  kind: 'rbac_policy',
+  title: 'RbacPolicy',
+  indexes: ({ networkId, target, isByAdmin }: RbacPolicyRecord) => ({
+    network: networkId,
+    target,
+    trustedBy: isByAdmin && target,
+    grant: `${networkId}/${target}`,
+  }),
+  affects: () => [],
 });
 
 export const subnets = collection({

@@ -19,13 +19,8 @@ export const newResource = (tx: Transaction, projectId: string): Resource => ({
   updatedAtMs: tx.nowMs,
 });
 
-/** For what a user asks for. Checks the project and its quota. */
-export const admitResource = async (
-  tx: Transaction,
-  caller: Caller,
-  kind: ResourceKind,
-  body: CommonBody,
-): Promise<Resource> => {
+/** The project that a new resource is for. */
+export const projectFor = (caller: Caller, body: CommonBody): string => {
   const projectId = body.project_id ?? body.tenant_id ?? caller.projectId;
   if (differs(body.tenant_id, projectId))
     throw badRequest('HTTPBadRequest', "'project_id' and 'tenant_id' do not match");
@@ -34,6 +29,17 @@ export const admitResource = async (
       'HTTPBadRequest',
       "Only an administrator may name another project in 'project_id' or 'tenant_id'.",
     );
+  return projectId;
+};
+
+/** For what a user asks for. Checks the project and its quota. */
+export const admitResource = async (
+  tx: Transaction,
+  caller: Caller,
+  kind: ResourceKind,
+  body: CommonBody,
+): Promise<Resource> => {
+  const projectId = projectFor(caller, body);
   await checkQuota(tx, projectId, { [kind]: 1 });
   return { ...newResource(tx, projectId), description: body.description ?? '', tags: body.tags ?? [] };
 };

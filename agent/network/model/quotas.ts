@@ -7,7 +7,7 @@ import { usageOf } from '../../table/transaction/usage.ts';
 import { conflict, invalidInput } from '../errors.ts';
 import type { Reader, Transaction } from '../store/port.ts';
 
-/** -1 is unlimited. There are no RBAC policies, but clients set all limits at once. */
+/** -1 is unlimited. */
 type Limits = Readonly<Record<ResourceKind | 'rbac_policy', number>>;
 
 export const defaultLimits: Limits = {

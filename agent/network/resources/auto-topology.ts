@@ -3,8 +3,9 @@
 import { shardOf } from '../../table/transaction/keys.ts';
 import { parseCidr } from '../address/ip.ts';
 import { findFreePrefix } from '../address/prefixes.ts';
-import { usableNetworks } from '../model/access.ts';
+import { trustedNetworks } from '../model/access.ts';
 import { networks, ports, routers, subnetsOf } from '../model/collections.ts';
+import { isForAll } from '../model/grants.ts';
 import type { Caller } from '../port.ts';
 import type { NetworkRecord } from '../records.ts';
 import type { Key, Transaction } from '../store/port.ts';
@@ -92,8 +93,9 @@ export const deleteAutoTopology = async (tx: Transaction, projectId: string): Pr
 export const chooseDefaultNetwork = async (tx: Transaction, projectId: string): Promise<string> => {
   const stored = await tx.get<AutoTopology>(keyOf(projectId));
   const isCandidate = (network: NetworkRecord): boolean =>
-    network.subnetIds.length > 0 && (network.isShared || !network.isExternal);
-  const usable = (await usableNetworks(tx, projectId)).filter(isCandidate);
+    network.subnetIds.length > 0 &&
+    (network.projectId !== projectId || network.isShared || !isForAll(network, 'access_as_external'));
+  const usable = (await trustedNetworks(tx, projectId)).filter(isCandidate);
   if (stored && usable.some(({ id }) => id === stored.networkId)) return stored.networkId;
   const own = usable.filter((network) => network.projectId === projectId);
   const [only, another] = own.length > 0 ? own : usable;

@@ -1,7 +1,7 @@
 import type { CreateBody, UpdateBody } from '../../../proto/rest/network/bodies.ts';
 import { parseIp } from '../address/ip.ts';
 import { badRequest, conflict, invalidInput, notFound } from '../errors.ts';
-import { getNetwork, owns, requireAdminFor } from '../model/access.ts';
+import { getExternalNetwork, owns, requireAdminFor } from '../model/access.ts';
 import { floatingIps, networks, ports, routers, subnets } from '../model/collections.ts';
 import { admitResource } from '../model/new-resource.ts';
 import { deviceOwners, isServicePort } from '../model/port-kinds.ts';
@@ -78,8 +78,7 @@ export const createFloatingIp = async (
 ): Promise<FloatingIpRecord> => {
   const { subnet_id, floating_ip_address: ip_address } = body;
   requireAdminFor(caller, { floating_ip_address: Boolean(ip_address) });
-  const { id: networkId, isExternal } = await getNetwork(tx, caller, body.floating_network_id);
-  if (!isExternal) throw badRequest('BadRequest', `Network ${networkId} is not an external network.`);
+  const { id: networkId } = await getExternalNetwork(tx, caller, body.floating_network_id);
   const resource = { ...(await admitResource(tx, caller, 'floatingip', body)), networkId };
   const port = await insertServicePort(
     tx,

@@ -3,15 +3,18 @@ import { balancers } from '../balancer/collections.ts';
 import { conflict, invalidInput } from '../errors.ts';
 import { differs, requireAdminFor } from '../model/access.ts';
 import { withChanges } from '../model/collection.ts';
-import { floatingIps, networks, ports, subnets, subnetsOf } from '../model/collections.ts';
+import { floatingIps, networks, ports, rbacPolicies, subnets, subnetsOf } from '../model/collections.ts';
 import { listHosts } from '../model/hosts.ts';
 import { admitResource } from '../model/new-resource.ts';
-import { deviceOwners, isGatewayPort, isSnatPort } from '../model/port-kinds.ts';
+import { deviceOwners, isSnatPort } from '../model/port-kinds.ts';
+import { everyone } from '../model/wildcard-policies.ts';
 import { defaultMtuOf, mtuMaxOf } from '../mtu.ts';
 import type { Caller } from '../port.ts';
-import type { NetworkRecord, PortRecord } from '../records.ts';
+import type { NetworkRecord, PortRecord, RbacPolicyRecord } from '../records.ts';
 import type { Reader, Transaction } from '../store/port.ts';
+import { findDependent, usersOf } from './network-users.ts';
 import { removePort } from './port-records.ts';
+import { applyPolicies, newWildcard, policiesOf } from './rbac-policies.ts';
 import { claimSegment, releaseSegment } from './segments.ts';
 import { checkMtuFits } from './subnet-settings.ts';
 
@@ -62,6 +65,8 @@ const applyBody = async (
   for (const subnet of await subnetsOf(reader, network)) checkMtuFits(network, subnet);
   if (network.isDefault && !network.isExternal)
     throw invalidInput('only an external network can be the default');
+  if (network.isDefault && network.isRestricted)
+    throw invalidInput('the default external network must be open to all projects');
   const other = network.isDefault && !current.isDefault && (await defaultExternalNetwork(reader));
   if (other)
     throw conflict(
@@ -96,6 +101,31 @@ export const createNetwork = async (
   return networks.insert(tx, await applyBody(tx, caller, defaults, { ...body, mtu: body.mtu ?? 0 }));
 };
 
+/** The RBAC policies that agree with a change of `shared` or `router:external`. */
+const policiesAfter = async (
+  tx: Transaction,
+  current: NetworkRecord,
+  { id, isShared, isExternal }: NetworkRecord,
+): Promise<RbacPolicyRecord[]> => {
+  const kept = (await policiesOf(tx, current)).filter(({ action, target }) =>
+    action === 'access_as_shared' ? isShared || target !== everyone : isExternal,
+  );
+  const sharing = { action: 'access_as_shared', target: everyone } as const;
+  if (current.isShared && !isShared && (await findDependent(tx, current, sharing, kept)))
+    throw conflict(
+      'InvalidSharedSetting',
+      `Cannot stop sharing network ${id}: other projects have ports or load balancer members on it.`,
+    );
+  if (current.isExternal && !isExternal && (await usersOf(tx, id, 'access_as_external')).length > 0)
+    throw conflict(
+      'ExternalNetworkInUse',
+      `Cannot make network ${id} internal: it has router gateways or floating IPs.`,
+    );
+  if (isShared && !current.isShared) kept.push(newWildcard(tx, current, 'access_as_shared'));
+  if (isExternal && !current.isExternal) kept.push(newWildcard(tx, current, 'access_as_external'));
+  return kept;
+};
+
 export const updateNetwork = async (
   tx: Transaction,
   caller: Caller,
@@ -103,28 +133,18 @@ export const updateNetwork = async (
   body: UpdateBody<'network'>,
 ): Promise<NetworkRecord> => {
   const network = await applyBody(tx, caller, current, body);
-  const { id } = network;
-  if (current.isShared && !network.isShared) {
-    const attached = [...(await ports.find(tx, 'network', id)), ...(await balancers.find(tx, 'network', id))];
-    if (attached.some(({ projectId }) => projectId && projectId !== network.projectId))
-      throw conflict(
-        'InvalidSharedSetting',
-        `Cannot stop sharing network ${id}: other projects have ports or load balancer members on it.`,
-      );
-  }
-  if (current.isExternal && !network.isExternal) {
-    const attached = await ports.find(tx, 'network', id);
-    if (attached.some((port) => isGatewayPort(port) || holdsFloatingIp(port)))
-      throw conflict(
-        'ExternalNetworkInUse',
-        `Cannot make network ${id} internal: it has router gateways or floating IPs.`,
-      );
-    for (const port of attached.filter(isSnatPort)) await removePort(tx, port);
-  }
-  return networks.update(tx, current, network);
+  if (network.isShared === current.isShared && network.isExternal === current.isExternal)
+    return networks.update(tx, current, network);
+  const flags = await applyPolicies(
+    tx,
+    current,
+    await policiesAfter(tx, current, network),
+    network.isExternal,
+  );
+  return networks.update(tx, current, { ...network, ...flags });
 };
 
-/** Also deletes its subnets, SNAT ports and floating IPs. Without a router gateway, none of those is associated. Only admins delete other projects' this way. */
+/** Also deletes its subnets, RBAC policies, SNAT ports and floating IPs. Without a router gateway, none of those is associated. Only admins delete other projects' this way. */
 export const deleteNetwork = async (
   tx: Transaction,
   network: NetworkRecord,
@@ -153,6 +173,8 @@ export const deleteNetwork = async (
   }
   for (const port of attached) await removePort(tx, port);
   for (const subnet of await subnetsOf(tx, network)) await subnets.delete(tx, subnet);
+  for (const policy of await rbacPolicies.find(tx, 'network', network.id))
+    await rbacPolicies.delete(tx, policy);
   releaseSegment(tx, network.segment);
   await networks.delete(tx, network);
 };

@@ -3,7 +3,7 @@ import type { CreateBody, FixedIpBody } from '../../../proto/rest/network/bodies
 import { claimRequestedIps } from '../address/fixed-ips.ts';
 import { claimMac, parseMac, releaseMac } from '../address/mac.ts';
 import { conflict, forbidden, invalidInput } from '../errors.ts';
-import { getNetwork, owns, requireAdminFor, requireNetworkOwnerFor } from '../model/access.ts';
+import { getNetwork, mayUse, requireAdminFor, requireNetworkOwnerFor } from '../model/access.ts';
 import { floatingIps, ports } from '../model/collections.ts';
 import { admitResource } from '../model/new-resource.ts';
 import { isRouterPort, isServicePort, isVipPort } from '../model/port-kinds.ts';
@@ -23,7 +23,7 @@ export const createPort = async (
   trusted: Partial<PortRecord> = {},
 ): Promise<PortRecord> => {
   const network = await getNetwork(tx, caller, body.network_id);
-  if (!owns(caller, network) && !network.isShared)
+  if (!(await mayUse(tx, caller, network, 'access_as_shared')))
     throw forbidden(
       `Only its owner may create ports on the external network ${network.id}. Use a floating IP.`,
     );

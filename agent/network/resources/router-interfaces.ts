@@ -2,6 +2,7 @@ import type { RouterInterfaceBody } from '../../../proto/rest/network/bodies.ts'
 import { badRequest, conflict, invalidInput, notFound } from '../errors.ts';
 import { getOwned, getSubnet, owns } from '../model/access.ts';
 import { floatingIps, networks, ports } from '../model/collections.ts';
+import { isGrantedByName } from '../model/grants.ts';
 import { deviceOwners, isInterfacePort } from '../model/port-kinds.ts';
 import type { Caller } from '../port.ts';
 import type { PortRecord, RouterRecord } from '../records.ts';
@@ -24,6 +25,17 @@ const checkIds = (body: RouterInterfaceBody): void => {
       throw invalidInput(`${name} '${id}' is not a UUID`);
 };
 
+/**
+ * A router forwards packets with any source address, which gets around port security. So a network that is shared
+ * with all projects is not enough: its owner must have chosen this one.
+ */
+export const isInvited = async (
+  tx: Transaction,
+  { projectId }: Caller,
+  networkId: string,
+): Promise<boolean> =>
+  isGrantedByName(tx, projectId, await networks.require(tx, networkId), 'access_as_shared');
+
 const attachSubnet = async (
   tx: Transaction,
   caller: Caller,
@@ -33,7 +45,8 @@ const attachSubnet = async (
   const subnet = await getSubnet(tx, caller, id);
   const refusal = (reason: string): Error =>
     badRequest('BadRequest', `Cannot add subnet ${id} to router ${router.id}: ${reason}.`);
-  if (!owns(caller, subnet)) throw refusal('it belongs to another project');
+  if (!owns(caller, subnet) && !(await isInvited(tx, caller, subnet.networkId)))
+    throw refusal('it belongs to another project');
   if (!subnet.gatewayIp) throw refusal('it has no gateway IP');
   if (subnet.ipv6AddressMode && !subnet.ipv6RaMode)
     throw refusal('without an ipv6_ra_mode it expects advertisements from an external router');
@@ -58,8 +71,10 @@ const attachPort = async (
   const user = port.deviceId || port.hostId || (await floatingIps.find(tx, 'port', id))[0]?.address;
   if (user) throw conflict('PortInUse', `Port ${id} is in use by ${user}.`);
   if (port.fixedIps.length === 0) throw invalidInput('a router port needs a fixed IP');
-  // A router forwards packets with any source address, which would get around port security on a shared network.
-  if (!owns(caller, await networks.require(tx, port.networkId)))
+  if (
+    !owns(caller, await networks.require(tx, port.networkId)) &&
+    !(await isInvited(tx, caller, port.networkId))
+  )
     throw badRequest(
       'BadRequest',
       `Cannot add port ${id} to a router: its network belongs to another project.`,

@@ -7,7 +7,7 @@ import {
 import { claimRequestedIps, namesNewAddress } from '../address/fixed-ips.ts';
 import { parseRoutes } from '../address/routes.ts';
 import { badRequest, conflict, invalidInput } from '../errors.ts';
-import { differs, getNetwork, requireAdminFor } from '../model/access.ts';
+import { differs, getExternalNetwork, requireAdminFor } from '../model/access.ts';
 import { withChanges } from '../model/collection.ts';
 import { ports, routers } from '../model/collections.ts';
 import { admitResource } from '../model/new-resource.ts';
@@ -41,8 +41,7 @@ const changeGateway = async (
   if (Object.keys(body).length === 0) return null;
   if (!body.network_id) throw invalidInput('external_gateway_info needs a network_id');
 
-  const { id: networkId, isExternal } = await getNetwork(tx, caller, body.network_id);
-  if (!isExternal) throw badRequest('BadRequest', `Network ${networkId} is not an external network.`);
+  const { id: networkId } = await getExternalNetwork(tx, caller, body.network_id);
   const hadSnat = !kept || router.gateway?.enableSnat === true;
   const requests = body.external_fixed_ips?.length ? body.external_fixed_ips : undefined;
   requireAdminFor(caller, {

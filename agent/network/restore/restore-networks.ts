@@ -1,9 +1,12 @@
 /** Networks with their subnets, and security groups with their rules. Each comes back in one transaction. */
+
 import { ShoalError } from '../../../proto/error.ts';
+import type { RbacAction } from '../../../proto/rest/network/rbac.ts';
 import { drawUuid } from '../../base/uuid.ts';
 import { exists, type Outcome, restored } from '../../flow/restoring.ts';
-import { visibleNetworks } from '../model/access.ts';
+import { mayUse, visibleNetworks } from '../model/access.ts';
 import { networks, rules, securityGroups, subnets } from '../model/collections.ts';
+import { isForAll } from '../model/grants.ts';
 import { listHosts } from '../model/hosts.ts';
 import { checkQuota } from '../model/quotas.ts';
 import { mtuMaxOf } from '../mtu.ts';
@@ -11,6 +14,8 @@ import type { NetworkRecord, RuleRecord, SecurityGroupRecord } from '../records.
 import { matchKey } from '../resources/rule-match.ts';
 import { defaultKey, defaultName } from '../resources/security-groups.ts';
 import { claimSegment, physicalNetworkOf, segmentationId } from '../resources/segments.ts';
+import type { Reader } from '../store/port.ts';
+import { planPolicies, restorePolicies } from './restore-policies.ts';
 import type { NetworkRestore } from './saved-network.ts';
 
 export const restoreNetwork = (work: NetworkRestore, saved: NetworkRecord): Promise<Outcome> =>
@@ -36,28 +41,33 @@ export const restoreNetwork = (work: NetworkRestore, saved: NetworkRecord): Prom
     };
     const type = isPrivileged ? saved.segment.type : 'vxlan';
     const mtu = Math.min(saved.mtu, mtuMaxOf(await listHosts(work.store.reader()), type));
+    const isPublic = isForAll(saved, 'access_as_external');
+    const policies = planPolicies(work, saved);
     await work.change(async (tx) => {
       if (await networks.get(tx, id)) return;
       await checkQuota(tx, restoring.projectId, { network: 1, subnet: copies.length });
       const segment = await claimSegment(tx, id, isProvider && isPrivileged ? provider : {});
       for (const [subnet, subnetId] of copies)
         await subnets.insert(tx, { ...work.renew(tx, subnet, subnetId), networkId: id, subnetPoolId: null });
-      await networks.insert(tx, {
+      const network = await networks.insert(tx, {
         ...work.renew(tx, saved, id),
         ...{
           isShared: saved.isShared && isPrivileged,
-          isExternal: saved.isExternal && isPrivileged,
+          isExternal: isPublic && isPrivileged,
           isDefault: false,
         },
+        ...{ isRestricted: false, hasPolicies: false, wildcards: {} },
         ...{ segment, subnetIds: copies.map(([, subnetId]) => subnetId) },
         mtu,
       });
+      await restorePolicies(work, tx, network, policies.kept);
     });
-    const wasSpecial = saved.isShared || saved.isExternal || isProvider;
+    const wasSpecial = saved.isShared || isPublic || isProvider;
     return restored(id, [
       ...(wasSpecial && !isPrivileged
         ? ['It was a shared, external or provider network, and is a private one now.']
         : []),
+      ...policies.notes,
       ...(mtu < saved.mtu ? [`Its MTU was ${saved.mtu}, and is ${mtu} now.`] : []),
       ...(saved.isDefault ? ['It is no longer the default external network.'] : []),
       ...savedSubnets.flatMap(({ cidr, subnetPoolId }) =>
@@ -66,33 +76,41 @@ export const restoreNetwork = (work: NetworkRestore, saved: NetworkRecord): Prom
     ]);
   });
 
+export const isUsableAs = async (
+  { caller }: NetworkRestore,
+  reader: Reader,
+  network: NetworkRecord,
+  action: RbacAction,
+): Promise<boolean> =>
+  (action === 'access_as_shared' || network.isExternal) && mayUse(reader, caller, network, action);
+
 /**
  * The network that stands for a saved one: itself or its copy, which is restored if need be. For one of another
- * project that is gone, the only shared or external network of the same name.
+ * project that is gone, the only network of the same name that is shared or external for all.
  */
 export const networkFor = async (
   work: NetworkRestore,
   savedId: string,
-  flag: 'isShared' | 'isExternal',
+  action: RbacAction,
 ): Promise<NetworkRecord | undefined> => {
   const { projectId } = work.caller;
-  const fits = (network: NetworkRecord): boolean =>
-    network[flag] || (flag === 'isShared' && network.projectId === projectId);
+  const fits = (network: NetworkRecord): Promise<boolean> =>
+    isUsableAs(work, work.store.reader(), network, action);
   const original = await networks.get(work.store.reader(), savedId);
-  if (original && fits(original)) return original;
+  if (original && (await fits(original))) return original;
   const saved = work.saved(networks, savedId);
   const copy = await work.current(networks, savedId);
-  if (copy && fits(copy)) return copy;
+  if (copy && (await fits(copy))) return copy;
   if (!saved) return undefined;
   const namesakes = (await visibleNetworks(work.store.reader(), projectId)).filter(
-    (each) => each[flag] && each.name === saved.name,
+    (each) => isForAll(each, action) && each.name === saved.name,
   );
-  if (saved[flag] && namesakes.length === 1) return namesakes[0];
+  if (isForAll(saved, action) && namesakes.length === 1) return namesakes[0];
   if (!work.own(networks).includes(saved)) return undefined;
   const { status } = await restoreNetwork(work, saved);
   if (status === 'failed') throw needs(`network ${saved.name || saved.id}`);
   const made = await work.current(networks, savedId);
-  return made && fits(made) ? made : undefined;
+  return made && (await fits(made)) ? made : undefined;
 };
 
 const needs = (what: string): ShoalError =>

@@ -11,7 +11,7 @@ import type { NetworkRecord, PortRecord, Resource } from '../records.ts';
 import { updateFloatingIp } from '../resources/floating-ips.ts';
 import { draftPort, insertPort } from '../resources/port-records.ts';
 import type { Transaction } from '../store/port.ts';
-import { groupFor, networkFor } from './restore-networks.ts';
+import { groupFor, isUsableAs, networkFor } from './restore-networks.ts';
 import { type NetworkRestore, refusal } from './saved-network.ts';
 
 /** Of a server that was deleted during the backup, only the network and the groups are known. */
@@ -70,7 +70,7 @@ export const makePort = async (
   notes: string[],
 ): Promise<PortRecord | undefined> => {
   const { projectId } = work.caller;
-  const chosen = await networkFor(work, saved.networkId, 'isShared');
+  const chosen = await networkFor(work, saved.networkId, 'access_as_shared');
   if (!chosen) {
     notes.push(`Network ${saved.networkId} is gone or no longer shared, so the port on it is left out.`);
     return undefined;
@@ -92,7 +92,7 @@ export const makePort = async (
     const made = await ports.get(tx, id);
     if (made) return made;
     const network = await networks.require(tx, chosen.id);
-    if (network.projectId !== projectId && !network.isShared) throw networks.missing(network.id);
+    if (!(await isUsableAs(work, tx, network, 'access_as_shared'))) throw networks.missing(network.id);
     await checkQuota(tx, projectId, { port: 1 });
     for (const groupId of groupIds) await securityGroups.require(tx, groupId);
     const resource = work.renew<Resource>(tx, { description: '', tags: [], ...saved } as Resource, id);

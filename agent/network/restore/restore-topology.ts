@@ -1,4 +1,5 @@
 /** All that a project lacks of its saved network records, except the ports of its servers. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { exists, type Outcome, omitted, restored } from '../../flow/restoring.ts';
 import {
@@ -15,8 +16,9 @@ import { checkQuota } from '../model/quotas.ts';
 import type { FloatingIpRecord, PortRecord, RouterRecord } from '../records.ts';
 import { insertServicePort, isOnSubnet } from '../resources/port-records.ts';
 import { reviseRouter } from '../resources/router-checks.ts';
+import { isInvited } from '../resources/router-interfaces.ts';
 import { updateRouter } from '../resources/routers.ts';
-import { networkFor, restoreGroup, restoreNetwork } from './restore-networks.ts';
+import { isUsableAs, networkFor, restoreGroup, restoreNetwork } from './restore-networks.ts';
 import { addressesOf, addressNotes, associateAgain, makePort, requestsFor } from './restore-ports.ts';
 import { type NetworkRestore, refusal } from './saved-network.ts';
 
@@ -26,7 +28,7 @@ const makeRouter = async (
   notes: string[],
 ): Promise<RouterRecord> => {
   const id = await work.restoring.idFor(saved.id);
-  const outside = saved.gateway && (await networkFor(work, saved.gateway.networkId, 'isExternal'));
+  const outside = saved.gateway && (await networkFor(work, saved.gateway.networkId, 'access_as_external'));
   const oldPort = work.saved(ports, saved.gateway?.portId ?? '') ?? {};
   if (saved.gateway && !outside) notes.push('Its external network is gone, so it has no gateway.');
   const enableSnat = saved.gateway?.enableSnat !== false || !work.isPrivileged;
@@ -38,7 +40,8 @@ const makeRouter = async (
     await checkQuota(tx, work.caller.projectId, { router: 1 });
     const bare = { ...work.renew(tx, saved, id), routes: [], gateway: null };
     const network = outside && (await networks.get(tx, outside.id));
-    if (!network?.isExternal) return [await routers.insert(tx, bare)];
+    if (!network || !(await isUsableAs(work, tx, network, 'access_as_external')))
+      return [await routers.insert(tx, bare)];
     const requests = await requestsFor(tx, network, addressesOf(oldPort));
     const fields = { networkId: network.id, deviceId: id, deviceOwner: deviceOwners.routerGateway };
     const port = await insertServicePort(tx, fields, requests.length > 0 ? requests : undefined);
@@ -60,15 +63,21 @@ const connect = async (
 ): Promise<void> => {
   const interfaces = work.own(ports).filter((port) => isInterfacePort(port) && port.deviceId === saved.id);
   for (const { subnetId, address } of interfaces.flatMap(({ fixedIps }) => fixedIps)) {
-    const subnet = await work.current(subnets, subnetId);
+    const subnet =
+      (await work.current(subnets, subnetId)) ?? (await subnets.get(work.store.reader(), subnetId));
     if (routerId === saved.id && (!subnet || subnet.id === subnetId)) continue;
     const result = await work
       .change(async (tx) => {
-        if (!subnet) throw new ShoalError('NOT_FOUND', 'The project has no such subnet.');
+        const { projectId } = work.caller;
+        if (
+          !subnet ||
+          (subnet.projectId !== projectId && !(await isInvited(tx, work.caller, subnet.networkId)))
+        )
+          throw new ShoalError('NOT_FOUND', 'The project has no such subnet.');
         if ((await ports.find(tx, 'router', routerId)).some((port) => isOnSubnet(port, subnet.id)))
           return false;
         const fields = {
-          projectId: subnet.projectId,
+          projectId,
           networkId: subnet.networkId,
           deviceId: routerId,
           deviceOwner: deviceOwners.routerInterface,
@@ -101,7 +110,7 @@ const restoreRouter = async (work: NetworkRestore, saved: RouterRecord): Promise
 const restoreFloatingIp = async (work: NetworkRestore, saved: FloatingIpRecord): Promise<Outcome> => {
   const found = await work.current(floatingIps, saved.id);
   if (found) return exists(found.id);
-  const outside = await networkFor(work, saved.networkId, 'isExternal');
+  const outside = await networkFor(work, saved.networkId, 'access_as_external');
   if (!outside) return omitted('Its external network is gone.');
   const id = await work.restoring.idFor(saved.id);
   const { address } = await work.change(async (tx) => {
@@ -109,7 +118,7 @@ const restoreFloatingIp = async (work: NetworkRestore, saved: FloatingIpRecord):
     if (made) return made;
     await checkQuota(tx, work.caller.projectId, { floatingip: 1 });
     const network = await networks.require(tx, outside.id);
-    if (!network.isExternal) throw networks.missing(network.id);
+    if (!(await isUsableAs(work, tx, network, 'access_as_external'))) throw networks.missing(network.id);
     const requests = await requestsFor(tx, network, [saved.address]);
     const fields = { networkId: network.id, deviceId: id, deviceOwner: deviceOwners.floatingIp };
     const port = await insertServicePort(tx, fields, requests.length > 0 ? requests : undefined);

@@ -5,13 +5,14 @@ import type { Collection } from '../model/collection.ts';
 import { newResource } from '../model/new-resource.ts';
 import { isGatewayPort } from '../model/port-kinds.ts';
 import type { Caller } from '../port.ts';
-import type { NetworkRecord, PortRecord, Resource } from '../records.ts';
+import type { NetworkRecord, PortRecord, RbacPolicyRecord, Resource } from '../records.ts';
 import type { Store, Transaction } from '../store/port.ts';
 
-/** Beside the project's own, it needs its routers' gateway ports and the names of the networks that all may use. */
+/** Beside the project's own, it needs its routers' gateway ports, the names of the networks that all may use, and the policies that admins made. */
 export const keepsNetworkRow = (projectId: string, table: string, row: unknown): boolean => {
   const { isShared, isExternal } = row as NetworkRecord;
   if (table === 'network.network' && (isShared || isExternal)) return true;
+  if (table === 'network.rbac_policy' && (row as RbacPolicyRecord).isByAdmin) return true;
   return (
     (table === 'network.port' && isGatewayPort(row as PortRecord)) ||
     (row as Resource).projectId === projectId
@@ -27,7 +28,8 @@ export interface NetworkRestore {
   readonly isPrivileged: boolean;
   /** The project's own in the backup. */
   own<R extends Resource>(from: Collection<R>): R[];
-  /** Also one that is not the project's own. */
+  /** Also those that are not the project's own. */
+  all<R extends Resource>(from: Collection<R>): R[];
   saved<R extends Resource>(from: Collection<R>, id: string): R | undefined;
   /** The original or its copy, if the project owns that now. */
   current<R extends Resource>(from: Collection<R>, savedId: string): Promise<R | undefined>;
@@ -45,7 +47,7 @@ export const openNetworkRestore = (
   const { projectId } = restoring;
   const all = <R extends Resource>({ kind }: Collection<R>): R[] => rows<R>(`network.${kind}`);
   return {
-    ...{ store, restoring, caller: { projectId, isAdmin: false } },
+    ...{ store, restoring, all, caller: { projectId, isAdmin: false } },
     isPrivileged: restoring.isAdmin && restoring.isHome,
     own: (from) =>
       all(from)

@@ -18,9 +18,10 @@ import type { Store, Transaction } from '../store/port.ts';
 const periodMs = 60_000;
 
 const forgetHost = async (tx: Transaction, hostId: HostId): Promise<void> => {
-  for (const { id } of await networks.find(tx, 'flag', 'external'))
-    for (const port of await ports.find(tx, 'snatOn', id))
-      if (port.hostId === hostId) await removePort(tx, port);
+  for (const flag of ['external', 'restricted'])
+    for (const { id } of await networks.find(tx, 'flag', flag))
+      for (const port of await ports.find(tx, 'snatOn', id))
+        if (port.hostId === hostId) await removePort(tx, port);
   setHost(tx, hostId, undefined);
 };
 

@@ -5,6 +5,7 @@ export const tableNames = [
   'network',
   'subnet',
   'subnetpool',
+  'rbac_policy',
   'port',
   'router',
   'floatingip',

@@ -15,6 +15,7 @@ import {
   StrOrNull,
   Strs,
 } from '../answer.ts';
+import { rbacActions } from './rbac.ts';
 
 const common = {
   ...each(Str, 'id', 'project_id', 'tenant_id', 'description', 'created_at', 'updated_at'),
@@ -44,6 +45,8 @@ export const resources = {
     ...each(Bool, 'shared', 'router:external', 'is_default', 'port_security_enabled'),
     mtu: Int,
     subnets: Strs,
+    /** The access that the project has as the owner or from an admin. Agents before 0.8.0 leave it out. */
+    'shoal:trusted_access': Type.Optional(Type.Array(Type.Enum(rbacActions))),
     ...optional({
       'provider:network_type': Str,
       'provider:physical_network': StrOrNull,
@@ -121,6 +124,17 @@ export const InterfaceChange = Type.Object({
 export const quotasOf = <S extends TSchema>(value: S) => ({
   ...each(value, 'network', 'subnet', 'subnetpool', 'port', 'router', 'floatingip'),
   ...each(value, 'security_group', 'security_group_rule', 'rbac_policy'),
+});
+
+const addressCounts = each(Int, 'total_ips', 'used_ips');
+export const IpAvailability = Type.Object({
+  ...each(Str, 'network_id', 'network_name', 'project_id', 'tenant_id'),
+  ...addressCounts,
+  subnet_ip_availability: ListOf({
+    ...each(Str, 'subnet_id', 'subnet_name', 'cidr'),
+    ip_version: Int,
+    ...addressCounts,
+  }),
 });
 
 export const Topology = Type.Object({

@@ -46,7 +46,7 @@ export const FloatingIpsPage = (): Children => {
           {
             name: 'network',
             label: 'External network',
-            options: optionsOf(externals),
+            options: api.externalOptions(networks),
             errors: /quota|no more/i,
           },
           {

@@ -1,5 +1,6 @@
 /** The resources of the Network API. An admin's listings cover all projects, so each is narrowed to one. */
-import { usableNetworks } from '../../../../proto/client/network.ts';
+
+import { isTrusted, usableNetworks } from '../../../../proto/client/network.ts';
 import type {
   FloatingIp,
   Network,
@@ -9,9 +10,11 @@ import type {
   SecurityGroup,
   Subnet,
 } from '../../../../proto/rest/network/answers.ts';
+import type { RbacAction } from '../../../../proto/rest/network/rbac.ts';
 import { cloud, neutron } from '../api.ts';
 import { session } from '../session.ts';
 import { type Action, destructive } from '../ui/action.ts';
+import { type Option, optionsOf } from '../ui/field.ts';
 import type { Link } from '../ui/page.ts';
 import { href } from '../ui/router.ts';
 
@@ -41,6 +44,18 @@ export const listNetworks = (projectId?: string): Promise<Network[]> => usableNe
 export const isUsable = (network: Network): boolean =>
   network.subnets.length > 0 &&
   (network.shared || (network.project_id === session().project.id && !isExternal(network)));
+
+/** A field starts with its first option, so what other projects have shared unasked comes last, and is marked. */
+export const networkOptions = (networks: readonly Network[], action: RbacAction): Option[] => [
+  ...optionsOf(networks.filter((each) => isTrusted(each, action))),
+  ...optionsOf(networks.filter((each) => !isTrusted(each, action))).map((each) => ({
+    ...each,
+    label: `${each.label} (of another project)`,
+  })),
+];
+
+export const externalOptions = (networks: readonly Network[]): Option[] =>
+  networkOptions(networks.filter(isExternal), 'access_as_external');
 
 export const ipsOf = (port: Port): string[] => port.fixed_ips.map(({ ip_address }) => ip_address);
 export const isServerPort = (port: Port): boolean => port.device_owner.startsWith('compute:');

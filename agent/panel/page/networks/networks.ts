@@ -25,10 +25,12 @@ const addSubnetAction = (network: api.Network): Action => ({
 });
 
 /** Neutron refuses while a router is connected. That is undone first, unless servers make it pointless. */
-const deleteNetwork = async ({ id }: api.Network): Promise<void> => {
+const deleteNetwork = async ({ id, project_id }: api.Network): Promise<void> => {
   const ports = await neutron.list('GET /ports', { query: { network_id: id } });
   if (ports.some(api.isServerPort))
     throw new Error('Servers still use this network. Detach or delete them first.');
+  if (ports.some((port) => port.project_id && port.project_id !== project_id && !mayChange(port.project_id)))
+    throw new Error('Other projects still have ports on this network.');
   for (const port of ports.filter(api.isRouterInterface))
     await neutron.call('PUT /routers/:id/remove_router_interface', {
       id: port.device_id,

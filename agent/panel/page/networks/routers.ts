@@ -2,7 +2,6 @@
 import { all, neutron } from '../api.ts';
 import { mayChange } from '../session.ts';
 import { type Action, destructive } from '../ui/action.ts';
-import { optionsOf } from '../ui/field.ts';
 import { openForm } from '../ui/form.ts';
 import { nameIn, nameOf } from '../ui/format.ts';
 import { type Children, element } from '../ui/html.ts';
@@ -18,7 +17,7 @@ const gatewayField = async (value?: string) =>
   ({
     name: 'gateway',
     label: 'External network',
-    options: [...optionsOf((await api.listNetworks()).filter(api.isExternal)), { value: '', label: 'None' }],
+    options: [...api.externalOptions(await api.listNetworks()), { value: '', label: 'None' }],
     value,
     hint: 'Lets servers connect out and have floating IPs.',
   }) as const;

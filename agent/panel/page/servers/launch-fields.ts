@@ -1,10 +1,18 @@
 /** The fields of the launch form. Their defaults give a server that the user can reach with SSH. */
+
 import { smallestFlavor, sshGroupName } from '../../../../proto/client/launch.ts';
 import { freeKeyName, listKeyPairs, publicKeyField } from '../access/key-pair.ts';
 import { all } from '../api.ts';
 import { type Image, listBootImages } from '../images/image.ts';
-import { isExternal, isUsable, listNetworks, listSecurityGroups } from '../networks/network.ts';
+import {
+  externalOptions,
+  isUsable,
+  listNetworks,
+  listSecurityGroups,
+  networkOptions,
+} from '../networks/network.ts';
 import { routersByNetwork } from '../networks/routing.ts';
+import type { Option } from '../ui/field.ts';
 import { type Field, optionsOf } from '../ui/field.ts';
 import { nameOf } from '../ui/format.ts';
 import { listVolumes } from '../volumes/volume.ts';
@@ -125,7 +133,9 @@ const keyFields = ({ keys }: Choices): Field<Name>[] => [
 
 const networkFields = ({ networks, routers, groups }: Choices): Field<Name>[] => {
   const usable = networks.filter(isUsable);
-  const externals = networks.filter(isExternal).sort((a, b) => Number(b.is_default) - Number(a.is_default));
+  const isDefault = ({ value }: Option): number =>
+    Number(networks.some(({ id, is_default }) => id === value && is_default));
+  const externals = externalOptions(networks).sort((a, b) => isDefault(b) - isDefault(a));
   const gatewayOf = (id: string): string | undefined => routers.get(id)?.external_gateway_info?.network_id;
   const routed = usable.find(({ id }) => gatewayOf(id))?.id ?? '';
   // The router of a shared network belongs to another project, and cannot be seen.
@@ -137,7 +147,10 @@ const networkFields = ({ networks, routers, groups }: Choices): Field<Name>[] =>
       name: 'network',
       label: 'Network',
       heading: 'Networking',
-      options: [{ value: '', label: "The project's default network" }, ...optionsOf(usable)],
+      options: [
+        { value: '', label: "The project's default network" },
+        ...networkOptions(usable, 'access_as_shared'),
+      ],
       value: routed,
       errors: /network|\bports?\b|subnet/i,
     },
@@ -145,7 +158,7 @@ const networkFields = ({ networks, routers, groups }: Choices): Field<Name>[] =>
       name: 'floating',
       label: 'Floating IP',
       options: [
-        ...externals.map((each) => ({ value: each.id, label: `A new one from ${nameOf(each)}` })),
+        ...externals.map((each) => ({ ...each, label: `A new one from ${each.label}` })),
         { value: '', label: 'None' },
       ],
       value: gatewayOf(routed),

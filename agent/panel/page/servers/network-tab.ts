@@ -27,7 +27,7 @@ const openAddFloatingIp = async (server: Server): Promise<void> => {
   const unused = ips.filter((ip) => ip.port_id === null);
   const options = [
     ...unused.map((ip) => ({ value: ip.id, label: ip.floating_ip_address })),
-    ...optionsOf(networks.filter(network.isExternal)).map((each) => ({
+    ...network.externalOptions(networks).map((each) => ({
       ...each,
       label: `A new one from ${each.label}`,
     })),
@@ -63,7 +63,13 @@ export const addFloatingIpAction = (server: Server): Action => ({
 
 const openAttach = (server: Server, networks: readonly network.Network[]): void =>
   openForm(`Attach ${server.name} to a network`, {
-    fields: [{ name: 'net_id', label: 'Network', options: optionsOf(networks.filter(network.isUsable)) }],
+    fields: [
+      {
+        name: 'net_id',
+        label: 'Network',
+        options: network.networkOptions(networks.filter(network.isUsable), 'access_as_shared'),
+      },
+    ],
     submitLabel: 'Attach',
     submit: (values) =>
       compute.call('POST /servers/:serverId/os-interface', {

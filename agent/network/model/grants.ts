@@ -1,0 +1,69 @@
+/**
+ * What RBAC policies allow a project on another project's network.
+ *
+ * A policy for all projects is a flag of the network, and one for a single project is a record of its own. Any member
+ * may share a network with any project, which is not asked. So whatever is chosen on a project's behalf, such as its
+ * default network, must be *trusted*: its own, or granted by an administrator.
+ */
+import { type RbacAction, rbacActions } from '../../../proto/rest/network/rbac.ts';
+import type { NetworkRecord, RbacPolicyRecord } from '../records.ts';
+import type { Reader } from '../store/port.ts';
+import { networks, rbacPolicies } from './collections.ts';
+
+export const isForAll = (network: NetworkRecord, action: RbacAction): boolean =>
+  action === 'access_as_shared' ? network.isShared : network.isExternal && !network.isRestricted;
+
+const policiesFor = async (
+  reader: Reader,
+  projectId: string,
+  { id, hasPolicies }: NetworkRecord,
+  action: RbacAction,
+): Promise<RbacPolicyRecord[]> =>
+  hasPolicies
+    ? (await rbacPolicies.find(reader, 'grant', `${id}/${projectId}`)).filter(
+        (each) => each.action === action,
+      )
+    : [];
+
+/** By a policy that names the project. */
+export const isGrantedByName = async (...asked: Parameters<typeof policiesFor>): Promise<boolean> =>
+  (await policiesFor(...asked)).length > 0;
+
+/** Owning the network does not count. */
+export const isGranted = async (
+  reader: Reader,
+  projectId: string,
+  network: NetworkRecord,
+  action: RbacAction,
+): Promise<boolean> => isForAll(network, action) || isGrantedByName(reader, projectId, network, action);
+
+/** All for the project's own network. */
+export const trustedActions = async (
+  reader: Reader,
+  projectId: string,
+  network: NetworkRecord,
+): Promise<RbacAction[]> => {
+  const trusted: RbacAction[] = [];
+  for (const action of rbacActions)
+    if (
+      network.projectId === projectId ||
+      isForAll(network, action) ||
+      (await policiesFor(reader, projectId, network, action)).some(({ isByAdmin }) => isByAdmin)
+    )
+      trusted.push(action);
+  return trusted;
+};
+
+/** The networks whose policies name the project. With `trustedBy`, no member can change what this reads. */
+export const grantedNetworks = async (
+  reader: Reader,
+  index: 'target' | 'trustedBy',
+  projectId: string,
+  action?: RbacAction,
+): Promise<NetworkRecord[]> => {
+  const policies = await rbacPolicies.find(reader, index, projectId);
+  return networks.getMany(
+    reader,
+    policies.filter((policy) => !action || policy.action === action).map(({ networkId }) => networkId),
+  );
+};
