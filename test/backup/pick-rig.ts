@@ -37,7 +37,7 @@ export const openPickRig = async (t) => {
   const network = api.network.store;
 
   /** All servers, volumes and buckets of these projects. Each disk has `chunkCount` chunks that stand for its packs. */
-  const backUp = async ({ from = home, chunkCount = 2, facts = {} } = {}) => {
+  const backUp = async ({ from = home, chunkCount = 2, facts = {}, projects = ['p1', 'p2'] } = {}) => {
     const [id, startedAtMs] = [`b${randomBytes(4).toString('hex')}`, Date.now()];
     const writer = await from.archives.writer(from.target, signal);
     const parts = [];
@@ -61,7 +61,7 @@ export const openPickRig = async (t) => {
       const disk = { id: ref.diskId, disk: await cloud.disks.onHost(api.id).describe(ref) };
       await writeDisks({ kind: 'volume', atMs, volume, disk, snapshots: [], serverId }, volume);
     };
-    for (const project of ['p1', 'p2']) {
+    for (const project of projects) {
       const attached = new Set();
       for (const record of await api.compute.rewinds.list(project)) {
         const { atMs, server, disks: refs } = await api.rewind.captures.captureServer(record.id, id);
@@ -90,7 +90,7 @@ export const openPickRig = async (t) => {
         );
       }
     }
-    const rows = ['p1', 'p2'].map((id) => ({
+    const rows = projects.map((id) => ({
       table: 'identity.project',
       sortKey: id,
       row: { row: { id, name: id } },

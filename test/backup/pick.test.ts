@@ -262,3 +262,64 @@ test('another host goes on where a dead one stopped, and prune leaves the backup
   t.is((await rig.api.volumes.rewinds.list('p1')).length, 2);
   t.deepEqual([rig.stagedDisks(), filesIn(rig.folder, '**/holds/*')], [[], []]);
 });
+
+test('a restored network is shared again only at home, and only as its restorer could share it', async (t) => {
+  const { neutron, backUp, restore } = await openPickRig(t);
+  const [byMember, byAdmin] = ['a', 'b'].map((letter) => letter.repeat(32));
+  const { network } = await neutron('POST', '/networks', { network: { name: 'lan' } });
+  for (const [target_tenant, token] of [
+    [byMember, 'member:p1'],
+    [byAdmin, 'admin:p0'],
+  ]) {
+    const rbac_policy = {
+      object_type: 'network',
+      object_id: network.id,
+      action: 'access_as_external',
+      target_tenant,
+    };
+    await neutron('POST', '/rbac-policies', { rbac_policy }, token);
+  }
+  await backUp();
+  await neutron('DELETE', `/networks/${network.id}`);
+  const viewersAfter = async (token, more = {}) => {
+    const { newId, notes } = itemOf(
+      await restore({ kind: 'project', name: 'p1', ...more }, token),
+      'network',
+    );
+    const viewers = [];
+    for (const id of [byMember, byAdmin, 'c'.repeat(32)])
+      if (
+        (await neutron('GET', `/networks?id=${newId}&router:external=true`, undefined, `member:${id}`))
+          .networks.length > 0
+      )
+        viewers.push(id);
+    await neutron('DELETE', `/networks/${newId}`, undefined, 'admin:p0');
+    return [viewers, /left out: (\d)/.exec(notes.join())?.[1]];
+  };
+  t.deepEqual(await viewersAfter('member:p1'), [[byMember], '1']);
+  t.deepEqual(await viewersAfter('admin:p0'), [[byMember, byAdmin], undefined]);
+  t.deepEqual(await viewersAfter('admin:p0', { into: 'p2' }), [[], '2']);
+});
+
+test("a port on another project's network comes back only while a policy shares that", async (t) => {
+  const { neutron, backUp, restore } = await openPickRig(t);
+  const guest = 'a'.repeat(32);
+  const { network } = await neutron('POST', '/networks', { network: {} });
+  const rbac_policy = {
+    object_type: 'network',
+    object_id: network.id,
+    action: 'access_as_shared',
+    target_tenant: guest,
+  };
+  const policy = (await neutron('POST', '/rbac-policies', { rbac_policy })).rbac_policy;
+  const token = `member:${guest}`;
+  const { port } = await neutron('POST', '/ports', { port: { network_id: network.id } }, token);
+  await backUp({ projects: [guest] });
+  await neutron('DELETE', `/ports/${port.id}`);
+  const restorePort = async () => itemOf(await restore({ kind: 'project', name: guest }, token), 'port');
+  const { newId } = await restorePort();
+  t.like(await neutron('GET', `/ports/${newId}`, undefined, token), { port: { network_id: network.id } });
+  await neutron('DELETE', `/ports/${newId}`);
+  await neutron('DELETE', `/rbac-policies/${policy.id}`);
+  t.regex((await restorePort()).notes.join(), /no longer shared/);
+});

@@ -1,4 +1,5 @@
 /** The repairs of a restore, on records that were read at different times. */
+
 import test from 'ava';
 import { chooseBackup } from '../../agent/backup/restore/choose-backup.ts';
 import { planRestore } from '../../agent/backup/restore/plan-restore.ts';
@@ -6,6 +7,7 @@ import { restoreSettings, restoreTargets } from '../../agent/backup/restore/rest
 import { RestoreDraft } from '../../agent/flow/restore-draft.ts';
 import { openGarbage } from '../../agent/image/garbage.ts';
 import { claimAddress } from '../../agent/network/address/allocator.ts';
+import { getNetwork } from '../../agent/network/model/access.ts';
 import { floatingIps, networks, ports } from '../../agent/network/model/collections.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 import { shardOf } from '../../agent/table/transaction/keys.ts';
@@ -224,6 +226,33 @@ test('restore: ports are unbound, keep their addresses, and lose what is gone', 
   await t.throwsAsync(claimAddress(tx, { subnetId: 'sub', address: '10.0.0.11' }), { code: 'CONFLICT' });
   for (const address of ['10.0.0.12', '10.0.0.14']) await claimAddress(tx, { subnetId: 'sub', address });
   t.deepEqual(noted('repaired'), ['given', 'ip', 'made', 'net', 'older', 'orphan', 'own', 'router']);
+});
+
+test('restore: RBAC policies give access again, unless their network no longer agrees', async (t) => {
+  const policy = (id, target, more = {}) => ({
+    id,
+    target,
+    networkId: 'net',
+    action: 'access_as_shared',
+    createdAtMs: 2,
+    ...more,
+  });
+  const { draft, noted } = await restore({
+    network: {
+      network: [{ id: 'net', segment: { type: 'vxlan', vni: 7 }, subnetIds: [] }],
+      rbac_policy: [
+        policy('kept', 'q'),
+        policy('older', 'q', { createdAtMs: 1 }),
+        policy('internal', 'r', { action: 'access_as_external' }),
+        policy('orphan', 'r', { networkId: 'none' }),
+      ],
+    },
+  });
+  const tx = draft.transaction('network');
+  await getNetwork(tx, { projectId: 'q', isAdmin: false }, 'net');
+  await t.throwsAsync(getNetwork(tx, { projectId: 'r', isAdmin: false }, 'net'), { code: 'NOT_FOUND' });
+  t.is(await tx.get(['usage', 'p', 'rbac_policy']), 1);
+  t.deepEqual(noted('repaired'), ['internal', 'net', 'older', 'orphan']);
 });
 
 test('restore: identity gets its indexes, and nothing is left of a deleted user', async (t) => {
