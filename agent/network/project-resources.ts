@@ -107,7 +107,9 @@ export const networkResources = ({
 
   return {
     kinds: [
-      owned('floating IP', floatingIps, deleteFloatingIp),
+      owned('floating IP', floatingIps, (tx, ip) =>
+        deleteFloatingIp(tx, floatingIps.update(tx, ip, { forwarding: null })),
+      ),
       owned('router', routers, purgeRouter),
       owned(
         'port',

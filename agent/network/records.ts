@@ -1,6 +1,6 @@
 /** The stored records of the Network service. Addresses and CIDRs are canonical, MAC addresses in lower case. */
 import type { RbacAction } from '../../proto/rest/network/rbac.ts';
-import type { PortSpec, RuleSpec, Segment, StaticRoute, SubnetSpec } from './topology.ts';
+import type { ForwardingSpec, PortSpec, RuleSpec, Segment, StaticRoute, SubnetSpec } from './topology.ts';
 
 export interface Resource {
   readonly id: string;
@@ -102,6 +102,13 @@ export interface RouterRecord extends Resource {
   } | null;
 }
 
+export interface ForwardingRecord extends ForwardingSpec {
+  readonly id: string;
+  readonly description: string;
+  /** An administrator may forward across projects. */
+  readonly portProjectId: string;
+}
+
 export interface FloatingIpRecord extends Resource {
   readonly networkId: string;
   readonly address: string;
@@ -114,6 +121,8 @@ export interface FloatingIpRecord extends Resource {
     readonly fixedAddress: string;
     readonly routerId: string;
   } | null;
+  /** Only without an association, and never without rules. From format level 8 on. */
+  readonly forwarding?: { readonly routerId: string; readonly rules: readonly ForwardingRecord[] } | null;
 }
 
 export interface SecurityGroupRecord extends Resource {

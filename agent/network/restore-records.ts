@@ -8,6 +8,7 @@ import { claimAddress } from './address/allocator.ts';
 import { claimMac } from './address/mac.ts';
 import type { Collection } from './model/collection.ts';
 import * as model from './model/collections.ts';
+import { keepForwardings } from './model/forwardings.ts';
 import { isGrantedByName } from './model/grants.ts';
 import { deviceOwners, isGatewayPort, isRouterPort, isServerPort, isSnatPort } from './model/port-kinds.ts';
 import type { FloatingIpRecord, PortRecord, Resource, RouterRecord } from './records.ts';
@@ -15,6 +16,7 @@ import { unbound } from './resources/port-records.ts';
 import { defaultKey, defaultName } from './resources/security-groups.ts';
 import { keyOf as segmentKey } from './resources/segments.ts';
 import type { Transaction } from './store/port.ts';
+import type { FloatingIpSpec } from './topology.ts';
 
 type ById<R> = ReadonlyMap<string, R>;
 /** The record as it stays, or the reason why it is dropped. */
@@ -156,10 +158,10 @@ export const restoreNetworks = async (
   await keep(work, model.floatingIps, floatingIps.values(), (floatingIp) => {
     const { externalPortId, association } = floatingIp;
     if (!ports.get(externalPortId)?.fixedIps.length) return 'its address was released';
-    const isReachable =
-      association &&
-      routers.has(association.routerId) &&
-      ports.get(association.portId)?.fixedIps.some(({ address }) => address === association.fixedAddress);
-    return isReachable ? floatingIp : { ...floatingIp, association: null };
+    const isReachable = ({ portId, fixedAddress }: Omit<FloatingIpSpec, 'address'>): boolean =>
+      routers.has((association ?? floatingIp.forwarding)?.routerId ?? '') &&
+      ports.get(portId)?.fixedIps.some(({ address }) => address === fixedAddress) === true;
+    if (floatingIp.forwarding) return { ...floatingIp, forwarding: keepForwardings(floatingIp, isReachable) };
+    return association && isReachable(association) ? floatingIp : { ...floatingIp, association: null };
   });
 };

@@ -83,6 +83,27 @@ export interface FloatingIpSpec {
   readonly fixedAddress: string;
 }
 
+/** Both ends are included. */
+export interface PortRange {
+  readonly first: number;
+  readonly last: number;
+}
+
+/** The two ranges have the same size. */
+export interface ForwardingSpec {
+  readonly protocol: 'tcp' | 'udp';
+  readonly external: PortRange;
+  readonly internal: PortRange;
+  readonly portId: string;
+  readonly fixedAddress: string;
+}
+
+/** A floating IP with port forwardings. */
+export interface ForwardedIpSpec {
+  readonly address: string;
+  readonly rules: readonly ForwardingSpec[];
+}
+
 export interface RouterSpec {
   readonly id: string;
   readonly adminStateUp: boolean;
@@ -91,6 +112,8 @@ export interface RouterSpec {
   readonly gateway: { readonly port: PortSpec; readonly enableSnat: boolean } | null;
   /** Those associated through this router, on all hosts. */
   readonly floatingIps: readonly FloatingIpSpec[];
+  /** Absent in a copy that an earlier release has saved. */
+  readonly forwardedIps?: readonly ForwardedIpSpec[];
 }
 
 export interface RuleSpec {

@@ -1,5 +1,5 @@
 /** Floating IPs, which users name by their address. */
-import { neutron } from '../../proto/client/network.ts';
+import { neutron, targetsOf } from '../../proto/client/network.ts';
 import type { FloatingIp } from '../../proto/rest/network/answers.ts';
 import { idColumn, type Kind, statusColumn } from '../resource/kind.ts';
 
@@ -11,7 +11,7 @@ export const floatingIps = {
     idColumn,
     { title: 'ADDRESS', value: (row) => row.floating_ip_address },
     statusColumn,
-    { title: 'FIXED IP', value: (row) => row.fixed_ip_address },
+    { title: 'FIXED IP', value: (row) => targetsOf(row) || null },
     { title: 'DESCRIPTION', value: (row) => row.description },
   ],
 } satisfies Kind<FloatingIp>;

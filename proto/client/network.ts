@@ -130,6 +130,13 @@ export const portOfServer = async (api: Api, serverId: string, fixedIp?: string)
   );
 };
 
+/** Where a floating IP leads: its fixed IP, or how many port forwardings it has. Empty if it is free. */
+export const targetsOf = (ip: FloatingIp): string => {
+  // An earlier release does not send the list.
+  const count = ip.port_forwardings?.length ?? 0;
+  return ip.fixed_ip_address ?? (count > 0 ? `${count} port forwarding${count > 1 ? 's' : ''}` : '');
+};
+
 export const associationWith = ({ port, fixedIp }: Target) => ({
   port_id: port.id,
   fixed_ip_address: fixedIp,

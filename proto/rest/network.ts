@@ -25,6 +25,7 @@ import {
   Tags,
   updateBodies,
 } from './network/bodies.ts';
+import { Forwarding, ForwardingChange, NewForwarding } from './network/port-forwarding.ts';
 import { NewRbacPolicy, RbacPolicy, RbacPolicyChange } from './network/rbac.ts';
 import type { Located, Method, Route } from './route.ts';
 
@@ -96,6 +97,11 @@ export const resourceRoutes = <Kind extends ResourceKind>(kind: Kind) => {
 const anyToken = <Answer extends TSchema>(answer: Answer) => ({ policy: 'token', answer }) as const;
 const interfaceChange = { body: RouterInterface, answer: InterfaceChange };
 const routesChange = { body: ExtraRoutes, answer: One('router', resources.router) };
+const forwardings = '/floatingips/:id/port_forwardings';
+const forwarding = {
+  path: `${forwardings}/:forwardingId`,
+  answer: One('port_forwarding', Forwarding),
+} as const;
 const quota = One('quota', Type.Object(quotasOf(Int)));
 const quotaDetails = One('quota', Type.Object(quotasOf(Type.Object(each(Int, 'limit', 'used', 'reserved')))));
 
@@ -125,6 +131,20 @@ export const networkRoutes = {
   ),
   addExtraRoutes: v2('addExtraRoutes', 'PUT', '/routers/:id/add_extraroutes', routesChange),
   removeExtraRoutes: v2('removeExtraRoutes', 'PUT', '/routers/:id/remove_extraroutes', routesChange),
+
+  listPortForwardings: v2('listPortForwardings', 'GET', forwardings, {
+    answer: Page('port_forwardings', Forwarding),
+  }),
+  createPortForwarding: v2('createPortForwarding', 'POST', forwardings, {
+    ...enveloped('port_forwarding', NewForwarding),
+    answer: forwarding.answer,
+  }),
+  showPortForwarding: v2('showPortForwarding', 'GET', forwarding.path, { answer: forwarding.answer }),
+  updatePortForwarding: v2('updatePortForwarding', 'PUT', forwarding.path, {
+    ...enveloped('port_forwarding', ForwardingChange),
+    answer: forwarding.answer,
+  }),
+  deletePortForwarding: v2('deletePortForwarding', 'DELETE', forwarding.path),
 
   listQuotas: v2('listQuotas', 'GET', '/quotas', {
     policy: 'admin',

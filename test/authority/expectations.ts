@@ -168,6 +168,19 @@ const network = [
   networkKind('Floatingip', 'floatingip'),
   networkKind('SecurityGroup', 'security_group'),
   networkKind('SecurityGroupRule', 'security_group_rule', null),
+  allow(readers, 'listPortForwardings showPortForwarding', { needs: ['forwarding'] }),
+  allow(writers, 'createPortForwarding', {
+    body: {
+      port_forwarding: {
+        protocol: 'udp',
+        external_port: 53,
+        internal_port: 53,
+        internal_port_id: '$routedPort',
+      },
+    },
+  }),
+  allow(writers, 'updatePortForwarding', { body: { port_forwarding: { external_port: 81 } } }),
+  allow(writers, 'deletePortForwarding'),
   allow(writers, 'addRouterInterface', { body: { subnet_id: '$subnet' } }),
   allow(writers, 'removeRouterInterface', { body: { subnet_id: '$routerSubnet' } }),
   allow(writers, 'addExtraRoutes removeExtraRoutes', { body: { router: { routes: [] } } }),

@@ -35,6 +35,7 @@ const cinder = (kind, fields, path = `${kind}s`) => ['POST', `${volume}/${path}`
 const create = (kind, fields) => ['POST', `${network}/${kind.replaceAll('_', '-')}s`, { [kind]: fields }];
 const update = (kind, fields) => ['PUT', `${network}/${kind}s/@${kind}`, { [kind]: fields }];
 const subnet = { ip_version: 4, cidr: '192.168.7.0/24' };
+const forwardings = `${network}/floatingips/@floatingip/port_forwardings`;
 const swift = '/object-store/v1/AUTH_@project/@bucket';
 
 export const references = [
@@ -110,6 +111,20 @@ export const references = [
   update('port', { security_groups: ['$securityGroup'] }),
   create('floatingip', { floating_network_id: '@external', port_id: '$routedPort' }),
   update('floatingip', { port_id: '$routedPort' }),
+  [
+    'POST',
+    forwardings,
+    {
+      port_forwarding: {
+        protocol: 'udp',
+        external_port: 53,
+        internal_port: 53,
+        internal_port_id: '$routedPort',
+      },
+    },
+  ],
+  ['PUT', `${forwardings}/@forwarding`, { port_forwarding: { internal_port_id: '$routedPort' } }],
+  ['DELETE', `${forwardings}/$forwarding`],
   create('security_group_rule', { direction: 'ingress', security_group_id: '$securityGroup' }),
   create('security_group_rule', {
     direction: 'ingress',

@@ -111,6 +111,11 @@ const makersOf = ({ must, admin }, owner, mark, fill) => {
       });
       return neutron('port', { network_id: inner });
     },
+    forwarding: () =>
+      post(`${network}/floatingips/$floatingip/port_forwardings`, 'port_forwarding', {
+        ...{ protocol: 'tcp', external_port: 80, internal_port: 80 },
+        ...{ internal_port_id: '$routedPort', description: mark },
+      }),
     securityGroup: () => neutron('security_group', { name: name() }),
     rule: () =>
       neutron('security_group_rule', {
@@ -343,6 +348,7 @@ export const resourceAfter = {
   ...{ 'os-volume-transfer': 'transfer', 'volume-transfers': 'transfer' },
   ...{ networks: 'network', subnets: 'subnet', subnetpools: 'subnetpool', ports: 'port', routers: 'router' },
   ...{ 'rbac-policies': 'rbacPolicy', 'network-ip-availabilities': 'network' },
+  port_forwardings: 'forwarding',
   ...{ floatingips: 'floatingip', 'security-groups': 'securityGroup', 'security-group-rules': 'rule' },
   ...{
     users: 'user',

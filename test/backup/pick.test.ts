@@ -91,6 +91,40 @@ test('a deleted server comes back with its volume, addresses and deleted group, 
   t.deepEqual([rig.stagedDisks(), [...world.held]], [[], []]);
 });
 
+test('port forwardings come back with their server, with their floating IP, and in a copy of the project', async (t) => {
+  const rig = await openPickRig(t);
+  const { api, nova, neutron, restore } = rig;
+  const { id, port, portOf, floatingIp } = await addServer(rig);
+  const path = `/floatingips/${floatingIp.id}`;
+  const saved = { protocol: 'udp', external_port_range: '10:19', internal_port_range: '20:29' };
+  await neutron('PUT', path, { floatingip: { port_id: null } });
+  const made = await neutron('POST', `${path}/port_forwardings`, {
+    port_forwarding: { ...saved, internal_port_id: port.id },
+  });
+  const { id: backup } = await rig.backUp();
+  const leadsTo = async (serverId, token?) => {
+    const [{ port_forwardings }] = (await neutron('GET', '/floatingips', undefined, token)).floatingips;
+    t.like(port_forwardings, [{ ...saved, internal_port_id: (await portOf(serverId, token)).id }]);
+    t.is(port_forwardings.length, 1);
+  };
+  const project = { kind: 'project', name: 'p1', backup };
+
+  await neutron('DELETE', `${path}/port_forwardings/${made.port_forwarding.id}`);
+  await neutron('DELETE', path);
+  await restore(project, 'admin:p0');
+  await leadsTo(id);
+
+  const web = { kind: 'server', name: 'web', backup };
+  t.regex(
+    itemOf(await restore({ ...web, as: 'second' }), 'server').notes.join(),
+    /10:19 of \S+ are not forwarded/,
+  );
+  await nova.ok('DELETE', `/servers/${id}`);
+  await untilGone(api, id);
+  await leadsTo(itemOf(await restore(web), 'server').newId);
+  await leadsTo(itemOf(await restore({ ...project, into: 'p2' }, 'admin:p0'), 'server').newId, 'member:p2');
+});
+
 test('members of a restored cloud use the backups up to the one that it was restored from', async (t) => {
   const rig = await openPickRig(t);
   await addServer(rig);

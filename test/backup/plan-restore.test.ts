@@ -194,6 +194,10 @@ test('restore: ports are unbound, keep their addresses, and lose what is gone', 
     deviceOwner: 'compute:nova',
     deleteOnRelease,
   });
+  const rules = [
+    { portId: 'own', portProjectId: 'p', fixedAddress: '10.0.0.11' },
+    { portId: 'made', portProjectId: 'p', fixedAddress: '10.0.0.12' },
+  ];
   const association = { portId: 'made', routerId: 'router', fixedAddress: '10.0.0.12' };
   const { draft, noted } = await restore({
     servers: [server('a')],
@@ -204,7 +208,15 @@ test('restore: ports are unbound, keep their addresses, and lose what is gone', 
         { id: 'orphan', networkId: 'none' },
       ],
       router: [{ id: 'router', gateway: { portId: 'none' } }],
-      floatingip: [{ id: 'ip', externalPortId: 'external', association }],
+      floatingip: [
+        { id: 'ip', externalPortId: 'external', association },
+        {
+          id: 'forwarded',
+          externalPortId: 'external',
+          association: null,
+          forwarding: { routerId: 'router', rules },
+        },
+      ],
       port: [
         port('own', 11, { ...ofServer('a', true), securityGroupIds: ['deleted'] }),
         port('made', 12, ofServer('gone', true)),
@@ -221,11 +233,22 @@ test('restore: ports are unbound, keep their addresses, and lose what is gone', 
   t.deepEqual((await ports.get(tx, 'older')).fixedIps, []);
   t.like(await ports.get(tx, 'given'), { deviceId: '' });
   t.like(await floatingIps.get(tx, 'ip'), { association: null });
+  t.deepEqual((await floatingIps.find(tx, 'forwardsTo', 'p'))[0].forwarding.rules, rules.slice(0, 1));
   t.deepEqual((await networks.get(tx, 'net')).subnetIds, ['sub']);
   t.is(await tx.get(['usage', 'p', 'port']), 4);
   await t.throwsAsync(claimAddress(tx, { subnetId: 'sub', address: '10.0.0.11' }), { code: 'CONFLICT' });
   for (const address of ['10.0.0.12', '10.0.0.14']) await claimAddress(tx, { subnetId: 'sub', address });
-  t.deepEqual(noted('repaired'), ['given', 'ip', 'made', 'net', 'older', 'orphan', 'own', 'router']);
+  t.deepEqual(noted('repaired'), [
+    'forwarded',
+    'given',
+    'ip',
+    'made',
+    'net',
+    'older',
+    'orphan',
+    'own',
+    'router',
+  ]);
 });
 
 test('restore: RBAC policies give access again, unless their network no longer agrees', async (t) => {

@@ -55,7 +55,7 @@ const restoreOne = async (work: Work, entry: Entry): Promise<unknown> => {
   const project = await readProject(source, entries, entry.projectId, false);
   return restoreServer(
     work,
-    openNetworkRestore(parts.network, work, entry.projectId, project.rows),
+    openNetworkRestore(parts, work, entry.projectId, project.rows),
     entry,
     restore.as,
   );
@@ -145,7 +145,7 @@ const restoreProject = async (work: Work): Promise<void> => {
   }
   await requireProject(parts, projectId);
   work.progress('restoring the networks');
-  const network = openNetworkRestore(parts.network, work, restore.subject.id, project.rows);
+  const network = openNetworkRestore(parts, work, restore.subject.id, project.rows);
   await restoreTopology(network);
   await restoreImages(work, project);
   await restoreData(work, network);

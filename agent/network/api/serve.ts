@@ -6,6 +6,7 @@ import { frame } from '../../http/frame.ts';
 import type { ApiServer } from '../../http/port.ts';
 import { notFound } from '../errors.ts';
 import type { ApiParts, Serve } from './context.ts';
+import { serveForwardings } from './serve-forwardings.ts';
 import { serveIpAvailability } from './serve-ip-availability.ts';
 import { serveProjects } from './serve-projects.ts';
 import { serveRbacPolicies } from './serve-rbac-policies.ts';
@@ -18,12 +19,17 @@ const extensions = Object.entries({
   binding: 'Port binding',
   'default-subnetpools': 'Default subnet pools',
   'empty-string-filtering': 'Filtering by empty values',
+  'expose-port-forwarding-in-fip': 'Port forwardings in floating IPs',
   'ext-gw-mode': 'Gateways without SNAT',
   'external-net': 'External networks',
   extra_dhcp_opt: 'Extra DHCP options',
   extraroute: 'Extra routes',
   'extraroute-atomic': 'Adding and removing extra routes',
   'filter-validation': 'Validation of filters',
+  'floating-ip-port-forwarding': 'Port forwarding',
+  'floating-ip-port-forwarding-description': 'Descriptions of port forwardings',
+  'floating-ip-port-forwarding-detail': 'Ids of port forwardings in floating IPs',
+  'floating-ip-port-forwarding-port-ranges': 'Forwarding of port ranges',
   'ip-substring-filtering': 'Filtering ports by a part of an address',
   'net-mtu': 'Network MTU',
   'net-mtu-writable': 'Setting the network MTU',
@@ -79,6 +85,7 @@ export const serveNetworkApi = (parts: ApiParts & { readonly http: ApiServer }):
     return { body: { extension } };
   });
   serveResources(serve, parts);
+  serveForwardings(serve);
   serveProjects(serve);
   serveRbacPolicies(serve);
   serveIpAvailability(serve);

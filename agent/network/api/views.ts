@@ -21,6 +21,7 @@ import type {
 } from '../records.ts';
 import { physicalNetworkOf, segmentationId } from '../resources/segments.ts';
 import type { Reader } from '../store/port.ts';
+import { forwardingSummary } from './forwarding-view.ts';
 
 export interface ViewContext {
   readonly reader: Reader;
@@ -170,8 +171,9 @@ export const floatingIpView: ViewOf<FloatingIpRecord, 'floatingip'> = {
   floating_ip_address: ({ address }) => address,
   port_id: ({ association }) => association?.portId ?? null,
   fixed_ip_address: ({ association }) => association?.fixedAddress ?? null,
-  router_id: ({ association }) => association?.routerId ?? null,
-  status: ({ association }) => (association ? 'ACTIVE' : 'DOWN'),
+  router_id: ({ association, forwarding }) => (association ?? forwarding)?.routerId ?? null,
+  status: ({ association, forwarding }) => (association || forwarding ? 'ACTIVE' : 'DOWN'),
+  port_forwardings: ({ forwarding }) => forwarding?.rules.map(forwardingSummary) ?? [],
 };
 
 export const ruleView: ViewOf<RuleRecord, 'security_group_rule'> = {

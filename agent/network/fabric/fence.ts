@@ -20,8 +20,12 @@ export const openFence = ({ clock }: Runtime, topology: () => Topology): Fence =
   const write = coalesce<void, void>(async () => {
     if (!namespace || !lease) return;
     const { portIds, endMs } = lease;
+    // After a failover, this host would still send a forwarded port to the server's old place.
     const floatingIps = topology()
-      .routers.flatMap((router) => router.floatingIps)
+      .routers.flatMap(({ floatingIps, forwardedIps = [] }) => [
+        ...floatingIps,
+        ...forwardedIps.flatMap(({ address, rules }) => rules.map(({ portId }) => ({ address, portId }))),
+      ])
       .flatMap(({ portId, address }) => (portIds.includes(portId) ? address : []));
     await run(
       inside(namespace, nftCommand),

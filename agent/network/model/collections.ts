@@ -83,12 +83,13 @@ export const routers = collection({
 export const floatingIps = collection({
   kind: 'floatingip',
   title: 'FloatingIP',
-  indexes: ({ association }: FloatingIpRecord) => ({
+  indexes: ({ association, forwarding }: FloatingIpRecord) => ({
     port: association?.portId,
     portProject: association?.portProjectId,
-    router: association?.routerId,
+    forwardsTo: [...new Set(forwarding?.rules.map(({ portProjectId }) => portProjectId))],
+    router: (association ?? forwarding)?.routerId,
   }),
-  affects: ({ association }) => [association?.routerId],
+  affects: ({ association, forwarding }) => [(association ?? forwarding)?.routerId],
 });
 
 export const securityGroups = collection({

@@ -3,6 +3,7 @@ import { parseIp } from '../address/ip.ts';
 import { badRequest, conflict, invalidInput, notFound } from '../errors.ts';
 import { getExternalNetwork, owns, requireAdminFor } from '../model/access.ts';
 import { floatingIps, networks, ports, routers, subnets } from '../model/collections.ts';
+import { floatingIpsForwardingTo } from '../model/forwardings.ts';
 import { admitResource } from '../model/new-resource.ts';
 import { deviceOwners, isServicePort } from '../model/port-kinds.ts';
 import type { Caller } from '../port.ts';
@@ -11,7 +12,7 @@ import type { Reader, Transaction } from '../store/port.ts';
 import type { FixedIp } from '../topology.ts';
 import { insertServicePort, isOnSubnet, removePort } from './port-records.ts';
 
-const ipv4Of = (port: PortRecord): FixedIp[] =>
+export const ipv4Of = (port: PortRecord): FixedIp[] =>
   port.fixedIps.filter((ip) => parseIp(ip.address).version === 4);
 
 const chooseFixedIp = (port: PortRecord, wanted: string | null | undefined): FixedIp => {
@@ -23,7 +24,11 @@ const chooseFixedIp = (port: PortRecord, wanted: string | null | undefined): Fix
 };
 
 /** The id of a router between the subnet and the external network. Replies go to the subnet's gateway, so that one comes first. */
-const chooseRouter = async (reader: Reader, subnetId: string, externalId: string): Promise<string> => {
+export const chooseRouter = async (
+  reader: Reader,
+  subnetId: string,
+  externalId: string,
+): Promise<string | undefined> => {
   const { networkId, gatewayIp } = await subnets.require(reader, subnetId);
   const rank = (port: PortRecord): number =>
     port.fixedIps.some(({ address }) => address === gatewayIp) ? 0 : 1;
@@ -32,23 +37,12 @@ const chooseRouter = async (reader: Reader, subnetId: string, externalId: string
   );
   for (const { deviceId } of interfaces.sort((a, b) => rank(a) - rank(b)))
     if ((await routers.require(reader, deviceId)).gateway?.networkId === externalId) return deviceId;
-  throw notFound(
-    'ExternalGatewayForFloatingIPNotFound',
-    `External network ${externalId} is not reachable from subnet ${subnetId}. Connect them with a router first.`,
-  );
+  return undefined;
 };
 
-const planAssociation = async (
-  reader: Reader,
-  caller: Caller,
-  floatingIp: Pick<FloatingIpRecord, 'id' | 'networkId'>,
-  body: UpdateBody<'floatingip'>,
-): Promise<FloatingIpRecord['association']> => {
-  if (!body.port_id) {
-    if (body.fixed_ip_address) throw invalidInput('fixed_ip_address needs a port_id');
-    return null;
-  }
-  const port = await ports.require(reader, body.port_id);
+/** A port that the caller may point a floating IP at. */
+export const getTargetPort = async (reader: Reader, caller: Caller, id: string): Promise<PortRecord> => {
+  const port = await ports.require(reader, id);
   if (!owns(caller, port))
     throw owns(caller, await networks.require(reader, port.networkId))
       ? badRequest(
@@ -57,8 +51,42 @@ const planAssociation = async (
         )
       : ports.missing(port.id);
   if (isServicePort(port)) throw invalidInput(`a ${port.deviceOwner} port cannot have a floating IP`);
+  return port;
+};
+
+const refuseForwardings = ({ id, forwarding }: Pick<FloatingIpRecord, 'id' | 'forwarding'>): void => {
+  if (forwarding)
+    throw conflict(
+      'FipInUseByPortForwarding',
+      `Floating IP ${id} is in use. Delete its port forwardings first.`,
+    );
+};
+
+const planAssociation = async (
+  reader: Reader,
+  caller: Caller,
+  floatingIp: Pick<FloatingIpRecord, 'id' | 'networkId' | 'forwarding'>,
+  body: UpdateBody<'floatingip'>,
+): Promise<FloatingIpRecord['association']> => {
+  if (!body.port_id) {
+    if (body.fixed_ip_address) throw invalidInput('fixed_ip_address needs a port_id');
+    return null;
+  }
+  const port = await getTargetPort(reader, caller, body.port_id);
+  refuseForwardings(floatingIp);
+  const [forwarded] = await floatingIpsForwardingTo(reader, port);
+  if (forwarded)
+    throw badRequest(
+      'PortHasPortForwarding',
+      `Cannot associate a floating IP with port ${port.id}: ${forwarded.address} has a port forwarding to it.`,
+    );
   const { subnetId, address } = chooseFixedIp(port, body.fixed_ip_address);
   const routerId = await chooseRouter(reader, subnetId, floatingIp.networkId);
+  if (!routerId)
+    throw notFound(
+      'ExternalGatewayForFloatingIPNotFound',
+      `External network ${floatingIp.networkId} is not reachable from subnet ${subnetId}. Connect them with a router first.`,
+    );
   const other = (await floatingIps.find(reader, 'port', port.id)).find(
     ({ id, networkId, association }) =>
       id !== floatingIp.id && networkId === floatingIp.networkId && association?.fixedAddress === address,
@@ -107,6 +135,7 @@ export const updateFloatingIp = async (
 };
 
 export const deleteFloatingIp = async (tx: Transaction, floatingIp: FloatingIpRecord): Promise<void> => {
+  refuseForwardings(floatingIp);
   await removePort(tx, await ports.require(tx, floatingIp.externalPortId));
   await floatingIps.delete(tx, floatingIp);
 };

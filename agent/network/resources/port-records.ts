@@ -4,6 +4,7 @@ import { releaseAddress } from '../address/allocator.ts';
 import { claimDefaultIps, claimMissingVersions, claimRequestedIps } from '../address/fixed-ips.ts';
 import { claimMac, releaseMac } from '../address/mac.ts';
 import { floatingIps, ports } from '../model/collections.ts';
+import { dropLostForwardings } from '../model/forwardings.ts';
 import { newResource } from '../model/new-resource.ts';
 import type { PortRecord, Resource } from '../records.ts';
 import type { Transaction } from '../store/port.ts';
@@ -61,6 +62,7 @@ export const insertServicePort = async (
 export const removePort = async (tx: Transaction, port: PortRecord): Promise<void> => {
   for (const floatingIp of await floatingIps.find(tx, 'port', port.id))
     floatingIps.update(tx, floatingIp, { association: null });
+  await dropLostForwardings(tx, { ...port, fixedIps: [] });
   for (const ip of port.fixedIps) await releaseAddress(tx, ip);
   await releaseMac(tx, port.networkId, port.macAddress);
   await ports.delete(tx, port);

@@ -5,6 +5,7 @@ import { claimMac, parseMac, releaseMac } from '../address/mac.ts';
 import { conflict, forbidden, invalidInput } from '../errors.ts';
 import { getNetwork, mayUse, requireAdminFor, requireNetworkOwnerFor } from '../model/access.ts';
 import { floatingIps, ports } from '../model/collections.ts';
+import { dropLostForwardings } from '../model/forwardings.ts';
 import { admitResource } from '../model/new-resource.ts';
 import { isRouterPort, isServicePort, isVipPort } from '../model/port-kinds.ts';
 import type { Caller } from '../port.ts';
@@ -57,6 +58,7 @@ const changeFixedIps = async (
         'IpAddressInUse',
         `Cannot remove ${association?.fixedAddress}: the floating IP ${address} points to it.`,
       );
+  await dropLostForwardings(tx, { ...port, fixedIps });
   return { ...port, fixedIps };
 };
 

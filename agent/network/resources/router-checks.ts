@@ -46,13 +46,18 @@ export const checkRouter = async (reader: Reader, id: string): Promise<void> => 
     );
 
   const internal = await subnetsOfPorts(reader, attached.filter(isInterfacePort));
-  for (const { address, networkId, association } of await floatingIps.find(reader, 'router', id)) {
+  for (const { address, networkId, association, forwarding } of await floatingIps.find(
+    reader,
+    'router',
+    id,
+  )) {
     if (networkId !== router.gateway?.networkId)
       throw conflict(
         'RouterExternalGatewayInUseByFloatingIp',
         `Router ${id} needs its gateway for the floating IP ${address}.`,
       );
-    if (association && !internal.some(({ cidr }) => isHostOf(cidr, association.fixedAddress)))
+    const targets = association ? [association] : (forwarding?.rules ?? []);
+    if (!targets.every(({ fixedAddress }) => internal.some(({ cidr }) => isHostOf(cidr, fixedAddress))))
       throw conflict(
         'RouterInterfaceInUseByFloatingIP',
         `Router ${id} needs this interface for the floating IP ${address}.`,

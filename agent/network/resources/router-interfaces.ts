@@ -2,6 +2,7 @@ import type { RouterInterfaceBody } from '../../../proto/rest/network/bodies.ts'
 import { badRequest, conflict, invalidInput, notFound } from '../errors.ts';
 import { getOwned, getSubnet, owns } from '../model/access.ts';
 import { floatingIps, networks, ports } from '../model/collections.ts';
+import { floatingIpsForwardingTo } from '../model/forwardings.ts';
 import { isGrantedByName } from '../model/grants.ts';
 import { deviceOwners, isInterfacePort } from '../model/port-kinds.ts';
 import type { Caller } from '../port.ts';
@@ -68,7 +69,11 @@ const attachPort = async (
   id: string,
 ): Promise<PortRecord> => {
   const port = await getOwned(tx, caller, ports, id);
-  const user = port.deviceId || port.hostId || (await floatingIps.find(tx, 'port', id))[0]?.address;
+  const [floatingIp] = [
+    ...(await floatingIps.find(tx, 'port', id)),
+    ...(await floatingIpsForwardingTo(tx, port)),
+  ];
+  const user = port.deviceId || port.hostId || floatingIp?.address;
   if (user) throw conflict('PortInUse', `Port ${id} is in use by ${user}.`);
   if (port.fixedIps.length === 0) throw invalidInput('a router port needs a fixed IP');
   if (

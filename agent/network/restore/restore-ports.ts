@@ -5,12 +5,14 @@ import { claimAddress, releaseAddress } from '../address/allocator.ts';
 import { usesSlaac } from '../address/fixed-ips.ts';
 import { isHostOf } from '../address/ip.ts';
 import { floatingIps, networks, ports, securityGroups, subnetsOf } from '../model/collections.ts';
+import { forwardingsOf } from '../model/forwardings.ts';
 import { isServerPort } from '../model/port-kinds.ts';
 import { checkQuota } from '../model/quotas.ts';
 import type { NetworkRecord, PortRecord, Resource } from '../records.ts';
 import { updateFloatingIp } from '../resources/floating-ips.ts';
 import { draftPort, insertPort } from '../resources/port-records.ts';
 import type { Transaction } from '../store/port.ts';
+import { forwardAgain } from './restore-forwardings.ts';
 import { groupFor, isUsableAs, networkFor } from './restore-networks.ts';
 import { type NetworkRestore, refusal } from './saved-network.ts';
 
@@ -125,7 +127,7 @@ export const makePort = async (
   return port;
 };
 
-/** Points the floating IPs that a saved port had at its successor, if the project has them and they are unused. */
+/** Points the floating IPs and port forwardings that a saved port had at its successor, if the project has them and they are unused. */
 export const associateAgain = async (
   work: NetworkRestore,
   savedId: string | undefined,
@@ -133,6 +135,8 @@ export const associateAgain = async (
   notes: string[],
 ): Promise<void> => {
   for (const saved of work.own(floatingIps)) {
+    for (const rule of forwardingsOf(saved))
+      if (rule.portId === savedId) await forwardAgain(work, saved, rule, port, notes);
     if (!saved.association || saved.association.portId !== savedId) continue;
     const { fixedAddress } = saved.association;
     const body = {

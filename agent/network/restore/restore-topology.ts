@@ -11,6 +11,7 @@ import {
   subnetPools,
   subnets,
 } from '../model/collections.ts';
+import { forwardingsOf } from '../model/forwardings.ts';
 import { deviceOwners, isInterfacePort, isServerPort, isServicePort } from '../model/port-kinds.ts';
 import { checkQuota } from '../model/quotas.ts';
 import type { FloatingIpRecord, PortRecord, RouterRecord } from '../records.ts';
@@ -18,6 +19,7 @@ import { insertServicePort, isOnSubnet } from '../resources/port-records.ts';
 import { reviseRouter } from '../resources/router-checks.ts';
 import { isInvited } from '../resources/router-interfaces.ts';
 import { updateRouter } from '../resources/routers.ts';
+import { forwardAgain } from './restore-forwardings.ts';
 import { isUsableAs, networkFor, restoreGroup, restoreNetwork } from './restore-networks.ts';
 import { addressesOf, addressNotes, associateAgain, makePort, requestsFor } from './restore-ports.ts';
 import { type NetworkRestore, refusal } from './saved-network.ts';
@@ -130,9 +132,18 @@ const restoreFloatingIp = async (work: NetworkRestore, saved: FloatingIpRecord):
       address,
       externalPortId: port.id,
       association: null,
+      forwarding: null,
     });
   });
-  return restored(id, address === saved.address ? [] : [`The address is not free. It is ${address} now.`]);
+  const notes = address === saved.address ? [] : [`The address is not free. It is ${address} now.`];
+  // The project's other ports are restored later, and bring their forwardings with them.
+  for (const rule of forwardingsOf(saved)) {
+    const port = await work.current(ports, rule.portId);
+    if (port) await forwardAgain(work, saved, rule, port, notes);
+    else if (rule.portProjectId !== saved.projectId)
+      notes.push(`Its port forwarding to ${rule.fixedAddress}, a port of another project, is left out.`);
+  }
+  return restored(id, notes);
 };
 
 const restorePort = async (work: NetworkRestore, saved: PortRecord): Promise<Outcome> => {

@@ -1,6 +1,7 @@
 /** A project's network records from a backup, to be restored into a running cluster under new ids. */
 import { hasCode, type ShoalError } from '../../../proto/error.ts';
 import { findCurrent, type Restoring } from '../../flow/restoring.ts';
+import type { Formats } from '../../membership/formats.ts';
 import type { Collection } from '../model/collection.ts';
 import { newResource } from '../model/new-resource.ts';
 import { isGatewayPort } from '../model/port-kinds.ts';
@@ -22,6 +23,7 @@ export const keepsNetworkRow = (projectId: string, table: string, row: unknown):
 export interface NetworkRestore {
   readonly restoring: Restoring;
   readonly store: Store;
+  readonly formats: Pick<Formats, 'require'>;
   /** Never an admin, who could use the networks of every project. */
   readonly caller: Caller;
   /** May repeat what only an admin can set. */
@@ -39,7 +41,7 @@ export interface NetworkRestore {
 }
 
 export const openNetworkRestore = (
-  store: Store,
+  { network: store, formats }: { readonly network: Store } & Pick<NetworkRestore, 'formats'>,
   restoring: Restoring,
   savedProjectId: string,
   rows: <Row>(table: string) => Row[],
@@ -47,7 +49,7 @@ export const openNetworkRestore = (
   const { projectId } = restoring;
   const all = <R extends Resource>({ kind }: Collection<R>): R[] => rows<R>(`network.${kind}`);
   return {
-    ...{ store, restoring, all, caller: { projectId, isAdmin: false } },
+    ...{ store, formats, restoring, all, caller: { projectId, isAdmin: false } },
     isPrivileged: restoring.isAdmin && restoring.isHome,
     own: (from) =>
       all(from)

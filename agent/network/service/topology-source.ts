@@ -49,6 +49,9 @@ const routerSpecOf = async (reader: Reader, router: RouterRecord): Promise<Route
     floatingIps: floating.flatMap(({ address, association }) =>
       association ? { address, ...association } : [],
     ),
+    forwardedIps: floating.flatMap(({ address, forwarding }) =>
+      forwarding ? { address, ...forwarding } : [],
+    ),
   };
 };
 

@@ -15,6 +15,7 @@ import {
   StrOrNull,
   Strs,
 } from '../answer.ts';
+import { ForwardingSummary } from './port-forwarding.ts';
 import { rbacActions } from './rbac.ts';
 
 const common = {
@@ -98,6 +99,7 @@ export const resources = {
     ...common,
     ...each(Str, 'floating_network_id', 'floating_ip_address', 'status'),
     ...each(StrOrNull, 'port_id', 'fixed_ip_address', 'router_id'),
+    port_forwardings: Type.Array(ForwardingSummary),
   }),
   security_group: Type.Object({
     ...named,

@@ -94,6 +94,13 @@ test('purge: all of one project goes, and nothing of its twin', async (t) => {
     const group = await create('security_group', { name: 'web' });
     const port = await create('port', { network_id: network.id, security_groups: [group.id] });
     await create('floatingip', { floating_network_id: outside.id, port_id: port.id });
+    const [forwarded, target] = [
+      await create('floatingip', { floating_network_id: outside.id }),
+      await create('port', { network_id: network.id }),
+    ];
+    await call('POST', `/network/v2.0/floatingips/${forwarded.id}/port_forwardings`, {
+      port_forwarding: { protocol: 'tcp', external_port: 80, internal_port: 80, internal_port_id: target.id },
+    });
     const [locked, shelved] = [
       await boot(token, [{ port: port.id }]),
       await boot(token, [{ uuid: network.id }]),
@@ -122,7 +129,7 @@ test('purge: all of one project goes, and nothing of its twin', async (t) => {
   }
   t.is(
     countsText(await listResources(kinds, 'p1')),
-    '2 servers, 1 server group, 1 floating IP, 1 router, 2 ports, 1 subnet, 1 network, 1 subnet pool, 1 security group, 1 snapshot, 3 volumes',
+    '2 servers, 1 server group, 2 floating IPs, 1 router, 3 ports, 1 subnet, 1 network, 1 subnet pool, 1 security group, 1 snapshot, 3 volumes',
   );
   const twin = await everything(kinds, 'p2');
   await Promise.all([purge(kinds, 'p1'), purge(kinds, 'p1')]);

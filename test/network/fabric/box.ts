@@ -12,6 +12,19 @@ export const notIsolated = () =>
 
 export const sh = (script) => run(['sh', '-ec', script]);
 
+/** Opens a connection; the result tells whether it still echoes. */
+export const keepOpen = async (box, target) => {
+  const connection = box.start('socat', '-', `TCP:${target}`);
+  await once(connection.stdout, 'data');
+  return async (seconds = 20) => {
+    connection.stdin.write('still here');
+    return (
+      String(await once(connection.stdout, 'data', { signal: AbortSignal.timeout(seconds * 1000) })) ===
+      'still here'
+    );
+  };
+};
+
 export const openBox = async () => {
   // Ends with this process, when its input closes.
   const holder = spawn('unshare', ['--net', 'sh', '-c', 'ip link set lo up; echo; exec cat'], {

@@ -6,7 +6,7 @@ import ava from 'ava';
 import { allPids, argumentsOf } from '../../../agent/network/fabric/system/processes.ts';
 import { lacking, skipIf } from '../../skip.ts';
 import { until } from '../../until.ts';
-import { notIsolated, sh } from './box.ts';
+import { keepOpen, notIsolated, sh } from './box.ts';
 import { openLab, subnet } from './lab.ts';
 
 const test = skipIf(
@@ -27,18 +27,6 @@ const holderOf = async (hostId) => Number((await world.lab.hosts[hostId].namespa
 const tagOf = async (hostId) => argumentsOf(await holderOf(hostId))[0].split('/')[0];
 const processesOf = (tag) => allPids().filter((pid) => argumentsOf(pid).join().includes(`${tag}/`));
 const machineState = () => sh('ip -brief link | cut -d" " -f1; nft list ruleset');
-
-/** Opens a connection; the result tells whether it still echoes. */
-const keepOpen = async (box, target) => {
-  const connection = box.start('socat', '-', `TCP:${target}`);
-  await once(connection.stdout, 'data');
-  return async () => {
-    connection.stdin.write('still here');
-    return (
-      String(await once(connection.stdout, 'data', { signal: AbortSignal.timeout(20_000) })) === 'still here'
-    );
-  };
-};
 
 test('a router joins networks across hosts, and guests leave with the address of their own host', async (t) => {
   await sh('ip link add outside up type bridge; ip address add 203.0.113.2/24 dev outside');

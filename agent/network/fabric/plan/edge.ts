@@ -14,8 +14,14 @@ import { acceptIcmp, hookChain, table } from './nftables.ts';
 /** Routing tables up to 255 are the kernel's. */
 const firstTable = 1_000;
 
-const servedIps = ({ localIps, movingIps, virtualIps, isHolder }: Gateway): string[] =>
-  [...localIps, ...movingIps, ...(isHolder ? virtualIps : [])].map(({ address }) => address);
+const servedIps = ({ localIps, movingIps, virtualIps, forwardedIps, isHolder }: Gateway): string[] =>
+  [...localIps, ...movingIps, ...(isHolder ? [...virtualIps, ...forwardedIps] : [])].map(
+    ({ address }) => address,
+  );
+
+/** A client would not recognize an error about a packet that was translated without state, so the edge sends it. */
+const mtuOf = ({ forwardedIps, smallestMtu }: Gateway, ip: string): number | undefined =>
+  forwardedIps.some(({ address }) => address === ip) ? smallestMtu : undefined;
 
 const ruleset = (snatAddress: string | undefined): string =>
   table('inet shoal', [
@@ -79,7 +85,12 @@ export const planEdge = (view: HostView, port: PortSpec, gateways: readonly Gate
     ...gateways.flatMap((gateway) => [
       routeEntry(asCidr(gateway.transitAddress), [{ dev: gateway.transitLink }]),
       ...servedIps(gateway).map((ip) =>
-        routeEntry(asCidr(ip), [{ dev: gateway.transitLink, gateway: gateway.transitAddress }]),
+        routeEntry(
+          asCidr(ip),
+          [{ dev: gateway.transitLink, gateway: gateway.transitAddress }],
+          'main',
+          mtuOf(gateway, ip),
+        ),
       ),
       ...[...Map.groupBy(gateway.routes, ({ destination }) => destination)].map(([destination, routes]) =>
         routeEntry(

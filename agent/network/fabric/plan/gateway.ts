@@ -1,6 +1,7 @@
 /** How one router reaches its external network from this host. */
 import {
   type FloatingIpSpec,
+  type ForwardedIpSpec,
   hostsOfPort,
   type NetworkSpec,
   type PortSpec,
@@ -29,6 +30,10 @@ export interface Gateway {
   readonly movingIps: readonly FloatingIpSpec[];
   /** The floating IPs of virtual IPs, which a guest on any host may hold: of unbound ports, or in an address pair. */
   readonly virtualIps: readonly FloatingIpSpec[];
+  /** The floating IPs with port forwardings, whose targets may be on any host. */
+  readonly forwardedIps: readonly ForwardedIpSpec[];
+  /** The largest packet that all of the router's networks carry. */
+  readonly smallestMtu: number;
   /** The router's routes whose next hop is on the external network. */
   readonly routes: readonly StaticRoute[];
 }
@@ -73,6 +78,8 @@ export const gatewayOf = (view: HostView, router: RouterSpec): Gateway | undefin
     localIps: ownIps(false),
     movingIps: ownIps(true),
     virtualIps: router.floatingIps.filter(isVirtual),
+    forwardedIps: router.forwardedIps ?? [],
+    smallestMtu: Math.min(...[network, ...inside].map(({ mtu }) => mtu)),
     // The kernel refuses a route through the host's own address.
     routes: router.routes.filter(
       ({ nexthop }) =>

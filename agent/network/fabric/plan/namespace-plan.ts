@@ -72,13 +72,18 @@ export interface NextHop {
   readonly gateway?: string;
 }
 
-export const routeEntry = (destination: string, hops: readonly NextHop[], table = 'main'): string => {
+export const routeEntry = (
+  destination: string,
+  hops: readonly NextHop[],
+  table = 'main',
+  mtu?: number,
+): string => {
   const prefix = hops.length > 1 ? 'nexthop ' : '';
   const paths = hops.map(
     ({ dev, gateway }) => `${prefix}dev ${dev}${gateway ? ` via ${gateway} onlink` : ''}`,
   );
   // The metric keeps a user's route from replacing the route of a connected subnet.
-  return `${destination} table ${table} proto static metric 1024 ${paths.toSorted().join(' ')}`;
+  return `${destination} table ${table} proto static metric 1024 ${mtu ? `mtu ${mtu} ` : ''}${paths.toSorted().join(' ')}`;
 };
 
 /** For namespaces with addresses. The same address is on many hosts, and replies may come through another host. */

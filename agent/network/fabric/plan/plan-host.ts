@@ -71,7 +71,9 @@ export const planHost = (records: HostView, failures: Failures): HostPlan => {
       .filter((network) => localPortsOn(view, network).length > 0)
       .flatMap((network) => failures.orNone(`network ${network.id}`, () => planServices(view, network))),
   ];
-  const statelessIps = gateways.flatMap(statelessIpsOf).map(({ address }) => address);
+  const statelessIps = gateways
+    .flatMap((gateway) => [...statelessIpsOf(gateway), ...gateway.forwardedIps])
+    .map(({ address }) => address);
   return {
     namespaces: [planSwitch(view, attached, statelessIps, failures), ...attached.map(({ plan }) => plan)],
     tunnelFilter: tunnelFilter(view),

@@ -4,6 +4,7 @@ import { asCidr, contains, defaultRoute, edgeTransit, linkLocalOf, versionOf } f
 import { type AttachedPlan, type Attachment, innerLink } from './attachment.ts';
 import { connectionLimits } from './connection-limits.ts';
 import { nameserversOf, rangeAround } from './dhcp.ts';
+import { forwardingRules } from './forwarding.ts';
 import { type Gateway, routerNamespace, statelessIpsOf } from './gateway.ts';
 import { addressEntries, type HostView, neighborEntries, networkOf } from './host-view.ts';
 import {
@@ -135,8 +136,11 @@ const translation = (
   // Each association has its own conntrack zone, so its translations end when it does.
   const zones = (key: 'address' | 'fixedAddress'): string[] =>
     localIps.map((ip) => `${ip[key]} : ${view.indexOf(`${ip.address} ${ip.portId} ${ip.fixedAddress}`)}`);
+  const forwarding = forwardingRules(gateway.forwardedIps);
   return [
+    ...forwarding.chains,
     hookChain('filter', 'prerouting', -300, [
+      ...forwarding.prerouting,
       untrackedRoutes(router, gateway),
       ...tracking(view, gateway, inside),
       withSet('iifname "tr*" ct zone set ip daddr map', zones('address')),
@@ -157,6 +161,7 @@ const translation = (
       // NAT skips invalid packets, which would leave with their private address.
       enableSnat && 'meta nfproto ipv4 oifname "tr*" ct state invalid drop',
       withSet('oifname "tr*" ip saddr set ip saddr map', outward(statelessIps)),
+      ...forwarding.forward,
     ]),
     hookChain('nat', 'postrouting', 100, [
       withSet('oifname "tr*" snat ip to ip saddr map', outward(localIps)),

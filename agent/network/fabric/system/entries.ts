@@ -10,6 +10,7 @@ interface Row extends KernelLink, NextHop {
   readonly dst: string;
   readonly table?: string;
   readonly nexthops?: readonly NextHop[];
+  readonly metrics?: readonly { readonly mtu?: number }[];
   /** Only IPv6 routes have a preference. */
   readonly pref?: string;
   readonly lladdr: string;
@@ -68,6 +69,7 @@ const types: Record<EntryKind, EntryType> = {
         row.dst === 'default' ? defaultRoute[row.pref ? 6 : 4] : asCidr(row.dst),
         row.nexthops ?? [row],
         row.table,
+        row.metrics?.[0]?.mtu,
       ),
     add: (entry) => `route replace ${entry}`,
     remove: 'route delete',

@@ -1,4 +1,5 @@
 /** The floating IPs of the project. */
+import { targetsOf } from '../../../../proto/client/network.ts';
 import { all, neutron } from '../api.ts';
 import { listServerNames } from '../servers/server.ts';
 import { type Action, destructive } from '../ui/action.ts';
@@ -28,7 +29,7 @@ export const FloatingIpsPage = (): Children => {
   const portOptions = () =>
     optionsOf(
       ports
-        .filter((port) => api.isServerPort(port) && !ips.some((ip) => ip.port_id === port.id))
+        .filter((port) => api.isServerPort(port) && !ips.some((ip) => api.leadsTo(ip, port)))
         .map((port) => ({
           id: port.id,
           name: `${nameIn(servers, port.device_id)} (${api.ipsOf(port).join(', ')})`,
@@ -89,8 +90,8 @@ export const FloatingIpsPage = (): Children => {
         },
         {
           title: 'Status',
-          value: (ip) => (ip.port_id ? 'In use' : 'Free'),
-          cell: (ip) => (ip.port_id ? badge('In use', 'good') : badge('Free')),
+          value: (ip) => (api.isFree(ip) ? 'Free' : 'In use'),
+          cell: (ip) => (api.isFree(ip) ? badge('Free') : badge('In use', 'good')),
         },
         {
           title: 'Server',
@@ -99,13 +100,13 @@ export const FloatingIpsPage = (): Children => {
         },
         {
           title: 'Fixed IP',
-          value: (ip) => ip.fixed_ip_address ?? '',
-          cell: (ip) => ip.fixed_ip_address && mono(ip.fixed_ip_address),
+          value: targetsOf,
+          cell: (ip) => targetsOf(ip) && mono(targetsOf(ip)),
         },
         { title: 'Network', value: (ip) => nameIn(networks, ip.floating_network_id) },
       ],
       actions: (ip) => [
-        { label: 'Associate', when: ip.port_id === null, run: () => openAssociate(ip) },
+        { label: 'Associate', when: api.isFree(ip), run: () => openAssociate(ip) },
         api.disassociateAction(ip),
         destructive('Release', ip.floating_ip_address, 'You may not get this address again.', () =>
           neutron.call('DELETE /floatingips/:id', { id: ip.id }),

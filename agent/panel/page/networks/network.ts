@@ -62,6 +62,12 @@ export const isServerPort = (port: Port): boolean => port.device_owner.startsWit
 export const isRouterInterface = (port: Port): boolean =>
   port.device_owner.startsWith('network:router_interface');
 
+/** One that forwards ports has no port of its own. */
+export const isFree = (ip: FloatingIp): boolean => ip.port_id === null && ip.router_id === null;
+
+export const leadsTo = (ip: FloatingIp, { id }: Port): boolean =>
+  ip.port_id === id || ip.port_forwardings.some(({ internal_port_id }) => internal_port_id === id);
+
 export const associate = (floatingIpId: string, portId: string | null): Promise<unknown> =>
   neutron.call('PUT /floatingips/:id', { id: floatingIpId, body: { floatingip: { port_id: portId } } });
 

@@ -24,7 +24,7 @@ const openAddFloatingIp = async (server: Server): Promise<void> => {
     ips: network.listFloatingIps(server.tenant_id),
     networks: network.listNetworks(),
   });
-  const unused = ips.filter((ip) => ip.port_id === null);
+  const unused = ips.filter(network.isFree);
   const options = [
     ...unused.map((ip) => ({ value: ip.id, label: ip.floating_ip_address })),
     ...network.externalOptions(networks).map((each) => ({
