@@ -8,6 +8,9 @@ import {
   requireNoForeign,
 } from '../flow/project-resources.ts';
 import type { LedKeys } from '../table/port.ts';
+import { balancers } from './balancer/collections.ts';
+import * as balancerQuotas from './balancer/quotas.ts';
+import { deleteBalancer } from './balancer/resources/balancers.ts';
 import type { Collection } from './model/collection.ts';
 import {
   floatingIps,
@@ -20,7 +23,7 @@ import {
   subnetPools,
   subnets,
 } from './model/collections.ts';
-import { isInterfacePort, isServerPort, isServicePort } from './model/port-kinds.ts';
+import { isInterfacePort, isServerPort, isServicePort, isVipPort } from './model/port-kinds.ts';
 import { hasLimits, resetLimits } from './model/quotas.ts';
 import type { PortRecord, Resource, RouterRecord } from './records.ts';
 import { keyOf as autoTopologyKey } from './resources/auto-topology.ts';
@@ -107,6 +110,7 @@ export const networkResources = ({
 
   return {
     kinds: [
+      owned('load balancer', balancers, (tx, balancer) => deleteBalancer(tx, balancer, true)),
       owned('floating IP', floatingIps, (tx, ip) =>
         deleteFloatingIp(tx, floatingIps.update(tx, ip, { forwarding: null })),
       ),
@@ -119,7 +123,7 @@ export const networkResources = ({
             throw new ShoalError('CONFLICT', `It is used by server ${port.deviceId}.`);
           await deletePort(tx, port);
         },
-        (port) => !isServicePort(port),
+        (port) => !isServicePort(port) && !isVipPort(port),
       ),
       owned('network share', rbacPolicies, purgePolicy),
       {
@@ -162,6 +166,11 @@ export const networkResources = ({
         'automatic network setting',
         (projectId) => store.reader().get(autoTopologyKey(projectId)),
         (projectId) => store.transact(projectId, async (tx) => tx.set(autoTopologyKey(projectId), undefined)),
+      ),
+      projectSetting(
+        'load balancer quota',
+        (projectId) => balancerQuotas.hasLimits(store.reader(), projectId),
+        (projectId) => store.transact(projectId, async (tx) => balancerQuotas.resetLimits(tx, projectId)),
       ),
       projectSetting(
         'network quota',

@@ -28,7 +28,10 @@ interface Work {
 }
 
 /** Newest first: of two that claim one address, the older was deleted during the backup. */
-const take = <R extends Resource, I extends string>({ draft }: Work, { kind }: Collection<R, I>): ById<R> =>
+export const take = <R extends Resource, I extends string>(
+  { draft }: Work,
+  { kind }: Collection<R, I>,
+): ById<R> =>
   new Map(
     draft
       .take<R>(`network.${kind}`)
@@ -36,7 +39,7 @@ const take = <R extends Resource, I extends string>({ draft }: Work, { kind }: C
       .map((record) => [record.id, record]),
   );
 
-const keep = async <R extends Resource, I extends string>(
+export const keep = async <R extends Resource, I extends string>(
   { draft, tx }: Work,
   collection: Collection<R, I>,
   records: Iterable<R>,

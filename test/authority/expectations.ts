@@ -195,6 +195,45 @@ const network = [
   allow(admin, 'listQuotas updateQuota resetQuota', spareProject),
 ];
 
+const ofMember = { after: { members: 'poolMember' } };
+const balancerPart = (title, kind, fields, more = {}) => [
+  ...allow(readers, `show${title}`, more),
+  ...allow(writers, `create${title}`, { body: { [kind]: fields } }),
+  ...allow(writers, `update${title}`, { body: { [kind]: { name: 'x' } }, ...more }),
+  ...allow(writers, `delete${title}`, more),
+];
+
+const loadBalancer = [
+  allow(anyone, 'listVersions showVersion'),
+  allow(
+    anyProject,
+    `listLoadBalancers listListeners listPools listHealthMonitors listProviders listFlavors listFlavorProfiles listAvailabilityZones
+     listAvailabilityZoneProfiles listL7Policies listQuotas showDefaultQuota showProjectDefaultQuota`,
+  ),
+  allow(
+    readers,
+    'listMembers showStatusTree showStatusTreeOld showLoadBalancerStats showListenerStats showQuota',
+  ),
+  balancerPart('Member', 'member', { address: '10.0.0.9', protocol_port: 2 }, ofMember),
+  allow(writers, 'replaceMembers', { body: { members: [] } }),
+  balancerPart('HealthMonitor', 'healthmonitor', {
+    pool_id: '$pool',
+    type: 'TCP',
+    delay: 9,
+    timeout: 1,
+    max_retries: 1,
+  }),
+  balancerPart('Pool', 'pool', { loadbalancer_id: '$balancer', protocol: 'TCP', lb_algorithm: 'SOURCE_IP' }),
+  balancerPart('Listener', 'listener', { loadbalancer_id: '$balancer', protocol: 'TCP', protocol_port: 2 }),
+  balancerPart(
+    'LoadBalancer',
+    'loadbalancer',
+    { project_id: '$project', vip_subnet_id: '$subnet' },
+    { query: 'cascade=true' },
+  ),
+  allow(admin, 'updateQuota resetQuota', spareProject),
+];
+
 const patch = { 'content-type': 'application/openstack-images-v2.1-json-patch' };
 const empty = { after: { images: 'emptyImage' } };
 
@@ -329,4 +368,16 @@ const webSocket = {
 // Only the token in a console's URL opens it, and `createRemoteConsole` says who gets one.
 const upgrade = [allow([], '/console/socket', { headers: webSocket, query: 'token=$token' })];
 
-export const expectations = { identity, compute, volume, network, image, object, s3, cluster, raw, upgrade };
+export const expectations = {
+  identity,
+  compute,
+  volume,
+  network,
+  loadBalancer,
+  image,
+  object,
+  s3,
+  cluster,
+  raw,
+  upgrade,
+};

@@ -36,6 +36,10 @@ const create = (kind, fields) => ['POST', `${network}/${kind.replaceAll('_', '-'
 const update = (kind, fields) => ['PUT', `${network}/${kind}s/@${kind}`, { [kind]: fields }];
 const subnet = { ip_version: 4, cidr: '192.168.7.0/24' };
 const forwardings = `${network}/floatingips/@floatingip/port_forwardings`;
+const lbaas = '/load-balancer/v2/lbaas';
+const octavia = (kind, fields, path = `${kind}s`) => ['POST', `${lbaas}/${path}`, { [kind]: fields }];
+const pool = { protocol: 'TCP', lb_algorithm: 'SOURCE_IP' };
+const members = (protocol_port) => [{ address: '10.0.0.9', protocol_port, subnet_id: '$subnet' }];
 const swift = '/object-store/v1/AUTH_@project/@bucket';
 
 export const references = [
@@ -134,6 +138,25 @@ export const references = [
   ['PUT', `${network}/routers/@router/add_router_interface`, { subnet_id: '$subnet' }],
   ['PUT', `${network}/routers/@router/add_router_interface`, { port_id: '$port' }],
   ['PUT', `${network}/routers/@router/remove_router_interface`, { subnet_id: '$routerSubnet' }],
+
+  octavia('loadbalancer', { vip_subnet_id: '$subnet' }),
+  octavia('loadbalancer', { vip_network_id: '$subnetNetwork' }),
+  octavia('loadbalancer', { vip_port_id: '$port' }),
+  octavia('loadbalancer', { vip_subnet_id: '@subnet', project_id: '$project' }),
+  octavia('loadbalancer', { vip_subnet_id: '@subnet', pools: [{ ...pool, members: members(3) }] }),
+  octavia('listener', {
+    loadbalancer_id: '@balancer',
+    protocol: 'TCP',
+    protocol_port: 3,
+    default_pool_id: '$pool',
+  }),
+  octavia('pool', { ...pool, listener_id: '$listener' }),
+  octavia('pool', { ...pool, loadbalancer_id: '@balancer', listener_id: '$listener' }),
+  ['PUT', `${lbaas}/listeners/@listener`, { listener: { default_pool_id: '$pool' } }],
+  octavia('member', members(3)[0], 'pools/@pool/members'),
+  ['GET', `${lbaas}/pools/@pool/members/$poolMember`],
+  ['PUT', `${lbaas}/pools/@pool/members`, { members: members(4) }],
+  ['GET', `${lbaas}/loadbalancers?marker=$balancer`],
 
   ['POST', '/image/v2/images', { name: 'x', owner: '$project' }],
   ['GET', '/image/v2/images?marker=$image'],

@@ -4,6 +4,7 @@ import { until } from '../until.ts';
 /** In the name or content of every resource of the victim. */
 export const secretMark = 'victims-secret';
 const [compute, volume, network, identity] = ['/compute/v2.1', '/volume/v3', '/network/v2.0', '/identity/v3'];
+const lbaas = '/load-balancer/v2/lbaas';
 let serial = 0;
 
 /** What the admin offers to all projects, and room for the tests. */
@@ -27,6 +28,7 @@ export const addCommons = async ({ must, admin }, projects) => {
       'network subnet subnetpool port router floatingip security_group security_group_rule rbac_policy',
     );
     await must(admin, 'PUT', `${network}/quotas/${id}`, { quota });
+    await must(admin, 'PUT', `${lbaas}/quotas/${id}`, { quota: unlimited('loadbalancer') });
   }
   return {
     external,
@@ -74,6 +76,13 @@ const makersOf = ({ must, admin }, owner, mark, fill) => {
   };
   const newSubnet = (id) =>
     neutron('subnet', { network_id: id, ip_version: 4, cidr: `10.${++serial % 256}.${serial >> 8}.0/24` });
+  const newPool = () =>
+    post(`${lbaas}/pools`, 'pool', {
+      name: name(),
+      loadbalancer_id: '$balancer',
+      protocol: 'TCP',
+      lb_algorithm: 'SOURCE_IP',
+    });
   const inDomain = (kind, fields = {}) =>
     post(`${identity}/${kind}s`, kind, { name: name(), domain_id: '$domain', ...fields }, admin);
   const afterwards = (make, change) => async () => {
@@ -124,6 +133,28 @@ const makersOf = ({ must, admin }, owner, mark, fill) => {
         protocol: 'tcp',
         port_range_min: ++serial,
         port_range_max: serial,
+      }),
+
+    balancer: () =>
+      post(`${lbaas}/loadbalancers`, 'loadbalancer', { name: name(), vip_subnet_id: '$subnet' }),
+    listener: () =>
+      post(`${lbaas}/listeners`, 'listener', {
+        name: name(),
+        loadbalancer_id: '$balancer',
+        protocol: 'TCP',
+        protocol_port: 1,
+      }),
+    pool: newPool,
+    poolMember: () =>
+      post(`${lbaas}/pools/$pool/members`, 'member', { name: name(), address: '10.0.0.9', protocol_port: 1 }),
+    monitor: async () =>
+      post(`${lbaas}/healthmonitors`, 'healthmonitor', {
+        name: name(),
+        pool_id: await newPool(),
+        type: 'TCP',
+        delay: 9,
+        timeout: 1,
+        max_retries: 1,
       }),
 
     image: afterwards(newImage, (id) => call('PUT', `/image/v2/images/${id}/file`, mark.padEnd(512))),
@@ -336,6 +367,7 @@ export const resourceAfter = {
     quotas: 'project',
     'auto-allocated-topology': 'project',
   },
+  ...{ loadbalancers: 'balancer', listeners: 'listener', pools: 'pool', healthmonitors: 'monitor' },
   ...{ images: 'image', ':store': 'image', members: 'imageMember', namespaces: 'namespace' },
   ...{
     volumes: 'volume',

@@ -5,6 +5,7 @@ import { openPickRecords } from '../../agent/backup/pick/records.ts';
 import { orAbort } from '../../agent/base/or-abort.ts';
 import { frame } from '../../agent/http/frame.ts';
 import { fixedFormats } from '../../agent/membership/formats.ts';
+import * as balancerModel from '../../agent/network/balancer/collections.ts';
 import * as model from '../../agent/network/model/collections.ts';
 import { networkResources } from '../../agent/network/project-resources.ts';
 import { bucketRows } from '../../agent/object/saved-bucket.ts';
@@ -95,7 +96,7 @@ export const openPickRig = async (t) => {
       sortKey: id,
       row: { row: { id, name: id } },
     }));
-    for (const collection of Object.values(model).filter((each) => each.kind))
+    for (const collection of Object.values({ ...model, ...balancerModel }).filter((each) => each.kind))
       for (const row of await collection.all(network.reader()))
         rows.push({ table: `network.${collection.kind}`, row });
     await write({}, 'rows', rows, []);

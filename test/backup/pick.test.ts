@@ -4,7 +4,7 @@ import test from 'ava';
 import { openRestoresMax } from '../../agent/backup/pick/limits.ts';
 import { jobs } from '../../agent/backup/pick/records.ts';
 import { ShoalError } from '../../proto/error.ts';
-import { untilGone } from '../compute/cloud.ts';
+import { callApi, untilGone } from '../compute/cloud.ts';
 import { until } from '../until.ts';
 import { filesIn, openCluster } from './archive/rig.ts';
 import { openPickRig } from './pick-rig.ts';
@@ -140,7 +140,27 @@ test('members of a restored cloud use the backups up to the one that it was rest
 test("a project is copied into another with its networks, also from another cluster's backup", async (t) => {
   const rig = await openPickRig(t);
   const { call, restore, neutron } = rig;
-  const { portOf, network } = await addServer(rig);
+  const { portOf, network, make, floatingIp } = await addServer(rig);
+  const octavia = async (method, path, token, body?) =>
+    Object.values(
+      (await callApi(`${rig.api.url}/load-balancer/v2/lbaas${path}`, method, { token, body })).body,
+    )[0];
+  const [subnet_id] = (await neutron('GET', `/networks/${network.id}`)).network.subnets;
+  const default_pool = {
+    ...{ name: 'web', protocol: 'TCP', lb_algorithm: 'ROUND_ROBIN' },
+    members: [{ address: '10.9.0.77', protocol_port: 80, subnet_id }],
+    healthmonitor: { type: 'TCP', delay: 1, timeout: 1, max_retries: 1 },
+  };
+  const balancer = await octavia('POST', '/loadbalancers', 'member:p1', {
+    loadbalancer: {
+      vip_subnet_id: subnet_id,
+      listeners: [{ protocol: 'TCP', protocol_port: 80, default_pool }],
+    },
+  });
+  await make('floatingip', {
+    floating_network_id: floatingIp.floating_network_id,
+    port_id: balancer.vip_port_id,
+  });
   const away = await openCluster({ url: rig.folder }, { clusterId: 'c2' });
   const { id: backup } = await rig.backUp({
     from: away,
@@ -161,7 +181,17 @@ test("a project is copied into another with its networks, also from another clus
   });
   t.not(port.network_id, network.id);
   const list = async (path) => Object.values(await neutron('GET', path, undefined, 'member:p2'))[0];
-  t.like(await list('/floatingips'), [{ port_id: port.id }]);
+  const copy = await octavia('GET', `/loadbalancers/${itemOf(done, 'load balancer').newId}`, 'member:p2');
+  t.like(copy, { vip_network_id: port.network_id, vip_address: balancer.vip_address });
+  t.deepEqual(
+    (await list('/floatingips')).map(({ port_id }) => port_id).sort(),
+    [port.id, copy.vip_port_id].sort(),
+  );
+  const pool = await octavia('GET', `/pools/${copy.pools[0].id}`, 'member:p2');
+  t.deepEqual([pool.listeners, typeof pool.healthmonitor_id], [copy.listeners, 'string']);
+  t.like(await octavia('GET', `/pools/${pool.id}/members`, 'member:p2'), [
+    { address: '10.9.0.77', subnet_id: copy.vip_subnet_id, project_id: 'p2' },
+  ]);
   const groups = Object.fromEntries((await list('/security-groups')).map((group) => [group.name, group]));
   t.deepEqual(
     groups.web.security_group_rules.flatMap((rule) => rule.remote_group_id ?? []),

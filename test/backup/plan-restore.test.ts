@@ -7,6 +7,7 @@ import { restoreSettings, restoreTargets } from '../../agent/backup/restore/rest
 import { RestoreDraft } from '../../agent/flow/restore-draft.ts';
 import { openGarbage } from '../../agent/image/garbage.ts';
 import { claimAddress } from '../../agent/network/address/allocator.ts';
+import { balancers, treeOf } from '../../agent/network/balancer/collections.ts';
 import { getNetwork } from '../../agent/network/model/access.ts';
 import { floatingIps, networks, ports } from '../../agent/network/model/collections.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
@@ -276,6 +277,43 @@ test('restore: RBAC policies give access again, unless their network no longer a
   await t.throwsAsync(getNetwork(tx, { projectId: 'r', isAdmin: false }, 'net'), { code: 'NOT_FOUND' });
   t.is(await tx.get(['usage', 'p', 'rbac_policy']), 1);
   t.deepEqual(noted('repaired'), ['internal', 'net', 'older', 'orphan']);
+});
+
+test('restore: a load balancer keeps the parts that fit together, and its port is free without it', async (t) => {
+  const vip = (portId, last) => ({ portId, networkId: 'net', subnetId: 'sub', address: `10.0.0.${last}` });
+  const balancer = (id, ...place) => ({ id, revision: 2, vip: vip(...place), memberSubnets: [] });
+  const part = (id, more, balancerId = 'lb') => ({ id, balancerId, changedIn: 1, createdAtMs: 1, ...more });
+  const { draft, noted } = await restore({
+    network: {
+      network: [{ id: 'net', segment: { type: 'vxlan', vni: 7 }, subnetIds: ['sub'] }],
+      subnet: [{ id: 'sub', networkId: 'net', subnetPoolId: null }],
+      port: [
+        port('vip', 11, { balancerId: 'lb' }),
+        port('left', 12, { balancerId: 'gone', deviceId: 'lb-gone' }),
+      ],
+      loadbalancer: [balancer('lb', 'vip', 11), balancer('portless', 'none', 13)],
+      pool: [
+        part('pool', { changedIn: 7, members: [{ subnetId: 'sub' }, { subnetId: 'deleted' }] }),
+        part('stray', { members: [] }, 'portless'),
+      ],
+      listener: [
+        part('web', { port: 80, poolId: 'deleted' }),
+        part('replaced', { port: 80, poolId: null, createdAtMs: 0 }),
+      ],
+      healthmonitor: [part('check', { poolId: 'pool' }), part('unused', { poolId: 'stray' })],
+    },
+  });
+  const tx = draft.transaction('network');
+  const [kept] = await balancers.find(tx, 'network', 'net');
+  t.like(await treeOf(tx, kept), {
+    balancer: { revision: 8, memberSubnets: [{ subnetId: 'sub' }] },
+    pools: [{ members: [{ subnetId: 'sub' }] }],
+    listeners: [{ id: 'web', poolId: null }],
+    monitors: [{ id: 'check' }],
+  });
+  t.is(await tx.get(['usage', 'p', 'member']), 1);
+  t.like(await ports.get(tx, 'left'), { deviceId: '', balancerId: null });
+  t.deepEqual(noted('repaired'), ['left', 'pool', 'portless', 'replaced', 'stray', 'unused', 'web']);
 });
 
 test('restore: identity gets its indexes, and nothing is left of a deleted user', async (t) => {

@@ -14,6 +14,7 @@ import type { Hypervisor } from '../../agent/hypervisor/port.ts';
 import { type Formats, fixedFormats } from '../../agent/membership/formats.ts';
 import type { Member, MemberState, Members } from '../../agent/membership/port.ts';
 import { serveNetworkApi } from '../../agent/network/api/serve.ts';
+import { serveBalancerApi } from '../../agent/network/balancer/api/serve.ts';
 import { openNetwork } from '../../agent/network/open-network.ts';
 import type { Rpc, RpcHandler } from '../../agent/peer/port.ts';
 import { openRewind, type Rewind } from '../../agent/rewind/open-rewind.ts';
@@ -314,6 +315,14 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
         read: async () => ({ records: [], next: {} }),
       };
       serveNetworkApi({ http, store: network.store, journal, members: members(id), formats });
+      serveBalancerApi({
+        runtime,
+        http,
+        store: network.store,
+        journal,
+        formats,
+        statistics: async () => ({}),
+      });
       const storage = {
         runtime,
         tables,

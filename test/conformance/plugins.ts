@@ -16,6 +16,25 @@ export const plugins = {
       neutron_plugin_options: { available_type_drivers: 'flat,vlan,vxlan', max_mtu: 1450 },
     }),
   },
+  octavia: {
+    debian: 'octavia-tempest-plugin',
+    module: 'octavia_tempest_plugin',
+    regex: String.raw`^octavia_tempest_plugin\.tests\.api\.v2\.test_(load_balancer|listener|pool|member|healthmonitor|provider)\.`,
+    settings: async () => ({
+      load_balancer: {
+        RBAC_test_type: 'owner_or_admin',
+        member_role: 'member',
+        admin_role: 'admin',
+        enabled_provider_drivers: ['amphora', 'amphorav2', 'octavia', 'ovn']
+          .map((name) => `${name}:shoal's distributed load balancer`)
+          .join(),
+        ...{ build_interval: 0.5, check_interval: 0.5, lb_build_interval: 0.5 },
+        ...{ build_timeout: 60, check_timeout: 60, lb_build_timeout: 120 },
+      },
+      // The plug-in then skips a test that gets 501 for an option that shoal does not support.
+      'loadbalancer-feature-enabled': { not_implemented_is_error: false, terminated_tls_enabled: false },
+    }),
+  },
 };
 
 /** In the form of `cli/system-packages.json`. */

@@ -1,9 +1,11 @@
 /** The Load Balancer API, with the test in the place of the host that answers for a load balancer. */
 import test from 'ava';
 import { balancers } from '../../agent/network/balancer/collections.ts';
+import { parseExpectedCodes } from '../../agent/network/balancer/resources/monitors.ts';
 import { balancerSpecOf, balancerSpecsOn, saveReport } from '../../agent/network/balancer/specs.ts';
 import { pendingMsMax } from '../../agent/network/balancer/status.ts';
 import { usageOf } from '../../agent/table/transaction/usage.ts';
+import { prng } from '../sim/prng.ts';
 import { startNetworkApi } from './serve.ts';
 
 const kinds = ['loadbalancer', 'listener', 'pool', 'member', 'healthmonitor'];
@@ -353,7 +355,9 @@ test('lists filter, sort and page', async (t) => {
   t.deepEqual(body.loadbalancers, [{ name: 'a' }, { name: 'b' }]);
   t.is(await names(body.loadbalancers_links[0].href.split('?')[1]), 'c');
   t.is((await ok(`GET /pools?loadbalancer_id=${id}`)).length, 1);
-  t.deepEqual(await ok('GET /listeners', undefined, 'member:b'), []);
+  t.is(await names('name=a'), 'a');
+  for (const query of ['', `?loadbalancer_id=${id}`])
+    t.deepEqual(await ok(`GET /listeners${query}`, undefined, 'member:b'), []);
   t.is((await call('GET /listeners?project_id=a', undefined, 'member:b')).status, 403);
   t.is((await ok('GET /listeners', undefined, 'admin')).length, 2);
 });
@@ -384,4 +388,23 @@ test('until every host is upgraded there are no load balancers', async (t) => {
   t.is(status, 409);
   t.regex(body.faultstring, /format 8/);
   t.deepEqual(await ok('GET /loadbalancers'), []);
+});
+
+test('expected codes are ranges of statuses, or a bad request', (t) => {
+  const random = prng(1);
+  const isRead = (text) => {
+    try {
+      return parseExpectedCodes(text).every(([from, to]) => from >= 100 && from <= to && to < 600);
+    } catch (error) {
+      return error.code === 'BAD_REQUEST';
+    }
+  };
+  const texts = Array.from({ length: 300 }, () =>
+    Array.from({ length: 1 + random.int(3) }, () => random.int(700)).join(random.pick([...',,-- \nx'])),
+  );
+  t.deepEqual(
+    texts.filter((text) => !isRead(text)),
+    [],
+  );
+  t.deepEqual(['200-204', '200, 302'].map(parseExpectedCodes).map(String), ['200,204', '200,200,302,302']);
 });

@@ -71,6 +71,7 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/network/address/mac.ts': 'seeded property tests in test/network/address.test.ts',
   'agent/network/address/routes.ts': 'parses through ip.ts',
   'agent/network/api/views.ts': 'own rows only',
+  'agent/network/balancer/resources/monitors.ts': 'seeded property test in test/network/balancer-api.test.ts',
   'agent/network/fabric/balancer/cluster-statistics.ts': 'one schema each over a request and an answer',
   'agent/network/fabric/balancer/haproxy/server-states.ts': 'seeded test in test/network/fabric/balancer',
   'agent/network/fabric/balancer/haproxy/worker.ts': "numbers from haproxy's CSV, or 0",

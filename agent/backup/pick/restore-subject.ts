@@ -4,6 +4,7 @@ import type { Server } from '../../compute/records.ts';
 import { exists, findCurrent, type Outcome, omitted, type Saved } from '../../flow/restoring.ts';
 import { copyImage, imagesInOrder } from '../../image/copy-image.ts';
 import type { ImageRow } from '../../image/records.ts';
+import { restoreBalancers } from '../../network/balancer/restore-project.ts';
 import { restoreTopology } from '../../network/restore/restore-topology.ts';
 import { type NetworkRestore, openNetworkRestore } from '../../network/restore/saved-network.ts';
 import type { VolumeItem } from '../items.ts';
@@ -147,6 +148,7 @@ const restoreProject = async (work: Work): Promise<void> => {
   work.progress('restoring the networks');
   const network = openNetworkRestore(parts, work, restore.subject.id, project.rows);
   await restoreTopology(network);
+  await restoreBalancers(network);
   await restoreImages(work, project);
   await restoreData(work, network);
   await listOmitted(work, project);

@@ -8,6 +8,7 @@ import type { AdoptedDisk } from '../../disk/port.ts';
 import type { RestoreDraft } from '../../flow/restore-draft.ts';
 import { restoreIdentity } from '../../identity/restore-records.ts';
 import { type ImageContent, restoreImages } from '../../image/restore-records.ts';
+import { restoreBalancerRecords } from '../../network/balancer/restore-records.ts';
 import { restoreNetworks } from '../../network/restore-records.ts';
 import { restoreVolumes, volumeIdsIn } from '../../volume/restore-records.ts';
 import type { SavedDisk, VolumeItem } from '../items.ts';
@@ -107,6 +108,7 @@ export const planRestore = async (
     },
   });
   await restoreNetworks(draft, (serverId) => Boolean(byId.get(serverId)?.disks?.length));
+  await restoreBalancerRecords(draft);
   restoreIdentity(draft);
 
   for (const { partitionKey: projectId, sortKey: name } of draft.list(bucketListTable))

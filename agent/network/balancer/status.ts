@@ -13,7 +13,7 @@ export interface State extends Tree {
 export const provisioningStatus = (part: Part, { balancer, report, nowMs }: State): string => {
   const { revision = 0, appliedRevision = 0, problem = null } = report ?? {};
   if (revision < part.changedIn) {
-    if (nowMs - part.updatedAtMs > pendingMsMax) return 'ERROR';
+    if (nowMs - balancer.updatedAtMs > pendingMsMax) return 'ERROR';
     return revision < part.createdIn ? 'PENDING_CREATE' : 'PENDING_UPDATE';
   }
   const isToBlame = part.id === balancer.id || appliedRevision < part.changedIn;

@@ -12,7 +12,13 @@ import {
   subnets,
 } from '../model/collections.ts';
 import { forwardingsOf } from '../model/forwardings.ts';
-import { deviceOwners, isInterfacePort, isServerPort, isServicePort } from '../model/port-kinds.ts';
+import {
+  deviceOwners,
+  isInterfacePort,
+  isServerPort,
+  isServicePort,
+  isVipPort,
+} from '../model/port-kinds.ts';
 import { checkQuota } from '../model/quotas.ts';
 import type { FloatingIpRecord, PortRecord, RouterRecord } from '../records.ts';
 import { insertServicePort, isOnSubnet } from '../resources/port-records.ts';
@@ -164,7 +170,7 @@ export const restoreTopology = async (work: NetworkRestore): Promise<void> => {
   for (const saved of work.own(floatingIps))
     await item('floating IP', { id: saved.id, name: saved.address }, () => restoreFloatingIp(work, saved));
   for (const saved of work.own(ports))
-    if (!isServerPort(saved) && !isServicePort(saved))
+    if (!isServerPort(saved) && !isServicePort(saved) && !isVipPort(saved))
       await item('port', saved, () => restorePort(work, saved));
   for (const saved of work.own(subnetPools))
     await item('subnet pool', saved, async () =>

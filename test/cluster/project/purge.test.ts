@@ -101,6 +101,14 @@ test('purge: all of one project goes, and nothing of its twin', async (t) => {
     await call('POST', `/network/v2.0/floatingips/${forwarded.id}/port_forwardings`, {
       port_forwarding: { protocol: 'tcp', external_port: 80, internal_port: 80, internal_port_id: target.id },
     });
+    const members = [{ address: '10.8.0.9', protocol_port: 80, subnet_id: subnet.id }];
+    await call('POST', '/load-balancer/v2/lbaas/loadbalancers', {
+      loadbalancer: {
+        vip_subnet_id: subnet.id,
+        pools: [{ protocol: 'TCP', lb_algorithm: 'SOURCE_IP', members }],
+      },
+    });
+    await admin('PUT', `/load-balancer/v2/lbaas/quotas/${project}`, { quota: { pool: 7 } });
     const [locked, shelved] = [
       await boot(token, [{ port: port.id }]),
       await boot(token, [{ uuid: network.id }]),
@@ -129,13 +137,15 @@ test('purge: all of one project goes, and nothing of its twin', async (t) => {
   }
   t.is(
     countsText(await listResources(kinds, 'p1')),
-    '2 servers, 1 server group, 2 floating IPs, 1 router, 3 ports, 1 subnet, 1 network, 1 subnet pool, 1 security group, 1 snapshot, 3 volumes',
+    '2 servers, 1 server group, 1 load balancer, 2 floating IPs, 1 router, 3 ports, 1 subnet, 1 network, 1 subnet pool, 1 security group, 1 snapshot, 3 volumes',
   );
   const twin = await everything(kinds, 'p2');
   await Promise.all([purge(kinds, 'p1'), purge(kinds, 'p1')]);
   t.deepEqual(await everything(kinds, 'p1'), []);
   t.deepEqual(await everything(kinds, 'p2'), twin);
   t.deepEqual(await admin('GET', '/network/v2.0/ports?project_id=p1'), []);
+  t.like(await admin('GET', '/load-balancer/v2/lbaas/quotas'), [{ project_id: 'p2' }]);
+  t.like(await admin('GET', '/load-balancer/v2/lbaas/pools'), [{ project_id: 'p2' }]);
   t.is((await admin('GET', '/compute/v2.1/os-quota-sets/p1')).instances, 1000);
   t.deepEqual(
     (await admin('GET', `/compute/v2.1/flavors/${flavor.id}/os-flavor-access`)).map(

@@ -82,7 +82,12 @@ export const servePart = <Kind extends BalancerKind, R extends Owned>(
 
   serve(routes.list, async (call) => {
     const reader = call.store.reader();
-    const all = await show(reader, call, await api.list(reader, call));
+    // A status takes all of a load balancer's parts, so it is worked out only for those that may match.
+    const names = call.query.getAll('name');
+    const candidates = (await api.list(reader, call)).filter(
+      ({ id, name }) => names.length === 0 || names.includes(name) || id === call.query.get('marker'),
+    );
+    const all = await show(reader, call, candidates);
     return { body: listAnswer(call, `${kind}s`, all, Object.keys(resources[kind].properties)) };
   });
   serve(routes.show, async (call) => {

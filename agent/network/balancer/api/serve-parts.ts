@@ -37,6 +37,16 @@ const reading = <R extends Part>(from: Collection<R>) => ({
   },
 });
 
+/** Kubernetes lists the parts of one load balancer at each synchronisation, so that reads no others. */
+const readingParts = <R extends Part>(from: Collection<R, 'balancer'>) => ({
+  ...reading(from),
+  async list(reader: Reader, call: Call): Promise<R[]> {
+    const [balancerId, another] = call.query.getAll('loadbalancer_id');
+    if (!balancerId || another !== undefined) return reading(from).list(reader, call);
+    return (await from.find(reader, 'balancer', balancerId)).filter((part) => owns(call.caller, part));
+  },
+});
+
 /** Changes parts of the caller's load balancer. */
 const within = async <Result>(
   tx: Transaction,
@@ -80,7 +90,7 @@ export const serveParts = (serve: Serve): void => {
   servePart(serve, {
     kind: 'listener',
     subject: 'load_balancer_listener',
-    ...reading(listeners),
+    ...readingParts(listeners),
     view: listenerView,
     create: (tx, call, body) =>
       within(tx, call, body.loadbalancer_id, (balancer) => createListener(tx, call.caller, balancer, body)),
@@ -92,7 +102,7 @@ export const serveParts = (serve: Serve): void => {
   servePart(serve, {
     kind: 'pool',
     subject: 'load_balancer_pool',
-    ...reading(pools),
+    ...readingParts(pools),
     view: poolView,
     async create(tx, call, body) {
       const listener = body.listener_id

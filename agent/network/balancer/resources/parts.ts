@@ -8,7 +8,7 @@ import type { Caller } from '../../port.ts';
 import type { Reader, Transaction } from '../../store/port.ts';
 import { balancers, pools } from '../collections.ts';
 import { invalid, missing, notAllowed, unsupported } from '../errors.ts';
-import type { BalancerRecord, Part } from '../records.ts';
+import type { BalancerRecord, Part, PoolRecord, SubnetRef } from '../records.ts';
 
 /** All run in one haproxy process. Enough for 25 ports on each of 200 nodes. */
 export const balancerMembersMax = 5_000;
@@ -62,19 +62,20 @@ export const partChanges = ({ revision }: Owner, body: LabelsBody): Changes<Part
   changedIn: revision + 1,
 });
 
+export const memberSubnetsOf = async (reader: Reader, all: readonly PoolRecord[]): Promise<SubnetRef[]> => {
+  const ids = new Set(all.flatMap(({ members }) => members.flatMap(({ subnetId }) => subnetId ?? [])));
+  return (await subnets.getMany(reader, [...ids])).map(({ id, networkId }) => ({ subnetId: id, networkId }));
+};
+
 /** Counts the revision that the changed parts already name, and so tells the data plane. */
 export const revise = async (
   tx: Transaction,
   balancer: BalancerRecord,
   body: LabelsBody = {},
 ): Promise<BalancerRecord> => {
-  const members = (await pools.find(tx, 'balancer', balancer.id)).flatMap((pool) => pool.members);
-  const subnetIds = [...new Set(members.flatMap(({ subnetId }) => subnetId ?? []))];
-  checkCount('members', members.length, balancerMembersMax);
-  checkCount('subnets with members', subnetIds.length, memberSubnetsMax);
-  const memberSubnets = (await subnets.getMany(tx, subnetIds)).map(({ id, networkId }) => ({
-    subnetId: id,
-    networkId,
-  }));
+  const all = await pools.find(tx, 'balancer', balancer.id);
+  const memberSubnets = await memberSubnetsOf(tx, all);
+  checkCount('members', all.flatMap(({ members }) => members).length, balancerMembersMax);
+  checkCount('subnets with members', memberSubnets.length, memberSubnetsMax);
   return balancers.update(tx, balancer, { ...partChanges(balancer, body), memberSubnets });
 };
