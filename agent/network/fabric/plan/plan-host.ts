@@ -72,6 +72,8 @@ export const planHost = (records: HostView, failures: Failures): HostPlan => {
       .flatMap((network) => failures.orNone(`network ${network.id}`, () => planServices(view, network))),
   ];
   const statelessIps = gateways
+    // Only these reach an uplink. Any project can make a VXLAN network external, with addresses of its choice.
+    .filter(({ network }) => network.segment.type !== 'vxlan')
     .flatMap((gateway) => [...statelessIpsOf(gateway), ...gateway.forwardedIps])
     .map(({ address }) => address);
   return {
