@@ -1,9 +1,8 @@
 /** The suite of the QEMU driver, under KVM. */
-import test from 'ava';
+import assert from 'node:assert/strict';
 import { probeQemu } from '../../agent/hypervisor/qemu/probe.ts';
 
-test.serial('the driver chooses KVM by itself', async (t) => {
-  t.like(await probeQemu('auto'), { accel: 'kvm' });
-});
+// No test of its own: ava would start it, and refuse the tests that the suite declares later.
+assert.partialDeepStrictEqual(await probeQemu('auto'), { accel: 'kvm' });
 
 await import('../hypervisors/qemu.suite.ts');
