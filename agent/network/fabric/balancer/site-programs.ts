@@ -69,6 +69,7 @@ export const startSitePrograms = async ({
   const lock = serial('haproxy', statisticsWaitersMax);
   let outcome: Outcome | undefined;
   let retry = { atMs: 0, waitMs: 0 };
+  let countAtMs = 0;
   let written = '';
 
   const save = async (): Promise<void> => {
@@ -100,7 +101,10 @@ export const startSitePrograms = async ({
     await haproxy.readHealth(spec).catch(() => {});
     updated();
     await haproxy.reap();
-    await haproxy.readStatistics();
+    if (clock.monotonicMs() >= countAtMs) {
+      countAtMs = clock.monotonicMs() + idlePeriodMs - watchPeriodMs;
+      await haproxy.readStatistics();
+    }
     await save();
     const isWatched = checkedPools(spec).some(({ protocol }) => isAnswering || protocol === 'UDP');
     return isWatched || needsRepair() || haproxy.state().workers.length > 1 ? watchPeriodMs : idlePeriodMs;

@@ -6,7 +6,9 @@ import { Agent } from 'node:http';
 import { createServer as createHttpsServer } from 'node:https';
 import { createServer } from 'node:net';
 import ava from 'ava';
+import { balancerMembersMax } from '../../../../agent/network/balancer/resources/parts.ts';
 import { drainingMax } from '../../../../agent/network/fabric/balancer/haproxy/supervisor.ts';
+import { listenersMax, poolMembersMax } from '../../../../proto/rest/load-balancer/bodies.ts';
 import { lacking, skipIf } from '../../../skip.ts';
 import { until } from '../../../until.ts';
 import { notIsolated, sh } from '../box.ts';
@@ -54,7 +56,10 @@ test('haproxy runs as a user of its own, in a jail, without capabilities and wit
     t.regex(limits, /address space +536870912 +536870912/);
     t.true(Number(/open files +\d+ +(\d+)/.exec(limits)[1]) < 41_000);
     for (const fd of readdirSync(`/proc/${pid}/fd`))
-      t.regex(readlinkSync(`/proc/${pid}/fd/${fd}`), /^(socket:|pipe:|anon_inode:|\/dev\/null$)/);
+      t.regex(
+        readlinkSync(`/proc/${pid}/fd/${fd}`),
+        /^(socket:|pipe:|anon_inode:|\/dev\/null$|\/dev\/shm\/haproxy_)/,
+      );
   }
   t.not(users[0], users[1]);
 });
@@ -135,6 +140,28 @@ test('old processes with connections are bounded, and the oldest goes first', as
   await until('the oldest process ends', () => rig.pids().length === drainingMax + 1, 60_000);
   const answers = await Promise.all(connections.map(({ say }) => say('x')));
   t.deepEqual(answers, ['', ...Array(drainingMax + 1).fill('x')]);
+});
+
+test('the largest load balancers that the API accepts start within the memory limit', async (t) => {
+  const rig = await openRig(t);
+  const { port } = await rig.web('a');
+  const times = (length, make) => Array.from({ length }, (_, index) => make(index));
+  const poolOf = (size) =>
+    pool(
+      times(size, () => member(rig.local, port)),
+      {
+        persistence: { type: 'SOURCE_IP' },
+        monitor: monitor('HTTP', { delaySeconds: 3_600 }),
+      },
+    );
+  for (const pools of [
+    [poolOf(poolMembersMax)],
+    times(listenersMax, () => poolOf(balancerMembersMax / listenersMax)),
+  ]) {
+    const listeners = times(listenersMax, (index) => listener(80 + index, pools[index % pools.length]));
+    t.like(await rig.apply(listeners, pools), { problem: null });
+    t.is(await rig.answers(1, 79 + listenersMax), 'a');
+  }
 });
 
 test('a killed haproxy is started again, also if it died while no agent ran', async (t) => {
