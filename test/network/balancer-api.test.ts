@@ -260,6 +260,8 @@ test("a bad request gets Octavia's status and changes nothing", async (t) => {
     }),
     pool(501, { protocol: 'TCP', ...cookie }),
     pool(501, { tls_enabled: true }),
+    pool(501, { protocol: 'UDP', lb_algorithm: 'LEAST_CONNECTIONS' }),
+    pool(501, { members: membersOf(1, { subnet_id: (await subnetOf('10.0.0.0/24')).id }) }),
     ...['169.254.169.254', '::ffff:127.0.0.1', 'fe80::a9fe:a9fe', '0.0.0.0', '224.0.0.1', 'web'].flatMap(
       (address) => [member(400, { address }), member(400, { monitor_address: address })],
     ),

@@ -6,9 +6,10 @@ import {
   type UpdateBody,
 } from '../../../../proto/rest/load-balancer/bodies.ts';
 import { addUsage } from '../../../table/transaction/usage.ts';
-import { parseIp } from '../../address/ip.ts';
+import { isHostOf, parseIp } from '../../address/ip.ts';
 import { getSubnet } from '../../model/access.ts';
 import { withChanges } from '../../model/collection.ts';
+import { subnets } from '../../model/collections.ts';
 import type { Caller } from '../../port.ts';
 import type { Transaction } from '../../store/port.ts';
 import { pools } from '../collections.ts';
@@ -81,6 +82,23 @@ const newMember = async (
   return applyBody(balancer, blank, body);
 };
 
+/** A load balancer has one route to each address, so an address cannot stand for machines on two subnets. */
+const checkUnambiguous = async (
+  tx: Transaction,
+  balancer: BalancerRecord,
+  pool: PoolRecord,
+  members: readonly MemberRecord[],
+): Promise<void> => {
+  const others = (await pools.find(tx, 'balancer', balancer.id)).filter(({ id }) => id !== pool.id);
+  const all = [...members, ...others.flatMap((other) => other.members)];
+  for (const [address, namesakes] of Map.groupBy(all, (member) => member.address)) {
+    const ids = new Set(namesakes.map(({ subnetId }) => subnetId ?? balancer.vip.subnetId));
+    if (ids.size === 1) continue;
+    if ((await subnets.getMany(tx, [...ids])).filter(({ cidr }) => isHostOf(cidr, address)).length > 1)
+      throw unsupported(`members with the address ${address} on different subnets`);
+  }
+};
+
 export const countMembers = (tx: Transaction, { projectId }: PoolRecord, amount: number): Promise<void> =>
   addUsage(tx, projectId, 'member', amount);
 
@@ -96,6 +114,7 @@ const saveMembers = async (
     throw invalid(
       `The names and tags of a pool's members take at most ${memberLabelBytesMax} bytes together.`,
     );
+  await checkUnambiguous(tx, balancer, pool, members);
   const added = members.length - pool.members.length;
   await checkQuota(tx, pool.projectId, { member: added });
   if (added !== 0) await countMembers(tx, pool, added);

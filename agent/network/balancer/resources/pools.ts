@@ -69,6 +69,8 @@ const parsePersistence = (
 
 const applyBody = (balancer: BalancerRecord, pool: PoolRecord, body: UpdateBody<'pool'>): PoolRecord => {
   refuseUnsupported('pool', body);
+  if (pool.protocol === 'UDP' && body.lb_algorithm === 'LEAST_CONNECTIONS')
+    throw unsupported('LEAST_CONNECTIONS in a UDP pool');
   return withChanges(pool, {
     ...partChanges(balancer, body),
     algorithm: body.lb_algorithm,
