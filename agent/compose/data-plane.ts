@@ -6,6 +6,7 @@ import { checkOf } from '../../proto/finding.ts';
 import { coalesce } from '../base/coalesce.ts';
 import { defaultPortConnections } from '../cluster/settings/network-schema.ts';
 import { outsideNetworksOf } from '../hypervisor/settings.ts';
+import { hasHaproxy } from '../network/fabric/balancer/haproxy/process.ts';
 import { openFabric } from '../network/fabric/open-fabric.ts';
 import type { Tunnel } from '../network/fabric/plan/host-view.ts';
 import type { Fabric } from '../network/fabric/port.ts';
@@ -37,7 +38,7 @@ const publish = (core: Core, source: TopologySource, own: NetworkHost): void => 
     const what = 'publishing the tunnel endpoint';
     if (formats.level() >= 2)
       await retryUntilDone({ runtime, what, signal: stopping }, () =>
-        source.publishHost({ ...host, mtu: mtuOf(core) }),
+        source.publishHost({ ...host, mtu: mtuOf(core), hasHaproxy: hasHaproxy() }),
       );
   });
   formats.onChange(() => void attempt());

@@ -7,6 +7,7 @@ import type { Runtime } from '../runtime/ports.ts';
 import type { Reconciler } from '../runtime/reconciler.ts';
 import type { Tables } from '../table/port.ts';
 import { ownShards } from '../table/transaction/own-shards.ts';
+import { startPlacer } from './balancer/placer.ts';
 import type { Network } from './port.ts';
 import { openFloatingIps } from './service/floating-ips.ts';
 import { offeredNetworks } from './service/offered-networks.ts';
@@ -54,7 +55,12 @@ export const openNetwork = ({ runtime, tables, gossip, members, formats }: Netwo
       notify(ids);
     },
   });
+  const onChange: TopologySource['onChange'] = (listener) => {
+    listeners.add(listener);
+    return () => listeners.delete(listener);
+  };
   let sweeper: Reconciler | undefined;
+  let placer: Reconciler | undefined;
 
   return {
     store,
@@ -62,13 +68,13 @@ export const openNetwork = ({ runtime, tables, gossip, members, formats }: Netwo
     securityGroups: openSecurityGroups(store),
     floatingIps: openFloatingIps(store),
     networks: ({ projectId }) => offeredNetworks(store.reader(), projectId),
-    topology: openTopologySource(store, (listener) => {
-      listeners.add(listener);
-      return () => listeners.delete(listener);
-    }),
+    topology: openTopologySource(store, onChange),
     start() {
       sweeper ??= startSweeper(runtime, members, store, formats);
+      placer ??= startPlacer({ runtime, members, store, formats, onChange });
     },
-    stop: async () => sweeper?.stop(),
+    async stop() {
+      await Promise.all([sweeper?.stop(), placer?.stop()]);
+    },
   };
 };

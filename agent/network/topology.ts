@@ -4,6 +4,7 @@
  * in lower case.
  */
 import type { HostId } from '../../proto/ids.ts';
+import type { BalancerReport, BalancerSpec } from './balancer/spec.ts';
 
 export type Ipv6Mode = 'slaac' | 'dhcpv6-stateless' | 'dhcpv6-stateful';
 
@@ -60,6 +61,8 @@ export interface PortSpec {
   /** `address` is an IP address or a CIDR. */
   readonly addressPairs: readonly { readonly address: string; readonly macAddress: string }[];
   readonly dhcpOptions: readonly DhcpOption[];
+  /** Set on the ports of load balancers. The `hostId` of a VIP is the answering host. */
+  readonly balancerRole?: 'vip' | 'source';
 }
 
 export const hostsOfPort = ({ hostId, targetHostId }: PortSpec): HostId[] =>
@@ -139,7 +142,27 @@ export interface NetworkHost {
   readonly supportsVlan: boolean;
   /** Its setting `network.mtu`. Absent before format level 7. */
   readonly mtu?: number;
+  /** Absent before format level 8. */
+  readonly hasHaproxy?: boolean;
 }
+
+/** The hosts of a load balancer that run a copy even without a server near it. */
+export interface Placement {
+  /** The load balancer's. */
+  readonly id: string;
+  /** The VIP's. */
+  readonly networkId: string;
+  /** It answers: it takes the clients from outside, and reports. */
+  readonly hostId: HostId;
+  readonly standbyId: HostId | null;
+}
+
+export interface PlacedBalancer extends Placement {
+  readonly spec: BalancerSpec;
+}
+
+/** Announced when the placements that name a host change. */
+export const dutiesTopic = (hostId: HostId): string => `duties/${hostId}`;
 
 export interface Topology {
   /** Includes the external networks of the routers. */
@@ -149,6 +172,8 @@ export interface Topology {
   readonly rules: Readonly<Record<string, readonly RuleSpec[]>>;
   /** The addresses and CIDRs (fixed IPs and address pairs) of each group that those rules name as remote. */
   readonly groupAddresses: Readonly<Record<string, readonly string[]>>;
+  /** Those of which the host runs a copy. `networks` includes their members'. Absent in a copy that an earlier release has saved. */
+  readonly balancers?: readonly PlacedBalancer[];
 }
 
 /** Would a change that was announced with this id change the topology? */
@@ -162,9 +187,21 @@ export interface PortRef {
   readonly networkId: string;
 }
 
+export interface BalancerSource {
+  /** The placements that name the host. */
+  dutiesOf(hostId: HostId): Promise<readonly Placement[]>;
+  /** Makes the standby answer, unless the placement has changed since. */
+  promote(placement: Placement): Promise<void>;
+  /** Gives the host a port in a subnet of members. The next `read` shows it. */
+  ensureSourcePort(subnetId: string, hostId: HostId): Promise<void>;
+  releaseSourcePort(subnetId: string, hostId: HostId): Promise<void>;
+  /** Does nothing unless the host answers for the load balancer. */
+  saveReport(balancerId: string, hostId: HostId, report: BalancerReport): Promise<void>;
+}
+
 /** The records, as a host's data plane uses them. Every call may throw QUORUM_MISSED. */
-export interface TopologySource {
-  /** The topology around one network on which `hostId` has ports. Empty if the network was deleted. */
+export interface TopologySource extends BalancerSource {
+  /** The topology around one network on which `hostId` has ports or a placement. Empty if the network was deleted. */
   read(networkId: string, hostId: HostId): Promise<Topology>;
   /**
    * Called on every host after a change, with the ids of the networks, routers and security groups that it affects.

@@ -8,6 +8,7 @@ test('follower: networks are read in turn, failed ones each time, and only a cha
   let updates = 0;
   const source = {
     hosts: async () => [{ hostId: 'self' }],
+    dutiesOf: async () => [],
     async read(id) {
       reads.push(id);
       if (failing.has(id)) throw new Error('no quorum');
@@ -19,7 +20,7 @@ test('follower: networks are read in turn, failed ones each time, and only a cha
       };
     },
   };
-  const state = { plugs, topologies: {}, snatPorts: {}, hosts: [] };
+  const state = { plugs, topologies: {}, snatPorts: {}, hosts: [], dutyNetworkIds: [], sourceSubnetIds: [] };
   const follower = openFollower({ source, state, updated: () => updates++ }, 'self');
   const turn = async () => {
     await follower.refreshDue();

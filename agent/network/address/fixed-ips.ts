@@ -24,7 +24,9 @@ export const usesSlaac = (subnet: SubnetRecord): boolean =>
 
 /** Does the port get an address in every SLAAC subnet of its network? */
 export const joinsSlaac = ({ deviceOwner }: Port): boolean =>
-  deviceOwner !== deviceOwners.routerInterface && deviceOwner !== deviceOwners.floatingIp;
+  deviceOwner !== deviceOwners.routerInterface &&
+  deviceOwner !== deviceOwners.floatingIp &&
+  deviceOwner !== deviceOwners.balancerSource;
 
 export const claimSlaacAddress = (tx: Transaction, port: Port, subnet: SubnetRecord): Promise<FixedIp> =>
   claimAddress(tx, { subnetId: subnet.id, address: eui64Address(subnet.cidr, port.macAddress) });

@@ -17,7 +17,7 @@ export const anyBalancer = 'balancers';
 /** Those of its VIP and of its members. */
 export const subnetsUsedBy = ({ vip, memberSubnets }: BalancerRecord): SubnetRef[] => [vip, ...memberSubnets];
 
-const networksUsedBy = (balancer: BalancerRecord): string[] => [
+export const networksUsedBy = (balancer: BalancerRecord): string[] => [
   ...new Set(subnetsUsedBy(balancer).map(({ networkId }) => networkId)),
 ];
 

@@ -7,6 +7,7 @@ import type { HostId } from '../../../proto/ids.ts';
 import { coalesce } from '../../base/coalesce.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import {
+  dutiesTopic,
   hostsOfPort,
   mentions,
   type PortRef,
@@ -14,6 +15,7 @@ import {
   type Topology,
   type TopologySource,
 } from '../topology.ts';
+import { openSourcePorts } from './balancer/source-ports.ts';
 import type { FabricState } from './state.ts';
 
 const parallelReads = 4;
@@ -30,7 +32,9 @@ export interface Follower {
   /** Refreshes, in the background, whatever mentions one of the ids. */
   changed(ids: readonly string[]): void;
   /** All copies as one. Where they overlap, the whole one that was read last counts. */
-  merged(): Topology;
+  merged(): Required<Topology>;
+  /** The subnets that had no address left for this host's load balancers. */
+  readonly fullSubnetIds: ReadonlySet<string>;
   /** Its record, if it is bound or moving to this host. */
   boundPort(port: PortRef): PortSpec | undefined;
   problems(): string[];
@@ -57,10 +61,14 @@ export const openFollower = (
   /** By network, the ids that were announced while it is being read. */
   const reading = new Map<string, Set<string>>();
   let isAllDue = true;
+  const sourcePorts = openSourcePorts({ source, state, updated }, self);
   const plugsOn = (networkId: string): PortRef[] =>
     Object.values(state.plugs).filter((plug) => plug.networkId === networkId);
+  const isNeeded = (networkId: string): boolean =>
+    plugsOn(networkId).length > 0 || state.dutyNetworkIds.includes(networkId);
   const networkIds = (): Set<string> =>
     new Set([
+      ...state.dutyNetworkIds,
       ...Object.keys(state.topologies),
       ...Object.values(state.plugs).map(({ networkId }) => networkId),
     ]);
@@ -72,7 +80,7 @@ export const openFollower = (
       (error: Error) => problems.set(action, error),
     );
 
-  const merged = (): Topology => {
+  const merged = (): Required<Topology> => {
     const all = Object.values(state.topologies);
     const networks = all.flatMap((topology) => topology.networks);
     return {
@@ -83,6 +91,7 @@ export const openFollower = (
       routers: routersOf(all),
       rules: Object.assign({}, ...all.map(({ rules }) => rules)),
       groupAddresses: Object.assign({}, ...all.map(({ groupAddresses }) => groupAddresses)),
+      balancers: uniqueById(all.flatMap(({ balancers = [] }) => balancers)),
     };
   };
 
@@ -116,11 +125,17 @@ export const openFollower = (
   const settleSnatPorts = (ids: Iterable<string>): Promise<unknown> =>
     Promise.all([...new Set(ids)].map((id) => noting(snatAction(id), settleSnatPort(id))));
 
+  /** A load balancer that started without its source ports would take its members for dead. */
+  const readWhole = async (networkId: string): Promise<Topology> => {
+    const topology = await source.read(networkId, self);
+    return (await sourcePorts.claim(topology)) ? source.read(networkId, self) : topology;
+  };
+
   const refresh = coalesce(async (networkId: string): Promise<void> => {
     const plugs = plugsOn(networkId);
     const announced = new Set<string>();
     reading.set(networkId, announced);
-    const read = plugs.length > 0 ? source.read(networkId, self) : Promise.resolve(undefined);
+    const read = isNeeded(networkId) ? readWhole(networkId) : Promise.resolve(undefined);
     const topology = await read.finally(() => reading.delete(networkId));
     const before = state.topologies[networkId];
     delete state.topologies[networkId];
@@ -128,7 +143,7 @@ export const openFollower = (
     // A port that was plugged during the read may have been bound after it began.
     for (const plug of plugs)
       if (state.plugs[plug.id] === plug && !boundPort(plug)) delete state.plugs[plug.id];
-    if (plugsOn(networkId).length === 0) delete state.topologies[networkId];
+    if (!isNeeded(networkId)) delete state.topologies[networkId];
     if (!isDeepStrictEqual(state.topologies[networkId], before) || plugsOn(networkId).length < plugs.length)
       updated();
     if (topology && announced.values().some((id) => mentions(topology, id))) void refreshNoting(networkId);
@@ -136,15 +151,28 @@ export const openFollower = (
       hostsOfPort(port).every((hostId) => state.hosts.some((host) => host.hostId === hostId));
     if (!before || topology?.networks.some(({ ports }) => !ports.every(isKnown))) await readHosts();
     await settleSnatPorts([before, topology].flatMap((copy) => (copy ? [...externalNetworksOf(copy)] : [])));
+    void releaseSourcePorts();
   });
+  const releaseSourcePorts = coalesce<void, void>(async () => {
+    if (reading.size === 0) await sourcePorts.releaseUnused();
+  });
+  const refreshDuties = coalesce<void, void>(async () => {
+    const before = new Set(state.dutyNetworkIds);
+    const now = new Set((await source.dutiesOf(self)).map(({ networkId }) => networkId));
+    state.dutyNetworkIds = [...now].sort();
+    for (const id of now.symmetricDifference(before)) void refreshNoting(id);
+  });
+  const readDuties = (): Promise<unknown> => noting("read this host's load balancers", refreshDuties());
   const readAction = (id: string): string => `read network ${id}`;
   const readHosts = (): Promise<unknown> => noting('read the tunnel endpoints', refreshHosts('hosts'));
   const refreshNoting = (id: string): Promise<unknown> => noting(readAction(id), refresh(id));
 
   const dueNetworks = (): Iterable<string> => {
     const all = [...networkIds()];
-    const isUrgent = (id: string): boolean =>
-      isAllDue || !state.topologies[id] || problems.has(readAction(id));
+    const isUrgent = (id: string): boolean => {
+      const topology = state.topologies[id];
+      return isAllDue || !topology || problems.has(readAction(id)) || sourcePorts.isLacking(topology);
+    };
     // The copies are in the order in which they were read.
     return [...all.filter(isUrgent), ...all.filter((id) => !isUrgent(id)).slice(0, networksPerTurn)];
   };
@@ -155,8 +183,9 @@ export const openFollower = (
       const earlier = new Map(problems);
       const due = dueNetworks();
       isAllDue = false;
-      if (networkIds().size > 0) await readHosts();
+      await Promise.all([readDuties(), networkIds().size > 0 && readHosts()]);
       await mapLimit(due, parallelReads, refreshNoting);
+      await releaseSourcePorts();
       const wanted = externalNetworks();
       await settleSnatPorts([
         ...wanted.symmetricDifference(new Set(Object.keys(state.snatPorts))),
@@ -170,6 +199,7 @@ export const openFollower = (
     },
     changed(ids) {
       if (state.hosts.some(({ hostId }) => ids.includes(hostId))) void readHosts();
+      if (ids.includes(dutiesTopic(self))) void readDuties();
       for (const networkId of networkIds()) {
         const topology = state.topologies[networkId];
         // A read that is under way may be about to mention them.
@@ -179,7 +209,11 @@ export const openFollower = (
       }
     },
     merged,
+    fullSubnetIds: sourcePorts.fullSubnetIds,
     boundPort,
-    problems: () => [...problems].map(([action, error]) => `Cannot ${action}: ${error.message}`),
+    problems: () => [
+      ...[...problems].map(([action, error]) => `Cannot ${action}: ${error.message}`),
+      ...sourcePorts.problems(),
+    ],
   };
 };

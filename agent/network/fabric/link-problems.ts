@@ -42,6 +42,16 @@ const providerProblems = ({ id, mtu, segment }: NetworkSpec, { uplinks }: HostIn
       ];
 };
 
+export const missingProviders = (
+  networks: readonly NetworkSpec[],
+  providers: Readonly<Record<string, string>>,
+): string[] =>
+  networks.flatMap(({ id, segment }) =>
+    segment.type === 'vxlan' || Object.hasOwn(providers, segment.physicalNetwork)
+      ? []
+      : `Servers here need network ${id}, but network.providers lacks its physical network ${segment.physicalNetwork}`,
+  );
+
 /** `underlay` is this host's `network.mtu` and tunnel address. */
 export const linkProblems = (
   networks: readonly NetworkSpec[],

@@ -2,24 +2,23 @@
 import { isDeepStrictEqual } from 'node:util';
 import { ShoalError } from '../../../proto/error.ts';
 import { type CheckResult, hostFinding } from '../../../proto/finding.ts';
-import type { HostId } from '../../../proto/ids.ts';
 import { coalesce } from '../../base/coalesce.ts';
-import type { Members } from '../../membership/port.ts';
+import { serial } from '../../base/serial.ts';
 import { onReachabilityChange } from '../../membership/reachability.ts';
-import type { Runtime } from '../../runtime/ports.ts';
 import { startReconciler } from '../../runtime/reconciler.ts';
-import type { PortRef, Topology, TopologySource } from '../topology.ts';
+import { openBalancers } from './balancer/open-balancers.ts';
+import type { FabricParts, FabricSettings, RunningFabric } from './fabric-parts.ts';
 import { openFence } from './fence.ts';
 import { openFollower } from './follower.ts';
 import { openGuestServices } from './guest-services/guest-services.ts';
-import { linkProblems } from './link-problems.ts';
+import { linkProblems, missingProviders } from './link-problems.ts';
 import { Failures } from './plan/failures.ts';
-import { type HostView, type LocalPort, type Tunnel, tapName } from './plan/host-view.ts';
+import { type HostView, type LocalPort, tapName } from './plan/host-view.ts';
 import { withIndexes } from './plan/indexes.ts';
 import { switchNamespace } from './plan/namespace-plan.ts';
 import { type HostPlan, planHost } from './plan/plan-host.ts';
-import type { Fabric } from './port.ts';
-import { openState } from './state.ts';
+import { obstacleOf, statusReporter } from './port-statuses.ts';
+import { forgetBalancers, openState } from './state.ts';
 import { type Namespace, pathOf } from './system/command.ts';
 import { connectionTableProblems } from './system/connection-table.ts';
 import { openKernel } from './system/kernel.ts';
@@ -32,51 +31,19 @@ export const auditPeriodMs = 60_000;
 /** How long a switch without ports is kept for a machine that is about to start in it. */
 const switchGraceMs = 5_000;
 
-export interface FabricParts {
-  readonly runtime: Runtime;
-  readonly source: TopologySource;
-  readonly members: Pick<Members, 'self' | 'isReachable' | 'onChange'>;
-  isOnRoster(hostId: HostId): boolean;
-}
-
-export interface FabricSettings {
-  readonly directory: string;
-  readonly tunnel: Tunnel;
-  /** The setting `network.mtu`, which may change while the agent runs. */
-  mtu(): number;
-  /** The host's interface for each physical network. */
-  readonly providers: Readonly<Record<string, string>>;
-  readonly resolvers: readonly string[];
-  readonly guestPorts: readonly number[];
-  readonly portConnections: number;
-}
-
 interface Applied {
   readonly namespaces: ReadonlyMap<string, Namespace>;
   readonly failures: Failures;
 }
 
-export interface RunningFabric extends Fabric {
-  problems(): CheckResult[];
-  /** Runs the periodic audit now. Resolves with the namespaces in which it found drift, once they are repaired. */
-  audit(): Promise<string[]>;
-  /** Packets, DHCP and local DNS go on. */
-  stop(): Promise<void>;
-}
-
 const hostProblem = (text: string): CheckResult => hostFinding('NETWORK_PROBLEM', text);
-
-/** What failed for other ports and networks does not concern a port, and its owner must not learn of it. */
-const obstacleOf = ({ id, networkId }: PortRef, failures: Failures): string | undefined =>
-  failures.get(`port ${id}`) ??
-  failures.get(`network ${networkId}`) ??
-  (failures.has('the switch') ? "the host's switch cannot be configured" : undefined);
 
 export const openFabric = async (parts: FabricParts, settings: FabricSettings): Promise<RunningFabric> => {
   const { runtime, source, members } = parts;
   const { self } = members;
   const kernel = openKernel(settings.directory);
   const { state, save } = await openState(runtime.log, settings.directory);
+  if (!(await kernel.isBuilt())) forgetBalancers(state, self);
   const follower = openFollower({ source, state, updated: () => replan() }, self);
   const localPorts = (): LocalPort[] =>
     Object.values(state.plugs).flatMap((plug) => {
@@ -89,7 +56,6 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
     readHostInterfaces(settings.providers, settings.tunnel.address);
   let interfaces = await readInterfaces();
   let problems: CheckResult[] = [];
-  const reporting = new Set<string>();
   let keepSwitchUntilMs = 0;
   let starts: AbortSignal[] = [];
   let crowded: string[] = [];
@@ -97,6 +63,7 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
   let settled: { readonly interfaces: HostInterfaces; readonly peers: HostView['peers'] } | undefined;
   let switched: Namespace | undefined;
 
+  const hasWork = (): boolean => Object.keys(state.plugs).length + state.dutyNetworkIds.length > 0;
   const replan = (): void => {
     settled = undefined;
     applying.poke();
@@ -120,16 +87,15 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
     guestPorts: settings.guestPorts,
     portConnections: settings.portConnections,
     forwardsDns: settings.resolvers.length > 0,
+    fullSubnetIds: follower.fullSubnetIds,
+    failedUdpMembers: balancers.failedUdpMembers,
     isReachable: members.isReachable,
     indexOf,
   });
 
   const makePlan = async (failures: Failures): Promise<HostPlan> => {
     starts = starts.filter(({ aborted }) => !aborted);
-    const isIdle =
-      Object.keys(state.plugs).length === 0 &&
-      starts.length === 0 &&
-      runtime.clock.monotonicMs() >= keepSwitchUntilMs;
+    const isIdle = !hasWork() && starts.length === 0 && runtime.clock.monotonicMs() >= keepSwitchUntilMs;
     if (!isIdle || interfaces.problems.length > 0) interfaces = await readInterfaces();
     if (isIdle) return { namespaces: [] };
     settled = { interfaces, peers: peers() };
@@ -140,34 +106,16 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
     return result;
   };
 
-  const missingProviders = (networks: Topology['networks']): string[] =>
-    networks.flatMap(({ id, segment }) =>
-      segment.type === 'vxlan' || Object.hasOwn(settings.providers, segment.physicalNetwork)
-        ? []
-        : `Servers here need network ${id}, but network.providers lacks its physical network ${segment.physicalNetwork}`,
-    );
-
-  /** A port that had to be closed is DOWN until it works again. If that is not recorded, the next plan repeats it. */
-  const reportStatuses = (planned: readonly LocalPort[], failures: Failures): void => {
-    for (const port of planned) {
-      const { id, hostId, isPlugged } = port;
-      const isWrong = isPlugged
-        ? failures.has(`port ${id}`)
-        : isPlugged === false && !obstacleOf(port, failures);
-      if (!isWrong || hostId !== self || !state.plugs[id] || reporting.has(id)) continue;
-      reporting.add(id);
-      const retry = (): void => {
-        settled = undefined;
-      };
-      void source
-        .setPlugged(port, self, !isPlugged)
-        .catch(retry)
-        .finally(() => reporting.delete(id));
-    }
+  const unsettle = (): void => {
+    settled = undefined;
   };
+  const reportStatuses = statusReporter({ source, retry: unsettle }, self);
+  // Applying and announcing each wait at most once.
+  const { run: exclusively } = serial('the data plane', 2);
+  const balancers = openBalancers({ ...parts, state, folderOf: kernel.folderOf, replan, exclusively });
 
   const store = coalesce<void, void>(save);
-  const apply = coalesce<void, Applied>(async () => {
+  const applyNow = async (): Promise<Applied> => {
     settled = undefined;
     try {
       const failures = new Failures();
@@ -179,28 +127,34 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
         (error: Error) => [error.message],
       );
       if (!plan.namespaces.some(({ name }) => name === switchNamespace)) await fence.follow(undefined);
+      await balancers.retain(plan.copies ?? []);
       const namespaces = await kernel.apply(plan, failures);
+      balancers.follow(plan.copies ?? [], namespaces, failures);
       await fence.follow(namespaces.get(switchNamespace));
       await services.follow(plan, namespaces, failures);
       switched = namespaces.get(switchNamespace);
       problems = [...unsaved.map(hostProblem), ...failures.findings()];
       if (problems.length > 0) settled = undefined;
       crowded = switched ? await connectionTableProblems(switched) : [];
-      reportStatuses(planned, failures);
+      reportStatuses(
+        planned.filter(({ id }) => state.plugs[id]),
+        failures,
+      );
       return { namespaces, failures };
     } catch (error) {
       settled = undefined;
       problems = [hostProblem(`Cannot configure the network: ${(error as Error).message}`)];
       throw error;
     }
-  });
+  };
+  const apply = coalesce<void, Applied>(() => exclusively(applyNow));
 
   const hostProblems = (): string[] => {
     const { networks } = follower.merged();
     const underlay = { mtu: settings.mtu(), address: settings.tunnel.address };
     return [
       ...interfaces.problems,
-      ...missingProviders(networks),
+      ...missingProviders(networks, settings.providers),
       ...linkProblems(networks, interfaces, underlay),
     ];
   };
@@ -208,7 +162,7 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
   let summary = '';
   /** Planning takes long on a host with many networks, so it is left out while nothing has changed. */
   const isUnchanged = async (): Promise<boolean> => {
-    if (!settled || Object.keys(state.plugs).length === 0 || kernel.hasLostProcess()) return false;
+    if (!settled || !hasWork() || kernel.hasLostProcess()) return false;
     const before = summary;
     summary = interfaceSummary();
     // An operator who removes the cause of a problem should not have to wait for the audit.
@@ -294,13 +248,16 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
     fence: fence.renew,
     serveMetadata: services.serveMetadata,
     audit: () => audit(),
+    balancerStatistics: balancers.statistics,
     problems: () => [
       ...[...hostProblems(), ...follower.problems(), ...crowded].map(hostProblem),
       ...problems,
+      ...balancers.problems(),
     ],
     async stop() {
       for (const cancel of subscriptions) cancel();
       await Promise.all([following.stop(), applying.stop(), auditing.stop()]);
+      await balancers.stop();
       services.close();
     },
   };

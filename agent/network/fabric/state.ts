@@ -4,6 +4,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { HostId } from '../../../proto/ids.ts';
 import { writeFileAtomic } from '../../base/atomic-file.ts';
 import type { Log } from '../../runtime/ports.ts';
 import type { NetworkHost, PortRef, PortSpec, Topology } from '../topology.ts';
@@ -19,8 +20,24 @@ export interface FabricState {
   /** By the id of their external network. */
   readonly snatPorts: Record<string, PortSpec>;
   hosts: readonly NetworkHost[];
+  /** The networks of the load balancers for which this host answers or stands by. */
+  dutyNetworkIds: readonly string[];
+  /** The subnets in which it may have a source port. */
+  sourceSubnetIds: readonly string[];
+  /** By load balancer, for the time until a restarted agent's monitors have started. */
+  readonly failedUdpMembers: Record<string, readonly string[]>;
   indexes: Indexes;
 }
+
+/** While this host was off, others have taken over its load balancers. It must not draw their traffic back. */
+export const forgetBalancers = (state: FabricState, self: HostId): void => {
+  const unplaced = (port: PortSpec): PortSpec =>
+    port.balancerRole === 'vip' && port.hostId === self ? { ...port, hostId: null } : port;
+  for (const [id, topology] of Object.entries(state.topologies)) {
+    const networks = topology.networks.map((network) => ({ ...network, ports: network.ports.map(unplaced) }));
+    state.topologies[id] = { ...topology, networks, balancers: [] };
+  }
+};
 
 /** `save` writes only after a change, and must not be called twice at once. */
 export const openState = async (
@@ -34,6 +51,9 @@ export const openState = async (
     topologies: {},
     snatPorts: {},
     hosts: [],
+    dutyNetworkIds: [],
+    sourceSubnetIds: [],
+    failedUdpMembers: {},
     indexes: { byKey: {}, last: 0 },
   };
   try {

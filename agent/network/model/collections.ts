@@ -12,7 +12,7 @@ import type {
 } from '../records.ts';
 import type { Reader } from '../store/port.ts';
 import { collection } from './collection.ts';
-import { isInterfacePort, isRouterPort, isServerPort, isSnatPort } from './port-kinds.ts';
+import { isInterfacePort, isRouterPort, isServerPort, isSnatPort, isSourcePort } from './port-kinds.ts';
 
 export const networks = collection({
   kind: 'network',
@@ -65,6 +65,8 @@ export const ports = collection({
     router: isRouterPort(port) && port.deviceId,
     interfaceOn: isInterfacePort(port) && port.networkId,
     snatOn: isSnatPort(port) && port.networkId,
+    sourceOn: isSourcePort(port) && port.networkId,
+    sourceOf: isSourcePort(port) && port.hostId,
   }),
   affects: (port) => [
     (port.hostId !== null || isInterfacePort(port)) && port.networkId,

@@ -6,6 +6,7 @@ export const deviceOwners = {
   routerGateway: 'network:router_gateway',
   floatingIp: 'network:floatingip',
   snat: 'network:floatingip_agent_gateway',
+  balancerSource: 'network:load_balancer_source',
 } as const;
 
 type Owned = Pick<PortRecord, 'deviceOwner'>;
@@ -13,6 +14,9 @@ type Owned = Pick<PortRecord, 'deviceOwner'>;
 export const isServerPort = ({ deviceOwner }: Owned): boolean => deviceOwner.startsWith('compute:');
 export const isServicePort = ({ deviceOwner }: Owned): boolean => deviceOwner.startsWith('network:');
 export const isSnatPort = ({ deviceOwner }: Owned): boolean => deviceOwner === deviceOwners.snat;
+export const isSourcePort = ({ deviceOwner }: Owned): boolean => deviceOwner === deviceOwners.balancerSource;
+/** A host makes these for itself. They keep nothing from being deleted, and are not restored. */
+export const isHostPort = (port: Owned): boolean => isSnatPort(port) || isSourcePort(port);
 export const isGatewayPort = ({ deviceOwner }: Owned): boolean => deviceOwner === deviceOwners.routerGateway;
 export const isInterfacePort = ({ deviceOwner }: Owned): boolean =>
   deviceOwner === deviceOwners.routerInterface;

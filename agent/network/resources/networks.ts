@@ -6,7 +6,7 @@ import { withChanges } from '../model/collection.ts';
 import { floatingIps, networks, ports, rbacPolicies, subnets, subnetsOf } from '../model/collections.ts';
 import { listHosts } from '../model/hosts.ts';
 import { admitResource } from '../model/new-resource.ts';
-import { deviceOwners, isSnatPort } from '../model/port-kinds.ts';
+import { deviceOwners, isHostPort } from '../model/port-kinds.ts';
 import { everyone } from '../model/wildcard-policies.ts';
 import { defaultMtuOf, mtuMaxOf } from '../mtu.ts';
 import type { Caller } from '../port.ts';
@@ -151,7 +151,7 @@ export const deleteNetwork = async (
   caller?: Caller,
 ): Promise<void> => {
   const attached = await ports.find(tx, 'network', network.id);
-  if (!attached.every((port) => isSnatPort(port) || holdsFloatingIp(port)))
+  if (!attached.every((port) => isHostPort(port) || holdsFloatingIp(port)))
     throw conflict(
       'NetworkInUse',
       `Cannot delete network ${network.id}. There are one or more ports still in use on the network.`,

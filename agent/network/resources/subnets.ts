@@ -6,11 +6,11 @@ import { badRequest, conflict, forbidden, invalidInput } from '../errors.ts';
 import { differs, getNetwork, getSubnetPool, owns } from '../model/access.ts';
 import { networks, ports, subnets, subnetsOf } from '../model/collections.ts';
 import { admitResource } from '../model/new-resource.ts';
-import { isGatewayPort, isInterfacePort, isSnatPort } from '../model/port-kinds.ts';
+import { isGatewayPort, isHostPort, isInterfacePort, isSnatPort, isSourcePort } from '../model/port-kinds.ts';
 import type { Caller } from '../port.ts';
 import type { NetworkRecord, SubnetPoolRecord, SubnetRecord } from '../records.ts';
 import type { Reader, Transaction } from '../store/port.ts';
-import { addMissingVersions, isOnSubnet, leaveSubnet } from './port-records.ts';
+import { addMissingVersions, isOnSubnet, leaveSubnet, removePort } from './port-records.ts';
 import { reviseRouter } from './router-checks.ts';
 import { choosePrefix, defaultSubnetPool } from './subnet-pools.ts';
 import { applySubnetBody, checkMtuFits, checkSubnetCidr, defaultPools } from './subnet-settings.ts';
@@ -141,7 +141,7 @@ export const updateSubnet = async (
 export const deleteSubnet = async (tx: Transaction, subnet: SubnetRecord): Promise<void> => {
   const network = await networks.require(tx, subnet.networkId);
   const users = (await ports.find(tx, 'network', network.id)).filter((port) => isOnSubnet(port, subnet.id));
-  const blocker = users.find((port) => (usesSlaac(subnet) ? isInterfacePort(port) : !isSnatPort(port)));
+  const blocker = users.find((port) => (usesSlaac(subnet) ? isInterfacePort(port) : !isHostPort(port)));
   if (blocker)
     throw conflict(
       'SubnetInUse',
@@ -157,6 +157,7 @@ export const deleteSubnet = async (tx: Transaction, subnet: SubnetRecord): Promi
   await subnets.delete(tx, subnet);
   for (const user of users) {
     const port = await leaveSubnet(tx, user, subnet.id);
+    if (isSourcePort(port)) await removePort(tx, port);
     if (isSnatPort(port)) await addMissingVersions(tx, port);
     if (isGatewayPort(port)) await reviseRouter(tx, port.deviceId);
   }

@@ -1,5 +1,5 @@
 /**
- * Cleans up after other hosts: their abandoned transactions, and the SNAT ports of those that were removed.
+ * Cleans up after other hosts: their abandoned transactions, and the SNAT and source ports of those that were removed.
  * After an upgrade it also rebuilds the index that older hosts did not keep.
  */
 import type { HostId } from '../../../proto/ids.ts';
@@ -22,6 +22,7 @@ const forgetHost = async (tx: Transaction, hostId: HostId): Promise<void> => {
     for (const { id } of await networks.find(tx, 'flag', flag))
       for (const port of await ports.find(tx, 'snatOn', id))
         if (port.hostId === hostId) await removePort(tx, port);
+  for (const port of await ports.find(tx, 'sourceOf', hostId)) await removePort(tx, port);
   setHost(tx, hostId, undefined);
 };
 

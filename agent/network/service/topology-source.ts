@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { HostId } from '../../../proto/ids.ts';
-import { boundPortsOf } from '../model/bound-ports.ts';
+import { copiesOn, openBalancerSource, placedPortsOf } from '../balancer/topology.ts';
 import { floatingIps, networks, ports, routers, rules, subnetsOf } from '../model/collections.ts';
 import { getHost, listHosts, setHost } from '../model/hosts.ts';
 import { deviceOwners, isGatewayPort, isInterfacePort } from '../model/port-kinds.ts';
@@ -33,7 +33,7 @@ const networkSpecOf = async (
 ): Promise<NetworkSpec> => {
   const spec = { ...network, subnets: await subnetsOf(reader, network) };
   if (!isInside && network.segment.type !== 'vxlan') return { ...spec, ports: [], isGatewayOnly: true };
-  return { ...spec, ports: await boundPortsOf(reader, network.id) };
+  return { ...spec, ports: await placedPortsOf(reader, network.id) };
 };
 
 const routerSpecOf = async (reader: Reader, router: RouterRecord): Promise<RouterSpec> => {
@@ -62,10 +62,10 @@ const groupAddressesOf = async (reader: Reader, groupId: string): Promise<string
   );
 };
 
-/** The routers that can be reached from the network, also through other routers. */
-const routersAround = async (reader: Reader, networkId: string): Promise<RouterSpec[]> => {
+/** The routers that can be reached from the networks, also through other routers. */
+const routersAround = async (reader: Reader, startIds: readonly string[]): Promise<RouterSpec[]> => {
   const found = new Map<string, RouterSpec>();
-  const networkIds = new Set([networkId]);
+  const networkIds = new Set(startIds);
   // The loop also visits the networks that it adds.
   for (const id of networkIds) {
     const routerIds = (await ports.find(reader, 'interfaceOn', id)).map(({ deviceId }) => deviceId);
@@ -81,12 +81,15 @@ const routersAround = async (reader: Reader, networkId: string): Promise<RouterS
   return [...found.values()];
 };
 
+const joinedNetworks = (startIds: readonly string[], routerSpecs: readonly RouterSpec[]): string[] =>
+  unique([...startIds, ...routerSpecs.flatMap(({ interfaces }) => interfaces.map((port) => port.networkId))]);
+
 const topologyAround = async (reader: Reader, networkId: string, hostId: HostId): Promise<Topology> => {
-  const routerSpecs = await routersAround(reader, networkId);
-  const inside = [
-    networkId,
-    ...routerSpecs.flatMap(({ interfaces }) => interfaces.map((port) => port.networkId)),
-  ];
+  const near = joinedNetworks([networkId], await routersAround(reader, [networkId]));
+  const { copies, memberNetworkIds } = await copiesOn(reader, near, hostId);
+  // The reader remembers what it has read.
+  const routerSpecs = await routersAround(reader, [networkId, ...memberNetworkIds]);
+  const inside = joinedNetworks([networkId, ...memberNetworkIds], routerSpecs);
   const outside = routerSpecs.flatMap(({ gateway }) => gateway?.port.networkId ?? []);
   const records = await networks.getMany(reader, unique([...inside, ...outside]));
   const networkSpecs = await Promise.all(
@@ -94,7 +97,7 @@ const topologyAround = async (reader: Reader, networkId: string, hostId: HostId)
   );
   const localPorts = networkSpecs
     .flatMap((network) => network.ports)
-    .filter((port) => hostsOfPort(port).includes(hostId));
+    .filter((port) => hostsOfPort(port).includes(hostId) && !port.balancerRole);
   const groupRules = await byId(
     localPorts.flatMap((port) => port.securityGroupIds),
     (id) => rules.find(reader, 'group', id),
@@ -103,7 +106,13 @@ const topologyAround = async (reader: Reader, networkId: string, hostId: HostId)
     .flat()
     .flatMap((rule) => rule.remoteGroupId ?? []);
   const groupAddresses = await byId(remoteIds, (id) => groupAddressesOf(reader, id));
-  return { networks: networkSpecs, routers: routerSpecs, rules: groupRules, groupAddresses };
+  return {
+    networks: networkSpecs,
+    routers: routerSpecs,
+    rules: groupRules,
+    groupAddresses,
+    balancers: copies,
+  };
 };
 
 const findSnatPort = async (
@@ -129,6 +138,7 @@ const sharedReader = (store: Store): (() => Promise<Reader>) => {
 export const openTopologySource = (store: Store, onChange: TopologySource['onChange']): TopologySource => {
   const openReader = sharedReader(store);
   return {
+    ...openBalancerSource(store),
     onChange,
     read: async (networkId, hostId) => topologyAround(await openReader(), networkId, hostId),
     ensureSnatPort: (networkId, hostId) =>

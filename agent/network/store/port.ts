@@ -24,6 +24,7 @@ export const tableNames = [
   'pool',
   'healthmonitor',
   'balancer-report',
+  'balancer-placement',
   'balancer-quota',
   'rebuilt-index',
 ] as const;

@@ -77,6 +77,7 @@ export const openLab = async (hostIds, settings = {}) => {
       return structuredClone(topology);
     },
     onChange: () => () => {},
+    dutiesOf: async () => [],
     async ensureSnatPort(networkId, hostId) {
       const network = topology.networks.find(({ id }) => id === networkId);
       const addresses = network.subnets.map(({ gatewayIp }) => `${gatewayIp}0${hostIds.indexOf(hostId)}`);

@@ -7,6 +7,7 @@ import { balancers, listeners, reportKey, treeOf } from '../collections.ts';
 import { invalid, notAllowed } from '../errors.ts';
 import { checkQuota } from '../quotas.ts';
 import type { BalancerRecord } from '../records.ts';
+import { unplaceBalancer } from '../source-ports.ts';
 import { createListener } from './listeners.ts';
 import { newPart, refuseUnsupported, revise } from './parts.ts';
 import { createPool, deletePool } from './pools.ts';
@@ -76,5 +77,6 @@ export const deleteBalancer = async (
   for (const pool of tree.pools) await deletePool(tx, balancer, pool);
   await balancers.delete(tx, balancer);
   tx.set(reportKey(balancer.id), undefined);
+  await unplaceBalancer(tx, balancer);
   await releaseVip(tx, balancer.vip);
 };

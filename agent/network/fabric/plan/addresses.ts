@@ -14,6 +14,11 @@ export const transitCidr = '169.254.0.0/16';
 export const edgeTransit = { 4: '169.254.128.1', 6: 'fe80::1' } as const;
 export const routerTransit = (index: number): string => `169.254.${index >> 8}.${index & 255}`;
 
+/** A load balancer has one such address on its links to the source namespaces. IPv6 does not forward link-local ones. */
+export const balancerTransitCidrs = { 4: transitCidr, 6: 'fd73:686f:616c::/64' } as const;
+export const balancerTransit = (index: number, version: 4 | 6): string =>
+  version === 4 ? routerTransit(index) : `fd73:686f:616c::${index.toString(16)}`;
+
 export const defaultRoute = { 4: '0.0.0.0/0', 6: '::/0' } as const;
 
 export const versionOf = (address: string): 4 | 6 => (address.includes(':') ? 6 : 4);

@@ -1,7 +1,7 @@
 /**
  * The stateless filter of the switch: it stops spoofing, keeps each host's services and routers to that host, and
  * marks packets for the security groups. Links are told apart by prefix: tap (guest), vx (tunnel), up (uplink),
- * sv (services), rt (router interface).
+ * sv (services), rt (router interface), lb (load balancer), so (load balancers' source).
  */
 import ipaddr from 'ipaddr.js';
 import type { PortSpec } from '../../topology.ts';
@@ -16,7 +16,7 @@ import {
   transitCidr,
   versionOf,
 } from './addresses.ts';
-import { type HostView, macsOf, networkOf, routersOn, tapName } from './host-view.ts';
+import { type HostView, macsOf, networkOf, routersOn, tapName, vipLinkName } from './host-view.ts';
 import { addElements, chain, familyOf, hookChain, type Lines, table, withSet } from './nftables.ts';
 import { senderMark, servicesMark, uplinkMark } from './security-groups.ts';
 
@@ -143,6 +143,18 @@ export const routerLinkFilter = (link: string, macAddress: string): string[] => 
   addElements(name, 'routers', [`"${link}" . ${macAddress}`]),
 ];
 
+/** All copies of a load balancer have the same addresses. Only the answering host's may show them to other machines. */
+const quietBalancers = (view: HostView): Lines => {
+  const links = view.balancers.flatMap(({ id, hostId }) =>
+    hostId === view.self ? [] : `"${vipLinkName(view, id)}"`,
+  );
+  return [
+    withSet('iifname "up*" oifname', links, 'drop'),
+    withSet('oifname "up*" iifname', links, 'drop'),
+    withSet('iifname "vx*" oifname', links, 'ether daddr & 01:00:00:00:00:00 != 00:00:00:00:00:00 drop'),
+  ];
+};
+
 /** By itself it closes every tap. */
 export const bridgeFilter = (view: HostView): string => {
   const servedTaps = view.localPorts
@@ -185,6 +197,7 @@ export const bridgeFilter = (view: HostView): string => {
       'oifname "sv*" drop',
       `arp daddr ip ${serviceAddress} drop`,
       ...view.localPorts.filter((port) => port.targetHostId).map((port) => floodedOnlyTo(view, port)),
+      ...quietBalancers(view),
       'iifname "rt*" oifname "vx*" arp operation reply drop',
       'iifname "rt*" oifname "vx*" icmpv6 type { nd-neighbor-advert, nd-router-advert } drop',
       // Linux takes only a unicast reply as proof that a neighbor is reachable.

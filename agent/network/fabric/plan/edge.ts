@@ -2,7 +2,7 @@
  * The edge joins all routers of this host to one external network. It answers ARP for their floating IPs and
  * translates their other traffic to the host's own address, so a host needs one external address, not one per router.
  */
-import type { PortSpec } from '../../topology.ts';
+import type { NetworkSpec, PortSpec } from '../../topology.ts';
 import { asCidr, defaultRoute, edgeTransit, linkLocalOf, transitCidr, versionOf } from './addresses.ts';
 import { type AttachedPlan, innerLink } from './attachment.ts';
 import { connectionLimits } from './connection-limits.ts';
@@ -55,9 +55,12 @@ const limits = (view: HostView, gateways: readonly Gateway[]): string =>
     })),
   ]);
 
+export const edgeNamespace = ({ id }: NetworkSpec): string => `edge-${id}`;
+export const edgeLinkName = (view: HostView, { id }: NetworkSpec): string => `ed${view.indexOf(id)}`;
+
 export const planEdge = (view: HostView, port: PortSpec, gateways: readonly Gateway[]): AttachedPlan => {
   const network = networkOf(view, port);
-  const dev = `ed${view.indexOf(network.id)}`;
+  const dev = edgeLinkName(view, network);
   const attachment = { name: dev, network, macAddress: port.macAddress };
   const versions = [...new Set(network.subnets.map(({ ipVersion }) => ipVersion))];
   const ownIp = (version: 4 | 6): PortSpec['fixedIps'][number] | undefined =>
@@ -111,7 +114,7 @@ export const planEdge = (view: HostView, port: PortSpec, gateways: readonly Gate
   );
   const proxy = gateways.flatMap(servedIps).map((ip) => `${ip} dev ${dev}`);
   const plan: NamespacePlan = {
-    name: `edge-${network.id}`,
+    name: edgeNamespace(network),
     subject: `external network ${network.id}`,
     sysctls: routingSysctls,
     links: [innerLink(attachment), ...transitLinks],

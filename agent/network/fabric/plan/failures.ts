@@ -5,6 +5,7 @@ import { type CheckResult, hostFinding } from '../../../../proto/finding.ts';
 /** As health names it. */
 export type Subject =
   | `${'port' | 'network' | 'router' | 'external network' | 'physical network' | 'link'} ${string}`
+  | `${'load balancer' | 'subnet'} ${string}`
   | 'the switch'
   | 'the connection limits'
   | 'unused namespaces';
@@ -18,7 +19,8 @@ export class Failures extends Map<Subject, string> {
   findings(): CheckResult[] {
     return [...this].map(([subject, reason]) => {
       const text = `Cannot configure ${subject}: ${reason}`;
-      const [, type, id] = /^(?:external )?(port|network|router) (.+)/.exec(subject) ?? [];
+      const [, type, id] =
+        /^(?:external )?(port|network|router|load balancer|subnet) (.+)/.exec(subject) ?? [];
       return type && id
         ? hostFinding('NETWORK_RESOURCE_FAILED', text, { type, id })
         : hostFinding('NETWORK_PROBLEM', text);

@@ -34,7 +34,7 @@ export interface Uplink {
   readonly vlanFilter?: VlanFilter;
 }
 
-export interface HostView extends Topology {
+export interface HostView extends Required<Topology> {
   readonly self: HostId;
   readonly tunnel: Tunnel;
   /** The other hosts on the roster that have a data plane. */
@@ -51,6 +51,9 @@ export interface HostView extends Topology {
   /** The tracked connections that a port may have in each direction. */
   readonly portConnections: number;
   readonly forwardsDns: boolean;
+  /** The subnets that had no address left for this host's load balancers. */
+  readonly fullSubnetIds: ReadonlySet<string>;
+  failedUdpMembers(balancerId: string): ReadonlySet<string>;
   isReachable(hostId: HostId): boolean;
   /** A small number that stays the same while the key is in use, for link names, marks and conntrack zones. */
   indexOf(key: string): number;
@@ -72,6 +75,8 @@ export const macsOf = (port: PortSpec): string[] => [
 
 export const bridgeName = (view: HostView, networkId: string): string => `br${view.indexOf(networkId)}`;
 
+export const vipLinkName = (view: HostView, balancerId: string): string => `lb${view.indexOf(balancerId)}`;
+
 export const uplinkName = (view: HostView, physicalNetwork: string): string =>
   `up${view.indexOf(`uplink ${physicalNetwork}`)}`;
 
@@ -86,14 +91,19 @@ export const localPortsOn = (view: HostView, network: NetworkSpec): LocalPort[] 
 export const routersOn = (view: HostView, network: NetworkSpec): RouterSpec[] =>
   view.routers.filter((router) => router.interfaces.some((port) => port.networkId === network.id));
 
-/** The hosts that build a network: those with a port on it, or on a network that routers join to it. Sorted. */
+/**
+ * The hosts that build a network: those with a port on it, or on a network that routers join to it. Sorted, and
+ * those with a server first, so that a load balancer does not change which of them is the first.
+ */
 export const hostsOf = (view: HostView, network: NetworkSpec): HostId[] => {
   const joined = new Set([network]);
   for (const member of joined)
     for (const router of routersOn(view, member))
       for (const port of router.interfaces) joined.add(networkOf(view, port));
-  const hosts = new Set([...joined].flatMap(({ ports }) => ports.flatMap(hostsOfPort)));
-  return [...hosts].filter((host) => host === view.self || view.peers.has(host)).sort();
+  const ports = [...joined].flatMap((each) => each.ports);
+  const sorted = (some: readonly PortSpec[]): HostId[] => [...new Set(some.flatMap(hostsOfPort))].sort();
+  const hosts = new Set([...sorted(ports.filter(({ balancerRole }) => !balancerRole)), ...sorted(ports)]);
+  return [...hosts].filter((host) => host === view.self || view.peers.has(host));
 };
 
 /** A port's addresses as entries of link `dev`. */
@@ -102,6 +112,12 @@ export const addressEntries = (view: HostView, port: PortSpec, dev: string): str
     const subnet = networkOf(view, port).subnets.find(({ id }) => id === subnetId);
     return subnet ? `${address}/${subnet.cidr.split('/')[1]} dev ${dev}` : [];
   });
+
+/** The addresses that any of several guests may hold. */
+export const movableAddresses = (ports: readonly PortSpec[]): Set<string> =>
+  new Set(
+    ports.flatMap(({ addressPairs }) => addressPairs.map(({ address }) => address.replace(/\/\d+$/, ''))),
+  );
 
 /** Permanent neighbor entries, so that nobody else can claim these ports' addresses and none goes stale. */
 export const neighborEntries = (

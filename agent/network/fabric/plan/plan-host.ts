@@ -6,6 +6,7 @@
  *                └─ rt ─ [router] ─ tr ─ [edge] ─ ed ──┘
  */
 import { versionOf } from './addresses.ts';
+import { type CopyPlan, planBalancers } from './balancers.ts';
 import { type BridgePort, planBridgePorts } from './bridge-ports.ts';
 import { planEdge } from './edge.ts';
 import type { Failures } from './failures.ts';
@@ -23,6 +24,7 @@ export interface HostPlan {
   /** The one chain in the host's own namespace. */
   readonly tunnelFilter?: string;
   readonly bridgePorts?: readonly BridgePort[];
+  readonly copies?: readonly CopyPlan[];
 }
 
 /** VXLAN has no authentication, so it is accepted only from the roster's addresses. */
@@ -59,6 +61,7 @@ export const planHost = (records: HostView, failures: Failures): HostPlan => {
       }),
     );
   const gateways = routers.flatMap(({ gateway }) => gateway ?? []);
+  const balancers = planBalancers(view, gateways, failures);
   const attached = [
     ...Object.values(view.snatPorts).flatMap((port) => {
       const served = gateways.filter(({ network }) => network.id === port.networkId);
@@ -70,6 +73,7 @@ export const planHost = (records: HostView, failures: Failures): HostPlan => {
     ...view.networks
       .filter((network) => localPortsOn(view, network).length > 0)
       .flatMap((network) => failures.orNone(`network ${network.id}`, () => planServices(view, network))),
+    ...balancers.attached,
   ];
   const statelessIps = gateways
     // Only these reach an uplink. Any project can make a VXLAN network external, with addresses of its choice.
@@ -80,5 +84,6 @@ export const planHost = (records: HostView, failures: Failures): HostPlan => {
     namespaces: [planSwitch(view, attached, statelessIps, failures), ...attached.map(({ plan }) => plan)],
     tunnelFilter: tunnelFilter(view),
     bridgePorts: planBridgePorts(view, failures),
+    copies: balancers.copies,
   };
 };

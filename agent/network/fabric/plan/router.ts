@@ -6,7 +6,7 @@ import { connectionLimits } from './connection-limits.ts';
 import { nameserversOf, rangeAround } from './dhcp.ts';
 import { forwardingRules } from './forwarding.ts';
 import { type Gateway, routerNamespace, statelessIpsOf } from './gateway.ts';
-import { addressEntries, type HostView, neighborEntries, networkOf } from './host-view.ts';
+import { addressEntries, type HostView, movableAddresses, neighborEntries, networkOf } from './host-view.ts';
 import {
   type DnsmasqPlan,
   type NamespacePlan,
@@ -188,12 +188,9 @@ export const planRouter = (
   ];
   if (gateway) address.push(`${gateway.transitAddress}/32 dev ${gateway.transitLink}`);
   if (gateway && hasIpv6(gateway.network)) address.push(`fe80::2/64 dev ${gateway.transitLink}`);
-  const neighbor = inside.flatMap(({ network: { ports }, name }) => {
-    const movable = ports.flatMap((port) =>
-      port.addressPairs.map((pair) => pair.address.replace(/\/\d+$/, '')),
-    );
-    return neighborEntries(ports, name, new Set(movable));
-  });
+  const neighbor = inside.flatMap(({ network: { ports }, name }) =>
+    neighborEntries(ports, name, movableAddresses(ports)),
+  );
   const plan: NamespacePlan = {
     name: routerNamespace(router),
     subject: `router ${router.id}`,

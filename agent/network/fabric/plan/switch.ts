@@ -55,6 +55,12 @@ const segmentLinks = (view: HostView, network: NetworkSpec): Link[] => {
   return [{ name: `${parent}.${segment.vlanId}`, definition, ...onBridge(view, network) }];
 };
 
+/** The link through which a network's bridge reaches other machines. */
+export const segmentLinkName = (view: HostView, network: NetworkSpec): string | undefined =>
+  network.segment.type === 'flat'
+    ? uplinkName(view, network.segment.physicalNetwork)
+    : segmentLinks(view, network)[0]?.name;
+
 /**
  * For a peer on the same machine the kernel skips encapsulation, and the packet arrives with the sender's conntrack
  * state. Packets to the loopback broadcast address do not take that shortcut; the UDP port picks the peer.
@@ -68,15 +74,21 @@ const destinationOf = (view: HostView, { address, port }: Tunnel): string => {
 /** A sticky entry does not move when another link sends from its address. */
 const pinned = (macAddress: string, dev: string): string => `${macAddress} dev ${dev} master static sticky`;
 
-const tunnelEntries = (view: HostView, network: NetworkSpec): string[] => {
+const tunnelEntries = (view: HostView, network: NetworkSpec, attached: readonly AttachedPlan[]): string[] => {
   if (network.segment.type !== 'vxlan') return [];
   const dev = tunnelName(view, network);
   const remote = (macAddress: string, hostId: HostId | null): string[] => {
     const peer = hostId && view.peers.get(hostId);
     return peer ? [`${macAddress} dev ${dev} self ${destinationOf(view, peer)}`] : [];
   };
-  const remotePorts = network.ports.filter((port) =>
-    hostsOfPort(port).every((hostId) => view.peers.has(hostId)),
+  const ownMacs = new Set(
+    attached.flatMap(({ attachments }) =>
+      attachments.flatMap((each) => (each.network === network ? each.macAddress : [])),
+    ),
+  );
+  // The port of a VIP is remote only where the host has no copy of its load balancer.
+  const remotePorts = network.ports.filter(
+    (port) => !ownMacs.has(port.macAddress) && hostsOfPort(port).every((hostId) => view.peers.has(hostId)),
   );
   return [
     ...hostsOf(view, network).flatMap((hostId) => remote(floodMac, hostId)),
@@ -153,7 +165,7 @@ export const planSwitch = (
   ],
   entries: {
     fdb: [
-      ...view.networks.flatMap((network) => tunnelEntries(view, network)),
+      ...view.networks.flatMap((network) => tunnelEntries(view, network, attached)),
       ...attached.flatMap(({ attachments }) =>
         attachments.map(({ macAddress, name }) => pinned(macAddress, name)),
       ),

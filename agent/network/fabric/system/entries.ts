@@ -15,6 +15,7 @@ interface Row extends KernelLink, NextHop {
   readonly pref?: string;
   readonly lladdr: string;
   readonly iif?: string;
+  readonly src?: string;
   readonly mac: string;
   readonly port?: number;
 }
@@ -31,7 +32,10 @@ interface EntryType {
 const rule = (program: string): EntryType => ({
   program,
   list: 'rule show',
-  read: (row) => (row.iif ? `iif ${row.iif} table ${row.table}` : []),
+  read({ iif, src, table }) {
+    if (iif) return `iif ${iif} table ${table}`;
+    return src === 'all' ? [] : `from ${src} table ${table}`;
+  },
   add: (entry) => `rule add ${entry}`,
   remove: 'rule delete',
 });
@@ -40,13 +44,17 @@ const rule = (program: string): EntryType => ({
  * A floating IP may come from another host, so its neighbors need a gratuitous ARP. The kernel sends one for each
  * address of a link when the link's MAC address is set.
  */
+export const announceProxy = (address: string, dev: string, macAddress: string | undefined): string[] => [
+  `address add ${address}/32 dev ${dev}`,
+  `link set dev ${dev} address ${macAddress}`,
+  `address delete ${address}/32 dev ${dev}`,
+];
+
 const addProxy = (entry: string, plan: NamespacePlan): string[] => {
-  const [address, , dev] = entry.split(' ');
+  const [address = '', , dev = ''] = entry.split(' ');
   return [
     `ntable change name arp_cache dev ${dev} proxy_delay 0`,
-    `address add ${address}/32 dev ${dev}`,
-    `link set dev ${dev} address ${plan.links.find(({ name }) => name === dev)?.macAddress}`,
-    `address delete ${address}/32 dev ${dev}`,
+    ...announceProxy(address, dev, plan.links.find(({ name }) => name === dev)?.macAddress),
     `neighbor replace proxy ${entry}`,
   ];
 };

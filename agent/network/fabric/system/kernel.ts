@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { realpathSync } from 'node:fs';
 import { rmdir } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
+import { endHaproxies } from '../balancer/haproxy/process.ts';
 import { Failures, type Subject } from '../plan/failures.ts';
 import { type NamespacePlan, switchNamespace } from '../plan/namespace-plan.ts';
 import type { HostPlan } from '../plan/plan-host.ts';
@@ -25,6 +26,10 @@ export interface Kernel {
    * and tried again by the next call. Resolves with the namespaces by name.
    */
   apply(plan: HostPlan, failures: Failures): Promise<ReadonlyMap<string, Namespace>>;
+  /** Has an earlier run of the agent left a data plane? After a reboot it has not. */
+  isBuilt(): Promise<boolean>;
+  /** For the files of the programs in a namespace. It is removed with the namespace. */
+  folderOf(name: string): string;
   /** Removes the whole data plane. */
   clear(): Promise<void>;
   /** Has the holder of a namespace, or a dnsmasq, ended since the last `apply`? Starts no process. */
@@ -126,6 +131,7 @@ export const openKernel = (dataDirectory: string): Kernel => {
     const namespace = await held.ensure(name);
     applied.delete(name);
     await applyDnsmasq(namespace, held.folderOf(name), undefined);
+    await endHaproxies(namespace);
     // The kernel would delete the links too, but later, and their names and VNIs may be needed at once.
     await applyLinks(namespace, [], context);
     rulesets.delete(name);
@@ -182,6 +188,8 @@ export const openKernel = (dataDirectory: string): Kernel => {
       latest = { plan, context };
       return namespaces;
     },
+    isBuilt: async () => (await held.names()).includes(switchNamespace),
+    folderOf: held.folderOf,
     async clear() {
       const failures = new Failures();
       await kernel.apply({ namespaces: [] }, failures);

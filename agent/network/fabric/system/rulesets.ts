@@ -1,5 +1,6 @@
 /** Loads the nftables rules of a namespace so that rules which are refused close only the link that they belong to. */
 import { isDeepStrictEqual } from 'node:util';
+import { flowTableName } from '../plan/balancer-udp.ts';
 import type { NamespacePlan } from '../plan/namespace-plan.ts';
 import { dropTable } from '../plan/nftables.ts';
 import type { Check } from './checks.ts';
@@ -8,8 +9,9 @@ import { listTable, loadTables } from './tables.ts';
 
 /** Not `flush ruleset`, which would also lift the fence and forget the connection counts. */
 const dropPlannedTables = ['inet shoal', 'bridge shoal'].flatMap(dropTable);
-/** Without the elements of its sets, which are the counts. In nft's own syntax, `list` takes the name for a keyword. */
-const listLimits = `nft --json --stateless --terse '{"nftables":[{"list":{"table":{"family":"inet","name":"limits"}}}]}'`;
+/** Without the elements of its sets, which packets add. In nft's own syntax, `list` takes the name for a keyword. */
+const listLasting = (name: string): string =>
+  `nft --json --stateless --terse '{"nftables":[{"list":{"table":{"family":"inet","name":"${name}"}}}]}'`;
 /** Listing a link's rules takes about 1 ms, so a switch with more links than this skips some audits. */
 const linksPerAudit = 100;
 
@@ -26,9 +28,13 @@ export interface Ruleset {
   forget(): void;
 }
 
-const scriptOf = ({ ruleset, linkRules = {} }: NamespacePlan, links: readonly string[]): string[] => [
+const scriptOf = (
+  { ruleset, udpRules, linkRules = {} }: NamespacePlan,
+  links: readonly string[],
+): string[] => [
   ...dropPlannedTables,
   ruleset,
+  ...(udpRules ? [udpRules] : dropTable(flowTableName)),
   ...new Set(links.flatMap((link) => linkRules[link] ?? [])),
 ];
 
@@ -79,7 +85,10 @@ export const openRuleset = (namespace: Namespace): Ruleset => {
     const script = scriptOf(plan, links);
     const tables = ['inet shoal', ...(plan.linkRules ? ['bridge shoal'] : [])];
     if (!isDeepStrictEqual(script, loadedScript))
-      checks.rules = await loadTables(namespace, script, tables.map(listTable));
+      checks.rules = await loadTables(namespace, script, [
+        ...tables.map(listTable),
+        ...(plan.udpRules ? [listLasting('flows')] : []),
+      ]);
     loaded = plan;
     loadedScript = script;
   };
@@ -111,7 +120,7 @@ export const openRuleset = (namespace: Namespace): Ruleset => {
     },
     async loadLimits({ limits }) {
       if (limits && limits !== loadedLimits)
-        checks.limits = await loadTables(namespace, [limits], [listLimits]);
+        checks.limits = await loadTables(namespace, [limits], [listLasting('limits')]);
       if (!limits) delete checks.limits;
       loadedLimits = limits;
     },

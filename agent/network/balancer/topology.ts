@@ -1,0 +1,102 @@
+/** What load balancers add to the topology that a host reads. */
+import type { HostId } from '../../../proto/ids.ts';
+import { boundPortsOf } from '../model/bound-ports.ts';
+import { networks, ports } from '../model/collections.ts';
+import { getHost } from '../model/hosts.ts';
+import { isSourcePort } from '../model/port-kinds.ts';
+import { hostFilter } from '../service/host-filter.ts';
+import type { Reader, Store } from '../store/port.ts';
+import {
+  type BalancerSource,
+  hostsOfPort,
+  type PlacedBalancer,
+  type Placement,
+  type PortSpec,
+} from '../topology.ts';
+import { balancers, networksUsedBy } from './collections.ts';
+import { placedHostsOf, placements, promoteStandby } from './placement.ts';
+import type { BalancerRecord } from './records.ts';
+import { ensureSourcePort, releaseSourcePort } from './source-ports.ts';
+import { balancerSpecOf, saveReport } from './specs.ts';
+
+/** The bound ports of a network, and its VIP ports as if each were bound to its answering host. */
+export const placedPortsOf = async (reader: Reader, networkId: string): Promise<PortSpec[]> => {
+  const [bound, placed] = await Promise.all([
+    boundPortsOf(reader, networkId),
+    placements.find(reader, 'network', networkId),
+  ]);
+  const records = placed.length > 0 ? await balancers.find(reader, 'network', networkId) : [];
+  const vips = records.map(async ({ id, vip }): Promise<PortSpec[]> => {
+    const hostId = placed.find((placement) => placement.id === id)?.hostId;
+    const port = hostId && (await ports.get(reader, vip.portId));
+    return hostId && port ? [{ ...port, hostId, balancerRole: 'vip' }] : [];
+  });
+  return [
+    ...bound.map((port): PortSpec => (isSourcePort(port) ? { ...port, balancerRole: 'source' } : port)),
+    ...(await Promise.all(vips)).flat(),
+  ];
+};
+
+/** The guests of a host that cannot run a copy use the answering host's. */
+const canRun = async (
+  reader: Reader,
+  balancer: BalancerRecord,
+  placement: Placement,
+  hostId: HostId,
+): Promise<boolean> => {
+  if (placedHostsOf(placement).includes(hostId)) return true;
+  const [host, canCarry] = await Promise.all([
+    getHost(reader, hostId),
+    hostFilter(reader, networksUsedBy(balancer)),
+  ]);
+  return host?.hasHaproxy !== false && canCarry(hostId);
+};
+
+/**
+ * The load balancers on these networks, which routers join, of which the host runs a copy. A copy takes an address in
+ * each subnet of its members, so another project's server on a shared network is no reason for one.
+ */
+export const copiesOn = async (
+  reader: Reader,
+  networkIds: readonly string[],
+  hostId: HostId,
+): Promise<{ readonly copies: PlacedBalancer[]; readonly memberNetworkIds: string[] }> => {
+  const placed = (await Promise.all(networkIds.map((id) => placements.find(reader, 'network', id)))).flat();
+  const near = placed.length > 0 ? await Promise.all(networkIds.map((id) => boundPortsOf(reader, id))) : [];
+  const servers = near.flat().filter((port) => port.projectId && hostsOfPort(port).includes(hostId));
+  const found = placed.map(async (placement) => {
+    const { id, networkId } = placement;
+    const [records, network] = await Promise.all([
+      balancers.find(reader, 'network', networkId),
+      networks.get(reader, networkId),
+    ]);
+    const record = records.find((each) => each.id === id);
+    const isNeeded =
+      placedHostsOf(placement).includes(hostId) ||
+      servers.some(({ projectId }) => [projectId, network?.projectId].includes(record?.projectId));
+    const spec =
+      record &&
+      isNeeded &&
+      (await canRun(reader, record, placement, hostId)) &&
+      (await balancerSpecOf(reader, record));
+    return spec ? [{ copy: { ...placement, spec }, networkIds: networksUsedBy(record) }] : [];
+  });
+  const all = (await Promise.all(found)).flat();
+  return {
+    copies: all.map(({ copy }) => copy).sort((a, b) => (a.id < b.id ? -1 : 1)),
+    memberNetworkIds: all.flatMap((each) => each.networkIds),
+  };
+};
+
+export const openBalancerSource = (store: Store): BalancerSource => ({
+  dutiesOf: (hostId) => placements.find(store.reader(), 'host', hostId),
+  promote: (placement) => store.transact(placement.id, (tx) => promoteStandby(tx, placement)),
+  ensureSourcePort: (subnetId, hostId) =>
+    store.transact(subnetId, (tx) => ensureSourcePort(tx, subnetId, hostId)),
+  releaseSourcePort: (subnetId, hostId) =>
+    store.transact(subnetId, (tx) => releaseSourcePort(tx, subnetId, hostId)),
+  saveReport: (id, hostId, report) =>
+    store.transact(id, async (tx) => {
+      if ((await placements.get(tx, id))?.hostId === hostId) await saveReport(tx, id, report);
+    }),
+});
