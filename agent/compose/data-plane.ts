@@ -7,9 +7,9 @@ import { coalesce } from '../base/coalesce.ts';
 import { defaultPortConnections } from '../cluster/settings/network-schema.ts';
 import { outsideNetworksOf } from '../hypervisor/settings.ts';
 import { hasHaproxy } from '../network/fabric/balancer/haproxy/process.ts';
+import type { RunningFabric } from '../network/fabric/fabric-parts.ts';
 import { openFabric } from '../network/fabric/open-fabric.ts';
 import type { Tunnel } from '../network/fabric/plan/host-view.ts';
-import type { Fabric } from '../network/fabric/port.ts';
 import { probeKernel } from '../network/fabric/system/probe.ts';
 import { standardMtu } from '../network/mtu.ts';
 import type { NetworkHost, TopologySource } from '../network/topology.ts';
@@ -47,7 +47,10 @@ const publish = (core: Core, source: TopologySource, own: NetworkHost): void => 
 };
 
 /** Undefined where there can be none, such as without root: servers there get user-mode networking. */
-export const openDataPlane = async (core: Core, source: TopologySource): Promise<Fabric | undefined> => {
+export const openDataPlane = async (
+  core: Core,
+  source: TopologySource,
+): Promise<RunningFabric | undefined> => {
   const { runtime, directory, config, members, peer } = core;
   const { providers = [], guestPorts = [], dnsForwarders = getServers().filter(isIP) } = config.network ?? {};
   const kernel = await probeKernel();

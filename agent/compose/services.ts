@@ -16,6 +16,7 @@ import type { Zones } from '../membership/availability-zones.ts';
 import { recentHosts } from '../membership/storage-room.ts';
 import { serveNetworkApi } from '../network/api/serve.ts';
 import { serveBalancerApi } from '../network/balancer/api/serve.ts';
+import { openClusterStatistics } from '../network/fabric/balancer/cluster-statistics.ts';
 import { type NetworkService, openNetwork } from '../network/open-network.ts';
 import { networkResources } from '../network/project-resources.ts';
 import { openUserFirewall } from '../network/user-firewall.ts';
@@ -139,7 +140,12 @@ export const openServices = async (core: Core): Promise<Services> => {
   closing('network', () => network.stop());
   serveNetworkApi({ http, store: network.store, journal, members, formats });
   const fabric = await openDataPlane(core, network.topology);
-  serveBalancerApi({ runtime, http, journal, formats, store: network.store, statistics: async () => ({}) });
+  const statistics = openClusterStatistics({
+    rpc,
+    members,
+    local: fabric?.balancerStatistics,
+  });
+  serveBalancerApi({ runtime, http, journal, formats, store: network.store, statistics });
   const compute = await openCompute(
     {
       runtime,

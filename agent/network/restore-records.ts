@@ -10,7 +10,7 @@ import type { Collection } from './model/collection.ts';
 import * as model from './model/collections.ts';
 import { keepForwardings } from './model/forwardings.ts';
 import { isGrantedByName } from './model/grants.ts';
-import { deviceOwners, isGatewayPort, isRouterPort, isServerPort, isSnatPort } from './model/port-kinds.ts';
+import { deviceOwners, isGatewayPort, isHostPort, isRouterPort, isServerPort } from './model/port-kinds.ts';
 import type { FloatingIpRecord, PortRecord, Resource, RouterRecord } from './records.ts';
 import { unbound } from './resources/port-records.ts';
 import { defaultKey, defaultName } from './resources/security-groups.ts';
@@ -149,9 +149,9 @@ export const restoreNetworks = async (
   );
 
   const [routers, floatingIps] = [take(work, model.routers), take(work, model.floatingIps)];
-  // Each new host makes its own SNAT port, and binds the ports of the servers that it gets.
+  // Each new host makes its own SNAT and source ports, and binds the ports of the servers that it gets.
   const unboundPorts = [...take(work, model.ports).values()]
-    .filter((port) => !isSnatPort(port))
+    .filter((port) => !isHostPort(port))
     .map((port) => ({ ...port, hostId: null, targetHostId: null, isPlugged: false }));
   const found = { networks, subnets, groups, routers, floatingIps, hasServer };
   const ports = await keep(work, model.ports, unboundPorts, (port) => judgePort(work, port, found));
