@@ -111,7 +111,11 @@ export const openCatalog = (
       const endpoints = [...own.endpoints, ...(stored?.endpoints ?? [])].filter(
         (endpoint) => endpoint.enabled && isShared(endpoint),
       );
-      const shown = [...own.services, ...(stored?.services ?? []).filter(({ enabled }) => enabled)].map(
+      const added = (stored?.services ?? []).filter(({ enabled }) => enabled);
+      // Before shoal had this service, operators could register their own. Clients take the first, and must keep finding theirs.
+      const isReplaced = (type: string): boolean =>
+        type === 'load-balancer' && added.some((service) => service.type === type);
+      const shown = [...own.services.filter(({ type }) => !isReplaced(type)), ...added].map(
         ({ id, type, name }) => ({
           id,
           type,

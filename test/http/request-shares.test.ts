@@ -59,6 +59,7 @@ const apis = {
   compute: ['/compute', /^{"overLimit":{"code":429/],
   volume: ['/volume', /^{"overLimit":{"code":429/],
   network: ['/network', /^{"NeutronError":{"type":"HTTPTooManyRequests"/],
+  loadBalancer: ['/load-balancer', /^{"faultcode":"Client"/],
   image: ['/image', /<h1>429 Too Many Requests/],
   cluster: ['/cluster', /"code":"RATE_LIMITED"/],
 };

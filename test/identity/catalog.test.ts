@@ -6,8 +6,8 @@ interface Entry {
   readonly endpoints: readonly { readonly url: string; readonly region: string | null }[];
 }
 
-const open = async (t: Parameters<typeof openHost>[0]) => {
-  const opened = await openHost(t);
+const open = async (t: Parameters<typeof openHost>[0], settings = {}) => {
+  const opened = await openHost(t, settings);
   const { host, asAdmin } = opened;
   const ann = await addMember(opened, 'ann');
   const token = await host.login('ann', 'secret', 'ann-project');
@@ -47,6 +47,16 @@ test('catalog: what operators add stands beside shoal’s own, filled in for the
   t.is((await catalog()).length, own);
   t.is((await asAdmin('DELETE', `/v3/services/${serviceId}`)).status, 204);
   t.is((await asAdmin('GET', path)).status, 404, 'endpoints go with their service');
+});
+
+test('catalog: a load balancer service that an operator has registered takes the place of shoal’s', async (t) => {
+  const { catalog, asAdmin } = await open(t, { services: ['identity', 'load-balancer'] });
+  const names = async () =>
+    (await catalog()).flatMap(({ type, name }) => (type === 'load-balancer' ? name : []));
+  const made = await asAdmin('POST', '/v3/services', { service: { type: 'load-balancer', name: 'theirs' } });
+  t.deepEqual(await names(), ['theirs']);
+  await asAdmin('PATCH', `/v3/services/${idOf(made, 'service')}`, { service: { enabled: false } });
+  t.deepEqual(await names(), ['octavia']);
 });
 
 test('catalog: shoal’s own services, endpoints and region cannot be changed', async (t) => {

@@ -197,7 +197,7 @@ test('a batch matches members by address and port', async (t) => {
 
 test("a bad request gets Octavia's status and changes nothing", async (t) => {
   const { call, ok, subnet, subnetOf, tree, spec, usage } = await start(t);
-  const { id, listeners, pools } = await tree({
+  const { id, listeners, pools, vip_address } = await tree({
     pools: [
       { name: 'udp', ...roundRobin, protocol: 'UDP' },
       { name: 'bare', ...roundRobin },
@@ -268,6 +268,7 @@ test("a bad request gets Octavia's status and changes nothing", async (t) => {
     member(409, membersOf(1)[0]),
     member(400, { subnet_id: foreign.id }),
     member(400, { weight: 257 }),
+    member(400, { address: vip_address }),
     [400, `PUT /pools/${web.id}/members`, { members: [...membersOf(1), ...membersOf(1)] }],
     [404, `DELETE /pools/${bare.id}/members/${web.members[0].id}`],
     monitor(409, { pool_id: web.id }),

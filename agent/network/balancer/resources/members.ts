@@ -72,6 +72,8 @@ const newMember = async (
   const address = parseTarget(body.address, 'member address');
   const subnetId = body.subnet_id || null;
   if (subnetId) await getSubnet(tx, caller, subnetId).catch(missingInBody('Subnet', subnetId));
+  if (address === balancer.vip.address && (subnetId ?? balancer.vip.subnetId) === balancer.vip.subnetId)
+    throw invalid(`A member cannot have the address ${address} of its own load balancer.`);
   if (pool.protocol === 'UDP' && parseIp(address).version !== parseIp(balancer.vip.address).version)
     throw unsupported('a member of a UDP pool with another IP version than the VIP');
   const blank = {
