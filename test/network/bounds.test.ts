@@ -2,6 +2,7 @@
 import test from 'ava';
 import { fixedFormats } from '../../agent/membership/formats.ts';
 import { openFollower } from '../../agent/network/fabric/follower.ts';
+import { emptyState } from '../../agent/network/fabric/state.ts';
 import { startSweeper } from '../../agent/network/service/sweeper.ts';
 import { openUserFirewall } from '../../agent/network/user-firewall.ts';
 import { shards } from '../../agent/table/transaction/keys.ts';
@@ -125,7 +126,7 @@ test("network costs: other projects' changes make a host read nothing again", as
     },
   };
   const plug = { id: own.port.id, networkId: own.network.id };
-  const state = { plugs: { [plug.id]: plug }, topologies: {}, snatPorts: {}, hosts: [] };
+  const state = { ...emptyState(), plugs: { [plug.id]: plug } };
   const follower = openFollower({ source, state, updated() {} }, 'host');
   service.topology.onChange(follower.changed);
   held.resolve();

@@ -55,6 +55,8 @@ export const startDevCloud = async (hostCount) => {
 
   return {
     ...{ ...cloud, hosts, env, neutron, nova, create, external, outsideAddress },
+    octavia: api('/load-balancer/v2/lbaas'),
+    operator: api('/cluster/v1'),
     async addImage(file) {
       const image = await cloud.shoalOk('image', 'create', 'guest', '--file', file, '--output', 'json');
       return JSON.parse(image).id;

@@ -1,5 +1,6 @@
 import test from 'ava';
 import { networksPerTurn, openFollower } from '../../agent/network/fabric/follower.ts';
+import { emptyState } from '../../agent/network/fabric/state.ts';
 
 test('follower: networks are read in turn, failed ones each time, and only a change asks for a new plan', async (t) => {
   const ids = Array.from({ length: 3 * networksPerTurn }, (_, at) => `n${at}`);
@@ -20,7 +21,7 @@ test('follower: networks are read in turn, failed ones each time, and only a cha
       };
     },
   };
-  const state = { plugs, topologies: {}, snatPorts: {}, hosts: [], dutyNetworkIds: [], sourceSubnetIds: [] };
+  const state = { ...emptyState(), plugs };
   const follower = openFollower({ source, state, updated: () => updates++ }, 'self');
   const turn = async () => {
     await follower.refreshDue();

@@ -54,7 +54,7 @@ export const startPlacer = ({ runtime, members, store, formats, onChange }: Plac
   const ranked = async (reader: Reader, balancer: BalancerRecord, able: HostId[]): Promise<HostId[]> => {
     const { networkId } = balancer.vip;
     const near = new Set((await boundPortsOf(reader, networkId)).map(({ hostId }) => hostId));
-    const isDraining = (hostId: HostId): number => Number(members.get(hostId)?.state === 'draining');
+    const isDoubtful = (hostId: HostId): number => Number(members.get(hostId)?.state !== 'alive');
     return [
       ...shuffled(
         able.filter((hostId) => near.has(hostId)),
@@ -64,7 +64,7 @@ export const startPlacer = ({ runtime, members, store, formats, onChange }: Plac
         able.filter((hostId) => !near.has(hostId)),
         networkId,
       ),
-    ].sort((a, b) => isDraining(a) - isDraining(b));
+    ].sort((a, b) => isDoubtful(a) - isDoubtful(b));
   };
 
   /** Without haproxy anywhere, a host is chosen all the same. It reports why it fails, and tries again. */

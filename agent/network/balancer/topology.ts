@@ -1,7 +1,9 @@
 /** What load balancers add to the topology that a host reads. */
+import { isDeepStrictEqual } from 'node:util';
 import type { HostId } from '../../../proto/ids.ts';
+import { boundedMap } from '../../base/bounded-map.ts';
 import { boundPortsOf } from '../model/bound-ports.ts';
-import { networks, ports } from '../model/collections.ts';
+import { networks } from '../model/collections.ts';
 import { getHost } from '../model/hosts.ts';
 import { isSourcePort } from '../model/port-kinds.ts';
 import { hostFilter } from '../service/host-filter.ts';
@@ -17,23 +19,53 @@ import { balancers, networksUsedBy } from './collections.ts';
 import { placedHostsOf, placements, promoteStandby } from './placement.ts';
 import type { BalancerRecord } from './records.ts';
 import { ensureSourcePort, releaseSourcePort } from './source-ports.ts';
+import type { BalancerSpec } from './spec.ts';
 import { balancerSpecOf, saveReport } from './specs.ts';
 
-/** The bound ports of a network, and its VIP ports as if each were bound to its answering host. */
-export const placedPortsOf = async (reader: Reader, networkId: string): Promise<PortSpec[]> => {
-  const [bound, placed] = await Promise.all([
-    boundPortsOf(reader, networkId),
-    placements.find(reader, 'network', networkId),
-  ]);
+/** In members, each of which takes about 200 bytes. */
+const cachedMax = 100_000;
+
+/** Reads the parts of a load balancer once for each revision, since a host reads its network far more often. */
+export type ReadSpec = (reader: Reader, balancer: BalancerRecord) => Promise<BalancerSpec | undefined>;
+
+export const cachedSpecs = (): ReadSpec => {
+  const cache = boundedMap<string, { readonly balancer: BalancerRecord; readonly spec: BalancerSpec }>(
+    cachedMax,
+    ({ spec }) => spec.pools.reduce((sum, { members }) => sum + members.length, spec.listeners.length + 10),
+  );
+  return async (reader, balancer) => {
+    const known = cache.get(balancer.id);
+    if (known && isDeepStrictEqual(known.balancer, balancer)) return known.spec;
+    const spec = await balancerSpecOf(reader, balancer);
+    if (spec) cache.set(balancer.id, { balancer, spec });
+    return spec;
+  };
+};
+
+/** The VIP ports of a network, each as if it were bound to its answering host. */
+const vipPortsOf = async (reader: Reader, readSpec: ReadSpec, networkId: string): Promise<PortSpec[]> => {
+  const placed = await placements.find(reader, 'network', networkId);
   const records = placed.length > 0 ? await balancers.find(reader, 'network', networkId) : [];
-  const vips = records.map(async ({ id, vip }): Promise<PortSpec[]> => {
-    const hostId = placed.find((placement) => placement.id === id)?.hostId;
-    const port = hostId && (await ports.get(reader, vip.portId));
-    return hostId && port ? [{ ...port, hostId, balancerRole: 'vip' }] : [];
+  const vips = records.map(async (record): Promise<PortSpec[]> => {
+    const hostId = placed.find(({ id }) => id === record.id)?.hostId;
+    const spec = hostId && (await readSpec(reader, record));
+    return hostId && spec ? [{ ...spec.vipPort, hostId, balancerRole: 'vip' }] : [];
   });
+  return (await Promise.all(vips)).flat();
+};
+
+export const placedPortsOf = async (
+  reader: Reader,
+  readSpec: ReadSpec,
+  networkId: string,
+): Promise<PortSpec[]> => {
+  const [bound, vips] = await Promise.all([
+    boundPortsOf(reader, networkId),
+    vipPortsOf(reader, readSpec, networkId),
+  ]);
   return [
     ...bound.map((port): PortSpec => (isSourcePort(port) ? { ...port, balancerRole: 'source' } : port)),
-    ...(await Promise.all(vips)).flat(),
+    ...vips,
   ];
 };
 
@@ -58,6 +90,7 @@ const canRun = async (
  */
 export const copiesOn = async (
   reader: Reader,
+  readSpec: ReadSpec,
   networkIds: readonly string[],
   hostId: HostId,
 ): Promise<{ readonly copies: PlacedBalancer[]; readonly memberNetworkIds: string[] }> => {
@@ -78,7 +111,7 @@ export const copiesOn = async (
       record &&
       isNeeded &&
       (await canRun(reader, record, placement, hostId)) &&
-      (await balancerSpecOf(reader, record));
+      (await readSpec(reader, record));
     return spec ? [{ copy: { ...placement, spec }, networkIds: networksUsedBy(record) }] : [];
   });
   const all = (await Promise.all(found)).flat();

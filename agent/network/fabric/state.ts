@@ -29,6 +29,18 @@ export interface FabricState {
   indexes: Indexes;
 }
 
+export const emptyState = (): FabricState => ({
+  version: 1,
+  plugs: {},
+  topologies: {},
+  snatPorts: {},
+  hosts: [],
+  dutyNetworkIds: [],
+  sourceSubnetIds: [],
+  failedUdpMembers: {},
+  indexes: { byKey: {}, last: 0 },
+});
+
 /** While this host was off, others have taken over its load balancers. It must not draw their traffic back. */
 export const forgetBalancers = (state: FabricState, self: HostId): void => {
   const unplaced = (port: PortSpec): PortSpec =>
@@ -45,17 +57,7 @@ export const openState = async (
   directory: string,
 ): Promise<{ readonly state: FabricState; save(): Promise<void> }> => {
   const file = join(directory, 'network.json');
-  let state: FabricState = {
-    version: 1,
-    plugs: {},
-    topologies: {},
-    snatPorts: {},
-    hosts: [],
-    dutyNetworkIds: [],
-    sourceSubnetIds: [],
-    failedUdpMembers: {},
-    indexes: { byKey: {}, last: 0 },
-  };
+  let state = emptyState();
   try {
     state = { ...state, ...JSON.parse(await readFile(file, 'utf8')) };
   } catch (error) {

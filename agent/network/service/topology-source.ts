@@ -2,7 +2,13 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { HostId } from '../../../proto/ids.ts';
-import { copiesOn, openBalancerSource, placedPortsOf } from '../balancer/topology.ts';
+import {
+  cachedSpecs,
+  copiesOn,
+  openBalancerSource,
+  placedPortsOf,
+  type ReadSpec,
+} from '../balancer/topology.ts';
 import { floatingIps, networks, ports, routers, rules, subnetsOf } from '../model/collections.ts';
 import { getHost, listHosts, setHost } from '../model/hosts.ts';
 import { deviceOwners, isGatewayPort, isInterfacePort } from '../model/port-kinds.ts';
@@ -28,12 +34,13 @@ const byId = async <Value>(
 /** Routers need to know no port of a physical external network, on which any project may have servers. */
 const networkSpecOf = async (
   reader: Reader,
+  readSpec: ReadSpec,
   network: NetworkRecord,
   isInside: boolean,
 ): Promise<NetworkSpec> => {
   const spec = { ...network, subnets: await subnetsOf(reader, network) };
   if (!isInside && network.segment.type !== 'vxlan') return { ...spec, ports: [], isGatewayOnly: true };
-  return { ...spec, ports: await placedPortsOf(reader, network.id) };
+  return { ...spec, ports: await placedPortsOf(reader, readSpec, network.id) };
 };
 
 const routerSpecOf = async (reader: Reader, router: RouterRecord): Promise<RouterSpec> => {
@@ -84,16 +91,21 @@ const routersAround = async (reader: Reader, startIds: readonly string[]): Promi
 const joinedNetworks = (startIds: readonly string[], routerSpecs: readonly RouterSpec[]): string[] =>
   unique([...startIds, ...routerSpecs.flatMap(({ interfaces }) => interfaces.map((port) => port.networkId))]);
 
-const topologyAround = async (reader: Reader, networkId: string, hostId: HostId): Promise<Topology> => {
+const topologyAround = async (
+  reader: Reader,
+  readSpec: ReadSpec,
+  networkId: string,
+  hostId: HostId,
+): Promise<Topology> => {
   const near = joinedNetworks([networkId], await routersAround(reader, [networkId]));
-  const { copies, memberNetworkIds } = await copiesOn(reader, near, hostId);
+  const { copies, memberNetworkIds } = await copiesOn(reader, readSpec, near, hostId);
   // The reader remembers what it has read.
   const routerSpecs = await routersAround(reader, [networkId, ...memberNetworkIds]);
   const inside = joinedNetworks([networkId, ...memberNetworkIds], routerSpecs);
   const outside = routerSpecs.flatMap(({ gateway }) => gateway?.port.networkId ?? []);
   const records = await networks.getMany(reader, unique([...inside, ...outside]));
   const networkSpecs = await Promise.all(
-    records.map((network) => networkSpecOf(reader, network, inside.includes(network.id))),
+    records.map((network) => networkSpecOf(reader, readSpec, network, inside.includes(network.id))),
   );
   const localPorts = networkSpecs
     .flatMap((network) => network.ports)
@@ -137,10 +149,11 @@ const sharedReader = (store: Store): (() => Promise<Reader>) => {
 
 export const openTopologySource = (store: Store, onChange: TopologySource['onChange']): TopologySource => {
   const openReader = sharedReader(store);
+  const readSpec = cachedSpecs();
   return {
     ...openBalancerSource(store),
     onChange,
-    read: async (networkId, hostId) => topologyAround(await openReader(), networkId, hostId),
+    read: async (networkId, hostId) => topologyAround(await openReader(), readSpec, networkId, hostId),
     ensureSnatPort: (networkId, hostId) =>
       store.transact(networkId, async (tx) => {
         const port = await findSnatPort(tx, networkId, hostId);

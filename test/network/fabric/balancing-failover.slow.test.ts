@@ -11,7 +11,8 @@ const world = {};
 ava.after.always(() => world.lab?.close());
 
 const serves = (box, at) => soon(`${at} answers`, async () => `${await namesAt(box, at, 1, 1)}` === 'member');
-const hostsOf = (balancer) => soon('it has a standby', async () => (await balancer.placed()).every(Boolean) && balancer.placed());
+const hostsOf = (balancer) =>
+  soon('it has a standby', async () => (await balancer.placed()).every(Boolean) && balancer.placed());
 /** The standby's copy is ready when it reaches the member. */
 const readyHostsOf = async (balancer) => {
   const hosts = await hostsOf(balancer);
@@ -30,7 +31,9 @@ const answerers = async (address) => {
 /** Its tunnel falls silent, and its agent has no quorum. It still sees the external network. */
 const cutOff = async (host) => {
   host.isCutOff = true;
-  await sh(`nft 'table inet cut { chain in { type filter hook input priority -10; udp dport ${host.tunnel.port} drop; }; }'`);
+  await sh(
+    `nft 'table inet cut { chain in { type filter hook input priority -10; udp dport ${host.tunnel.port} drop; }; }'`,
+  );
   host.seem('suspect');
 };
 const reconnect = async (host) => {
@@ -51,16 +54,23 @@ test('when the answering host dies, the standby takes the floating IP, and clien
   const third = lab.hosts.find((host) => host !== first && host !== second);
   const member = await lab.guest('member', third, [subnet]);
   await web.setMembers([member.member()]);
-  const floating = await lab.api.create('floatingip', { floating_network_id: external.network_id, port_id: web.vip_port_id });
+  const floating = await lab.api.create('floatingip', {
+    floating_network_id: external.network_id,
+    port_id: web.vip_port_id,
+  });
   const address = floating.floating_ip_address;
   Object.assign(world, { internet, external, subnet, member, web, address, third });
   await serves(internet, target(address));
 
   // From inside, the floating IP leads to the local copy, which sees the router's address as in Neutron.
   const gatewayIp = router.external_gateway_info.external_fixed_ips[0].ip_address;
-  const allow = (allowed_cidrs) => web.edit(`PUT /listeners/${web.listeners[0].id}`, { listener: { allowed_cidrs } });
+  const allow = (allowed_cidrs) =>
+    web.edit(`PUT /listeners/${web.listeners[0].id}`, { listener: { allowed_cidrs } });
   await allow([`${gatewayIp}/32`, subnet.cidr]);
-  await soon('outsiders are refused', async () => (await namesAt(internet, target(address), 1, 1)).length === 0);
+  await soon(
+    'outsiders are refused',
+    async () => (await namesAt(internet, target(address), 1, 1)).length === 0,
+  );
   await serves(member, target(address));
   await allow(null);
   const held = [web.at, target(address)].map((at) => hold(member, `TCP:${at}`));
@@ -85,13 +95,16 @@ test('when the answering host dies, the standby takes the floating IP, and clien
   t.is(await announced(), 0);
   first.isCutOff = false;
   first.seem('alive');
-  await soon('it has given back its ports', async () => (await ports.all(lab.store.reader())).every(({ hostId }) => hostId !== first.id));
+  await soon('it has given back its ports', async () =>
+    (await ports.all(lab.store.reader())).every(({ hostId }) => hostId !== first.id),
+  );
   t.is(await outsider.say('still'), 'still');
   t.is((await web.placed())[0], second);
   for (const each of [...held, outsider]) each.close();
 });
 
-const macOf = async (address) => /lladdr (\S+)/.exec(await world.internet.sh(`ip neighbor show ${address}`))[1];
+const macOf = async (address) =>
+  /lladdr (\S+)/.exec(await world.internet.sh(`ip neighbor show ${address}`))[1];
 
 test('a host that is cut off, or frozen too, stops answering for the floating IP without its agent', async (t) => {
   const { web, internet, address } = world;
@@ -127,7 +140,12 @@ test('a VIP on a provider network is shown by one host, also after a failover, i
     await serves(internet, one.at);
     await internet.sh('ip neighbor flush all');
     t.deepEqual(await namesAt(internet, one.at, 3), Array(3).fill('member'));
-    const yielded = run(inside(lab.namespaces('switch').find(({ host }) => host === old), ['nft', 'list set bridge claims ports']));
+    const yielded = run(
+      inside(
+        lab.namespaces('switch').find(({ host }) => host === old),
+        ['nft', 'list set bridge claims ports'],
+      ),
+    );
     t.regex(await yielded, /elements/);
     if (isFour) t.is(await answerers(one.vip_address), 1);
     await reconnect(old);

@@ -15,15 +15,22 @@ const flows = async (box, { vip_address }, count, seconds = 5) => {
   return (await box.sh(`bash -c 'for each in $(seq ${count}); do ${one}; done'`)).split('\n');
 };
 const gets = (box, balancer, names) =>
-  soon(`flows go to ${names}`, async () => `${(await flows(box, balancer, names.length, 1)).sort()}` === `${names}`);
-const udp = (subnet, members, fields = {}) => world.lab.balancer(subnet, members, { protocol: 'UDP', ...fields });
+  soon(
+    `flows go to ${names}`,
+    async () => `${(await flows(box, balancer, names.length, 1)).sort()}` === `${names}`,
+  );
+const udp = (subnet, members, fields = {}) =>
+  world.lab.balancer(subnet, members, { protocol: 'UDP', ...fields });
 
 test('flows spread by weight over IPv4 and IPv6, also from a member and from outside, and are counted', async (t) => {
   const lab = await openBalancerLab(2, { providers: { public: 'outside' } });
   world.lab = lab;
   const { internet, external } = await lab.outside();
   const subnet = await lab.subnet('10.0.0.0/24');
-  const subnet6 = await lab.subnet('fd00:1::/64', { network_id: subnet.network_id, ipv6_address_mode: 'slaac' });
+  const subnet6 = await lab.subnet('fd00:1::/64', {
+    network_id: subnet.network_id,
+    ipv6_address_mode: 'slaac',
+  });
   await lab.router([subnet], external);
   const [a, b, c] = [
     await lab.guest('a', lab.hosts[0], [subnet, subnet6]),
@@ -31,8 +38,15 @@ test('flows spread by weight over IPv4 and IPv6, also from a member and from out
     await lab.guest('c', lab.hosts[1], [subnet, subnet6]),
   ];
   Object.assign(world, { subnet, a, b, c });
-  const dns = await udp(subnet, [a.member(53, { weight: 20 }), b.member(53, { weight: 10 }), c.member(53, { backup: true })]);
-  const floating = await lab.api.create('floatingip', { floating_network_id: external.network_id, port_id: dns.vip_port_id });
+  const dns = await udp(subnet, [
+    a.member(53, { weight: 20 }),
+    b.member(53, { weight: 10 }),
+    c.member(53, { backup: true }),
+  ]);
+  const floating = await lab.api.create('floatingip', {
+    floating_network_id: external.network_id,
+    port_id: dns.vip_port_id,
+  });
   for (const client of [a, b]) await gets(client, dns, ['a', 'a', 'b']);
   await gets(internet, { vip_address: floating.floating_ip_address }, ['a', 'a', 'b']);
 
@@ -45,17 +59,23 @@ test('flows spread by weight over IPv4 and IPv6, also from a member and from out
   await flows(a, dns, 2);
   const after = await counted();
   // With IP and UDP headers, of 28 bytes.
-  t.deepEqual(['totalConnections', 'bytesIn', 'bytesOut'].map((key) => after[key] - middle[key]), [2, 58, 60]);
+  t.deepEqual(
+    ['totalConnections', 'bytesIn', 'bytesOut'].map((key) => after[key] - middle[key]),
+    [2, 58, 60],
+  );
   t.true(before.activeConnections >= 3);
 
-  const six = await udp(subnet6, [a, b].map((each) => each.member(53, { address: each.addresses[1] })));
+  const six = await udp(
+    subnet6,
+    [a, b].map((each) => each.member(53, { address: each.addresses[1] })),
+  );
   await gets(a, six, ['a', 'b']);
   await Promise.all([dns.remove(), six.remove()]);
 });
 
 test('a flow keeps its member through a change and a restart, and moves when that member fails or goes', async (t) => {
   const { lab, subnet, a, b, c } = world;
-  const healthmonitor = { type: 'UDP-CONNECT', delay: 1, timeout: 1, max_retries: 1, max_retries_down: 1 };
+  const healthmonitor = { type: 'UDP-CONNECT', delay: 3, timeout: 1, max_retries: 1, max_retries_down: 1 };
   const dns = await udp(subnet, [b.member(53)], { pool: { healthmonitor } });
   await gets(a, dns, ['b']);
   const flow = hold(a, `UDP:${dns.at}`);
@@ -68,7 +88,9 @@ test('a flow keeps its member through a change and a restart, and moves when tha
   const next = await soon('the flow has moved', async () => (await flow.say('', 1_000))?.replace('b', ''));
   const [failing, other] = next === 'a' ? [a, c] : [c, a];
   // No error reaches the client, whose socket would end.
-  await failing.sh(`nft 'table inet dead { chain in { type filter hook input priority 0; udp dport 53 udp length 9 drop; udp dport 53 reject; }; }'`);
+  await failing.sh(
+    `nft 'table inet dead { chain in { type filter hook input priority 0; udp dport 53 udp length 9 drop; udp dport 53 reject; }; }'`,
+  );
   await soon('the flow has moved again', async () => (await flow.say('', 1_000)) === other.name);
   await a.host.stop();
   await a.host.start();
@@ -96,7 +118,11 @@ test('a hash or persistence keeps a client on one member', async (t) => {
   await dns.edit(`PUT ${dns.poolPath}`, { pool: { lb_algorithm: 'SOURCE_IP_PORT' } });
   await has(a, 3, 20);
 
-  const session_persistence = { type: 'SOURCE_IP', persistence_timeout: 600, persistence_granularity: '255.255.255.0' };
+  const session_persistence = {
+    type: 'SOURCE_IP',
+    persistence_timeout: 600,
+    persistence_granularity: '255.255.255.0',
+  };
   await dns.edit(`PUT ${dns.poolPath}`, { pool: { lb_algorithm: 'ROUND_ROBIN', session_persistence } });
   const [name] = await has(b, 1);
   t.deepEqual(await distinct(c), [name]);
@@ -109,7 +135,9 @@ test('allowed_cidrs and the connection limit hold, and TCP shares the address', 
   const { lab, subnet, a, b } = world;
   const dns = await udp(subnet, [a.member(53)], { listener: { allowed_cidrs: [`${b.addresses[0]}/32`] } });
   const pool = { protocol: 'TCP', lb_algorithm: 'ROUND_ROBIN' };
-  const listener = await lab.octavia('POST /listeners', { listener: { loadbalancer_id: dns.id, protocol: 'TCP', protocol_port: 53 } });
+  const listener = await lab.octavia('POST /listeners', {
+    listener: { loadbalancer_id: dns.id, protocol: 'TCP', protocol_port: 53 },
+  });
   const { id } = await lab.octavia('POST /pools', { pool: { listener_id: listener.id, ...pool } });
   await dns.edit(`POST /pools/${id}/members`, { member: b.member() });
   await gets(b, dns, ['a']);

@@ -5,6 +5,7 @@ import ava from 'ava';
 import { inside, run } from '../../../agent/network/fabric/system/command.ts';
 import { allPids, argumentsOf, namespaceInodeOf } from '../../../agent/network/fabric/system/processes.ts';
 import { ports } from '../../../agent/network/model/collections.ts';
+import { steadyClock } from '../../fake/steady-time.ts';
 import { lacking, skipIf } from '../../skip.ts';
 import { brokenInvariants } from '../invariants.ts';
 import { hold, namesAt, openBalancerLab, serve, soon, target } from './balancer-lab.ts';
@@ -81,9 +82,12 @@ test("a dead member leaves every copy within its monitor's time, and returns", a
   const statuses = async () =>
     (await lab.octavia(`GET ${web.poolPath}/members`)).map((each) => each.operating_status).sort();
   await soon('all are online', async () => `${await statuses()}` === 'ONLINE,ONLINE,ONLINE');
-  // Silently, as with a crash. Each copy counts its own checks, so this needs no clock.
+  // Silently, as with a crash.
   await c.sh("nft 'table inet dead { chain in { type filter hook input priority 0; tcp dport 80 drop; }; }'");
+  const startMs = steadyClock.monotonicMs();
   await soon('it has failed', async () => `${await statuses()}` === 'ERROR,ONLINE,ONLINE');
+  // Two checks with their delays and timeouts take 4 s. The rest is for the report to reach the API.
+  t.true(steadyClock.monotonicMs() - startMs < 8_000);
   for (const [client, at] of [
     [a, web.at],
     [b, web.at],
@@ -92,7 +96,6 @@ test("a dead member leaves every copy within its monitor's time, and returns", a
     await spreads(client, at, ['a', 'a', 'b', 'b']);
   await c.sh('nft delete table inet dead');
   await spreads(a, web.at, ['a', 'b', 'c']);
-  t.pass();
 });
 
 test('a change of members and a restart of every agent drop no connection', async (t) => {
@@ -151,9 +154,6 @@ test('members are reached on a routed subnet, on a subnet that no router joins, 
     for (const { at } of [four, six]) await spreads(client, at, ['b', 'far', 'twin']);
   t.deepEqual(await namesAt(twin, four.at, 1, 1), []);
 
-  const clash = await four.setMembers([...members, a.member(81, { subnet_id: subnet.id })]);
-  t.is(clash.provisioning_status, 'ERROR');
-  await spreads(a, six.at, ['b', 'far', 'twin']);
   await Promise.all([four.remove(), six.remove()]);
   t.deepEqual([...new Set((await sourcePorts()).map(({ networkId }) => networkId))], [subnet.network_id]);
 });

@@ -34,20 +34,12 @@ export interface StandbyParts {
   watched(): { readonly balancer: PlacedBalancer; readonly path: ProbePath | undefined }[];
 }
 
-const answers = ({ namespace, address }: ProbePath): Promise<boolean> =>
-  run(
-    inside(namespace, [
-      'timeout',
-      String(probeSeconds),
-      'bash',
-      '--norc',
-      '-c',
-      `exec 3<>/dev/tcp/${address}/${probePort}`,
-    ]),
-  ).then(
-    () => false,
-    ({ message }: Error) => message.includes('Connection refused'),
-  );
+/** The wait starts once bash runs, so that a busy host does not take its own delay for silence. */
+const answers = async ({ namespace, address }: ProbePath): Promise<boolean> => {
+  const connect = `{ : <>/dev/tcp/${address}/${probePort}; } 2>&1`;
+  const script = `read -r -t ${probeSeconds} error < <(${connect}) || kill $!; echo "$error"`;
+  return (await run(inside(namespace, ['bash', '--norc', '-c', script]))).includes('Connection refused');
+};
 
 export const startStandby = ({ runtime, members, source, watched }: StandbyParts): Reconciler => {
   const { monotonicMs } = runtime.clock;

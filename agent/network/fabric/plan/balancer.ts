@@ -85,9 +85,18 @@ const ruleset = (vip: string, isUp: boolean, unreachable: readonly string[], udp
   ]);
 };
 
-/** Nothing if the host has no address from which to reach any member. Its guests then use the answering host. */
-export const planBalancer = (view: HostView, balancer: PlacedBalancer): BalancerPlan[] => {
-  const { spec, hostId, standbyId } = balancer;
+/** Not if the host has no address from which to reach any member. Its guests then use the answering host. */
+export const runsCopy = (
+  { networks, self }: HostView,
+  { spec, hostId, standbyId }: PlacedBalancer,
+): boolean => {
+  if (self === hostId || self === standbyId) return true;
+  const needed = subnetsOfPaths(memberPathsOf(spec, networks));
+  return needed.length === 0 || needed.some(({ id }) => sourcePortOf(networks, id, self));
+};
+
+export const planBalancer = (view: HostView, balancer: PlacedBalancer): BalancerPlan => {
+  const { spec } = balancer;
   const { id, vipPort, adminStateUp } = spec;
   const network = networkOf(view, vipPort);
   const [ip] = vipPort.fixedIps;
@@ -97,7 +106,6 @@ export const planBalancer = (view: HostView, balancer: PlacedBalancer): Balancer
   const needed = subnetsOfPaths(paths);
   const transits = needed.flatMap((each) => transitOf(view, balancer, each));
   const lacking = needed.filter((each) => transits.every((transit) => transit.subnet !== each));
-  if (lacking.length > 0 && transits.length === 0 && ![hostId, standbyId].includes(view.self)) return [];
   const unreachable = [
     ...paths.unreachable,
     ...[...paths.subnetByAddress].flatMap(([address, from]) => (lacking.includes(from) ? address : [])),
@@ -137,5 +145,5 @@ export const planBalancer = (view: HostView, balancer: PlacedBalancer): Balancer
     ),
     ...paths.ambiguous.map((address) => `members on different subnets have the address ${address}`),
   ][0];
-  return [{ plan, attachments: [attachment], transits, problem }];
+  return { plan, attachments: [attachment], transits, problem };
 };

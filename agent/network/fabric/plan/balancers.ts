@@ -52,9 +52,9 @@ export const planBalancers = (
   gateways: readonly Gateway[],
   failures: Failures,
 ): { readonly attached: AttachedPlan[]; readonly copies: CopyPlan[] } => {
-  const planned = view.balancers.flatMap((balancer) => {
-    const [plans] = failures.orNone(`load balancer ${balancer.id}`, () => planBalancer(view, balancer));
-    return plans?.length === 0 ? [] : { balancer, plan: plans?.[0] };
+  const planned = view.balancers.map((balancer) => {
+    const [plan] = failures.orNone(`load balancer ${balancer.id}`, () => planBalancer(view, balancer));
+    return { balancer, plan };
   });
   const plans = planned.flatMap(({ plan }) => plan ?? []);
   const bySubnet = Map.groupBy(

@@ -6,6 +6,7 @@
  *                └─ rt ─ [router] ─ tr ─ [edge] ─ ed ──┘
  */
 import { versionOf } from './addresses.ts';
+import { runsCopy } from './balancer.ts';
 import { type CopyPlan, planBalancers } from './balancers.ts';
 import { type BridgePort, planBridgePorts } from './bridge-ports.ts';
 import { planEdge } from './edge.ts';
@@ -51,7 +52,10 @@ const withWholeRouters = (view: HostView, failures: Failures): HostView => ({
 
 /** What cannot be planned is left out, and added to `failures`. */
 export const planHost = (records: HostView, failures: Failures): HostPlan => {
-  const view = withWholeRouters(records, failures);
+  const view = {
+    ...withWholeRouters(records, failures),
+    balancers: records.balancers.filter((balancer) => runsCopy(records, balancer)),
+  };
   const routers = view.routers
     .filter((router) => router.adminStateUp)
     .flatMap((router) =>

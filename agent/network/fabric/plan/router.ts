@@ -2,6 +2,7 @@
 import type { Ipv6Mode, PortSpec, RouterSpec, SubnetSpec } from '../../topology.ts';
 import { asCidr, contains, defaultRoute, edgeTransit, linkLocalOf, versionOf } from './addresses.ts';
 import { type AttachedPlan, type Attachment, innerLink } from './attachment.ts';
+import { hairpinRules } from './balancer-hairpin.ts';
 import { connectionLimits } from './connection-limits.ts';
 import { nameserversOf, rangeAround } from './dhcp.ts';
 import { forwardingRules } from './forwarding.ts';
@@ -137,9 +138,11 @@ const translation = (
   const zones = (key: 'address' | 'fixedAddress'): string[] =>
     localIps.map((ip) => `${ip[key]} : ${view.indexOf(`${ip.address} ${ip.portId} ${ip.fixedAddress}`)}`);
   const forwarding = forwardingRules(gateway.forwardedIps);
+  const hairpin = hairpinRules(view, gateway);
   return [
     ...forwarding.chains,
     hookChain('filter', 'prerouting', -300, [
+      ...hairpin.tracking,
       ...forwarding.prerouting,
       untrackedRoutes(router, gateway),
       ...tracking(view, gateway, inside),
@@ -153,6 +156,7 @@ const translation = (
       ),
     ]),
     hookChain('nat', 'prerouting', -100, [
+      ...hairpin.dnat,
       withSet('iifname "tr*" dnat ip to ip daddr map', inward(localIps)),
     ]),
     hookChain('filter', 'forward', 0, [
@@ -164,6 +168,7 @@ const translation = (
       ...forwarding.forward,
     ]),
     hookChain('nat', 'postrouting', 100, [
+      ...hairpin.snat,
       withSet('oifname "tr*" snat ip to ip saddr map', outward(localIps)),
       enableSnat && `oifname "tr*" snat ip to ${transitAddress}`,
     ]),

@@ -32,7 +32,7 @@ export interface Kernel {
   folderOf(name: string): string;
   /** Removes the whole data plane. */
   clear(): Promise<void>;
-  /** Has the holder of a namespace, or a dnsmasq, ended since the last `apply`? Starts no process. */
+  /** Has the holder of a namespace, or a dnsmasq, ended since the last `apply`, or is one left to end? Starts no process. */
   hasLostProcess(): boolean;
   /**
    * Looks for what others have changed, and resolves with the namespaces that the next `apply` repairs. It only reads,
@@ -73,6 +73,9 @@ export const openKernel = (dataDirectory: string): Kernel => {
   let latest: { readonly plan: HostPlan; readonly context: LinkContext } | undefined;
   /** What audits have found wrong since the last `apply` began. */
   const drifted = new Set<string>();
+
+  /** A namespace could not be ended, because a process was still in it. */
+  let hasLeftover = false;
 
   const forgetDrifted = (): void => {
     for (const name of drifted) {
@@ -180,6 +183,10 @@ export const openKernel = (dataDirectory: string): Kernel => {
         plan.namespaces.every((part) => part.name !== name),
       );
       for (const name of unwanted) await failures.attempt('unused namespaces', remove(name, context));
+      hasLeftover =
+        unwanted.length > 0 &&
+        plan.namespaces.length > 0 &&
+        (await held.names()).length > plan.namespaces.length;
       if (!plan.tunnelFilter && unwanted.length > 0) {
         await hostSide.applyRules(undefined);
         // It is not empty while a machine without a port still runs in the switch namespace.
@@ -196,6 +203,7 @@ export const openKernel = (dataDirectory: string): Kernel => {
       if (failures.size > 0) throw new Error([...failures.values()].join('; '));
     },
     hasLostProcess: () =>
+      hasLeftover ||
       [...(latest?.context.namespaces ?? [])].some(([name, namespace]) => {
         const { plan, dnsmasqPid } = applied.get(name) ?? {};
         return !runsIn(namespace.pid, namespace) || (plan?.dnsmasq && !runsIn(dnsmasqPid, namespace));
