@@ -1,7 +1,7 @@
 /** Load Balancer v2 (OpenStack Octavia). Each route is also served below /v2.0. */
 
 import { type TSchema, Type } from 'typebox';
-import { AnyObject, EmptyList, each, ListOf, Many, One, Page, Str, Version } from './answer.ts';
+import { AnyObject, EmptyList, each, Many, One, Page, Str, Version } from './answer.ts';
 import { BalancerTree, quotas, resources, Statistics, StatusTree } from './load-balancer/answers.ts';
 import { type BalancerKind, createBodies, Members, Quota, updateBodies } from './load-balancer/bodies.ts';
 import type { Located, Method, Route } from './route.ts';
@@ -91,7 +91,7 @@ export const balancerRoutes = {
     path: '/v2',
   },
   listProviders: v2('listProviders', 'GET', '/providers', {
-    answer: One('providers', ListOf(each(Str, 'name', 'description'))),
+    answer: Page('providers', Type.Object(each(Str, 'name', 'description'))),
   }),
 
   showStatusTree: v2('showStatusTree', 'GET', '/loadbalancers/:id/status', {

@@ -359,6 +359,7 @@ test('lists filter, sort and page', async (t) => {
   t.is(await names(body.loadbalancers_links[0].href.split('?')[1]), 'c');
   t.is((await ok(`GET /pools?loadbalancer_id=${id}`)).length, 1);
   t.is(await names('name=a'), 'a');
+  t.deepEqual(await ok('GET /providers?fields=name&name=ovn'), [{ name: 'ovn' }]);
   for (const query of ['', `?loadbalancer_id=${id}`])
     t.deepEqual(await ok(`GET /listeners${query}`, undefined, 'member:b'), []);
   t.is((await call('GET /listeners?project_id=a', undefined, 'member:b')).status, 403);

@@ -1,11 +1,11 @@
 /** What a request may say about a load balancer and its parts. Any other attribute is refused. Null restores a default. */
 import { type Static, type TObject, type TProperties, type TSchema, Type } from 'typebox';
 import { Bool, each, MapOf, Nullable, optional } from '../answer.ts';
-import { tagsMax } from '../network/bodies.ts';
 
 export const listenersMax = 50;
 export const poolsMax = 50;
 export const poolMembersMax = 500;
+const tagsMax = 100;
 const allowedCidrsMax = 500;
 /** Octavia's limit. haproxy counts milliseconds in 31 bits, which is a little more. */
 const timeoutSecondsMax = 24 * 24 * 60 * 60;

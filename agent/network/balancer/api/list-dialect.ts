@@ -59,17 +59,17 @@ const dialect: ListDialect = {
 };
 
 /** One page of `all`, which must be in a stable order. */
-export const listAnswer = (
+export const listAnswer = <const Plural extends string, Item extends Json>(
   { origin, path, query }: Call,
-  plural: string,
-  all: readonly Json[],
+  plural: Plural,
+  all: readonly Item[],
   attributes: readonly string[],
-): Json => {
+): Record<Plural, Item[]> => {
   const isBackward = booleanOf(query.get('page_reverse') ?? '') === true;
-  const idOf = (item: Json): string => String(item.id ?? item.project_id);
+  const idOf = (item: Json): string => String(item.id ?? item.project_id ?? item.name);
   const sortKeys = Object.fromEntries(attributes.map((name) => [name, (item: Json) => item[name]]));
   const listing = { idOf, sortKeys, isBackward, filter: filterOf(attributes) };
-  const { items, hasMore } = pageOf(all, query, listing, dialect);
+  const { items, hasMore } = pageOf<Json>(all, query, listing, dialect);
   const link = (rel: 'next' | 'previous', from: Json | undefined): Json[] => {
     const exists = isBackward === (rel === 'previous') ? hasMore : query.has('marker');
     if (!from || !exists) return [];
@@ -79,5 +79,5 @@ export const listAnswer = (
   return {
     [plural]: items.map((item) => pickFields(item, query)),
     [`${plural}_links`]: [...link('previous', items[0]), ...link('next', items.at(-1))],
-  };
+  } as Record<Plural, Item[]>;
 };

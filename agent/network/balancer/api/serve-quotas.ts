@@ -24,7 +24,7 @@ export const serveQuotas = (serve: Serve): void => {
         project_id: projectId,
       }))
       .sort((a, b) => (a.project_id < b.project_id ? -1 : 1));
-    return { body: listAnswer(call, 'quotas', all, [...quotaNames, 'project_id']) as { quotas: typeof all } };
+    return { body: listAnswer(call, 'quotas', all, [...quotaNames, 'project_id']) };
   });
   for (const route of [routes.showDefaultQuota, routes.showProjectDefaultQuota])
     serve(route, async () => ({ body: { quota: quotaView(defaultLimits) } }));

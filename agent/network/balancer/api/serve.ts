@@ -12,6 +12,7 @@ import { providers } from '../resources/balancers.ts';
 import { getPart } from '../resources/parts.ts';
 import type { ListenerStatistics } from '../spec.ts';
 import { type Serve, stateOf } from './context.ts';
+import { listAnswer } from './list-dialect.ts';
 import { serveParts } from './serve-parts.ts';
 import { serveQuotas } from './serve-quotas.ts';
 import { statisticsView, statusTreeView } from './views.ts';
@@ -52,11 +53,10 @@ export const serveBalancerApi = ({ runtime, http, journal, formats, store, stati
     body: { versions: Array.from({ length: minorVersion + 1 }, (_, minor) => versionView(origin, minor)) },
   }));
   serve(routes.showVersion, async ({ origin }) => ({ body: { version: versionView(origin, minorVersion) } }));
-  serve(routes.listProviders, async () => ({
-    body: {
-      providers: providers.map((name) => ({ name, description: "shoal's distributed load balancer" })),
-    },
-  }));
+  serve(routes.listProviders, async (call) => {
+    const all = providers.map((name) => ({ name, description: "shoal's distributed load balancer" }));
+    return { body: listAnswer(call, 'providers', all, ['name', 'description']) };
+  });
   for (const [key, route] of Object.entries<Route>(emptyListRoutes))
     serve(route, async () => ({ body: { [key]: [] } }));
 
