@@ -20,6 +20,7 @@ import { benchJoin } from './join.ts';
 import { benchJournal } from './journal.ts';
 import { benchLimits } from './limits.ts';
 import { benchListing } from './listing.ts';
+import { benchLoadBalancer } from './load-balancer.ts';
 import { benchMemory } from './memory.ts';
 import { benchMoving } from './moving.ts';
 import { benchNetwork } from './network.ts';
@@ -94,6 +95,10 @@ const benches: Readonly<Record<string, Bench>> = {
   journal: { about: 'events signed, on disk, and readable on another host', run: benchJournal },
   limits: { about: 'what TLS, hashes and the disk of this machine can do', run: benchLimits },
   listing: { about: 'pages out of a thousand rows and out of a million', run: benchListing },
+  'load-balancer': {
+    about: 'time to the first answer, requests beside a bare haproxy, and idle memory; needs root',
+    run: benchLoadBalancer,
+  },
   memory: {
     about: 'memory of a host: idle, under a large upload, under 1,000 slow clients',
     run: benchMemory,
