@@ -3,6 +3,7 @@
 import { getServers } from 'node:dns';
 import { isIP } from 'node:net';
 import { checkOf } from '../../proto/finding.ts';
+import { minuteMs } from '../../proto/units.ts';
 import { coalesce } from '../base/coalesce.ts';
 import { defaultPortConnections } from '../cluster/settings/network-schema.ts';
 import { outsideNetworksOf } from '../hypervisor/settings.ts';
@@ -13,6 +14,7 @@ import type { Tunnel } from '../network/fabric/plan/host-view.ts';
 import { probeKernel } from '../network/fabric/system/probe.ts';
 import { standardMtu } from '../network/mtu.ts';
 import type { NetworkHost, TopologySource } from '../network/topology.ts';
+import { startReconciler } from '../runtime/reconciler.ts';
 import type { Core } from './core.ts';
 import type { HostConfig } from './host-config.ts';
 import { retryUntilDone } from './retry.ts';
@@ -44,6 +46,15 @@ const publish = (core: Core, source: TopologySource, own: NetworkHost): void => 
   formats.onChange(() => void attempt());
   settings.onChange(() => void attempt());
   void attempt();
+  let hadHaproxy = hasHaproxy();
+  const reconcile = async (): Promise<void> => {
+    if (hadHaproxy !== hasHaproxy()) void attempt();
+    hadHaproxy = hasHaproxy();
+  };
+  core.closing(
+    'haproxy watch',
+    startReconciler({ runtime, reconcile }, { name: 'haproxy watch', periodMs: minuteMs }).stop,
+  );
 };
 
 /** Undefined where there can be none, such as without root: servers there get user-mode networking. */

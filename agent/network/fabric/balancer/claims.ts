@@ -19,6 +19,8 @@ import { announceProxy } from '../system/entries.ts';
 const repeatsMs = [2 * secondMs, 8 * secondMs];
 /** How long a host stays silent after another machine has announced its address by mistake. */
 const renewPeriodMs = 30 * secondMs;
+/** How long the membership may suspect a host of a large cluster. */
+const suspicionMsMax = 60 * secondMs;
 
 export interface ClaimParts {
   readonly runtime: Runtime;
@@ -44,6 +46,7 @@ export const openClaims = ({ runtime, members, source, exclusively }: ClaimParts
   let dueMs: number[] = [];
   /** An earlier run of the agent may have left a table. */
   let mayHaveTable = true;
+  let changedAtMs = 0;
 
   const write = async (confirmedIds: ReadonlySet<string>, announces: boolean): Promise<void> => {
     const switched = namespaces.get(switchNamespace);
@@ -74,7 +77,13 @@ export const openClaims = ({ runtime, members, source, exclusively }: ClaimParts
     dueMs = [...repeatsMs, renewPeriodMs];
     announcing.poke();
   };
-  const cancel = onReachabilityChange(members, announce);
+  const subscriptions = [
+    onReachabilityChange(members, announce),
+    // The host that was replaced may return before it has been declared dead.
+    members.onChange(({ state }) => {
+      if (state === 'alive' && runtime.clock.monotonicMs() < changedAtMs + suspicionMsMax) announce();
+    }),
+  ];
 
   return {
     follow(next, current) {
@@ -83,10 +92,12 @@ export const openClaims = ({ runtime, members, source, exclusively }: ClaimParts
         [claims, namespaces.get(switchNamespace)],
       );
       [claims, namespaces] = [next, current];
-      if (!isSame) announce();
+      if (isSame) return;
+      changedAtMs = runtime.clock.monotonicMs();
+      announce();
     },
     stop() {
-      cancel();
+      for (const cancel of subscriptions) cancel();
       return announcing.stop();
     },
   };
