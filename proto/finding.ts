@@ -172,7 +172,7 @@ export const findingTable = {
   ),
   NETWORK_PROBLEM: warning('A host cannot set up its part of the networks', readLog),
   NETWORK_RESOURCE_FAILED: warning(
-    'A host cannot apply one port, network or router. Others are not affected',
+    'A host cannot apply one port, network, router or load balancer. Others are not affected',
     'The host keeps trying. Undo the last change to the resource, or remove the cause that the finding names.',
   ),
   HYPERVISOR_PROBLEM: warning('A host cannot use a hypervisor that it needs', readLog),
