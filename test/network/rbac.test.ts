@@ -172,6 +172,18 @@ test('RBAC: a network is external for its targets only, and while it has such a 
   t.deepEqual(await ids('/ports', 'admin'), []);
 });
 
+test("RBAC: a member's full external network is no failure of a host, and a public one is", async (t) => {
+  const { addNetwork, create, share, status, service } = await start(t);
+  const { id } = await addNetwork(owner, {}, '10.1.0.0/30');
+  await share(external, a, owner, { object_id: id });
+  const port = await create('port', { network_id: id }, owner);
+  t.deepEqual((await service.topology.ensureSnatPort(id, 'host')).fixedIps, []);
+  await status('DELETE', `/ports/${port.id}`, owner);
+  t.like((await service.topology.ensureSnatPort(id, 'host')).fixedIps, [{ address: '10.1.0.2' }]);
+  await share(external, '*', 'admin', { object_id: id });
+  await t.throwsAsync(service.topology.ensureSnatPort(id, 'other'), { message: /No more IP/ });
+});
+
 test('RBAC: the flags are the policies for all, also on a network of an earlier release', async (t) => {
   const { id, create, share, get, ids, status, retarget, setFlags, service } = await start(t);
   await service.store.transact('old', async (tx) =>

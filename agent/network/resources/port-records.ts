@@ -1,11 +1,13 @@
 /** Stores and removes ports together with their addresses. The callers check policy. */
+import type { HostId } from '../../../proto/ids.ts';
 import type { FixedIpBody } from '../../../proto/rest/network/bodies.ts';
 import { releaseAddress } from '../address/allocator.ts';
-import { claimDefaultIps, claimMissingVersions, claimRequestedIps } from '../address/fixed-ips.ts';
+import { claimDefaultIps, claimMissingVersions, claimRequestedIps, usesSlaac } from '../address/fixed-ips.ts';
 import { claimMac, releaseMac } from '../address/mac.ts';
-import { floatingIps, ports } from '../model/collections.ts';
+import { floatingIps, networks, ports, subnetsOf } from '../model/collections.ts';
 import { dropLostForwardings } from '../model/forwardings.ts';
 import { newResource } from '../model/new-resource.ts';
+import { deviceOwners } from '../model/port-kinds.ts';
 import type { PortRecord, Resource } from '../records.ts';
 import type { Transaction } from '../store/port.ts';
 
@@ -58,6 +60,22 @@ export const insertServicePort = async (
   requests?: readonly FixedIpBody[],
 ): Promise<PortRecord> =>
   insertPort(tx, { ...(await draftPort(tx, newResource(tx, ''), fields.networkId)), ...fields }, requests);
+
+/**
+ * A full network is an error, which the cluster's health reports. Any member can make a VXLAN network external for
+ * some projects and fill it, so there the port goes without an address instead, and SNAT waits for a free one.
+ */
+export const insertSnatPort = async (
+  tx: Transaction,
+  networkId: string,
+  hostId: HostId,
+): Promise<PortRecord> => {
+  const fields = { networkId, hostId, deviceId: hostId, deviceOwner: deviceOwners.snat };
+  const network = await networks.require(tx, networkId);
+  if (!network.isRestricted || network.segment.type !== 'vxlan') return insertServicePort(tx, fields);
+  const slaac = (await subnetsOf(tx, network)).filter(usesSlaac).map(({ id }) => ({ subnet_id: id }));
+  return addMissingVersions(tx, await insertServicePort(tx, fields, slaac));
+};
 
 export const removePort = async (tx: Transaction, port: PortRecord): Promise<void> => {
   for (const floatingIp of await floatingIps.find(tx, 'port', port.id))

@@ -11,9 +11,9 @@ import {
 } from '../balancer/topology.ts';
 import { floatingIps, networks, ports, routers, rules, subnetsOf } from '../model/collections.ts';
 import { getHost, listHosts, setHost } from '../model/hosts.ts';
-import { deviceOwners, isGatewayPort, isInterfacePort } from '../model/port-kinds.ts';
+import { isGatewayPort, isInterfacePort } from '../model/port-kinds.ts';
 import type { NetworkRecord, PortRecord, RouterRecord } from '../records.ts';
-import { addMissingVersions, insertServicePort, removePort } from '../resources/port-records.ts';
+import { addMissingVersions, insertSnatPort, removePort } from '../resources/port-records.ts';
 import type { Reader, Store } from '../store/port.ts';
 import {
   hostsOfPort,
@@ -157,8 +157,7 @@ export const openTopologySource = (store: Store, onChange: TopologySource['onCha
     ensureSnatPort: (networkId, hostId) =>
       store.transact(networkId, async (tx) => {
         const port = await findSnatPort(tx, networkId, hostId);
-        if (port) return addMissingVersions(tx, port);
-        return insertServicePort(tx, { networkId, hostId, deviceId: hostId, deviceOwner: deviceOwners.snat });
+        return port ? addMissingVersions(tx, port) : insertSnatPort(tx, networkId, hostId);
       }),
     releaseSnatPort: (networkId, hostId) =>
       store.transact(networkId, async (tx) => {
