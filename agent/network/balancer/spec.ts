@@ -2,7 +2,7 @@
  * A load balancer as the data plane sees it, and what the data plane reports back. Listeners, pools, members and
  * monitors that are administratively down are left out. It holds no text of a user, except where a field says so.
  */
-import type { PortSpec } from '../topology.ts';
+import type { PortSpec } from '../port-spec.ts';
 
 export interface MemberSpec {
   readonly id: string;

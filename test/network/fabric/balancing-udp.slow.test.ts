@@ -87,9 +87,9 @@ test('a flow keeps its member through a change and a restart, and moves when tha
   await dns.setMembers([a, c].map(({ member }) => member(53)));
   const next = await soon('the flow has moved', async () => (await flow.say('', 1_000))?.replace('b', ''));
   const [failing, other] = next === 'a' ? [a, c] : [c, a];
-  // No error reaches the client, whose socket would end.
+  // The client's datagrams, which are a newline, get no error, because its socket would end.
   await failing.sh(
-    `nft 'table inet dead { chain in { type filter hook input priority 0; udp dport 53 udp length 9 drop; udp dport 53 reject; }; }'`,
+    `nft 'table inet dead { chain in { type filter hook input priority 0; udp dport 53 @th,64,8 0x0a drop; udp dport 53 reject; }; }'`,
   );
   await soon('the flow has moved again', async () => (await flow.say('', 1_000)) === other.name);
   await a.host.stop();
