@@ -171,6 +171,19 @@ test('a host whose fenced target may have failed over stops answering', async (t
   t.is(await internet.call(`${address}:2202`), client);
 });
 
+test('a client that has learned the address of a stand-in is served after the agent returns', async (t) => {
+  const { lab, internet } = world;
+  await lab.stop('a');
+  await lab.sync();
+  await lab.start('a');
+  await lab.sync();
+  t.regex(await internet.sh(`ip neighbor show ${address}`), new RegExp(lab.snatPorts.b.macAddress));
+  // As a router that keeps its ARP entries for hours.
+  await internet.sh(`ip neighbor replace ${address} lladdr ${lab.snatPorts.b.macAddress} dev eth0`);
+  t.is(await internet.call(`${address}:2203`), client);
+  await internet.sh(`ip neighbor delete ${address} dev eth0`);
+});
+
 test('a migrating target is reached on its new host before and after the records change', async (t) => {
   const { lab, internet, c } = world;
   const { port } = c;

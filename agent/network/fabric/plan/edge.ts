@@ -14,10 +14,15 @@ import { acceptIcmp, hookChain, table } from './nftables.ts';
 /** Routing tables up to 255 are the kernel's. */
 const firstTable = 1_000;
 
-const servedIps = ({ localIps, movingIps, virtualIps, forwardedIps, isHolder }: Gateway): string[] =>
-  [...localIps, ...movingIps, ...(isHolder ? [...virtualIps, ...forwardedIps] : [])].map(
-    ({ address }) => address,
-  );
+/**
+ * Every host takes packets for the addresses that only the holder answers for. A neighbor may still send them to a host
+ * that stood in for the holder, because the holder has never stopped answering and so announces nothing when it returns.
+ */
+const routedIps = ({ localIps, movingIps, virtualIps, forwardedIps }: Gateway): string[] =>
+  [...localIps, ...movingIps, ...virtualIps, ...forwardedIps].map(({ address }) => address);
+
+const answeredIps = (gateway: Gateway): string[] =>
+  routedIps(gateway.isHolder ? gateway : { ...gateway, virtualIps: [], forwardedIps: [] });
 
 /** A client would not recognize an error about a packet that was translated without state, so the edge sends it. */
 const mtuOf = ({ forwardedIps, smallestMtu }: Gateway, ip: string): number | undefined =>
@@ -87,7 +92,7 @@ export const planEdge = (view: HostView, port: PortSpec, gateways: readonly Gate
     }),
     ...gateways.flatMap((gateway) => [
       routeEntry(asCidr(gateway.transitAddress), [{ dev: gateway.transitLink }]),
-      ...servedIps(gateway).map((ip) =>
+      ...routedIps(gateway).map((ip) =>
         routeEntry(
           asCidr(ip),
           [{ dev: gateway.transitLink, gateway: gateway.transitAddress }],
@@ -112,7 +117,7 @@ export const planEdge = (view: HostView, port: PortSpec, gateways: readonly Gate
       mtu: network.mtu,
     }),
   );
-  const proxy = gateways.flatMap(servedIps).map((ip) => `${ip} dev ${dev}`);
+  const proxy = gateways.flatMap(answeredIps).map((ip) => `${ip} dev ${dev}`);
   const plan: NamespacePlan = {
     name: edgeNamespace(network),
     subject: `external network ${network.id}`,
