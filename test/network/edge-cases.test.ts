@@ -342,6 +342,7 @@ test('network API: a router takes 1,000 routes, also from parallel callers, and 
   const change = (action, routes) =>
     call('PUT', `/routers/${router.id}/${action}_extraroutes`, { router: { routes } });
   const paths = podRoutes(0, 31).map(({ nexthop }) => ({ destination: '10.9.0.0/16', nexthop }));
+  t.is((await change('add', [{ destination: '10.9.0.0/16', nexthop: '10.8.0.1' }])).status, 400);
   t.is((await change('add', paths.slice(1))).status, 200);
   t.like(await change('add', paths), { status: 400, body: { NeutronError: { type: 'RoutesExhausted' } } });
 

@@ -101,7 +101,7 @@ const serveRouters = (serve: Serve, { formats }: ApiParts): void => {
     serve(networkRoutes[`${action}ExtraRoutes`], async (call) => {
       const { routes } = unwrap(call.body, 'router') as UpdateBody<'router'>;
       const router = await changeResource(api, call, 'update', (tx, current) =>
-        changeRoutes(tx, call.caller, current, action, routes ?? []).then(checkFormat),
+        changeRoutes(tx, current, action, routes ?? []).then(checkFormat),
       );
       return { body: { router: await render(routerView, router, { ...call, reader: call.store.reader() }) } };
     });

@@ -84,6 +84,15 @@ export const createRouter = async (
   return routers.insert(tx, await applyBody(tx, caller, defaults, body));
 };
 
+const checkReachable = async (tx: Transaction, router: RouterRecord): Promise<void> => {
+  const route = await findUnreachableRoute(tx, router);
+  if (route)
+    throw badRequest(
+      'InvalidRoutes',
+      `The next hop ${route.nexthop} must be another address on one of the router's subnets.`,
+    );
+};
+
 export const updateRouter = async (
   tx: Transaction,
   caller: Caller,
@@ -91,20 +100,14 @@ export const updateRouter = async (
   body: UpdateBody<'router'>,
 ): Promise<RouterRecord> => {
   const router = routers.update(tx, current, await applyBody(tx, caller, current, body));
-  const route = body.routes && (await findUnreachableRoute(tx, router));
-  if (route)
-    throw badRequest(
-      'InvalidRoutes',
-      `The next hop ${route.nexthop} must be another address on one of the router's subnets.`,
-    );
+  if (body.routes) await checkReachable(tx, router);
   if (body.external_gateway_info !== undefined) await checkRouter(tx, router.id);
   return router;
 };
 
 /** Adding a route that exists, or removing one that does not, is no error. */
-export const changeRoutes = (
+export const changeRoutes = async (
   tx: Transaction,
-  caller: Caller,
   router: RouterRecord,
   action: 'add' | 'remove',
   given: readonly StaticRoute[],
@@ -116,7 +119,9 @@ export const changeRoutes = (
   const routes = action === 'add' ? [...others, ...named] : others;
   if (routes.length > routerRoutesMax)
     throw badRequest('RoutesExhausted', `A router has at most ${routerRoutesMax} routes.`);
-  return updateRouter(tx, caller, router, { routes });
+  // Only the new ones: parsing a thousand again would cost more than the rest of the change.
+  if (action === 'add') await checkReachable(tx, { ...router, routes: named });
+  return routers.update(tx, router, { routes: checkNextHops(routes) });
 };
 
 export const deleteRouter = async (tx: Transaction, router: RouterRecord): Promise<void> => {
