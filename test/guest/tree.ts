@@ -18,6 +18,7 @@ const hostPrograms = [
   '/usr/bin/dropbearkey',
   '/usr/bin/dbclient',
   '/usr/bin/curl',
+  '/usr/bin/scp',
   '/sbin/blkid',
   '/bin/lsblk',
   '/sbin/mke2fs',
@@ -72,7 +73,7 @@ export const buildRoot = async (kernel: Kernel, busybox: string, tree: string): 
   for (const path of hostPrograms) await place(path, join(tree, 'bin', basename(path)));
   await cp('/usr/bin/setpriv', join(tree, 'usr/sbin/as-root'));
   await copyLibraries([...hostPrograms, '/usr/bin/setpriv', program], tree);
-  for (const name of ['sudo', 'nc', 'ping', 'chpasswd']) await place(name, join(tree, 'bin', name));
+  for (const name of ['sudo', 'nc', 'ping', 'chpasswd', 'screen']) await place(name, join(tree, 'bin', name));
   await place('ping', join(tree, 'bin/ping6'));
   await place('dhclient', join(tree, 'sbin/dhclient'));
   await symlink('../run', join(tree, 'var/run'));
