@@ -8,6 +8,7 @@ import { createServer } from 'node:net';
 import ava from 'ava';
 import { balancerMembersMax } from '../../../../agent/network/balancer/resources/parts.ts';
 import { drainingMax } from '../../../../agent/network/fabric/balancer/haproxy/supervisor.ts';
+import { commandEnv } from '../../../../agent/network/fabric/system/command.ts';
 import { listenersMax, poolMembersMax } from '../../../../proto/rest/load-balancer/bodies.ts';
 import { lacking, skipIf } from '../../../skip.ts';
 import { until } from '../../../until.ts';
@@ -203,6 +204,19 @@ test('a change that cannot be applied is reported, leaves the old process servin
   squatter.kill();
   await until('it is applied', () => rig.report().problem === null, 60_000);
   t.is(await rig.answers(1, 81), 'a');
+  t.deepEqual(rig.proxies.problems(), []);
+});
+
+test('a host without haproxy says so, and runs the load balancer once it is installed', async (t) => {
+  const rig = await openRig(t);
+  const { PATH } = commandEnv;
+  t.teardown(() => Object.assign(commandEnv, { PATH }));
+  commandEnv.PATH = '/usr/bin:/bin';
+  t.like(rig.proxies.problems(), [{ code: 'NETWORK_PROBLEM' }]);
+  t.like(await rig.apply([listener(80, null)], []), { problem: 'haproxy is not installed' });
+  commandEnv.PATH = PATH;
+  await until('it is applied', () => rig.report().problem === null, 60_000);
+  t.like(await rig.get(80), { status: 503 });
   t.deepEqual(rig.proxies.problems(), []);
 });
 
