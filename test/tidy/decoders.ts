@@ -76,6 +76,7 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/network/fabric/balancer/haproxy/server-states.ts': 'seeded test in test/network/fabric/balancer',
   'agent/network/fabric/balancer/haproxy/worker.ts': "numbers from haproxy's CSV, or 0",
   'agent/network/fabric/balancer/site-programs.ts': 'own file only, and ignored if it is damaged',
+  'agent/network/fabric/balancer/udp-statistics.ts': 'JSON output of nftables',
   'agent/network/fabric/state.ts': 'own store only',
   'agent/network/fabric/system/bridge-ports.ts': 'JSON output of iproute2',
   'agent/network/fabric/system/entries.ts': 'JSON output of iproute2',

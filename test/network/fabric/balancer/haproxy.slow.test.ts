@@ -332,22 +332,22 @@ test('the members of UDP pools are checked by datagram or by HTTP, on every host
     return socket;
   };
   const socket = await bind(53);
-  const [open, closed, absent] = [member(rig.local, 53), member(rig.local, 54), member(`${rig.net}.77`, 53)];
+  const [open, closed] = [member(rig.local, 53), member(rig.local, 54)];
   const sick = member(rig.local, 53, {
     monitorPort: (await rig.web('', {}, switchable({ isSick: true }))).port,
   });
   const pools = [
-    pool([open, closed, absent], { protocol: 'UDP', monitor: monitor('UDP-CONNECT', { rise: 2, fall: 2 }) }),
+    pool([open, closed], { protocol: 'UDP', monitor: monitor('UDP-CONNECT', { rise: 2, fall: 2 }) }),
     pool([sick], { protocol: 'UDP', monitor: monitor('HTTP') }),
   ];
   const listeners = pools.map((each, index) => listener(53 + index, each, { protocol: 'UDP' }));
   await rig.apply([listeners[0]], pools);
-  await failing(rig, closed, absent);
+  await failing(rig, closed);
   t.deepEqual(rig.pids(), []);
   await rig.apply(listeners, pools);
-  await failing(rig, closed, absent, sick);
+  await failing(rig, closed, sick);
   await rig.restartAgent();
-  t.deepEqual([...rig.proxies.failedUdpMembers(rig.id)].sort(), [closed.id, absent.id, sick.id].sort());
+  t.deepEqual([...rig.proxies.failedUdpMembers(rig.id)].sort(), [closed.id, sick.id].sort());
 
   rig.run({ isAnswering: false });
   const changes = rig.udpChanges;

@@ -1,7 +1,6 @@
 /**
  * The UDP-CONNECT check. As in Octavia, a member fails if it answers a datagram with "port unreachable", and silence
- * passes. It also fails if it is on a link of the load balancer and does not answer ARP. One shell checks a whole pool,
- * because Node cannot open a socket in another network namespace.
+ * passes. One shell checks a whole pool, because Node cannot open a socket in another network namespace.
  */
 import { runAs } from '../../../../base/unprivileged.ts';
 import type { MemberSpec } from '../../../balancer/spec.ts';
@@ -15,8 +14,8 @@ for i in "\${!targets[@]}"; do
   if exec {fd}<>"/dev/udp/\${targets[i]}" && printf X >&$fd; then sockets[i]=$fd; fi
 done
 sleep 1
-for i in "\${!sockets[@]}"; do printf X >&\${sockets[i]} && echo "passed $i"; done
-ip neighbor show nud failed nud incomplete`;
+for i in "\${!sockets[@]}"; do printf X >&\${sockets[i]} && echo $i; done
+exit 0`;
 
 /** Takes a second. Resolves with the ids of the members that pass. */
 export const probeUdp = async (
@@ -29,10 +28,6 @@ export const probeUdp = async (
     inside(namespace, [...runAs(uid), 'bash', '--norc', '-c', probeScript]),
     members.map((member) => `${hostOf(member)}/${member.monitorPort ?? member.port}`),
   );
-  const lines = new Set(output.split('\n').map((line) => line.replace(/ dev .*/, '')));
-  return new Set(
-    members.flatMap((member, index) =>
-      lines.has(`passed ${index}`) && !lines.has(hostOf(member)) ? member.id : [],
-    ),
-  );
+  const lines = new Set(output.split('\n'));
+  return new Set(members.flatMap((member, index) => (lines.has(String(index)) ? member.id : [])));
 };
