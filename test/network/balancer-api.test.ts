@@ -177,7 +177,7 @@ test('parts are changed one by one, and what is down or unused does not reach th
 });
 
 test('a batch matches members by address and port', async (t) => {
-  const { ok, tree, report, usage } = await start(t);
+  const { ok, tree, spec, report, usage } = await start(t);
   const { id, pools } = await tree();
   const path = `/pools/${pools[0].id}/members`;
   const [first, second, third] = membersOf(3);
@@ -193,6 +193,14 @@ test('a batch matches members by address and port', async (t) => {
     { id: pools[0].members[1].id, provisioning_status: 'ACTIVE' },
   ]);
   t.is((await usage())[3], 2);
+  const spelled = (address) => ({ members: [{ address, protocol_port: 1 }] });
+  await ok(`PUT ${path}`, spelled('fd00::1'));
+  await ok(`PUT ${path}?additive_only=true`, spelled('FD00:0:0::1'));
+  t.deepEqual(
+    (await ok(`GET ${path}`)).map(({ address }) => address),
+    ['FD00:0:0::1'],
+  );
+  t.is((await spec(id)).pools[0].members[0].address, 'fd00::1');
 });
 
 test("a bad request gets Octavia's status and changes nothing", async (t) => {

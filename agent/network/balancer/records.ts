@@ -40,6 +40,7 @@ export interface ListenerRecord extends Part, Omit<ListenerSpec, 'insertHeaders'
   readonly insertHeaders: Readonly<Record<string, string>>;
 }
 
+/** Its addresses are spelled as the user gave them. */
 export interface MemberRecord extends Part, MemberSpec {
   readonly balancerId: string;
   readonly poolId: string;

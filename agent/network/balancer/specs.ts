@@ -12,6 +12,7 @@ import type {
   Tree,
 } from './records.ts';
 import { headerNames } from './resources/listeners.ts';
+import { canonical } from './resources/members.ts';
 import { parseExpectedCodes } from './resources/monitors.ts';
 import type { BalancerReport, BalancerSpec, ListenerSpec, MonitorSpec, PoolSpec } from './spec.ts';
 
@@ -48,7 +49,9 @@ const poolSpec = (tree: Tree, { id, protocol, algorithm, persistence, members }:
     members: members
       .filter(isUp)
       .map(({ id, address, port, subnetId, weight, isBackup, monitorAddress, monitorPort }) => ({
-        ...{ id, address, port, subnetId, weight, isBackup, monitorAddress, monitorPort },
+        ...{ id, port, subnetId, weight, isBackup, monitorPort },
+        address: canonical(address),
+        monitorAddress: monitorAddress && canonical(monitorAddress),
       })),
   };
 };

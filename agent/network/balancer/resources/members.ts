@@ -35,15 +35,19 @@ const forbiddenRanges = [
   'rfc6145',
 ];
 
-const parseTarget = (text: string, what: string): string => {
-  const address = parseIp(text).text;
-  if (forbiddenRanges.includes(ipaddr.parse(address).range())) throw invalidOption(text, what);
-  return address;
+/** The text is stored as it was given, because clients compare it with what they sent. */
+const checkTarget = (text: string, what: string): string => {
+  if (forbiddenRanges.includes(ipaddr.parse(parseIp(text).text).range())) throw invalidOption(text, what);
+  return text;
 };
+
+/** Only IPv6 has several spellings. */
+export const canonical = (address: string): string =>
+  address.includes(':') ? parseIp(address).text : address;
 
 /** No two members of a pool have the same. */
 const endpointOf = ({ address, port }: Pick<MemberRecord, 'address' | 'port'>): string =>
-  `${address} ${port}`;
+  `${canonical(address)} ${port}`;
 
 const applyBody = (
   balancer: BalancerRecord,
@@ -56,7 +60,7 @@ const applyBody = (
     isBackup: orDefault(body.backup, false),
     monitorAddress:
       typeof body.monitor_address === 'string'
-        ? parseTarget(body.monitor_address, 'monitor address')
+        ? checkTarget(body.monitor_address, 'monitor address')
         : body.monitor_address,
     monitorPort: body.monitor_port,
   });
@@ -69,10 +73,13 @@ const newMember = async (
   body: CreateBody<'member'>,
 ): Promise<MemberRecord> => {
   refuseUnsupported('member', body);
-  const address = parseTarget(body.address, 'member address');
+  const address = checkTarget(body.address, 'member address');
   const subnetId = body.subnet_id || null;
   if (subnetId) await getSubnet(tx, caller, subnetId).catch(missingInBody('Subnet', subnetId));
-  if (address === balancer.vip.address && (subnetId ?? balancer.vip.subnetId) === balancer.vip.subnetId)
+  if (
+    canonical(address) === balancer.vip.address &&
+    (subnetId ?? balancer.vip.subnetId) === balancer.vip.subnetId
+  )
     throw invalid(`A member cannot have the address ${address} of its own load balancer.`);
   if (pool.protocol === 'UDP' && parseIp(address).version !== parseIp(balancer.vip.address).version)
     throw unsupported('a member of a UDP pool with another IP version than the VIP');
@@ -93,7 +100,7 @@ const checkUnambiguous = async (
 ): Promise<void> => {
   const others = (await pools.find(tx, 'balancer', balancer.id)).filter(({ id }) => id !== pool.id);
   const all = [...members, ...others.flatMap((other) => other.members)];
-  for (const [address, namesakes] of Map.groupBy(all, (member) => member.address)) {
+  for (const [address, namesakes] of Map.groupBy(all, (member) => canonical(member.address))) {
     const ids = new Set(namesakes.map(({ subnetId }) => subnetId ?? balancer.vip.subnetId));
     if (ids.size === 1) continue;
     if ((await subnets.getMany(tx, [...ids])).filter(({ cidr }) => isHostOf(cidr, address)).length > 1)
