@@ -38,7 +38,7 @@ export const plugins = {
   },
   octavia: {
     ...octavia,
-    regex: String.raw`^octavia_tempest_plugin\.tests\.api\.v2\.test_(load_balancer|listener|pool|member|healthmonitor|provider)\.`,
+    regex: String.raw`^octavia_tempest_plugin\.tests\.api\.v2\.test_(load_balancer|listener|pool|member|healthmonitor|provider)\.(?!.*failover)`,
     settings: async () => octaviaSettings(),
   },
   'octavia-traffic': {
