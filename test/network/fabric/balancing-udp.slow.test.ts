@@ -64,6 +64,8 @@ test('flows spread by weight over IPv4 and IPv6, also from a member and from out
     [2, 58, 60],
   );
   t.true(before.activeConnections >= 3);
+  // What packets have added to the maps and counters is no drift.
+  t.deepEqual(await a.host.fabric.audit(), []);
 
   const six = await udp(
     subnet6,
@@ -74,7 +76,7 @@ test('flows spread by weight over IPv4 and IPv6, also from a member and from out
 });
 
 test('a flow keeps its member through a change and a restart, and moves when that member fails or goes', async (t) => {
-  const { lab, subnet, a, b, c } = world;
+  const { subnet, a, b, c } = world;
   const healthmonitor = { type: 'UDP-CONNECT', delay: 3, timeout: 1, max_retries: 1, max_retries_down: 1 };
   const dns = await udp(subnet, [b.member(53)], { pool: { healthmonitor } });
   await gets(a, dns, ['b']);
@@ -99,7 +101,6 @@ test('a flow keeps its member through a change and a restart, and moves when tha
   await failing.sh('nft delete table inet dead');
   await gets(a, dns, ['a', 'c']);
   t.is(await flow.say(''), other.name);
-  t.deepEqual(await lab.hosts[0].fabric.audit(), []);
   flow.close();
   await dns.remove();
 });

@@ -9,9 +9,10 @@ import { listTable, loadTables } from './tables.ts';
 
 /** Not `flush ruleset`, which would also lift the fence and forget the connection counts. */
 const dropPlannedTables = ['inet shoal', 'bridge shoal'].flatMap(dropTable);
-/** Without the elements of its sets, which packets add. In nft's own syntax, `list` takes the name for a keyword. */
-const listLasting = (name: string): string =>
-  `nft --json --stateless --terse '{"nftables":[{"list":{"table":{"family":"inet","name":"${name}"}}}]}'`;
+/** Without the elements of its sets, which are the counts. In nft's own syntax, `list` takes the name for a keyword. */
+const listLimits = `nft --json --stateless --terse '{"nftables":[{"list":{"table":{"family":"inet","name":"limits"}}}]}'`;
+/** Not as JSON, which shows the values of named counters. */
+const listFlows = `nft --stateless --terse list table ${flowTableName}`;
 /** Listing a link's rules takes about 1 ms, so a switch with more links than this skips some audits. */
 const linksPerAudit = 100;
 
@@ -87,7 +88,7 @@ export const openRuleset = (namespace: Namespace): Ruleset => {
     if (!isDeepStrictEqual(script, loadedScript))
       checks.rules = await loadTables(namespace, script, [
         ...tables.map(listTable),
-        ...(plan.udpRules ? [listLasting('flows')] : []),
+        ...(plan.udpRules ? [listFlows] : []),
       ]);
     loaded = plan;
     loadedScript = script;
@@ -120,7 +121,7 @@ export const openRuleset = (namespace: Namespace): Ruleset => {
     },
     async loadLimits({ limits }) {
       if (limits && limits !== loadedLimits)
-        checks.limits = await loadTables(namespace, [limits], [listLasting('limits')]);
+        checks.limits = await loadTables(namespace, [limits], [listLimits]);
       if (!limits) delete checks.limits;
       loadedLimits = limits;
     },
