@@ -1,4 +1,4 @@
-/** The APIs send an error as JSON with one object that has a message, as an HTML page, or as plain text. */
+/** The APIs send an error as JSON with one object that has a message, as Octavia's fault, as an HTML page, or as plain text. */
 
 const entities: Readonly<Record<string, string>> = { '&lt;': '<', '&gt;': '>', '&quot;': '"', '&amp;': '&' };
 
@@ -18,8 +18,9 @@ const plain = (html: string): string => {
 /** The sentence inside any of them. */
 export const messageOf = (body: string): string => {
   try {
-    const [inner] = Object.values<{ message?: unknown } | null>(JSON.parse(body) ?? {});
-    return typeof inner?.message === 'string' ? inner.message : body;
+    const answer = JSON.parse(body) ?? {};
+    const message = answer.faultstring ?? Object.values<{ message?: unknown } | null>(answer)[0]?.message;
+    return typeof message === 'string' ? message : body;
   } catch {
     return plain(body);
   }

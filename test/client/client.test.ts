@@ -117,6 +117,7 @@ test('client: a link to the same page ends a list', async (t) => {
 test("client: an error's message is found in each API's form, and any other body gives text", (t) => {
   t.is(messageOf('{"itemNotFound":{"code":404,"message":"No <a>."}}'), 'No <a>.');
   t.is(messageOf('<html><title>404</title><h1>404</h1><p>No &lt;a&gt;.</p></html>'), 'No <a>.');
+  t.is(messageOf('{"faultcode":"Client","faultstring":"No <a>.","debuginfo":null}'), 'No <a>.');
   t.is(messageOf('<html><h1>Not Found</h1></html>'), 'Not Found');
   const random = seeded(2);
   for (let round = 0; round < 2_000; round++)
