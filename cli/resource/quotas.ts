@@ -62,4 +62,5 @@ export const allQuotas: readonly Quotas[] = [
     service: 'object',
     resources: { object_bytes: ['--object-bytes <size>', 'bytes of all objects, with backups of volumes'] },
   },
+  { service: 'loadBalancer', resources: { loadbalancer: ['--load-balancers <count>', 'load balancers'] } },
 ];

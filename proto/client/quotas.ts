@@ -63,11 +63,15 @@ const setAccountQuota = ({ object }: Services, projectId: string, bytes: number)
     headers: bytes < 0 ? { 'x-remove-account-quota-bytes': 'x' } : { 'x-account-quota-bytes': String(bytes) },
   });
 
+const noneOn =
+  (...statuses: number[]) =>
+  (error: { readonly status?: number }): Record<never, Quota> => {
+    if (!statuses.includes(error.status ?? 0)) throw error;
+    return {};
+  };
+
 /** An older agent has no quotas on images or restore points. */
-const noneOnOlderAgent = (error: { readonly status?: number }): Record<never, Quota> => {
-  if (error.status !== 404) throw error;
-  return {};
-};
+const noneOnOlderAgent = noneOn(404);
 
 const setRewindQuota = ({ cluster }: Services, project: string, quotaGiB: number | null): Promise<unknown> =>
   cluster.call('PUT /projects/:project/rewind-quota', { project, body: { quotaGiB } });
@@ -79,6 +83,7 @@ export interface QuotaNames {
   readonly image: keyof Answer<'image', 'GET /info/usage'>['usage'];
   readonly cluster: 'restore_point_gigabytes';
   readonly object: 'object_bytes';
+  readonly loadBalancer: 'loadbalancer';
 }
 
 export const quotaCalls: { readonly [Api in keyof QuotaNames]: QuotaCalls<QuotaNames[Api]> } = {
@@ -136,5 +141,18 @@ export const quotaCalls: { readonly [Api in keyof QuotaNames]: QuotaCalls<QuotaN
     },
     set: (api, projectId, { object_bytes = -1 }) => setAccountQuota(api, projectId, object_bytes),
     reset: (api, projectId) => setAccountQuota(api, projectId, -1),
+  },
+  // 401 is for an application credential whose access rules predate the service, and 409 for an unfinished upgrade.
+  loadBalancer: {
+    read: ({ loadBalancer }, id) =>
+      Promise.all([
+        loadBalancer.call('GET /quotas/:id', { id }),
+        loadBalancer.list('GET /loadbalancers', { query: { project_id: id, fields: 'id' } }),
+      ]).then(
+        ([{ quota }, all]) => ({ loadbalancer: { limit: quota.loadbalancer, used: all.length } }),
+        noneOn(401, 404),
+      ),
+    set: ({ loadBalancer }, id, quota) => loadBalancer.call('PUT /quotas/:id', { id, body: { quota } }),
+    reset: ({ loadBalancer }, id) => loadBalancer.call('DELETE /quotas/:id', { id }).catch(noneOn(404, 409)),
   },
 };

@@ -32,6 +32,7 @@ const quotas: readonly Tile[] = [
   { api: 'object', name: 'object_bytes', label: 'Object storage', page: 'objects', unit: 'bytes' },
   { api: 'network', name: 'network', label: 'Networks', page: 'networks' },
   { api: 'network', name: 'router', label: 'Routers', page: 'routers' },
+  { api: 'loadBalancer', name: 'loadbalancer', label: 'Load balancers', page: 'load-balancers' },
   { api: 'network', name: 'port', label: 'Ports', page: 'networks' },
   { api: 'network', name: 'security_group', label: 'Security groups', page: 'security-groups' },
   { api: 'network', name: 'subnetpool', label: 'Subnet pools', page: 'networks' },
