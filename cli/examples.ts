@@ -123,6 +123,15 @@ security-group remove-rule http 0b9f6c1e-52d4-4c8a-9d37-6e1f2a3b4c5d
 security-group attach http web
 security-group detach http web
 
+load-balancer create web --server web1 --server web2 --port 80:8080 --floating-ip --wait
+load-balancer create dns --server ns1 --server ns2 --port 53 --protocol udp --allow 10.0.0.0/8
+load-balancer list
+load-balancer show web
+load-balancer delete web
+load-balancer set web --name www
+load-balancer add-member web web3 web4
+load-balancer remove-member web web1
+
 floating-ip create --server web
 floating-ip list
 floating-ip show 192.0.2.7

@@ -19,6 +19,7 @@ import { inviteCommands } from './command/invite.ts';
 import { keypairCommands } from './command/keypair.ts';
 import { launchCommand } from './command/launch.ts';
 import { layoutCommands } from './command/layout.ts';
+import { loadBalancerCommands } from './command/load-balancer.ts';
 import { logsCommand } from './command/logs.ts';
 import { networkCommands } from './command/network.ts';
 import { objectCommands } from './command/object.ts';
@@ -44,6 +45,7 @@ const groups = {
     routerCommands,
     securityGroupCommands,
     floatingIpCommands,
+    loadBalancerCommands,
     flavorCommands,
     keypairCommands,
     quotaCommands,

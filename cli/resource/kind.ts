@@ -24,6 +24,8 @@ export interface Kind<Row extends Resource> {
   projectOf?(row: Row): string | null | undefined;
   /** For people: more readable values for some of its fields. */
   describe?(api: Client, row: Row): Promise<Readonly<Record<string, unknown>>>;
+  /** For programs: the parts that come with one resource, and are too costly for a list. */
+  partsOf?(api: Client, row: Row): Promise<object>;
   show(api: Client, id: string): Promise<Row>;
   remove(api: Client, row: NoInfer<Row>, query?: Query): Promise<unknown>;
   /** What users call it, if that is not its `name`. */

@@ -30,7 +30,7 @@ export const printResource = async <Row extends Resource>(
   kind: Kind<Row>,
   row: Row,
 ): Promise<void> => {
-  if (format === 'json') return printOne(format, Object(row));
+  if (format === 'json') return printOne(format, { ...Object(row), ...(await kind.partsOf?.(api, row)) });
   const { id, name, status } = row;
   printOne(format, { id, name, status, ...Object(row), ...(await kind.describe?.(api, row)) });
 };

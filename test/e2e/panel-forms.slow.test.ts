@@ -100,6 +100,7 @@ test('every page that is empty says what to do', async (t) => {
     'objects',
     'routers',
     'floating-ips',
+    'load-balancers',
     'key-pairs',
     's3-keys',
   ];

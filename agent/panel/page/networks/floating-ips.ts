@@ -24,8 +24,14 @@ export const FloatingIpsPage = (): Children => {
   );
   const { ips = [], networks = [], ports = [], servers = [] } = live.value ?? {};
   const externals = networks.filter(api.isExternal);
-  const serverIdOf = (ip: api.FloatingIp): string =>
-    ports.find(({ id }) => id === ip.port_id)?.device_id ?? '';
+  const portOf = (ip: api.FloatingIp) => ports.find(({ id }) => id === ip.port_id);
+  const serverIdOf = (ip: api.FloatingIp): string => portOf(ip)?.device_id ?? '';
+  const targetLink = (ip: api.FloatingIp): Children => {
+    const id = serverIdOf(ip);
+    if (portOf(ip)?.device_owner === 'Octavia')
+      return link('Load balancer', 'load-balancers', id.replace('lb-', ''));
+    return id && link(nameIn(servers, id), 'servers', id);
+  };
   const portOptions = () =>
     optionsOf(
       ports
@@ -96,7 +102,7 @@ export const FloatingIpsPage = (): Children => {
         {
           title: 'Server',
           value: (ip) => nameIn(servers, serverIdOf(ip)),
-          cell: (ip) => serverIdOf(ip) && link(nameIn(servers, serverIdOf(ip)), 'servers', serverIdOf(ip)),
+          cell: targetLink,
         },
         {
           title: 'Fixed IP',

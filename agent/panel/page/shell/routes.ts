@@ -57,6 +57,9 @@ const project = [
   entry('Floating IPs', 'globe', {
     'floating-ips': async () => (await import('../networks/floating-ips.ts')).FloatingIpsPage,
   }),
+  entry('Load balancers', 'balancer', {
+    'load-balancers': async () => (await import('../networks/load-balancers.ts')).LoadBalancersPage,
+  }),
   entry('Access', 'key', {
     'key-pairs': async () => (await import('../access/key-pairs.ts')).KeyPairsPage,
     's3-keys': async () => (await import('../access/s3-keys.ts')).S3KeysPage,

@@ -12,6 +12,7 @@ const paths = {
   image: circle(12, 12, 9) + circle(12, 12, 2.5),
   network: 'M9 3h6v5H9zM3 16h6v5H3zM15 16h6v5h-6zM12 8v4M6 16v-4h12v4',
   router: 'M4 8h16l-4-4M20 16H4l4 4',
+  balancer: `${circle(5, 12, 2)}M7 12h14M11 12l4-7h6M11 12l4 7h6`,
   shield: 'M12 3l8 3v6c0 5-4 8-8 9-4-1-8-4-8-9V6z',
   globe: `${circle(12, 12, 9)}M3 12h18M12 3c-5 5-5 13 0 18 5-5 5-13 0-18`,
   bucket: 'M4 6c0-3 16-3 16 0s-16 3-16 0l2 13c0 2 12 2 12 0l2-13',
