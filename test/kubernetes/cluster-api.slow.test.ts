@@ -1,4 +1,7 @@
 /** The calls of Cluster API's OpenStack provider for its default template, with tags and a root volume besides. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { bootSector } from '../compute/samples.ts';
 import { spreadsOver, webServer } from '../e2e/web.ts';
 import { orMissing, poll } from './client.ts';
 import { guide, kubernetesSuite } from './project.ts';
@@ -127,9 +130,13 @@ const ensureRootVolume = async (machine, imageId) => {
 };
 
 /** Resolves with the running server. It gets a port that the provider has made, and has no floating IP. */
-const addMachine = async (machine, role, { hasRootVolume = false, script = '#!/bin/sh\n' }) => {
+const addMachine = async (
+  machine,
+  role,
+  { imageName = 'guest', hasRootVolume = false, script = '#!/bin/sh\n' },
+) => {
   const { nova, glance } = world;
-  const [image] = await glance.list('images', { name: 'guest' });
+  const [image] = await glance.list('images', { name: imageName });
   const flavor = (await nova.list('flavors/detail')).find((each) => each.name === 'm1.tiny');
   const port = await ensureTagged(
     'port',
@@ -192,7 +199,9 @@ test('cluster: the network and the security groups are created once', async (t) 
 });
 
 test('machines: a worker boots from a root volume, and is found by its name and address', async (t) => {
-  world.worker = await addMachine('reef-md-0-abcde', 'worker', { hasRootVolume: true });
+  writeFileSync(join(world.cloud.directory, 'tiny.img'), bootSector('A'));
+  await world.sh('shoal image create tiny --file tiny.img');
+  world.worker = await addMachine('reef-md-0-abcde', 'worker', { imageName: 'tiny', hasRootVolume: true });
   const { id, addresses, portId } = world.worker;
   t.like(await world.nova.list('servers/detail', { name: '^reef-md-0-abcde$' }), [{ id, tags }]);
   const filters = { device_id: id, fixed_ips: `ip_address=${addresses[name][0].addr}`, limit: 1 };
