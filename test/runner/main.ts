@@ -15,6 +15,8 @@ const quickFiles = globSync('test/**/*.test.ts').filter((file) => !file.endsWith
 process.argv.push(...(isQuick ? quickFiles : []), ...args.filter((arg) => arg !== '--full'));
 
 if (args.join() === '--full') {
+  // ava gives up after a time without any result. The last file may be one long test, such as a search for a seed.
+  process.argv.push('--timeout=40m');
   const [node, env] = [process.execPath, { ...process.env }];
   process.once('exit', () => {
     console.log('The suites of the hypervisor drivers:');

@@ -36,6 +36,8 @@ import { watchScenario } from './scenario/watch.ts';
 import { type Report, runSeed, type Scenario } from './scenario.ts';
 
 const seedsMax = 200;
+/** A seed of a whole cluster takes up to 10 s on a busy machine, and a search may try them all. */
+const searchMs = seedsMax * 10_000;
 
 interface Planted {
   readonly broken: Scenario;
@@ -282,7 +284,7 @@ const soundRun = async (sound: Scenario, seed: number): Promise<Report> => {
 
 for (const [bug, { broken, sound, seed: likely, seen = /./ }] of Object.entries(planted))
   test.serial(`simulator: ${bug} is caught, and the agent itself passes the same seed`, async (t) => {
-    t.timeout(600_000);
+    t.timeout(searchMs);
     const seed = await firstViolation(broken, likely, seen);
     if (seed === undefined) return t.fail(`no violation in ${seedsMax} seeds`);
     if (seed !== likely) t.log(`it moved from seed ${likely} to ${seed}: write that here, a search is slow`);
