@@ -51,7 +51,7 @@ test('RBAC: the target alone sees and uses a shared network, and cannot change o
   const policy = await share(shared, b);
   t.like(await get('/networks?shared=true', target), [{ id, 'shoal:trusted_access': [] }]);
   t.like(await get(`/networks/${id}`, owner), { shared: false, 'shoal:trusted_access': [shared, external] });
-  t.deepEqual(await ids('/subnets?shared=true', target), [subnetId]);
+  t.like(await get('/subnets?shared=true', target), [{ id: subnetId, shared: true }]);
   t.is(await status('GET', `/subnets/${subnetId}`, target), 200);
   t.is(await post('port', { network_id: id }, target), 201);
   for (const path of ['/networks', '/subnets', '/ports', '/rbac-policies'])

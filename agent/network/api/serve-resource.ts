@@ -177,7 +177,6 @@ export const serveResource = <Kind extends ResourceKind, R extends Resource>(
     };
     const all = await show(call, await candidates(call), view);
     const { items, links } = listPage(all, Object.keys(view), call);
-    for (const name of Object.keys(api.filters ?? {})) for (const item of items) delete item[name];
     return { body: { [plural]: items, [`${plural}_links`]: links } };
   });
   serve(routes.create, async (call) => {

@@ -88,7 +88,7 @@ export const networkView: ViewOf<NetworkRecord, 'network'> = {
   'provider:segmentation_id': forAdmin(({ segment }) => segmentationId(segment)),
 };
 
-export const subnetView: ViewOf<SubnetRecord, 'subnet'> = {
+export const subnetView: Omit<ViewOf<SubnetRecord, 'subnet'>, 'shared'> = {
   ...named,
   network_id: ({ networkId }) => networkId,
   subnetpool_id: ({ subnetPoolId }) => subnetPoolId,

@@ -63,6 +63,8 @@ export const resources = {
     enable_dhcp: Bool,
     allocation_pools: ListOf(each(Str, 'start', 'end')),
     host_routes: StaticRoutes,
+    /** Only in a list that is filtered by it. */
+    shared: Type.Optional(Bool),
   }),
   subnetpool: Type.Object({
     ...named,
