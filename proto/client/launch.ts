@@ -181,16 +181,24 @@ export const addressesOf = (server: Server, type?: Address['OS-EXT-IPS:type']): 
     .filter((address) => type === undefined || address['OS-EXT-IPS:type'] === type)
     .map(({ addr }) => addr);
 
+/** Another external network may have the same address, so only the port tells which floating IP is the server's. */
+const ownFloatingIpOf = async (api: Api, server: Server): Promise<FloatingIp | undefined> => {
+  const address = server.metadata[ownFloatingIpKey];
+  if (address === undefined || !addressesOf(server, 'floating').includes(address)) return undefined;
+  const [ips, ports] = await Promise.all([
+    neutron.floatingip.query(api, { floating_ip_address: address }),
+    neutron.port.query(api, { device_id: server.id }),
+  ]);
+  return ips.find(({ port_id }) => ports.some(({ id }) => id === port_id));
+};
+
 /**
  * Also deletes the ports of its import, and releases the floating IP of its launch. An address that the user added, or has
  * since taken off, is kept.
  */
 export const deleteServer = async (api: Api, server: Server): Promise<void> => {
-  const ownPorts = await importedPortsOf(api, server);
+  const [ownPorts, ownIp] = await Promise.all([importedPortsOf(api, server), ownFloatingIpOf(api, server)]);
   await api.compute.at(undefined).call('DELETE /servers/:serverId', { serverId: server.id });
   for (const port of ownPorts) await neutron.port.remove(api, port).catch(ignoring(404));
-  const address = server.metadata[ownFloatingIpKey];
-  if (address === undefined || !addressesOf(server, 'floating').includes(address)) return;
-  const [found] = await neutron.floatingip.query(api, { floating_ip_address: address });
-  if (found) await neutron.floatingip.remove(api, found).catch(ignoring(404));
+  if (ownIp) await neutron.floatingip.remove(api, ownIp).catch(ignoring(404));
 };

@@ -2,6 +2,8 @@ import { once } from 'node:events';
 import { createServer as createHttpServer } from 'node:http';
 import test from 'ava';
 import { fixedFormats } from '../../agent/membership/formats.ts';
+import { openServices } from '../../proto/client/client.ts';
+import { deleteServer } from '../../proto/client/launch.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { until } from '../until.ts';
 import { callApi, createServer, showServer, startCloud, untilGone, untilStatus } from './cloud.ts';
@@ -133,6 +135,63 @@ test('proxies: security groups and floating IPs are added to a server and remove
   ]);
   t.is(await act(id, { removeFloatingIp: { address } }), 202);
   t.is(await act(id, { removeFloatingIp: { address } }), 409);
+});
+
+test("floating IPs: a member's network with the same addresses confuses neither Nova's actions nor a deletion", async (t) => {
+  const { host, boot, act } = await startNetworkedCloud(t);
+  const copy = await addNetwork(host, {}, { cidr: '203.0.113.0/24' });
+  const rbac_policy = { object_type: 'network', object_id: copy, action: 'access_as_external' };
+  await neutron(host, 'POST', 'rbac-policies', {
+    rbac_policy: { ...rbac_policy, target_tenant: 'a'.repeat(32) },
+  });
+  const [outside] = await neutron(host, 'GET', 'networks?name=public');
+  const allocate = (floating_network_id, floating_ip_address) =>
+    neutron(
+      host,
+      'POST',
+      'floatingips',
+      { floatingip: { floating_network_id, floating_ip_address, project_id: 'p1' } },
+      'admin:p0',
+    );
+  const address = '203.0.113.77';
+  const [twin, real] = [await allocate(copy, address), await allocate(outside.id, address)];
+  const { id: uuid } = await neutron(host, 'GET', 'auto-allocated-topology/p1');
+  const server = await boot({ networks: [{ uuid }], metadata: { 'shoal:floating-ip': address } });
+  const [port] = await serverPorts(host);
+  const associate = () =>
+    neutron(host, 'PUT', `floatingips/${real.id}`, { floatingip: { port_id: port.id } });
+  t.is(await act(server.id, { addFloatingIp: { address } }), 409);
+  await associate();
+  t.is(await act(server.id, { removeFloatingIp: { address } }), 202);
+
+  await associate();
+  const client = openServices(({ path, headers, ...request }) =>
+    fetch(host.url + path, { ...request, headers: { ...headers, 'x-auth-token': 'member:p1' } }),
+  );
+  await deleteServer({ ...client, projectId: 'p1' }, await showServer(host, server.id));
+  t.deepEqual(
+    (await neutron(host, 'GET', 'floatingips')).map(({ id }) => id),
+    [twin.id],
+  );
+});
+
+test("networks: a shared network's owner may delete a port, and the other project's server runs on without it", async (t) => {
+  const { host, boot } = await startNetworkedCloud(t);
+  const uuid = await addNetwork(
+    host,
+    { shared: true, project_id: 'p2' },
+    { cidr: '10.1.0.0/24' },
+    'admin:p0',
+  );
+  const { id } = await boot({ networks: [{ uuid }] });
+  const [port] = await neutron(host, 'GET', 'ports', undefined, 'member:p2');
+  t.false('binding:host_id' in port);
+  t.is(
+    (await callApi(`${host.url}/network/v2.0/ports/${port.id}`, 'DELETE', { token: 'member:p2' })).status,
+    204,
+  );
+  const { status, addresses } = await showServer(host, id);
+  t.deepEqual([status, addresses], ['ACTIVE', {}]);
 });
 
 /** Serves the metadata handler on loopback, as if every request came through `port`. */

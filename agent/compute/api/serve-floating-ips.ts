@@ -4,8 +4,8 @@ import { isIPv4 } from 'node:net';
 import { ShoalError } from '../../../proto/error.ts';
 import type { Call } from '../../http/frame.ts';
 import type { FloatingIpRecord } from '../../network/records.ts';
-import type { Server } from '../records.ts';
 import { badRequestOn } from '../server/server-ports.ts';
+import type { ServerWithPorts } from './addresses.ts';
 import { type Act, type Context, callerOf, param, type Serve, serverOf, textArgument } from './context.ts';
 
 /** Reads the networks once, for any number of floating IPs. */
@@ -52,13 +52,21 @@ export const listFloatingIpPools: Serve<'listFloatingIpPools'> = async ({ networ
 const findFloatingIp = async (
   { network }: Context,
   request: Call,
-  server: Server,
+  server: ServerWithPorts,
   value: unknown,
 ): Promise<FloatingIpRecord> => {
   const address = textArgument(value, 'address');
-  const found = (await network.floatingIps.list(callerOf(request, server))).find(
+  const all = (await network.floatingIps.list(callerOf(request, server))).filter(
     (ip) => ip.address === address,
   );
+  // Two external networks may have the same address.
+  const own = all.filter(({ association }) => server.ports.some(({ id }) => id === association?.portId));
+  const [found, another] = own.length > 0 ? own : all;
+  if (another)
+    throw new ShoalError(
+      'CONFLICT',
+      `Several floating IPs have the address ${address}. Use the Network API with an id.`,
+    );
   if (found) return found;
   throw new ShoalError('NOT_FOUND', `Floating IP ${address} could not be found.`);
 };
