@@ -22,7 +22,7 @@ import { openCluster, pieceOf, signal, temporaryFolder } from './archive/rig.ts'
 const speed = 25;
 const keys = { secret: 's', dataKeys: [Buffer.alloc(32, 7).toString('base64url')] };
 
-export const openPickRig = async (t) => {
+export const openPickRig = async (t, formatLevel?) => {
   const [rig, s3] = [await openRig(t, { isScheduling: false }), await serveS3(t)];
   const { cloud, api } = rig;
   const folder = temporaryFolder(t);
@@ -117,7 +117,7 @@ export const openPickRig = async (t) => {
     };
     const members = testMembers(ids[index], ids);
     members.set(ids[1 - index], 'dead');
-    const [formats, journal] = [fixedFormats(), { append() {} }];
+    const [formats, journal] = [fixedFormats(formatLevel), { append() {} }];
     const records = openPickRecords({ runtime, tables: cloud.tables, formats });
     const open = async (...call) => {
       const archive = await home.archives.open(...call);

@@ -137,6 +137,26 @@ test('members of a restored cloud use the backups up to the one that it was rest
   t.like(await rig.restore(body), { status: 'succeeded', backup: restored.id });
 });
 
+test('during an upgrade, a restore brings back nothing that an older host could not handle', async (t) => {
+  const rig = await openPickRig(t, 7);
+  const make = async (kind, fields) => (await rig.neutron('POST', `/${kind}s`, { [kind]: fields }))[kind];
+  const subnet = await make('subnet', { network_id: (await make('network', {})).id, cidr: '10.9.0.0/24' });
+  const path = `/routers/${(await make('router', {})).id}`;
+  await rig.neutron('PUT', `${path}/add_router_interface`, { subnet_id: subnet.id });
+  const routes = Array.from({ length: 31 }, (_, at) => ({
+    destination: `10.8.${at}.0/24`,
+    nexthop: '10.9.0.9',
+  }));
+  await rig.neutron('PUT', path, { router: { routes } });
+  const body = { loadbalancer: { vip_subnet_id: subnet.id } };
+  await callApi(`${rig.api.url}/load-balancer/v2/lbaas/loadbalancers`, 'POST', { body });
+  await rig.backUp();
+  const done = await rig.restore({ kind: 'project', name: 'p1', into: 'p2' }, 'admin:p0');
+  t.regex(`${itemOf(done, 'router').notes}`, /routes are left out.+format 8/);
+  t.regex(JSON.stringify(itemOf(done, 'load balancer')), /failed.+format 8/);
+  t.like((await rig.neutron('GET', '/routers', undefined, 'member:p2')).routers, [{ routes: [] }]);
+});
+
 test("a project is copied into another with its networks, also from another cluster's backup", async (t) => {
   const rig = await openPickRig(t);
   const { call, restore, neutron } = rig;

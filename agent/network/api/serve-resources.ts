@@ -31,7 +31,13 @@ import { createNetwork, deleteNetwork, updateNetwork } from '../resources/networ
 import type { PortBody } from '../resources/port-settings.ts';
 import { createPort, deletePort, updatePort } from '../resources/ports.ts';
 import { addInterface, removeInterface } from '../resources/router-interfaces.ts';
-import { changeRoutes, createRouter, deleteRouter, updateRouter } from '../resources/routers.ts';
+import {
+  changeRoutes,
+  checkRoutesFormat,
+  createRouter,
+  deleteRouter,
+  updateRouter,
+} from '../resources/routers.ts';
 import { createRule, deleteRule } from '../resources/rules.ts';
 import {
   createSecurityGroup,
@@ -62,15 +68,8 @@ const withDefaultGroup = ({ store, caller, query }: Call): Promise<void> =>
     (caller.isAdmin && (query.get('project_id') ?? query.get('tenant_id'))) || caller.projectId,
   );
 
-/** An agent before format level 8 refuses even to remove a route from a router that has more. */
-const oldRoutesMax = 30;
-
 const serveRouters = (serve: Serve, { formats }: ApiParts): void => {
-  const checkFormat = (router: RouterRecord): RouterRecord => {
-    if (router.routes.length > oldRoutesMax)
-      formats.require(8, `give a router more than ${oldRoutesMax} routes`);
-    return router;
-  };
+  const checkFormat = (router: RouterRecord): RouterRecord => checkRoutesFormat(formats, router);
   const api = { kind: 'router', collection: routers } as const;
   serveResource(serve, {
     ...api,

@@ -4,6 +4,7 @@ import {
   routerRoutesMax,
   type UpdateBody,
 } from '../../../proto/rest/network/bodies.ts';
+import type { Formats } from '../../membership/formats.ts';
 import { claimRequestedIps, namesNewAddress } from '../address/fixed-ips.ts';
 import { parseRoutes } from '../address/routes.ts';
 import { badRequest, conflict, invalidInput } from '../errors.ts';
@@ -21,6 +22,15 @@ import { checkRouter, findUnreachableRoute } from './router-checks.ts';
 
 /** A route with all its next hops is one command for `ip`, which takes a limited number of words. */
 const nextHopsMax = 30;
+
+/** An agent before format level 8 refuses even to remove a route from a router that has more. */
+const oldRoutesMax = 30;
+
+export const checkRoutesFormat = (formats: Pick<Formats, 'require'>, router: RouterRecord): RouterRecord => {
+  if (router.routes.length > oldRoutesMax)
+    formats.require(8, `give a router more than ${oldRoutesMax} routes`);
+  return router;
+};
 
 const checkNextHops = (routes: readonly StaticRoute[]): readonly StaticRoute[] => {
   for (const [destination, same] of Map.groupBy(routes, (route) => route.destination))

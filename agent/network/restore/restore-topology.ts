@@ -24,7 +24,7 @@ import type { FloatingIpRecord, PortRecord, RouterRecord } from '../records.ts';
 import { insertServicePort, isOnSubnet } from '../resources/port-records.ts';
 import { reviseRouter } from '../resources/router-checks.ts';
 import { isInvited } from '../resources/router-interfaces.ts';
-import { updateRouter } from '../resources/routers.ts';
+import { checkRoutesFormat, updateRouter } from '../resources/routers.ts';
 import { forwardAgain } from './restore-forwardings.ts';
 import { isUsableAs, networkFor, restoreGroup, restoreNetwork } from './restore-networks.ts';
 import { addressesOf, addressNotes, associateAgain, makePort, requestsFor } from './restore-ports.ts';
@@ -109,7 +109,9 @@ const restoreRouter = async (work: NetworkRestore, saved: RouterRecord): Promise
   if (saved.routes.length > 0)
     await work
       .change(async (tx) =>
-        updateRouter(tx, work.caller, await routers.require(tx, id), { routes: [...saved.routes] }),
+        updateRouter(tx, work.caller, await routers.require(tx, id), {
+          routes: [...checkRoutesFormat(work.formats, saved).routes],
+        }),
       )
       .catch((error: unknown) => notes.push(`Its static routes are left out. ${refusal(error).message}`));
   return restored(id, notes);
