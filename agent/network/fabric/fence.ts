@@ -1,9 +1,10 @@
 /** Keeps the fence (`plan/fence.ts`) in the kernel. Renewals do not wait for the rest of the data plane. */
 import { coalesce } from '../../base/coalesce.ts';
 import type { Runtime } from '../../runtime/ports.ts';
-import type { Topology } from '../topology.ts';
-import { fenceCommands } from './plan/fence.ts';
+import type { RouterSpec, Topology } from '../topology.ts';
+import { type FencedAddress, fenceCommands } from './plan/fence.ts';
 import type { Fabric } from './port.ts';
+import type { FabricState } from './state.ts';
 import { inside, type Namespace, nftCommand, run } from './system/command.ts';
 
 export interface Fence {
@@ -12,7 +13,22 @@ export interface Fence {
   follow(namespace: Namespace | undefined): Promise<void>;
 }
 
-export const openFence = ({ clock }: Runtime, topology: () => Topology): Fence => {
+const addressesOf = (
+  { gateway, floatingIps, forwardedIps = [] }: RouterSpec,
+  portIds: readonly string[],
+  { snatPorts }: FabricState,
+): FencedAddress[] => {
+  const edgeMac = gateway && snatPorts[gateway.port.networkId]?.macAddress;
+  // After a failover, this host would still send a forwarded port to the server's old place.
+  const forwarded = forwardedIps.flatMap(({ address, rules }) =>
+    rules.map(({ portId }) => ({ address, portId })),
+  );
+  return [...floatingIps, ...forwarded].flatMap(({ portId, address }) =>
+    edgeMac && portIds.includes(portId) ? { edgeMac, address } : [],
+  );
+};
+
+export const openFence = ({ clock }: Runtime, state: FabricState, topology: () => Topology): Fence => {
   let namespace: Namespace | undefined;
   /** Undefined until the first renewal: the fence of the agent's last run stays as it is. */
   let lease: { readonly portIds: readonly string[]; readonly endMs: number } | undefined;
@@ -20,13 +36,7 @@ export const openFence = ({ clock }: Runtime, topology: () => Topology): Fence =
   const write = coalesce<void, void>(async () => {
     if (!namespace || !lease) return;
     const { portIds, endMs } = lease;
-    // After a failover, this host would still send a forwarded port to the server's old place.
-    const floatingIps = topology()
-      .routers.flatMap(({ floatingIps, forwardedIps = [] }) => [
-        ...floatingIps,
-        ...forwardedIps.flatMap(({ address, rules }) => rules.map(({ portId }) => ({ address, portId }))),
-      ])
-      .flatMap(({ portId, address }) => (portIds.includes(portId) ? address : []));
+    const floatingIps = topology().routers.flatMap((router) => addressesOf(router, portIds, state));
     await run(
       inside(namespace, nftCommand),
       fenceCommands(portIds, floatingIps, endMs - clock.monotonicMs()),

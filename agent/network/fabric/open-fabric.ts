@@ -51,7 +51,7 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
       return port ? { ...port, device: plug.device, bandwidth: plug.bandwidth } : [];
     });
   const services = openGuestServices({ localPorts, resolvers: settings.resolvers });
-  const fence = openFence(runtime, follower.merged);
+  const fence = openFence(runtime, state, follower.merged);
   const readInterfaces = (): Promise<HostInterfaces> =>
     readHostInterfaces(settings.providers, settings.tunnel.address);
   let interfaces = await readInterfaces();

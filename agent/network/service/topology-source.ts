@@ -83,6 +83,9 @@ const routersAround = async (reader: Reader, startIds: readonly string[]): Promi
       const spec = await routerSpecOf(reader, router);
       found.set(spec.id, spec);
       for (const port of spec.interfaces) networkIds.add(port.networkId);
+      // A VXLAN external network may have a router of its own, which each host with a SNAT port there must build.
+      const outside = spec.gateway && (await networks.get(reader, spec.gateway.port.networkId));
+      if (outside?.segment.type === 'vxlan') networkIds.add(outside.id);
     }
   }
   return [...found.values()];

@@ -16,6 +16,7 @@ import {
   transitCidr,
   versionOf,
 } from './addresses.ts';
+import { edgeLinkName } from './edge.ts';
 import { type HostView, macsOf, networkOf, routersOn, tapName, vipLinkName } from './host-view.ts';
 import { addElements, chain, familyOf, hookChain, type Lines, table, withSet } from './nftables.ts';
 import { senderMark, servicesMark, uplinkMark } from './security-groups.ts';
@@ -86,6 +87,17 @@ const answersToRouters = (view: HostView, port: PortSpec): Lines => {
     withSet('ether daddr', macs, `${answer} ether daddr set ff:ff:ff:ff:ff:ff`),
   );
 };
+
+/** The same for an edge, if its external network has a router. */
+const edgeAnswersToRouters = (view: HostView): string | false =>
+  withSet(
+    'arp operation reply iifname . ether daddr',
+    view.routers
+      .flatMap(({ interfaces }) => interfaces)
+      .filter(({ networkId }) => networkId in view.snatPorts)
+      .map((port) => `"${edgeLinkName(view, networkOf(view, port))}" . ${port.macAddress}`),
+    'ether daddr set ff:ff:ff:ff:ff:ff',
+  );
 
 /** The services know a guest by its source address, so this holds for address pairs and without port security too. */
 const toServices = (port: PortSpec): Lines => [
@@ -181,6 +193,7 @@ export const bridgeFilter = (view: HostView): string => {
       `ip saddr ${serviceAddress} drop`,
       `ip6 saddr ${serviceAddresses6} drop`,
       'iifname "tap*" goto from_guest',
+      edgeAnswersToRouters(view),
     ]),
     hookChain('filter', 'input', 0, ['drop']),
     chain('to_uplink', [

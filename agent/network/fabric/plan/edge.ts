@@ -88,7 +88,9 @@ export const planEdge = (view: HostView, port: PortSpec, gateways: readonly Gate
     ...network.subnets.map(({ cidr }) => routeEntry(cidr, [{ dev }])),
     ...versions.flatMap((version) => {
       const gateway = network.subnets.find(({ id }) => id === ownIp(version)?.subnetId)?.gatewayIp;
-      return gateway ? routeEntry(defaultRoute[version], [{ dev, gateway }]) : [];
+      // A subnet's owner may move the gateway to this host's address, and the kernel refuses such a route.
+      const isUsable = gateway && gateway !== ownIp(version)?.address;
+      return isUsable ? routeEntry(defaultRoute[version], [{ dev, gateway }]) : [];
     }),
     ...gateways.flatMap((gateway) => [
       routeEntry(asCidr(gateway.transitAddress), [{ dev: gateway.transitLink }]),

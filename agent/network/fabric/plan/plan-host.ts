@@ -79,11 +79,12 @@ export const planHost = (records: HostView, failures: Failures): HostPlan => {
       .flatMap((network) => failures.orNone(`network ${network.id}`, () => planServices(view, network))),
     ...balancers.attached,
   ];
-  const statelessIps = gateways
-    // Only these reach an uplink. Any project can make a VXLAN network external, with addresses of its choice.
-    .filter(({ network }) => network.segment.type !== 'vxlan')
-    .flatMap((gateway) => [...statelessIpsOf(gateway), ...gateway.forwardedIps])
-    .map(({ address }) => address);
+  const statelessIps = gateways.flatMap((gateway) =>
+    [...statelessIpsOf(gateway), ...gateway.forwardedIps].map(({ address }) => ({
+      networkId: gateway.network.id,
+      address,
+    })),
+  );
   return {
     namespaces: [planSwitch(view, attached, statelessIps, failures), ...attached.map(({ plan }) => plan)],
     tunnelFilter: tunnelFilter(view),

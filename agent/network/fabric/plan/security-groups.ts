@@ -123,8 +123,13 @@ const tracking = (view: HostView): Lines => [
   'notrack',
 ];
 
-/** `statelessIps` are the floating IPs whose connections may have entered through another host. */
-export const securityGroups = (view: HostView, statelessIps: readonly string[]): string =>
+/** A floating IP whose connections may have entered through another host. Other networks may have the same address. */
+export interface StatelessIp {
+  readonly networkId: string;
+  readonly address: string;
+}
+
+export const securityGroups = (view: HostView, statelessIps: readonly StatelessIp[]): string =>
   table(name, [
     'set secured { type ifname . ether_addr; }',
     ...['senders', 'receivers'].map((map) => `map ${map} { type mark : verdict; }`),
@@ -133,7 +138,11 @@ export const securityGroups = (view: HostView, statelessIps: readonly string[]):
       acceptIcmp,
       withSet('tcp dport', view.guestPorts, 'accept'),
       // This host may see only their replies. No segment with ACK or RST opens a connection.
-      withSet('ip saddr', statelessIps, 'tcp flags & (ack | rst) != 0 accept'),
+      withSet(
+        'iifname . ip saddr',
+        statelessIps.map(({ networkId, address }) => `"${bridgeName(view, networkId)}" . ${address}`),
+        'tcp flags & (ack | rst) != 0 accept',
+      ),
       'ct direction original drop',
     ]),
     // Networks may use the same addresses, so each has its own zone. `notrack` does nothing once a zone is set.

@@ -17,7 +17,7 @@ import {
   uplinkName,
 } from './host-view.ts';
 import { type Link, type NamespacePlan, switchNamespace } from './namespace-plan.ts';
-import { portGroups, securityGroups, switchLimits } from './security-groups.ts';
+import { portGroups, type StatelessIp, securityGroups, switchLimits } from './security-groups.ts';
 import { ifbLinks, shapingOf } from './shaping.ts';
 
 /** The forwarding entries with this address say where broadcast, multicast and unknown unicast go. */
@@ -117,7 +117,7 @@ const linkRules = (view: HostView, failures: Failures): Record<string, string[]>
 export const planSwitch = (
   view: HostView,
   attached: readonly AttachedPlan[],
-  statelessIps: readonly string[],
+  statelessIps: readonly StatelessIp[],
   failures: Failures,
 ): NamespacePlan => ({
   name: switchNamespace,
