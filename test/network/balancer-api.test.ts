@@ -320,7 +320,11 @@ test('a VIP is a port that takes a floating IP, and that nothing else can take o
     },
   );
   await ok(`DELETE /loadbalancers/${id}`);
-  t.like((await net.call('GET', path)).body.port, { device_id: '', port_security_enabled: true });
+  t.like((await net.call('GET', path)).body.port, {
+    device_id: '',
+    port_security_enabled: true,
+    security_groups: given.security_groups,
+  });
   t.is((await net.call('DELETE', path)).status, 204);
 
   const outside = await net.create('network', { 'router:external': true }, 'admin');

@@ -25,3 +25,7 @@ export const missingInBody =
   (error: unknown): never => {
     throw hasCode(error, 'NOT_FOUND') ? new ShoalError('BAD_REQUEST', `${title} ${id} not found.`) : error;
   };
+
+/** Did a port find no free address? */
+export const isExhausted = (error: unknown): boolean =>
+  error instanceof ShoalError && error.details.type === 'IpAddressGenerationFailure';

@@ -27,6 +27,8 @@ export interface BalancerRecord extends Part {
     readonly address: string;
     /** The user gave the port, which therefore outlives the load balancer. */
     readonly isAdopted: boolean;
+    /** The security groups that such a port gets back then. */
+    readonly formerGroupIds?: readonly string[];
   };
   /** The subnets that its members name, each once. */
   readonly memberSubnets: readonly SubnetRef[];

@@ -1,9 +1,8 @@
 /** A load balancer's address is a port, which no host binds and no device can take. */
-import { ShoalError } from '../../../../proto/error.ts';
 import type { CreateBody } from '../../../../proto/rest/load-balancer/bodies.ts';
 import { isHostOf, parseIp } from '../../address/ip.ts';
 import { getNetwork, getOwned, getSubnet } from '../../model/access.ts';
-import { ports, subnetsOf } from '../../model/collections.ts';
+import { ports, securityGroups, subnetsOf } from '../../model/collections.ts';
 import { isServicePort } from '../../model/port-kinds.ts';
 import type { Caller } from '../../port.ts';
 import type { PortRecord, SubnetRecord } from '../../records.ts';
@@ -11,7 +10,7 @@ import { removePort, unbound } from '../../resources/port-records.ts';
 import { createPort, updatePort } from '../../resources/ports.ts';
 import type { Reader, Transaction } from '../../store/port.ts';
 import type { FixedIp } from '../../topology.ts';
-import { invalid, missingInBody } from '../errors.ts';
+import { invalid, isExhausted, missingInBody } from '../errors.ts';
 import type { BalancerRecord } from '../records.ts';
 
 type Vip = BalancerRecord['vip'];
@@ -57,7 +56,8 @@ const adoptPort = async (
   if (!ip) throw invalid(`Port ${port.id} has no address that fits vip_subnet_id and vip_address.`);
   if (another && !subnetId)
     throw invalid(`Port ${port.id} has several addresses. Choose one with vip_subnet_id or vip_address.`);
-  return vipOf(ports.update(tx, port, vipFields(balancer.id)), ip, true);
+  const vip = vipOf(ports.update(tx, port, vipFields(balancer.id)), ip, true);
+  return { ...vip, formerGroupIds: port.securityGroupIds };
 };
 
 /** The subnets that may give the address, those of IPv4 first. */
@@ -78,9 +78,6 @@ const subnetsFor = async (
     .filter(({ cidr }) => !address || isHostOf(cidr, address))
     .sort((a, b) => a.ipVersion - b.ipVersion);
 };
-
-const isExhausted = (error: unknown): boolean =>
-  error instanceof ShoalError && error.details.type === 'IpAddressGenerationFailure';
 
 const newPort = async (tx: Transaction, caller: Caller, balancer: Owner, wanted: Wanted): Promise<Vip> => {
   const { address } = wanted;
@@ -122,8 +119,12 @@ export const claimVip = (
     : newPort(tx, caller, balancer, wanted);
 };
 
-export const releaseVip = async (tx: Transaction, { portId, isAdopted }: Vip): Promise<void> => {
+export const releaseVip = async (
+  tx: Transaction,
+  { portId, isAdopted, formerGroupIds = [] }: Vip,
+): Promise<void> => {
   const port = await ports.require(tx, portId);
-  if (isAdopted) ports.update(tx, port, { ...unbound, balancerId: null });
-  else await removePort(tx, port);
+  if (!isAdopted) return removePort(tx, port);
+  const groups = port.portSecurity ? await securityGroups.getMany(tx, formerGroupIds) : [];
+  ports.update(tx, port, { ...unbound, balancerId: null, securityGroupIds: groups.map(({ id }) => id) });
 };
