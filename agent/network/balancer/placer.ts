@@ -15,6 +15,7 @@ import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
 import { ownShards } from '../../table/transaction/own-shards.ts';
 import { boundPortsOf } from '../model/bound-ports.ts';
 import { listHosts } from '../model/hosts.ts';
+import { isSourcePort } from '../model/port-kinds.ts';
 import { hostFilter } from '../service/host-filter.ts';
 import type { Reader, Store } from '../store/port.ts';
 import type { Placement, TopologySource } from '../topology.ts';
@@ -49,11 +50,15 @@ export const startPlacer = ({ runtime, members, store, formats, onChange }: Plac
 
   /**
    * The best first. A host with a port on the network runs a copy anyway. The others are in the same order for all
-   * load balancers of a network, so that few of them take addresses there.
+   * load balancers of a network, so that few of them take addresses there. One that has an address already comes
+   * before all, since the subnet may have none left.
    */
   const ranked = async (reader: Reader, balancer: BalancerRecord, able: HostId[]): Promise<HostId[]> => {
     const { networkId } = balancer.vip;
-    const near = new Set((await boundPortsOf(reader, networkId)).map(({ hostId }) => hostId));
+    const bound = await boundPortsOf(reader, networkId);
+    const near = new Set(bound.map(({ hostId }) => hostId));
+    const addressed = new Set(bound.filter(isSourcePort).map(({ hostId }) => hostId));
+    const lacksAddress = (hostId: HostId): number => Number(!addressed.has(hostId));
     const isDoubtful = (hostId: HostId): number => Number(members.get(hostId)?.state !== 'alive');
     return [
       ...shuffled(
@@ -64,7 +69,7 @@ export const startPlacer = ({ runtime, members, store, formats, onChange }: Plac
         able.filter((hostId) => !near.has(hostId)),
         networkId,
       ),
-    ].sort((a, b) => isDoubtful(a) - isDoubtful(b));
+    ].sort((a, b) => isDoubtful(a) - isDoubtful(b) || lacksAddress(a) - lacksAddress(b));
   };
 
   /** Without haproxy anywhere, a host is chosen all the same. It reports why it fails, and tries again. */

@@ -16,9 +16,10 @@ import {
   type PortSpec,
 } from '../topology.ts';
 import { balancers, networksUsedBy } from './collections.ts';
+import { isExhausted } from './errors.ts';
 import { placedHostsOf, placements, promoteStandby } from './placement.ts';
 import type { BalancerRecord } from './records.ts';
-import { ensureSourcePort, releaseSourcePort } from './source-ports.ts';
+import { displaceSourcePort, ensureSourcePort, releaseSourcePort } from './source-ports.ts';
 import type { BalancerSpec } from './spec.ts';
 import { balancerSpecOf, saveReport } from './specs.ts';
 
@@ -125,7 +126,15 @@ export const openBalancerSource = (store: Store): BalancerSource => ({
   dutiesOf: (hostId) => placements.find(store.reader(), 'host', hostId),
   promote: (placement) => store.transact(placement.id, (tx) => promoteStandby(tx, placement)),
   ensureSourcePort: (subnetId, hostId) =>
-    store.transact(subnetId, (tx) => ensureSourcePort(tx, subnetId, hostId)),
+    store
+      .transact(subnetId, (tx) => ensureSourcePort(tx, subnetId, hostId))
+      .catch(async (error: unknown) => {
+        if (
+          !isExhausted(error) ||
+          !(await store.transact(subnetId, (tx) => displaceSourcePort(tx, subnetId, hostId)))
+        )
+          throw error;
+      }),
   releaseSourcePort: (subnetId, hostId) =>
     store.transact(subnetId, (tx) => releaseSourcePort(tx, subnetId, hostId)),
   saveReport: (id, hostId, report) =>

@@ -250,9 +250,14 @@ test('the audit repairs a copy', async (t) => {
   await soon('nothing has drifted', async () => (await audit()).length === 0);
   const names = [`balancer-${web.id}`, `source-${subnet.id}`];
   const [copy, source] = names.map((name) => lab.namespaces(name).find(({ host }) => host === a.host));
-  await run(inside(copy, ['ip', 'rule', 'delete', 'from', web.vip_address]));
-  await run(inside(source, ['nft', 'flush', 'ruleset']));
-  t.deepEqual((await audit()).sort(), names);
+  const foundAfterDamage = async () => {
+    await run(inside(copy, ['ip', 'rule', 'delete', 'from', web.vip_address]));
+    await run(inside(source, ['nft', 'flush', 'ruleset']));
+    return (await audit()).sort();
+  };
+  const found = await foundAfterDamage();
+  // The host's own audit, once a minute, may have come first.
+  t.deepEqual(found.length < names.length ? await foundAfterDamage() : found, names);
   await spreads(a, web.at, ['a', 'b', 'c']);
 });
 
@@ -270,16 +275,46 @@ test('a host without a free address or without haproxy sends its guests to the a
   const client = await lab.guest('client', host, [subnet]);
   await spreads(client, one.at, ['member']);
   t.is(lab.namespaces(`balancer-${one.id}`).length, 2);
-  t.regex(lab.problems().join(), /No more IP addresses/);
+  t.deepEqual(lab.problems(), []);
 
   await host.publish({ hasHaproxy: false });
   await lab.api.call('PUT', `/subnets/${subnet.id}`, {
     subnet: { allocation_pools: [{ ...pools[0], end: '10.0.2.20' }] },
   });
-  await soon('it has stopped asking', () => lab.problems().length === 0);
   await spreads(client, one.at, ['member']);
   t.is(lab.namespaces(`balancer-${one.id}`).length, 2);
   await host.publish();
+  await one.remove();
+});
+
+test('the last address of a subnet goes to the answering host, and the others use its copy', async (t) => {
+  const { lab } = world;
+  await lab.api.call('PUT', '/quotas/a', { quota: { security_group: 20 } }, 'admin');
+  const [near, far] = [
+    await lab.subnet('10.0.8.0/24'),
+    await lab.subnet('10.0.9.0/24', { allocation_pools: [{ start: '10.0.9.10', end: '10.0.9.11' }] }),
+  ];
+  const guests = [];
+  for (const host of lab.hosts) guests.push(await lab.guest('near', host, [near]));
+  const member = await lab.guest('far', lab.hosts[0], [far]);
+  const one = await lab.balancer(near, [guests[0].member()]);
+  const placed = await soon(
+    'it has a standby',
+    async () => (await one.placed()).every(Boolean) && one.placed(),
+  );
+  const third = lab.hosts.findIndex((host) => !placed.includes(host));
+  const holders = async () =>
+    (await sourcePorts()).flatMap((port) => (port.deviceId === far.id ? port.hostId : []));
+  for (const host of placed) host.isCutOff = true;
+  const members = [guests[0].member(), member.member(80, { subnet_id: far.id })];
+  await lab.octavia(`PUT ${one.poolPath}/members`, { members });
+  await soon('the third host has the address', async () => `${await holders()}` === lab.hosts[third].id);
+  for (const host of placed) host.isCutOff = false;
+  await soon('the answering host has it', async () => `${await holders()}` === placed[0].id);
+  await soon('it is ACTIVE', async () => (await lab.settled(one.id)).provisioning_status === 'ACTIVE');
+  await soon('only one copy serves', () => lab.namespaces(`balancer-${one.id}`).length === 1);
+  for (const guest of guests) await spreads(guest, one.at, ['far', 'near']);
+  t.deepEqual(lab.problems(), []);
   await one.remove();
 });
 

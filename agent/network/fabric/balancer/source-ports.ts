@@ -1,8 +1,8 @@
 /** Keeps this host's source ports in step with the load balancers that it runs. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ShoalError } from '../../../../proto/error.ts';
 import type { HostId } from '../../../../proto/ids.ts';
 import { coalesce } from '../../../base/coalesce.ts';
+import { isExhausted } from '../../balancer/errors.ts';
 import { memberPathsOf, sourcePortOf, subnetsOfPaths } from '../../balancer/member-paths.ts';
 import type { BalancerSource, Topology } from '../../topology.ts';
 import type { FabricState } from '../state.ts';
@@ -19,6 +19,7 @@ export interface SourcePorts {
   readonly fullSubnetIds: ReadonlySet<string>;
   /** Is a port still missing after an attempt that failed? */
   isLacking(topology: Topology): boolean;
+  /** A full subnet is none: any tenant can make one, and a finding holds up upgrades. */
   problems(): string[];
 }
 
@@ -41,7 +42,7 @@ export const openSourcePorts = (
   const note = (subnetId: string, error: Error | undefined): void => {
     if (error) errors.set(subnetId, error);
     else errors.delete(subnetId);
-    const isFull = error instanceof ShoalError && error.details.type === 'IpAddressGenerationFailure';
+    const isFull = isExhausted(error);
     if (isFull === fullSubnetIds.has(subnetId)) return;
     if (!fullSubnetIds.delete(subnetId)) fullSubnetIds.add(subnetId);
     updated();
@@ -77,9 +78,11 @@ export const openSourcePorts = (
     },
     isLacking: (topology) => errors.size > 0 && missingIn(topology).length > 0,
     problems: () =>
-      [...errors].map(
-        ([id, { message }]) =>
-          `Cannot update this host's address for load balancers in subnet ${id}: ${message}`,
-      ),
+      [...errors]
+        .filter(([id]) => !fullSubnetIds.has(id))
+        .map(
+          ([id, { message }]) =>
+            `Cannot update this host's address for load balancers in subnet ${id}: ${message}`,
+        ),
   };
 };

@@ -85,14 +85,16 @@ const ruleset = (vip: string, isUp: boolean, unreachable: readonly string[], udp
   ]);
 };
 
-/** Not if the host has no address from which to reach any member. Its guests then use the answering host. */
+/** Not if the host has no address yet, or can get none for some members. Its guests then use the answering host. */
 export const runsCopy = (
-  { networks, self }: HostView,
+  { networks, self, fullSubnetIds }: HostView,
   { spec, hostId, standbyId }: PlacedBalancer,
 ): boolean => {
-  if (self === hostId || self === standbyId) return true;
+  if (self === hostId) return true;
   const needed = subnetsOfPaths(memberPathsOf(spec, networks));
-  return needed.length === 0 || needed.some(({ id }) => sourcePortOf(networks, id, self));
+  const lacking = needed.filter(({ id }) => !sourcePortOf(networks, id, self));
+  if (lacking.some(({ id }) => fullSubnetIds.has(id))) return false;
+  return self === standbyId || needed.length === 0 || lacking.length < needed.length;
 };
 
 export const planBalancer = (view: HostView, balancer: PlacedBalancer): BalancerPlan => {
