@@ -59,15 +59,17 @@ const signed = ({ access, secret }, method, url, body) => {
 };
 
 // As on a host without root: programming the kernel for each port would take most of the test's time.
+// It accepts load balancers all the same.
+const replaced = Object.entries({
+  '/fabric/system/probe.ts': "probeKernel = async () => ({ refusal: 'a test' })",
+  '/balancer/placement.ts': 'requireDataPlane = async () => {}',
+});
 registerHooks({
-  load: (url, context, next) =>
-    url.endsWith('/fabric/system/probe.ts')
-      ? {
-          format: 'module',
-          shortCircuit: true,
-          source: `export * from '${url}?real'; export const probeKernel = async () => ({ refusal: 'a test' });`,
-        }
-      : next(url, context),
+  load(url, context, next) {
+    const [, declaration] = replaced.find(([path]) => url.endsWith(path)) ?? [];
+    const source = `export * from '${url}?real'; export const ${declaration};`;
+    return declaration ? { format: 'module', shortCircuit: true, source } : next(url, context);
+  },
 });
 
 export const startCloud = async () => {

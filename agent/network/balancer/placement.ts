@@ -2,9 +2,12 @@
  * Which host answers for a load balancer, and which stands by. The choice is stored, because a rule over the live
  * hosts would move it, and so cut the connections from outside, whenever a host or a server comes or goes.
  */
+
+import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { indexedCollection } from '../../table/transaction/collection.ts';
-import type { Transaction } from '../store/port.ts';
+import { listHosts } from '../model/hosts.ts';
+import type { Reader, Transaction } from '../store/port.ts';
 import { dutiesTopic, type Placement } from '../topology.ts';
 import { anyBalancer } from './collections.ts';
 
@@ -15,6 +18,16 @@ export const placements = indexedCollection('balancer-placement', (placement: Pl
   network: placement.networkId,
   host: placedHostsOf(placement),
 }));
+
+/** Throws if no host could ever be chosen. */
+export const requireDataPlane = async (reader: Reader): Promise<void> => {
+  const hosts = await listHosts(reader);
+  if (hosts.length > 0 && hosts.every(({ tunnel }) => !tunnel))
+    throw new ShoalError(
+      'CONFLICT',
+      'Load balancers need a host with tenant networks, whose agent runs as root. This cloud has only user-mode networking.',
+    );
+};
 
 export const setPlacement = async (
   tx: Transaction,

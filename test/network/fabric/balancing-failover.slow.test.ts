@@ -156,6 +156,8 @@ test('a VIP on a provider network is shown by one host, also after a failover, i
 test('without a host that can run it, a load balancer is in ERROR until there is one', async (t) => {
   const { lab, subnet, member } = world;
   for (const host of lab.hosts) await host.publish({ tunnel: null });
+  // The only host with a data plane is no member of the cluster.
+  await lab.hosts[0].publish({ hostId: 'gone' });
   const one = await lab.balancer(subnet, [member.member()]);
   t.is(one.provisioning_status, 'ERROR');
   for (const host of lab.hosts) await host.publish();

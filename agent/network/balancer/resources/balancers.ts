@@ -5,6 +5,7 @@ import type { Caller } from '../../port.ts';
 import type { Transaction } from '../../store/port.ts';
 import { balancers, listeners, reportKey, treeOf } from '../collections.ts';
 import { invalid, notAllowed } from '../errors.ts';
+import { requireDataPlane } from '../placement.ts';
 import { checkQuota } from '../quotas.ts';
 import type { BalancerRecord } from '../records.ts';
 import { unplaceBalancer } from '../source-ports.ts';
@@ -54,6 +55,7 @@ export const createBalancer = async (
   if (body.flavor_id) throw invalid('Invalid flavor_id. This cloud has no load balancer flavors.');
   if (body.availability_zone) throw invalid('Invalid availability zone. A load balancer serves all zones.');
   refuseUnsupported('loadbalancer', body);
+  await requireDataPlane(tx);
   await checkQuota(tx, projectId, { loadbalancer: 1 });
   // `revise` makes this revision 1.
   const part = { ...newPart(tx, { projectId, revision: 0 }), revision: 0 };
