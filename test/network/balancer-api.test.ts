@@ -4,7 +4,9 @@ import { balancers } from '../../agent/network/balancer/collections.ts';
 import { parseExpectedCodes } from '../../agent/network/balancer/resources/monitors.ts';
 import { balancerSpecOf, balancerSpecsOn, saveReport } from '../../agent/network/balancer/specs.ts';
 import { pendingMsMax } from '../../agent/network/balancer/status.ts';
+import { excessProcesses } from '../../agent/network/fabric/balancer/haproxy/project-memory.ts';
 import { usageOf } from '../../agent/table/transaction/usage.ts';
+import { MiB } from '../../proto/units.ts';
 import { prng } from '../sim/prng.ts';
 import { startNetworkApi } from './serve.ts';
 
@@ -339,6 +341,48 @@ test('a VIP is a port that takes a floating IP, and that nothing else can take o
   t.like(floating, { fixed_ip_address: made.vip_address, status: 'ACTIVE' });
   await ok(`DELETE /loadbalancers/${made.id}`);
   t.is((await net.call('GET', `/floatingips/${floating.id}`)).body.floatingip.port_id, null);
+});
+
+test('an adopted port gets back only the security groups that it can still have', async (t) => {
+  const { net, ok, subnet, balancer } = await start(t);
+  const kept = await net.create('security_group', { name: 'kept' });
+  for (const port_security_enabled of [true, false]) {
+    const gone = await net.create('security_group', { name: 'gone' });
+    const port = await net.create('port', {
+      network_id: subnet.network_id,
+      security_groups: [kept.id, gone.id],
+    });
+    const { id } = await balancer({ vip_port_id: port.id });
+    t.is((await net.call('DELETE', `/security-groups/${gone.id}`)).status, 204);
+    await net.call('PUT', `/ports/${port.id}`, { port: { port_security_enabled } });
+    await ok(`DELETE /loadbalancers/${id}`);
+    const { security_groups } = (await net.call('GET', `/ports/${port.id}`)).body.port;
+    t.deepEqual(security_groups, port_security_enabled ? [kept.id] : []);
+  }
+});
+
+test('a cloud with only user-mode networking refuses load balancers', async (t) => {
+  const { net, call, subnet, balancer } = await start(t);
+  const publish = (hostId, tunnel) =>
+    net.service.topology.publishHost({ hostId, tunnel, physicalNetworks: [], supportsVlan: false });
+  await publish('one', null);
+  const { status, body } = await call('POST /loadbalancers', { loadbalancer: { vip_subnet_id: subnet.id } });
+  t.is(status, 409);
+  t.regex(body.faultstring, /agent runs as root/);
+  await publish('two', { address: '192.0.2.2', port: 4789 });
+  await balancer();
+});
+
+test("a project's haproxy processes may grow by 1 GiB together, and then the largest end", (t) => {
+  const use = (projectId, ...sizes) => ({
+    spec: { projectId, listeners: [], pools: [] },
+    processes: sizes.map((size) => ({ pid: size, bytes: size * MiB })),
+  });
+  const ended = (...uses) => excessProcesses(uses).map(({ pid }) => pid);
+  const idle = Array.from({ length: 1_000 }, () => use('a', 4));
+  t.deepEqual(ended(...idle, use('a', 500, 32), use('a', 508), use('b', 510)), []);
+  t.deepEqual(ended(...idle, use('a', 500, 33), use('a', 508), use('b', 510)), [500]);
+  t.deepEqual(ended(...[401, 404, 402, 403].map((size) => use('a', size))), [404, 403]);
 });
 
 test('a subnet with members can be neither deleted nor withdrawn', async (t) => {

@@ -35,8 +35,9 @@ export const checkKvm = async (): Promise<Check> => {
     : warn('kvm', 'KVM is unavailable, so servers are emulated and slow. Check /dev/kvm and VT-x or AMD-V.');
 };
 
-export const checkPrograms = (): Check => {
-  const missing = missingPackages(systemPackages.runtime);
+export const checkPrograms = (missing: string[] = missingPackages(systemPackages.runtime)): Check => {
+  if (missing.join() === 'haproxy')
+    return warn('programs', 'This host cannot run load balancers. Run: apt-get install haproxy');
   return missing.length === 0
     ? ok('programs', 'All are installed')
     : fail('programs', `Some are missing. Run: apt-get install ${missing.join(' ')}`);

@@ -1,6 +1,9 @@
 /** Each copy of a load balancer has loops of its own, so one that is slow or fails holds up no other. */
 import { type CheckResult, hostFinding } from '../../../../proto/finding.ts';
-import { hasHaproxy, missingHaproxy } from './haproxy/process.ts';
+import { secondMs } from '../../../../proto/units.ts';
+import { startReconciler } from '../../../runtime/reconciler.ts';
+import { endProcess } from '../system/processes.ts';
+import { excessProcesses } from './haproxy/project-memory.ts';
 import type { Proxies, ProxyParts } from './proxies-port.ts';
 import { type RunningCopy, startCopy } from './running-copy.ts';
 
@@ -13,6 +16,21 @@ export const openProxies = (parts: ProxyParts): Proxies => {
     const text = `Cannot configure load balancer ${id}: ${problem}`;
     return problem ? [hostFinding('NETWORK_RESOURCE_FAILED', text, { type: 'load balancer', id })] : [];
   };
+
+  const limitMemory = async (): Promise<void> => {
+    const uses = [...copies.values()].flatMap((copy) => copy.programs()?.memoryUse() ?? []);
+    await Promise.all(
+      excessProcesses(uses).map(({ spec: { id, projectId }, pid }) => {
+        const text = "A project's load balancers take too much memory. Ending the largest haproxy";
+        parts.runtime.log.warn(text, { loadBalancerId: id, projectId });
+        return endProcess(pid);
+      }),
+    );
+  };
+  const limiting = startReconciler(
+    { runtime: parts.runtime, reconcile: limitMemory },
+    { name: 'load balancer memory', periodMs: 2 * secondMs },
+  );
 
   return {
     async retain(balancerIds) {
@@ -29,20 +47,10 @@ export const openProxies = (parts: ProxyParts): Proxies => {
     },
     failedUdpMembers: (balancerId) => copies.get(balancerId)?.failedUdpMembers(),
     statistics: async (balancerId) => (await copies.get(balancerId)?.programs()?.statistics()) ?? {},
-    problems: () => [
-      ...(hasHaproxy()
-        ? []
-        : [
-            hostFinding(
-              'NETWORK_PROBLEM',
-              `It cannot run load balancers: ${missingHaproxy}. Run "apt-get install haproxy"`,
-            ),
-          ]),
-      ...[...copies].flatMap(findingsOf),
-    ],
+    problems: () => [...copies].flatMap(findingsOf),
     async stop() {
       isStopped = true;
-      await Promise.all([...copies.values()].map((copy) => copy.stop()));
+      await Promise.all([limiting, ...copies.values()].map((each) => each.stop()));
     },
   };
 };

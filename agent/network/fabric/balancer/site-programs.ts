@@ -7,6 +7,8 @@ import { serial } from '../../../base/serial.ts';
 import { startReconciler } from '../../../runtime/reconciler.ts';
 import type { BalancerSpec } from '../../balancer/spec.ts';
 import { checkedPools } from './haproxy/config.ts';
+import { isHaproxyIn, privateBytesOf } from './haproxy/process.ts';
+import type { MemoryUse } from './haproxy/project-memory.ts';
 import { openSupervisor, type SupervisorState } from './haproxy/supervisor.ts';
 import { failedMemberIds, type HealthByMember, monitoredPools } from './monitors/monitored-pools.ts';
 import { openUdpMonitors, udpCheckedPools } from './monitors/udp-monitors.ts';
@@ -45,6 +47,7 @@ export interface SitePrograms {
   outcome(): Outcome | undefined;
   failedMemberIds(spec: BalancerSpec, only?: 'UDP'): string[];
   statistics(): Promise<StatisticsByListener>;
+  memoryUse(): MemoryUse;
   /** haproxy goes on. */
   stop(): Promise<void>;
 }
@@ -148,6 +151,13 @@ export const startSitePrograms = async ({
       ];
     },
     statistics: () => lock.run(haproxy.readStatistics),
+    memoryUse: () => ({
+      spec: copy().spec,
+      processes: haproxy
+        .state()
+        .workers.filter(({ pid }) => isHaproxyIn(pid, site.namespace))
+        .map(({ pid }) => ({ pid, bytes: privateBytesOf(pid) })),
+    }),
     async stop() {
       await Promise.all([supervising.stop(), probing.stop()]);
       await lock.run(async () => {

@@ -207,13 +207,14 @@ test('a change that cannot be applied is reported, leaves the old process servin
   t.deepEqual(rig.proxies.problems(), []);
 });
 
-test('a host without haproxy says so, and runs the load balancer once it is installed', async (t) => {
+test('a host without haproxy is healthy until it must run a load balancer, and runs it once haproxy is installed', async (t) => {
   const rig = await openRig(t);
   const { PATH } = commandEnv;
   t.teardown(() => Object.assign(commandEnv, { PATH }));
   commandEnv.PATH = '/usr/bin:/bin';
-  t.like(rig.proxies.problems(), [{ code: 'NETWORK_PROBLEM' }]);
-  t.like(await rig.apply([listener(80, null)], []), { problem: 'haproxy is not installed' });
+  t.deepEqual(rig.proxies.problems(), []);
+  t.regex((await rig.apply([listener(80, null)], [])).problem, /apt-get install haproxy/);
+  t.like(rig.proxies.problems(), [{ code: 'NETWORK_RESOURCE_FAILED' }]);
   commandEnv.PATH = PATH;
   await until('it is applied', () => rig.report().problem === null, 60_000);
   t.like(await rig.get(80), { status: 503 });

@@ -20,8 +20,8 @@ const connectionsMax = 20_000;
 export const memoryBytesMax = 512 * MiB;
 /** For haproxy's own sockets and pipes. */
 const spareFiles = 200;
-/** The same as a guest's: if the host runs out of memory, the kernel kills the larger of them, and never the agent. */
-const oomScore = 500;
+/** Above a guest's. Placement reserves no memory for haproxy, so its growth must not cost another project a server. */
+const oomScore = 900;
 /** Under systemd it shares a cgroup with the agent and the disk processes, which flooded load balancers must not starve. */
 const niceness = 5;
 
@@ -30,8 +30,6 @@ const niceness = 5;
  * one would be told to pause if the new process cannot bind a port, and would refuse connections meanwhile.
  */
 const predecessorScript = 'trap : USR1 TTOU TTIN; "$@" -sf $$; exit';
-
-export const missingHaproxy = 'haproxy is not installed';
 
 /** Changes when the package is upgraded. Undefined if it is not installed. */
 export const haproxyIdentity = (): string | undefined =>
@@ -112,7 +110,7 @@ export const startHaproxy = async (
   files: { readonly config: string; readonly serverStates: string },
   takesOver: boolean,
 ): Promise<number> => {
-  if (!hasHaproxy()) throw new Error(missingHaproxy);
+  if (!hasHaproxy()) throw new Error('haproxy is not installed. Run "apt-get install haproxy"');
   await mkdir(fileOf(site), { recursive: true, mode: 0o700 });
   await chmod(fileOf(site), 0o711);
   await writeFile(fileOf(site, haproxyFiles.config), files.config);
