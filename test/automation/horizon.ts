@@ -74,8 +74,9 @@ const patternOf = (path) =>
 const drawnByAngular = /^\/\w+\/(images|key_pairs|server_groups|containers|roles|metadata_defs)\/?$/;
 
 const skipped = [
-  // Horizon's template for this dialog is broken when it is opened as a page.
+  // Horizon's templates for these dialogs are broken when they are opened as pages.
   /\/backups\/.*\/restore\//,
+  /\/rbac_policies\/.*\/update/,
   // Only a form that has just been sent leads here.
   /\/application_credentials\/success\//,
   // Horizon shows a project's details to admins only, and members cannot see an external subnet.
