@@ -239,6 +239,29 @@ test('a client and a member that migrate are served on their new host', async (t
   await one.remove();
 });
 
+test("a new VIP and new source ports replace what guests know of their addresses' former owners", async (t) => {
+  const { lab } = world;
+  await lab.api.call('PUT', '/quotas/a', { quota: { security_group: 20 } }, 'admin');
+  const subnet = await lab.subnet('10.0.7.0/29');
+  const guest = await lab.guest('guest', lab.hosts[0], [subnet]);
+  const former = '02:00:00:00:00:01';
+  await guest.sh(
+    `for at in 2 3 4 5 6; do ip neighbor replace 10.0.7.$at dev eth0 lladdr ${former} nud stale; done`,
+  );
+  // The guest sends nothing, so it does not find out by itself.
+  const one = await lab.balancer(subnet, [guest.member()]);
+  const own = await soon('both hosts have an address', async () => {
+    const found = (await sourcePorts()).filter(({ deviceId }) => deviceId === subnet.id);
+    return found.length === 2 && found;
+  });
+  for (const { fixedIps, macAddress } of [await ports.require(lab.store.reader(), one.vip_port_id), ...own])
+    await soon(`the guest knows ${fixedIps[0].address}`, async () =>
+      (await guest.sh(`ip neighbor show ${fixedIps[0].address}`)).includes(macAddress),
+    );
+  t.deepEqual(await namesAt(guest, one.at), ['guest']);
+  await one.remove();
+});
+
 test('the audit repairs a copy', async (t) => {
   const { lab, guests, web, subnet } = world;
   const [a] = guests;
@@ -289,7 +312,6 @@ test('a host without a free address or without haproxy sends its guests to the a
 
 test('the last address of a subnet goes to the answering host, and the others use its copy', async (t) => {
   const { lab } = world;
-  await lab.api.call('PUT', '/quotas/a', { quota: { security_group: 20 } }, 'admin');
   const [near, far] = [
     await lab.subnet('10.0.8.0/24'),
     await lab.subnet('10.0.9.0/24', { allocation_pools: [{ start: '10.0.9.10', end: '10.0.9.11' }] }),

@@ -79,7 +79,7 @@ export const planSource = (view: HostView, transits: readonly Transit[]): Attach
     name: sourceNamespace(subnet.id),
     subject: `subnet ${subnet.id}`,
     sysctls: routingSysctls,
-    links: [innerLink(attachment), ...transitLinks],
+    links: [{ ...innerLink(attachment), announces: true }, ...transitLinks],
     entries: {
       address: [
         `${asCidr(own)} dev ${dev}`,

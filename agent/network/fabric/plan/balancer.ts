@@ -118,11 +118,16 @@ export const planBalancer = (view: HostView, balancer: PlacedBalancer): Balancer
   const rules = [`from ${ip.address}`, ...transits.map(({ name }) => `iif ${name}`)].map(
     (selector) => `${selector} table ${clientTable}`,
   );
+  // On a physical network that would silence another host, so it is left to `balancer/claims.ts`.
+  const announces = network.segment.type === 'vxlan' || balancer.hostId !== view.self;
   const plan: NamespacePlan = {
     name: balancerNamespace(id),
     subject: `load balancer ${id}`,
     sysctls,
-    links: [innerLink(attachment), ...transits.map(({ name, network: { mtu } }) => ({ name, mtu }))],
+    links: [
+      { ...innerLink(attachment), announces },
+      ...transits.map(({ name, network: { mtu } }) => ({ name, mtu })),
+    ],
     entries: {
       address: [
         `${asCidr(ip.address)} dev ${dev}`,

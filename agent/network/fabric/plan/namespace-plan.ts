@@ -27,6 +27,8 @@ export interface Link {
   readonly definition?: LinkDefinition;
   readonly mtu: number;
   readonly macAddress?: string;
+  /** A new address is announced, since neighbors may still know it by its former owner's MAC address. */
+  readonly announces?: boolean;
   readonly master?: string;
   readonly isDown?: boolean;
   /** Limits what it sends: the arguments of a `tbf` qdisc. */

@@ -59,6 +59,15 @@ const addProxy = (entry: string, plan: NamespacePlan): string[] => {
   ];
 };
 
+/** An announcement also removes the link's permanent neighbors, which are applied afterwards. */
+const addAddress = (entry: string, { links }: NamespacePlan): string[] => {
+  const link = links.find(({ name, announces }) => announces && entry.endsWith(` dev ${name}`));
+  return [
+    `address replace ${entry}`,
+    ...(link ? [`link set dev ${link.name} address ${link.macAddress}`] : []),
+  ];
+};
+
 /** In the order in which they are applied: a change of address can remove routes and neighbors. */
 const types: Record<EntryKind, EntryType> = {
   address: {
@@ -66,7 +75,7 @@ const types: Record<EntryKind, EntryType> = {
     list: 'address show',
     read: ({ ifname, addr_info = [] }) =>
       ifname === 'lo' ? [] : addr_info.map(({ local, prefixlen }) => `${local}/${prefixlen} dev ${ifname}`),
-    add: (entry) => `address replace ${entry}`,
+    add: addAddress,
     remove: 'address delete',
   },
   route: {
