@@ -4,7 +4,7 @@
  * in lower case.
  */
 import type { HostId } from '../../proto/ids.ts';
-import type { BalancerReport, BalancerSpec } from './balancer/spec.ts';
+import type { BalancerReport, BalancerSpec, HostCounts } from './balancer/spec.ts';
 import type { PortSpec } from './port-spec.ts';
 
 export type { DhcpOption, FixedIp, PortSpec } from './port-spec.ts';
@@ -165,6 +165,8 @@ export interface BalancerSource {
   releaseSourcePort(subnetId: string, hostId: HostId): Promise<void>;
   /** Does nothing unless the host answers for the load balancer. */
   saveReport(balancerId: string, hostId: HostId, report: BalancerReport): Promise<void>;
+  /** The last ones of a copy that ends. */
+  saveCounts(balancerId: string, counts: HostCounts): Promise<void>;
 }
 
 /** The records, as a host's data plane uses them. Every call may throw QUORUM_MISSED. */

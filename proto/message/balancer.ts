@@ -5,8 +5,7 @@ export const BalancerStatisticsRequest = Type.Object({ balancerId: Type.String({
 
 const Count = Type.Number({ minimum: 0 });
 
-/** By listener. Empty if the host runs no copy. */
-export const BalancerStatisticsAnswer = Type.Record(
+const ByListener = Type.Record(
   Type.String(),
   Type.Object({
     activeConnections: Count,
@@ -16,3 +15,8 @@ export const BalancerStatisticsAnswer = Type.Record(
     requestErrors: Count,
   }),
 );
+
+/** Without `copy` if the host runs none. */
+export const BalancerStatisticsAnswer = Type.Object({
+  copy: Type.Optional(Type.Object({ copyId: Type.String({ maxLength: 64 }), listeners: ByListener })),
+});

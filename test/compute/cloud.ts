@@ -321,7 +321,7 @@ export const startCloud = async (t: ExecutionContext): Promise<FakeCloud> => {
         store: network.store,
         journal,
         formats,
-        statistics: async () => ({}),
+        statistics: async () => [],
       });
       const storage = {
         runtime,

@@ -1,6 +1,6 @@
 /** The Load Balancer API, with the test in the place of the host that answers for a load balancer. */
 import test from 'ava';
-import { balancers } from '../../agent/network/balancer/collections.ts';
+import { balancers, totalsKey } from '../../agent/network/balancer/collections.ts';
 import { parseExpectedCodes } from '../../agent/network/balancer/resources/monitors.ts';
 import { balancerSpecOf, balancerSpecsOn, saveReport } from '../../agent/network/balancer/specs.ts';
 import { pendingMsMax } from '../../agent/network/balancer/status.ts';
@@ -138,11 +138,30 @@ test('statuses follow the reports, and nothing is pending for ever', async (t) =
   const laterMs = net.runtime.clock.wallMs() + pendingMsMax + 1;
   net.runtime.clock.wallMs = () => laterMs;
   t.is(await statuses('provisioning'), 'ERROR ACTIVE ACTIVE ACTIVE');
+});
 
-  const counts = { activeConnections: 1, totalConnections: 2, bytesIn: 3, bytesOut: 4, requestErrors: 5 };
-  net.statistics.set(id, { [listeners[0].id]: counts, other: counts });
-  t.like(await ok(`GET /loadbalancers/${id}/stats`), { total_connections: 4, bytes_out: 8 });
-  t.like(await ok(`GET /listeners/${listeners[0].id}/stats`), { active_connections: 1, request_errors: 5 });
+test('statistics are summed over the copies, and outlast each of them', async (t) => {
+  const { net, ok, balancer } = await start(t);
+  const { id, listeners } = await balancer({ listeners: [{ protocol: 'TCP', protocol_port: 80 }] });
+  const copy = (hostId, copyId, totalConnections) => {
+    const counts = { activeConnections: 1, totalConnections, bytesIn: 3, bytesOut: 4, requestErrors: 5 };
+    return { hostId, copyId, listeners: { [listeners[0].id]: counts, deleted: counts } };
+  };
+  const shown = async (...running) => {
+    net.statistics.set(id, running);
+    const stats = await ok(`GET /loadbalancers/${id}/stats`);
+    t.deepEqual(await ok(`GET /listeners/${listeners[0].id}/stats`), stats);
+    return [stats.active_connections, stats.total_connections, stats.bytes_out];
+  };
+  t.deepEqual(await shown(copy('a', '1', 10), copy('b', '1', 100)), [2, 110, 8]);
+  t.deepEqual(await shown(copy('a', '1', 9)), [1, 110, 8], 'b is silent, and a has lost a count');
+  t.deepEqual(await shown(copy('a', '1', 11), copy('b', '1', 101)), [2, 112, 8]);
+  t.deepEqual(await shown(copy('b', '2', 1_000)), [1, 1_112, 12], 'b has rebooted');
+  await net.service.topology.saveCounts(id, copy('b', '2', 2_000));
+  t.deepEqual(await shown(), [0, 2_112, 12], 'b has given up its copy');
+  await ok(`DELETE /loadbalancers/${id}?cascade=true`);
+  await net.service.topology.saveCounts(id, copy('a', '2', 1));
+  t.is(await net.service.store.reader().get(totalsKey(id)), undefined);
 });
 
 test('parts are changed one by one, and what is down or unused does not reach the data plane', async (t) => {

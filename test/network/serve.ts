@@ -41,7 +41,7 @@ export const startNetworkApi = async (t: ExecutionContext, formatLevel?: number)
     serveNetworkApi({ ...parts, store: service.store, http });
     serveBalancerApi({
       ...{ ...parts, store: service.store, http, journal: { append: (event) => events.push(event) } },
-      statistics: async (id) => statistics.get(id) ?? {},
+      statistics: async (id) => statistics.get(id) ?? [],
     });
   });
   t.teardown(api.stop);

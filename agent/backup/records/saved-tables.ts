@@ -92,6 +92,7 @@ export const droppedTables: readonly string[] = [
   ...['invite', 'host-liveness', 'network.host', 'server-migration', 'server-displaced', 'compute-cpu'],
   'network.balancer-report',
   'network.balancer-placement',
+  'network.balancer-totals',
   // The keys travel in the manifest.
   'key-rotation',
   // Work in progress. Undelivered bucket events stay with the cluster that may still send them.

@@ -41,6 +41,8 @@ export const monitors = parts<MonitorRecord>('healthmonitor', 'Health Monitor');
 
 export const reportKey = (balancerId: string): Key => ['balancer-report', shardOf(balancerId), balancerId];
 
+export const totalsKey = (balancerId: string): Key => ['balancer-totals', shardOf(balancerId), balancerId];
+
 /** Read the load balancer first: outside a transaction the parts may then be newer than its revision, but never older. */
 export const treeOf = async (reader: Reader, balancer: BalancerRecord): Promise<Tree> => {
   const found = await Promise.all([

@@ -106,3 +106,14 @@ export interface ListenerStatistics {
   readonly bytesOut: number;
   readonly requestErrors: number;
 }
+
+/** What one copy has counted, by listener. */
+export interface CopyCounts {
+  /** Tells the copy from its host's earlier ones. */
+  readonly copyId: string;
+  readonly listeners: Readonly<Record<string, ListenerStatistics>>;
+}
+
+export interface HostCounts extends CopyCounts {
+  readonly hostId: string;
+}

@@ -22,6 +22,7 @@ import type { BalancerRecord } from './records.ts';
 import { displaceSourcePort, ensureSourcePort, releaseSourcePort } from './source-ports.ts';
 import type { BalancerSpec } from './spec.ts';
 import { balancerSpecOf, saveReport } from './specs.ts';
+import { saveCounts } from './totals.ts';
 
 /** In members, each of which takes about 200 bytes. */
 const cachedMax = 100_000;
@@ -137,6 +138,7 @@ export const openBalancerSource = (store: Store): BalancerSource => ({
       }),
   releaseSourcePort: (subnetId, hostId) =>
     store.transact(subnetId, (tx) => releaseSourcePort(tx, subnetId, hostId)),
+  saveCounts: (id, counts) => saveCounts(store, id, [counts]),
   saveReport: (id, hostId, report) =>
     store.transact(id, async (tx) => {
       if ((await placements.get(tx, id))?.hostId === hostId) await saveReport(tx, id, report);

@@ -3,8 +3,8 @@ import type { CheckResult } from '../../../proto/finding.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import type { CopyCounts } from '../balancer/spec.ts';
 import type { TopologySource } from '../topology.ts';
-import type { StatisticsByListener } from './balancer/proxies-port.ts';
 import type { Tunnel } from './plan/host-view.ts';
 import type { Fabric } from './port.ts';
 
@@ -29,7 +29,7 @@ export interface FabricSettings {
 
 export interface RunningFabric extends Fabric {
   /** What this host's copy of a load balancer has counted. */
-  balancerStatistics(balancerId: string): Promise<StatisticsByListener>;
+  balancerStatistics(balancerId: string): Promise<CopyCounts | undefined>;
   problems(): CheckResult[];
   /** Runs the periodic audit now. Resolves with the namespaces in which it found drift, once they are repaired. */
   audit(): Promise<string[]>;

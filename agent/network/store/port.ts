@@ -26,6 +26,7 @@ export const tableNames = [
   'balancer-report',
   'balancer-placement',
   'balancer-quota',
+  'balancer-totals',
   'rebuilt-index',
 ] as const;
 

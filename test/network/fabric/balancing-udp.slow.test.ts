@@ -50,7 +50,7 @@ test('flows spread by weight over IPv4 and IPv6, also from a member and from out
   for (const client of [a, b]) await gets(client, dns, ['a', 'a', 'b']);
   await gets(internet, { vip_address: floating.floating_ip_address }, ['a', 'a', 'b']);
 
-  const counted = async () => (await a.host.fabric.balancerStatistics(dns.id))[dns.listeners[0].id];
+  const counted = async () => (await a.host.fabric.balancerStatistics(dns.id)).listeners[dns.listeners[0].id];
   const before = await counted();
   await dns.setMembers([a.member(53, { weight: 0 }), c.member(53, { backup: true })]);
   t.true((await counted()).totalConnections >= 3);

@@ -262,6 +262,29 @@ test("a new VIP and new source ports replace what guests know of their addresses
   await one.remove();
 });
 
+test('what a copy has counted stays when its host loses its last client', async (t) => {
+  const { lab } = world;
+  const subnet = await lab.subnet('10.0.6.0/24');
+  const member = await lab.guest('member', lab.hosts[0], [subnet]);
+  const one = await lab.balancer(subnet, [member.member()]);
+  const placed = await one.placed();
+  const host = lab.hosts.find((each) => !placed.includes(each));
+  const client = await lab.guest('client', host, [subnet]);
+  const hasCopy = () => lab.namespaces(`balancer-${one.id}`).some((each) => each.host === host);
+  const counted = async () => (await host.fabric.balancerStatistics(one.id))?.listeners[one.listeners[0].id];
+  await soon(
+    'its copy serves',
+    async () => (await counted()) && (await namesAt(client, one.at, 3)).length === 3,
+  );
+  const { totalConnections } = await counted();
+  t.true(totalConnections >= 3);
+  await host.fabric.unplug(client.port.id);
+  await soon('the copy is gone', () => !hasCopy());
+  const shown = async () => (await lab.octavia(`GET /loadbalancers/${one.id}/stats`)).total_connections;
+  t.is(await soon('its counts are stored', shown), totalConnections);
+  await one.remove();
+});
+
 test('the audit repairs a copy', async (t) => {
   const { lab, guests, web, subnet } = world;
   const [a] = guests;

@@ -10,7 +10,8 @@ import type { Store } from '../../store/port.ts';
 import { balancers, listeners } from '../collections.ts';
 import { providers } from '../resources/balancers.ts';
 import { getPart } from '../resources/parts.ts';
-import type { ListenerStatistics } from '../spec.ts';
+import type { HostCounts } from '../spec.ts';
+import { totalsOf } from '../totals.ts';
 import { type Serve, stateOf } from './context.ts';
 import { listAnswer } from './list-dialect.ts';
 import { serveParts } from './serve-parts.ts';
@@ -23,8 +24,8 @@ interface ApiParts {
   readonly journal: Pick<Journal, 'append'>;
   readonly formats: Pick<Formats, 'require'>;
   readonly store: Store;
-  /** The sums over all hosts, by listener id. A listener that no host runs may be missing. */
-  statistics(balancerId: string): Promise<Readonly<Record<string, ListenerStatistics>>>;
+  /** Of the copies that run now. */
+  statistics(balancerId: string): Promise<readonly HostCounts[]>;
 }
 
 /** Clients decide by it which attributes to use. 2.22 added PROXYV2, the newest feature that shoal has. */
@@ -66,13 +67,14 @@ export const serveBalancerApi = ({ runtime, http, journal, formats, store, stati
       const state = await stateOf(reader, await getPart(reader, caller, balancers, id), nowMs);
       return { body: { statuses: { loadbalancer: statusTreeView(state) } } };
     });
+  const totals = async (id: string) => totalsOf(store, id, await statistics(id));
   serve(routes.showLoadBalancerStats, async ({ caller, id }) => {
     await getPart(store.reader(), caller, balancers, id);
-    return { body: { stats: statisticsView(Object.values(await statistics(id))) } };
+    return { body: { stats: statisticsView(Object.values(await totals(id))) } };
   });
   serve(routes.showListenerStats, async ({ caller, id }) => {
     const { balancerId } = await getPart(store.reader(), caller, listeners, id);
-    return { body: { stats: statisticsView([(await statistics(balancerId))[id]]) } };
+    return { body: { stats: statisticsView([(await totals(balancerId))[id]]) } };
   });
   serveParts(serve);
   serveQuotas(serve);

@@ -3,7 +3,7 @@ import type { CreateBody, PoolBody } from '../../../../proto/rest/load-balancer/
 import { owns } from '../../model/access.ts';
 import type { Caller } from '../../port.ts';
 import type { Transaction } from '../../store/port.ts';
-import { balancers, listeners, reportKey, treeOf } from '../collections.ts';
+import { balancers, listeners, reportKey, totalsKey, treeOf } from '../collections.ts';
 import { invalid, notAllowed } from '../errors.ts';
 import { requireDataPlane } from '../placement.ts';
 import { checkQuota } from '../quotas.ts';
@@ -79,6 +79,7 @@ export const deleteBalancer = async (
   for (const pool of tree.pools) await deletePool(tx, balancer, pool);
   await balancers.delete(tx, balancer);
   tx.set(reportKey(balancer.id), undefined);
+  tx.set(totalsKey(balancer.id), undefined);
   await unplaceBalancer(tx, balancer);
   await releaseVip(tx, balancer.vip);
 };

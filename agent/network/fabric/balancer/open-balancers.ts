@@ -1,7 +1,11 @@
 /** What this host does for its copies of load balancers once their namespaces stand. */
+
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { CheckResult } from '../../../../proto/finding.ts';
+import { secondMs } from '../../../../proto/units.ts';
 import type { Members } from '../../../membership/port.ts';
 import type { Runtime } from '../../../runtime/ports.ts';
+import type { CopyCounts } from '../../balancer/spec.ts';
 import type { BalancerSource } from '../../topology.ts';
 import { balancerNamespace } from '../plan/balancer.ts';
 import type { CopyPlan } from '../plan/balancers.ts';
@@ -10,10 +14,12 @@ import type { FabricState } from '../state.ts';
 import type { Namespace } from '../system/command.ts';
 import { type ClaimParts, openClaims } from './claims.ts';
 import { openProxies } from './proxies.ts';
-import type { StatisticsByListener } from './proxies-port.ts';
 import { startStandby } from './standby.ts';
 import { sumStatistics } from './statistics.ts';
 import { udpStatistics } from './udp-statistics.ts';
+
+/** A haproxy that hangs must not hold up the data plane for its last counts. */
+const lastCountsWaitMs = secondMs;
 
 interface BalancerParts extends Pick<ClaimParts, 'exclusively'> {
   readonly runtime: Runtime;
@@ -29,7 +35,7 @@ export interface Balancers {
   retain(copies: readonly CopyPlan[]): Promise<void>;
   follow(copies: readonly CopyPlan[], namespaces: ReadonlyMap<string, Namespace>, failures: Failures): void;
   failedUdpMembers(balancerId: string): ReadonlySet<string>;
-  statistics(balancerId: string): Promise<StatisticsByListener>;
+  statistics(balancerId: string): Promise<CopyCounts | undefined>;
   problems(): CheckResult[];
   stop(): Promise<void>;
 }
@@ -64,11 +70,31 @@ export const openBalancers = (parts: BalancerParts): Balancers => {
         }),
   });
 
+  const countsOf = async (id: string): Promise<CopyCounts | undefined> => {
+    const copyId = proxies.copyIdOf(id);
+    const spec = copies.find(({ balancer }) => balancer.id === id)?.balancer.spec;
+    const namespace = namespaces.get(balancerNamespace(id));
+    if (!copyId || !spec || !namespace) return undefined;
+    const counted = await Promise.all([proxies.statistics(id), udpStatistics(namespace, spec)]);
+    return { copyId, listeners: sumStatistics(counted) };
+  };
+
+  /** Resolves when they are read. */
+  const saveLastCounts = async (id: string): Promise<void> => {
+    const warn = (error: unknown): void =>
+      runtime.log.warn('Cannot save the last counts of a load balancer', { loadBalancerId: id, error });
+    const counts = await countsOf(id).catch(warn);
+    if (counts) void source.saveCounts(id, { ...counts, hostId: self }).catch(warn);
+  };
+
   return {
     async retain(next) {
       const ids = new Set(next.map(({ balancer }) => balancer.id));
       for (const id of Object.keys(state.failedUdpMembers))
         if (!ids.has(id)) delete state.failedUdpMembers[id];
+      const saving = copies.flatMap(({ balancer: { id } }) => (ids.has(id) ? [] : saveLastCounts(id)));
+      if (saving.length > 0)
+        await Promise.race([Promise.all(saving), sleep(lastCountsWaitMs, undefined, { ref: false })]);
       await proxies.retain(ids);
     },
     follow(next, current, failures) {
@@ -92,13 +118,7 @@ export const openBalancers = (parts: BalancerParts): Balancers => {
       if (failed) state.failedUdpMembers[id] = [...failed];
       return new Set(state.failedUdpMembers[id]);
     },
-    async statistics(id) {
-      const spec = copies.find(({ balancer }) => balancer.id === id)?.balancer.spec;
-      const namespace = namespaces.get(balancerNamespace(id));
-      return sumStatistics(
-        await Promise.all([proxies.statistics(id), spec && namespace ? udpStatistics(namespace, spec) : {}]),
-      );
-    },
+    statistics: countsOf,
     problems: proxies.problems,
     async stop() {
       await Promise.all([standby.stop(), claims.stop(), proxies.stop()]);

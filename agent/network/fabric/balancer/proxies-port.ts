@@ -40,6 +40,8 @@ export interface Proxies {
   failedUdpMembers(balancerId: string): ReadonlySet<string> | undefined;
   /** What this host's haproxy has counted. */
   statistics(balancerId: string): Promise<StatisticsByListener>;
+  /** Outlasts the agent, like the counts. Undefined until the copy has run. */
+  copyIdOf(balancerId: string): string | undefined;
   problems(): CheckResult[];
   /** haproxy goes on, and the next agent adopts it. */
   stop(): Promise<void>;

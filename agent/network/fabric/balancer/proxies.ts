@@ -47,6 +47,7 @@ export const openProxies = (parts: ProxyParts): Proxies => {
     },
     failedUdpMembers: (balancerId) => copies.get(balancerId)?.failedUdpMembers(),
     statistics: async (balancerId) => (await copies.get(balancerId)?.programs()?.statistics()) ?? {},
+    copyIdOf: (balancerId) => copies.get(balancerId)?.programs()?.copyId,
     problems: () => [...copies].flatMap(findingsOf),
     async stop() {
       isStopped = true;

@@ -24,6 +24,7 @@ const statisticsWaitersMax = 256;
 
 interface SavedState {
   readonly version: 1;
+  readonly copyId: string;
   readonly haproxy: SupervisorState;
   readonly udpHealth: HealthByMember;
 }
@@ -42,6 +43,7 @@ export interface SiteParts extends Pick<ProxyParts, 'runtime'> {
 }
 
 export interface SitePrograms {
+  readonly copyId: string;
   /** The copy has changed. */
   poke(): void;
   outcome(): Outcome | undefined;
@@ -67,6 +69,7 @@ export const startSitePrograms = async ({
   const { clock, log } = runtime;
   const stateFile = join(site.folder, 'programs.json');
   const saved = await readState(stateFile);
+  const copyId = saved?.copyId ?? String(clock.wallMs());
   const haproxy = await openSupervisor({ log, site, onLoss: () => supervising.poke() }, saved?.haproxy);
   const udp = openUdpMonitors(clock, site.namespace, saved?.udpHealth);
   const lock = serial('haproxy', statisticsWaitersMax);
@@ -76,7 +79,7 @@ export const startSitePrograms = async ({
   let written = '';
 
   const save = async (): Promise<void> => {
-    const text = JSON.stringify({ version: 1, haproxy: haproxy.state(), udpHealth: udp.health() });
+    const text = JSON.stringify({ version: 1, copyId, haproxy: haproxy.state(), udpHealth: udp.health() });
     if (text === written) return;
     written = text;
     await writeFileAtomic(stateFile, text, { mode: 0o600 }).catch((error: Error) =>
@@ -132,6 +135,7 @@ export const startSitePrograms = async ({
   );
 
   return {
+    copyId,
     poke() {
       supervising.poke();
       probing.poke();

@@ -2,10 +2,13 @@
 import type { ListenerStatistics } from '../../balancer/spec.ts';
 import type { StatisticsByListener } from './proxies-port.ts';
 
-export const sumStatistics = (parts: readonly StatisticsByListener[]): StatisticsByListener => {
+export const sumStatistics = (
+  parts: readonly StatisticsByListener[],
+  combine = (a: number, b: number): number => a + b,
+): StatisticsByListener => {
   const sums = new Map<string, ListenerStatistics>();
   for (const [id, next] of parts.flatMap((part) => Object.entries(part))) {
-    const add = (field: keyof ListenerStatistics): number => (sums.get(id)?.[field] ?? 0) + next[field];
+    const add = (field: keyof ListenerStatistics): number => combine(sums.get(id)?.[field] ?? 0, next[field]);
     sums.set(id, {
       activeConnections: add('activeConnections'),
       totalConnections: add('totalConnections'),

@@ -139,16 +139,17 @@ ava('a member leaves after `fall` failures in a row, and returns after `rise` pa
   t.is(states.map(({ isUp }) => (isUp ? 'U' : 'd')).join(''), 'UUUUUUddddU');
 });
 
-ava('statistics are the sum of the hosts that give a valid answer', async (t) => {
+ava('statistics come from the hosts that give a valid answer', async (t) => {
   const counts = (count) => ({
     ...{ activeConnections: count, totalConnections: count, requestErrors: count },
     ...{ bytesIn: count, bytesOut: count },
   });
+  const copy = (listeners) => ({ copyId: '1', listeners });
   const locals = {
-    a: async (id) => ({ [id]: counts(1), other: counts(5) }),
-    b: async (id) => ({ [id]: counts(2) }),
-    down: async (id) => ({ [id]: counts(100) }),
-    wrong: async (id) => ({ [id]: counts('7') }),
+    a: async (id) => copy({ [id]: counts(1), other: counts(5) }),
+    b: async (id) => copy({ [id]: counts(2) }),
+    down: async (id) => copy({ [id]: counts(100) }),
+    wrong: async (id) => copy({ [id]: counts('7') }),
     failing: () => Promise.reject(new Error('timeout')),
     withoutDataPlane: undefined,
   };
@@ -162,7 +163,10 @@ ava('statistics are the sum of the hosts that give a valid answer', async (t) =>
     const handle = (_, handler) => Object.assign(handlers, { [hostId]: handler });
     return openClusterStatistics({ rpc: { handle, request }, members, local });
   });
-  t.deepEqual(await readers.at(-1)('web'), { web: counts(3), other: counts(5) });
+  t.deepEqual(await readers.at(-1)('web'), [
+    { hostId: 'a', ...copy({ web: counts(1), other: counts(5) }) },
+    { hostId: 'b', ...copy({ web: counts(2) }) },
+  ]);
 });
 
 test.serial('algorithms, weights, backups and cookies choose the member', async (t) => {
