@@ -193,6 +193,10 @@ export const splitLookMs = 2 * secondMs;
 export const indexedKeysMax = 10_000;
 /** The keys are then scanned for again, which drops those that have no rows any more. */
 export const keyIndexAgeMsMax = 6 * hourMs;
+/** By then the writes that were under way at the first scan have ended. */
+export const keyIndexRescanMs = minuteMs;
+/** A store with fewer groups is scanned for each list of keys, in about half a millisecond. */
+export const unindexedGroupsMax = 200;
 /** Looks that are left out while nothing is written and nothing was to be done. */
 export const splitLooksSpared = 15;
 /** A copying pass that found fewer new rows than this is followed by the fence; ... */

@@ -1,7 +1,10 @@
 import { mock } from 'node:test';
 import test from 'ava';
 import { mapLimit } from '../../agent/base/map-limit.ts';
-import { indexedKeysMax } from '../../agent/table/limits.ts';
+import { sub } from '../../agent/store/namespace.ts';
+import { indexedKeysMax, keyIndexRescanMs, unindexedGroupsMax } from '../../agent/table/limits.ts';
+import { openKeyIndex } from '../../agent/table/rows/key-index.ts';
+import { placeFinder } from '../../agent/table/storage/keys.ts';
 import { cluster, until } from './cluster.ts';
 
 test('keys led: each partition key of a table that has rows is listed by one host, and by the next when that is away', async (t) => {
@@ -54,4 +57,29 @@ test('keys led: on a large store a small table is scanned for once, and later ch
   t.is(range.mock.callCount(), 0);
   t.deepEqual(await keys('many'), manyKeys.sort());
   t.true(range.mock.callCount() > 0);
+});
+
+test('keys led: a write that the first scan missed is found by one more scan', async (t) => {
+  const { hosts } = await cluster(t, { hosts: 1 });
+  const [{ tables, keyValue, ring }] = hosts;
+  const [few, many] = ['few', 'many'].map((name) => tables.rows({ name }));
+  await Promise.all(Array.from({ length: unindexedGroupsMax }, (_, at) => many.put(`${at}`, 'row', 'value')));
+  let nowMs = 0;
+  // The tables have an index of their own, so this one hears of no write.
+  const index = openKeyIndex({
+    keyValue: sub(keyValue, 'table'),
+    findPlace: placeFinder(ring),
+    clock: { monotonicMs: () => nowMs },
+    timers: { sleep: async () => {} },
+  });
+  const keys = () => Array.fromAsync(index.keys('few'));
+
+  t.deepEqual(await keys(), []);
+  await few.put('late', 'row', 'value');
+  t.deepEqual(await keys(), []);
+  nowMs += keyIndexRescanMs + 1;
+  t.deepEqual(await keys(), ['late']);
+  await few.put('unseen', 'row', 'value');
+  nowMs += keyIndexRescanMs + 1;
+  t.deepEqual(await keys(), ['late']);
 });

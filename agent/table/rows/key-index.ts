@@ -4,13 +4,13 @@
  * the keys of a small table are scanned for once and then kept in memory.
  *
  * Every read and write looks up its place first, which is how new keys get into the index. It may therefore have keys without
- * rows, and each is checked when it is listed. A key whose first write was under way when the scan began can be missed until its
- * next use or the next scan.
+ * rows, and each is checked when it is listed. A key whose first write was under way when the scan began can be missed, so the
+ * scan is repeated once.
  */
 import { coalesce } from '../../base/coalesce.ts';
 import type { Clock, Timers } from '../../runtime/ports.ts';
 import type { KeyValueReader } from '../../store/key-value.ts';
-import { groupsLookedMax, indexedKeysMax, keyIndexAgeMsMax } from '../limits.ts';
+import { indexedKeysMax, keyIndexAgeMsMax, keyIndexRescanMs, unindexedGroupsMax } from '../limits.ts';
 import { type FindPlace, justAfter } from '../storage/keys.ts';
 import { groupAt, listGroups } from '../storage/row-store.ts';
 
@@ -25,6 +25,7 @@ interface Index {
   readonly keys: Set<string>;
   readonly startedAtMs: number;
   isFilled: boolean;
+  isRescanned: boolean;
 }
 
 export const openKeyIndex = (world: {
@@ -65,9 +66,13 @@ export const openKeyIndex = (world: {
     let index = indexes.get(table);
     if (!index || isFull(index) || clock.monotonicMs() - index.startedAtMs > keyIndexAgeMsMax) {
       indexes.delete(table);
-      if (listGroups(keyValue).length < groupsLookedMax) return undefined;
-      index = { keys: new Set(), startedAtMs: clock.monotonicMs(), isFilled: false };
+      if (listGroups(keyValue, undefined, unindexedGroupsMax).length < unindexedGroupsMax) return undefined;
+      index = { keys: new Set(), startedAtMs: clock.monotonicMs(), isFilled: false, isRescanned: false };
       indexes.set(table, index);
+    }
+    if (index.isFilled && !index.isRescanned && clock.monotonicMs() - index.startedAtMs > keyIndexRescanMs) {
+      index.isFilled = false;
+      index.isRescanned = true;
     }
     if (!index.isFilled) await fill();
     if (index.isFilled && !isFull(index)) return index;

@@ -79,14 +79,16 @@ export const groupAt = (
 };
 
 const groupsEnd = afterPrefix(groupsPrefix);
-/** The records of groups, in the order of their partitions, from a key of theirs on: `groupsLookedMax` at most. */
+/** The records of groups, in the order of their partitions, from a key of theirs on. */
 export const listGroups = (
   reader: KeyValueReader,
   from: Uint8Array = groupsPrefix,
+  limit: number = groupsLookedMax,
 ): { readonly key: Uint8Array; readonly record: GroupRecord }[] =>
-  [...reader.range({ from, ...(groupsEnd && { to: groupsEnd }), limit: groupsLookedMax })].map(
-    ({ key, value }) => ({ key: Uint8Array.from(key), record: groups.decode(value) }),
-  );
+  [...reader.range({ from, ...(groupsEnd && { to: groupsEnd }), limit })].map(({ key, value }) => ({
+    key: Uint8Array.from(key),
+    record: groups.decode(value),
+  }));
 
 export const readRow = (reader: KeyValueReader, place: Place, sortKey: Uint8Array): StoredRow | undefined => {
   const bytes = reader.get(rowKey(place.partition, place.group, sortKey));
