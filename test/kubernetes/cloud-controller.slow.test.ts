@@ -148,6 +148,17 @@ test('services: a second Service shares the load balancer, and takes only its ow
   );
 });
 
+// The first Service's group has opened the node port, which the controller does not do by default.
+test('services: the defaults work, with no monitor and no floating network named', async (t) => {
+  const services = openServices(world, {});
+  const plain = { name: 'plain', ports: web.ports.slice(0, 1) };
+  const { address } = await services.ensure(plain, world.nodes);
+  t.deepEqual(await world.client.changesOf(() => services.ensure(plain, world.nodes)), []);
+  await spreadsOver(address, 80, ['node1', 'node10']);
+  await services.remove(plain);
+  t.like(await world.octavia.list('loadbalancers'), [{ id: world.balancer.id }]);
+});
+
 test('nodes: a stopped node is SHUTOFF, and the route of a deleted one can be removed', async (t) => {
   const { nova, neutron, config, nodes } = world;
   await route('remove', nodes[0], '10.244.0.0/24');

@@ -108,6 +108,7 @@ const ensureBalancer = async () => {
     await neutron.put(floatingPath, { floatingip: { port_id: vip_port_id } });
   await reaches(neutron, floatingPath, 'floatingip', 'status', 'ACTIVE');
 
+  await octavia.versions();
   const ensurePart = async (kind, fields) => {
     const part = await ensure(octavia, `${kind}s`, kind, { name: `${name}-kubeapi-${apiPort}` }, fields);
     await active();
@@ -115,6 +116,7 @@ const ensureBalancer = async () => {
   };
   const common = { protocol: 'TCP', tags };
   const listener = await ensurePart('listener', { ...common, protocol_port: apiPort, loadbalancer_id: id });
+  await octavia.get(`listeners/${listener.id}`);
   world.pool = await ensurePart('pool', { ...common, lb_algorithm: 'ROUND_ROBIN', listener_id: listener.id });
   const timing = { delay: 10, timeout: 5, max_retries: 5, max_retries_down: 3 };
   await ensurePart('healthmonitor', { type: 'TCP', pool_id: world.pool.id, ...timing });
@@ -133,7 +135,7 @@ const ensureRootVolume = async (machine, imageId) => {
 const addMachine = async (
   machine,
   role,
-  { imageName = 'guest', hasRootVolume = false, script = '#!/bin/sh\n' },
+  { imageName = 'guest', hasRootVolume = false, isTagged = false, script = '#!/bin/sh\n' },
 ) => {
   const { nova, glance } = world;
   const [image] = await glance.list('images', { name: imageName });
@@ -153,10 +155,11 @@ const addMachine = async (
       flavorRef: flavor.id,
       availability_zone: zone,
     },
-    ...{ networks: [{ port: port.id }], user_data: btoa(script), config_drive: false, tags },
+    ...{ networks: [{ port: port.id }], user_data: btoa(script), config_drive: false },
+    ...(isTagged && { tags }),
     block_device_mapping_v2: [{ ...root, boot_index: 0, delete_on_termination: true }],
   };
-  const { id } = (await nova.at('2.53').post('servers', { server }, [200, 202])).server;
+  const { id } = (await nova.at(isTagged ? '2.53' : '2.38').post('servers', { server }, [200, 202])).server;
   return { ...(await reaches(nova, `servers/${id}`, 'server', 'status', 'ACTIVE')), portId: port.id };
 };
 
@@ -201,7 +204,11 @@ test('cluster: the network and the security groups are created once', async (t) 
 test('machines: a worker boots from a root volume, and is found by its name and address', async (t) => {
   writeFileSync(join(world.cloud.directory, 'tiny.img'), bootSector('A'));
   await world.sh('shoal image create tiny --file tiny.img');
-  world.worker = await addMachine('reef-md-0-abcde', 'worker', { imageName: 'tiny', hasRootVolume: true });
+  world.worker = await addMachine('reef-md-0-abcde', 'worker', {
+    imageName: 'tiny',
+    hasRootVolume: true,
+    isTagged: true,
+  });
   const { id, addresses, portId } = world.worker;
   t.like(await world.nova.list('servers/detail', { name: '^reef-md-0-abcde$' }), [{ id, tags }]);
   const filters = { device_id: id, fixed_ips: `ip_address=${addresses[name][0].addr}`, limit: 1 };

@@ -48,7 +48,7 @@ export const openServices = ({ neutron, octavia }, settings) => {
         ...{
           name: name('pool'),
           protocol: service.poolProtocol ?? protocol,
-          lb_algorithm: settings['lb-method'],
+          lb_algorithm: settings['lb-method'] ?? 'ROUND_ROBIN',
         },
         session_persistence: service.isSticky && { type: 'SOURCE_IP' },
       },
@@ -71,7 +71,7 @@ export const openServices = ({ neutron, octavia }, settings) => {
       default_pool: { ...pool, members, ...(monitor && { healthmonitor: { ...check, ...monitor } }) },
     }));
     const loadbalancer = {
-      ...{ name: nameOf(service), tags: [nameOf(service)], provider: settings['lb-provider'] },
+      ...{ name: nameOf(service), tags: [nameOf(service)], provider: settings['lb-provider'] ?? 'amphora' },
       ...{ description: `Service default/${service.name}`, vip_subnet_id, listeners },
     };
     return active((await octavia.post('loadbalancers', { loadbalancer })).loadbalancer.id);
@@ -141,9 +141,18 @@ export const openServices = ({ neutron, octavia }, settings) => {
     };
   };
 
+  const firstExternalId = async () => {
+    const { id } = (await neutron.list('networks')).find(
+      (network) => network['router:external'] && network.subnets.length > 0,
+    );
+    // It takes the network also if its subnets are hidden.
+    await neutron.list('subnets', { network_id: id });
+    return id;
+  };
+
   const addFloatingIp = async ({ vip_port_id }) => {
     const floatingip = {
-      floating_network_id: settings['floating-network-id'],
+      floating_network_id: settings['floating-network-id'] ?? (await firstExternalId()),
       port_id: vip_port_id,
       description: 'For a Service',
     };
@@ -198,6 +207,7 @@ export const openServices = ({ neutron, octavia }, settings) => {
       const floatingIp = (await floatingIpOf(balancer)) ?? (await addFloatingIp(balancer));
       await edit.setTags(balancer, [...new Set([...balancer.tags, nameOf(service)])]);
       if (settings['manage-security-groups'] === 'true') await openNodePorts(service, nodes);
+      else await closeNodePorts(service);
       return { ...balancer, address: floatingIp.floating_ip_address };
     },
     async remove(service) {
