@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander';
 import { allocateFloatingIp, associationWith, portOfServer } from '../../proto/client/network.ts';
+import { ShoalError } from '../../proto/error.ts';
 import { floatingIps } from '../network/floating-ips.ts';
 import { networks } from '../network/networks.ts';
 import { find, findId } from '../resource/kind.ts';
@@ -56,7 +57,15 @@ export const floatingIpCommands = (program: Command): void => {
   changing(
     verb(floatingIp, 'detach <floating-ip>', 'take an address off its server, and keep it'),
     floatingIps,
-    async (api, [wanted = '']) =>
-      floatingIps.update(api, (await find(api, floatingIps, wanted)).id, { port_id: null }),
+    async (api, [wanted = '']) => {
+      const { id, floating_ip_address, port_forwardings } = await find(api, floatingIps, wanted);
+      // The API would accept the request, and go on forwarding.
+      if (port_forwardings?.length)
+        throw new ShoalError(
+          'CONFLICT',
+          `Cannot detach ${floating_ip_address}: it forwards ports. Use "openstack floating ip port forwarding delete"`,
+        );
+      return floatingIps.update(api, id, { port_id: null });
+    },
   );
 };

@@ -13,6 +13,7 @@ import {
 import { join } from 'node:path';
 import test from 'ava';
 import { parse, stringify } from 'yaml';
+import { connect } from '../../cli/client.ts';
 import { connectImages } from '../../cli/library/image.ts';
 import { bootSector } from '../compute/samples.ts';
 import { qemuMissing, run, shoalBin, startCloud } from '../e2e/cloud.ts';
@@ -159,8 +160,18 @@ withServers('a server gets and loses a network, a floating IP and a security gro
   await fails(t, nemo('launch tiny --network green'), 'CONFLICT', /no router connects it/);
   await nemo('server create web --image tiny --flavor m1.nano --network blue --wait');
   const { floating_ip_address: address } = await nemo('floating-ip create');
-  t.regex((await nemo(`floating-ip attach ${address} web`)).fixed_ip_address, /^10\.1\.0\./);
+  const { id, port_id, fixed_ip_address } = await nemo(`floating-ip attach ${address} web`);
+  t.regex(fixed_ip_address, /^10\.1\.0\./);
   t.like(await nemo(`floating-ip detach ${address}`), { status: 'DOWN' });
+  const port_forwarding = {
+    protocol: 'tcp',
+    external_port: 22,
+    internal_port: 22,
+    internal_port_id: port_id,
+  };
+  const { network } = await connect({ cloud: 'nemo' });
+  await network.call('POST /floatingips/:id/port_forwardings', { id, body: { port_forwarding } });
+  await fails(t, nemo(`floating-ip detach ${address}`), 'CONFLICT', /it forwards ports/);
   await nemo('security-group create extra');
   t.is((await nemo('security-group attach extra web')).security_groups.length, 2);
   t.deepEqual((await nemo('security-group detach extra web')).security_groups, [{ name: 'default' }]);
