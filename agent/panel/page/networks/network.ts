@@ -65,8 +65,9 @@ export const isRouterInterface = (port: Port): boolean =>
 /** One that forwards ports has no port of its own. */
 export const isFree = (ip: FloatingIp): boolean => ip.port_id === null && ip.router_id === null;
 
+/** During an upgrade, an older host may have answered, without the list. */
 export const leadsTo = (ip: FloatingIp, { id }: Port): boolean =>
-  ip.port_id === id || ip.port_forwardings.some(({ internal_port_id }) => internal_port_id === id);
+  ip.port_id === id || ip.port_forwardings?.some(({ internal_port_id }) => internal_port_id === id);
 
 export const associate = (floatingIpId: string, portId: string | null): Promise<unknown> =>
   neutron.call('PUT /floatingips/:id', { id: floatingIpId, body: { floatingip: { port_id: portId } } });
