@@ -71,7 +71,9 @@ test('servers on two hosts reach each other by name, over IPv4 and IPv6', async 
   const network = await cloud.addNetwork({ cidr: '10.5.0.0/24' }, slaac);
   [world.group] = (await cloud.neutron('GET', '/security-groups?name=default')).security_groups;
   await allow(22);
-  world.boot = (host, name, on = network) => cloud.addServer(host, on, { name, imageRef, flavorRef: '1' });
+  // On a busy machine a killed agent is back only after its lease has expired, and a failover would reboot its guests.
+  const fields = { imageRef, flavorRef: '1', metadata: { 'shoal:failover': 'false' } };
+  world.boot = (host, name, on = network) => cloud.addServer(host, on, { name, ...fields });
   const [web, db, doomed] = await Promise.all(
     ['web', 'db', 'doomed'].map((name, at) => world.boot(cloud.hosts[at], name)),
   );
@@ -186,7 +188,11 @@ test('a server on a flat provider network gets its address and metadata there', 
 test('deleting the last server of a host leaves no process or file of its data plane', async (t) => {
   const host = world.cloud.hosts[2];
   await until('the end of the data plane', () => !existsSync(`/run/${runFolderOf(host)}`));
-  t.deepEqual(processesOf(host, world.doomed), [(await world.cloud.host(host.name)).pid]);
+  // A disk process stays, to keep copies of other hosts' logs.
+  const left = processesOf(host, world.doomed).filter(
+    (pid) => !argumentsOf(pid).join().includes('disk/process/'),
+  );
+  t.deepEqual(left, [(await world.cloud.host(host.name)).pid]);
 });
 
 skipIf(
