@@ -426,6 +426,7 @@ test('lists filter, sort and page', async (t) => {
   await balancer({ name: 'c', tags: [''], admin_state_up: false });
   const names = async (query) => (await ok(`GET /loadbalancers?${query}`)).map(({ name }) => name).join('');
   t.is(await names('sort=name:desc'), 'cba');
+  t.is(await names('sort=name&limit=-1'), 'abc');
   t.is(await names('tags=x&tags=y'), 'b');
   t.is(await names('not-tags-any=x,y'), 'c');
   t.is(await names('admin_state_up=True&sort_key=name'), 'ab');

@@ -80,7 +80,7 @@ export const countIn = (query: URLSearchParams, name: string, dialect: ListDiale
 export const limitIn = (query: URLSearchParams, dialect: ListDialect): number => {
   const { limitMax, limitDefault = limitMax, isZeroDefault } = dialect;
   const asked = countIn(query, 'limit', dialect);
-  return asked === undefined || (asked === 0 && isZeroDefault) ? limitDefault : Math.min(asked, limitMax);
+  return asked === undefined || (asked <= 0 && isZeroDefault) ? limitDefault : Math.min(asked, limitMax);
 };
 
 /** All filters of a query as one test. */

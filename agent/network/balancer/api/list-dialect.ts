@@ -48,6 +48,7 @@ const dialect: ListDialect = {
   },
   limitMax: Infinity,
   isZeroDefault: true,
+  countPattern: /^-?\d+$/,
   marker: 'any',
   errors: {
     count: (_, text) => `Supplied pagination limit '${text}' is not valid.`,
