@@ -26,6 +26,8 @@ export const startCopy = (parts: ProxyParts, first: BalancerCopy): RunningCopy =
   let current: { readonly site: ProxySite; readonly programs: SitePrograms } | undefined;
   let failedUdpMembers: ReadonlySet<string> | undefined;
   let reported: { readonly report: BalancerReport; readonly atMs: number } | undefined;
+  /** Being saved, or waiting to be tried again. */
+  let unsaved: BalancerReport | undefined;
 
   /** Undefined while the programs have yet to try the current spec. */
   const currentReport = (): BalancerReport | undefined => {
@@ -42,7 +44,7 @@ export const startCopy = (parts: ProxyParts, first: BalancerCopy): RunningCopy =
   };
 
   const updated = (): void => {
-    if (copy.isAnswering) reporting.poke();
+    if (copy.isAnswering && !isDeepStrictEqual(currentReport(), unsaved)) reporting.poke();
     const failed = current && new Set(current.programs.failedMemberIds(copy.spec, 'UDP'));
     if (!failed || isDeepStrictEqual(failed, failedUdpMembers)) return;
     failedUdpMembers = failed;
@@ -79,11 +81,14 @@ export const startCopy = (parts: ProxyParts, first: BalancerCopy): RunningCopy =
     {
       runtime,
       async reconcile() {
+        unsaved = undefined;
         const report = copy.isAnswering ? currentReport() : undefined;
         const isFresh = reported && clock.monotonicMs() < reported.atMs + repeatReportMs;
         if (!report || (isFresh && isDeepStrictEqual(report, reported?.report))) return repeatReportMs;
         reported = undefined;
+        unsaved = report;
         await parts.saveReport(copy.spec, report);
+        unsaved = undefined;
         if (copy.isAnswering) reported = { report, atMs: clock.monotonicMs() };
         return repeatReportMs;
       },

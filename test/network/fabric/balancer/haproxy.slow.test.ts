@@ -221,6 +221,17 @@ test('a host without haproxy is healthy until it must run a load balancer, and r
   t.deepEqual(rig.proxies.problems(), []);
 });
 
+test('a report that finds no quorum is repeated ever more slowly', async (t) => {
+  const rig = await openRig(t);
+  const web = pool([], { monitor: monitor('TCP') });
+  const attemptsMs = [];
+  rig.beforeReport = () => {
+    if (attemptsMs.push(performance.now()) < 4) throw new Error('no quorum');
+  };
+  await rig.apply([listener(80, web)], [web]);
+  t.true(attemptsMs[3] - attemptsMs[2] > 7_000);
+});
+
 test('only the answering host reports, once for each change, and again after a failure', async (t) => {
   const rig = await openRig(t);
   let failures = 1;
