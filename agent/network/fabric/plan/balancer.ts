@@ -119,7 +119,7 @@ export const planBalancer = (view: HostView, balancer: PlacedBalancer): Balancer
     (selector) => `${selector} table ${clientTable}`,
   );
   // On a physical network that would silence another host, so it is left to `balancer/claims.ts`.
-  const announces = network.segment.type === 'vxlan' || balancer.hostId !== view.self;
+  const announces = network.segment.type === 'vxlan';
   const plan: NamespacePlan = {
     name: balancerNamespace(id),
     subject: `load balancer ${id}`,
