@@ -39,10 +39,14 @@ const startHaproxy = async (cloud, box, config) => {
   box.start('haproxy', '-q', '-f', file);
 };
 
-/** In one shell, so that the attempts take little CPU time from the agent. */
+/**
+ * In one shell, so that the attempts take little CPU time from the agent. They overlap, because one whose SYN arrives
+ * before the copy has its routes waits a second or more to repeat it.
+ */
 const firstAnswer = (client, address) =>
-  client.sh(`exec timeout 55 bash -c 'until exec 3<>/dev/tcp/${address}/80 && printf "GET / HTTP/1.0\\r\\n\\r\\n" >&3 &&
-    read -u 3 && [[ $REPLY = *200* ]]; do sleep 0.02; done 2>/dev/null'`);
+  client.sh(`exec timeout 55 bash -c 'exec 4<> <(:) >/dev/null 2>&1; until read -t 0.02 -u 4; do
+    exec 3<>/dev/tcp/${address}/80 && printf "GET / HTTP/1.0\\r\\n\\r\\n" >&3 && read -u 3 && [[ $REPLY = *200* ]] && echo >&4 &
+  done'`);
 
 const soon = (what, look) => until(what, () => sleep(200).then(look), minuteMs);
 
