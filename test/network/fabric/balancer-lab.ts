@@ -43,7 +43,8 @@ export const serve = async (box, name) => {
 
 /** The names of the members that answer, one connection after the other. */
 export const namesAt = async (box, address, count = 1, seconds = 10) => {
-  const one = `socat -t${seconds} - TCP:${address},connect-timeout=${seconds} 2>/dev/null | cut -d' ' -f1`;
+  // haproxy drops a client that has closed its side, without any data, before the member is connected.
+  const one = `echo | socat -t${seconds} - TCP:${address},connect-timeout=${seconds} 2>/dev/null | cut -d' ' -f1`;
   return (await box.sh(`for each in $(seq ${count}); do ${one}; done`)).split('\n').filter(Boolean);
 };
 

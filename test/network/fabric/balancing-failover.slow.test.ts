@@ -137,16 +137,14 @@ test('a VIP on a provider network is shown by one host, also after a failover, i
     if (isFour) t.is(await answerers(one.vip_address), 1);
     await cutOff(old);
     await soon('the standby answers', async () => (await one.placed())[0] === standby);
+    // Both answer until the standby has announced the address.
+    const switched = lab.namespaces('switch').find(({ host }) => host === old);
+    await soon('the old host has yielded', async () =>
+      (await run(inside(switched, ['nft', 'list set bridge claims ports']))).includes('elements'),
+    );
     await serves(internet, one.at);
     await internet.sh('ip neighbor flush all');
     t.deepEqual(await namesAt(internet, one.at, 3), Array(3).fill('member'));
-    const yielded = run(
-      inside(
-        lab.namespaces('switch').find(({ host }) => host === old),
-        ['nft', 'list set bridge claims ports'],
-      ),
-    );
-    t.regex(await yielded, /elements/);
     if (isFour) t.is(await answerers(one.vip_address), 1);
     await reconnect(old);
     await one.remove();
