@@ -30,16 +30,18 @@ test('input at each limit works, and one more is refused', async (t) => {
     subnet_id: subnets[at % memberSubnetsMax].id,
   });
   const pool = { protocol: 'TCP', lb_algorithm: 'ROUND_ROBIN' };
+  const fullPool = (at) => ({
+    ...{ ...pool, name: `pool-${at}`, members: times(balancerMembersMax / poolsMax, member) },
+    healthmonitor: { type: 'TCP', delay: 5, timeout: 3, max_retries: 1 },
+  });
   const { loadbalancer } = await must(admin, 'POST', `${lbaas}/loadbalancers`, {
     loadbalancer: {
       vip_subnet_id: subnets[0].id,
       listeners: times(listenersMax, (at) => ({
         ...{ protocol: 'TCP', protocol_port: at + 1 },
-        default_pool: {
-          ...{ ...pool, name: `pool-${at}`, members: times(balancerMembersMax / poolsMax, member) },
-          healthmonitor: { type: 'TCP', delay: 5, timeout: 3, max_retries: 1 },
-        },
+        default_pool: fullPool(at),
       })),
+      pools: times(poolsMax - listenersMax, (at) => fullPool(listenersMax + at)),
     },
   });
   const loadbalancer_id = loadbalancer.id;
@@ -50,9 +52,9 @@ test('input at each limit works, and one more is refused', async (t) => {
     { listener: { loadbalancer_id, protocol: 'UDP', protocol_port: 1 } },
     /50 listeners/,
   );
-  await refuses('POST', '/pools', { pool: { loadbalancer_id, ...pool } }, /50 pools/);
+  await refuses('POST', '/pools', { pool: { loadbalancer_id, ...pool } }, /200 pools/);
   await refuses('POST', members, { member: member(999) }, /5000 members/);
-  for (const { id } of loadbalancer.pools.slice(1, 6)) await must(admin, 'DELETE', `${lbaas}/pools/${id}`);
+  for (const { id } of loadbalancer.pools.slice(1, 21)) await must(admin, 'DELETE', `${lbaas}/pools/${id}`);
   await refuses('POST', members, { member: { ...member(999), subnet_id: subnets.at(-1).id } }, /10 subnets/);
 
   // The longest of everything. The second change holds two such versions of the pool in one row.

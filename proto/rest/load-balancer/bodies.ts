@@ -3,7 +3,8 @@ import { type Static, type TObject, type TProperties, type TSchema, Type } from 
 import { Bool, each, MapOf, Nullable, optional } from '../answer.ts';
 
 export const listenersMax = 50;
-export const poolsMax = 50;
+/** More than listeners, because a client may create a listener's next pool before it deletes the old one. */
+export const poolsMax = 200;
 export const poolMembersMax = 500;
 const tagsMax = 100;
 const allowedCidrsMax = 500;
