@@ -94,7 +94,8 @@ const outputOf = async ([program, ...args], env, onSpawn) => {
 };
 
 const runFile = async (name, file) => {
-  const ava = ['node_modules/.bin/ava', '--tap', file];
+  // Under nested emulation on a busy machine, one boot can outlast ava's usual ten minutes.
+  const ava = ['node_modules/.bin/ava', '--tap', '--timeout=30m', file];
   if (realHosts.includes(name))
     return outputOf([process.execPath, ...ava], { SHOAL_HYPERVISOR_CONFIG: configFile });
   const env = { SHOAL_TEST_NODE: process.execPath, NODE_COMPILE_CACHE: resolve('node_modules/.cache/node') };
