@@ -19,6 +19,16 @@ const setVhost = (isThere) => {
   if (existsSync(vhostNode) !== isThere) renameSync(...(isThere ? names.reverse() : names));
 };
 
+/** QEMU may close a file after it was listed. */
+const isVhost = (link) => {
+  try {
+    return readlinkSync(link).endsWith('vhost-net');
+  } catch (error) {
+    if (error.code === 'ENOENT') return false;
+    throw error;
+  }
+};
+
 test('a confined guest uses vhost-net on each queue, and keeps its NICs on a host without it', async (t) => {
   const lab = await openLab(['a'], { runtime: withoutAudits() });
   t.teardown(lab.close);
@@ -42,9 +52,7 @@ test('a confined guest uses vhost-net on each queue, and keeps its NICs on a hos
   const driver = await openDriver(directory, lab.hosts.a);
   const id = randomUUID();
   const proc = () => `/proc/${readFileSync(join(directory, id, 'pid'), 'utf8').trim()}`;
-  const vhostFiles = () =>
-    readdirSync(`${proc()}/fd`).filter((fd) => readlinkSync(`${proc()}/fd/${fd}`).endsWith('vhost-net'))
-      .length;
+  const vhostFiles = () => readdirSync(`${proc()}/fd`).filter((fd) => isVhost(`${proc()}/fd/${fd}`)).length;
   /** The same exchange of memory as in a live migration. */
   const moveToHost = async (hasVhost) => {
     await driver.suspend(id, signal);
