@@ -1,4 +1,4 @@
-/** What `shoal launch` downloads, from a server on loopback. `resources.test.ts` makes servers of it. */
+/** What `shoal launch` downloads, from a server on loopback. `resources.slow.test.ts` makes servers of it. */
 import { hash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
