@@ -195,7 +195,7 @@ export const indexedKeysMax = 10_000;
 export const keyIndexAgeMsMax = 6 * hourMs;
 /** By then the writes that were under way at the first scan have ended. */
 export const keyIndexRescanMs = minuteMs;
-/** A store with fewer groups is scanned for each list of keys, in about half a millisecond. */
+/** A store with fewer groups is scanned for each list of keys. */
 export const unindexedGroupsMax = 200;
 /** Looks that are left out while nothing is written and nothing was to be done. */
 export const splitLooksSpared = 15;
