@@ -44,6 +44,11 @@ const releases = [
     commit: '503777f',
     refusal: /its data has format \d+, and this release reads formats up to 7/,
   },
+  {
+    format: 8,
+    commit: '46e5382',
+    refusal: /its data has format \d+, and this release reads formats up to 8/,
+  },
 ];
 
 const uploadImage = async (host, token, bytes) => {
