@@ -2,10 +2,11 @@
  * Several chunk stores in one process: real files and keepers, a network of function calls whose hosts can be cut
  * off or slowed, one-host tables shared by all, and a ring whose live versions the test sets.
  */
-import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Chunks, openChunks } from '../../agent/chunk/chunks.ts';
+import { type ChunkFiles, openChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
 import type { ChunkSettings } from '../../agent/chunk/settings.ts';
 import type { Member, Members } from '../../agent/membership/port.ts';
 import type { Bulk, BulkAnswer, BulkRequest, Rpc, RpcHandler } from '../../agent/peer/port.ts';
@@ -17,6 +18,7 @@ import { ShoalError } from '../../proto/error.ts';
 import type { ChunkId, HostId } from '../../proto/ids.ts';
 import { steadyClock, steadyTimers } from '../fake/steady-time.ts';
 import { type SharedTables, sharedTables } from './shared-tables.ts';
+import { namesIn, type StoredChunks, storedChunks } from './stored.ts';
 
 const hostId = (index: number): HostId => `12D3Koo${'ABCDEFGH'[index]?.repeat(45)}` as HostId;
 
@@ -30,18 +32,17 @@ export interface Version {
   readonly hosts: readonly HostId[];
 }
 
-export interface TestHost {
+export interface TestHost extends StoredChunks {
   readonly id: HostId;
   readonly directory: string;
   readonly store: KeyValue;
   chunks: Chunks;
   syncers: Syncer[];
-  /** Names of the chunk files on its disk. */
-  files(): Promise<ChunkId[]>;
+  /** Names of the chunks in one of its directories, by default its own. */
+  files(directory?: string): Promise<ChunkId[]>;
   /** Names of its fragments. */
   fragments(): Promise<string[]>;
   path(id: ChunkId): string;
-  fragmentPath(name: string): string;
   /** What kill -9 leaves: files and store; the new process opens them. */
   restart(): Promise<void>;
 }
@@ -195,6 +196,8 @@ export const startCluster = async (
     },
   });
 
+  /** By `HOST SHELF`. */
+  const shelves = new Map<string, ChunkFiles>();
   const open = async (id: HostId, directory: string, store: KeyValue, syncers: Syncer[]): Promise<Chunks> => {
     const wire: Wire = { rpc: new Map(), bulk: new Map() };
     const peer = options.peers?.[ids.indexOf(id)];
@@ -212,6 +215,11 @@ export const startCluster = async (
           },
         },
         keyValue: store,
+        async openFiles(world, settings) {
+          const files = await openChunkFiles(world, settings);
+          shelves.set(`${id} ${settings.shelf?.name}`, files);
+          return files;
+        },
         isOff: (host) => cluster.off.has(host),
         directories: [directory, ...(options.moreDirectories?.(ids.indexOf(id)) ?? [])],
       },
@@ -263,27 +271,16 @@ export const startCluster = async (
     const directory = join(root, id);
     const store = memoryKeyValue();
     const syncers: Syncer[] = [];
+    const shelf = (name: string) => shelves.get(`${id} ${name}`) as ChunkFiles;
     const host: TestHost = {
       id,
       directory,
       store,
       syncers,
       chunks: await open(id, directory, store, syncers),
-      async files() {
-        const names = await readdir(join(directory, 'v1', 'chunk'), { recursive: true });
-        return names
-          .map((name) => name.slice(3))
-          .filter((name) => name.length === 64)
-          .sort() as ChunkId[];
-      },
-      async fragments() {
-        const names = await readdir(join(directory, 'v1', 'fragment'), { recursive: true }).catch(() => []);
-        return names
-          .map((name) => name.slice(3))
-          .filter((name) => name.length > 64)
-          .sort();
-      },
-      fragmentPath: (name) => join(directory, 'v1', 'fragment', name.slice(0, 2), name),
+      ...storedChunks((name) => shelf(name.includes('.') ? 'fragment' : 'chunk')),
+      files: (path = directory) => namesIn(shelf('chunk'), path),
+      fragments: () => namesIn(shelf('fragment'), directory),
       path: (chunk) => join(directory, 'v1', 'chunk', chunk.slice(0, 2), chunk),
       async restart() {
         await host.chunks.stop();

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
 import type { Content } from '../../agent/chunk/port.ts';
@@ -22,11 +22,6 @@ const stored = async (cluster: TestCluster, size: number) => {
       await until('all owners have it', async () => (await host.files()).length >= ids.length);
   return { bytes, content, ids };
 };
-const spoil = async (host: TestHost, id: ChunkId): Promise<void> => {
-  const bytes = await readFile(host.path(id));
-  bytes[99] = (bytes[99] ?? 0) ^ 1;
-  await writeFile(host.path(id), bytes);
-};
 /** No scrub or comparison mends one copy while the test spoils the next. */
 const unkept = { settings: { firstTurnMs: hourMs } };
 const first = (ids: readonly ChunkId[]): ChunkId => ids[0] as ChunkId;
@@ -35,12 +30,12 @@ test('read: a copy damaged here is passed over, set aside and mended', async (t)
   await using cluster = await startCluster(3);
   const { bytes, content, ids } = await stored(cluster, 5 * MiB);
   const host = cluster.host(0);
-  await spoil(host, first(ids));
+  host.damage(first(ids));
   t.true(bytes.equals(await collect(host.chunks.content.read(content))));
   t.is((await readdir(join(host.directory, 'v1', 'quarantine'))).length, 1);
   await until('the copy is mended', async () => (await host.files()).includes(first(ids)));
   await until('nothing is damaged', () => host.chunks.status().damaged === 0);
-  const mended = await readFile(host.path(first(ids)));
+  const mended = host.bytesOf(first(ids));
   t.true(mended.equals(bytes.subarray(0, 4 * MiB)));
 });
 
@@ -53,15 +48,13 @@ test('read: a copy damaged on another host is passed over and mended there', asy
   const owners = cluster.hosts.slice(0, 3);
   for (const host of owners) await until('it has it', async () => (await host.files()).length === 1);
   const id = first(await cluster.host(0).files());
-  await spoil(cluster.host(0), id);
-  await spoil(cluster.host(1), id);
+  cluster.host(0).damage(id);
+  cluster.host(1).damage(id);
   t.true(bytes.equals(await collect(cluster.host(3).chunks.content.read(content))));
   // The hedge may have found the good copy first; whoever was asked for the bad ones mends them.
   for (const index of [0, 1]) {
     await collect(cluster.host(index).chunks.content.read(content));
-    await until('mended', async () =>
-      bytes.equals(await readFile(cluster.host(index).path(id)).catch(() => Buffer.of())),
-    );
+    await until('mended', () => bytes.equals(cluster.host(index).bytesOf(id)));
   }
   t.deepEqual(await cluster.host(3).files(), []);
 });
@@ -69,7 +62,7 @@ test('read: a copy damaged on another host is passed over and mended there', asy
 test('read: a copy that is gone is fetched and put back', async (t) => {
   await using cluster = await startCluster(3);
   const { bytes, content, ids } = await stored(cluster, MiB);
-  await rm(cluster.host(1).path(first(ids)));
+  await cluster.host(1).lose(first(ids));
   t.true(bytes.equals(await collect(cluster.host(1).chunks.content.read(content))));
   await until('it is back', async () => (await cluster.host(1).files()).length === 1);
   t.pass();
@@ -95,7 +88,7 @@ test('read: bytes that change on the way are refused, and another owner is asked
 test('read: when no good copy is left it says so, and serves no wrong byte', async (t) => {
   await using cluster = await startCluster(3, unkept);
   const { content, ids } = await stored(cluster, 9 * MiB);
-  for (const host of cluster.hosts) await spoil(host, ids[1] as ChunkId);
+  for (const host of cluster.hosts) host.damage(ids[1] as ChunkId);
   const got: Uint8Array[] = [];
   const error = await t.throwsAsync(async () => {
     for await (const piece of cluster.host(0).chunks.content.read(content)) got.push(piece);
@@ -123,7 +116,7 @@ test('read: while an owner with the last copy is starting it is unreachable, not
   cluster.starting.add(c.id);
   // The upload may still be confirming its last copy, and writes it again if it is gone.
   const error = await until('the read fails', async () => {
-    for (const host of [a, b]) await rm(host.path(first(ids)), { force: true });
+    for (const host of [a, b]) await host.lose(first(ids));
     return collect(a.chunks.content.read(content)).then(
       () => undefined,
       (thrown) => thrown,
@@ -141,7 +134,7 @@ test('read: a host whose layout is old waits for the new one, for the old owners
   cluster.layoutAt.set(reader.id, [{ version: 1, hosts: [a.id] }]);
   cluster.setLayout([{ version: 2, hosts: [b.id] }]);
   await until('the new owner has it', async () => (await b.files()).length === 1);
-  await rm(a.path(first(ids)), { force: true });
+  await a.lose(first(ids));
   const asked: string[] = [];
   cluster.bulkHook = async (to, { method }) => {
     if (method === 'GET') asked.push(to);
@@ -157,13 +150,11 @@ test('read: a copy that rotted before it became the only one is passed over for 
   await using cluster = await startCluster(3);
   const [a, , reader] = cluster.hosts as [TestHost, TestHost, TestHost];
   const { bytes, content, ids } = await stored(cluster, MiB);
-  await spoil(a, first(ids));
-  await rm(reader.path(first(ids)));
+  a.damage(first(ids));
+  await reader.lose(first(ids));
   cluster.setLayout([{ version: 2, hosts: [a.id] }]);
   t.true(bytes.equals(await collect(reader.chunks.content.read(content))));
-  await until('the owner has mended its copy', async () =>
-    (await readFile(a.path(first(ids))).catch(() => Buffer.of())).equals(bytes),
-  );
+  await until('the owner has mended its copy', () => a.bytesOf(first(ids)).equals(bytes));
 });
 
 test('read: a host that becomes an owner while the others are asked is asked as well', async (t) => {
@@ -175,7 +166,7 @@ test('read: a host that becomes an owner while the others are asked is asked as 
     cluster.bulkHook = async () => {};
     cluster.setLayout([{ version: 2, hosts: [b.id] }]);
     await until('the new owner has it', async () => (await b.files()).length === 1);
-    await rm(a.path(first(ids)), { force: true });
+    await a.lose(first(ids));
   };
   t.true(bytes.equals(await collect(reader.chunks.content.read(content))));
 });

@@ -1,6 +1,5 @@
 /** The same store over the real network: rpc on libp2p, bytes on mutual TLS. */
 import { hash, randomBytes } from 'node:crypto';
-import { readFile, writeFile } from 'node:fs/promises';
 import test from 'ava';
 import { takeThread } from '../../agent/base/thread/pool.ts';
 import { openVault } from '../../agent/chunk/content/vault.ts';
@@ -24,11 +23,10 @@ test('chunks over mutual TLS: an upload reaches three hosts, and a damaged copy 
   for (const host of cluster.hosts)
     await until('every owner has all chunks', async () => (await host.files()).length === 9);
   const [id] = await cluster.host(1).files();
-  const path = cluster.host(1).path(id as never);
-  const good = await readFile(path);
-  await writeFile(path, randomBytes(good.length));
+  const good = cluster.host(1).bytesOf(id);
+  cluster.host(1).damage(id);
   t.true(bytes.equals(await collect(cluster.host(1).chunks.content.read(content))));
-  await until('it is mended', async () => good.equals(await readFile(path).catch(() => Buffer.of())));
+  await until('it is mended', () => good.equals(cluster.host(1).bytesOf(id)));
 });
 
 test('chunks on threads: compressed, encrypted and erasure-coded content reads back, also without a host', async (t) => {

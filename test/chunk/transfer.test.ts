@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
@@ -13,6 +13,7 @@ import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 import { hasCode } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { MiB } from '../../proto/units.ts';
+import { storedChunks } from './stored.ts';
 
 const runtime = systemRuntime({ level: 'error', destination: { write: () => {} } });
 const other = 'other' as HostId;
@@ -76,7 +77,7 @@ const open = async (ignores = false) => {
   await files.put(id, bytes);
   return {
     ...{ transfer: transfer({ bulk, ring }), files, bulk, asking, serving, missed, bytes, id },
-    spoil: () => writeFile(join(directory, 'v1/chunk', id.slice(0, 2), id), randomBytes(MiB + 5)),
+    spoil: () => storedChunks(() => files).damage(id),
     async [Symbol.asyncDispose]() {
       await rm(directory, { recursive: true, force: true });
     },

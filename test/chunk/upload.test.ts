@@ -1,5 +1,4 @@
 import { randomBytes } from 'node:crypto';
-import { readFile, rm, writeFile } from 'node:fs/promises';
 import test from 'ava';
 import type { ContentStore } from '../../agent/chunk/port.ts';
 import { hasCode, ShoalError } from '../../proto/error.ts';
@@ -197,14 +196,10 @@ test('upload: what its owners have already is offered, and sent to those alone w
 
   const [id] = await cluster.host(1).files();
   if (!id) return t.fail('no chunk');
-  const spoilt = await readFile(cluster.host(1).path(id));
-  spoilt[1] = 255 - (spoilt[1] ?? 0);
-  await writeFile(cluster.host(1).path(id), spoilt);
+  const good = cluster.host(1).bytesOf(id);
+  cluster.host(1).damage(id);
   const { content } = await upload(cluster.host(0).chunks.content, bytes, 'after the damage');
-  await until(
-    'its owner has a good copy',
-    async () => !(await readFile(cluster.host(1).path(id)).catch(() => spoilt)).equals(spoilt),
-  );
+  await until('its owner has a good copy', () => cluster.host(1).bytesOf(id).equals(good));
   t.deepEqual(sent, [cluster.host(1).id]);
   t.true(bytes.equals(await collect(cluster.host(1).chunks.content.read(content))));
 });
@@ -221,7 +216,7 @@ test('upload: a chunk that an owner offered and collected before the reference s
     cluster.answerLog.includes(`${cluster.host(0).id} chunk.have ${cluster.host(index).id}`);
   cluster.tables.beforePut = async () => {
     await until('both have said that they have it', () => offered(1) && offered(2));
-    for (const index of [1, 2]) await rm(cluster.host(index).path(id), { force: true });
+    for (const index of [1, 2]) await cluster.host(index).lose(id);
   };
   await upload(cluster.host(0).chunks.content, bytes, 'second');
   const files = await Promise.all(cluster.hosts.map((host) => host.files()));

@@ -124,18 +124,18 @@ test('packs: a damaged copy is never served and is repaired', async (t) => {
     const lists = await Promise.all(rig.cluster.hosts.map((host) => host.files()));
     return lists.every((list) => list.length === 1) && lists[0];
   });
-  const paths = rig.cluster.hosts.map((host) => host.path(id));
-  const good = readFileSync(paths[0]);
-  flip(paths[0], 100);
+  const store = rig.cluster.host(0);
+  const good = store.bytesOf(id);
+  store.damage(id, 100);
   t.true(await holds(rig.device, bytes));
-  await until('it is repaired', () => existsSync(paths[0]) && good.equals(readFileSync(paths[0])));
+  await until('it is repaired', () => good.equals(store.bytesOf(id)));
 });
 
 test('packs: without a good copy the read fails', async (t) => {
   await using rig = await startWritten(randomBytes(4 * KiB), 1);
   await compact(rig);
   const store = rig.cluster.host(0);
-  flip(store.path((await store.files())[0]), 100);
+  store.damage((await store.files())[0], 100);
   await t.throwsAsync(rig.device.read(0, 4096), { code: 'DAMAGED' });
 });
 
@@ -153,7 +153,8 @@ test('encryption: neither logs nor packs hold the plain bytes', async (t) => {
   t.true(logs.length >= 2 && !isExposed(logs));
   await compact({ host });
   const packs = await until('the pack is here', async () => (await rig.cluster.host(0).files())[0]);
-  t.false(isExposed([rig.cluster.host(0).path(packs)]));
+  const stored = rig.cluster.host(0).bytesOf(packs);
+  t.true(stored.length > 0 && !stored.includes('a secret'));
   t.true(await holds(device, bytes));
 });
 

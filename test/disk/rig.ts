@@ -1,7 +1,7 @@
 /** Hosts with real disks, chunk stores, files and sockets in one process. They share one set of tables. */
 
 import { execFile } from 'node:child_process';
-import { mkdirSync, readdirSync, statSync } from 'node:fs';
+import { mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { openCipher } from '../../agent/disk/cipher.ts';
@@ -177,7 +177,7 @@ export const startRig = async (count = 3, settings = {}, chunkSettings = {}) => 
     /** In the chunk files of the first host. */
     async storedBytes() {
       const first = cluster.host(0);
-      const sizeOf = (id) => statSync(first.path(id), { throwIfNoEntry: false })?.size ?? 0;
+      const sizeOf = (id) => first.bytesOf(id).length;
       return (await first.files()).reduce((sum, id) => sum + sizeOf(id), 0);
     },
     async [Symbol.asyncDispose]() {

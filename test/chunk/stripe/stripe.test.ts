@@ -1,5 +1,4 @@
 import { randomBytes } from 'node:crypto';
-import { readFile, rm, writeFile } from 'node:fs/promises';
 import test from 'ava';
 import { isKeptAs } from '../../../agent/chunk/content/kept-as.ts';
 import { codeOf } from '../../../agent/chunk/stripe/name.ts';
@@ -98,14 +97,10 @@ test('stripes: the scrub finds a damaged fragment, and it is rebuilt from others
   await until('all have their fragments', each(cluster, 1));
   const host = cluster.host(2);
   const [name = ''] = await host.fragments();
-  const good = await readFile(host.fragmentPath(name));
-  const bad = Uint8Array.from(good);
-  bad[12345] = (bad[12345] ?? 0) ^ 1;
-  await writeFile(host.fragmentPath(name), bad);
+  const good = host.bytesOf(name);
+  host.damage(name);
   host.chunks.run('scrub');
-  await until('it is as it was', async () =>
-    good.equals(await readFile(host.fragmentPath(name)).catch(() => Buffer.alloc(0))),
-  );
+  await until('it is as it was', () => good.equals(host.bytesOf(name)));
   await until('nothing is queued', () => host.chunks.status().queued === 0);
   t.pass();
 });
@@ -117,7 +112,7 @@ test('stripes: a damaged fragment is never served, and a reader has it mended', 
   for (const index of [1, 2]) {
     const host = cluster.host(index);
     const [name = ''] = await host.fragments();
-    await writeFile(host.fragmentPath(name), randomBytes(MiB));
+    host.damage(name);
   }
   t.true(bytes.equals(await collect(cluster.host(0).chunks.content.read(content))));
   t.true(bytes.equals(await collect(cluster.host(1).chunks.content.read(content))));
@@ -133,7 +128,7 @@ test('stripes: a host that lost its disk gets all its fragments back', async (t)
   const { bytes, content } = await upload(cluster, 20 * MiB);
   await until('all have their fragments', each(cluster, 5));
   const before = await cluster.host(1).fragments();
-  for (const name of before) await rm(cluster.host(1).fragmentPath(name));
+  for (const name of before) await cluster.host(1).lose(name);
   await cluster.host(1).restart();
   await until('it has all again', each(cluster, 5));
   t.deepEqual(await cluster.host(1).fragments(), before);
