@@ -23,3 +23,10 @@ export const codeName = ({ data, parity }: Code): string => `ec-${data}-${parity
 
 /** Hosts that a code wants. */
 export const fragmentCount = ({ data, parity }: Code): number => data + parity;
+
+/** The kind of disk that bytes should lie on. It chooses among one host's directories, never among hosts. */
+export const diskClasses = ['ssd', 'hdd'] as const;
+export type DiskClass = (typeof diskClasses)[number];
+
+export const diskClassNamed = (text: string | undefined): DiskClass | undefined =>
+  diskClasses.find((name) => name === text);

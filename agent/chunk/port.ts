@@ -3,7 +3,7 @@
  * the owners of that name. Content up to `inlineBytesMax` travels inside the row that describes it.
  */
 import type { ChunkId } from '../../proto/ids.ts';
-import type { Code } from '../../proto/policy.ts';
+import type { Code, DiskClass } from '../../proto/policy.ts';
 import type { Vault } from './content/vault.ts';
 
 /** One chunk of a content. */
@@ -70,6 +70,8 @@ export interface WriteOptions {
   readonly vault?: Vault | undefined;
   /** Chunks of at least `stripeBytesMin` are kept as fragments of this code. Default: all as whole copies. */
   readonly code?: Code | undefined;
+  /** Of whole copies. Default HDD, where fragments always go. */
+  readonly diskClass?: DiskClass | undefined;
   readonly signal?: AbortSignal;
 }
 
@@ -129,7 +131,7 @@ export interface ContentStore {
    * A second user of the same content (copy without moving bytes). Durable when it resolves, provided that some user
    * still stood then: a caller that cannot be sure looks afterwards, and releases what it retained in vain. `claim`: as of a write.
    */
-  retain(content: Content, user: string, claim?: Claim): Promise<void>;
+  retain(content: Content, user: string, claim?: Claim, diskClass?: DiskClass): Promise<void>;
 }
 
 export interface ChunkBody {
@@ -151,13 +153,18 @@ export interface SingleChunks {
   /** For `isWellPlaced`. Only advice: any id may be put. */
   placement(): ChunkPlacement;
   /** Durable when it resolves, as with `wantsEveryCopy`. `id` is the hash of the bytes. Throws as `ContentStore.write`. */
-  put(id: ChunkId, body: ChunkBody, user: string, claim: Claim): Promise<void>;
+  put(id: ChunkId, body: ChunkBody, user: string, claim: Claim, diskClass?: DiskClass): Promise<void>;
   /** Verified. Throws DAMAGED when no good copy is left. */
   read(id: ChunkId, signal: AbortSignal): Promise<Uint8Array>;
   /** Not verified. False if the part is not to be had, and `read` then says why. */
   readPart(id: ChunkId, at: number, into: Uint8Array, signal: AbortSignal): Promise<boolean>;
   /** Adds a user to a chunk, also of a content, that has one already. */
-  retain(chunk: Pick<Piece, 'id' | 'length' | 'isStripe'>, user: string, claim: Claim): Promise<void>;
+  retain(
+    chunk: Pick<Piece, 'id' | 'length' | 'isStripe'>,
+    user: string,
+    claim: Claim,
+    diskClass?: DiskClass,
+  ): Promise<void>;
   /** Without a quorum this host remembers the release, and repeats it until it succeeds. */
   release(chunk: Pick<Piece, 'id' | 'isStripe'>, user: string): Promise<void>;
   /** Asks the owners to delete it now, without the grace period, if it has no user. Best effort. */

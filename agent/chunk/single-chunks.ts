@@ -50,9 +50,9 @@ export const singleChunks = ({
 
   return {
     placement,
-    async put(id, { bytes, signal, released }, user, claim) {
+    async put(id, { bytes, signal, released }, user, claim, diskClass) {
       using watch = watchOwners(id, signal);
-      const referred = copies.references.add([{ id, length: bytes.length }], user, claim);
+      const referred = copies.references.add([{ id, length: bytes.length }], user, claim, diskClass);
       const sent = Promise.withResolvers<void>();
       try {
         await Promise.all([referred, copies.put(id, bytes, watch.signal, referred, sent.resolve, true)]);
@@ -65,7 +65,8 @@ export const singleChunks = ({
     },
     read: (id, signal) => copies.get.anywhere(id, signal),
     readPart: copies.get.part,
-    retain: (chunk, user, claim) => (chunk.isStripe ? stripes : copies).references.add([chunk], user, claim),
+    retain: (chunk, user, claim, diskClass) =>
+      (chunk.isStripe ? stripes : copies).references.add([chunk], user, claim, diskClass),
     async release({ id, isStripe }, user) {
       const { references, debts } = isStripe ? stripes : copies;
       try {

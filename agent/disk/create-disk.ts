@@ -84,11 +84,12 @@ const shareImage = async (
   return { map: null, base: { format: image.format, manifest, sizeBytes } };
 };
 
-const blankRecord = ({ id, projectId, sizeBytes }: NewDisk, uid: string): DiskRecord => ({
+const blankRecord = ({ id, projectId, sizeBytes, diskClass }: NewDisk, uid: string): DiskRecord => ({
   id,
   uid,
   projectId,
   sizeBytes,
+  ...(diskClass && { diskClass }),
   state: 'creating',
   epoch: 0,
   version: 0,

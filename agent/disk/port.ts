@@ -5,7 +5,9 @@
  * host. Any call may throw a retryable error such as QUORUM_MISSED; the change may or may not have happened then.
  * Sizes and offsets are bytes. Disk sizes are multiples of `blockBytes`.
  */
+
 import type { HostId } from '../../proto/ids.ts';
+import type { DiskClass } from '../../proto/policy.ts';
 import type { Content, Piece } from '../chunk/port.ts';
 import type { Root } from './root.ts';
 
@@ -31,6 +33,8 @@ export interface NewDisk {
   readonly sizeBytes: number;
   /** Absent: blank. To clone a disk, take a snapshot, create from it, and delete the snapshot. */
   readonly source?: { readonly snapshot: SnapshotRef } | { readonly image: ImageSource } | undefined;
+  /** Where its packs go on hosts that have both classes. Default SSD. */
+  readonly diskClass?: DiskClass | undefined;
 }
 
 /** Who may write to a disk. */
@@ -126,6 +130,7 @@ export interface PortableDisk {
   readonly sizeBytes: number;
   /** Opaque to callers. */
   readonly root: Root;
+  readonly diskClass?: DiskClass;
 }
 
 export interface AdoptedDisk {

@@ -1,8 +1,10 @@
 /** Disks outside their register: what a backup copies, and how it becomes a disk again. */
+
 import { Type } from 'typebox';
 import { ShoalError } from '../../proto/error.ts';
 import { parseMessage } from '../../proto/message/chunk.ts';
 import { Bytes } from '../../proto/message/row.ts';
+import { diskClasses } from '../../proto/policy.ts';
 import { mapLimit } from '../base/map-limit.ts';
 import { unpack } from '../chunk/content/pack.ts';
 import { gate } from '../chunk/pacing/gate.ts';
@@ -59,6 +61,7 @@ const Portable = Type.Object({
   projectId: Type.String({ minLength: 1, maxLength: 255 }),
   sizeBytes: Type.Integer({ minimum: blockBytes, maximum: diskBytesMax, multipleOf: blockBytes }),
   root: Type.Object({ map: Type.Union([Blob, Type.Null()]), base: Type.Union([Base, Type.Null()]) }),
+  diskClass: Type.Optional(Type.Enum(diskClasses)),
 });
 const StoredPiece = Type.Object({
   id: ChunkId,
@@ -121,7 +124,8 @@ const adopt = async (
     if (chunks && tops.some((ref) => ref && !listed.has(ref.pack.id)))
       throw new ShoalError('DAMAGED', `Cannot restore disk ${id}: its list of chunks is incomplete`);
   }
-  await buildDisk(parts, { id, projectId: first.projectId, sizeBytes: first.sizeBytes }, async (begun) => {
+  const { projectId, sizeBytes, diskClass } = first;
+  await buildDisk(parts, { id, projectId, sizeBytes, diskClass }, async (begun) => {
     const added = missing(begun).map(({ id, disk: { sizeBytes, root } }) => ({ id, sizeBytes, root }));
     if (begun.snapshots.filter((each) => !isPoint(each)).length + added.length > snapshotsMax)
       throw new ShoalError(
@@ -176,7 +180,8 @@ export const openPortableDisks = (parts: Parts): PortableDisks => ({
   async describe(ref) {
     const record = await parts.records.get(ref.diskId);
     const { sizeBytes, root } = findSnapshot(ref, record);
-    return { projectId: (record as DiskRecord).projectId, sizeBytes, root };
+    const { projectId, diskClass } = record as DiskRecord;
+    return { projectId, sizeBytes, root, ...(diskClass && { diskClass }) };
   },
   async *chunksOf(disk, since, signal = parts.stopping) {
     const { maps, images } = parts.store;

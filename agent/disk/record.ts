@@ -1,7 +1,9 @@
 /** The register of a disk: the one place that decides who writes, and what the disk and its snapshots hold. */
+
 import { crc32 } from 'node:zlib';
 import { ShoalError } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
+import type { DiskClass } from '../../proto/policy.ts';
 import type { Tables } from '../table/port.ts';
 import { walkRows } from '../table/rows/walk-rows.ts';
 import type { Salted } from './cipher.ts';
@@ -60,6 +62,8 @@ export interface DiskRecord {
   readonly uid: string;
   readonly projectId: string;
   readonly sizeBytes: number;
+  /** Absent: SSD. */
+  readonly diskClass?: DiskClass;
   /** A deleted disk keeps its record while snapshots or pins need it. */
   readonly state: 'creating' | 'ready' | 'deleted';
   /** Rises whenever the right to write passes on. */

@@ -230,13 +230,14 @@ export const openContainer = async (
 
 export const placeOf = (
   { project, container, object }: ObjectPath,
-  { id, versions, isUnposted, isGuarded, closing, bucket }: ContainerRow,
+  { id, versions, policy, isUnposted, isGuarded, closing, bucket }: ContainerRow,
   asker?: Asker,
 ): Place => {
   const place: { -readonly [Field in keyof Place]: Place[Field] } = { project, container, id, name: object };
   if (asker) place.asker = asker;
   if (isUnposted) place.isUnposted = isUnposted;
   if (versions !== undefined) place.versions = versions;
+  if (policy !== undefined) place.policy = policy;
   if (isGuarded) place.isGuarded = isGuarded;
   if (closing !== null) place.isClosing = true;
   if (bucket?.lock) place.locking = bucket.lock;

@@ -12,7 +12,7 @@
 import { ShoalError } from '../../proto/error.ts';
 import { newUuid, type Uuid } from '../../proto/ids.ts';
 import type { Code } from '../../proto/policy.ts';
-import type { StorageClass } from './container/policy.ts';
+import { diskClassFor, type StorageClass } from './container/policy.ts';
 import type { Said } from './events/tell.ts';
 import { claimUpload } from './gc/claim.ts';
 import { openObjectMoves } from './lifecycle/object-moves.ts';
@@ -133,6 +133,7 @@ export const openObjectRows = (parts: ObjectParts) => {
         digests: sealing ? [] : ['md5'],
         vault: opener?.vault,
         code: upload.code,
+        diskClass: diskClassFor(place, upload.storageClass),
         signal: upload.signal,
       });
       return settled(id, async () => {
@@ -215,7 +216,12 @@ export const openObjectRows = (parts: ObjectParts) => {
           );
         const upload = newUuid();
         const facts = factsOf(source);
-        await content.retain(source.content, chunkUser(upload), claimUpload(to));
+        await content.retain(
+          source.content,
+          chunkUser(upload),
+          claimUpload(to),
+          diskClassFor(to, storageClass),
+        );
         const stored = await settled(upload, async () => {
           if (source.content.kind === 'chunks') {
             // Still the same upload, kept as it was: its chunks had a user the whole time.

@@ -11,6 +11,7 @@ export interface Place {
   readonly name: string;
   /** Of its container, when it was looked up. */
   readonly versions?: 'enabled' | 'suspended';
+  readonly policy?: string;
   /** Of its container too: there was no POST in it. */
   readonly isUnposted?: true;
   /** There was a write with a condition in it. */

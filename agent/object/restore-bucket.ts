@@ -1,8 +1,11 @@
 /** Writes the rows of `saved-bucket.ts` to an empty cluster, and refers to their chunks. The bytes come later. */
+
 import { ShoalError } from '../../proto/error.ts';
 import type { Uuid } from '../../proto/ids.ts';
+import type { DiskClass } from '../../proto/policy.ts';
 import type { Claim, Content } from '../chunk/port.ts';
 import type { Registers } from '../table/port.ts';
+import { diskClassFor } from './container/policy.ts';
 import { claimPart, claimUpload } from './gc/claim.ts';
 import { partContents } from './multipart/part-contents.ts';
 import { holderOf, type ObjectRow, type PostRow } from './object-row.ts';
@@ -20,13 +23,13 @@ import { nameOfVersionKey, versionKey } from './version/versions.ts';
 
 export interface BucketParts {
   readonly records: Records;
-  retain(content: Content, user: string, claim?: Claim): Promise<void>;
+  retain(content: Content, user: string, claim?: Claim, diskClass?: DiskClass): Promise<void>;
 }
 
 /** Rows of one table may be written side by side. */
 export const restoreBucketRow = async (
   { records, retain }: BucketParts,
-  bucket: { readonly project: string; readonly container: string },
+  bucket: Pick<Place, 'project' | 'container' | 'policy'>,
   { table, partitionKey, sortKey, row }: BucketRow,
 ): Promise<void> => {
   const placeOf = (name: string): Place => ({ ...bucket, id: partitionKey as Uuid, name });
@@ -37,12 +40,15 @@ export const restoreBucketRow = async (
   const retainObject = async (place: Place, object: ObjectRow): Promise<void> => {
     const { content, parts, heldBy, upload, versionId } = object;
     if (content.kind === 'inline') return;
-    if (!parts || heldBy) return retain(content, chunkUser(holderOf(object)), claimUpload(place, versionId));
+    const diskClass = diskClassFor(bucket, object.storageClass);
+    if (!parts || heldBy)
+      return retain(content, chunkUser(holderOf(object)), claimUpload(place, versionId), diskClass);
     for (const [index, part] of [...partContents(content.chunks, parts)].entries())
       await retain(
         part.content,
         chunkUser(part.upload),
         claimPart(place, upload, { number: parts[index]?.number ?? 0, ...part }),
+        diskClass,
       );
   };
   const set = async <Row>(registers: Registers<Row>, value = row as Row): Promise<void> =>
@@ -62,7 +68,12 @@ export const restoreBucketRow = async (
       await retainObject(placeOf(nameOfVersionKey(sortKey)), row as ObjectRow);
       return records.versions.put(partitionKey, sortKey, row as ObjectRow);
     case 'object-part':
-      await retain((row as PartRow).content, chunkUser((row as PartRow).upload));
+      await retain(
+        (row as PartRow).content,
+        chunkUser((row as PartRow).upload),
+        undefined,
+        diskClassFor(bucket, undefined),
+      );
       return records.parts.put(partitionKey, sortKey, row as PartRow);
     case 'object-post':
       await expireLater(placeOf(nameOfVersionKey(sortKey)), row as PostRow);

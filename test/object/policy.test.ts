@@ -74,6 +74,7 @@ test('policy: /info lists those that there are hosts for, and which is the defau
   t.deepEqual(swift.policies, [
     { name: 'replica-3', aliases: 'replica-3', default: true },
     { name: 'ec-2-1', aliases: 'ec-2-1' },
+    { name: 'replica-3-ssd', aliases: 'replica-3-ssd' },
   ]);
 });
 

@@ -1,5 +1,7 @@
 /** Writes a backup's records to an empty cluster whose services do not run yet. The data stays at the target. */
+
 import { ShoalError } from '../../../proto/error.ts';
+import type { DiskClass } from '../../../proto/policy.ts';
 import type { RestoreReport } from '../../../proto/restore.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { Claim, Content, ContentStore } from '../../chunk/port.ts';
@@ -8,7 +10,8 @@ import { firmwareOf } from '../../compute/server/firmware-rows.ts';
 import type { DiskCatalog } from '../../disk/port.ts';
 import { RestoreDraft } from '../../flow/restore-draft.ts';
 import { imageTable } from '../../image/records.ts';
-import { openRecords as openObjectRecords } from '../../object/records.ts';
+import { policyOf } from '../../object/container/policy.ts';
+import { type ContainerRow, openRecords as openObjectRecords } from '../../object/records.ts';
 import { restoreBucketRow } from '../../object/restore-bucket.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { Tables } from '../../table/port.ts';
@@ -72,12 +75,12 @@ const damaged = ({ manifest }: Import, why: string): ShoalError =>
 
 const retainer =
   (work: Import) =>
-  async (content: Content | undefined, user: string, claim?: Claim): Promise<void> => {
+  async (content: Content | undefined, user: string, claim?: Claim, diskClass?: DiskClass): Promise<void> => {
     if (content?.kind !== 'chunks') return;
     await each(content.chunks, async (piece) => {
       if (!(await work.pending.get(piece))) throw damaged(work, `it lacks chunk ${piece.id} of ${user}`);
     });
-    await work.content.retain(content, user, claim);
+    await work.content.retain(content, user, claim, diskClass);
     await work.content.keep(user);
   };
 
@@ -141,9 +144,11 @@ const writeStreamed = (work: Import, part: PartRef, serverIds: ReadonlySet<strin
 /** Resolves with the number of objects. */
 const writeBucket = async (work: Import, part: PartRef): Promise<number> => {
   const parts = { records: openObjectRecords(work.tables), retain: retainer(work) };
-  const bucket = { project: part.projectId ?? '', container: part.resourceId ?? '' };
+  const bucket = { project: part.projectId ?? '', container: part.resourceId ?? '', policy: policyOf({}) };
   let objects = 0;
   const write = (saved: SavedRow): Promise<void> => {
+    // The container's row comes first.
+    if (saved.table === 'object-container') bucket.policy = policyOf(saved.row as ContainerRow);
     if (saved.table === 'object') objects += 1;
     return restoreBucketRow(parts, bucket, saved);
   };

@@ -157,7 +157,7 @@ export const contentStore = ({
       for (const [{ debts }, pieces] of ways) await debts.add(user, [...new Set(pieces.map(({ id }) => id))]);
       for (const [kept] of ways) await giveBack(kept, user);
     },
-    async retain(content, user, claim) {
+    async retain(content, user, claim, diskClass) {
       if (content.kind === 'inline') return;
       const ways = byKind(content.chunks);
       hold(user);
@@ -169,6 +169,7 @@ export const contentStore = ({
             pieces.map(({ id, length, zstdBytes }) => ({ id, length: zstdBytes ?? length })),
             user,
             claim,
+            diskClass,
           );
         }
         if (!claim) for (const [{ debts }] of ways) await debts.forgive(user);

@@ -80,7 +80,7 @@ export const contentWriter = ({
     options: WriteOptions,
     stop: AbortController,
   ): Promise<Written> => {
-    const { user, bytesMax, vault, code, claim } = options;
+    const { user, bytesMax, vault, code, claim, diskClass } = options;
     let digests: HashStream<DigestTexts> | undefined;
     // Equal chunks of one upload (a disk image is full of zeros) travel once.
     const stored = new Map(kinds.map((kept) => [kept, new Map<ChunkId, Promise<void>>()]));
@@ -94,7 +94,7 @@ export const contentWriter = ({
       }
       const refer = async (): Promise<void> => {
         await kept.debts.add(user, [id], claim);
-        await kept.references.add([{ id, length: bytes.length }], user, claim);
+        await kept.references.add([{ id, length: bytes.length }], user, claim, diskClass);
       };
       const referring = refer();
       pending.add(referring);

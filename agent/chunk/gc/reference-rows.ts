@@ -1,5 +1,7 @@
 /** The two tables of chunk references, and when each can be used. `reference.ts` has the rules between them. */
+
 import type { HostId } from '../../../proto/ids.ts';
+import type { DiskClass } from '../../../proto/policy.ts';
 import type { Formats } from '../../membership/formats.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Ring } from '../../ring/port.ts';
@@ -16,6 +18,8 @@ export interface Reference {
   /** Where the row will stand that it is for, and the host that makes that. Absent: an earlier build, or nobody said. */
   readonly claim?: Claim;
   readonly by?: HostId;
+  /** Where this user wants the chunk. Absent: see `classOfReference`. */
+  readonly diskClass?: DiskClass;
 }
 
 export interface ReferenceRows {

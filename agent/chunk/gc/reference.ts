@@ -9,8 +9,10 @@
  *  2. Before a row is released, the chunk's other spare rows move home. One of them may have taken over from it.
  *  3. `any` reads the spare table first. If that is empty the chunk has a row at home, and by 1 and 2 it keeps one.
  */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
+import type { DiskClass } from '../../../proto/policy.ts';
 import { deadline } from '../../base/deadline.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { Timers } from '../../runtime/ports.ts';
@@ -27,17 +29,24 @@ import type { Reference, ReferenceRows } from './reference-rows.ts';
 
 const chunkIdPattern = /^[0-9a-f]{64}$/;
 
+/** Disks of earlier releases named no class. */
+const classOfReference = (user: string, { diskClass }: Reference): DiskClass =>
+  diskClass ?? (user.startsWith('disk:') ? 'ssd' : 'hdd');
+
 export interface References {
   /** Durable when it resolves. Owners that are silent for a while cost no long upload: it is tried for `referenceTimeoutMs`. */
   add(
     chunks: readonly { readonly id: ChunkId; readonly length: number }[],
     user: string,
     claim?: Claim,
+    diskClass?: DiskClass,
   ): Promise<void>;
   /** Like `any`, it needs a quorum at home, and throws QUORUM_MISSED at once where gossip knows of none. */
   remove(ids: readonly ChunkId[], user: string): Promise<void>;
   /** Does anyone use it? Linearizable: a reference acknowledged before the call is seen. */
   any(id: ChunkId): Promise<boolean>;
+  /** SSD if any user wants that. Undefined without users, and with too many to tell. Throws as `any`. */
+  classOf(id: ChunkId): Promise<DiskClass | undefined>;
   /** Those at home, with their users. */
   of(id: ChunkId): AsyncIterable<readonly [user: string, reference: Reference]>;
   /** Chunks of this kind whose references it is for this host to look after. */
@@ -117,8 +126,8 @@ export const references = ({
   };
 
   return {
-    async add(chunks, user, claim) {
-      const made = claim && { claim, by: self };
+    async add(chunks, user, claim, diskClass) {
+      const made = { ...(claim && { claim, by: self }), ...(diskClass && { diskClass }) };
       const unique = new Map(chunks.map(({ id, length }) => [id, length]));
       await mapLimit(unique, referencesInFlightMax, async ([id, length]) => {
         using limit = deadline(`refer to chunk ${id}`, referenceTimeoutMs, undefined, timers.after);
@@ -133,6 +142,19 @@ export const references = ({
     async any(id) {
       await requireHome(id);
       return (rows.mayHaveSpare() && (await hasRows(spare, id))) || hasRows(home, id);
+    },
+    async classOf(id) {
+      await requireHome(id);
+      const pages = await Promise.all(
+        (rows.mayHaveSpare() ? [spare, home] : [home]).map((table) =>
+          table.range(keyOf(id), { limit: referencesPageRows }),
+        ),
+      );
+      const wanted = pages.flatMap(({ entries }) =>
+        entries.map(({ sortKey, row }) => classOfReference(sortKey, row)),
+      );
+      if (wanted.includes('ssd')) return 'ssd';
+      return pages.some(({ more }) => more) ? undefined : wanted[0];
     },
     async *of(id) {
       for await (const { sortKey, row } of walkRows(home, keyOf(id), { limit: referencesPageRows }))

@@ -2,7 +2,9 @@
  * The chunks that a disk refers to, so that it can release them. A row is written before its reference and deleted
  * after it, so a reference without a row is garbage.
  */
+
 import type { ChunkId } from '../../../proto/ids.ts';
+import type { DiskClass } from '../../../proto/policy.ts';
 import type { ChunkBody, Claim, Judge, SingleChunks } from '../../chunk/port.ts';
 import { isWellPlaced } from '../../chunk/replica/placement.ts';
 import type { Tables } from '../../table/port.ts';
@@ -22,7 +24,7 @@ export interface Item extends UsedChunk {
   readonly version: number;
 }
 
-type Owner = Pick<DiskRecord, 'id' | 'uid'>;
+type Owner = Pick<DiskRecord, 'id' | 'uid' | 'diskClass'>;
 
 export interface Inventory {
   isWellPlaced(id: ChunkId): boolean;
@@ -47,6 +49,8 @@ const claimOf = (disk: Owner, item: Item): Claim => ({
   name: keyOf(item),
   more: { uid: disk.uid },
 });
+/** An image stays where it is, however many disks begin with it. */
+const classOf = (disk: Owner, item: Item): DiskClass => (item.isImage ? 'hdd' : (disk.diskClass ?? 'ssd'));
 
 export const openInventory = (
   tables: Pick<Tables, 'rows'>,
@@ -58,11 +62,11 @@ export const openInventory = (
     isWellPlaced: (id) => isWellPlaced(chunks.placement(), id),
     async store(disk, item, body) {
       await rows.put(disk.uid, keyOf(item), item);
-      await chunks.put(item.id, body, userOf(disk, item), claimOf(disk, item));
+      await chunks.put(item.id, body, userOf(disk, item), claimOf(disk, item), classOf(disk, item));
     },
     async share(disk, item) {
       await rows.put(disk.uid, keyOf(item), item);
-      await chunks.retain(item, userOf(disk, item), claimOf(disk, item));
+      await chunks.retain(item, userOf(disk, item), claimOf(disk, item), classOf(disk, item));
     },
     async release(disk, item) {
       await chunks.release(item, userOf(disk, item));

@@ -37,7 +37,7 @@ const slotsFor = (blob: Uint8Array): number => Math.ceil((blobHeadBytes + blob.l
 /** Resolves when all that `fill` added is durable. If anything fails, the packs are released as far as possible. */
 export const writePacks = async <T>(
   { inventory, cipher }: { readonly inventory: Inventory; readonly cipher: Cipher },
-  disk: Pick<DiskRecord, 'id' | 'uid' | 'projectId' | 'version'>,
+  disk: Pick<DiskRecord, 'id' | 'uid' | 'projectId' | 'version' | 'diskClass'>,
   signal: AbortSignal,
   fill: (writer: PackWriter) => Promise<T>,
 ): Promise<T> => {

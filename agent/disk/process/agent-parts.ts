@@ -46,17 +46,22 @@ export const borrowInventory = (
   view: () => View,
 ): Inventory => ({
   isWellPlaced: (id) => isWellPlaced(view().chunkPlacement, id),
-  async store({ id, uid }, item, { bytes, signal, released }) {
+  async store({ id, uid, diskClass }, item, { bytes, signal, released }) {
     const name = `${slot}.${toHex(runtime.chance.bytes(12))}.pack`;
     try {
       await spool.put(name, bytes);
       released();
-      await agent.call('storePack', { disk: { id, uid }, item, name }, signal);
+      await agent.call(
+        'storePack',
+        { disk: { id, uid, ...(diskClass && { diskClass }) }, item, name },
+        signal,
+      );
     } finally {
       spool.remove(name);
     }
   },
-  share: ({ id, uid }, item) => agent.call('shareChunk', { disk: { id, uid }, item }),
+  share: ({ id, uid, diskClass }, item) =>
+    agent.call('shareChunk', { disk: { id, uid, ...(diskClass && { diskClass }) }, item }),
   release: ({ id, uid }, item) => agent.call('releaseChunk', { disk: { id, uid }, item }),
   async *list({ id, uid }) {
     let cursor: string | null = null;

@@ -48,7 +48,7 @@ export interface ProcessMethods {
 /** Records travel encoded, so that the agent can compare them byte by byte. */
 export const recordCodec = codec<DiskRecord | undefined>('disk record');
 type Encoded = Uint8Array;
-type Owner = Pick<DiskRecord, 'id' | 'uid'>;
+type Owner = Pick<DiskRecord, 'id' | 'uid' | 'diskClass'>;
 
 export interface AgentMethods {
   report(report: Report): void;

@@ -11,11 +11,13 @@
  *  - Whoever gives back an object's parts removes the register first (`object-turn.ts`): a completion that is tried
  *    again after a crash finds no register rather than chunks that are gone.
  */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { newUuid, type Uuid } from '../../../proto/ids.ts';
 import type { ContentStore } from '../../chunk/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { type Containers, noContainer } from '../container/containers.ts';
+import { diskClassFor } from '../container/policy.ts';
 import { claimPart, settleUploads } from '../gc/claim.ts';
 import { listingPageRows, partListBytesMax } from '../limits.ts';
 import type { Checksum, ObjectPart, ObjectRow } from '../object-row.ts';
@@ -131,7 +133,7 @@ export const openMultiparts = ({
 
     /** Throws NOT_FOUND, UNPROCESSABLE, ABORTED, TOO_LARGE; nothing is left of the part then. */
     async put(place: Place, uploadId: string, part: NewPart): Promise<PartRow> {
-      const { upload, seal, code, checksum: asked } = await get(place, uploadId);
+      const { upload, seal, code, storageClass, checksum: asked } = await get(place, uploadId);
       const id = newUuid();
       const opener = part.open(seal);
       const { source, checksum: came } = (asked && part.sum(asked.name)) ?? part;
@@ -144,6 +146,7 @@ export const openMultiparts = ({
         digests: sealing ? [] : ['md5'],
         vault: opener?.vault,
         code,
+        diskClass: diskClassFor(place, storageClass),
         signal: part.signal,
       });
       return settled(id, async () => {
@@ -185,9 +188,10 @@ export const openMultiparts = ({
       { content: stored, bytes, md5, checksum }: Stored,
       stands: () => Promise<boolean>,
     ): Promise<PartRow> {
-      const { upload } = await get(place, uploadId);
+      const { upload, storageClass } = await get(place, uploadId);
       const id = newUuid();
-      await content.retain(stored, chunkUser(id), claimPart(place, upload, { number, upload: id }));
+      const claim = claimPart(place, upload, { number, upload: id });
+      await content.retain(stored, chunkUser(id), claim, diskClassFor(place, storageClass));
       return settled(id, async () => {
         if (!(await stands())) {
           await content.release(stored, chunkUser(id));

@@ -13,7 +13,7 @@ import { readSavedContent } from '../../chunk/content/saved-content.ts';
 import { type Claim, type Content, type ContentStore, contentLength } from '../../chunk/port.ts';
 import type { ReadSavedChunk } from '../../flow/restoring.ts';
 import { requireRoom } from '../../membership/storage-room.ts';
-import { codeFor } from '../container/policy.ts';
+import { codeFor, diskClassFor } from '../container/policy.ts';
 import type { Context } from '../context.ts';
 import { partClaims, uploadClaims } from '../gc/claim.ts';
 import { manifestHeader } from '../metadata.ts';
@@ -123,6 +123,7 @@ export const copyObjects = async (
         inlineBytesMax: saved.kind === 'inline' ? bytesMax : 0,
         vault: newSeal && seals.open(newSeal, undefined).vault,
         code: availableCode(codeFor(container, old.storageClass)),
+        diskClass: diskClassFor(container, old.storageClass),
       });
       stored.set(chunkUser(holder), written.content);
       return written.content;

@@ -72,7 +72,12 @@ const parseExpiration = (rule: XmlNode): LifecycleRule['expiration'] => {
 const classIn = (node: XmlNode, kept: readonly Code[]): StorageClass => {
   const text = wantedText(node, 'StorageClass');
   const storageClass = parseStorageClass(text, kept);
-  if (storageClass === undefined || storageClass === 'REDUCED_REDUNDANCY') return malformed();
+  if (
+    storageClass === undefined ||
+    storageClass === 'REDUCED_REDUNDANCY' ||
+    storageClass === 'EXPRESS_ONEZONE'
+  )
+    return malformed();
   if (storageClass === null) throw noStorageClass(text, kept);
   return storageClass;
 };

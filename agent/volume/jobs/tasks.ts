@@ -1,4 +1,5 @@
 /** The work of each kind of job, outside any transaction. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import { keyedSerial } from '../../base/serial.ts';
 import type { Disks, NewDisk, SnapshotRef } from '../../disk/port.ts';
@@ -15,6 +16,7 @@ import { backups, snapshots, volumes } from '../model/collections.ts';
 import { addMessage, amend } from '../model/job-outcomes.ts';
 import { backupFolder, discard, isBeingRead, jobs, newDiskId } from '../model/jobs.ts';
 import type { Archive, DiskSource, FillSource, Garbage, Job, Task, VolumeRecord } from '../records.ts';
+import { diskClassOf, findType } from '../resources/types.ts';
 
 /** After that many attempts an extension succeeds even if the guest was not told. */
 const resizeAttemptsMax = 6;
@@ -97,10 +99,11 @@ export const performTasks = (parts: TaskParts): Perform<Job> => {
           'BAD_REQUEST',
           `its type requires ${task.unmetSpec}, which the storage does not offer`,
         );
-      const { sizeGib, diskId: oldDiskId } = await volumeOf(id);
+      const { sizeGib, typeId, diskId: oldDiskId } = await volumeOf(id);
+      const diskClass = diskClassOf(await findType(store.reader(), typeId));
       const diskId = newDiskId(attemptId);
       const source = await baseOf(task.source, sizeGib * gibBytes, attemptId, signal);
-      await disks.create({ id: diskId, projectId, sizeBytes: sizeGib * gibBytes, source });
+      await disks.create({ id: diskId, projectId, sizeBytes: sizeGib * gibBytes, source, diskClass });
       if (task.source.kind === 'backup') {
         const extents = readArchive(folders, await chainOf(task.source.backupId), signal);
         await copies.run(projectId, () => disks.write(diskId, extents, signal), signal);

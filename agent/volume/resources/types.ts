@@ -1,5 +1,7 @@
-/** Volume types. All volumes are stored alike, so types serve to divide quotas and access. */
+/** Volume types. They divide quotas and access, and choose the class of disk. */
+
 import { ShoalError } from '../../../proto/error.ts';
+import { type DiskClass, diskClassNamed } from '../../../proto/policy.ts';
 import type { Key, Reader, Transaction } from '../../table/transaction/port.ts';
 import { invalidType, notFound } from '../errors.ts';
 import { snapshots, volumes } from '../model/collections.ts';
@@ -30,10 +32,17 @@ export const capabilities: Readonly<
   replication_enabled: false,
 };
 
+const classSpec = 'disk_class';
+
+/** SSD, unless the type asks for the other class. */
+export const diskClassOf = ({ extraSpecs }: TypeRecord = builtInType): DiskClass =>
+  diskClassNamed(extraSpecs[classSpec]?.toLowerCase()) ?? 'ssd';
+
 /** The first extra spec that the storage does not meet. */
 export const unmetSpec = ({ extraSpecs }: TypeRecord): string | undefined =>
   Object.entries(extraSpecs)
     .find(([key, wanted]) => {
+      if (key === classSpec) return !diskClassNamed(wanted.toLowerCase());
       const name = key.replace(/^capabilities:/, '');
       if (!Object.hasOwn(capabilities, name)) return false;
       return wanted.replace(/^<is>\s*/, '').toLowerCase() !== String(capabilities[name]);

@@ -14,7 +14,7 @@ import { type Actor, originOf } from './actor.ts';
 import { beginReading } from './backups.ts';
 import { bootFactsOf, checkSize, openSource, sizeFor, sourceOfImage } from './create-volume.ts';
 import { deleteSnapshot, ownSnapshotsOf } from './snapshots.ts';
-import { requireType, unmetSpec } from './types.ts';
+import { diskClassOf, findType, requireType, unmetSpec } from './types.ts';
 
 const begin = async (tx: Transaction, actor: Actor, volume: VolumeRecord, task: Task): Promise<void> => {
   if (await jobs.get(tx, volume.id))
@@ -198,6 +198,10 @@ export const retypeVolume = async (
     throw invalidInput(`New volume_type must be different from original: ${nameOrId}.`);
   const unmet = unmetSpec(type);
   if (unmet) throw invalidInput(`The type ${nameOrId} requires ${unmet}, which the storage does not offer.`);
+  if (diskClassOf(type) !== diskClassOf(await findType(tx, volume.typeId)))
+    throw invalidInput(
+      `The type ${nameOrId} has another disk_class. Clone the volume with that type instead.`,
+    );
   await volumes.save(tx, { ...volume, typeId: type.id });
 };
 

@@ -17,6 +17,7 @@ import { BucketPage } from './bucket-page.ts';
 
 const policyLabel = (name: string): string => {
   const [, data, parity] = /^ec-(\d+)-(\d+)$/.exec(name) ?? [];
+  if (name.endsWith('-ssd')) return 'Replication on SSDs';
   return data ? `Erasure coding: ${data} data and ${parity} parity fragments` : 'Replication';
 };
 
