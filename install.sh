@@ -49,7 +49,7 @@ for word; do
   --token) token=$word ;;
   --token-file) token_file=$word ;;
   --data) data=$(realpath -m "$word") ;;
-  --address | --bootstrap | --capacity | --chunks | --host-name | --mdns | --port | --seed | --zone) set -- "$@" "$option" "$word" ;;
+  --address | --bootstrap | --capacity | --chunks | --host-name | --mdns | --port | --seed | --storage-address | --zone) set -- "$@" "$option" "$word" ;;
   *) fail "unknown option $option; see --help" 2 ;;
   esac
   option=''

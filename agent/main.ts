@@ -18,11 +18,12 @@ import {
   restoreReportFile,
   restoreVariable,
 } from '../proto/restore.ts';
+import { isLoopback } from './cluster/settings/address.ts';
 import { haltHost } from './compose/halt.ts';
 import { type ClusterHost, initHost } from './compose/host.ts';
 import type { HostOptions } from './compose/host-config.ts';
 import { joinHost, readTokenFile } from './compose/join-host.ts';
-import { defaultAddress, isLoopback } from './compose/own-address.ts';
+import { defaultAddress } from './compose/own-address.ts';
 import { runAgent } from './compose/run-agent.ts';
 import { checkConfigFile } from './compose/settings.ts';
 import { caFileOf } from './http/tls/cluster-certificate.ts';
@@ -38,6 +39,7 @@ const { values, positionals } = parseArgs({
     'host-name': { type: 'string' },
     zone: { type: 'string' },
     address: { type: 'string' },
+    'storage-address': { type: 'string' },
     port: { type: 'string' },
     capacity: { type: 'string' },
     profile: { type: 'string' },
@@ -64,6 +66,7 @@ const options = (): HostOptions => ({
   hostName: values['host-name'],
   zone: values.zone,
   address: values.address,
+  storageAddress: values['storage-address'],
   port: values.port,
   capacity: values.capacity,
   profile: values.profile,
@@ -120,7 +123,7 @@ const restore = async (request: RestoreRequest, address: string): Promise<void> 
 
 const commands: Readonly<Record<string, () => Promise<void>>> = {
   async init() {
-    const { cluster = 'shoal', address = defaultAddress() } = values;
+    const { cluster = 'shoal', address = defaultAddress(values['storage-address']) } = values;
     if (!values.address && isLoopback(address))
       warn(`Found no IPv4 network address. Using ${address}, which other machines cannot reach.`);
     await createDirectory();

@@ -71,6 +71,10 @@ export const findingTable = {
   HOST_NOT_UPGRADED: warning('A host runs an older release', upgradeHost),
   HOST_SHUT_OUT: warning('A host cannot read the format that the cluster uses', upgradeHost),
   HOST_PROBLEM: warning('A finding of an older agent, which sends no codes', readLog),
+  STORAGE_NETWORK_PROBLEM: warning(
+    'A storage address cannot be used, so storage and migration traffic takes the first addresses',
+    'Run "shoal doctor" on the hosts, and repair the storage network or its firewall. Traffic returns by itself.',
+  ),
   CLOCK_WRONG: warning('The clock of a host is over 10 seconds off', 'Repair NTP on the host.'),
   TIMESTAMPS_REFUSED: warning('A host refused writes from the future', 'Check NTP on all hosts.'),
   SETTINGS_PROBLEM: warning(

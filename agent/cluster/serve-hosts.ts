@@ -19,6 +19,7 @@ export interface HostParts extends MaintenanceParts {
   readonly layout: RingOperator;
   readonly roster: Pick<RosterChanges, 'remove' | 'expire'>;
   readonly clock: Pick<Clock, 'wallMs'>;
+  storageAddressOf(hostId: HostId): string | undefined;
   /** Also for a host that is down. Throws QUORUM_MISSED. */
   serversOn(hostId: HostId): Promise<readonly HostServer[]>;
   listProjects(): Promise<readonly { readonly id: string; readonly name: string }[]>;
@@ -144,7 +145,10 @@ export const serveHosts = (parts: HostParts): void => {
   const { http, members, layout, roster, clock } = parts;
   const views = (some: readonly Member[]): Host[] => {
     const facts = { members, layout: layout.describe(), ...upkeepFacts(parts) };
-    return some.map((member) => hostView(member, facts, members.self));
+    return some.map((member) => {
+      const storageAddress = parts.storageAddressOf(member.hostId);
+      return { ...hostView(member, facts, members.self), ...(storageAddress && { storageAddress }) };
+    });
   };
 
   http.serve(clusterRoutes.listHosts, async () => ({

@@ -7,6 +7,7 @@ import type { ClusterId } from '../../proto/ids.ts';
 import { type Chunks, openChunks } from '../chunk/chunks.ts';
 import { type InviteBook, openInviteBook } from '../cluster/invite-book.ts';
 import type { Keys } from '../cluster/keys/open-keys.ts';
+import { routeFindings } from '../cluster/route-findings.ts';
 import { openSagas, type RunningSagas } from '../flow/sagas.ts';
 import { type OpenJournal, openJournal } from '../journal/open-journal.ts';
 import type { Formats } from '../membership/formats.ts';
@@ -74,6 +75,7 @@ export const openCore = async (node: Node): Promise<Core> => {
     if (told && hostId !== members.self)
       peer.setAddresses(hostId, { peer: told.peerAddresses, bulk: told.bulkAddress });
   });
+  node.addHealthCheck(() => routeFindings(peer.storage, members));
   const { formats, rpc } = await openHostFormats({ runtime, peer, members }, directory);
   closing('formats', formats.stop);
 

@@ -35,7 +35,12 @@ const mtuOf = ({ settings }: Core): number => settings.current().network?.mtu ??
 const publish = (core: Core, source: TopologySource, own: NetworkHost): void => {
   const { runtime, formats, stopping, config, settings } = core;
   const outsideNetworks = outsideNetworksOf(config.hypervisors);
-  const host = outsideNetworks.length > 0 ? { ...own, outsideNetworks } : own;
+  const { storageAddress } = config;
+  const host = {
+    ...own,
+    ...(outsideNetworks.length > 0 && { outsideNetworks }),
+    ...(storageAddress && { storageAddress }),
+  };
   const attempt = coalesce<void, void>(async () => {
     const what = 'publishing the tunnel endpoint';
     if (formats.level() >= 2)

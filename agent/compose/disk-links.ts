@@ -21,9 +21,10 @@ export const openLinkDetails = ({ config, peer, ring, chunkDirectories }: Core):
   return () => {
     owners ??= ownerTableOf(ring);
     const hosts = peer.roster.list().map(({ hostId }) => {
-      const bulk = peer.addressesOf(hostId)?.bulk;
+      const bulk = peer.storage.routes.addressOf(hostId);
       return { hostId, address: bulk ? portsFurther(bulk, ports.disks - ports.bulk) : null };
     });
-    return { ...fixed, hosts, owners };
+    const storageHost = peer.storage.own?.failure() ? undefined : config.storageAddress;
+    return { ...fixed, ...(storageHost && { storageHost }), hosts, owners };
   };
 };

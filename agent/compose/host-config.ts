@@ -8,6 +8,7 @@ import { join, resolve } from 'node:path';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import { parseSize } from '../../proto/units.ts';
 import { writeFileAtomic } from '../base/atomic-file.ts';
+import { storageAddressFault } from '../cluster/settings/address.ts';
 import { readConfigFile } from '../cluster/settings/config-file.ts';
 import { chunkDirectoriesMax, firstPortMax } from '../cluster/settings/host-schema.ts';
 import type { HostConfig } from '../cluster/settings/schema.ts';
@@ -22,6 +23,7 @@ export interface HostOptions {
   readonly hostName: string | undefined;
   readonly zone: string | undefined;
   readonly address: string | undefined;
+  readonly storageAddress?: string | undefined;
   readonly port: string | undefined;
   readonly capacity: string | undefined;
   readonly profile: string | undefined;
@@ -77,6 +79,16 @@ const chunkDirectoriesOf = (given: readonly string[]): string[] => {
   return paths;
 };
 
+/** Throws BAD_REQUEST. */
+export const checkAddressPair = (config: Pick<HostConfig, 'address' | 'storageAddress'>): void => {
+  const fault = storageAddressFault(config);
+  if (fault)
+    throw new ShoalError(
+      'BAD_REQUEST',
+      `Cannot use the storage address ${config.storageAddress}: it ${fault}`,
+    );
+};
+
 /** Checks the options before anything is made. Throws BAD_REQUEST. */
 export const planConfig = (options: HostOptions): Omit<HostConfig, 'hostId'> => {
   const name = options.hostName ?? hostname();
@@ -99,6 +111,7 @@ export const planConfig = (options: HostOptions): Omit<HostConfig, 'hostId'> => 
     name,
     zone: options.zone ?? name,
     address: options.address ?? '127.0.0.1',
+    ...(options.storageAddress !== undefined && { storageAddress: options.storageAddress }),
     port: options.port === undefined ? portDefault : wholeNumber('port', options.port),
     capacityBytes:
       options.capacity === undefined
@@ -114,9 +127,11 @@ export const planConfig = (options: HostOptions): Omit<HostConfig, 'hostId'> => 
       'BAD_REQUEST',
       `Cannot use --port ${planned.port}: a host needs ten consecutive ports, so the first is at most ${firstPortMax}`,
     );
-  // Only --address, --port and --zone can still be wrong, and their settings have the same names.
+  // Only the addresses, --port and --zone can still be wrong, and their settings are named like them.
   const { error } = validate(settingsSchema, { ...planned, hostId: '' });
-  if (error) throw new ShoalError('BAD_REQUEST', `Cannot use --${error.path[0]}: it ${error.message}`);
+  const option = String(error?.path[0]).replace('storageAddress', 'storage-address');
+  if (error) throw new ShoalError('BAD_REQUEST', `Cannot use --${option}: it ${error.message}`);
+  if (options.address) checkAddressPair(planned);
   return planned;
 };
 

@@ -16,6 +16,7 @@ import {
   portsOf,
   writeConfig,
 } from './host-config.ts';
+import { requireStorageAddress } from './own-address.ts';
 import { refuseUnfinishedRestore } from './unfinished-restore.ts';
 
 export interface ClusterHost {
@@ -69,6 +70,7 @@ export const initHost = async (
   clusterName: string,
 ): Promise<{ readonly host: ClusterHost; readonly credentials: string }> => {
   const planned = planConfig(options);
+  await requireStorageAddress(planned);
   refuseUnfinishedRestore(options.data);
   // An init that was killed half-way has its cluster but no config yet: it is finished, not refused.
   const begun = hasConfig(options.data) ? undefined : await readClusterFile(options.data);

@@ -14,6 +14,7 @@ import { readRoster } from '../peer/roster/roster-file.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { type ClusterHost, createCertificate, describeHost } from './host.ts';
 import {
+  checkAddressPair,
   type HostConfig,
   type HostOptions,
   hasConfig,
@@ -21,7 +22,7 @@ import {
   readConfig,
   writeConfig,
 } from './host-config.ts';
-import { addressTowards, defaultAddress } from './own-address.ts';
+import { addressTowards, defaultAddress, requireStorageAddress } from './own-address.ts';
 import { profiles } from './profiles.ts';
 
 export interface JoinOptions extends HostOptions {
@@ -47,14 +48,18 @@ export const readTokenFile = async (path: string): Promise<string> => {
 };
 
 /** The address from which this host reaches the cluster. The address book starts with the host that admitted it. */
-const detectAddress = async ({ log }: Runtime, directory: string): Promise<string> => {
+const detectAddress = async (
+  { log }: Runtime,
+  directory: string,
+  storageAddress?: string,
+): Promise<string> => {
   const book = await openAddressBook({ log }, { directory });
   for (const [, { bulk = '' }] of book.entries()) {
     const other = parseHostPort(bulk);
     const address = other && (await addressTowards(other.host));
-    if (address) return address;
+    if (address && address !== storageAddress) return address;
   }
-  return defaultAddress();
+  return defaultAddress(storageAddress);
 };
 
 /** A repeated join changes only what its options name. */
@@ -67,6 +72,7 @@ const updatedConfig = (
   ...(options.hostName && { name: planned.name }),
   ...(options.zone && { zone: planned.zone }),
   ...(options.address && { address: planned.address }),
+  ...(planned.storageAddress && { storageAddress: planned.storageAddress }),
   ...(options.port && { port: planned.port }),
   ...(options.capacity && { capacityBytes: planned.capacityBytes }),
   ...(planned.chunkDirectories && { chunkDirectories: planned.chunkDirectories }),
@@ -81,6 +87,7 @@ export const joinHost = async (
 ): Promise<ClusterHost> => {
   const { data: directory, bootstrap, wait, onRetry } = options;
   const planned = planConfig(options);
+  await requireStorageAddress(planned);
   const seeds = options.seeds.map(parseJoinSeed);
   for (const node of bootstrap)
     if (!parseHostPort(node))
@@ -90,6 +97,7 @@ export const joinHost = async (
       );
 
   const stored = hasConfig(directory) ? readConfig(directory) : undefined;
+  if (stored) checkAddressPair(updatedConfig(stored, planned, options));
   const mdns = planned.mdns ?? stored?.mdns ?? profiles[planned.profile].mdns;
   const settings = { directory, seeds, bootstrap, wait, onRetry, mdns };
   const { cluster, hostId } = await joinCluster(world, token, { ...settings, hostName: planned.name }).catch(
@@ -104,7 +112,8 @@ export const joinHost = async (
   const newConfig = async (): Promise<HostConfig> => {
     const { state } = await readRoster(directory, cluster.clusterId as ClusterId);
     const hostName = state.members.get(hostId)?.name;
-    const address = options.address ?? (await detectAddress(world.runtime, directory));
+    const address =
+      options.address ?? (await detectAddress(world.runtime, directory, options.storageAddress));
     return { ...planConfig({ ...options, hostName, address }), hostId };
   };
   const config = stored ? { ...updatedConfig(stored, planned, options), hostId } : await newConfig();

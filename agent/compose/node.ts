@@ -50,7 +50,7 @@ export const openNode = async (context: AgentContext): Promise<Node | OutdatedSt
       directory,
       cluster,
       listen: [`/${config.address.includes(':') ? 'ip6' : 'ip4'}/${config.address}/tcp/${ports.peer}`],
-      bulk: { host: config.address, port: ports.bulk },
+      bulk: { host: config.address, port: ports.bulk, storageHost: config.storageAddress },
       mdns: config.mdns ?? profile.mdns,
       seeds: config.seeds ?? [],
       mayVote: () => isSure,

@@ -45,6 +45,8 @@ export const openOperatorApi = (
       },
     },
     layout: ring,
+    storageAddressOf: (hostId) =>
+      (hostId === peer.self ? peer.addresses() : peer.addressesOf(hostId))?.storage?.split(':')[0],
     serversOn: compute.serversOn,
     listProjects: identity.listProjects,
     maintenance: compute.upkeep,

@@ -32,14 +32,15 @@ const defaultInterface = (): string | undefined => {
 
 /**
  * The IPv4 address of the default route's interface, else the only IPv4 address, else loopback on a machine that has none.
- * Throws BAD_REQUEST if the choice would be a guess.
+ * It is never the storage address. Throws BAD_REQUEST if the choice would be a guess.
  */
-export const defaultAddress = (): string => {
+export const defaultAddress = (storageAddress?: string): string => {
   const candidates = Object.entries(networkInterfaces()).flatMap(([name, addresses = []]) =>
     addresses
       .filter(
         ({ family, internal, address }) => family === 'IPv4' && !internal && !address.startsWith('169.254.'),
       )
+      .filter(({ address }) => address !== storageAddress)
       .map(({ address }) => ({ name, address })),
   );
   const routed = candidates.find(({ name }) => name === defaultInterface());
@@ -48,4 +49,24 @@ export const defaultAddress = (): string => {
   throw new ShoalError('BAD_REQUEST', `Cannot choose this host's address among ${choices}: give --address`);
 };
 
-export const isLoopback = (address: string): boolean => address.startsWith('127.') || address === '::1';
+/** Also true for an address whose interface is down, which `networkInterfaces` leaves out. */
+export const isOwnAddress = async (address: string): Promise<boolean> => {
+  await using socket = createSocket('udp4').bind(0, address);
+  return await once(socket, 'listening').then(
+    () => true,
+    () => false,
+  );
+};
+
+/** Throws BAD_REQUEST. */
+export const requireStorageAddress = async ({
+  storageAddress,
+}: {
+  readonly storageAddress?: string;
+}): Promise<void> => {
+  if (storageAddress && !(await isOwnAddress(storageAddress)))
+    throw new ShoalError(
+      'BAD_REQUEST',
+      `Cannot use --storage-address ${storageAddress}: this machine does not have that address. "ip address" lists its addresses`,
+    );
+};

@@ -34,6 +34,7 @@ import { openVolumeDisks } from './disks.ts';
 import { type ClusterHost, cloudOf, createCertificate, describeHost } from './host.ts';
 import { type HostConfig, type HostOptions, hasConfig, planConfig, writeConfig } from './host-config.ts';
 import { openNode } from './node.ts';
+import { requireStorageAddress } from './own-address.ts';
 import { openRestoredData } from './restored-data.ts';
 import { retryUntilDone } from './retry.ts';
 import { beginRestore, finishRestore, hasUnfinishedRestore, undoRestore } from './unfinished-restore.ts';
@@ -140,6 +141,7 @@ export const restoreHost = async (
   const { runtime, say } = world;
   const directory = options.data;
   const planned = planConfig(options);
+  await requireStorageAddress(planned);
   const archive = await openArchive(runtime, request.access);
   const manifest = chooseBackup(await archive.backups(), request);
 

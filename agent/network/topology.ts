@@ -112,6 +112,8 @@ export interface NetworkHost {
   readonly mtu?: number;
   /** Absent before format level 8. */
   readonly hasHaproxy?: boolean;
+  /** Its setting `storageAddress`, which guests must not reach. */
+  readonly storageAddress?: string;
 }
 
 /** The hosts of a load balancer that run a copy even without a server near it. */

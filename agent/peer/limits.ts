@@ -167,6 +167,17 @@ export const bulkErrorBytesMax = 64 * KiB;
 export const bulkHeaderBytesMax = 16 * KiB;
 /** Sockets that a bulk server holds: 1,000 hosts with two each. */
 export const bulkSocketsMax = 4_000;
+/** Between two attempts to listen on a port that is taken, or on an address that the machine lacks. */
+export const listenRetryMs = 250;
+
+/** At most one routine probe of a storage address in this time. It costs a TLS handshake. */
+export const routeCheckMs = secondMs;
+/** Between two routine probes of the same storage address. */
+export const routeRoundMsMin = 5 * secondMs;
+/** A bulk request that has no answer after this long has its route probed ... */
+export const routeSuspectMs = secondMs;
+/** ... unless that was done this recently. */
+export const routeCheckGapMs = 2 * secondMs;
 
 /** Hosts that appear together cause one announcement, not one each. */
 const discoveryDebounceMs = 250;

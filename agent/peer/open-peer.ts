@@ -3,7 +3,8 @@ import type { Connection } from '@libp2p/interface';
 import type { ClusterId, HostId } from '../../proto/ids.ts';
 import type { ClusterFacts, HostAddresses } from '../../proto/message/peer.ts';
 import type { Runtime } from '../runtime/ports.ts';
-import { startBulk } from './bulk/bulk.ts';
+import { type StorageListener, startBulk } from './bulk/bulk.ts';
+import type { StorageRoutes } from './bulk/storage-routes.ts';
 import { bareAddress, openAddressBook } from './discovery/address-book.ts';
 import type { DhtSettings } from './discovery/dht.ts';
 import { type Discovery, startDiscovery } from './discovery/discovery.ts';
@@ -30,8 +31,13 @@ export interface PeerSettings {
   readonly listen: readonly string[];
   /** Multiaddrs to tell others in their place. */
   readonly announce?: readonly string[];
-  /** Bulk channel; `announce` is the `host:port` for others, default `host` and the port that it got. */
-  readonly bulk: { readonly host: string; readonly port: number; readonly announce?: string };
+  /** Bulk channel; `announce` is the `host:port` for others, default `host` and the port that it got. It also listens on `storageHost`. */
+  readonly bulk: {
+    readonly host: string;
+    readonly port: number;
+    readonly announce?: string;
+    readonly storageHost?: string | undefined;
+  };
   /** Absent: no hyperswarm, and so no journal replication. */
   readonly discovery?: DhtSettings;
   /** Find hosts of the cluster on this LAN. Default false. */
@@ -51,6 +57,10 @@ export interface Peer {
   readonly rpc: Rpc;
   readonly gossip: Gossip;
   readonly bulk: Bulk;
+  readonly storage: {
+    readonly own: StorageListener | undefined;
+    readonly routes: Pick<StorageRoutes, 'addressOf' | 'status'>;
+  };
   readonly roster: Roster & RosterChanges & Pick<OwnRoster, 'isOver' | 'setNeeded' | 'tale'>;
   readonly invites: Invites;
   readonly connections: Pick<Connections, 'connected'>;
@@ -94,14 +104,16 @@ export const openPeer = async (
     },
   );
   parts.defer(() => libp2p.stop());
+  const greeter = Promise.withResolvers<(host: HostId) => Promise<void>>();
   const bulk = await startBulk(
-    { log: runtime.log, key, roster, book },
+    { runtime, key, roster, book, greet: async (host) => (await greeter.promise)(host) },
     { ...settings.bulk, socketsMax: limits.bulkSockets },
   );
   parts.defer(() => bulk.stop());
   const listening = (): HostAddresses & { bulk: string } => ({
     peer: libp2p.getMultiaddrs().map(bareAddress),
     bulk: settings.bulk.announce ?? `${settings.bulk.host}:${bulk.port}`,
+    ...(bulk.storage && { storage: bulk.storage.address }),
   });
   // Hosts may connect while discovery starts.
   let neighbours = (): readonly HostId[] => [];
@@ -151,6 +163,8 @@ export const openPeer = async (
   const isGone = (host: HostId): Promise<boolean> => connections.isGone(host);
   const hello = startHello({ runtime, rpc, gossip, roster, book, connections, addresses, isGone });
   parts.defer(() => hello.stop());
+  greeter.resolve(hello.greet);
+  connections.onConnect(bulk.routes.suspect);
   const votes = rosterVotes({ runtime, rpc, key, roster, differs: hello.compare, isGone });
   parts.defer(careForRoster({ runtime, self, roster, votes, isGone }));
   const changes = rosterChanges({ roster, votes });
@@ -173,6 +187,7 @@ export const openPeer = async (
     rpc,
     gossip,
     bulk,
+    storage: { own: bulk.storage, routes: bulk.routes },
     roster: { ...roster, ...changes },
     invites,
     connections,

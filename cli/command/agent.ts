@@ -60,6 +60,7 @@ const withData = (command: Command): Command =>
 const withAddress = (command: Command): Command =>
   withData(command)
     .option('--address <ip>', 'address at which other hosts reach this one (default: detected)')
+    .option('--storage-address <ip>', 'second address, for storage and migration traffic (default: none)')
     .option('--port <port>', 'API port; the other services use the ports after it (default: 9700)')
     .option('--output <format>', 'table or json');
 

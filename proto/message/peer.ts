@@ -22,6 +22,8 @@ export const HostAddresses = Type.Object({
   peer: Type.Array(Type.String({ maxLength: 256 }), { maxItems: 16 }),
   /** `host:port` of the bulk channel. */
   bulk: Type.Optional(Type.String({ maxLength: 256 })),
+  /** `host:port` of the bulk channel on its storage address, if it has one. */
+  storage: Type.Optional(Type.String({ maxLength: 256 })),
   /** `host:port` of its DHT node. */
   dht: Type.Optional(Type.String({ maxLength: 256 })),
 });

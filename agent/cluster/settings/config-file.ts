@@ -7,6 +7,7 @@ import { asShoalError, ShoalError } from '../../../proto/error.ts';
 import { KiB } from '../../../proto/units.ts';
 import { parseHostPort } from '../../peer/discovery/address-book.ts';
 import { parseSeed } from '../../peer/discovery/seeds.ts';
+import { storageAddressFault } from './address.ts';
 import { parseJsonFile } from './json-file.ts';
 import type { HostConfig } from './schema.ts';
 import { quotePath, settingsSchema, unknownSetting, validate } from './validate.ts';
@@ -68,6 +69,12 @@ export const readConfigFile = (file: string): ConfigFile => {
     throw new ShoalError('DAMAGED', lines.join('\n'));
   }
   const config = value as HostConfig;
+  const fault = storageAddressFault(config);
+  if (fault)
+    throw new ShoalError(
+      'DAMAGED',
+      `Cannot use ${file}, line ${lineOf(['storageAddress'])}: /storageAddress ${fault}`,
+    );
   checkDiscovery(file, config);
   return { config, warnings };
 };

@@ -38,6 +38,17 @@ export const HostSettings = Type.Object({
     isHostAddress,
     (text) => `must be an IPv4 address that other hosts can reach this host at, not ${JSON.stringify(text)}`,
   ),
+  storageAddress: Type.Optional(
+    Type.Refine(
+      Type.String({
+        description:
+          'A second IPv4 address, for [storage and migration traffic](../operate/storage-network.md) with the hosts that have one too.',
+      }),
+      isHostAddress,
+      (text) =>
+        `must be an IPv4 address that other hosts can reach this host at, not ${JSON.stringify(text)}`,
+    ),
+  ),
   port: Type.Integer({
     minimum: 1,
     // Earlier releases used fewer ports, and a host that they set up must still start.

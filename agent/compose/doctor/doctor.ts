@@ -3,13 +3,14 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { thisSystem } from '../../../cli/host-system.ts';
 import { type Format, printList } from '../../../cli/output.ts';
+import { isLoopback } from '../../cluster/settings/address.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { lockHolder } from '../data-lock.ts';
 import { type HostOptions, hasConfig, planConfig, readConfig } from '../host-config.ts';
-import { defaultAddress, isLoopback } from '../own-address.ts';
+import { defaultAddress } from '../own-address.ts';
 import { checkConfigFile } from '../settings.ts';
 import { type Check, fail, ok, warn } from './check.ts';
-import { checkOtherHosts, checkPorts } from './network-checks.ts';
+import { checkOtherHosts, checkPorts, checkStoragePort } from './network-checks.ts';
 import {
   checkDisk,
   checkKernel,
@@ -34,11 +35,12 @@ const checkConfig = (file: string): Check => {
 };
 
 const checkNewMachine = async (options: HostOptions): Promise<Check[]> => {
-  const address = options.address ?? defaultAddress();
+  const address = options.address ?? defaultAddress(options.storageAddress);
   const planned = planConfig({ ...options, address, data: nearestExisting(options.data) });
   return [
     checkAddress(address),
     await checkPorts(planned, false),
+    ...(await checkStoragePort(planned, false)),
     warn('agent', `Found no cluster in ${options.data}. Run \`shoal init\` or \`shoal join\`.`),
   ];
 };
@@ -51,10 +53,11 @@ const checkMember = async (runtime: Runtime, directory: string): Promise<Check[]
     checkConfig(join(directory, 'config.json')),
     checkAddress(config.address),
     await checkPorts(config, pid !== undefined),
+    ...(await checkStoragePort(config, pid !== undefined)),
     pid
       ? ok('agent', `Running as process ${pid}`)
       : warn('agent', 'Not running. Run `systemctl start shoal`.'),
-    ...(await checkOtherHosts(runtime, directory, config.hostId)),
+    ...(await checkOtherHosts(runtime, directory, config)),
   ];
 };
 

@@ -12,6 +12,7 @@ import { readRoster } from '../../peer/roster/roster-file.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import { apiUrlOf } from '../host.ts';
 import { type HostConfig, portsOf } from '../host-config.ts';
+import { isOwnAddress } from '../own-address.ts';
 import { type Check, checkTimeoutMs, fail, ok, warn } from './check.ts';
 
 type Endpoint = Pick<HostConfig, 'address' | 'port'>;
@@ -33,19 +34,43 @@ const bindError = async (address: string, port: number, isUdp: boolean): Promise
   }
 };
 
+const accepts = (host: string, port: number): Promise<boolean> => {
+  const socket = connect({ host, port, signal: AbortSignal.timeout(checkTimeoutMs) });
+  return once(socket, 'connect')
+    .then(
+      () => true,
+      () => false,
+    )
+    .finally(() => socket.destroy());
+};
+
 /** Those of the ports between hosts that accept no TCP connection. */
 const closedPorts = async (host: Endpoint): Promise<number[]> => {
-  const probe = (port: number): Promise<number[]> => {
-    const socket = connect({ host: host.address, port, signal: AbortSignal.timeout(checkTimeoutMs) });
-    return once(socket, 'connect')
-      .then(
-        () => [],
-        () => [port],
-      )
-      .finally(() => socket.destroy());
-  };
   const { peer, bulk } = portsOf(host);
+  const probe = async (port: number): Promise<number[]> =>
+    (await accepts(host.address, port)) ? [] : [port];
   return (await Promise.all([peer, bulk].map(probe))).flat();
+};
+
+export const checkStoragePort = async (
+  host: Pick<HostConfig, 'storageAddress' | 'port'>,
+  isAgentRunning: boolean,
+): Promise<Check[]> => {
+  const { storageAddress: address } = host;
+  if (!address) return [];
+  const port = portsOf(host).bulk;
+  if (!(await isOwnAddress(address)))
+    return [fail('storage', `${address} is not an address of this machine`)];
+  if (isAgentRunning)
+    return (await accepts(address, port))
+      ? [ok('storage', `The agent listens on ${address}`)]
+      : [fail('storage', `The agent does not listen on ${address} port ${port}. Restart it.`)];
+  const code = await bindError(address, port, false);
+  return [
+    code
+      ? fail('storage', `On ${address}, port ${port} fails with ${code}`)
+      : ok('storage', `Free on ${address}`),
+  ];
 };
 
 export const checkPorts = async (host: Endpoint, isAgentRunning: boolean): Promise<Check> => {
@@ -97,10 +122,23 @@ const checkHost = async (runtime: Runtime, name: string, bulkAddress = ''): Prom
     : ok('peers', `${name} is reachable at ${host.address}`);
 };
 
+const checkStorageOf = async (name: string, address = ''): Promise<Check> => {
+  const storage = parseHostPort(address);
+  if (!storage)
+    return warn('storage', `${name} has no storage address, so its traffic takes the first network`);
+  const { host, port } = storage;
+  return (await accepts(host, port))
+    ? ok('storage', `${name} is reachable at ${host}`)
+    : fail(
+        'storage',
+        `Cannot reach ${name} at ${host} port ${port}. Check the storage network and its firewall.`,
+      );
+};
+
 export const checkOtherHosts = async (
   runtime: Runtime,
   directory: string,
-  self: string,
+  { hostId: self, storageAddress }: HostConfig,
 ): Promise<Check[]> => {
   const cluster = await readClusterFile(directory);
   if (!cluster) return [fail('peers', `${directory} has no cluster.json. Copy it from another host.`)];
@@ -108,7 +146,11 @@ export const checkOtherHosts = async (
   const book = await openAddressBook(runtime, { directory });
   const others = [...state.members.values()].filter(({ hostId }) => hostId !== self);
   if (others.length === 0) return [ok('peers', 'This is the only host')];
-  return mapLimit(others, hostsAtOnce, ({ hostId, name }) =>
-    checkHost(runtime, name, book.get(hostId)?.bulk),
-  );
+  const checks = await mapLimit(others, hostsAtOnce, async ({ hostId, name }) => {
+    const known = book.get(hostId);
+    const first = await checkHost(runtime, name, known?.bulk);
+    const isDown = first.name === 'peers' && first.status !== 'ok';
+    return storageAddress && !isDown ? [first, await checkStorageOf(name, known?.storage)] : [first];
+  });
+  return checks.flat();
 };

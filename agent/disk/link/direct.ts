@@ -62,6 +62,7 @@ export const openDirect = (world: DirectWorld, first: LinkDetails): Direct => {
     update(next, isReading) {
       const isNewLayout = next.owners.hosts.join() !== details.owners.hosts.join();
       details = next;
+      links.listenOn([next.host, next.storageHost ?? []].flat());
       links.update({ hosts: next.hosts, ownersOf: (id) => ownersIn(next.owners, id) });
       if (isReading && cancelWaking && !isNewLayout) return;
       cancelWaking?.();

@@ -35,6 +35,8 @@ export interface Links {
   ): Promise<unknown>;
   /** The `bytes` of a request are valid until the handler ends. Those of its answer are passed to `giveBuffer`. */
   handle: Rpc['handle'];
+  /** Replaces the addresses of this host that it listens on. */
+  listenOn(hosts: readonly string[]): void;
   view(): LinkView;
   update(view: LinkView): void;
   /** One sentence for each host that has long been reached only through the agents, and for a port that is taken. */
@@ -96,6 +98,7 @@ export const openLinks = (
 
   return {
     update,
+    listenOn: listener.listenOn,
     view: () => view,
     async request(to, method, body, { timeoutMs = rpcTimeoutMs, signal } = {}, relay = undefined) {
       const chosen = (): Lane | undefined =>

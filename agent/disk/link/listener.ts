@@ -1,13 +1,14 @@
 /** The answering end of links: TLS where both certificates are host keys, for hosts on the roster. */
-import { createServer as createTcpServer, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import { createServer } from 'node:tls';
 import type { HostId } from '../../../proto/ids.ts';
 import { hostIdOfSocket } from '../../peer/bulk/certificate.ts';
+import { listenSteadily, type SteadyListener } from '../../peer/bulk/steady-listener.ts';
 import { dialTimeoutMs } from '../../peer/limits.ts';
 import type { RpcHandler } from '../../peer/port.ts';
 import { serveRpc } from '../../peer/rpc/rpc-server.ts';
 import type { Runtime } from '../../runtime/ports.ts';
-import { linkIdleMs, linkRetryMs, linkSocketsMax } from '../limits.ts';
+import { linkIdleMs, linkSocketsMax } from '../limits.ts';
 import { linkCarrier } from './frames.ts';
 
 /** This host's key and certificate, as PEM. */
@@ -16,7 +17,11 @@ export interface LinkIdentity {
   readonly certificate: string;
 }
 
+const portMax = 65_535;
+
 export interface LinkListener {
+  /** Replaces the addresses that it listens on. Open links stay. */
+  listenOn(hosts: readonly string[]): void;
   /** Why the port cannot be used, while that is so. */
   problem(): string | undefined;
   /** Closes the links of hosts that are no longer allowed. */
@@ -38,8 +43,7 @@ export const listenForLinks = (
   /** Those still in their handshake included. */
   const sockets = new Set<Socket>();
   const callers = new Map<Socket, HostId>();
-  let problem: string | undefined;
-  let cancelRetry = (): void => {};
+  const listeners = new Map<string, SteadyListener>();
 
   const tls = createServer(
     {
@@ -62,32 +66,43 @@ export const listenForLinks = (
       serveRpc({ runtime, log, carrier, from, handlers, isAllowed: () => isAllowed(from) });
     },
   ).on('tlsClientError', (_error, socket) => socket.destroy());
-  const server = createTcpServer({ noDelay: true }, (socket) => {
+  const accept = (socket: Socket): void => {
     sockets.add(socket);
     socket.once('close', () => sockets.delete(socket));
     tls.emit('connection', socket);
-  });
-  const listen = (): void => void server.listen(port, host);
-  server.maxConnections = linkSocketsMax;
-  server.on('listening', () => {
-    problem = undefined;
-  });
-  server.on('error', (error: NodeJS.ErrnoException) => {
-    if (server.listening) return log.warn('a disk link was not accepted', { error });
-    problem = `a disk process cannot listen on port ${port}: ${error.code}`;
-    cancelRetry = runtime.timers.after(linkRetryMs, listen);
-  });
-  if (port <= 65_535) listen();
-  else problem = `a disk process cannot listen on port ${port}: choose a lower first port`;
+  };
+  const listenOn = (hosts: readonly string[]): void => {
+    for (const [address, listener] of listeners)
+      if (!hosts.includes(address)) {
+        listener.close();
+        listeners.delete(address);
+      }
+    for (const address of hosts)
+      if (port <= portMax && !listeners.has(address))
+        listeners.set(
+          address,
+          listenSteadily(runtime, { host: address, port, socketsMax: linkSocketsMax }, accept),
+        );
+  };
+  listenOn([host]);
 
   return {
-    problem: () => problem,
+    listenOn,
+    problem() {
+      const why =
+        port > portMax
+          ? 'choose a lower first port'
+          : listeners
+              .values()
+              .map((each) => each.failure())
+              .find(Boolean);
+      return why && `a disk process cannot listen on port ${port}: ${why}`;
+    },
     cutOff() {
       for (const [socket, from] of callers) if (!isAllowed(from)) socket.destroy();
     },
     stop() {
-      cancelRetry();
-      server.close();
+      listenOn([]);
       for (const socket of sockets) socket.destroy();
     },
   };

@@ -52,8 +52,10 @@ export const ownersIn = ({ hosts, partitionCount, splits, owners }: OwnerTable, 
 };
 
 export interface LinkDetails {
-  /** Where the first disk process listens, and this host's key and certificate as PEM. A process keeps the first that it gets. */
+  /** Where the first disk process listens, and this host's key and certificate as PEM. A process keeps the first port and key that it gets. */
   readonly host: string;
+  /** It listens on this address too. */
+  readonly storageHost?: string;
   readonly port: number;
   readonly key: string;
   readonly certificate: string;

@@ -71,8 +71,10 @@ export const openFabric = async (parts: FabricParts, settings: FabricSettings): 
 
   const peers = (): HostView['peers'] =>
     new Map(
-      state.hosts.flatMap(({ hostId, tunnel }) =>
-        tunnel && hostId !== self && parts.isOnRoster(hostId) ? [[hostId, tunnel]] : [],
+      state.hosts.flatMap(({ hostId, tunnel, storageAddress }) =>
+        tunnel && hostId !== self && parts.isOnRoster(hostId)
+          ? [[hostId, { ...tunnel, ...(storageAddress && { storageAddress }) }]]
+          : [],
       ),
     );
 

@@ -5,16 +5,17 @@
 import type { Duplex } from 'node:stream';
 import request from 'undici/lib/api/api-request.js';
 import Pool from 'undici/lib/dispatcher/pool.js';
-import { ShoalError } from '../../../proto/error.ts';
+import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { noteGarbage } from '../../base/young-garbage.ts';
-import type { AddressBook } from '../discovery/address-book.ts';
+import type { Runtime } from '../../runtime/ports.ts';
 import {
   bulkClientIdleMs,
   bulkConnectionsPerHost,
   bulkErrorBytesMax,
   bulkSliceBytes,
   bulkTimeoutMs,
+  routeSuspectMs,
 } from '../limits.ts';
 import type { Bulk, BulkOptions } from '../port.ts';
 import type { Roster } from '../roster/roster.ts';
@@ -22,6 +23,7 @@ import { errorFrom } from './bulk-error.ts';
 import { bulkErrorHeader, bulkErrors } from './bulk-server.ts';
 import { type LinkPool, openLinkPool } from './link/link-client.ts';
 import { pinnedSocket } from './pinned-socket.ts';
+import type { StorageRoutes } from './storage-routes.ts';
 import { askUpgrade } from './upgrade.ts';
 
 interface HostPool {
@@ -36,6 +38,12 @@ const socketsOf = ({ pool, links }: HostPool): number => pool.stats.connected + 
 const retire = ({ pool, links }: HostPool): void => {
   pool.close().catch(() => {});
   links.close('idle');
+};
+
+/** Requests under way fail. */
+const cut = ({ pool, links }: HostPool, error: ShoalError): void => {
+  links.close('now');
+  pool.destroy(error).catch(() => {});
 };
 
 export interface BulkClient {
@@ -85,10 +93,14 @@ function* slicesOf(body: Uint8Array): Generator<Uint8Array, void> {
 }
 
 export const startBulkClient = (
-  world: { readonly roster: Roster; readonly book: AddressBook },
+  world: {
+    readonly runtime: Pick<Runtime, 'timers'>;
+    readonly roster: Roster;
+    readonly routes: StorageRoutes;
+  },
   settings: { readonly key: string; readonly certificate: string; readonly socketsMax: number },
 ): BulkClient => {
-  const { book, roster } = world;
+  const { runtime, roster, routes } = world;
   /** The least recently used comes first. */
   const pools = new Map<HostId, HostPool>();
 
@@ -121,7 +133,7 @@ export const startBulkClient = (
   const addressOf = (to: HostId): string => {
     if (!roster.has(to))
       throw new ShoalError('NOT_ON_ROSTER', `Cannot ask host ${to}: it is not on the roster`);
-    const address = book.get(to)?.bulk;
+    const address = routes.addressOf(to);
     if (address) return address;
     throw new ShoalError('UNREACHABLE', `Cannot reach host ${to}: its bulk address is not known`);
   };
@@ -139,12 +151,17 @@ export const startBulkClient = (
   };
 
   const stopRoster = roster.onChange(() => {
-    for (const [hostId, { pool, links }] of pools)
+    for (const [hostId, host] of pools)
       if (!roster.has(hostId)) {
         pools.delete(hostId);
-        links.close('now');
-        pool.destroy(new ShoalError('NOT_ON_ROSTER', `Host ${hostId} is off the roster`)).catch(() => {});
+        cut(host, new ShoalError('NOT_ON_ROSTER', `Host ${hostId} is off the roster`));
       }
+  });
+  routes.onChange((hostId, isUp) => {
+    const host = pools.get(hostId);
+    if (isUp || !host || host.address === routes.addressOf(hostId)) return;
+    pools.delete(hostId);
+    cut(host, new ShoalError('UNREACHABLE', `Cannot reach host ${hostId} at ${host.address} any more`));
   });
 
   async function* piecesOf(to: HostId, body: AsyncIterable<Uint8Array>, signal?: AbortSignal) {
@@ -158,38 +175,55 @@ export const startBulkClient = (
     }
   }
 
+  const send: Bulk['request'] = async (to, method, path, options: BulkOptions = {}) => {
+    const { body, signal, timeoutMs = bulkTimeoutMs } = options;
+    signal?.throwIfAborted();
+    if (options.onThread && (body === undefined || body instanceof Uint8Array)) {
+      const whole = { ...options, body: body ?? new Uint8Array() };
+      const answer = await poolOf(to).links.request(method, path, whole);
+      if (answer) return answer;
+    }
+    const isLong = body instanceof Uint8Array && body.length > bulkSliceBytes;
+    try {
+      const answer = await request.call(poolOf(to).pool, {
+        method,
+        path: `/${path.split('/').map(encodeURIComponent).join('/')}`,
+        headers: { ...options.headers, ...(isLong && { 'content-length': String(body.length) }) },
+        // undici streams any iterable; its type names only Readable.
+        body: (isLong ? slicesOf(body) : (body ?? null)) as Uint8Array | null,
+        headersTimeout: timeoutMs,
+        bodyTimeout: timeoutMs,
+        ...(signal ? { signal } : {}),
+      });
+      if (answer.headers[bulkErrorHeader] !== undefined || answer.statusCode !== 200)
+        throw await errorOf(answer.body);
+      const headers = Object.fromEntries(
+        Object.entries(answer.headers).map(([name, value]) => [
+          name,
+          Array.isArray(value) ? value.join(', ') : (value ?? ''),
+        ]),
+      );
+      return { headers, body: piecesOf(to, answer.body, signal) };
+    } catch (thrown) {
+      throw asBulkError(to, thrown, signal);
+    }
+  };
+
   return {
-    async request(to, method, path, options: BulkOptions = {}) {
-      const { body, signal, timeoutMs = bulkTimeoutMs } = options;
-      signal?.throwIfAborted();
-      if (options.onThread && (body === undefined || body instanceof Uint8Array)) {
-        const whole = { ...options, body: body ?? new Uint8Array() };
-        const answer = await poolOf(to).links.request(method, path, whole);
-        if (answer) return answer;
-      }
-      const isLong = body instanceof Uint8Array && body.length > bulkSliceBytes;
+    async request(to, method, path, options = {}) {
+      const address = routes.addressOf(to);
+      const cancelSuspicion = runtime.timers.after(routeSuspectMs, () => routes.suspect(to));
       try {
-        const answer = await request.call(poolOf(to).pool, {
-          method,
-          path: `/${path.split('/').map(encodeURIComponent).join('/')}`,
-          headers: { ...options.headers, ...(isLong && { 'content-length': String(body.length) }) },
-          // undici streams any iterable; its type names only Readable.
-          body: (isLong ? slicesOf(body) : (body ?? null)) as Uint8Array | null,
-          headersTimeout: timeoutMs,
-          bodyTimeout: timeoutMs,
-          ...(signal ? { signal } : {}),
-        });
-        if (answer.headers[bulkErrorHeader] !== undefined || answer.statusCode !== 200)
-          throw await errorOf(answer.body);
-        const headers = Object.fromEntries(
-          Object.entries(answer.headers).map(([name, value]) => [
-            name,
-            Array.isArray(value) ? value.join(', ') : (value ?? ''),
-          ]),
-        );
-        return { headers, body: piecesOf(to, answer.body, signal) };
+        return await send(to, method, path, options);
       } catch (thrown) {
-        throw asBulkError(to, thrown, signal);
+        if (!hasCode(thrown, 'UNREACHABLE')) throw thrown;
+        const { body } = options;
+        const isRepeatable = body === undefined || body instanceof Uint8Array;
+        if (routes.addressOf(to) === address) await routes.retest(to);
+        if (!isRepeatable || routes.addressOf(to) === address) throw thrown;
+        return await send(to, method, path, options);
+      } finally {
+        cancelSuspicion();
       }
     },
     upgrade: async (to, protocol) => askUpgrade(await pinnedSocket(settings, to, addressOf(to)), protocol),

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer, type Server } from 'node:https';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { codec } from '../../../proto/codec.ts';
 import { asShoalError, ShoalError } from '../../../proto/error.ts';
@@ -127,6 +127,8 @@ const sendBody = async (response: ServerResponse, body: BulkAnswer['body']): Pro
 
 export interface BulkServer {
   readonly port: number;
+  /** Takes a connection from another listener. */
+  accept(socket: Socket): void;
   stop(): Promise<void>;
 }
 
@@ -248,6 +250,7 @@ export const startBulkServer = async (
   await once(server, 'listening');
   return {
     port: (server.address() as AddressInfo).port,
+    accept: (socket) => void server.emit('connection', socket),
     async stop() {
       stopRoster();
       const closed = once(server, 'close');

@@ -16,7 +16,7 @@ import { addressCharsMax, addressesPerHostMax, connectionsMax } from '../limits.
 
 export interface AddressBook {
   get(hostId: HostId): HostAddresses | undefined;
-  /** Parts that are absent stay as they were. What cannot be parsed is left out. */
+  /** Parts that are absent stay as they were. What cannot be parsed is left out. An empty `storage` removes that part. */
   set(
     hostId: HostId,
     addresses: { readonly [Part in keyof HostAddresses]?: HostAddresses[Part] | undefined },
@@ -87,10 +87,12 @@ export const openAddressBook = async (
       if (!before && book.size >= connectionsMax) return;
       const bulk = addresses.bulk && parseHostPort(addresses.bulk) ? addresses.bulk : before?.bulk;
       const dht = addresses.dht && parseHostPort(addresses.dht) ? addresses.dht : before?.dht;
+      const { storage = before?.storage } = addresses;
       const peer = addresses.peer?.filter(isMultiaddr).slice(0, addressesPerHostMax) ?? [];
       const next: HostAddresses = {
         peer: peer.length > 0 ? peer : (before?.peer ?? []),
         ...(bulk ? { bulk } : {}),
+        ...(storage && parseHostPort(storage) ? { storage } : {}),
         ...(dht ? { dht } : {}),
       };
       if (JSON.stringify(next) === JSON.stringify(before)) return;

@@ -23,6 +23,8 @@ const checkAnswer = checker('hello answer', HelloAnswer);
 export interface HelloNode {
   /** The other stands elsewhere on the roster: compare with it now. */
   compare(host: HostId): void;
+  /** Exchanges addresses with the host. Throws like `Rpc.request`. */
+  greet(host: HostId): Promise<void>;
   stop(): void;
 }
 
@@ -44,11 +46,14 @@ export const startHello = (world: {
   const differs = ({ version, digest }: RosterPosition): boolean =>
     version !== roster.position().version || digest !== roster.position().digest;
 
+  /** A host's own word is complete: if it names no storage address, it has none any more. */
+  const note = (host: HostId, told: HostAddresses): void => book.set(host, { storage: '', ...told });
+
   const hello = async (to: HostId): Promise<void> => {
     const answer = checkAnswer(
       await rpc.request(to, 'peer.hello', { roster: roster.position(), addresses: addresses() }),
     );
-    book.set(to, answer.addresses);
+    note(to, answer.addresses);
     if (answer.steps) {
       const { isBehind } = await roster.learn(answer.steps, world.isGone);
       if (isBehind)
@@ -73,7 +78,7 @@ export const startHello = (world: {
 
   rpc.handle('peer.hello', (from, body): HelloAnswer => {
     const { roster: theirs, addresses: found } = checkHello(body);
-    book.set(from, found);
+    note(from, found);
     return {
       roster: roster.position(),
       addresses: addresses(),
@@ -110,6 +115,7 @@ export const startHello = (world: {
 
   return {
     compare: tryHello,
+    greet: hello,
     stop() {
       stopTimer();
       stopRoster();

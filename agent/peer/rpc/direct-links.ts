@@ -21,6 +21,8 @@ export interface DirectLinks {
   has(to: HostId): boolean;
   /** What waits on the host's links fails with UNREACHABLE. */
   cut(to: HostId): void;
+  /** The host is reached at another address now. Its link ends when nothing waits on it, and a new one may be dialled. */
+  renew(to: HostId): void;
   stop(): void;
 }
 
@@ -33,6 +35,8 @@ export const directLinks = (world: {
   readonly runtime: Pick<Runtime, 'clock' | 'timers' | 'log'>;
   /** Settles within a bound. */
   readonly dial: (to: HostId) => Promise<Carrier>;
+  /** A request on the host's link got no answer in time. */
+  readonly timedOut?: (to: HostId) => void;
 }): DirectLinks => {
   const { runtime } = world;
   /** Requests of this period. */
@@ -70,7 +74,10 @@ export const directLinks = (world: {
         return await client.request(method, body, timeoutMs, signal);
       } catch (thrown) {
         // It may be this connection alone that loses its packets.
-        if (hasCode(thrown, 'TIMEOUT')) retire();
+        if (hasCode(thrown, 'TIMEOUT')) {
+          retire();
+          world.timedOut?.(to);
+        }
         throw thrown;
       } finally {
         waiting--;
@@ -120,6 +127,10 @@ export const directLinks = (world: {
     cut(to) {
       for (const link of open)
         if (link.to === to) link.abort(new Error('the host is not connected any more'));
+    },
+    renew(to) {
+      carrying.get(to)?.retire();
+      counts.delete(to);
     },
     stop() {
       isStopped = true;

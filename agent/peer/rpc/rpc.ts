@@ -43,7 +43,7 @@ export const startRpc = async (
     /** The hosts whose connections stay open even if unused. */
     readonly neighbours?: () => readonly HostId[];
     /** Absent: no direct links. */
-    readonly bulk?: Pick<BulkNode, 'upgrade' | 'serveUpgrade'>;
+    readonly bulk?: Pick<BulkNode, 'upgrade' | 'serveUpgrade' | 'routes'>;
   },
   settings: { readonly clusterId: ClusterId; readonly limits?: ConnectionLimits },
 ): Promise<RpcNode> => {
@@ -77,7 +77,13 @@ export const startRpc = async (
   };
   const direct = `${directProtocol}.${settings.clusterId}`;
   const links =
-    bulk && directLinks({ runtime, dial: async (to) => socketCarrier(await bulk.upgrade(to, direct)) });
+    bulk &&
+    directLinks({
+      runtime,
+      dial: async (to) => socketCarrier(await bulk.upgrade(to, direct)),
+      timedOut: bulk.routes.suspect,
+    });
+  bulk?.routes.onChange((host) => links?.renew(host));
   bulk?.serveUpgrade(direct, (from, socket) => serve(from, socketCarrier(socket)));
 
   await libp2p.handle(

@@ -32,6 +32,8 @@ export const Host = Type.Object({
   apiUrl: Type.String(),
   s3Url: Type.Union([Type.String(), Type.Null()]),
   bulkAddress: Type.String(),
+  /** The IP address for storage and migration traffic, if it has one. */
+  storageAddress: Type.Optional(Type.String()),
   capacityBytes: Type.Number(),
   /** Partitions it owns under the newest layout. */
   partitions: Type.Number(),

@@ -6,7 +6,7 @@ import { asCidr, balancerTransitCidrs, contains, edgeTransit, linkLocalOf, versi
 import { type AttachedPlan, innerLink } from './attachment.ts';
 import { balancerNamespace, type Transit } from './balancer.ts';
 import { connectionLimits } from './connection-limits.ts';
-import { type HostView, movableAddresses, neighborEntries } from './host-view.ts';
+import { addressesOfHosts, type HostView, movableAddresses, neighborEntries } from './host-view.ts';
 import { type Link, type NamespacePlan, routeEntry, routingSysctls } from './namespace-plan.ts';
 import { acceptIcmp, familyOf, hookChain, table, withSet } from './nftables.ts';
 import { subnetRoutes } from './subnet-routes.ts';
@@ -35,7 +35,7 @@ const hostAddresses = (view: HostView, { network, subnet }: Transit): string[] =
   const tenantCidrs = view.networks
     .filter(({ id, segment }) => segment.type === 'vxlan' && nearIds.includes(id))
     .flatMap(({ subnets }) => subnets.map(({ cidr }) => cidr));
-  return [...view.ownAddresses, ...view.peers.values().map(({ address }) => address)].filter(
+  return addressesOfHosts(view).filter(
     (address) =>
       versionOf(address) === subnet.ipVersion && !tenantCidrs.some((cidr) => contains(cidr, address)),
   );

@@ -38,7 +38,7 @@ export interface HostView extends Required<Topology> {
   readonly self: HostId;
   readonly tunnel: Tunnel;
   /** The other hosts on the roster that have a data plane. */
-  readonly peers: ReadonlyMap<HostId, Tunnel>;
+  readonly peers: ReadonlyMap<HostId, Tunnel & Pick<NetworkHost, 'storageAddress'>>;
   readonly localPorts: readonly LocalPort[];
   /** By the id of their external network. */
   readonly snatPorts: Readonly<Record<string, PortSpec>>;
@@ -130,3 +130,11 @@ export const neighborEntries = (
       .filter(({ address }) => !except?.has(address))
       .map(({ address }) => `${address} lladdr ${port.macAddress} dev ${dev}`),
   );
+
+/** The addresses of hosts that guests and load balancers are kept from. */
+export const addressesOfHosts = ({ ownAddresses, peers }: HostView): string[] => [
+  ...ownAddresses,
+  ...peers
+    .values()
+    .flatMap(({ address, storageAddress }) => (storageAddress ? [address, storageAddress] : [address])),
+];

@@ -8,7 +8,7 @@
 import type { PortSpec, RuleSpec } from '../../topology.ts';
 import { serviceMac } from './addresses.ts';
 import { type ConnectionOwner, connectionLimits } from './connection-limits.ts';
-import { bridgeName, type HostView, macsOf, networkOf } from './host-view.ts';
+import { addressesOfHosts, bridgeName, type HostView, macsOf, networkOf } from './host-view.ts';
 import {
   acceptIcmp,
   addElements,
@@ -133,7 +133,7 @@ export const securityGroups = (view: HostView, statelessIps: readonly StatelessI
   table(name, [
     'set secured { type ifname . ether_addr; }',
     ...['senders', 'receivers'].map((map) => `map ${map} { type mark : verdict; }`),
-    ...addressSets('hosts', [...view.ownAddresses, ...view.peers.values().map(({ address }) => address)]),
+    ...addressSets('hosts', addressesOfHosts(view)),
     chain('to_host', [
       acceptIcmp,
       withSet('tcp dport', view.guestPorts, 'accept'),

@@ -33,6 +33,7 @@ const details = (host: Host): Children =>
   facts({
     Zone: host.zone,
     Panel: html`<a href=${`${location.protocol}//${URL.parse(host.apiUrl)?.host}/${location.hash}`}>${host.apiUrl}</a>`,
+    'Storage address': host.storageAddress && mono(host.storageAddress),
     Version: host.version,
     Hypervisors: host.vitals?.hypervisors.join(', '),
     ID: mono(host.hostId),
