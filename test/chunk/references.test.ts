@@ -47,6 +47,24 @@ const open = ({
   };
 };
 
+test('references: a chunk wants an SSD if any user does, as disks of earlier releases do', async (t) => {
+  const { references, state } = open();
+  t.is(await references.classOf(id), undefined);
+  await references.add(chunk, 'object:1');
+  await references.add(chunk, 'disk:slow:1', undefined, 'hdd');
+  t.is(await references.classOf(id), 'hdd');
+  await references.add(chunk, 'disk:old:1');
+  t.is(await references.classOf(id), 'ssd');
+  await references.remove([id], 'disk:old:1');
+  state.isHomeUp = false;
+  await references.add(chunk, 'object:spare', undefined, 'ssd');
+  state.isHomeUp = true;
+  t.is(await references.classOf(id), 'ssd');
+  await references.moveHome(never);
+  for (let user = 0; user < 256; user++) await references.add(chunk, `image:${user}`);
+  t.is(await references.classOf(id), undefined, 'the user that wants an SSD is beyond the page');
+});
+
 test('references: one without a quorum at home goes to the spare table, and moves home later', async (t) => {
   const { references, state, usersIn } = open();
   state.isHomeUp = false;

@@ -247,3 +247,25 @@ test('chunks: a walk that remembers little repeats chunks, and leaves none out',
   t.deepEqual([...new Set(ids)].sort(), [...all].sort());
   t.true(ids.length > all.size);
 });
+
+test("class: a disk's packs ask for its class, also when its process writes them and after a restore", async (t) => {
+  await using rig = await startRig(1);
+  const [host] = rig.hosts;
+  const { tables } = rig.cluster;
+  const classesOf = async (diskId) => {
+    const { uid } = await rig.record(diskId);
+    const found = new Set();
+    for (const user of (await tables.users()).filter((each) => each.includes(uid)))
+      for (const id of await tables.usedBy(user))
+        found.add((await tables.rows({ name: 'chunk-ref' }).get(id, user)).diskClass);
+    return [...found];
+  };
+  for (const [id, diskClass] of [['fast'], ['slow', 'hdd']]) {
+    await host.disks.create({ id, projectId: 'p', sizeBytes: MiB, diskClass });
+    await (await host.attach(id)).write(0, randomBytes(4096));
+    await host.disks.snapshot({ diskId: id, snapshotId: 's' });
+  }
+  const current = await host.disks.describe({ diskId: 'slow', snapshotId: 's' });
+  await host.disks.adopt('restored', { current, snapshots: [] });
+  t.deepEqual(await Promise.all(['fast', 'slow', 'restored'].map(classesOf)), [['ssd'], ['hdd'], ['hdd']]);
+});

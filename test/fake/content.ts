@@ -13,9 +13,12 @@ import { KiB, MiB } from '../../proto/units.ts';
 export const fakeContent = (): ContentStore & {
   readonly chunks: Map<ChunkId, Uint8Array>;
   readonly users: Map<string, Set<string>>;
+  /** What each write and retain has asked for, in order. */
+  readonly classes: string[];
 } => {
   const chunks = new Map<ChunkId, Uint8Array>();
   const users = new Map<string, Set<string>>();
+  const classes: string[] = [];
   const use = (content: Content, user: string, add: boolean): void => {
     if (content.kind !== 'chunks') return;
     for (const { id } of content.chunks) {
@@ -29,6 +32,7 @@ export const fakeContent = (): ContentStore & {
   return {
     chunks,
     users,
+    classes,
     codes: () => codes,
     async write(source, options) {
       const hashes = options.digests.map((name) => [name, createHash(name)] as const);
@@ -61,6 +65,7 @@ export const fakeContent = (): ContentStore & {
       }
       const content: Content = { kind: 'chunks', chunks: list };
       use(content, options.user, true);
+      classes.push(options.diskClass ?? 'hdd');
       return { content, length, digests };
     },
     async rekeep(content, user, code) {
@@ -102,6 +107,9 @@ export const fakeContent = (): ContentStore & {
     end: () => {},
     judgeBy: () => {},
     release: async (content, user) => use(content, user, false),
-    retain: async (content, user) => use(content, user, true),
+    async retain(content, user, _claim, diskClass = 'hdd') {
+      use(content, user, true);
+      classes.push(diskClass);
+    },
   };
 };

@@ -20,6 +20,7 @@ interface Disk extends Data {
   readonly projectId: string;
   writer: DiskInfo['writer'];
   fence?: Writer;
+  readonly diskClass?: string;
 }
 interface Shared {
   readonly disks: Map<string, Disk>;
@@ -36,6 +37,8 @@ export interface FakeDisks extends Disks {
   setState(diskId: string, state: ExportState): void;
   /** Ids of the disks and `DISK/SNAPSHOT` of the snapshots that exist. */
   stored(): string[];
+  /** Of the disks that exist, oldest first. */
+  classes(): (string | undefined)[];
   /** By offset. A test writes here in place of a guest. */
   blocksOf(diskId: string): Map<number, Uint8Array>;
 }
@@ -82,14 +85,15 @@ export const fakeDisks = (
       exported.set(diskId, status);
       for (const listener of listeners) listener(status);
     },
-    async create({ id, projectId, sizeBytes, source }) {
+    async create({ id, projectId, sizeBytes, source, diskClass }) {
       if (disks.get(id)?.projectId === projectId) return;
       if (disks.has(id)) throw new ShoalError('CONFLICT', `Disk ${id} exists`);
       const from = source && 'snapshot' in source ? found(snapshots, keyOf(source.snapshot)) : undefined;
       if (sizeBytes % blockBytes !== 0 || sizeBytes < (from?.sizeBytes ?? 1))
         throw new ShoalError('BAD_REQUEST', `Cannot create a disk of ${sizeBytes} bytes`);
-      disks.set(id, { projectId, sizeBytes, blocks: new Map(from?.blocks), writer: null });
+      disks.set(id, { projectId, sizeBytes, blocks: new Map(from?.blocks), writer: null, diskClass });
     },
+    classes: () => [...disks.values()].map(({ diskClass }) => diskClass),
     async get(id) {
       const disk = disks.get(id);
       const snapshotIds = idsOf(id, false);

@@ -133,3 +133,18 @@ test('policy: a copy is kept as its container wants it, and shares its bytes whe
   t.is(shared.kind === 'chunks' && content.users.get(shared.chunks[0]?.id as never)?.size, 2);
   t.is(await (await call('GET', '/cold/again')).text(), large);
 });
+
+test('policy: replica-3-ssd asks for SSDs, and a copy or an old version for what its own container wants', async (t) => {
+  const { call, content } = await six(t);
+  await call('PUT', '/old');
+  await call('PUT', '/fast', {
+    headers: { 'X-Storage-Policy': 'replica-3-ssd', 'X-Versions-Location': 'old' },
+  });
+  await call('PUT', '/fast/a', { body: large });
+  await call('PUT', '/old/b', { headers: { 'X-Copy-From': '/fast/a' } });
+  t.deepEqual(content.classes.splice(0), ['ssd', 'hdd']);
+  await call('PUT', '/fast/a', { body: `${large}y` });
+  t.deepEqual(content.classes.splice(0), ['hdd', 'ssd']);
+  await call('DELETE', '/fast/a');
+  t.deepEqual(content.classes, ['ssd']);
+});

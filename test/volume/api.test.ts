@@ -142,6 +142,19 @@ test('types: access, defaults, quotas and requirements take effect', async (t) =
   await assertTidy();
 });
 
+test('types: disk_class chooses the class of new volumes, and a retype cannot change it', async (t) => {
+  const { create, call, ok, reach, disks } = await openCluster(t);
+  for (const [name, value] of Object.entries({ bulk: 'HDD', typo: 'nvme' }))
+    await ok('POST', '/types', { volume_type: { name, extra_specs: { disk_class: value } } }, admin);
+  const fast = await create('volume', { size: 1 });
+  await create('volume', { source_volid: fast.id, volume_type: 'bulk' });
+  t.deepEqual(disks.classes(), ['ssd', 'hdd']);
+  const retyped = await call('POST', `/volumes/${fast.id}/action`, { 'os-retype': { new_type: 'bulk' } });
+  t.is(retyped.status, 400);
+  const { id } = (await ok('POST', '/volumes', { volume: { size: 1, volume_type: 'typo' } })).volume;
+  await reach('volume', id, 'error');
+});
+
 test('transfers: the key moves a volume and its snapshots, within the quota of the receiver', async (t) => {
   const { create, call, ok, assertTidy } = await openCluster(t);
   const { id } = await create('volume', { size: 1 });

@@ -100,3 +100,17 @@ test('a class that is none, or that there are too few hosts for, is refused', as
     200,
   );
 });
+
+test('EXPRESS_ONEZONE asks for SSDs in uploads, copies and parts, and nothing else does', async (t) => {
+  const { call, content, classes } = await serve(t);
+  const fast = { 'x-amz-storage-class': 'EXPRESS_ONEZONE' };
+  const source = { 'x-amz-copy-source': '/reef/a' };
+  await call('PUT', '/reef/a', { body: large, headers: fast });
+  await call('PUT', '/reef/b', { headers: source });
+  await call('PUT', '/reef/c', { headers: { ...source, ...fast } });
+  const [id] = texts((await call('POST', '/reef/d?uploads', { headers: fast })).xml, 'UploadId');
+  await call('PUT', `/reef/d?partNumber=1&uploadId=${id}`, { body: large });
+  await call('PUT', `/reef/d?partNumber=2&uploadId=${id}`, { headers: source });
+  t.deepEqual(content.classes, ['ssd', 'hdd', 'ssd', 'ssd', 'ssd']);
+  t.deepEqual(await classes(''), ['EXPRESS_ONEZONE', 'STANDARD', 'EXPRESS_ONEZONE']);
+});
