@@ -23,6 +23,7 @@ import { type Keepers, openKeepers } from './keepers.ts';
 import * as limits from './limits.ts';
 import { type Outside, openOutside } from './outside.ts';
 import { bufferPool } from './pacing/buffer-pool.ts';
+import { type Meters, openPace, type UpkeepSettings } from './pacing/pace.ts';
 import { throttle } from './pacing/throttle.ts';
 import type { ContentStore, Judge, SingleChunks } from './port.ts';
 import { answerOver } from './replica/ask.ts';
@@ -68,6 +69,8 @@ export interface Chunks {
   upkeep(): Upkeep;
   /** Begins now what would come by itself; nothing happens while it runs. */
   run(what: keyof Upkeep): void;
+  /** Takes effect at once. */
+  configure(settings: UpkeepSettings): void;
   /** The keepers begin. Content is served from `openChunks` on. */
   start(): void;
   /** The keepers end; what they were at is on disk. */
@@ -90,6 +93,8 @@ export const openChunks = async (
     readonly directories: readonly string[];
     /** Default `openChunkFiles`; the simulator has disks of its own. */
     readonly openFiles?: typeof openChunkFiles;
+    /** How busy others keep the machine. Without it, background work yields only to this agent's clients. */
+    readonly meters?: Meters;
     /** No host of the cluster any more, nor connected with any. Default nobody is. */
     isOff?(host: HostId): boolean;
   },
@@ -98,7 +103,9 @@ export const openChunks = async (
   const { runtime, rpc, bulk, ring, members, tables, keyValue } = world;
   const log = runtime.log.with({ part: 'chunk' });
   const buffers = bufferPool();
-  const parts = { runtime: { ...runtime, log }, log, ring, members, clock: runtime.clock, buffers };
+  const stopping = new AbortController();
+  const pace = openPace(runtime, { meters: world.meters, stopping: stopping.signal });
+  const parts = { runtime: { ...runtime, log }, log, ring, members, clock: runtime.clock, buffers, pace };
 
   const directories = directoryMemory(sub(keyValue, 'chunk-directory'));
   const openFiles = world.openFiles ?? openChunkFiles;
@@ -113,20 +120,9 @@ export const openChunks = async (
   const files = await filesOf(chunkShelf);
   const fragments = await filesOf(fragmentShelf);
   await directories.remember(files.directories);
-  const throttles = {
-    repair: throttle(runtime, {
-      perSecond: settings.repairBytesPerSecond ?? limits.repairBytesPerSecondDefault,
-    }),
-    collect: throttle(runtime, {
-      perSecond: settings.collectPerSecond ?? limits.collectPerSecondDefault,
-    }),
-    orphans: throttle(runtime, {
-      perSecond: settings.orphansPerSecond ?? limits.orphansPerSecondDefault,
-    }),
-    scrub: throttle(runtime, {
-      perSecond: settings.scrubBytesPerSecond ?? limits.scrubBytesPerSecondDefault,
-    }),
-  };
+  const orphanThrottle = throttle(runtime, {
+    perSecond: settings.orphansPerSecond ?? limits.orphansPerSecondDefault,
+  });
   const rekeeping = throttle(runtime, {
     perSecond: settings.rekeepBytesPerSecond ?? limits.rekeepBytesPerSecondDefault,
   });
@@ -139,8 +135,7 @@ export const openChunks = async (
   const uploads = new Set<string>();
   answerOver(rpc)('uploads', async ({ users }) => ({ underWay: users.map((user) => uploads.has(user)) }));
   const isOff = (host: HostId): boolean => world.isOff?.(host) ?? false;
-  const keepers = { ...parts, rpc, keyValue, throttles, judges, uploads, isOff };
-  const stopping = new AbortController();
+  const keepers = { ...parts, rpc, keyValue, orphanThrottle, judges, uploads, isOff };
   const outside = openOutside(
     { log, stopping: stopping.signal },
     ({ isStripe }): Keepers => (isStripe ? stripes : copies),
@@ -154,17 +149,30 @@ export const openChunks = async (
   const stripes = openKeepers({ ...keepers, held: () => space.stripes }, outside.wrap(striped), settings);
   const kinds = [copies, stripes];
 
+  const content = contentStore({
+    runtime,
+    log,
+    buffers,
+    copies,
+    stripes,
+    ...{ judges, uploads },
+    codes: () => wideEnough(ring),
+    rekeep: rekeep({ copies, stripes, buffers, throttle: rekeeping }),
+  });
+
   return {
-    content: contentStore({
-      runtime,
-      log,
-      buffers,
-      copies,
-      stripes,
-      ...{ judges, uploads },
-      codes: () => wideEnough(ring),
-      rekeep: rekeep({ copies, stripes, buffers, throttle: rekeeping }),
-    }),
+    // Short content touches no chunk, but its clients need the main thread too.
+    content: {
+      ...content,
+      write(source, options) {
+        pace.noteClient();
+        return content.write(source, options);
+      },
+      read(what, options) {
+        pace.noteClient();
+        return content.read(what, options);
+      },
+    },
     single: singleChunks({ rpc, ring, members, copies, stripes }),
     outside,
     status() {
@@ -203,6 +211,7 @@ export const openChunks = async (
     run(what) {
       for (const kind of kinds) kind.run(what);
     },
+    configure: pace.configure,
     start() {
       for (const kind of kinds) kind.start();
       later('measuring what is here', files.measure(stopping.signal));

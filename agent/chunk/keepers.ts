@@ -19,6 +19,8 @@ import { type Debts, debts as openDebts } from './gc/debt.ts';
 import { orphans } from './gc/orphans.ts';
 import type { References } from './gc/reference.ts';
 import * as limits from './limits.ts';
+import type { BufferPool } from './pacing/buffer-pool.ts';
+import type { Pace } from './pacing/pace.ts';
 import type { Throttle } from './pacing/throttle.ts';
 import type { Judges } from './port.ts';
 import { compareWith } from './repair/compare.ts';
@@ -29,7 +31,7 @@ import { type RepairCause, type RepairQueue, repairQueue } from './repair/repair
 import { chunkRescue } from './repair/rescue.ts';
 import { queueRetired } from './repair/retire.ts';
 import { openScrub, type Scrub } from './repair/scrub.ts';
-import { chunkSyncer } from './repair/sync.ts';
+import { type ChunkSyncer, chunkSyncer } from './repair/sync.ts';
 import { tells as openTells, type Tells } from './repair/tell.ts';
 import { type Ask, type AskedOf, askOver } from './replica/ask.ts';
 import type { GetChunk } from './replica/get-chunk.ts';
@@ -69,13 +71,6 @@ export interface Kind {
   ): Promise<{ readonly kept: number }>;
 }
 
-interface Throttles {
-  readonly repair: Throttle;
-  readonly collect: Throttle;
-  readonly scrub: Throttle;
-  readonly orphans: Throttle;
-}
-
 export interface Keepers {
   readonly put: PutChunk;
   readonly get: GetChunk;
@@ -85,6 +80,7 @@ export interface Keepers {
   readonly tells: Pick<Tells, 'count'>;
   readonly repair: Repair;
   readonly scrub: Scrub;
+  readonly syncer: ChunkSyncer;
   collectNow(id: ChunkId): Promise<void>;
   /** Begins now what would come by itself; nothing happens while it runs. */
   run(what: 'repair' | 'scrub'): void;
@@ -102,7 +98,9 @@ export const openKeepers = (
     readonly rpc: Rpc;
     readonly members: Members;
     readonly keyValue: KeyValue;
-    readonly throttles: Throttles;
+    readonly buffers: BufferPool;
+    readonly pace: Pace;
+    readonly orphanThrottle: Throttle;
     readonly judges: Judges;
     readonly uploads: ReadonlySet<string>;
     isOff(host: HostId): boolean;
@@ -112,7 +110,7 @@ export const openKeepers = (
   kind: Kind,
   settings: ChunkSettings,
 ): Keepers => {
-  const { runtime, log, rpc, members, throttles } = world;
+  const { runtime, log, rpc, members, buffers, pace } = world;
   const { name, ring, files, references } = kind;
   const parts = { runtime: { ...runtime, log }, log, ring, members, clock: runtime.clock, files, references };
   const storeOf = (what: string): KeyValue => sub(world.keyValue, `${name}-${what}`);
@@ -124,7 +122,18 @@ export const openKeepers = (
   const queue = repairQueue({ store: storeOf('repair'), runtime });
   const tells = openTells({ ...parts, store: storeOf('tell'), ask });
   const debts = openDebts({ ...parts, judges: world.judges, store: storeOf('debt') }, settings);
-  const scrub = openScrub({ ...parts, store: storeOf('scrub'), throttle: throttles.scrub });
+  const scrub = openScrub({
+    ...parts,
+    store: storeOf('scrub'),
+    throttle: {
+      take: (bytes, signal) =>
+        pace.run(
+          { work: 'scrub', directory: files.directories[0]?.path, bytes },
+          async () => {},
+          signal as AbortSignal,
+        ),
+    },
+  });
   const listed = census(parts);
   const own = kind.shares ? census({ ...parts, files: { list: kind.shares } }) : listed;
   const compare = compareWith({
@@ -134,14 +143,17 @@ export const openKeepers = (
     ring,
   });
   const collect = collector(
-    { ...parts, throttle: throttles.collect },
-    { graceMs: settings.collectGraceMs ?? limits.collectGraceMsDefault },
+    { ...parts, pace },
+    {
+      graceMs: settings.collectGraceMs ?? limits.collectGraceMsDefault,
+      everyMs: settings.collectEveryMs ?? limits.collectEveryMs,
+    },
   );
 
   const ageMs = settings.claimAgeMs ?? limits.claimAgeMs;
   const { judges, uploads, isOff } = world;
   const unnamed = orphans(
-    { ...parts, self: ring.self, ask: askOver(rpc), judges, uploads, isOff, throttle: throttles.orphans },
+    { ...parts, self: ring.self, ask: askOver(rpc), judges, uploads, isOff, throttle: world.orphanThrottle },
     { ageMs },
   );
 
@@ -186,11 +198,10 @@ export const openKeepers = (
   });
   const repair = openRepair({
     ...parts,
-    timers: runtime.timers,
+    ...{ buffers, pace },
     ask,
     getChunk: get,
     queue,
-    throttle: throttles.repair,
     ...(kind.needed && { needed: kind.needed }),
   });
 
@@ -200,7 +211,7 @@ export const openKeepers = (
     of: name,
     census: listed,
     async suspect(ids, from) {
-      const good = await mapLimit(ids.filter(owned), limits.repairInFlightMax, async (id) => ({
+      const good = await mapLimit(ids.filter(owned), limits.verifyInFlightMax, async (id) => ({
         id,
         good: (await files.read(id).catch(() => undefined)) !== undefined,
       }));
@@ -213,17 +224,18 @@ export const openKeepers = (
   const compareEveryMs = settings.compareEveryMs ?? limits.compareEveryMs;
   const queueLacking = (host: HostId, partitions: readonly number[], signal: AbortSignal): Promise<void> =>
     compare(host, partitions, (ids) => enqueue(ids, 'missing'), signal);
+  const syncer = chunkSyncer({
+    ...parts,
+    name,
+    compare,
+    ...(kind.gaps && { gaps: kind.gaps }),
+    repair,
+    queue,
+    held: () => ({ rows: 0, bytes: world.held().usedBytes }),
+  });
   ring.addSyncer({
     rescue: chunkRescue({ ...parts, compare: queueLacking }, { everyMs: compareEveryMs }),
-    ...chunkSyncer({
-      ...parts,
-      name,
-      compare,
-      ...(kind.gaps && { gaps: kind.gaps }),
-      repair,
-      queue,
-      held: () => ({ rows: 0, bytes: world.held().usedBytes }),
-    }),
+    ...syncer,
   });
 
   const alive = new Set<HostId>();
@@ -247,15 +259,21 @@ export const openKeepers = (
     reconcile: (signal: AbortSignal) => Promise<unknown>,
   ): void => {
     // Most of these periods are long already, and repair must not fall behind.
-    const pace = { periodMs, firstAfterMs, backoffPeriodsMax: 1 };
+    const times = { periodMs, firstAfterMs, backoffPeriodsMax: 1 };
     loops[what] = startReconciler(
       { runtime: parts.runtime, reconcile },
-      { name: `${name} ${what}`, ...pace },
+      { name: `${name} ${what}`, ...times },
     );
   };
 
   return {
-    ...{ put, get, references, debts, queue, tells, repair, scrub },
+    ...{ references, debts, queue, tells, repair, scrub, syncer },
+    put: (...given) => pace.foreground(put(...given)),
+    get: {
+      ...get,
+      anywhere: (...given) => pace.foreground(get.anywhere(...given)),
+      part: (...given) => pace.foreground(get.part(...given)),
+    },
     collectNow: collect.collectNow,
     run(what) {
       if (what === 'scrub' && !scrub.status().running) loops.scrub?.poke();

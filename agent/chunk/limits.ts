@@ -153,18 +153,16 @@ export const firstTurnMs = secondMs;
 export const compareEveryMs = 10 * minuteMs;
 /** ... and again so soon when an owner did not answer. */
 export const compareRetryMs = 30 * secondMs;
-/** Chunks fetched for repair at once: 16 MiB in memory. */
-export const repairInFlightMax = 4;
-/** A sync tells how far it is after each so many chunks. */
-export const syncSliceMax = 32;
+/** Chunks fetched for repair at once, enough to keep the link and the disks busy: 32 MiB in memory with one disk, 96 at most. */
+export const repairInFlightMax = (directories: number): number => Math.min(24, 4 + 4 * directories);
+/** Copies here that are read at once because another host asks whether they are good. */
+export const verifyInFlightMax = 4;
+/** A repair asks a second owner this many times later than a read does. Its source may be resting, and nobody waits for it. */
+export const repairHedgeTimes = 4;
 /** Entries looked at together, most endangered first. */
 export const repairBatchMax = 256;
 /** Entries looked at in one go where most of them rest: some 20 ms, or other work would stand still. */
 export const repairLooksMax = 10_000;
-/** Half of a 1 Gbit/s link: a repair must not starve the users. */
-export const repairBytesPerSecondDefault = 64 * MiB;
-/** After each copied chunk a repair pauses for as long as it took, at most this: one that hung says nothing of the next. */
-export const repairPauseMsMax = 2 * secondMs;
 /** Rest of an entry after a failed attempt: doubled each time, with jitter. */
 export const repairRestMsMin = secondMs;
 export const repairRestMsMax = 10 * minuteMs;
@@ -179,13 +177,13 @@ export const collectEveryMs = hourMs;
 export const strayEveryMs = minuteMs;
 /** Chunks that an owner reads over for one question before a stray is dropped: 64 MiB within `askTimeoutMs`. */
 export const strayVerifyMax = 16;
-/** Reference reads of the collector: each asks a quorum. */
-export const collectPerSecondDefault = 50;
-/** Unreferenced chunks remembered by the collector; what is beyond waits for the next walk. */
+/** Reference reads of the collector at once. Each asks a quorum. */
+export const collectInFlightMax = 4;
+/** The pause after a walk of the collector is at least this many times its length. */
+export const collectRestTimes = 4;
+/** Unreferenced chunks remembered by the collector; a walk that finds more goes on when these are deleted. */
 export const collectCandidatesMax = 100_000;
 
-/** 8 MiB/s walks 20 TB a month. */
-export const scrubBytesPerSecondDefault = 8 * MiB;
 /** The scrub stores its position after this many chunks: what a restart reads again at most. */
 export const scrubStoreEvery = 64;
 /** Pause between two scrubs of a host that holds little. */

@@ -16,14 +16,8 @@ export interface ChunkSettings {
   readonly orphansPerSecond?: number;
   /** Pause between two walks of the collector. Default `collectEveryMs`. */
   readonly collectEveryMs?: number;
-  /** Chunks that the collector asks about. Default `collectPerSecondDefault`. */
-  readonly collectPerSecond?: number;
   /** Pause between two comparisons with the other owners. Default `compareEveryMs`. */
   readonly compareEveryMs?: number;
-  /** Default `repairBytesPerSecondDefault`. */
-  readonly repairBytesPerSecond?: number;
   /** Default `rekeepBytesPerSecondDefault`. */
   readonly rekeepBytesPerSecond?: number;
-  /** Default `scrubBytesPerSecondDefault`. */
-  readonly scrubBytesPerSecond?: number;
 }

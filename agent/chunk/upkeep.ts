@@ -3,13 +3,16 @@ import { chunkBytesMax } from './limits.ts';
 import type { Repair } from './repair/repair.ts';
 import type { Danger, RepairCause, RepairQueue } from './repair/repair-queue.ts';
 import type { Pass, Scrub, ScrubStatus } from './repair/scrub.ts';
+import type { ChunkSyncer } from './repair/sync.ts';
 
 export interface RepairStatus extends Readonly<Record<RepairCause, number>> {
   /** The same chunks by the good copies that other owners have. */
   readonly copies: Readonly<Record<Danger, number>>;
-  /** About: chunks times the mean of those that were repaired, or are here. */
+  /** About: chunks times the mean of those that were repaired, or are here, and `rebalancingBytes`. */
   readonly bytesLeft: number;
-  /** At the pace of this run; null: nothing was fetched yet. */
+  /** About: what a new layout gives this host, and it has yet to fetch. */
+  readonly rebalancingBytes: number;
+  /** At the rate of the last minute; null: nothing was fetched in it. */
   readonly secondsLeft: number | null;
   /** Since the start of the agent. */
   readonly repairedBytes: number;
@@ -24,11 +27,13 @@ export const upkeepOf = ({
   queue,
   repair,
   scrub,
+  syncer,
   held,
 }: {
   readonly queue: RepairQueue;
   readonly repair: Repair;
   readonly scrub: Scrub;
+  readonly syncer: Pick<ChunkSyncer, 'bytesLeft'>;
   readonly held: { readonly usedBytes: number; readonly chunks: number };
 }): Upkeep => {
   const { missing, damaged, ...copies } = queue.counts;
@@ -39,10 +44,13 @@ export const upkeepOf = ({
       : held.chunks > 0
         ? held.usedBytes / held.chunks
         : chunkBytesMax;
-  const bytesLeft = Math.round((missing + damaged) * mean);
-  const secondsLeft = bytesLeft === 0 ? 0 : bytesPerSecond ? Math.ceil(bytesLeft / bytesPerSecond) : null;
+  const toSync = syncer.bytesLeft();
+  const rebalancingBytes = toSync ?? 0;
+  const bytesLeft = Math.round((missing + damaged) * mean) + rebalancingBytes;
+  const isKnown = toSync !== undefined && (bytesLeft === 0 || bytesPerSecond > 0);
+  const secondsLeft = isKnown ? Math.ceil(bytesLeft && bytesLeft / bytesPerSecond) : null;
   return {
-    repair: { missing, damaged, copies, bytesLeft, secondsLeft, repairedBytes },
+    repair: { missing, damaged, copies, bytesLeft, rebalancingBytes, secondsLeft, repairedBytes },
     scrub: scrub.status(),
   };
 };
@@ -64,6 +72,7 @@ export const sumUpkeep = (a: Upkeep, b: Upkeep): Upkeep => {
         none: x.copies.none + y.copies.none,
       },
       bytesLeft: x.bytesLeft + y.bytesLeft,
+      rebalancingBytes: x.rebalancingBytes + y.rebalancingBytes,
       secondsLeft:
         x.secondsLeft === null || y.secondsLeft === null ? null : Math.max(x.secondsLeft, y.secondsLeft),
       repairedBytes: x.repairedBytes + y.repairedBytes,

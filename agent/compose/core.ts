@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { hostFinding } from '../../proto/finding.ts';
 import type { ClusterId } from '../../proto/ids.ts';
 import { type Chunks, openChunks } from '../chunk/chunks.ts';
+import { systemMeters } from '../chunk/pacing/system-meters.ts';
 import { type InviteBook, openInviteBook } from '../cluster/invite-book.ts';
 import type { Keys } from '../cluster/keys/open-keys.ts';
 import { routeFindings } from '../cluster/route-findings.ts';
@@ -118,10 +119,13 @@ export const openCore = async (node: Node): Promise<Core> => {
       isOff: (host) => !roster.has(host),
       keyValue: sub(keyValue, 'chunks'),
       directories: chunkDirectories,
+      meters: systemMeters(chunkDirectories),
     },
     { promisedBytes: (device) => serverDisks.promisedBytes(device) },
   );
   closing('chunks', () => chunks.stop());
+  chunks.configure(node.settings.current());
+  node.settings.onChange(() => chunks.configure(node.settings.current()));
 
   const place = {
     directory,

@@ -19,6 +19,12 @@ const showRepair = async (command: Command): Promise<void> => {
     { title: 'NONE FOUND', value: (row) => row.state?.copies.none, right: true },
     { title: 'TO FETCH', value: (row) => row.state && bytes(row.state.bytesLeft), right: true },
     {
+      title: 'REBALANCING',
+      value: ({ state }) =>
+        state?.rebalancingBytes === undefined ? undefined : bytes(state.rebalancingBytes),
+      right: true,
+    },
+    {
       title: 'TIME LEFT',
       value: (row) => row.state && (row.state.secondsLeft === null ? '?' : duration(row.state.secondsLeft)),
       right: true,

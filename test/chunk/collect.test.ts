@@ -7,7 +7,7 @@ import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
 import { openChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
 import { collector } from '../../agent/chunk/gc/collect.ts';
 import type { References } from '../../agent/chunk/gc/reference.ts';
-import { throttle } from '../../agent/chunk/pacing/throttle.ts';
+import { openPace } from '../../agent/chunk/pacing/pace.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { MiB } from '../../proto/units.ts';
@@ -34,15 +34,15 @@ const temporaryFiles = async (graceMs = 0) => {
           log: runtime.log,
           files,
           references,
-          throttle: throttle(runtime, { perSecond: 1e6 }),
+          pace: openPace(runtime, { stopping: new AbortController().signal }),
         },
-        { graceMs },
+        { graceMs, everyMs: 60_000 },
       ),
     [Symbol.asyncDispose]: () => rm(path, { recursive: true, force: true }),
   };
 };
 
-const eager = { collectGraceMs: 200, collectEveryMs: 20, collectPerSecond: 100_000 };
+const eager = { collectGraceMs: 200, collectEveryMs: 20 };
 
 test('collection: what nobody uses goes, what somebody uses stays', async (t) => {
   await using cluster = await startCluster(3, { settings: eager });

@@ -16,13 +16,15 @@ const getWith = async (how: 'anywhere' | 'restore', answer: ErrorCode | Uint8Arr
       isReachable: () => true,
       list: () => [self, owner, former].map((hostId) => ({ hostId })),
     },
-    files: { read: async () => undefined, put: async () => {} },
+    files: { read: async () => undefined, put: async () => {}, directories: [] },
     transfer: {
       async get(host: HostId) {
         if (host === former && typeof answer !== 'string') return answer;
         throw new ShoalError(host === former ? (answer as ErrorCode) : 'NOT_FOUND', 'no');
       },
     },
+    buffers: { give: () => {} },
+    pace: { run: (_piece, action) => action() },
     missing: () => {},
     bad: () => {},
   } as never);

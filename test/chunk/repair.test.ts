@@ -71,7 +71,8 @@ test('repair: a chunk that cannot be fetched stays queued until a holder comes b
 });
 
 test('repair: small chunks cost the throttle their bytes, not those of a whole one', async (t) => {
-  await using cluster = await startCluster(3, { settings: { repairBytesPerSecond: 500_000 } });
+  await using cluster = await startCluster(3);
+  cluster.host(2).chunks.configure({ repair: { maxBytesPerSecond: 500_000 } });
   cluster.setDown(2, true);
   const count = 50;
   for (let index = 0; index < count; index++)

@@ -7,6 +7,7 @@ import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
 import { openChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
 import { sendInFlightMax, sendPerHostMax } from '../../agent/chunk/limits.ts';
 import { type BufferPool, bufferPool } from '../../agent/chunk/pacing/buffer-pool.ts';
+import { openPace } from '../../agent/chunk/pacing/pace.ts';
 import { serveTransfer, transfer } from '../../agent/chunk/replica/transfer.ts';
 import type { Bulk, BulkRequest } from '../../agent/peer/port.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
@@ -71,7 +72,8 @@ const open = async (ignores = false) => {
       handler = next;
     },
   };
-  serveTransfer({ bulk, ring, files, buffers: serving, missing: (id) => missed.push(id) });
+  const pace = openPace(runtime, { stopping: new AbortController().signal });
+  serveTransfer({ bulk, ring, files, pace, buffers: serving, missing: (id) => missed.push(id) });
   const bytes = randomBytes(MiB + 5);
   const id = chunkIdOf(bytes);
   await files.put(id, bytes);

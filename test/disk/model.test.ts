@@ -31,7 +31,7 @@ const readFile = (path, offset, length) =>
 const run = async (t, seed) => {
   const random = prng(seed);
   // The collector is as eager as can be: it must never take a chunk that is needed.
-  const eager = { collectGraceMs: 100, collectEveryMs: 500, collectPerSecond: 1000 };
+  const eager = { collectGraceMs: 100, collectEveryMs: 500 };
   await using rig = await startRig([3, 1, 2][seed % 3], { segmentBytes: 256 * KiB }, eager);
   const stream = createCipheriv('aes-128-ctr', Buffer.alloc(16, seed), Buffer.alloc(16));
   const directory = dirname(rig.hosts[0].socketOf('x'));

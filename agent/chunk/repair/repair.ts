@@ -10,14 +10,19 @@
  */
 import { hasCode } from '../../../proto/error.ts';
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
+import { minuteMs } from '../../../proto/units.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Ring } from '../../ring/port.ts';
-import type { Clock, Log, Timers } from '../../runtime/ports.ts';
+import type { Clock, Log } from '../../runtime/ports.ts';
 import type { ChunkFiles } from '../disk/chunk-files.ts';
 import type { References } from '../gc/reference.ts';
-import { idsPerMessageMax, repairBatchMax, repairInFlightMax, repairPauseMsMax } from '../limits.ts';
-import type { Throttle } from '../pacing/throttle.ts';
+import { idsPerMessageMax, repairBatchMax, repairInFlightMax } from '../limits.ts';
+import type { BufferPool } from '../pacing/buffer-pool.ts';
+import { gate } from '../pacing/gate.ts';
+import type { Pace } from '../pacing/pace.ts';
+import { putRepaired } from '../pacing/paced-files.ts';
+import { recentRate } from '../pacing/recent-rate.ts';
 import type { Ask } from '../replica/ask.ts';
 import type { GetChunk } from '../replica/get-chunk.ts';
 import type { Danger, RepairQueue } from './repair-queue.ts';
@@ -25,22 +30,25 @@ import type { Danger, RepairQueue } from './repair-queue.ts';
 type RepairOutcome = 'have' | 'unused' | 'foreign' | 'later' | 'lost';
 
 export interface Repair {
-  /** Tries each once, a few at a time, within the throttle. Never throws for one chunk's sake. */
-  mend(ids: readonly ChunkId[], signal: AbortSignal): Promise<ReadonlyMap<ChunkId, RepairOutcome>>;
+  /** Tries each once, several at a time, and tells `tried` the bytes fetched for each. Never throws for one chunk's sake. */
+  mend(
+    ids: readonly ChunkId[],
+    signal: AbortSignal,
+    tried?: (bytes: number) => void,
+  ): Promise<ReadonlyMap<ChunkId, RepairOutcome>>;
   /** Works off what is due in the queue, most endangered first. */
   work(signal: AbortSignal): Promise<void>;
   /** Since the start. */
   readonly repairedBytes: number;
   readonly repairedChunks: number;
-  /** Of the run that is under way, or of the last one; undefined before the first that fetched something. */
-  readonly bytesPerSecond: number | undefined;
+  /** Over the last minute. */
+  readonly bytesPerSecond: number;
   /** For so long nothing of what is queued could be done. */
   readonly stuckMs: number;
 }
 
 interface RepairParts {
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly timers: Pick<Timers, 'sleep'>;
   readonly log: Log;
   readonly ring: Ring;
   readonly members: Members;
@@ -49,47 +57,45 @@ interface RepairParts {
   readonly getChunk: GetChunk;
   readonly references: References;
   readonly queue: RepairQueue;
-  readonly throttle: Throttle;
+  readonly pace: Pace;
+  readonly buffers: BufferPool;
   /** Hosts whose shares together are a good copy. Default 1. */
   needed?(id: ChunkId): number;
 }
 
 export const repair = (parts: RepairParts): Repair => {
-  const { clock, timers, log, ring, files, getChunk, references, queue } = parts;
+  const { clock, log, ring, files, buffers, getChunk, references, queue } = parts;
   let [repairedBytes, repairedChunks] = [0, 0];
-  let pace: { readonly sinceMs: number; readonly bytes: number } | undefined;
-  let bytesPerSecond: number | undefined;
+  const rate = recentRate(clock);
+  const inFlightMax = repairInFlightMax(files.directories.length);
+  /** Shared by the queue and the sync of a layout. */
+  const places = gate(inFlightMax);
+  let logged = { atMs: Number.NEGATIVE_INFINITY, chunks: 0, bytes: 0 };
   let stuckSinceMs: number | undefined;
 
-  const attempt = async (id: ChunkId, signal: AbortSignal): Promise<RepairOutcome> => {
+  /** The bytes that it copied, if it is here. It is read and not looked up, so that a damaged copy counts as none. */
+  const keepOwn = async (id: ChunkId, signal: AbortSignal): Promise<number | undefined> => {
+    const here = await files.read(id, buffers).catch(() => undefined);
+    if (!here) return undefined;
+    try {
+      if (await files.has(id)) return 0;
+      // Only a retired directory has it: into another one, while it can still be read.
+      await putRepaired(parts, id, here, signal);
+      return here.length;
+    } finally {
+      buffers.give(here);
+    }
+  };
+
+  /** A number means `have`, and is the bytes that it took. */
+  const attempt = async (id: ChunkId, signal: AbortSignal): Promise<RepairOutcome | number> => {
     if (!ring.owners(ring.partitionOf(id)).includes(ring.self)) return 'foreign';
     try {
-      // Read, not looked up: a copy that is damaged counts as none and is set aside.
-      const here = await files.read(id).catch(() => undefined);
-      if (here && (await files.has(id))) return 'have';
-      if (here) {
-        // Only a retired directory has it: into another one, while it can still be read.
-        await files.put(id, here);
-        await parts.throttle.take(here.length, signal).catch(() => {});
-        return 'have';
-      }
+      const copied = await keepOwn(id, signal);
+      if (copied !== undefined) return copied;
       // References without a quorum must not cost a chunk its copies. If it is garbage, it is collected later.
       if (!(await references.any(id).catch(() => true))) return 'unused';
-      const startMs = clock.monotonicMs();
-      const bytes = await getChunk.restore(id, signal);
-      // Where copying is slow somebody is busy, perhaps with readers: it takes half of the time at most.
-      const restMs = Math.min(clock.monotonicMs() - startMs, repairPauseMsMax);
-      // Paid when it is known how much it was: small chunks are not charged as whole ones.
-      const paid = [parts.throttle.take(bytes, signal), timers.sleep(restMs, signal)];
-      await Promise.all(paid).catch(() => {});
-      repairedBytes += bytes;
-      repairedChunks += 1;
-      if (pace) {
-        const seconds = Math.max(clock.monotonicMs() - pace.sinceMs, 1) / 1_000;
-        bytesPerSecond = (repairedBytes - pace.bytes) / seconds;
-      }
-      log.info('a chunk was repaired', { chunk: id, bytes });
-      return 'have';
+      return await getChunk.restore(id, signal);
     } catch (thrown) {
       if (hasCode(thrown, 'DAMAGED')) return 'lost';
       log.debug('a chunk could not be repaired yet', { chunk: id, thrown });
@@ -97,14 +103,27 @@ export const repair = (parts: RepairParts): Repair => {
     }
   };
 
-  const mend: Repair['mend'] = async (ids, signal) => {
+  const mend: Repair['mend'] = async (ids, signal, tried) => {
     const outcomes = new Map<ChunkId, RepairOutcome>();
-    await mapLimit(
-      ids,
-      repairInFlightMax,
-      async (id) => void outcomes.set(id, await attempt(id, signal)),
-      signal,
-    );
+    const mendOne = async (id: ChunkId): Promise<void> => {
+      const outcome = await places.run(() => attempt(id, signal), signal);
+      const bytes = typeof outcome === 'number' ? outcome : 0;
+      outcomes.set(id, typeof outcome === 'number' ? 'have' : outcome);
+      tried?.(bytes);
+      if (bytes === 0) return;
+      rate.add(bytes);
+      repairedBytes += bytes;
+      repairedChunks += 1;
+    };
+    rate.add(0);
+    await mapLimit(ids, inFlightMax, mendOne, signal);
+    if (repairedChunks > logged.chunks && clock.monotonicMs() - logged.atMs >= minuteMs) {
+      log.info('chunks were repaired', {
+        chunks: repairedChunks - logged.chunks,
+        bytes: repairedBytes - logged.bytes,
+      });
+      logged = { atMs: clock.monotonicMs(), chunks: repairedChunks, bytes: repairedBytes };
+    }
     return outcomes;
   };
 
@@ -117,14 +136,13 @@ export const repair = (parts: RepairParts): Repair => {
       return repairedChunks;
     },
     get bytesPerSecond() {
-      return bytesPerSecond;
+      return rate.perSecond();
     },
     get stuckMs() {
       const { missing, damaged } = queue.counts;
       return stuckSinceMs === undefined || missing + damaged === 0 ? 0 : clock.monotonicMs() - stuckSinceMs;
     },
     async work(signal) {
-      pace = { sinceMs: clock.monotonicMs(), bytes: repairedBytes };
       const survey = async (ids: readonly ChunkId[]): Promise<void> =>
         queue.mark(await copiesElsewhere(parts, ids, signal));
       for (;;) {

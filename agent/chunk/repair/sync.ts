@@ -11,8 +11,9 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
 import type { DataSize, OwnerSet, Partition, Ring, Syncer } from '../../ring/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
-import { digestsPerMessageMax, repairEveryMs, syncSliceMax } from '../limits.ts';
+import { idsPerMessageMax, repairEveryMs } from '../limits.ts';
 import type { Compare } from './compare.ts';
+import { type Forecast, forecast } from './forecast.ts';
 import type { Repair } from './repair.ts';
 import type { RepairQueue } from './repair-queue.ts';
 
@@ -21,37 +22,10 @@ interface Source {
   readonly sets: readonly OwnerSet[];
 }
 
-/**
- * How much is still to come. An owner lists its ids in order, and ids are hashes: the place of the last one listed
- * tells how far the list is, and so about how many it will be.
- */
-const forecast = (repair: Pick<Repair, 'repairedBytes'>) => {
-  const startBytes = repair.repairedBytes;
-  let [lists, list, place] = [1, 0, 0];
-  let [found, done] = [0, 0];
-  return {
-    /** One list an owner and batch of partitions. */
-    begin(partitions: number): void {
-      [lists, list, place] = [Math.ceil(partitions / digestsPerMessageMax), 0, 0];
-      [found, done] = [0, 0];
-    },
-    listed(ids: readonly ChunkId[]): void {
-      const next = Number.parseInt(ids.at(-1)?.slice(0, 12) ?? '0', 16) / 2 ** 48;
-      if (next < place) list++;
-      place = next;
-      found += ids.length;
-    },
-    fetched(count: number): void {
-      done += count;
-    },
-    left(): DataSize | undefined {
-      const bytes = repair.repairedBytes - startBytes;
-      if (done === 0) return found === 0 ? { rows: 0, bytes: 0 } : undefined;
-      const chunks = (found * lists) / Math.max(list + place, 1e-6);
-      return { rows: 0, bytes: Math.max(0, Math.round((chunks - done) * (bytes / done))) };
-    },
-  };
-};
+export interface ChunkSyncer extends Syncer {
+  /** 0 while no sync runs. Undefined while one runs and cannot tell yet. */
+  bytesLeft(): number | undefined;
+}
 
 export const chunkSyncer = ({
   name,
@@ -72,8 +46,8 @@ export const chunkSyncer = ({
   readonly repair: Repair;
   readonly queue: RepairQueue;
   held(): DataSize;
-}): Syncer => {
-  let running: ReturnType<typeof forecast> | undefined;
+}): ChunkSyncer => {
+  let running: Forecast | undefined;
 
   /** Partitions of `layoutVersion` here, with the older live versions that hold their content. */
   const sources = (layoutVersion: number): Source[] => {
@@ -93,12 +67,11 @@ export const chunkSyncer = ({
     fetch: (ids: readonly ChunkId[]) => Promise<void>,
   ): Promise<void> => {
     if (!gaps) return;
-    running?.begin(1);
     const partitions = new Set(wanted.map(({ partition }) => partition));
     let page: ChunkId[] = [];
     for await (const id of gaps()) {
       if (partitions.has(ring.partitionOf(id))) page.push(id);
-      if (page.length < syncSliceMax) continue;
+      if (page.length < idsPerMessageMax) continue;
       await fetch(page);
       page = [];
     }
@@ -117,25 +90,32 @@ export const chunkSyncer = ({
           partitions.push(partition);
         }
 
+    const gained = wanted.filter(({ sets }) => !sets.some(({ owners }) => owners.includes(ring.self)));
+    const estimate = forecast((gained.length > 0 ? gained : wanted).map(({ partition }) => partition));
+    running = estimate;
+
     let later = 0;
     const answered = new Set<HostId>([ring.self]);
     const fetch = async (ids: readonly ChunkId[]): Promise<void> => {
-      running?.listed(ids);
-      for (let at = 0; at < ids.length; at += syncSliceMax) {
-        const slice = ids.slice(at, at + syncSliceMax);
-        const outcomes = await repair.mend(slice, signal);
-        const lost = slice.filter((id) => outcomes.get(id) === 'lost');
-        // Its owner lists it and cannot read it: no reason to hold the layout up for ever, one to show in `status`.
-        if (lost.length > 0) await queue.add(lost, 'missing');
-        later += slice.filter((id) => outcomes.get(id) === 'later').length;
-        running?.fetched(slice.length);
-      }
+      const outcomes = await repair.mend(ids, signal, estimate.fetched);
+      const lost = ids.filter((id) => outcomes.get(id) === 'lost');
+      // Its owner lists it and cannot read it: no reason to hold the layout up for ever, one to show in `status`.
+      if (lost.length > 0) await queue.add(lost, 'missing');
+      later += ids.filter((id) => outcomes.get(id) === 'later').length;
     };
-    await fetchOwn(wanted, fetch);
+    await fetchOwn(wanted, (ids) => {
+      estimate.found(ids.length);
+      return fetch(ids);
+    });
+    const fetchListed = (ids: readonly ChunkId[]): Promise<void> => {
+      estimate.listed(ids);
+      return fetch(ids);
+    };
     for (const [host, partitions] of byHost)
       try {
-        running?.begin(partitions.length);
-        await compare(host, partitions, fetch, signal);
+        estimate.begin(partitions);
+        await compare(host, partitions, fetchListed, signal);
+        estimate.end();
         answered.add(host);
       } catch (thrown) {
         signal.throwIfAborted();
@@ -154,9 +134,12 @@ export const chunkSyncer = ({
   return {
     name,
     held,
-    progress: () => running?.left(),
+    progress() {
+      const bytes = running?.bytesLeft();
+      return bytes === undefined ? undefined : { rows: 0, bytes };
+    },
+    bytesLeft: () => (running ? running.bytesLeft() : 0),
     async sync(layoutVersion, signal) {
-      running = forecast(repair);
       try {
         for (;;) {
           signal.throwIfAborted();

@@ -9,6 +9,7 @@ import type { ReferenceRows } from '../gc/reference-rows.ts';
 import { dropStrays } from '../gc/stray.ts';
 import type { Kind } from '../keepers.ts';
 import type { BufferPool } from '../pacing/buffer-pool.ts';
+import type { Pace } from '../pacing/pace.ts';
 import { getChunk } from './get-chunk.ts';
 import { transfer as openTransfer, serveTransfer } from './transfer.ts';
 
@@ -20,6 +21,7 @@ export const copyKind = (world: {
   readonly members: Members;
   readonly rows: ReferenceRows;
   readonly buffers: BufferPool;
+  readonly pace: Pace;
   readonly files: ChunkFiles;
 }): Kind => {
   const { runtime, ring, files } = world;

@@ -18,14 +18,17 @@ import type { ChunkFiles } from '../disk/chunk-files.ts';
 import {
   hintsMax,
   partTimeoutMs,
+  repairHedgeTimes,
   staleLayoutRetriesMax,
   staleLayoutWaitMs,
   strangersAskedMax,
 } from '../limits.ts';
 import type { BufferPool } from '../pacing/buffer-pool.ts';
+import type { Pace } from '../pacing/pace.ts';
+import { putRepaired } from '../pacing/paced-files.ts';
 import { latency } from './latency.ts';
 import { isUp } from './placement.ts';
-import type { Transfer } from './transfer.ts';
+import type { Purpose, Transfer } from './transfer.ts';
 
 export interface GetChunk {
   /**
@@ -51,6 +54,8 @@ export const getChunk = ({
   members,
   files,
   transfer,
+  buffers: ownBuffers,
+  pace,
   missing,
   bad,
 }: {
@@ -59,17 +64,20 @@ export const getChunk = ({
   readonly members: Members;
   readonly files: ChunkFiles;
   readonly transfer: Transfer;
+  readonly buffers: BufferPool;
+  readonly pace: Pace;
   /** This host owns the chunk, lacks it, and has just got a copy. */
   missing(id: ChunkId, bytes: Uint8Array): void;
   /** That host's copy did not arrive whole. */
   bad(host: HostId, id: ChunkId): void;
 }): GetChunk => {
-  const speeds = latency(runtime.clock);
+  // A host may let a repair wait, and still answer a read at once.
+  const speeds = { read: latency(runtime.clock), repair: latency(runtime.clock) };
   const hints = boundedMap<ChunkId, HostId>(hintsMax);
 
-  const candidates = (id: ChunkId): HostId[] => {
+  const candidates = (id: ChunkId, what: Purpose): HostId[] => {
     const others = ring.owners(ring.partitionOf(id)).filter((host) => host !== ring.self);
-    const byTime = (a: HostId, b: HostId): number => speeds.meanMs(a) - speeds.meanMs(b);
+    const byTime = (a: HostId, b: HostId): number => speeds[what].meanMs(a) - speeds[what].meanMs(b);
     const reachable = others.filter((host) => isUp(members, host)).sort(byTime);
     // Gossip may be behind: the unreachable are asked last, not never.
     const hinted = hints.get(id);
@@ -88,15 +96,16 @@ export const getChunk = ({
     host: HostId,
     id: ChunkId,
     signal: AbortSignal,
+    what: Purpose,
     buffers?: BufferPool,
   ): Promise<Uint8Array> => {
     const startMs = runtime.clock.monotonicMs();
     try {
-      const bytes = await transfer.get(host, id, signal, buffers);
-      speeds.note(host, runtime.clock.monotonicMs() - startMs);
+      const bytes = await transfer.get(host, id, signal, buffers, what);
+      speeds[what].note(host, runtime.clock.monotonicMs() - startMs);
       return bytes;
     } catch (thrown) {
-      if (signal.aborted) speeds.noteOvertaken(host, runtime.clock.monotonicMs() - startMs);
+      if (signal.aborted) speeds[what].noteOvertaken(host, runtime.clock.monotonicMs() - startMs);
       else if (hasCode(thrown, 'DAMAGED')) bad(host, id);
       throw thrown;
     }
@@ -106,7 +115,7 @@ export const getChunk = ({
   const race = (
     id: ChunkId,
     signal: AbortSignal,
-    what: 'read' | 'repair',
+    what: Purpose,
     buffers?: BufferPool,
   ): Promise<Uint8Array> => {
     const asked = new Set<HostId>();
@@ -136,7 +145,7 @@ export const getChunk = ({
     const next = (): void => {
       cancelHedge();
       if (over) return;
-      const owner = candidates(id).find(isUnasked);
+      const owner = candidates(id, what).find(isUnasked);
       if (!owner && running > 0) return;
       const isLost = !owner && strangersLeft-- > 0 && hasCode(verdict(failures), 'DAMAGED');
       const host = owner ?? (isLost ? strangers().find(isUnasked) : undefined);
@@ -146,8 +155,11 @@ export const getChunk = ({
       }
       asked.add(host);
       running += 1;
-      cancelHedge = runtime.timers.after(speeds.hedgeMs(host), next);
-      from(host, id, stop.signal, buffers).then(take, (thrown: unknown) => {
+      cancelHedge = runtime.timers.after(
+        speeds[what].hedgeMs(host) * (what === 'repair' ? repairHedgeTimes : 1),
+        next,
+      );
+      from(host, id, stop.signal, what, buffers).then(take, (thrown: unknown) => {
         (host === owner ? failures : strangersFailures).push(thrown);
         running -= 1;
         next();
@@ -178,8 +190,8 @@ export const getChunk = ({
 
   return {
     async restore(id, signal) {
-      const bytes = await elsewhere(id, signal, 'repair');
-      await files.put(id, bytes);
+      const bytes = await elsewhere(id, signal, 'repair', ownBuffers);
+      await putRepaired({ files, pace }, id, bytes, signal).finally(() => ownBuffers.give(bytes));
       return bytes.length;
     },
     hint(id, host) {
@@ -187,13 +199,13 @@ export const getChunk = ({
     },
     async part(id, at, into, signal) {
       if (await files.readPart(id, at, into)) return true;
-      for (const host of candidates(id).filter((each) => members.isReachable(each))) {
+      for (const host of candidates(id, 'read').filter((each) => members.isReachable(each))) {
         using limit = deadline(`read a part of chunk ${id}`, partTimeoutMs, signal, runtime.timers.after);
         try {
           return await transfer.getPart(host, id, at, into, limit.signal);
         } catch {
           if (signal.aborted) break;
-          if (limit.signal.aborted) speeds.noteOvertaken(host, partTimeoutMs);
+          if (limit.signal.aborted) speeds.read.noteOvertaken(host, partTimeoutMs);
         }
       }
       return false;

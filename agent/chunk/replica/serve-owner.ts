@@ -6,7 +6,7 @@ import type { Rpc } from '../../peer/port.ts';
 import type { Ring } from '../../ring/port.ts';
 import type { Census } from '../disk/census.ts';
 import type { ChunkFiles } from '../disk/chunk-files.ts';
-import { repairInFlightMax } from '../limits.ts';
+import { verifyInFlightMax } from '../limits.ts';
 import { type AskedOf, answerOver } from './ask.ts';
 
 export const serveOwner = ({
@@ -29,7 +29,7 @@ export const serveOwner = ({
   answer('have', async ({ ids, verified = false }) => ({
     // A damaged copy is set aside and queued by that.
     have: verified
-      ? await mapLimit(ids, repairInFlightMax, files.check)
+      ? await mapLimit(ids, verifyInFlightMax, files.check)
       : await Promise.all(ids.map((id) => files.has(id))),
   }));
   answer('keep', async ({ ids, layout }, from) => {

@@ -1,7 +1,7 @@
 /** The bytes of chunks and fragments between two hosts over the bulk channel, in both roles; verified by whoever receives them. */
 import { ShoalError } from '../../../proto/error.ts';
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
-import { layoutHeader, partHeader } from '../../../proto/message/chunk.ts';
+import { layoutHeader, partHeader, repairHeader } from '../../../proto/message/chunk.ts';
 import { copyBytes } from '../../base/bytes.ts';
 import { isWorthAThread, offloadBytesMin } from '../../base/thread/pool.ts';
 import type { Bulk, BulkAnswer, BulkBody, BulkRequest } from '../../peer/port.ts';
@@ -13,11 +13,14 @@ import {
   getTimeoutMs,
   putTimeoutMs,
   receiveInFlightMax,
+  repairInFlightMax,
   sendInFlightMax,
   sendPerHostMax,
 } from '../limits.ts';
 import { type BufferPool, bufferPool, unpooled } from '../pacing/buffer-pool.ts';
 import { type Gate, gate } from '../pacing/gate.ts';
+import type { Pace } from '../pacing/pace.ts';
+import { pieceToSend } from '../pacing/paced-files.ts';
 
 /** Fills `buffer`; what came is a part of it. */
 const fill = async (shelf: Shelf, id: ChunkId, body: BulkBody, buffer: Uint8Array): Promise<Uint8Array> => {
@@ -50,6 +53,8 @@ const receive = async (
   );
 };
 
+export type Purpose = 'read' | 'repair';
+
 export interface Transfer {
   /** On the other host's disk when it resolves. Throws what `Bulk.request` and the other's `ChunkFiles.put` throw. */
   send(to: HostId, id: ChunkId, bytes: Uint8Array, signal: AbortSignal): Promise<void>;
@@ -57,7 +62,13 @@ export interface Transfer {
    * Verified. Throws NOT_FOUND or DAMAGED when that host has no good copy, STALE_LAYOUT when that means nothing for this
    * host may have asked the wrong one, and what `Bulk.request` throws.
    */
-  get(from: HostId, id: ChunkId, signal: AbortSignal, buffers?: BufferPool): Promise<Uint8Array>;
+  get(
+    from: HostId,
+    id: ChunkId,
+    signal: AbortSignal,
+    buffers?: BufferPool,
+    why?: Purpose,
+  ): Promise<Uint8Array>;
   /**
    * Fills `into` from byte `at` on, as it lies there, not verified. False where that host gives no parts; throws NOT_FOUND where
    * it has none such, and what `Bulk.request` throws.
@@ -93,9 +104,9 @@ export const transfer = ({
       // The answer has no body; its end returns the connection.
     }
   },
-  async get(from, id, signal, callersBuffers) {
+  async get(from, id, signal, callersBuffers, why) {
     const answer = await bulk.request(from, 'GET', `${shelf.name}/${id}`, {
-      headers: { [layoutHeader]: String(ring.newest) },
+      headers: { [layoutHeader]: String(ring.newest), ...(why === 'repair' && { [repairHeader]: '1' }) },
       signal,
       timeoutMs: getTimeoutMs,
       // The length is not known yet.
@@ -153,29 +164,13 @@ async function* lent(bytes: Uint8Array, letGo: () => void): AsyncGenerator<Uint8
   }
 }
 
-/** The other role. `missing` hears of chunks that were asked for here in vain. */
-export const serveTransfer = ({
-  bulk,
-  ring,
-  files,
-  buffers,
-  missing,
-  shelf = chunkShelf,
-}: {
-  readonly bulk: Bulk;
-  readonly ring: Pick<Ring, 'checkVersion'>;
-  readonly files: ChunkFiles;
-  readonly buffers: BufferPool;
-  missing(id: ChunkId): void;
-  readonly shelf?: Shelf;
-}): void => {
-  const places = gate(receiveInFlightMax);
-  const sending = gate(sendInFlightMax);
+/** Entering resolves with the way out. */
+const sendPlaces = (inFlightMax: number, perHostMax: number) => {
+  const sending = gate(inFlightMax);
   /** By asking host: as many as the roster ever had. */
   const sendingTo = new Map<HostId, Gate>();
-  /** The way out. */
-  const enterToSend = async (to: HostId, signal: AbortSignal): Promise<() => void> => {
-    const own = sendingTo.get(to) ?? gate(sendPerHostMax);
+  return async (to: HostId, signal: AbortSignal): Promise<() => void> => {
+    const own = sendingTo.get(to) ?? gate(perHostMax);
     sendingTo.set(to, own);
     const leaveOwn = await own.enter(signal);
     try {
@@ -189,6 +184,31 @@ export const serveTransfer = ({
       throw thrown;
     }
   };
+};
+
+/** The other role. `missing` hears of chunks that were asked for here in vain. */
+export const serveTransfer = ({
+  bulk,
+  ring,
+  files,
+  buffers,
+  pace,
+  missing,
+  shelf = chunkShelf,
+}: {
+  readonly bulk: Bulk;
+  readonly ring: Pick<Ring, 'checkVersion'>;
+  readonly files: ChunkFiles;
+  readonly buffers: BufferPool;
+  readonly pace: Pace;
+  missing(id: ChunkId): void;
+  readonly shelf?: Shelf;
+}): void => {
+  const places = gate(receiveInFlightMax);
+  const enterToSend = sendPlaces(sendInFlightMax, sendPerHostMax);
+  // Places of their own, so that no client's read queues behind a repair.
+  const repairsMax = repairInFlightMax(files.directories.length);
+  const enterToRepair = sendPlaces(repairsMax, repairsMax / 2);
   const absent = (id: ChunkId): ShoalError => {
     missing(id);
     return new ShoalError('NOT_FOUND', `Cannot send ${shelf.name} ${id}: it is not on this host`);
@@ -200,8 +220,12 @@ export const serveTransfer = ({
       throw new ShoalError('NOT_FOUND', `Cannot send a part of ${shelf.name} ${id}: it is not here`);
     return { body: bytes };
   };
-  const readWhole = async (id: ChunkId, { from, signal }: BulkRequest): Promise<BulkAnswer> => {
-    const leave = await enterToSend(from, signal);
+  const readWhole = async (
+    id: ChunkId,
+    { from, signal }: BulkRequest,
+    enter = enterToSend,
+  ): Promise<BulkAnswer> => {
+    const leave = await enter(from, signal);
     try {
       const bytes = await files.read(id, buffers);
       if (!bytes) throw absent(id);
@@ -223,7 +247,9 @@ export const serveTransfer = ({
       await places.run(async () => {
         const buffer = buffers.take(chunkBytesMax);
         try {
-          await files.put(id, await receive(shelf, id, request.body, buffer));
+          await pace.foreground(
+            receive(shelf, id, request.body, buffer).then((bytes) => files.put(id, bytes)),
+          );
         } finally {
           buffers.give(buffer);
         }
@@ -234,7 +260,13 @@ export const serveTransfer = ({
       const version = parseVersion(request.headers[layoutHeader]);
       const part = request.headers[partHeader];
       try {
-        return await (part === undefined ? readWhole(id, request) : readPart(id, part));
+        if (request.headers[repairHeader])
+          return await pace.run(
+            pieceToSend(files, id),
+            () => readWhole(id, request, enterToRepair),
+            request.signal,
+          );
+        return await pace.foreground(part === undefined ? readWhole(id, request) : readPart(id, part));
       } catch (thrown) {
         // A good copy is good under any layout; that there is none says something only to whoever knows whom to ask.
         ring.checkVersion(request.from, version);

@@ -18,14 +18,17 @@ import type { ChunkFiles } from '../disk/chunk-files.ts';
 import {
   hintsMax,
   paritySlowdown,
+  repairHedgeTimes,
   staleLayoutRetriesMax,
   staleLayoutWaitMs,
   strangersAskedMax,
 } from '../limits.ts';
 import { type BufferPool, unpooled } from '../pacing/buffer-pool.ts';
+import type { Pace } from '../pacing/pace.ts';
+import { putRepaired } from '../pacing/paced-files.ts';
 import { type GetChunk, nowhere } from '../replica/get-chunk.ts';
 import { latency } from '../replica/latency.ts';
-import type { Transfer } from '../replica/transfer.ts';
+import type { Purpose, Transfer } from '../replica/transfer.ts';
 import { decodeStripe, eachFragmentFile } from './coding.ts';
 import { type Fragment, fragmentIn } from './fragment.ts';
 import { fragmentName, knownCode } from './name.ts';
@@ -46,6 +49,7 @@ export const getStripe = ({
   fragments,
   transfer,
   buffers,
+  pace,
   missing,
   bad,
 }: {
@@ -55,12 +59,13 @@ export const getStripe = ({
   readonly fragments: ChunkFiles;
   readonly transfer: Transfer;
   readonly buffers: BufferPool;
+  readonly pace: Pace;
   /** This host's share is not whole, and here are the bytes. */
   missing(stripe: ChunkId, bytes: Uint8Array): void;
   /** That host's fragment did not arrive whole. */
   bad(host: HostId, stripe: ChunkId): void;
 }): GetChunk => {
-  const speeds = latency(runtime.clock);
+  const speeds = { read: latency(runtime.clock), repair: latency(runtime.clock) };
   const hints = boundedMap<ChunkId, HostId>(hintsMax);
 
   const indexesOf = (stripe: ChunkId): number[] => {
@@ -73,10 +78,10 @@ export const getStripe = ({
     return [...hosts].filter((host) => host !== ring.self).map((host) => ({ index, host }));
   };
   /** Those who should have one, the likely fast first; the unreachable last, not never, for gossip may be behind. */
-  const ranked = (stripe: ChunkId): Source[] => {
+  const ranked = (stripe: ChunkId, what: Purpose): Source[] => {
     const { data } = knownCode(stripe);
     const cost = ({ index, host }: Source): number =>
-      speeds.meanMs(host) * (index < data ? 1 : paritySlowdown);
+      speeds[what].meanMs(host) * (index < data ? 1 : paritySlowdown);
     const rank = (a: Source, b: Source): number =>
       Number(members.isReachable(b.host)) - Number(members.isReachable(a.host)) || cost(a) - cost(b);
     return indexesOf(stripe)
@@ -95,17 +100,18 @@ export const getStripe = ({
     stripe: ChunkId,
     { index, host }: Source,
     signal: AbortSignal,
+    what: Purpose,
     hold: Hold,
   ): Promise<Fragment> => {
     const startMs = runtime.clock.monotonicMs();
     const name = fragmentName(stripe, index);
     try {
-      const fragment = fragmentIn(name, hold(await transfer.get(host, name, signal, buffers)));
+      const fragment = fragmentIn(name, hold(await transfer.get(host, name, signal, buffers, what)));
       if (!fragment) throw new ShoalError('DAMAGED', `Cannot read fragment ${name}: it came damaged`);
-      speeds.note(host, runtime.clock.monotonicMs() - startMs);
+      speeds[what].note(host, runtime.clock.monotonicMs() - startMs);
       return fragment;
     } catch (thrown) {
-      if (signal.aborted) speeds.noteOvertaken(host, runtime.clock.monotonicMs() - startMs);
+      if (signal.aborted) speeds[what].noteOvertaken(host, runtime.clock.monotonicMs() - startMs);
       else if (hasCode(thrown, 'DAMAGED')) bad(host, stripe);
       throw thrown;
     }
@@ -131,7 +137,7 @@ export const getStripe = ({
   const gather = async (
     stripe: ChunkId,
     signal: AbortSignal,
-    what: 'read' | 'repair',
+    what: Purpose,
     hold: Hold,
   ): Promise<Map<number, Fragment>> => {
     const { data } = knownCode(stripe);
@@ -151,7 +157,8 @@ export const getStripe = ({
       asked.add(`${source.index} ${source.host}`);
       running += 1;
       const isStranger = isWide;
-      const cancel = runtime.timers.after(speeds.hedgeMs(source.host), () => void startNext());
+      const hedgeMs = speeds[what].hedgeMs(source.host) * (what === 'repair' ? repairHedgeTimes : 1);
+      const cancel = runtime.timers.after(hedgeMs, () => void startNext());
       hedges.add(cancel);
       const settle = (): void => {
         cancel();
@@ -159,7 +166,7 @@ export const getStripe = ({
         running -= 1;
         if (!over) look();
       };
-      from(stripe, source, stop.signal, hold).then(
+      from(stripe, source, stop.signal, what, hold).then(
         (fragment) => {
           found.set(source.index, fragment);
           settle();
@@ -174,7 +181,7 @@ export const getStripe = ({
     const startNext = (): boolean => {
       const next = over
         ? undefined
-        : (isWide ? strangers : ranked)(stripe).find(
+        : (isWide ? strangers(stripe) : ranked(stripe, what)).find(
             ({ index, host }) => !found.has(index) && !asked.has(`${index} ${host}`),
           );
       if (next) start(next);
@@ -211,11 +218,7 @@ export const getStripe = ({
   };
 
   /** In a buffer that the caller gives back. */
-  const whole = async (
-    stripe: ChunkId,
-    signal: AbortSignal,
-    what: 'read' | 'repair',
-  ): Promise<Uint8Array> => {
+  const whole = async (stripe: ChunkId, signal: AbortSignal, what: Purpose): Promise<Uint8Array> => {
     using held = new DisposableStack();
     const found = await gather(stripe, signal, what, (file) => {
       // A fragment may come after the others have been decoded.
@@ -256,6 +259,8 @@ export const getStripe = ({
     part: async () => false,
     /** After a layout change another host still has the very fragment: that is one to fetch in place of k. */
     async restore(stripe, signal) {
+      const put = (name: ChunkId, file: Uint8Array): Promise<void> =>
+        putRepaired({ files: fragments, pace }, name, file, signal);
       let fetched = 0;
       const computed: number[] = [];
       for (const index of await lacking(stripe)) {
@@ -263,16 +268,14 @@ export const getStripe = ({
         const sources = sourcesOf(stripe, index).filter(({ host }) => members.isReachable(host));
         let file: Uint8Array | undefined;
         for (const { host } of sources)
-          file ??= await transfer.get(host, name, signal).catch(() => undefined);
-        if (file) await fragments.put(name, file);
+          file ??= await transfer.get(host, name, signal, buffers, 'repair').catch(() => undefined);
+        if (file) await put(name, file).finally(() => buffers.give(file));
         else computed.push(index);
         fetched += file?.length ?? 0;
       }
       if (computed.length === 0) return fetched;
       const bytes = await elsewhere(stripe, signal, 'repair');
-      await eachFragmentFile(buffers, { stripe, bytes }, computed, fragments.put).finally(() =>
-        buffers.give(bytes),
-      );
+      await eachFragmentFile(buffers, { stripe, bytes }, computed, put).finally(() => buffers.give(bytes));
       return fetched + bytes.length;
     },
     hint(stripe, host) {

@@ -11,6 +11,7 @@ import { references } from '../gc/reference.ts';
 import type { ReferenceRows } from '../gc/reference-rows.ts';
 import type { Kind } from '../keepers.ts';
 import type { BufferPool } from '../pacing/buffer-pool.ts';
+import type { Pace } from '../pacing/pace.ts';
 import { transfer as openTransfer, serveTransfer } from '../replica/transfer.ts';
 import { eachFragmentFile } from './coding.ts';
 import { dropSurplus } from './drop-surplus.ts';
@@ -27,6 +28,7 @@ export const stripeKind = (world: {
   readonly members: Members;
   readonly rows: ReferenceRows;
   readonly buffers: BufferPool;
+  readonly pace: Pace;
   readonly fragments: ChunkFiles;
 }): Kind & Pick<StripeFiles, 'codes'> => {
   const { runtime, fragments, buffers } = world;

@@ -12,6 +12,7 @@ import { guessesPerMinuteDefault } from '../../identity/limits.ts';
 import { ImageSettings } from '../../image/settings.ts';
 import { AlertSettings } from '../alerts/settings.ts';
 import { frontendSettings } from './frontend-schema.ts';
+import { upkeepSettings } from './upkeep-schema.ts';
 
 /** Each needs a wildcard DNS record. */
 const domainsMax = 16;
@@ -111,6 +112,7 @@ export const ClusterSettings = Type.Object({
       description: 'How long the audit journal keeps an event, at least. 0 keeps it for ever.',
     }),
   ),
+  ...upkeepSettings,
   ...frontendSettings,
   s3Domains: Type.Optional(
     Type.Array(Type.String(), {

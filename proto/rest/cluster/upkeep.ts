@@ -49,8 +49,10 @@ export const RepairState = Type.Object({
     several: Type.Number(),
     none: Type.Number(),
   }),
-  /** About. */
+  /** About, and with `rebalancingBytes`. */
   bytesLeft: Type.Number(),
+  /** About: what a new layout gives the host, and it has yet to fetch. Older agents send none. */
+  rebalancingBytes: Type.Optional(Type.Number()),
   /** At the present pace; null: not known yet. */
   secondsLeft: Type.Union([Type.Number(), Type.Null()]),
   /** Since the agent's start. */

@@ -82,7 +82,6 @@ export const soundParts: ClusterParts = {
     collectGraceMs: secondMs,
     collectEveryMs: 2 * secondMs,
     compareEveryMs: 30 * secondMs,
-    collectPerSecond: 1000,
     ...{ claimAgeMs: 5 * secondMs, orphansEveryMs: 5 * secondMs, orphansPerSecond: 1000 },
   },
   // So quick that stragglers and pauses meet it: no age is needed for safety.
