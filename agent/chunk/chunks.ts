@@ -10,9 +10,11 @@ import type { Members } from '../membership/port.ts';
 import type { Bulk, Rpc } from '../peer/port.ts';
 import type { Ring } from '../ring/port.ts';
 import type { Runtime } from '../runtime/ports.ts';
+import type { Reconciler } from '../runtime/reconciler.ts';
 import type { KeyValue } from '../store/key-value.ts';
 import { sub } from '../store/namespace.ts';
 import type { LedKeys, Tables } from '../table/port.ts';
+import { startTidying } from './container/start-tidying.ts';
 import { contentStore } from './content/content.ts';
 import { rekeep } from './content/rekeep.ts';
 import { type ChunkFiles, openChunkFiles } from './disk/chunk-files.ts';
@@ -107,16 +109,20 @@ export const openChunks = async (
   const pace = openPace(runtime, { meters: world.meters, stopping: stopping.signal });
   const parts = { runtime: { ...runtime, log }, log, ring, members, clock: runtime.clock, buffers, pace };
 
+  const formats = world.formats ?? fixedFormats();
   const directories = directoryMemory(sub(keyValue, 'chunk-directory'));
   const openFiles = world.openFiles ?? openChunkFiles;
   const filesOf = (shelf: Shelf): Promise<ChunkFiles> =>
-    openFiles(parts, {
-      directories: world.directories,
-      reserveBytes: settings.reserveBytes ?? limits.reserveBytesDefault,
-      promisedBytes: settings.promisedBytes,
-      known: directories.known(),
-      shelf,
-    });
+    openFiles(
+      { ...runtime, log, buffers, store: keyValue, formats },
+      {
+        directories: world.directories,
+        reserveBytes: settings.reserveBytes ?? limits.reserveBytesDefault,
+        promisedBytes: settings.promisedBytes,
+        known: directories.known(),
+        shelf,
+      },
+    );
   const files = await filesOf(chunkShelf);
   const fragments = await filesOf(fragmentShelf);
   await directories.remember(files.directories);
@@ -130,7 +136,7 @@ export const openChunks = async (
     void work.catch((thrown: unknown) => log.warn(`${what} failed`, { thrown }));
 
   const space = { copies: await files.space(), stripes: await fragments.space() };
-  const rows = referenceRows({ tables, ring, members, formats: world.formats ?? fixedFormats() });
+  const rows = referenceRows({ tables, ring, members, formats });
   const judges = new Map<string, Judge>();
   const uploads = new Set<string>();
   answerOver(rpc)('uploads', async ({ users }) => ({ underWay: users.map((user) => uploads.has(user)) }));
@@ -148,6 +154,7 @@ export const openChunks = async (
   const striped = stripeKind({ ...parts, bulk, rows, fragments });
   const stripes = openKeepers({ ...keepers, held: () => space.stripes }, outside.wrap(striped), settings);
   const kinds = [copies, stripes];
+  const tidying: Reconciler[] = [];
 
   const content = contentStore({
     runtime,
@@ -214,12 +221,15 @@ export const openChunks = async (
     configure: pace.configure,
     start() {
       for (const kind of kinds) kind.start();
-      later('measuring what is here', files.measure(stopping.signal));
-      later('measuring what is here', fragments.measure(stopping.signal));
+      tidying.push(
+        ...startTidying(parts.runtime, [files, fragments], (directory, bytes, signal) =>
+          pace.run({ work: 'repair', directory, bytes }, async () => {}, signal),
+        ),
+      );
     },
     async stop() {
       stopping.abort();
-      await Promise.all(kinds.map((kind) => kind.stop()));
+      await Promise.all([...kinds, ...tidying].map((loop) => loop.stop()));
     },
   };
 };

@@ -12,7 +12,7 @@ import type { Log, Runtime } from '../runtime/ports.ts';
 import { type Reconciler, startReconciler } from '../runtime/reconciler.ts';
 import type { KeyValue } from '../store/key-value.ts';
 import { sub } from '../store/namespace.ts';
-import { census } from './disk/census.ts';
+import type { Census } from './disk/census.ts';
 import type { ChunkFiles } from './disk/chunk-files.ts';
 import { collector } from './gc/collect.ts';
 import { type Debts, debts as openDebts } from './gc/debt.ts';
@@ -45,8 +45,9 @@ export interface Kind {
   readonly name: AskedOf;
   readonly ring: Ring;
   readonly files: ChunkFiles;
-  /** What this host has of them as it should. Default all in `files`. */
-  shares?(): AsyncIterable<ChunkId>;
+  readonly census: Census;
+  /** The digest of what this host has of them as it should. Default that of `census`. */
+  shareDigest?(partition: number): Promise<string>;
   /** What this host has a part of, and should have more of. Default none. */
   gaps?(): AsyncIterable<ChunkId>;
   /** Hosts whose shares together are a good copy. Default 1. */
@@ -134,11 +135,9 @@ export const openKeepers = (
         ),
     },
   });
-  const listed = census(parts);
-  const own = kind.shares ? census({ ...parts, files: { list: kind.shares } }) : listed;
   const compare = compareWith({
     ask: compareAsk(rpc, members, name),
-    census: own,
+    digest: kind.shareDigest ?? kind.census.digest,
     files,
     ring,
   });
@@ -209,7 +208,7 @@ export const openKeepers = (
   serveOwner({
     ...{ rpc, ring, files },
     of: name,
-    census: listed,
+    census: kind.census,
     async suspect(ids, from) {
       const good = await mapLimit(ids.filter(owned), limits.verifyInFlightMax, async (id) => ({
         id,

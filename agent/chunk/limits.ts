@@ -111,12 +111,36 @@ export const recheckInFlightMax = 2;
 export const bufferPoolBytesMax = 128 * MiB;
 /** ... and the shortest that is kept: a small object gets one of its own length. */
 export const bufferBytesMin = 64 * KiB;
-/** Calls of all chunk directories in libuv's pool at once. An agent's pool has 32 threads (`agentEnv`) ... */
-export const fileCallsInFlightMax = 12;
-/** ... so with these reads of parts, 8 threads always remain for volume logs and the local store. */
+/** Calls of one chunk directory in libuv's pool at once, and as many reads of parts. More only queue at its disk. */
+export const directoryCallsMax = 6;
+/** A disk process's reads of chunks in its pool at once. */
 export const partReadsInFlightMax = 12;
-/** Files being written and synced at once in one directory; more only queue at its disk. */
-export const fileWritesInFlightMax = 4;
+/** A directory is stalled when one of its calls has outlasted this many checks: about as long as a put may take. */
+export const stallChecks = 5;
+export const stallCheckMs = 4 * secondMs;
+/** A container is sealed at this size. 200 TB are then 200,000 files, and a start lists them in under a second. */
+export const containerBytesMax = GiB;
+/** ... or with this many records, whose headers scrub and compaction hold in memory. */
+export const containerRecordsMax = 16 * KiB;
+/** Containers of one shelf and directory that are written at once. */
+export const openContainersMax = 2;
+/** A batch takes no further record beyond either of these. */
+export const batchRecordsMax = 256;
+export const batchBytesMax = 8 * MiB;
+/** Records from here on have blocks of their own, and are punched out when they are deleted. Padding wastes an eighth on average, at most. */
+export const alignedBytesMin = 16 * KiB;
+/** An open container is not compacted for less. */
+export const deadBytesMin = MiB;
+/** With less free space than this above the reserve, compaction takes containers that are mostly alive too. */
+export const tightFreeBytes = GiB;
+/** Compaction looks for work this often. */
+export const tidyEveryMs = 30 * secondMs;
+/** Keys of the index that are read or written in one go: a few milliseconds. */
+export const indexPageKeys = 1_024;
+/** A start waits this long for the index to catch up with the disks, and then goes on beside it. */
+export const recoveryWaitMs = 2 * secondMs;
+/** Chunks that were just written or verified, so that `keep` need not read them. */
+export const recentlyGoodMax = 4_096;
 /**
  * Chunks from here on go to the disk past the page cache, in whole blocks: a third of the CPU time at 4 MiB, and the cache keeps
  * what is read. Shorter ones gain little, and are often read soon.
@@ -126,8 +150,6 @@ export const directBytesMin = 256 * KiB;
 export const recentReadsMax = 4_096;
 /** No file system in use has larger ones. */
 export const blockBytes = 4 * KiB;
-/** Folders made and synced at once when a data directory is opened: the kernel groups their fsyncs. */
-export const openInFlightMax = 16;
 /** Callers that wait for one chunk's lock: equal content uploaded at once by many. */
 export const chunkLockWaitersMax = 1024;
 /** Kept for whoever looks into a failing disk; older ones go. */
@@ -141,10 +163,6 @@ export const reserveBytesDefault = GiB;
 export const idsPerMessageMax = 1024;
 /** Partition digests in one message. */
 export const digestsPerMessageMax = 1024;
-/** A walk lets other work run after this many names. Its callers spend some microseconds on each, and a folder may have 40,000. */
-export const namesPerTurnMax = 256;
-/** A census (a walk over all names) may be this old for the later messages of one comparison. */
-export const censusAgeMs = minuteMs;
 
 /** The keepers' first turn: the agent has had a moment to find its peers. Those that it found later poke again. */
 export const firstTurnMs = secondMs;
@@ -173,7 +191,7 @@ export const repairEveryMs = 5 * secondMs;
 export const collectGraceMsDefault = hourMs;
 /** A walk over all local chunks for collection starts this long after the last one ended. */
 export const collectEveryMs = hourMs;
-/** Chunks of other owners that could not be dropped yet are looked at again; each look is a walk over all names. */
+/** Chunks of other owners that could not be dropped yet are looked at again. */
 export const strayEveryMs = minuteMs;
 /** Chunks that an owner reads over for one question before a stray is dropped: 64 MiB within `askTimeoutMs`. */
 export const strayVerifyMax = 16;

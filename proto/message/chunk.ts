@@ -37,13 +37,13 @@ const CheckAnswer = Type.Object({ queued: Type.Integer() });
 /** The sender's digest of each partition (XOR of the ids in it, hex); which of them does the receiver see otherwise? */
 const DifferRequest = Type.Object({
   digests: Type.Array(Type.Tuple([Type.Integer({ minimum: 0 }), Type.String()]), { maxItems: 1024 }),
-  /** Count anew: set in the first message of a comparison, which must see all that was acknowledged before it. */
+  /** Set in the first message of a comparison. A host before 0.9.0 then walks its files anew. */
   fresh: Type.Boolean(),
   splits,
 });
 const DifferAnswer = Type.Object({ partitions: Partitions });
 
-/** The receiver's ids in these partitions, ascending after `after`. */
+/** The receiver's ids in these partitions, in its own order. `after` is the last id of its previous answer. */
 const ListRequest = Type.Object({ partitions: Partitions, after: Type.Union([Id, Type.Null()]), splits });
 const ListAnswer = Type.Object({ ids: Ids, more: Type.Boolean() });
 

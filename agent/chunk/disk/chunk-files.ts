@@ -1,281 +1,259 @@
 /**
- * The chunks on this host, over one or several data directories. A chunk prefers the directories in rendezvous
- * order of (id, path), so adding or losing a directory moves few; reads look in all, so nothing has to move.
+ * The chunks on this host, over one or several directories. An index in the local store says where each one lies.
  *
- * A directory whose disk fails, is read-only or is gone is retired until the next start: nothing is written to it, and
- * what it holds counts as absent, so that it is mended into the others. While it can be read it still serves reads.
- *
- * One lock per chunk orders put, remove and quarantine. A put that finds the chunk present and good still counts
+ * One lock per chunk orders put, remove, compaction and quarantine. A put that finds the chunk present and good still counts
  * as a put: it tells `onPut` under the lock, which is how the collector learns that an old chunk is wanted again.
  */
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { ChunkId } from '../../../proto/ids.ts';
+import { boundedMap } from '../../base/bounded-map.ts';
 import { coalesce } from '../../base/coalesce.ts';
 import { keyedSerial } from '../../base/serial.ts';
-import type { Clock, Log } from '../../runtime/ports.ts';
-import { chunkIdOf } from '../chunk-name.ts';
-import { chunkLockWaitersMax, recheckInFlightMax } from '../limits.ts';
+import { type Formats, fixedFormats } from '../../membership/formats.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import type { KeyValue } from '../../store/key-value.ts';
+import { sub } from '../../store/namespace.ts';
+import { isSameLocation, openChunkIndex } from '../container/chunk-index.ts';
+import { type Copy, containerFormat, type Home, isSingle, openCopies } from '../container/copies.ts';
+import { inspectHome } from '../container/inspect.ts';
+import { startRecovery } from '../container/recovery.ts';
+import { compactHome, moveSingles, type TidyParts } from '../container/tidy.ts';
+import { chunkLockWaitersMax, recentlyGoodMax, recheckInFlightMax } from '../limits.ts';
 import { type BufferPool, bufferPool } from '../pacing/buffer-pool.ts';
 import { gate } from '../pacing/gate.ts';
-import {
-  closedDirectory,
-  type DataDirectory,
-  type DirectoryKind,
-  openDataDirectory,
-} from './data-directory.ts';
-import { chunkShelf, type Shelf } from './shelf.ts';
-import { chunkWalk, inUse } from './walk.ts';
+import { directoryOrder } from './choose-directory.ts';
+import { inUse, openDataDirectory } from './data-directory.ts';
+import { type DirectorySettings, openDirectories } from './directories.ts';
+import type { ChunkFiles, Held } from './port.ts';
+import { chunkShelf } from './shelf.ts';
 
-export interface ChunkFiles {
-  /**
-   * `bytes` hash to `id` (the caller checked). On disk when it resolves. Throws DISK_FULL, INTERNAL, and the
-   * signal's reason when it aborts before the write has begun.
-   */
-  put(id: ChunkId, bytes: Uint8Array, signal?: AbortSignal): Promise<void>;
-  /**
-   * Verified; undefined when it is not here. A damaged copy goes to quarantine and DAMAGED is thrown. With `buffers` the bytes
-   * lie in one of them, and are the caller's to give back.
-   */
-  read(id: ChunkId, buffers?: BufferPool): Promise<Uint8Array | undefined>;
-  /** Fills `into` from byte `at` on, as it lies here, not verified. False when that cannot be: `read` says why. */
-  readPart(id: ChunkId, at: number, into: Uint8Array): Promise<boolean>;
-  /** On a directory that is not retired; on disk to stay, for puts under way are waited for. */
-  has(id: ChunkId): Promise<boolean>;
-  /** As `has`, of a copy that was read after this call began and found good. Who ask at the same time share a reading. */
-  check(id: ChunkId): Promise<boolean>;
-  /** As a put of it without the bytes: false when it is not here, else `onPut` is told. */
-  keep(id: ChunkId): Promise<boolean>;
-  /** Removes all copies if `allowed` still says so under the chunk's lock. */
-  remove(id: ChunkId, allowed: () => boolean): Promise<boolean>;
-  /**
-   * Ascending, after `after`. What is put or removed meanwhile may or may not be seen. Without what only retired
-   * directories hold, or only that. Throws when a directory that is in use cannot be listed.
-   */
-  list(after?: ChunkId, which?: 'retired'): AsyncIterable<ChunkId>;
-  readonly directories: readonly Pick<DataDirectory, 'path' | 'retired' | 'kind'>[];
-  /** Called once for each directory that is retired while it is in use. */
-  onRetire(listener: () => void): void;
-  /** Called under the chunk's lock for each acknowledged put or keep. */
-  onPut(listener: (id: ChunkId) => void): void;
-  /** Called once for each copy that was found damaged and set aside. */
-  onDamage(listener: (id: ChunkId) => void): void;
-  space(): Promise<{ readonly chunks: number; readonly usedBytes: number; readonly freeBytes: number }>;
-  /** Sums up what is here, for `space`, beside everything else: about right, for vitals. */
-  measure(signal: AbortSignal): Promise<void>;
+export type { ChunkFiles } from './port.ts';
+
+export interface ChunkFilesParts extends Pick<Runtime, 'clock' | 'log' | 'timers' | 'chance'> {
+  /** The index takes its keys `SHELF-index`. */
+  readonly store: KeyValue;
+  /** Default: the newest level. */
+  readonly formats?: Pick<Formats, 'level'>;
+  readonly buffers?: BufferPool;
+  readonly openDirectory?: typeof openDataDirectory;
 }
 
 export const openChunkFiles = async (
-  {
-    clock,
-    log,
-    buffers = bufferPool(),
-    openDirectory = openDataDirectory,
-  }: {
-    readonly clock: Clock;
-    readonly log: Log;
-    readonly buffers?: BufferPool;
-    readonly openDirectory?: typeof openDataDirectory;
-  },
-  settings: {
-    readonly directories: readonly string[];
-    readonly reserveBytes: number;
-    readonly promisedBytes?: ((device: number) => number) | undefined;
-    /** By path: what they were when they were last used. */
-    readonly known?: ReadonlyMap<string, DirectoryKind>;
-    /** What is kept there. Default chunks, which are good when they are what their names say. */
-    readonly shelf?: Shelf;
-  },
+  world: ChunkFilesParts,
+  settings: DirectorySettings,
 ): Promise<ChunkFiles> => {
+  const { log, timers, chance, buffers = bufferPool(), formats = fixedFormats() } = world;
   const { shelf = chunkShelf } = settings;
-  const directories = await Promise.all(
-    settings.directories.map((path) => {
-      const known = settings.known?.get(path);
-      return openDirectory(path, {
-        reserveBytes: settings.reserveBytes,
-        promisedBytes: settings.promisedBytes,
-        now: clock.monotonicMs,
-        shelf: shelf.name,
-        ...(known && { known }),
-      }).catch((thrown: unknown) => {
-        log.error('a data directory cannot be used', { directory: path, thrown });
-        return closedDirectory(path, thrown instanceof Error ? thrown.message : String(thrown));
-      });
-    }),
+  const { directories, noticeRetired, onRetire } = await openDirectories(
+    { ...world, openDirectory: world.openDirectory ?? openDataDirectory },
+    { ...settings, shelf },
   );
-  const retireListeners: (() => void)[] = [];
-  const knownRetired = new Set(directories.filter(({ retired }) => retired !== undefined));
-  const noticeRetired = (): void => {
-    for (const directory of directories) {
-      if (directory.retired === undefined || knownRetired.has(directory)) continue;
-      knownRetired.add(directory);
-      log.error('a chunk directory has failed and is no longer used', {
-        directory: directory.path,
-        why: directory.retired,
-      });
-      for (const listener of retireListeners) listener();
-    }
-  };
+  const index = openChunkIndex(sub(world.store, `${shelf.name}-index`), timers);
+  const copies = await openCopies({ directories, index, formats, chance });
+  const recovery = await startRecovery({ index, copies, shelf, log, timers });
   const locks = keyedSerial('chunk', chunkLockWaitersMax);
   const putListeners: ((id: ChunkId) => void)[] = [];
   const damageListeners: ((id: ChunkId) => void)[] = [];
-  let [chunks, usedBytes] = [0, 0];
+  const recentlyGood = boundedMap<ChunkId, true>(recentlyGoodMax);
 
-  const preferred = (id: ChunkId): readonly DataDirectory[] => {
-    if (directories.length === 1) return directories;
-    const ranked = directories.map((directory) => ({
-      directory,
-      rank: chunkIdOf(Buffer.from(`${id} ${directory.path}`)),
-    }));
-    return ranked.sort((a, b) => (a.rank < b.rank ? -1 : 1)).map(({ directory }) => directory);
+  /** A record stays in its container until compaction, so a rebuild of the index can still find it. */
+  const setAside = async (id: ChunkId, copy: Copy, bytes: Uint8Array | undefined): Promise<void> => {
+    const { directory } = copy.home;
+    log.warn('a damaged chunk was set aside', { chunk: id, directory: directory.path });
+    recentlyGood.delete(id);
+    if (bytes) await directory.quarantine(id, bytes);
+    // If a disk refuses this, the copy is read again, found damaged and passed over.
+    if (bytes && isSingle(copy)) await directory.singles.remove(id).catch(() => {});
+    await index.transact((writer) => writer.set(id, undefined)).catch(() => {});
+    for (const listener of damageListeners) listener(id);
   };
 
-  /** Those in use first. */
-  const readable = (id: ChunkId): readonly DataDirectory[] => {
-    const all = preferred(id);
-    return [...all.filter(inUse), ...all.filter((directory) => !inUse(directory))];
-  };
-
-  /** Under the lock. */
-  const readLocked = async (
-    id: ChunkId,
-    from: readonly DataDirectory[],
-    into?: BufferPool,
-  ): Promise<Uint8Array | undefined> => {
-    let damage: unknown;
-    for (const directory of from) {
-      let size = 0;
-      try {
-        const bytes = await directory.read(id, into);
-        if (!bytes) continue;
-        if (await shelf.isWhole(id, bytes)) return bytes;
-        size = bytes.length;
-        into?.give(bytes);
-        damage = new ShoalError(
-          'DAMAGED',
-          `Cannot read chunk ${id}: its copy in ${directory.path} is damaged`,
-        );
-      } catch (thrown) {
-        damage = thrown;
-        if (!hasCode(thrown, 'DAMAGED')) continue;
-      }
-      log.warn('a damaged chunk was set aside', { chunk: id, directory: directory.path });
-      await directory.quarantine(id);
-      usedBytes -= size;
-      chunks -= 1;
-      for (const listener of damageListeners) listener(id);
-    }
-    if (damage) throw damage;
-    return undefined;
-  };
-
-  const rechecks = gate(recheckInFlightMax);
-  /** Is a good copy here? Under the lock. */
-  const isGoodLocked = (id: ChunkId): Promise<boolean> =>
-    rechecks.run(async () => {
-      const bytes = await readLocked(id, preferred(id).filter(inUse), buffers).catch(() => undefined);
-      if (bytes) buffers.give(bytes);
-      return bytes !== undefined;
+  /** Under the lock. Throws DAMAGED. Undefined: a single file was deleted, or the directory is gone. */
+  const readLocked = async (id: ChunkId, copy: Copy, into?: BufferPool): Promise<Uint8Array | undefined> => {
+    const { directory } = copy.home;
+    let cause: unknown;
+    const bytes = await copies.read(id, copy, into).catch((thrown: unknown) => {
+      if (!hasCode(thrown, 'DAMAGED')) throw thrown;
+      cause = thrown;
+      return undefined;
     });
+    if (bytes && (await shelf.isWhole(id, bytes))) return bytes;
+    noticeRetired();
+    if (!bytes && !cause && !inUse(directory)) return undefined;
+    if (!bytes && !cause && isSingle(copy)) return copies.drop(id, copy).then(() => undefined);
+    await setAside(id, copy, bytes);
+    if (bytes) into?.give(bytes);
+    throw new ShoalError('DAMAGED', `Cannot read chunk ${id}: its copy in ${directory.path} is damaged`, {
+      cause,
+    });
+  };
 
-  const writeLocked = async (id: ChunkId, bytes: Uint8Array, signal?: AbortSignal): Promise<void> => {
-    let failure: unknown = new ShoalError(
-      'DISK_FULL',
-      `Cannot store chunk ${id}: all chunk directories have failed`,
-    );
-    for (const directory of preferred(id).filter(inUse)) {
+  const findInUse = async (id: ChunkId): Promise<Copy | undefined> => {
+    const copy = await recovery.find(id);
+    return copy && inUse(copy.home.directory) ? copy : undefined;
+  };
+
+  const rechecks = new Map(copies.homes.map((home) => [home, gate(recheckInFlightMax)]));
+  /** Is a good copy here? Under the lock. */
+  const isGoodLocked = async (id: ChunkId): Promise<boolean> => {
+    const copy = await findInUse(id);
+    const check = (found: Copy): Promise<Uint8Array | undefined> =>
+      readLocked(id, found, buffers).catch(() => undefined);
+    const bytes = copy && (await rechecks.get(copy.home)?.run(() => check(copy)));
+    if (!bytes) return false;
+    buffers.give(bytes);
+    recentlyGood.set(id, true);
+    return true;
+  };
+
+  const writeLocked = async (
+    id: ChunkId,
+    bytes: Uint8Array,
+    homes: readonly Home[],
+    signal?: AbortSignal,
+  ): Promise<void> => {
+    let failure: unknown;
+    for (const home of homes) {
+      signal?.throwIfAborted();
+      home.writes += 1;
       try {
-        await directory.write(id, bytes, signal);
-        usedBytes += bytes.length;
-        chunks += 1;
+        await home.directory.take(id, bytes.length);
+        await copies.write(id, bytes, home);
+        recentlyGood.set(id, true);
         return;
       } catch (thrown) {
-        signal?.throwIfAborted();
         failure = thrown;
         noticeRetired();
+      } finally {
+        home.writes -= 1;
       }
     }
-    throw failure;
+    throw (
+      failure ?? new ShoalError('DISK_FULL', `Cannot store chunk ${id}: all chunk directories have failed`)
+    );
   };
 
-  const sizeOf = async (id: ChunkId): Promise<number | undefined> => {
-    for (const directory of preferred(id).filter(inUse)) {
-      const size = await directory.sizeOf(id);
-      if (size !== undefined) return size;
+  const parts: TidyParts = {
+    ...{ index, copies, shelf, log, timers, buffers },
+    lock: (id, work) => locks.run(id, work),
+    readVerified: (id, copy) =>
+      readLocked(id, copy, buffers).catch((thrown: unknown) =>
+        hasCode(thrown, 'DAMAGED') ? undefined : Promise.reject(thrown),
+      ),
+  };
+  const homeAt = (path: string): Home | undefined =>
+    copies.homes.find(({ directory }) => directory.path === path && inUse(directory));
+  const held = (path?: string): Held => {
+    let [chunks, usedBytes, singleFiles] = [0, 0, 0];
+    for (const [container, usage] of index.usages) {
+      const home = copies.homeOf.get(container);
+      if (!home || !inUse(home.directory) || (path !== undefined && home.directory.path !== path)) continue;
+      chunks += usage.chunks;
+      usedBytes += usage.bytes;
+      if (container === home.singles) singleFiles += usage.chunks;
     }
-    return undefined;
+    return { chunks, usedBytes, singleFiles };
   };
-
-  const list = chunkWalk(directories, noticeRetired);
 
   return {
-    put: (id, bytes, signal) =>
+    put: (id, bytes, signal, prefer) =>
       locks.run(
         id,
         async () => {
-          if (!(await isGoodLocked(id))) await writeLocked(id, bytes, signal);
+          if (!(await isGoodLocked(id)))
+            await writeLocked(id, bytes, directoryOrder(copies.homes, chance, prefer), signal);
           for (const listener of putListeners) listener(id);
         },
         signal,
       ),
     async read(id, into) {
       // Without the lock first: readers of one chunk do not wait for each other. Anything odd is looked at again
-      // under the lock, where no put or remove is half-way.
-      const order = readable(id);
-      for (const directory of order) {
-        const bytes = await directory.read(id, into).catch(() => undefined);
-        if (bytes && (await shelf.isWhole(id, bytes))) return bytes;
-        if (bytes) into?.give(bytes);
-      }
-      return locks.run(id, () => readLocked(id, order, into));
+      // under the lock, where no put, remove or compaction is half-way.
+      const seen = copies.find(id);
+      const bytes = seen && (await copies.read(id, seen, into).catch(() => undefined));
+      if (bytes && (await shelf.isWhole(id, bytes))) return bytes;
+      if (bytes) into?.give(bytes);
+      return locks.run(id, async () => {
+        const copy = await recovery.find(id);
+        if (!copy) recovery.checkAbsence(id);
+        return copy && readLocked(id, copy, into);
+      });
     },
     async readPart(id, at, into) {
-      for (const directory of readable(id))
-        if (await directory.readPart(id, at, into).catch(() => false)) return true;
-      return false;
+      const copy = await recovery.find(id);
+      if (!copy || at + into.length > copy.length) return false;
+      const { singles, containers } = copy.home.directory;
+      if (isSingle(copy)) return singles.readPart(id, at, into);
+      // A record is punched out only after its entry has changed.
+      return (
+        (await containers.readPart(copy.container, copy.at + at, into)) && isSameLocation(index.get(id), copy)
+      );
     },
-    has: (id) => locks.run(id, async () => (await sizeOf(id)) !== undefined),
+    has: (id) =>
+      locks.run(id, async () => {
+        const copy = await findInUse(id);
+        if (!copy || !isSingle(copy)) return copy !== undefined;
+        return (await copy.home.directory.singles.sizeOf(id)) !== undefined;
+      }),
     check: coalesce((id) => locks.run(id, () => isGoodLocked(id))),
     keep: (id) =>
       locks.run(id, async () => {
-        const isHere = (await sizeOf(id)) !== undefined;
+        // An entry alone is no proof: on a full disk a record is punched out before its entry goes.
+        const isHere = recentlyGood.has(id) ? (await findInUse(id)) !== undefined : await isGoodLocked(id);
         if (isHere) for (const listener of putListeners) listener(id);
         return isHere;
       }),
     remove: (id, allowed) =>
       locks.run(id, async () => {
-        const size = await sizeOf(id);
-        if (size === undefined || !allowed()) return false;
-        // A retired one may refuse; what it keeps counts for nothing.
-        for (const directory of directories)
-          await directory.remove(id).catch((thrown: unknown) => {
-            if (inUse(directory)) throw thrown;
-          });
-        usedBytes -= size;
-        chunks -= 1;
+        const copy = await findInUse(id);
+        if (!copy || !allowed()) return false;
+        recentlyGood.delete(id);
+        await copies.drop(id, copy);
         return true;
       }),
-    list,
+    locate(id) {
+      const copy = copies.find(id);
+      if (!copy) return undefined;
+      const { path: directory, singles, containers } = copy.home.directory;
+      const path = isSingle(copy) ? singles.pathOf(id) : containers.pathOf(copy.container);
+      return { directory, path, at: copy.at, length: copy.length };
+    },
+    async *list(after, which, span) {
+      await recovery.done();
+      for await (const { name, location } of index.entries(span, after)) {
+        const home = copies.homeOf.get(location.container);
+        if (home && inUse(home.directory) === (which === undefined)) yield name;
+      }
+    },
+    sums: (span) => recovery.done().then(() => index.sums(span)),
+    indexed: recovery.done,
+    async *inspect(path, after) {
+      await recovery.done();
+      const home = homeAt(path);
+      if (home) yield* inspectHome(parts, home, after);
+    },
+    async audit(signal) {
+      const positions = await index.audit(signal);
+      if (positions > 0) log.warn('digests of the chunk index were wrong, and are corrected', { positions });
+    },
+    async tidy(path, signal, pace) {
+      const home = homeAt(path);
+      if (!home || home.directory.isStalled || formats.level() < containerFormat) return false;
+      await recovery.done();
+      await compactHome(parts, home, signal, pace);
+      return moveSingles(parts, home, pace);
+    },
     directories,
-    onRetire: (listener) => void retireListeners.push(listener),
+    onRetire,
     onPut: (listener) => void putListeners.push(listener),
     onDamage: (listener) => void damageListeners.push(listener),
+    held,
     async space() {
       const free = await Promise.all(
-        directories.filter(inUse).map((directory) => directory.freeBytes().catch(() => 0)),
+        directories.filter(inUse).map(({ freeBytes }) => freeBytes().catch(() => 0)),
       );
       noticeRetired();
-      return {
-        chunks: Math.max(0, chunks),
-        usedBytes: Math.max(0, usedBytes),
-        freeBytes: free.reduce((sum, bytes) => sum + bytes, 0),
-      };
-    },
-    async measure(signal) {
-      for await (const id of list()) {
-        if (signal.aborted) return;
-        chunks += 1;
-        usedBytes += (await sizeOf(id)) ?? 0;
-      }
+      return { ...held(), freeBytes: free.reduce((sum, bytes) => sum + bytes, 0) };
     },
   };
 };

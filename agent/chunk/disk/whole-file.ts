@@ -39,7 +39,11 @@ export const fileCode = (thrown: unknown): string | undefined =>
 
 const { O_CREAT, O_DIRECT, O_DSYNC, O_EXCL, O_RDONLY, O_WRONLY } = constants;
 
-const withFile = async <T>(path: string, flags: number, work: (file: number) => Promise<T>): Promise<T> => {
+export const withFile = async <T>(
+  path: string,
+  flags: number,
+  work: (file: number) => Promise<T>,
+): Promise<T> => {
   const file = await openAsync(path, flags, 0o600);
   const result = await work(file).catch(async (thrown: unknown) => {
     await closeAsync(file);

@@ -7,10 +7,17 @@
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
 import type { Ring } from '../../ring/port.ts';
 import type { Log } from '../../runtime/ports.ts';
+import { spanOf } from '../container/position.ts';
 import type { ChunkFiles } from '../disk/chunk-files.ts';
 import { idsPerMessageMax, strayVerifyMax } from '../limits.ts';
 import type { Tells } from '../repair/tell.ts';
 import type { Ask } from '../replica/ask.ts';
+
+async function* inForeignPartitions(ring: Ring, files: ChunkFiles): AsyncGenerator<ChunkId> {
+  for (let partition = 0; partition < ring.partitionCount; partition++)
+    if (!ring.owners(partition).includes(ring.self))
+      yield* files.list(undefined, undefined, spanOf(ring, partition));
+}
 
 export const dropStrays = async (
   {
@@ -63,7 +70,7 @@ export const dropStrays = async (
   };
 
   let page: ChunkId[] = [];
-  for await (const id of files.list()) {
+  for await (const id of inForeignPartitions(ring, files)) {
     signal.throwIfAborted();
     if (isStray(id)) page.push(id);
     if (page.length < idsPerMessageMax) continue;

@@ -31,6 +31,9 @@ const makeBuffer = (bytes: number) => {
   return buffer;
 };
 
+/** Memory that a disk can read in place, outside any pool. */
+export const pageAligned = (bytes: number): Uint8Array => Buffer.from(makeBuffer(bytes));
+
 /** The bytes and what their buffer has behind them up to a multiple of `blockBytes`; undefined where a disk wants a copy. */
 export const wholeBlocks = ({ buffer, byteOffset, length }: Uint8Array): Uint8Array | undefined => {
   const whole = Math.ceil(length / blockBytes) * blockBytes;

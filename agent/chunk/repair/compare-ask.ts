@@ -1,7 +1,7 @@
 /**
- * Asks the questions of a comparison. The other host answers after a walk over the names of all its chunks, and how long that
- * takes is not known here. The first guess is one second for each GiB that it holds. Where that is too short, as with many
- * small chunks or a cold disk, the timeout grows: a fixed one would fail every time, and nothing would be repaired.
+ * Asks the questions of a comparison. A host of a release before 0.9.0 answers after a walk over all its chunk files, and so does
+ * one that is still indexing them. The first guess is one second for each GiB that it holds. Where that is too short, the timeout
+ * grows: a fixed one would fail every time, and nothing would be repaired.
  */
 import { hasCode } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';

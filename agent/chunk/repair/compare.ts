@@ -20,22 +20,21 @@ export type Compare = (
 export const compareWith =
   ({
     ask,
-    census,
+    digest,
     files,
     ring,
   }: {
     readonly ask: Ask;
-    readonly census: Census;
+    readonly digest: Census['digest'];
     readonly files: ChunkFiles;
     readonly ring: Pick<Ring, 'splits'>;
   }): Compare =>
   async (peer, partitions, lacking, signal) => {
     const { splits } = ring;
-    const digestOf = await census.digests(true);
     for (let at = 0; at < partitions.length; at += digestsPerMessageMax) {
-      const digests = partitions
-        .slice(at, at + digestsPerMessageMax)
-        .map((partition): [number, string] => [partition, digestOf(partition)]);
+      const digests: [number, string][] = [];
+      for (const partition of partitions.slice(at, at + digestsPerMessageMax))
+        digests.push([partition, await digest(partition)]);
       const differ = (await ask(peer, 'differ', { digests, fresh: at === 0, splits }, signal)).partitions;
       if (differ.length === 0) continue;
       for (let after: ChunkId | null = null, more = true; more; ) {

@@ -4,9 +4,10 @@
  */
 import type { ChunkId } from '../../../proto/ids.ts';
 import type { Partition } from '../../ring/port.ts';
+import { positionOf } from '../container/position.ts';
 import { digestsPerMessageMax } from '../limits.ts';
 
-const placeOf = (id: ChunkId | undefined): number => Number.parseInt(id?.slice(0, 12) ?? '0', 16) / 2 ** 48;
+const placeOf = (id: ChunkId | undefined): number => (id ? positionOf(id) : 0);
 
 export interface Forecast {
   /** An owner is about to list these partitions, in one list for each `digestsPerMessageMax` of them. */

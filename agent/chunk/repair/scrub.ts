@@ -8,6 +8,7 @@ import { hasCode } from '../../../proto/error.ts';
 import type { ChunkId } from '../../../proto/ids.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import type { KeyValue } from '../../store/key-value.ts';
+import { positionOf } from '../container/position.ts';
 import type { ChunkFiles } from '../disk/chunk-files.ts';
 import { scrubStoreEvery } from '../limits.ts';
 import type { Throttle } from '../pacing/throttle.ts';
@@ -116,7 +117,7 @@ export const openScrub = ({
     status: () => ({
       ...{ startedAtMs: pass.startedAtMs, chunks: pass.chunks, bytes: pass.bytes, damaged: pass.damaged },
       running,
-      position: after === undefined ? 0 : Number.parseInt(after.slice(0, 8), 16) / 2 ** 32,
+      position: after === undefined ? 0 : positionOf(after),
       bytesPerSecond: walkedMs > 0 ? (walkedBytes * 1_000) / walkedMs : 0,
       lastPass,
     }),

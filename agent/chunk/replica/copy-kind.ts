@@ -3,6 +3,7 @@ import type { Members } from '../../membership/port.ts';
 import type { Bulk } from '../../peer/port.ts';
 import type { Ring } from '../../ring/port.ts';
 import type { Log, Runtime } from '../../runtime/ports.ts';
+import { census } from '../disk/census.ts';
 import type { ChunkFiles } from '../disk/chunk-files.ts';
 import { references } from '../gc/reference.ts';
 import type { ReferenceRows } from '../gc/reference-rows.ts';
@@ -29,6 +30,7 @@ export const copyKind = (world: {
   return {
     name: 'chunk',
     ...{ ring, files, transfer },
+    census: census(world),
     references: references({ self: ring.self, rows: world.rows, timers: runtime.timers }),
     openGet: (heard) => getChunk({ ...world, transfer, ...heard }),
     serve: (missing) => serveTransfer({ ...world, missing }),

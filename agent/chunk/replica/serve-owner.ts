@@ -49,12 +49,15 @@ export const serveOwner = ({
     check();
     return walk().finally(check);
   };
-  answer('differ', async ({ digests, fresh, splits = 0 }) => {
-    const digestOf = await withSplits(splits, () => census.digests(fresh));
-    const different = digests.filter(([partition, digest]) => digestOf(partition) !== digest);
-    return { partitions: different.map(([partition]) => partition) };
-  });
+  answer('differ', ({ digests, splits = 0 }) =>
+    withSplits(splits, async () => {
+      const partitions: number[] = [];
+      for (const [partition, digest] of digests)
+        if ((await census.digest(partition)) !== digest) partitions.push(partition);
+      return { partitions };
+    }),
+  );
   answer('list', ({ partitions, after, splits = 0 }) =>
-    withSplits(splits, () => census.page(new Set(partitions), after ?? undefined)),
+    withSplits(splits, () => census.page(partitions, after ?? undefined)),
   );
 };

@@ -9,7 +9,7 @@ import type { ChunkFiles } from '../disk/chunk-files.ts';
 import { strayVerifyMax } from '../limits.ts';
 import type { Tells } from '../repair/tell.ts';
 import type { Ask } from '../replica/ask.ts';
-import type { StripeFiles } from './files.ts';
+import type { StripeCensus } from './census.ts';
 import { fragmentName } from './name.ts';
 import type { StripeRing } from './place.ts';
 
@@ -21,14 +21,14 @@ interface Surplus {
 export const dropSurplus = async (
   {
     ring,
-    files,
+    census,
     fragments,
     ask,
     tells,
     log,
   }: {
     readonly ring: StripeRing;
-    readonly files: StripeFiles;
+    readonly census: Pick<StripeCensus, 'surplus'>;
     readonly fragments: ChunkFiles;
     readonly ask: Ask;
     readonly tells: Tells;
@@ -66,7 +66,7 @@ export const dropSurplus = async (
   };
 
   let page: Surplus[] = [];
-  for await (const fragment of files.surplus()) {
+  for await (const fragment of census.surplus()) {
     signal.throwIfAborted();
     if (isSurplus(fragment)) page.push(fragment);
     if (page.length < strayVerifyMax) continue;

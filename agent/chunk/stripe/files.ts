@@ -3,7 +3,8 @@
  * stripe. A share is whole when each fragment is there that some live layout version gives to this host.
  */
 import type { ChunkId } from '../../../proto/ids.ts';
-import { type Code, fragmentCount } from '../../../proto/policy.ts';
+import { fragmentCount } from '../../../proto/policy.ts';
+import type { Span } from '../container/position.ts';
 import type { ChunkFiles } from '../disk/chunk-files.ts';
 import type { Shelf } from '../disk/shelf.ts';
 import type { BufferPool } from '../pacing/buffer-pool.ts';
@@ -25,8 +26,6 @@ const splitName = (name: ChunkId) => ({
   index: Number(name.slice(65)),
 });
 const stripeOf = (name: ChunkId): ChunkId => splitName(name).stripe;
-/** Sorts behind all fragments of the stripe: `/` follows the dot. */
-const behind = (stripe: ChunkId): ChunkId => `${stripe}/` as ChunkId;
 
 interface Listed {
   readonly stripe: ChunkId;
@@ -34,18 +33,11 @@ interface Listed {
 }
 
 export interface StripeFiles extends ChunkFiles {
-  /** As `list`, without the stripes of which this host should hold more than it does. */
-  shares(): AsyncIterable<ChunkId>;
-  /** Those. */
-  gaps(): AsyncIterable<ChunkId>;
-  /** Of the stripes that the last whole walk over `surplus` came by. */
-  codes(): readonly Code[];
-  /** Fragments here that no live layout version gives to this host. */
-  surplus(): AsyncIterable<{ readonly stripe: ChunkId; readonly index: number }>;
+  /** As `list`, with the fragments of each that are here. */
+  stripes(span: Span): AsyncIterable<Listed>;
 }
 
 export const stripeFiles = (ring: StripeRing, fragments: ChunkFiles, buffers: BufferPool): StripeFiles => {
-  let codesSeen: readonly Code[] = [];
   const due = (stripe: ChunkId): number[] => ring.dueOf(stripe, ring.self);
   /** Those that may be here: of a stray all. */
   const wanted = (stripe: ChunkId): ChunkId[] => due(stripe).map((index) => fragmentName(stripe, index));
@@ -62,9 +54,9 @@ export const stripeFiles = (ring: StripeRing, fragments: ChunkFiles, buffers: Bu
     return names.length > 0 ? !found.includes(false) : (await present(stripe)).length > 0;
   };
 
-  async function* stripes(after?: ChunkId, which?: 'retired'): AsyncGenerator<Listed, void> {
+  async function* stripes(after?: ChunkId, which?: 'retired', span?: Span): AsyncGenerator<Listed, void> {
     let listed: { readonly stripe: ChunkId; readonly indexes: Set<number> } | undefined;
-    for await (const name of fragments.list(after && behind(after), which)) {
+    for await (const name of fragments.list(after, which, span)) {
       const { stripe, index } = splitName(name);
       if (listed && listed.stripe !== stripe) yield listed;
       if (listed?.stripe !== stripe) listed = { stripe, indexes: new Set() };
@@ -73,14 +65,12 @@ export const stripeFiles = (ring: StripeRing, fragments: ChunkFiles, buffers: Bu
     if (listed) yield listed;
   }
 
-  const isWhole = ({ stripe, indexes }: Listed): boolean => due(stripe).every((index) => indexes.has(index));
-
   return {
     ...fragments,
     /** `bytes` are the whole chunk: this host's share is computed and stored. */
-    put: (stripe, bytes, signal) =>
+    put: (stripe, bytes, signal, prefer) =>
       eachFragmentFile(buffers, { stripe, bytes }, due(stripe), (name, file) =>
-        fragments.put(name, file, signal),
+        fragments.put(name, file, signal, prefer),
       ),
     /** What is here of it, verified, where the share is whole and not in retired directories alone. */
     async read(stripe) {
@@ -99,26 +89,10 @@ export const stripeFiles = (ring: StripeRing, fragments: ChunkFiles, buffers: Bu
       for (const name of await present(stripe)) removed = (await fragments.remove(name, allowed)) || removed;
       return removed;
     },
-    async *list(after, which) {
-      for await (const { stripe } of stripes(after, which)) yield stripe;
+    async *list(after, which, span) {
+      for await (const { stripe } of stripes(after, which, span)) yield stripe;
     },
-    async *shares() {
-      for await (const listed of stripes()) if (isWhole(listed)) yield listed.stripe;
-    },
-    async *gaps() {
-      for await (const listed of stripes()) if (!isWhole(listed)) yield listed.stripe;
-    },
-    codes: () => codesSeen,
-    async *surplus() {
-      const seen = new Set<Code>();
-      for await (const { stripe, indexes } of stripes()) {
-        const code = codeOf(stripe)?.code;
-        if (code) seen.add(code);
-        const wanted = due(stripe);
-        for (const index of indexes) if (!wanted.includes(index)) yield { stripe, index };
-      }
-      codesSeen = [...seen];
-    },
+    stripes: (span) => stripes(undefined, undefined, span),
     onPut: (listener) => fragments.onPut((name) => listener(stripeOf(name))),
     onDamage: (listener) => fragments.onDamage((name) => listener(stripeOf(name))),
   };

@@ -13,9 +13,10 @@ import type { Kind } from '../keepers.ts';
 import type { BufferPool } from '../pacing/buffer-pool.ts';
 import type { Pace } from '../pacing/pace.ts';
 import { transfer as openTransfer, serveTransfer } from '../replica/transfer.ts';
+import { type StripeCensus, stripeCensus } from './census.ts';
 import { eachFragmentFile } from './coding.ts';
 import { dropSurplus } from './drop-surplus.ts';
-import { fragmentShelf, type StripeFiles, stripeFiles } from './files.ts';
+import { fragmentShelf, stripeFiles } from './files.ts';
 import { getStripe } from './get-stripe.ts';
 import { codeOf, parseFragmentName } from './name.ts';
 import { stripeRing } from './place.ts';
@@ -30,16 +31,17 @@ export const stripeKind = (world: {
   readonly buffers: BufferPool;
   readonly pace: Pace;
   readonly fragments: ChunkFiles;
-}): Kind & Pick<StripeFiles, 'codes'> => {
+}): Kind & Pick<StripeCensus, 'codes'> => {
   const { runtime, fragments, buffers } = world;
   const ring = stripeRing(world.ring);
   const files = stripeFiles(ring, fragments, buffers);
+  const census = stripeCensus(ring, files);
   const shelf = fragmentShelf;
   const transfer = openTransfer({ ...world, shelf });
   return {
     name: 'stripe',
     ...{ ring, files },
-    ...{ codes: files.codes, shares: files.shares, gaps: files.gaps },
+    ...{ census, codes: census.codes, shareDigest: census.shareDigest, gaps: census.gaps },
     needed: (stripe) => codeOf(stripe)?.code.data ?? 1,
     shareOf: (stripe, host) => ring.dueOf(stripe, host).join(),
     references: references({
@@ -62,6 +64,6 @@ export const stripeKind = (world: {
         shelf,
         missing: (name) => missing(parseFragmentName(name).stripe),
       }),
-    dropStrays: (parts, signal) => dropSurplus({ ...world, ...parts, ring, files }, signal),
+    dropStrays: (parts, signal) => dropSurplus({ ...world, ...parts, ring, census }, signal),
   };
 };

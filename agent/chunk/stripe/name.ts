@@ -12,7 +12,7 @@ import { toHex } from '../../base/bytes.ts';
 import { chunkIdOf } from '../chunk-name.ts';
 
 const suffixDigits = 4;
-const suffixOf = ({ data, parity }: Code): string => toHex(Uint8Array.of(data, parity));
+export const suffixOf = ({ data, parity }: Code): string => toHex(Uint8Array.of(data, parity));
 const bySuffix = new Map(codes.map((code, number) => [suffixOf(code), { code, number }]));
 
 export const stripeIdOfHash = (hash: ChunkId, code: Code): ChunkId =>

@@ -43,6 +43,8 @@ const quorumOf = (order: readonly HostId[], gone: readonly HostId[], code: Code)
 export interface StripeRing extends Ring {
   /** Fragments of the stripe that the host should hold in some live version, ascending. */
   dueOf(stripe: ChunkId, host: HostId): number[];
+  /** The same for all stripes of a partition. */
+  dueIn(partition: number, host: HostId): number[];
   /** Hosts that should hold the fragment in some live version, newest first. */
   holders(stripe: ChunkId, index: number): HostId[];
 }
@@ -66,6 +68,15 @@ export const stripeRing = (ring: Ring): StripeRing => {
       const quorum = quorumOf(order, gone, code);
       return owners.length > 0 ? [{ layoutVersion, owners, quorum }] : [];
     });
+  };
+  const dueIn = (partition: number, host: HostId): number[] => {
+    const { code, wide = [] } = split(partition) ?? {};
+    const due = new Set<number>();
+    for (const { owners } of code ? wide : []) {
+      const place = owners.indexOf(host);
+      if (place >= 0 && code) for (const index of indexesAt(place, owners.length, code)) due.add(index);
+    }
+    return [...due].sort((a, b) => a - b);
   };
   return {
     self: ring.self,
@@ -93,15 +104,8 @@ export const stripeRing = (ring: Ring): StripeRing => {
     checkVersion: ring.checkVersion,
     addSyncer: ring.addSyncer,
     onChange: ring.onChange,
-    dueOf(stripe, host) {
-      const { code, wide = [] } = split(partitionOf(stripe)) ?? {};
-      const due = new Set<number>();
-      for (const { owners } of code ? wide : []) {
-        const place = owners.indexOf(host);
-        if (place >= 0 && code) for (const index of indexesAt(place, owners.length, code)) due.add(index);
-      }
-      return [...due].sort((a, b) => a - b);
-    },
+    dueIn,
+    dueOf: (stripe, host) => dueIn(partitionOf(stripe), host),
     holders: (stripe, index) => [
       ...new Set(
         (split(partitionOf(stripe))?.wide ?? [])

@@ -1,0 +1,105 @@
+/**
+ * Appends chunks to the open containers of one directory. Chunks that arrive during a write share the next one, and its sync.
+ *
+ * A container has one write in flight, and is never written again after a failure or a restart. Only its last batch can
+ * therefore be torn. Two containers are open, so that the disk has work while the index takes a batch.
+ */
+import type { ChunkId } from '../../../proto/ids.ts';
+import type { DataDirectory } from '../disk/data-directory.ts';
+import {
+  batchBytesMax,
+  batchRecordsMax,
+  containerBytesMax,
+  containerRecordsMax,
+  openContainersMax,
+} from '../limits.ts';
+import { encodeBatch, type NamedBytes } from './batch.ts';
+import type { ChunkIndex } from './chunk-index.ts';
+
+export interface Appender {
+  /** The bytes and their index entry are on disk when it resolves. The caller holds the chunk's lock. */
+  append(name: ChunkId, bytes: Uint8Array): Promise<void>;
+  /** Appends nothing more to that container. False while a batch is on its way into it. */
+  close(container: string): boolean;
+  isOpen(container: string): boolean;
+}
+
+interface Waiting extends NamedBytes {
+  readonly done: PromiseWithResolvers<void>;
+}
+
+interface OpenContainer {
+  readonly container: string;
+  end: number;
+  records: number;
+}
+
+export const openAppender = ({
+  directory,
+  index,
+  newContainer,
+}: {
+  readonly directory: DataDirectory;
+  readonly index: ChunkIndex;
+  /** Returns a name that no container has had. */
+  newContainer(): string;
+}): Appender => {
+  const waiting: Waiting[] = [];
+  const idle: OpenContainer[] = [];
+  const writing = new Set<string>();
+
+  const takeBatch = (): Waiting[] => {
+    let [count, bytes] = [0, 0];
+    while (count < Math.min(waiting.length, batchRecordsMax) && bytes < batchBytesMax)
+      bytes += waiting[count++]?.bytes.length ?? 0;
+    return waiting.splice(0, count);
+  };
+
+  const write = async (open: OpenContainer, chunks: readonly Waiting[]): Promise<void> => {
+    const { container } = open;
+    const { at, end, records, pieces } = encodeBatch(container, open.end, chunks);
+    await directory.containers.append(container, at, pieces);
+    const isSealed = end >= containerBytesMax || open.records + records.length >= containerRecordsMax;
+    await index.transact((writer) => {
+      for (const record of records)
+        writer.set(record.name, { container, at: record.at, length: record.length });
+      writer.update(container, (usage) => ({ ...usage, end, isSealed }));
+    });
+    open.end = end;
+    open.records += records.length;
+    if (!isSealed) idle.push(open);
+  };
+
+  const writeNext = async (): Promise<void> => {
+    if (waiting.length === 0 || writing.size >= openContainersMax) return;
+    const open = idle.pop() ?? { container: newContainer(), end: 0, records: 0 };
+    const chunks = takeBatch();
+    writing.add(open.container);
+    try {
+      await write(open, chunks);
+      for (const { done } of chunks) done.resolve();
+    } catch (thrown) {
+      // A full disk would otherwise collect one empty container for each attempt.
+      if (open.end === 0) await directory.containers.remove(open.container).catch(() => {});
+      for (const { done } of chunks) done.reject(thrown);
+    }
+    writing.delete(open.container);
+    void writeNext();
+  };
+
+  return {
+    append(name, bytes) {
+      const done = Promise.withResolvers<void>();
+      waiting.push({ name, bytes, done });
+      // Chunks of the same moment share the first write too.
+      queueMicrotask(() => void writeNext());
+      return done.promise;
+    },
+    close(container) {
+      const at = idle.findIndex((open) => open.container === container);
+      if (at >= 0) idle.splice(at, 1);
+      return !writing.has(container);
+    },
+    isOpen: (container) => writing.has(container) || idle.some((open) => open.container === container),
+  };
+};

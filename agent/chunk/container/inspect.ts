@@ -1,0 +1,32 @@
+/** The chunks of one directory in the order in which they lie on its disk, for scrub. */
+import type { ChunkId } from '../../../proto/ids.ts';
+import type { Home } from './copies.ts';
+import { type SurveyParts, surveyContainer } from './survey.ts';
+
+export interface Inspected {
+  readonly id: ChunkId;
+  readonly length: number;
+  /** Ascending. A later walk can start after it. */
+  readonly cursor: string;
+}
+
+/** Single files come first, so that one which moves during a walk has been seen or may still be. */
+export async function* inspectHome(parts: SurveyParts, home: Home, after = ''): AsyncGenerator<Inspected> {
+  const { index, copies } = parts;
+  const { singles } = home.directory;
+  for (const folder of singles.folders) {
+    if (`a/${folder}g` < after) continue;
+    for (const id of (await singles.list(folder)) as ChunkId[])
+      if (`a/${id}` > after) yield { id, length: index.get(id)?.length ?? 0, cursor: `a/${id}` };
+  }
+  const own = [...index.usages.keys()].filter(
+    (name) => name !== home.singles && copies.homeOf.get(name) === home,
+  );
+  for (const container of own.sort()) {
+    if (`c/${container}g` < after) continue;
+    for (const { name, at, length } of (await surveyContainer(parts, home, container)).live) {
+      const cursor = `c/${container}/${at.toString(16).padStart(8, '0')}`;
+      if (cursor > after) yield { id: name, length, cursor };
+    }
+  }
+}

@@ -1,0 +1,143 @@
+/**
+ * Background work on one directory: compacts containers with dead space, and moves single files into containers.
+ *
+ * Both append a verified copy, point the index at it, and only then free the old one. A crash leaves at most a second
+ * copy. Both may use the directory's reserve, and free space as they go, so they also work on a full disk.
+ */
+import type { ChunkId } from '../../../proto/ids.ts';
+import { batchBytesMax, batchRecordsMax, deadBytesMin, tightFreeBytes } from '../limits.ts';
+import type { BufferPool } from '../pacing/buffer-pool.ts';
+import type { Copy, Home } from './copies.ts';
+import { isSingle } from './copies.ts';
+import type { Usage } from './index-keys.ts';
+import { indexSingles } from './recover.ts';
+import { type SurveyParts, surveyContainer } from './survey.ts';
+
+export interface TidyParts extends SurveyParts {
+  readonly buffers: BufferPool;
+  /** Under the lock. A damaged copy is set aside, and undefined returned. */
+  readVerified(name: ChunkId, copy: Copy): Promise<Uint8Array | undefined>;
+}
+
+/** Awaited after each piece of work. It throws to end the work. */
+export type Pace = (bytes: number) => Promise<void>;
+
+/** Groups that fill one batch, so that they share a sync. */
+function* inBatches<T extends { readonly length: number }>(items: readonly T[]): Generator<T[]> {
+  let [group, bytes]: [T[], number] = [[], 0];
+  for (const item of items) {
+    group.push(item);
+    bytes += item.length;
+    if (group.length < batchRecordsMax && bytes < batchBytesMax) continue;
+    yield group;
+    [group, bytes] = [[], 0];
+  }
+  if (group.length > 0) yield group;
+}
+
+/** Waits for all, so that nothing still runs when a failure is thrown. */
+const forAll = async <T extends { readonly length: number }>(
+  group: readonly T[],
+  work: (item: T) => Promise<void>,
+): Promise<number> => {
+  for (const result of await Promise.allSettled(group.map(work)))
+    if (result.status === 'rejected') throw result.reason;
+  return group.reduce((sum, { length }) => sum + length, 0);
+};
+
+const rewrite = async (parts: TidyParts, name: ChunkId, copy: Copy): Promise<void> => {
+  const bytes = await parts.readVerified(name, copy);
+  if (bytes) await parts.copies.write(name, bytes, copy.home).finally(() => parts.buffers.give(bytes));
+};
+
+const compact = async (parts: TidyParts, home: Home, container: string, pace: Pace): Promise<void> => {
+  const { index, copies } = parts;
+  const { containers } = home.directory;
+  const { live, dead } = await surveyContainer(parts, home, container);
+  for (const { at, end } of dead) await containers.punch(container, at, end - at);
+  let moved = 0;
+  for (const group of inBatches(live)) {
+    const bytes = await forAll(group, ({ name }) =>
+      parts.lock(name, async () => {
+        const copy = copies.find(name);
+        if (copy?.container === container) await rewrite(parts, name, copy);
+      }),
+    );
+    moved += group.length;
+    const next = live[moved];
+    // Only if the index has exactly the rest: a chunk without a header may lie anywhere.
+    if (next?.batchAt && index.usages.get(container)?.chunks === live.length - moved)
+      await containers.punch(container, 0, next.batchAt);
+    await pace(bytes);
+  }
+  if ((index.usages.get(container)?.chunks ?? 0) !== 0) return;
+  await containers.remove(container);
+  copies.homeOf.delete(container);
+  await index.transact((writer) => writer.update(container, () => undefined));
+};
+
+/** Normally at most half of a container is dead, which bounds the copying. A disk that is nearly full spends more. */
+const isWorthCompacting = ({ chunks, bytes, deadBytes }: Usage, isOpen: boolean, isTight: boolean): boolean =>
+  chunks === 0 || (deadBytes > (isTight ? bytes / 16 : bytes) && (!isOpen || deadBytes >= deadBytesMin));
+
+/** The emptiest first: they need the least room. One that fails does not keep the others waiting. */
+export const compactHome = async (
+  parts: TidyParts,
+  home: Home,
+  signal: AbortSignal,
+  pace: Pace,
+): Promise<void> => {
+  const { index, copies, log } = parts;
+  const isTight = (await home.directory.freeBytes()) < tightFreeBytes;
+  const due: [string, Usage][] = [];
+  for (const [container, usage] of index.usages)
+    if (
+      (usage.chunks === 0 || usage.deadBytes > 0) &&
+      container !== home.singles &&
+      copies.homeOf.get(container) === home &&
+      isWorthCompacting(usage, home.appender.isOpen(container), isTight)
+    )
+      due.push([container, usage]);
+  for (const [container] of due.sort(([, a], [, b]) => a.bytes - b.bytes)) {
+    signal.throwIfAborted();
+    if (!home.appender.close(container)) continue;
+    await compact(parts, home, container, pace).catch((thrown: unknown) => {
+      signal.throwIfAborted();
+      log.warn('cannot compact a container', { directory: home.directory.path, container, thrown });
+    });
+  }
+};
+
+const moveSingle = (parts: TidyParts, home: Home, name: ChunkId): Promise<void> =>
+  parts.lock(name, async () => {
+    const { copies, buffers } = parts;
+    const other = copies.find(name);
+    // A second copy, left by a crash or in another directory. This file goes only if that one is good.
+    if (other && other.container !== home.singles) {
+      if (other.home.directory.retired !== undefined) return;
+      const bytes = await parts.readVerified(name, other);
+      if (bytes) buffers.give(bytes);
+    }
+    if (!copies.find(name)) await indexSingles(parts, home, [name]);
+    const copy = copies.find(name);
+    if (copy?.container === home.singles) await rewrite(parts, name, copy);
+    const kept = copies.find(name);
+    if (kept && !(isSingle(kept) && kept.home === home)) await home.directory.singles.remove(name);
+  });
+
+/** Moves the files of one of the 256 folders. Resolves with whether another is left. */
+export const moveSingles = async (parts: TidyParts, home: Home, pace: Pace): Promise<boolean> => {
+  const { singles } = home.directory;
+  for (const folder of singles.folders) {
+    const names = (await singles.list(folder)) as ChunkId[];
+    for (let at = 0; at < names.length; at += batchRecordsMax) {
+      const files = names
+        .slice(at, at + batchRecordsMax)
+        .map((name) => ({ name, length: parts.index.get(name)?.length ?? batchBytesMax }));
+      for (const group of inBatches(files))
+        await pace(await forAll(group, ({ name }) => moveSingle(parts, home, name)));
+    }
+    if (await singles.removeFolder(folder)) return singles.folders.length > 0;
+  }
+  return false;
+};
