@@ -8,7 +8,7 @@ import { openRecords } from '../../agent/disk/record.ts';
 import { KiB, MiB, minuteMs, secondMs } from '../../proto/units.ts';
 import { hostId } from '../membership/fake-network.ts';
 import { buildCluster, joinAll } from '../sim/cluster.ts';
-import { chunksOn } from '../sim/data-directory.ts';
+import { keptOn } from '../sim/stored-chunks.ts';
 import { watchPower } from '../sim/disk-faults.ts';
 import { openDiskSteps } from '../sim/disk-steps.ts';
 import { fairWeather } from '../sim/network.ts';
@@ -123,7 +123,7 @@ const openScene = async (world, { hosts: count = 3, chunks = {}, ...settings }) 
     hosts: cluster.nodes.map(hostOf),
     record: (diskId = 'd') =>
       services.get(cluster.nodes.findLast(({ program }) => program?.calls).id).records.get(diskId),
-    chunks: () => chunksOn(cluster.nodes.at(-1).disk.names()),
+    chunks: () => keptOn(cluster.nodes.at(-1).disk),
     /** Whether the work is still under way after that long. */
     waits: (work, ms = 4 * secondMs) =>
       Promise.race([sleep(ms).then(() => true), Promise.allSettled([work]).then(() => false)]),

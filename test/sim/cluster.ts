@@ -7,7 +7,7 @@ import type { ChunkId, HostId } from '../../proto/ids.ts';
 import { hourMs, minuteMs, secondMs } from '../../proto/units.ts';
 import { damaged, rowKind } from './check/cluster.ts';
 import { forkWatch } from './check/fork.ts';
-import { fileOf, idOf, isReadable, keptOn } from './check/kept.ts';
+import { idOf, isReadable } from './check/kept.ts';
 import { type CopyWatch, settleWatch } from './check/settle.ts';
 import { rosters } from './live-roster.ts';
 import type { Harm } from './nemesis.ts';
@@ -16,6 +16,7 @@ import { type Node, node } from './node.ts';
 import { operatorHarms } from './operator.ts';
 import { type Prng, prng } from './prng.ts';
 import { type ClusterHost, type ClusterParts, clusterHost } from './program/cluster-host.ts';
+import { keptOn, rotCopy } from './stored-chunks.ts';
 import type { World } from './world.ts';
 
 export interface Cluster {
@@ -247,14 +248,14 @@ export const harms = ({ world, nodes, wipe, lie }: Cluster): Record<string, Harm
       if (someStandAlone(nodes)) return undefined;
       const isStripe = codeOf(idOf(id)) !== undefined;
       if (!isStripe && !isReadable(ownersDisks(nodes, idOf(id), victim), idOf(id))) return undefined;
-      victim.disk.rot(fileOf(id), random.int(2 ** 16));
+      rotCopy(victim.disk, id, random.int(2 ** 16));
       // A bad batch of disks: others go with it, as long as it can be read without them. A stripe cannot do without so many.
       const others = isStripe ? [] : nodes.filter((each) => each !== victim);
       const also = others.flatMap((each) => {
         const name = keptOn(each.disk).find((kept) => idOf(kept) === idOf(id));
         if (!name || !batches.chance(0.4) || !isReadable(ownersDisks(nodes, idOf(id), each), idOf(id)))
           return [];
-        each.disk.rot(fileOf(name), batches.int(2 ** 16));
+        rotCopy(each.disk, name, batches.int(2 ** 16));
         return [each.id];
       });
       return { what: `bit rot of ${id.slice(0, 6)} on ${[victim.id, ...also].join(' ')}`, mend() {} };

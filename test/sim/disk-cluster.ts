@@ -4,7 +4,7 @@ import { minuteMs, secondMs } from '../../proto/units.ts';
 import { hostId } from '../membership/fake-network.ts';
 import type { Machines } from './client/guests.ts';
 import { buildCluster, joinAll, unsettled, until } from './cluster.ts';
-import { chunksOn } from './data-directory.ts';
+import { keptOn } from './stored-chunks.ts';
 import { openAmbushes } from './disk-ambushes.ts';
 import { diskHarms, watchPower } from './disk-faults.ts';
 import { openDiskSteps } from './disk-steps.ts';
@@ -95,7 +95,7 @@ export const openDiskCluster = async (world: World, plantBug: DiskBug) => {
   const leftovers = async (): Promise<{ violation?: string }> => {
     const kept = await until(world, settleMs, () =>
       nodes.flatMap(({ id, disk }) =>
-        chunksOn(disk.names()).length > 0 ? `${id} keeps chunks of deleted disks` : [],
+        keptOn(disk).length > 0 ? `${id} keeps chunks of deleted disks` : [],
       ),
     );
     return kept.length > 0 ? { violation: kept.join('; ') } : {};

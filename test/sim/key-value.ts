@@ -9,6 +9,7 @@ import type { KeyValue, KeyValueWriter } from '../../agent/store/key-value.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import { codec } from '../../proto/codec.ts';
 import { ShoalError } from '../../proto/error.ts';
+import type { Disk } from './disk.ts';
 import type { Host } from './node.ts';
 
 interface Change {
@@ -38,6 +39,14 @@ const replay = (writer: KeyValueWriter, changes: readonly Change[]): void => {
   for (const { key, value } of changes)
     if (value) writer.put(key, value);
     else writer.delete(key);
+};
+
+/** Of one record of the log; undefined behind its end. A record without `text` in it is not decoded, and gives none. */
+export const durableChanges = (disk: Disk, place: number, text: string): readonly Change[] | undefined => {
+  const bytes = disk.durable(`log ${place}`);
+  const body = bytes && unseal(bytes);
+  if (!body) return undefined;
+  return Buffer.from(body.buffer, body.byteOffset, body.length).includes(text) ? record.decode(body) : [];
 };
 
 /** Resolves when all that was written before is durable. */

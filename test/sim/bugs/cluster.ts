@@ -3,7 +3,6 @@
  * takes the place of one part, as `ClusterParts` offers them, or sits on the wire between two.
  */
 
-import { openChunkFiles } from '../../../agent/chunk/disk/chunk-files.ts';
 import type { Rpc } from '../../../agent/peer/port.ts';
 import type { KeyValue, KeyValueReader, KeyValueWriter } from '../../../agent/store/key-value.ts';
 import { markerKey } from '../../../agent/table/storage/keys.ts';
@@ -15,7 +14,7 @@ import {
   readableRow,
 } from '../../../agent/table/storage/row.ts';
 import type { AnswerOf, Operation } from '../../../proto/message/table.ts';
-import { chunkFile, simDataDirectory } from '../data-directory.ts';
+import { storedBytes } from '../stored-chunks.ts';
 import { instead } from '../instead.ts';
 import { flush, simKeyValue } from '../key-value.ts';
 import { type ClusterParts, soundParts } from '../program/cluster-host.ts';
@@ -333,8 +332,8 @@ const lostNotice: ClusterParts = {
 const unverifiedRead: ClusterParts = {
   ...soundParts,
   openFiles: (host) => async (world, settings) => ({
-    ...(await openChunkFiles({ ...world, openDirectory: simDataDirectory(host) }, settings)),
-    read: async (id) => host.disk.read(chunkFile(id)),
+    ...(await soundParts.openFiles(host)(world, settings)),
+    read: async (id) => storedBytes(host.disk, id),
   }),
 };
 

@@ -11,11 +11,12 @@ import { compareLww, decodeRow, isLive } from '../../../agent/table/storage/row.
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
 import type { RowState } from '../../../proto/message/row.ts';
 import type { Disk } from '../disk.ts';
-import { dueIn, fileOf } from './kept.ts';
+import { hasAny } from '../stored-chunks.ts';
+import { dueIn } from './kept.ts';
 import type { CopyWatch } from './settle.ts';
 import { storedRows, tableView } from './stored-rows.ts';
 
-/** Of a copy that another part of the host has just made the name may not be on disk yet. @param used acknowledged and not released */
+/** @param used acknowledged and not released */
 export const chunksCopied =
   (used: () => ReadonlySet<ChunkId>, diskOf: (host: HostId) => Disk | undefined): CopyWatch =>
   (ring, syncer, version) => {
@@ -27,7 +28,7 @@ export const chunksCopied =
       const lacking = [...before.intersection(used())].filter(
         (id) =>
           syncer === (codeOf(id) ? 'stripe' : 'chunk') &&
-          dueIn(ring, id, version, ring.self).some((name) => disk && !disk.read(fileOf(name))),
+          dueIn(ring, id, version, ring.self).some((name) => disk && !hasAny(disk, name)),
       );
       return lacking.length > 0 ? `chunks ${lacking.map((id) => id.slice(0, 6)).join(' ')}` : undefined;
     };

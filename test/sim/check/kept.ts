@@ -6,26 +6,16 @@ import { stripeRing } from '../../../agent/chunk/stripe/place.ts';
 import type { Ring } from '../../../agent/ring/port.ts';
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
 import { fragmentCount } from '../../../proto/policy.ts';
-import { chunkFile, chunksOn, fragmentFile, fragmentsOn } from '../data-directory.ts';
 import type { Disk } from '../disk.ts';
+import { storedBytes } from '../stored-chunks.ts';
 
 const isFragment = (name: ChunkId): boolean => name.includes('.');
-export const fileOf = (name: ChunkId): string => (isFragment(name) ? fragmentFile(name) : chunkFile(name));
 
-/** On disk, and to stay: a power cut could still bring back one that was deleted just now, but nothing else will. */
+/** On disk with its index entry, and to stay. */
 export const hasGood = (disk: Disk, name: ChunkId): boolean => {
-  const bytes = disk.read(fileOf(name)) && disk.durable(fileOf(name));
+  const bytes = storedBytes(disk, name);
   if (!bytes) return false;
   return isFragment(name) ? openFragment(name, bytes) !== undefined : chunkIdOf(bytes) === name;
-};
-
-/** Damaged or not: damage shows when the copy is read or scrubbed. */
-export const hasAny = (disk: Disk, name: ChunkId): boolean => disk.durable(fileOf(name)) !== undefined;
-
-/** Copies and fragments with a file on this disk. */
-export const keptOn = (disk: Disk): ChunkId[] => {
-  const names = disk.names();
-  return [...chunksOn(names), ...fragmentsOn(names)];
 };
 
 /** The chunk or stripe that a file is of. */

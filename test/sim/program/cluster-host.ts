@@ -4,6 +4,7 @@
  */
 
 import { type Chunks, openChunks } from '../../../agent/chunk/chunks.ts';
+import { containerFormat } from '../../../agent/chunk/container/copies.ts';
 import { openChunkFiles } from '../../../agent/chunk/disk/chunk-files.ts';
 import type { Judge } from '../../../agent/chunk/port.ts';
 import type { ChunkSettings } from '../../../agent/chunk/settings.ts';
@@ -65,6 +66,11 @@ export interface ClusterParts {
   openService?(host: Host, core: Record<string, unknown>): Promise<void>;
 }
 
+/** One run in five starts with single files, which move into containers while its clients are at work. */
+const chunkFormats = ({ world }: Host) => ({
+  level: () => containerFormat - (world.seed % 5 === 0 && world.nowMs() < 20 * secondMs ? 1 : 0),
+});
+
 export const soundParts: ClusterParts = {
   life: (life) => life,
   openStore: (host) => simKeyValue(host),
@@ -76,7 +82,7 @@ export const soundParts: ClusterParts = {
   chunkTables: (tables) => tables,
   chunkRpc: (rpc) => rpc,
   openFiles: (host) => (world, settings) =>
-    openChunkFiles({ ...world, openDirectory: simDataDirectory(host) }, settings),
+    openChunkFiles({ ...world, formats: chunkFormats(host), openDirectory: simDataDirectory(host) }, settings),
   // As eager as can be: no grace is needed for safety. Everything else as often as a short life needs it.
   chunkSettings: {
     collectGraceMs: secondMs,

@@ -20,7 +20,8 @@ import {
   untrueTrees,
 } from '../check/cluster.ts';
 import { chunksCopied, rowsCopied } from '../check/copied.ts';
-import { hasAny, hasGood, idOf, isDurable } from '../check/kept.ts';
+import { hasGood, idOf, isDurable } from '../check/kept.ts';
+import { hasAny } from '../stored-chunks.ts';
 import { linearizabilityFaults } from '../check/linearizability.ts';
 import type { CopyWatch } from '../check/settle.ts';
 import { type Contents, contents as openContents } from '../client/contents.ts';

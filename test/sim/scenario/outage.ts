@@ -10,7 +10,7 @@ import type { HostId } from '../../../proto/ids.ts';
 import { KiB, minuteMs, secondMs } from '../../../proto/units.ts';
 import { hostId } from '../../membership/fake-network.ts';
 import { historyFaults } from '../check/disk-history.ts';
-import { keptOn } from '../check/kept.ts';
+import { keptOn } from '../stored-chunks.ts';
 import { missingCopies, watchProgress } from '../check/progress.ts';
 import { contentOf, diskBytes } from '../client/guests.ts';
 import { blockOf, bootSteadyGuest, type SteadyGuest, sleep, socketOf } from '../client/steady-guest.ts';
