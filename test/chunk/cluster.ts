@@ -10,6 +10,7 @@ import { type ChunkFiles, openChunkFiles } from '../../agent/chunk/disk/chunk-fi
 import type { ChunkSettings } from '../../agent/chunk/settings.ts';
 import type { Member, Members } from '../../agent/membership/port.ts';
 import type { Bulk, BulkAnswer, BulkRequest, Rpc, RpcHandler } from '../../agent/peer/port.ts';
+import { partitionOf } from '../../agent/ring/partition.ts';
 import type { OwnerSet, Ring, Syncer } from '../../agent/ring/port.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 import type { KeyValue } from '../../agent/store/key-value.ts';
@@ -42,7 +43,6 @@ export interface TestHost extends StoredChunks {
   files(directory?: string): Promise<ChunkId[]>;
   /** Names of its fragments. */
   fragments(): Promise<string[]>;
-  path(id: ChunkId): string;
   /** What kill -9 leaves: files and store; the new process opens them. */
   restart(): Promise<void>;
 }
@@ -158,7 +158,7 @@ export const startCluster = async (
       self,
       partitionCount,
       splits: 0,
-      partitionOf: (key) => Number.parseInt(key.slice(0, 2), 16) % partitionCount,
+      partitionOf: (key) => partitionOf(key, Math.log2(partitionCount)),
       ownerSets,
       wideOwners: (_, width) =>
         known().map(({ version, hosts }) => ({
@@ -281,7 +281,6 @@ export const startCluster = async (
       ...storedChunks((name) => shelf(name.includes('.') ? 'fragment' : 'chunk')),
       files: (path = directory) => namesIn(shelf('chunk'), path),
       fragments: () => namesIn(shelf('fragment'), directory),
-      path: (chunk) => join(directory, 'v1', 'chunk', chunk.slice(0, 2), chunk),
       async restart() {
         await host.chunks.stop();
         host.syncers = [];

@@ -5,21 +5,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
-import { openChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
-import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 import { MiB } from '../../proto/units.ts';
 import { collect, pieces } from '../conform/content.ts';
 import { canMount, diskOf, type SmallDisk } from '../small-disk.ts';
 import { until } from '../until.ts';
 import { startCluster } from './cluster.ts';
+import { openFiles } from './open-files.ts';
+import { namesIn } from './stored.ts';
 
-const runtime = systemRuntime({ level: 'error', destination: { write: () => {} } });
 const mountTest = canMount ? test.serial : test.serial.skip;
 
-const filesOn = async (path: string): Promise<string[]> =>
-  (await readdir(join(path, 'v1', 'chunk'), { recursive: true }).catch(() => [])).filter(
-    (name) => name.length > 60,
-  );
 /** A cluster whose host 1 has a second disk. */
 const startWith = (disk: SmallDisk) =>
   startCluster(3, { moreDirectories: (index) => (index === 1 ? [disk.path] : []) });
@@ -38,7 +33,7 @@ const upload = async (cluster: Awaited<ReturnType<typeof startCluster>>, user: s
 mountTest('directories: what one has no room for goes to the other, until both are full', async (t) => {
   await using small = await diskOf(2);
   await using large = await diskOf(8);
-  const files = await openChunkFiles(runtime, { directories: [small.path, large.path], reserveBytes: MiB });
+  const files = await openFiles([small.path, large.path], { reserveBytes: MiB });
   let stored = 0;
   const failed = await t.throwsAsync(async () => {
     for (;;) {
@@ -49,7 +44,7 @@ mountTest('directories: what one has no room for goes to the other, until both a
   });
   t.is((failed as { code?: string }).code, 'DISK_FULL');
   t.true(stored > 5 * 5, `${stored} chunks of 200 KiB on 1 + 7 MiB`);
-  t.true((await filesOn(small.path)).length >= 2);
+  t.true((await namesIn(files, small.path)).length >= 2);
   t.deepEqual(
     files.directories.map(({ retired }) => retired),
     [undefined, undefined],
@@ -65,9 +60,9 @@ mountTest(
     await upload(cluster, 'before', 24);
     await until(
       'it has all',
-      async () => (await cluster.host(1).files()).length + (await filesOn(disk.path)).length === 24,
+      async () => (await cluster.host(1).files()).length + (await cluster.host(1).files(disk.path)).length === 24,
     );
-    t.true((await filesOn(disk.path)).length > 0);
+    t.true((await cluster.host(1).files(disk.path)).length > 0);
     disk.turnReadOnly();
     await upload(cluster, 'after', 24);
     const one = () => cluster.host(1);
@@ -86,7 +81,7 @@ mountTest(
     const contents = await upload(cluster, 'before', 24);
     await until(
       'it has all',
-      async () => (await cluster.host(1).files()).length + (await filesOn(disk.path)).length === 24,
+      async () => (await cluster.host(1).files()).length + (await cluster.host(1).files(disk.path)).length === 24,
     );
     disk.unmount();
     const one = () => cluster.host(1);
@@ -104,7 +99,7 @@ mountTest('directories: an agent that starts while a disk is not mounted does wi
   await upload(cluster, 'before', 16);
   await until(
     'it has all',
-    async () => (await cluster.host(1).files()).length + (await filesOn(disk.path)).length === 16,
+    async () => (await cluster.host(1).files()).length + (await cluster.host(1).files(disk.path)).length === 16,
   );
   disk.unmount();
   await cluster.host(1).restart();
@@ -113,7 +108,7 @@ mountTest('directories: an agent that starts while a disk is not mounted does wi
   t.deepEqual(await readdir(disk.path), []);
 });
 
-test('directories: one whose folders are gone while nobody writes is noticed by whoever lists it', async (t) => {
+test('directories: one whose folders are gone while nobody writes is noticed by the scrub', async (t) => {
   const root = await mkdtemp(join(tmpdir(), 'shoal-disk-'));
   t.teardown(() => rm(root, { recursive: true, force: true }));
   const path = join(root, 'second');
@@ -121,12 +116,12 @@ test('directories: one whose folders are gone while nobody writes is noticed by 
   await using cluster = await startCluster(3, { moreDirectories: (index) => (index === 1 ? [path] : []) });
   await upload(cluster, 'before', 16);
   const one = () => cluster.host(1);
-  await until('it has all', async () => (await one().files()).length + (await filesOn(path)).length === 16);
-  t.true((await filesOn(path)).length > 0);
-  await rm(join(path, 'v1'), { recursive: true });
-  one().chunks.run('repair');
+  await until('it has all', async () => (await one().files()).length + (await cluster.host(1).files(path)).length === 16);
+  t.true((await cluster.host(1).files(path)).length > 0);
+  await rm(join(path, 'v2'), { recursive: true });
+  one().chunks.run('scrub');
   await until('it is retired', () => one().chunks.status().retired.length === 1);
-  t.regex(one().chunks.status().retired.join(), /ENOENT while listing/);
+  t.regex(one().chunks.status().retired.join(), /its containers are gone/);
   await until('all are in the other directory', async () => (await one().files()).length === 16);
 });
 
@@ -137,14 +132,13 @@ test('directories: one that comes back empty is filled again from other hosts', 
   await mkdir(path);
   await using cluster = await startCluster(3, { moreDirectories: (index) => (index === 1 ? [path] : []) });
   await upload(cluster, 'before', 16);
-  const all = async () => (await cluster.host(1).files()).length + (await filesOn(path)).length;
+  const all = async () => (await cluster.host(1).files()).length + (await cluster.host(1).files(path)).length;
   await until('it has all', async () => (await all()) === 16);
-  const held = (await filesOn(path)).length;
-  t.true(held > 0);
+  t.true((await cluster.host(1).files(path)).length > 0);
   await rm(path, { recursive: true });
   await mkdir(path);
   await cluster.host(1).restart();
   await until('it has all again', async () => (await all()) === 16);
-  t.is((await filesOn(path)).length, held);
+  for (const id of await cluster.host(0).files()) t.is(chunkIdOf(cluster.host(1).bytesOf(id)), id);
   t.deepEqual(cluster.host(1).chunks.status().retired, []);
 });

@@ -1,60 +1,86 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, readdir, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
-import { openChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
-import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
-import type { ChunkId } from '../../proto/ids.ts';
+import { openKeyValue } from '../../agent/store/lmdb-key-value.ts';
 import { lacking, skipIf } from '../skip.ts';
+import { chunkFolder, openFiles } from './open-files.ts';
+import { namesIn, untrueIndex } from './stored.ts';
 
 const mortal = fileURLToPath(new URL('./mortal.ts', import.meta.url));
 const traced = skipIf(test.serial, lacking('strace'));
 
+/** Each is killed at the `count`th line that starts with `line`. */
+const lives = [
+  { what: 'writing single files', level: 8, line: '+', count: 150 },
+  { what: 'the move', level: 9, line: 'tidied', count: 3 },
+  { what: 'writing containers', level: 9, line: '+', count: 400, losesIndex: true },
+  { what: 'compaction', level: 9, line: 'tidied', count: 1 },
+];
+
 test('chunk files: kill -9 at any point loses no acknowledged chunk and leaves no half one', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'shoal-kill-'));
-  t.teardown(() => rm(directory, { recursive: true, force: true }));
-  const runtime = systemRuntime({ level: 'error', destination: { write: () => {} } });
-  const acknowledged = new Set<ChunkId>();
-  for (let life = 0; life < 4; life++) {
-    const child = spawn(process.execPath, [mortal, directory], {
+  t.timeout(120_000);
+  await using disk = await chunkFolder();
+  const directory = join(disk.path, 'store');
+  const acknowledged = new Set<string>();
+  for (const { what, level, line, count, losesIndex } of lives) {
+    const child = spawn(process.execPath, [mortal, disk.path, String(level)], {
       stdio: ['ignore', 'pipe', 'inherit'],
     });
-    let text = '';
+    t.teardown(() => child.kill('SIGKILL'));
     const ended = once(child, 'close');
-    const target = acknowledged.size + 20 + life * 7;
-    child.stdout.on('data', (piece) => {
-      text += piece;
-      const lines = text.split('\n');
-      text = lines.pop() ?? '';
-      for (const line of lines) acknowledged.add(line as ChunkId);
-      if (acknowledged.size >= target) child.kill('SIGKILL');
-    });
-    await ended;
-    const files = await openChunkFiles(runtime, { directories: [directory], reserveBytes: 0 });
-    t.deepEqual(await readdir(join(directory, 'v1', 'temp')), []);
-    const listed = await Array.fromAsync(files.list());
-    for (const id of listed) t.truthy(await files.read(id), 'whatever has a name is whole');
-    for (const id of acknowledged) t.true(listed.includes(id), `${id} was acknowledged`);
+    let seen = 0;
+    for await (const said of createInterface(child.stdout)) {
+      if (said.startsWith('+')) acknowledged.add(said.slice(1));
+      if (said.startsWith('-')) acknowledged.delete(said.slice(1));
+      if (said.startsWith(line) && ++seen === count) child.kill('SIGKILL');
+    }
+    t.deepEqual(await ended, [null, 'SIGKILL']);
+    if (losesIndex) await rm(directory, { recursive: true });
+    const store = openKeyValue({ directory });
+    const files = await openFiles([disk.path], { store });
+    t.deepEqual(await readdir(join(disk.path, 'v1', 'temp')), []);
+    const listed = await namesIn(files);
+    for (const id of listed) t.truthy(await files.read(id), `what is listed after ${what} is whole`);
+    t.deepEqual([...acknowledged.difference(new Set(listed))], [], `lost during ${what}`);
+    t.is(await untrueIndex(files), undefined);
+    await store.close();
   }
-  t.true(acknowledged.size >= 100);
+  t.true(acknowledged.size >= 50);
 });
 
-traced(
-  'chunk files: a new folder’s own name is on disk before its first chunk is acknowledged',
-  async (t) => {
-    const directory = await mkdtemp(join(tmpdir(), 'shoal-kill-'));
-    t.teardown(() => rm(directory, { recursive: true, force: true }));
-    const { stderr } = spawnSync(
-      'strace',
-      ['-f', '-y', '-e', 'trace=/^mkdir,fsync,write', process.execPath, mortal, directory, '1'],
-      { encoding: 'utf8' },
-    );
-    t.regex(
-      stderr,
-      /mkdir[^\n]*\/chunk\/\w\w".*fsync\(\d+<[^>]*\/chunk>.*fsync\(\d+<[^>]*\/chunk\/\w\w>.*write\(1</s,
-    );
-  },
-);
+/** The system calls of a process that stores one chunk. */
+const callsAt = async (level: number): Promise<string> => {
+  await using disk = await chunkFolder();
+  const trace = ['-f', '-y', '-e', 'trace=/^mkdir,openat,fsync,fdatasync,write,/^pwrite'];
+  const command = [process.execPath, mortal, disk.path, String(level), '1'];
+  return spawnSync('strace', [...trace, ...command], { encoding: 'utf8', maxBuffer: 2 ** 26 }).stderr;
+};
+
+traced('chunk files: a new folder’s own name is on disk before its first chunk is acknowledged', async (t) => {
+  t.regex(
+    await callsAt(8),
+    /mkdir[^\n]*\/chunk\/\w\w".*fsync\(\d+<[^>]*\/chunk>.*fsync\(\d+<[^>]*\/chunk\/\w\w>.*write\(1</s,
+  );
+});
+
+traced('containers: the name, the bytes and then the index are on disk before a chunk is acknowledged', async (t) => {
+  const steps = [
+    /mkdir[^\n]*\/v2\/chunk"/,
+    /fsync\(\d+<[^>]*\/v2>/,
+    /\/v2\/chunk\/\w{12}", \S*O_CREAT/,
+    /fsync\(\d+<[^>]*\/v2\/chunk>/,
+    /\/v2\/chunk\/\w{12}", \S*O_DSYNC/,
+    /pwrite\w*\(\d+<[^>]*\/v2\/chunk\/\w{12}>/,
+    /write\w*\(\d+<[^>]*\/store\//,
+    /write\(1<[^\n]*"\+/,
+  ];
+  let calls = await callsAt(9);
+  for (const step of steps) {
+    t.regex(calls, step);
+    calls = calls.slice(calls.search(step));
+  }
+});

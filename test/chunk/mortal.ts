@@ -1,21 +1,32 @@
-/** A process that stores chunks until it is killed, or has as many as it is told; it prints the id of each one that was acknowledged. */
-import { randomBytes } from 'node:crypto';
+/**
+ * A process that stores and deletes chunks, compacts containers and moves single files until it is killed, or has stored as many as it
+ * is told. It prints `+ID` when a put was acknowledged, `-ID` before a deletion, and `tidied` in the middle of a compaction or a move.
+ */
 import { writeSync } from 'node:fs';
-import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
-import { openChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
-import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fixedFormats } from '../../agent/membership/formats.ts';
+import { openKeyValue } from '../../agent/store/lmdb-key-value.ts';
+import { openFiles, someChunk, tidyAll } from './open-files.ts';
 
-const files = await openChunkFiles(systemRuntime({ level: 'error' }), {
-  directories: [process.argv[2] ?? ''],
-  reserveBytes: 0,
-});
-let left = Number(process.argv[3] ?? Infinity);
-const store = async (): Promise<void> => {
+const [directory = '', level = '', count = 'Infinity'] = process.argv.slice(2);
+const store = openKeyValue({ directory: join(directory, 'store') });
+const files = await openFiles([directory], { store, formats: fixedFormats(Number(level)) });
+const say = (line: string): void => void writeSync(1, `${line}\n`);
+let left = Number(count);
+
+const write = async (): Promise<void> => {
   while (left-- > 0) {
-    const bytes = randomBytes(1 + Math.floor(Math.random() * 500_000));
-    const id = chunkIdOf(bytes);
+    const { id, bytes } = someChunk(16 + Math.floor(Math.random() * (Math.random() < 0.1 ? 500_000 : 16_000)));
     await files.put(id, bytes);
-    writeSync(1, `${id}\n`);
+    say(`+${id}`);
+    if (Math.random() < 0.3) continue;
+    say(`-${id}`);
+    await files.remove(id, () => true);
   }
 };
-await Promise.all(Array.from({ length: 8 }, store));
+const tidy = async (): Promise<void> => {
+  for (; left > 0; await sleep(5)) await tidyAll(files, async () => say('tidied'));
+};
+await Promise.all([...Array.from({ length: 8 }, write), tidy()]);
+await store.close();

@@ -1,6 +1,11 @@
 /** Lists, reads, damages and removes stored chunks behind the back of whoever uses them. */
-import { closeSync, openSync, readSync, statSync, writeSync } from 'node:fs';
-import { join } from 'node:path';
+import { closeSync, globSync, openSync, readSync, statSync, writeSync } from 'node:fs';
+import { basename } from 'node:path';
+import { decodeBatch, firstBlockCrc, headerBytesMax } from '../../agent/chunk/container/batch.ts';
+import { blockBytes } from '../../agent/chunk/limits.ts';
+import { wholeRing } from '../../agent/chunk/container/position.ts';
+import { digestOfAll, emptyDigest } from '../../agent/chunk/disk/census.ts';
+import { toHex } from '../../agent/base/bytes.ts';
 import type { ChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
 import type { ChunkId } from '../../proto/ids.ts';
 
@@ -31,29 +36,31 @@ export const damageAt = (place: Place, offset = place.length >> 1): void => {
   withFile(place.path, 'r+', (fd) => writeSync(fd, inverted, 0, 1, place.at + offset));
 };
 
-const locate = (files: ChunkFiles, name: string): Place | undefined =>
-  files.locate?.(name) ??
-  files.directories.flatMap((directory) => {
-    const path = join(
-      directory.path,
-      'v1',
-      name.includes('.') ? 'fragment' : 'chunk',
-      name.slice(0, 2),
-      name,
-    );
-    const length = statSync(path, { throwIfNoEntry: false })?.size;
-    return length === undefined ? [] : { path, at: 0, length };
-  })[0];
+/**
+ * The records in the containers of another process's chunk directory, from their headers. A short record stays after its chunk
+ * was deleted, and a damaged one after its repair, until compaction.
+ */
+export const recordsIn = (directory: string, shelf = 'chunk'): (Place & { readonly name: string })[] =>
+  globSync(`${directory}/v2/${shelf}/*`).flatMap((path) => {
+    const records = [];
+    for (let at = 0; at < (statSync(path, { throwIfNoEntry: false })?.size ?? 0); ) {
+      const batch = decodeBatch(basename(path), at, bytesAt({ path, at, length: headerBytesMax }));
+      records.push(...(batch?.records ?? []).map((record) => ({ ...record, path })));
+      at = batch?.end ?? at + blockBytes;
+    }
+    const firstBlockOf = (place: Place) => bytesAt({ ...place, length: Math.min(place.length, blockBytes) });
+    return records.filter((record) => firstBlockCrc(firstBlockOf(record)) === record.firstBlockCrc);
+  });
 
 /** @param filesOf the chunk files that would hold this name */
 export const storedChunks = (filesOf: (name: string) => ChunkFiles) => ({
   /** As they are on disk, not verified. Empty when the chunk is not here. */
   bytesOf(name: string): Buffer {
-    const place = locate(filesOf(name), name);
+    const place = filesOf(name).locate(name as ChunkId);
     return place ? bytesAt(place) : Buffer.alloc(0);
   },
   damage(name: string, offset?: number): void {
-    const place = locate(filesOf(name), name);
+    const place = filesOf(name).locate(name as ChunkId);
     if (!place) throw new Error(`Cannot damage ${name}: it is not here`);
     damageAt(place, offset);
   },
@@ -65,5 +72,15 @@ export type StoredChunks = ReturnType<typeof storedChunks>;
 /** Ascending; with `directory`, only those that are stored in it. */
 export const namesIn = async (files: ChunkFiles, directory?: string): Promise<ChunkId[]> =>
   (await Array.fromAsync(files.list()))
-    .filter((name) => !directory || locate(files, name)?.path.startsWith(join(directory, 'v')))
+    .filter((name) => !directory || files.locate(name)?.directory === directory)
     .sort();
+
+/** How the digest and the counts of whole chunks differ from a fresh walk, or undefined. Nothing may change meanwhile. */
+export const untrueIndex = async (files: ChunkFiles): Promise<string | undefined> => {
+  const sum = (await files.sums(wholeRing)).get('');
+  const lengths = (await namesIn(files)).map((name) => files.locate(name)?.length ?? 0);
+  const { chunks, usedBytes } = files.held();
+  const kept = [sum ? toHex(sum) : emptyDigest, chunks, usedBytes].join();
+  const walked = [await digestOfAll(files.list()), lengths.length, lengths.reduce((a, b) => a + b, 0)].join();
+  return kept === walked ? undefined : `the index keeps ${kept}, and a walk finds ${walked}`;
+};

@@ -4,11 +4,12 @@
  */
 
 import { createHash, randomBytes } from 'node:crypto';
-import { globSync, readFileSync } from 'node:fs';
-import { open, readFile, stat, writeFile } from 'node:fs/promises';
+import { readFileSync } from 'node:fs';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import anyTest, { type TestFn } from 'ava';
+import { bytesAt, damageAt, recordsIn } from '../chunk/stored.ts';
 import { ownTime } from '../own-time.ts';
 import { skipIf } from '../skip.ts';
 import {
@@ -250,24 +251,15 @@ test.serial(
   },
 );
 
-test.serial('a damaged chunk file: the read is right and the copy is mended', async (t) => {
+test.serial('a damaged chunk: the read is right and the copy is mended', async (t) => {
   t.timeout(600_000);
   const bytes = randomBytes(1_500_000);
   await put('shoal-1', 'rot', new Uint8Array());
   t.is(await put('shoal-1', 'rot/apple', bytes), 201);
   const { dataDir } = await cloud.host('shoal-2');
-  const chunkFile = async (): Promise<string | undefined> => {
-    for (const file of globSync(`${dataDir}/chunks/**/*`)) {
-      const found = await stat(file).catch(() => undefined);
-      if (found?.isFile() && found.size === bytes.length && (await readFile(file)).equals(bytes)) return file;
-    }
-    return undefined;
-  };
-  await eventually('shoal-2 holds the chunk', patienceMs, async () => (await chunkFile()) !== undefined);
-  const file = (await chunkFile()) ?? '';
-  const handle = await open(file, 'r+');
-  await handle.write(randomBytes(4_096), 0, 4_096, 700_000);
-  await handle.close();
+  const goodCopy = () => recordsIn(`${dataDir}/chunks`).find((record) => record.length === bytes.length && bytesAt(record).equals(bytes));
+  await eventually('shoal-2 holds the chunk', patienceMs, async () => goodCopy() !== undefined);
+  damageAt(goodCopy());
   t.true((await get('shoal-2', 'rot/apple')).body.equals(bytes));
-  await eventually('the copy is mended', patienceMs, async () => (await chunkFile()) !== undefined);
+  await eventually('the copy is mended', patienceMs, async () => goodCopy() !== undefined);
 });

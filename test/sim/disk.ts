@@ -21,8 +21,8 @@ export interface Disk {
   sync(done: () => void): void;
   /** The power goes. With `losesAll`, nothing survives that was not synced. */
   crash(losesAll?: boolean): void;
-  /** The host comes back with an empty disk. */
-  wipe(): void;
+  /** The host comes back with an empty disk, or without the files whose names start with `prefix`. */
+  wipe(prefix?: string): void;
   /** What is durable and whole whatever happens next. */
   durable(name: string): Uint8Array | undefined;
   /** One bit of what is durable is another one from now on, and nobody is told. */
@@ -140,9 +140,9 @@ export const disk = (world: World, random: Prng, syncMs: SyncMs): Disk => {
       for (const files of [durable, cached]) if (files.has(name)) files.set(name, bytes);
       world.fault('rotten bit');
     },
-    wipe() {
-      durable = new Map();
-      world.fault('lost disk');
+    wipe(prefix = '') {
+      durable = new Map([...durable].filter(([name]) => !name.startsWith(prefix)));
+      if (prefix === '') world.fault('lost disk');
       die();
     },
   };

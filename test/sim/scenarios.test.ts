@@ -8,6 +8,7 @@ for (const name of [
   'ring',
   'register',
   'rows',
+  'containers',
   'cluster',
   'growth',
   'flow',

@@ -3,6 +3,7 @@
 import { addressesScenario } from './scenario/addresses.ts';
 import { admissionScenario } from './scenario/admission.ts';
 import { clusterScenario } from './scenario/cluster.ts';
+import { containersScenario } from './scenario/containers.ts';
 import { disksScenario } from './scenario/disks.ts';
 import { failoverScenario } from './scenario/failover.ts';
 import { flowScenario } from './scenario/flow.ts';
@@ -27,6 +28,7 @@ export const scenarios: readonly Scenario[] = [
   namesScenario(),
   rowsScenario(),
   wideScenario(),
+  containersScenario(),
   clusterScenario(),
   splitScenario(),
   growthScenario(),
