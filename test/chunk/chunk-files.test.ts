@@ -11,7 +11,13 @@ import { bufferPool } from '../../agent/chunk/pacing/buffer-pool.ts';
 import { hasCode } from '../../proto/error.ts';
 import type { ChunkId } from '../../proto/ids.ts';
 import { MiB } from '../../proto/units.ts';
-import { beforeContainers, type FilesOptions, chunkFolder as folder, openFiles, someChunk as some } from './open-files.ts';
+import {
+  beforeContainers,
+  type FilesOptions,
+  chunkFolder as folder,
+  openFiles,
+  someChunk as some,
+} from './open-files.ts';
 import { damageAt, namesIn } from './stored.ts';
 
 const all = async (source: AsyncIterable<ChunkId>): Promise<ChunkId[]> => Array.fromAsync(source);
@@ -110,7 +116,9 @@ test('single files: writes that race for a new folder all stand; none is made wh
   t.deepEqual(directory.singles.folders, ['ab']);
   t.deepEqual(await directory.singles.list('ab'), ids);
   await rm(join(disk.path, 'v1', 'chunk'), { recursive: true });
-  await t.throwsAsync(directory.singles.write('c'.repeat(64) as ChunkId, Uint8Array.of(1)), { code: 'INTERNAL' });
+  await t.throwsAsync(directory.singles.write('c'.repeat(64) as ChunkId, Uint8Array.of(1)), {
+    code: 'INTERNAL',
+  });
   t.is(directory.retired, 'ENOENT while writing');
 });
 
@@ -119,7 +127,8 @@ inBothForms('a list is in ring order and goes on after a position', async (t, fo
   const files = await disk.open(form, 'second');
   const chunks = Array.from({ length: 40 }, () => some(10));
   await Promise.all(chunks.map(({ id, bytes }) => files.put(id, bytes)));
-  for (const path of globSync(`${disk.path}/**/chunk/{,??/}`)) await writeFile(join(path, 'notes.txt'), 'not a chunk');
+  for (const path of globSync(`${disk.path}/**/chunk/{,??/}`))
+    await writeFile(join(path, 'notes.txt'), 'not a chunk');
   const ids = chunks.map(({ id }) => id).sort();
   ids.sort((a, b) => ringPosition(a) - ringPosition(b));
   t.deepEqual(await all(files.list()), ids);
@@ -172,13 +181,15 @@ test('chunk files: a chunk is not here while its bytes may not be on disk yet', 
   const { id, bytes } = some();
   const [written, synced] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   // What a slow sync is: the bytes are in the file, and a power cut may take them back.
-  const files = await disk.open(withContainers(({ append }) => ({
-    async append(...what) {
-      await append(...what);
-      written.resolve();
-      await synced.promise;
-    },
-  })));
+  const files = await disk.open(
+    withContainers(({ append }) => ({
+      async append(...what) {
+        await append(...what);
+        written.resolve();
+        await synced.promise;
+      },
+    })),
+  );
   const putting = files.put(id, bytes);
   await written.promise;
   let answer: boolean | undefined;
@@ -198,16 +209,18 @@ test('chunk files: checks at the same time share a reading, but none that began 
   await (await disk.open()).put(id, bytes);
   const [wasRead, goOn] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   let readings = 0;
-  const files = await disk.open(withContainers(({ read }) => ({
-    async read(...what) {
-      const found = await read(...what);
-      if (what[2] !== bytes.length) return found;
-      readings++;
-      wasRead.resolve();
-      await goOn.promise;
-      return found;
-    },
-  })));
+  const files = await disk.open(
+    withContainers(({ read }) => ({
+      async read(...what) {
+        const found = await read(...what);
+        if (what[2] !== bytes.length) return found;
+        readings++;
+        wasRead.resolve();
+        await goOn.promise;
+        return found;
+      },
+    })),
+  );
   const early = files.check(id);
   await wasRead.promise;
   damageAt(files.locate(id));

@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
-import { openChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
 import { collector } from '../../agent/chunk/gc/collect.ts';
 import type { References } from '../../agent/chunk/gc/reference.ts';
 import { openPace } from '../../agent/chunk/pacing/pace.ts';
@@ -15,13 +14,14 @@ import { collect, pieces } from '../conform/content.ts';
 import { steadyTimers } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { startCluster } from './cluster.ts';
+import { openFiles } from './open-files.ts';
 
 const { sleep } = steadyTimers;
 
 const temporaryFiles = async (graceMs = 0) => {
   const path = await mkdtemp(join(tmpdir(), 'shoal-collect-'));
   const runtime = systemRuntime({ level: 'error', destination: { write: () => {} } });
-  const files = await openChunkFiles(runtime, { directories: [path], reserveBytes: 0 });
+  const files = await openFiles([path]);
   const bytes = randomBytes(1000);
   return {
     files,

@@ -60,7 +60,8 @@ mountTest(
     await upload(cluster, 'before', 24);
     await until(
       'it has all',
-      async () => (await cluster.host(1).files()).length + (await cluster.host(1).files(disk.path)).length === 24,
+      async () =>
+        (await cluster.host(1).files()).length + (await cluster.host(1).files(disk.path)).length === 24,
     );
     t.true((await cluster.host(1).files(disk.path)).length > 0);
     disk.turnReadOnly();
@@ -81,7 +82,8 @@ mountTest(
     const contents = await upload(cluster, 'before', 24);
     await until(
       'it has all',
-      async () => (await cluster.host(1).files()).length + (await cluster.host(1).files(disk.path)).length === 24,
+      async () =>
+        (await cluster.host(1).files()).length + (await cluster.host(1).files(disk.path)).length === 24,
     );
     disk.unmount();
     const one = () => cluster.host(1);
@@ -99,7 +101,8 @@ mountTest('directories: an agent that starts while a disk is not mounted does wi
   await upload(cluster, 'before', 16);
   await until(
     'it has all',
-    async () => (await cluster.host(1).files()).length + (await cluster.host(1).files(disk.path)).length === 16,
+    async () =>
+      (await cluster.host(1).files()).length + (await cluster.host(1).files(disk.path)).length === 16,
   );
   disk.unmount();
   await cluster.host(1).restart();
@@ -116,7 +119,10 @@ test('directories: one whose folders are gone while nobody writes is noticed by 
   await using cluster = await startCluster(3, { moreDirectories: (index) => (index === 1 ? [path] : []) });
   await upload(cluster, 'before', 16);
   const one = () => cluster.host(1);
-  await until('it has all', async () => (await one().files()).length + (await cluster.host(1).files(path)).length === 16);
+  await until(
+    'it has all',
+    async () => (await one().files()).length + (await cluster.host(1).files(path)).length === 16,
+  );
   t.true((await cluster.host(1).files(path)).length > 0);
   await rm(join(path, 'v2'), { recursive: true });
   one().chunks.run('scrub');

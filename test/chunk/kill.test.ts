@@ -60,27 +60,33 @@ const callsAt = async (level: number): Promise<string> => {
   return spawnSync('strace', [...trace, ...command], { encoding: 'utf8', maxBuffer: 2 ** 26 }).stderr;
 };
 
-traced('chunk files: a new folder’s own name is on disk before its first chunk is acknowledged', async (t) => {
-  t.regex(
-    await callsAt(8),
-    /mkdir[^\n]*\/chunk\/\w\w".*fsync\(\d+<[^>]*\/chunk>.*fsync\(\d+<[^>]*\/chunk\/\w\w>.*write\(1</s,
-  );
-});
+traced(
+  'chunk files: a new folder’s own name is on disk before its first chunk is acknowledged',
+  async (t) => {
+    t.regex(
+      await callsAt(8),
+      /mkdir[^\n]*\/chunk\/\w\w".*fsync\(\d+<[^>]*\/chunk>.*fsync\(\d+<[^>]*\/chunk\/\w\w>.*write\(1</s,
+    );
+  },
+);
 
-traced('containers: the name, the bytes and then the index are on disk before a chunk is acknowledged', async (t) => {
-  const steps = [
-    /mkdir[^\n]*\/v2\/chunk"/,
-    /fsync\(\d+<[^>]*\/v2>/,
-    /\/v2\/chunk\/\w{12}", \S*O_CREAT/,
-    /fsync\(\d+<[^>]*\/v2\/chunk>/,
-    /\/v2\/chunk\/\w{12}", \S*O_DSYNC/,
-    /pwrite\w*\(\d+<[^>]*\/v2\/chunk\/\w{12}>/,
-    /write\w*\(\d+<[^>]*\/store\//,
-    /write\(1<[^\n]*"\+/,
-  ];
-  let calls = await callsAt(9);
-  for (const step of steps) {
-    t.regex(calls, step);
-    calls = calls.slice(calls.search(step));
-  }
-});
+traced(
+  'containers: the name, the bytes and then the index are on disk before a chunk is acknowledged',
+  async (t) => {
+    const steps = [
+      /mkdir[^\n]*\/v2\/chunk"/,
+      /fsync\(\d+<[^>]*\/v2>/,
+      /\/v2\/chunk\/\w{12}", \S*O_CREAT/,
+      /fsync\(\d+<[^>]*\/v2\/chunk>/,
+      /\/v2\/chunk\/\w{12}", \S*O_DSYNC/,
+      /pwrite\w*\(\d+<[^>]*\/v2\/chunk\/\w{12}>/,
+      /write\w*\(\d+<[^>]*\/store\//,
+      /write\(1<[^\n]*"\+/,
+    ];
+    let calls = await callsAt(9);
+    for (const step of steps) {
+      t.regex(calls, step);
+      calls = calls.slice(calls.search(step));
+    }
+  },
+);

@@ -17,7 +17,9 @@ let left = Number(count);
 
 const write = async (): Promise<void> => {
   while (left-- > 0) {
-    const { id, bytes } = someChunk(16 + Math.floor(Math.random() * (Math.random() < 0.1 ? 500_000 : 16_000)));
+    const { id, bytes } = someChunk(
+      16 + Math.floor(Math.random() * (Math.random() < 0.1 ? 500_000 : 16_000)),
+    );
     await files.put(id, bytes);
     say(`+${id}`);
     if (Math.random() < 0.3) continue;

@@ -43,5 +43,6 @@ export const someChunk = (size = 1000): { id: ChunkId; bytes: Uint8Array } => {
 
 /** Compacts, and moves all single files. */
 export const tidyAll = async (files: ChunkFiles, pace = async (): Promise<void> => {}): Promise<void> => {
-  for (const { path } of files.directories) while (await files.tidy(path, new AbortController().signal, pace));
+  for (const { path } of files.directories)
+    while (await files.tidy(path, new AbortController().signal, pace));
 };

@@ -1,12 +1,12 @@
 /** Lists, reads, damages and removes stored chunks behind the back of whoever uses them. */
 import { closeSync, globSync, openSync, readSync, statSync, writeSync } from 'node:fs';
 import { basename } from 'node:path';
+import { toHex } from '../../agent/base/bytes.ts';
 import { decodeBatch, firstBlockCrc, headerBytesMax } from '../../agent/chunk/container/batch.ts';
-import { blockBytes } from '../../agent/chunk/limits.ts';
 import { wholeRing } from '../../agent/chunk/container/position.ts';
 import { digestOfAll, emptyDigest } from '../../agent/chunk/disk/census.ts';
-import { toHex } from '../../agent/base/bytes.ts';
 import type { ChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
+import { blockBytes } from '../../agent/chunk/limits.ts';
 import type { ChunkId } from '../../proto/ids.ts';
 
 export interface Place {

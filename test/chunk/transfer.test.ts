@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
-import { openChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
 import { sendInFlightMax, sendPerHostMax } from '../../agent/chunk/limits.ts';
 import { type BufferPool, bufferPool } from '../../agent/chunk/pacing/buffer-pool.ts';
 import { openPace } from '../../agent/chunk/pacing/pace.ts';
@@ -14,6 +13,7 @@ import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 import { hasCode } from '../../proto/error.ts';
 import type { HostId } from '../../proto/ids.ts';
 import { MiB } from '../../proto/units.ts';
+import { openFiles } from './open-files.ts';
 import { storedChunks } from './stored.ts';
 
 const runtime = systemRuntime({ level: 'error', destination: { write: () => {} } });
@@ -42,10 +42,7 @@ const counted = (): BufferPool & { readonly out: Set<ArrayBufferLike> } => {
 const open = async (ignores = false) => {
   const directory = await mkdtemp(join(tmpdir(), 'shoal-transfer-'));
   const [asking, serving] = [counted(), counted()];
-  const files = await openChunkFiles(
-    { ...runtime, buffers: serving },
-    { directories: [directory], reserveBytes: 0 },
-  );
+  const files = await openFiles([directory], { buffers: serving });
   const ring = { newest: 1, checkVersion: () => {} };
   const missed: string[] = [];
   let handler: (request: BulkRequest) => ReturnType<Parameters<Bulk['serve']>[1]> = () => Promise.reject();

@@ -8,13 +8,13 @@ import { openRecords } from '../../agent/disk/record.ts';
 import { KiB, MiB, minuteMs, secondMs } from '../../proto/units.ts';
 import { hostId } from '../membership/fake-network.ts';
 import { buildCluster, joinAll } from '../sim/cluster.ts';
-import { keptOn } from '../sim/stored-chunks.ts';
 import { watchPower } from '../sim/disk-faults.ts';
 import { openDiskSteps } from '../sim/disk-steps.ts';
 import { fairWeather } from '../sim/network.ts';
 import { soundParts } from '../sim/program/cluster-host.ts';
 import { logFolder, openDiskService } from '../sim/program/disk-host.ts';
 import { diskProcessesOf } from '../sim/program/disk-processes.ts';
+import { keptOn } from '../sim/stored-chunks.ts';
 import { world as openWorld } from '../sim/world.ts';
 
 const block = 4 * KiB;

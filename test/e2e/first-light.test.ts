@@ -257,7 +257,10 @@ test.serial('a damaged chunk: the read is right and the copy is mended', async (
   await put('shoal-1', 'rot', new Uint8Array());
   t.is(await put('shoal-1', 'rot/apple', bytes), 201);
   const { dataDir } = await cloud.host('shoal-2');
-  const goodCopy = () => recordsIn(`${dataDir}/chunks`).find((record) => record.length === bytes.length && bytesAt(record).equals(bytes));
+  const goodCopy = () =>
+    recordsIn(`${dataDir}/chunks`).find(
+      (record) => record.length === bytes.length && bytesAt(record).equals(bytes),
+    );
   await eventually('shoal-2 holds the chunk', patienceMs, async () => goodCopy() !== undefined);
   damageAt(goodCopy());
   t.true((await get('shoal-2', 'rot/apple')).body.equals(bytes));

@@ -2,8 +2,9 @@
  * Containers on a virtual disk. Each block is a file of its own, `SHELF/CONTAINER/BLOCK`, so a crash keeps, loses or tears
  * each block of a write on its own. A block without a file is a hole. `SHELF/CONTAINER` is the container's name.
  */
-import { blockBytes } from '../../agent/chunk/limits.ts';
+
 import type { ContainerFiles } from '../../agent/chunk/disk/container-files.ts';
+import { blockBytes } from '../../agent/chunk/limits.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { flush } from './key-value.ts';
 import type { Host } from './node.ts';

@@ -4,7 +4,6 @@ import { minuteMs, secondMs } from '../../proto/units.ts';
 import { hostId } from '../membership/fake-network.ts';
 import type { Machines } from './client/guests.ts';
 import { buildCluster, joinAll, unsettled, until } from './cluster.ts';
-import { keptOn } from './stored-chunks.ts';
 import { openAmbushes } from './disk-ambushes.ts';
 import { diskHarms, watchPower } from './disk-faults.ts';
 import { openDiskSteps } from './disk-steps.ts';
@@ -13,6 +12,7 @@ import { fairWeather } from './network.ts';
 import { prng } from './prng.ts';
 import { soundParts } from './program/cluster-host.ts';
 import { type DiskBug, type DiskService, openDiskService } from './program/disk-host.ts';
+import { keptOn } from './stored-chunks.ts';
 import type { World } from './world.ts';
 
 const settleMs = 5 * minuteMs;
@@ -94,9 +94,7 @@ export const openDiskCluster = async (world: World, plantBug: DiskBug) => {
   /** After all disks are deleted. */
   const leftovers = async (): Promise<{ violation?: string }> => {
     const kept = await until(world, settleMs, () =>
-      nodes.flatMap(({ id, disk }) =>
-        keptOn(disk).length > 0 ? `${id} keeps chunks of deleted disks` : [],
-      ),
+      nodes.flatMap(({ id, disk }) => (keptOn(disk).length > 0 ? `${id} keeps chunks of deleted disks` : [])),
     );
     return kept.length > 0 ? { violation: kept.join('; ') } : {};
   };

@@ -52,7 +52,9 @@ export const storedBytes = (disk: Disk, name: ChunkId): Uint8Array | undefined =
   const staying = (file: string): Uint8Array | undefined => disk.read(file) && disk.durable(file);
   const path = pathOf(name, location);
   const file = staying(path);
-  return file && location.at > 0 ? readBlocks(staying, path, location.at, new Uint8Array(location.length)) : file;
+  return file && location.at > 0
+    ? readBlocks(staying, path, location.at, new Uint8Array(location.length))
+    : file;
 };
 
 /** One bit of this copy, and of no other in its container, is another one from now on. */

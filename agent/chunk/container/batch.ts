@@ -96,6 +96,9 @@ export const decodeBatch = (container: string, at: number, bytes: Uint8Array): B
     };
   });
   const end = at + batchBytes;
-  const fits = records.every((record) => record.length <= chunkBytesMax && record.at + record.length <= end);
+  const fits = records.every(
+    (record) =>
+      record.at >= at + headerBytes && record.length <= chunkBytesMax && record.at + record.length <= end,
+  );
   return fits ? { at, end, records } : undefined;
 };

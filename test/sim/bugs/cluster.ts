@@ -14,11 +14,11 @@ import {
   readableRow,
 } from '../../../agent/table/storage/row.ts';
 import type { AnswerOf, Operation } from '../../../proto/message/table.ts';
-import { storedBytes } from '../stored-chunks.ts';
 import { instead } from '../instead.ts';
 import { flush, simKeyValue } from '../key-value.ts';
 import { type ClusterParts, soundParts } from '../program/cluster-host.ts';
 import { shellRuntime } from '../shell-runtime.ts';
+import { storedBytes } from '../stored-chunks.ts';
 import { boundWriter } from './bound-writer.ts';
 import { type Batch, onTheWire } from './wire.ts';
 

@@ -21,8 +21,8 @@ import type { ChunkId, HostId } from '../../../proto/ids.ts';
 import type { Disk } from '../disk.ts';
 import type { Node } from '../node.ts';
 import type { ClusterHost } from '../program/cluster-host.ts';
-import { idOf, sharesOf } from './kept.ts';
 import { keptOn } from '../stored-chunks.ts';
+import { idOf, sharesOf } from './kept.ts';
 import { ownedPartitions, ownsRow, storedRows, tableView } from './stored-rows.ts';
 
 export const rowKind = rowsPrefix(0)[0] ?? 0;

@@ -3,9 +3,9 @@ import type { Ring } from '../../../agent/ring/port.ts';
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
 import { secondMs } from '../../../proto/units.ts';
 import type { Disk } from '../disk.ts';
+import { keptOn } from '../stored-chunks.ts';
 import type { World } from '../world.ts';
 import { dueIn, hasGood, idOf, isReadable } from './kept.ts';
-import { keptOn } from '../stored-chunks.ts';
 
 /** A request may meet a host that nobody suspects yet, and wait for one or two timeouts. */
 const shockMs = 20 * secondMs;

@@ -82,7 +82,10 @@ export const soundParts: ClusterParts = {
   chunkTables: (tables) => tables,
   chunkRpc: (rpc) => rpc,
   openFiles: (host) => (world, settings) =>
-    openChunkFiles({ ...world, formats: chunkFormats(host), openDirectory: simDataDirectory(host) }, settings),
+    openChunkFiles(
+      { ...world, formats: chunkFormats(host), openDirectory: simDataDirectory(host) },
+      settings,
+    ),
   // As eager as can be: no grace is needed for safety. Everything else as often as a short life needs it.
   chunkSettings: {
     collectGraceMs: secondMs,

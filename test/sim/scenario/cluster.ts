@@ -21,7 +21,6 @@ import {
 } from '../check/cluster.ts';
 import { chunksCopied, rowsCopied } from '../check/copied.ts';
 import { hasGood, idOf, isDurable } from '../check/kept.ts';
-import { hasAny } from '../stored-chunks.ts';
 import { linearizabilityFaults } from '../check/linearizability.ts';
 import type { CopyWatch } from '../check/settle.ts';
 import { type Contents, contents as openContents } from '../client/contents.ts';
@@ -40,6 +39,7 @@ import {
   soundParts,
 } from '../program/cluster-host.ts';
 import type { Outcome, Scenario } from '../scenario.ts';
+import { hasAny } from '../stored-chunks.ts';
 import type { World } from '../world.ts';
 
 const busyMs = 45 * secondMs;

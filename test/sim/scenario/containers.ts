@@ -143,7 +143,11 @@ const runContainers = async (world: World, openDirectory: typeof simDataDirector
     live(host).catch(world.fail);
     return { handleMessage() {} };
   };
-  const syncMs = { min: 0.5, max: random.pick([5, 20]), stall: random.chance(0.2) ? 3 * secondMs : undefined };
+  const syncMs = {
+    min: 0.5,
+    max: random.pick([5, 20]),
+    stall: random.chance(0.2) ? 3 * secondMs : undefined,
+  };
   const one = node({ world, network: net }, hostId(0), boot, { syncMs });
   const harms: Record<string, Harm> = {
     kill() {

@@ -10,7 +10,6 @@ import type { HostId } from '../../../proto/ids.ts';
 import { KiB, minuteMs, secondMs } from '../../../proto/units.ts';
 import { hostId } from '../../membership/fake-network.ts';
 import { historyFaults } from '../check/disk-history.ts';
-import { keptOn } from '../stored-chunks.ts';
 import { missingCopies, watchProgress } from '../check/progress.ts';
 import { contentOf, diskBytes } from '../client/guests.ts';
 import { blockOf, bootSteadyGuest, type SteadyGuest, sleep, socketOf } from '../client/steady-guest.ts';
@@ -19,6 +18,7 @@ import { fairWeather } from '../network.ts';
 import { type ClusterParts, soundParts } from '../program/cluster-host.ts';
 import { type DiskBug, type DiskService, logFolder, openDiskService } from '../program/disk-host.ts';
 import type { Outcome, Scenario } from '../scenario.ts';
+import { keptOn } from '../stored-chunks.ts';
 import type { World } from '../world.ts';
 import { giveUp } from './loss.ts';
 
