@@ -202,3 +202,19 @@ test('frames: they are read whole however the bytes are cut, and an endless head
     await t.throwsAsync(frames.readHead(), { code: 'TOO_LARGE' });
   }
 });
+
+test('storage address: both kinds of request take it, and the first address once it is gone', async (t) => {
+  const bulk = { host: '127.0.0.1', port: 0 };
+  const [a, b] = (await startCluster(t, 2, { bulk: { ...bulk, storageHost: '127.0.0.2' } })).hosts;
+  const route = () => a.peer.storage.routes.addressOf(b.peer.self);
+  const hostAsked = async () => {
+    b.peer.bulk.serve('host', async ({ headers }) => ({ body: Buffer.from(headers.host ?? 'link') }));
+    t.is(String(await collect((await ask(a, b, 'host/')).body)), 'link');
+    return String(await collect((await ask(a, b, 'host/', { onThread: false })).body));
+  };
+  await until('the route is up', () => route() === b.peer.addresses().storage);
+  t.regex(await hostAsked(), /^127\.0\.0\.2:/);
+  await b.restart({ bulk });
+  await until('the address is forgotten', () => !a.peer.addressesOf(b.peer.self).storage);
+  t.is(await hostAsked(), b.peer.addresses().bulk);
+});

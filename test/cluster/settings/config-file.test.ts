@@ -113,6 +113,24 @@ test('config: an address that no other host could reach is refused, in the file 
   t.is(read(textWith({ address: '127.0.0.1' })).config.address, '127.0.0.1');
 });
 
+test('config: a storage address is a second address that other hosts could reach', (t) => {
+  for (const [storageAddress, message] of [
+    ['', /must be an IPv4 address/],
+    ['0.0.0.0', /must be an IPv4 address/],
+    ['198.51.100.1/24', /must be an IPv4 address/],
+    [base.address, /must differ from the host's first address/],
+    ['127.0.0.1', /must not be a loopback address/],
+  ]) {
+    t.regex(
+      t.throws(() => read(textWith({ storageAddress })), { message }).message,
+      /line 11: \/storageAddress/,
+    );
+    const options = { data: folder, hostName: 'a', address: base.address, storageAddress };
+    t.regex(t.throws(() => planConfig(options), { message }).message, /storage.address/);
+  }
+  t.is(read(textWith({ storageAddress: '198.51.100.1' })).config.storageAddress, '198.51.100.1');
+});
+
 test('config: the reference matches the schema (update it with test/cluster/settings/reference.ts)', (t) => {
   t.is(readFileSync(referenceFile, 'utf8'), referenceText());
 });

@@ -36,6 +36,7 @@ test('a router joins networks across hosts, and guests leave with the address of
     guestPorts: [81],
   });
   world.lab = lab;
+  lab.endpoints[1].storageAddress = '198.51.100.7';
   const internet = await lab.box();
   await sh(`ip link add cable up master outside type veth peer name eth0 netns ${internet.pid}`);
   await internet.sh(`ip link set eth0 up; ip address add 203.0.113.1/24 dev eth0; ip address add 198.51.100.1 dev lo
@@ -145,6 +146,13 @@ test('a guest reaches only the ports of the host that the operator opened, also 
   ]);
   t.deepEqual(await Promise.all(calls), ['', 'host', '', 'host']);
   t.is((await sh('socat -t20 - TCP:203.0.113.50:22,connect-timeout=20')).trim(), '203.0.113.2');
+});
+
+test("a guest does not reach another host's storage address", async (t) => {
+  const { internet, web } = world;
+  await internet.sh('ip address add 198.51.100.7 dev lo; ip address add 198.51.100.8 dev lo');
+  t.not(await web.call('198.51.100.8:80'), '');
+  t.is(await web.call('198.51.100.7:80', 1), '');
 });
 
 test('outside names are resolved by the first forwarder that answers', async (t) => {
