@@ -99,6 +99,14 @@ export const findingTable = {
     'Replace the disk and restart the agent. Its data is copied back from the other replicas.',
   ),
   DISK_FULL: warning('A disk of a host is full', 'Free space on the host, add a disk to it, or drain it.'),
+  DISK_CLASS_FULL: warning(
+    'The SSDs or the HDDs of a host are nearly full, and their data goes to the other class',
+    'Add a disk of that class to the host, or delete data. The data moves back by itself.',
+  ),
+  METADATA_ON_HDD: warning(
+    'The data directory of a host is on an HDD, although the host has an SSD',
+    'Move the data directory to an SSD. If the class is wrong, correct it with the setting diskClasses.',
+  ),
   STORAGE_FILLING: warning(
     'A host has under 20% of its storage left',
     'Add a host or a disk, or delete data. Limit the largest projects with "shoal quota set".',

@@ -14,6 +14,8 @@ import type { Reconciler } from '../runtime/reconciler.ts';
 import type { KeyValue } from '../store/key-value.ts';
 import { sub } from '../store/namespace.ts';
 import type { LedKeys, Tables } from '../table/port.ts';
+import type { DirectoryClasses } from './class/directories.ts';
+import { openClasses } from './class/open-classes.ts';
 import { startTidying } from './container/start-tidying.ts';
 import { contentStore } from './content/content.ts';
 import { rekeep } from './content/rekeep.ts';
@@ -64,6 +66,7 @@ export interface Chunks {
   readonly content: ContentStore;
   readonly single: SingleChunks;
   readonly outside: Outside;
+  readonly classes: DirectoryClasses;
   status(): ChunkStatus;
   /** The erasure codes of the stripes on this host. */
   codesInUse(): readonly (Code & { readonly name: string })[];
@@ -146,12 +149,22 @@ export const openChunks = async (
     { log, stopping: stopping.signal },
     ({ isStripe }): Keepers => (isStripe ? stripes : copies),
   );
-  const copies = openKeepers(
-    { ...keepers, held: () => space.copies },
-    outside.wrap(copyKind({ ...parts, bulk, rows, files })),
+  const classes = await openClasses(
+    {
+      ...parts,
+      files,
+      fragments,
+      store: sub(keyValue, 'chunk-class'),
+      wanted: (id) => copies.references.classOf(id),
+    },
     settings,
   );
-  const striped = stripeKind({ ...parts, bulk, rows, fragments });
+  const copies: Keepers = openKeepers(
+    { ...keepers, held: () => space.copies },
+    outside.wrap(copyKind({ ...parts, bulk, rows, ...classes.copies })),
+    settings,
+  );
+  const striped = stripeKind({ ...parts, bulk, rows, fragments: classes.fragments.files });
   const stripes = openKeepers({ ...keepers, held: () => space.stripes }, outside.wrap(striped), settings);
   const kinds = [copies, stripes];
   const tidying: Reconciler[] = [];
@@ -182,6 +195,7 @@ export const openChunks = async (
     },
     single: singleChunks({ rpc, ring, members, copies, stripes }),
     outside,
+    classes: classes.directories,
     status() {
       const look = async (): Promise<void> => {
         space.copies = await files.space();
@@ -217,10 +231,12 @@ export const openChunks = async (
       sumUpkeep(upkeepOf({ ...copies, held: space.copies }), upkeepOf({ ...stripes, held: space.stripes })),
     run(what) {
       for (const kind of kinds) kind.run(what);
+      if (what === 'repair') classes.run();
     },
     configure: pace.configure,
     start() {
       for (const kind of kinds) kind.start();
+      classes.start();
       tidying.push(
         ...startTidying(parts.runtime, [files, fragments], (directory, bytes, signal) =>
           pace.run({ work: 'repair', directory, bytes }, async () => {}, signal),
@@ -229,7 +245,7 @@ export const openChunks = async (
     },
     async stop() {
       stopping.abort();
-      await Promise.all([...kinds, ...tidying].map((loop) => loop.stop()));
+      await Promise.all([...kinds, ...tidying, classes].map((loop) => loop.stop()));
     },
   };
 };

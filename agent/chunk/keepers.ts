@@ -12,6 +12,7 @@ import type { Log, Runtime } from '../runtime/ports.ts';
 import { type Reconciler, startReconciler } from '../runtime/reconciler.ts';
 import type { KeyValue } from '../store/key-value.ts';
 import { sub } from '../store/namespace.ts';
+import type { PutAs } from './class/placer.ts';
 import type { Census } from './disk/census.ts';
 import type { ChunkFiles } from './disk/chunk-files.ts';
 import { collector } from './gc/collect.ts';
@@ -45,6 +46,8 @@ export interface Kind {
   readonly name: AskedOf;
   readonly ring: Ring;
   readonly files: ChunkFiles;
+  /** For a kind whose uploads choose a class of disk. */
+  readonly putAs?: PutAs;
   readonly census: Census;
   /** The digest of what this host has of them as it should. Default that of `census`. */
   shareDigest?(partition: number): Promise<string>;
@@ -190,6 +193,7 @@ export const openKeepers = (
   const put = openPutChunk({
     ...parts,
     transfer: kind.transfer,
+    putAs: kind.putAs,
     ask,
     ...(kind.shareOf && { shareOf: kind.shareOf }),
     missed: (host, id) =>

@@ -1,9 +1,15 @@
+import type { ClassedDirectory, Space } from './class/directories.ts';
+
 /** What an operator, a test or the simulator may set; each falls back to a bound of this room. */
 export interface ChunkSettings {
   /** Left free in each data directory. Default `reserveBytesDefault`. */
   readonly reserveBytes?: number;
   /** Also left free: the space on that file system that was promised to servers. */
   readonly promisedBytes?: ((device: number) => number) | undefined;
+  /** Without it the directories have no classes. */
+  classify?(path: string): Promise<ClassedDirectory>;
+  /** Default: what its file system reports. */
+  space?(path: string): Promise<Space>;
   /** How long a chunk stands without a reference. Default `collectGraceMsDefault`. */
   readonly collectGraceMs?: number;
   /** How old a life is when it asks what became of uploads of the last one. Default `claimAgeMs`. */

@@ -55,7 +55,10 @@ export const singleChunks = ({
       const referred = copies.references.add([{ id, length: bytes.length }], user, claim, diskClass);
       const sent = Promise.withResolvers<void>();
       try {
-        await Promise.all([referred, copies.put(id, bytes, watch.signal, referred, sent.resolve, true)]);
+        await Promise.all([
+          referred,
+          copies.put(id, bytes, watch.signal, referred, sent.resolve, true, diskClass),
+        ]);
         void sent.promise.then(released);
       } catch (error) {
         // What is still being written would outlive its release.

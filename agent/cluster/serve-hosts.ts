@@ -10,6 +10,7 @@ import type { Member, Members } from '../membership/port.ts';
 import type { RosterChanges } from '../peer/roster/roster-changes.ts';
 import type { RingOperator } from '../ring/ring-operator.ts';
 import type { Clock } from '../runtime/ports.ts';
+import type { DirectoriesOf } from './host-directories.ts';
 import { beginMaintenance, type MaintenanceParts, movesOf } from './host-maintenance.ts';
 import { hostView, type UpkeepFacts } from './host-view.ts';
 import { plural, shortList } from './wording.ts';
@@ -20,6 +21,7 @@ export interface HostParts extends MaintenanceParts {
   readonly roster: Pick<RosterChanges, 'remove' | 'expire'>;
   readonly clock: Pick<Clock, 'wallMs'>;
   storageAddressOf(hostId: HostId): string | undefined;
+  readonly directoriesOf: DirectoriesOf;
   /** Also for a host that is down. Throws QUORUM_MISSED. */
   serversOn(hostId: HostId): Promise<readonly HostServer[]>;
   listProjects(): Promise<readonly { readonly id: string; readonly name: string }[]>;
@@ -156,9 +158,11 @@ export const serveHosts = (parts: HostParts): void => {
       hosts: views(members.list()).toSorted((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })),
     },
   }));
-  http.serve(clusterRoutes.showHost, async ({ params }) => ({
-    body: { host: views([findHost(members, params.host)])[0] as Host },
-  }));
+  http.serve(clusterRoutes.showHost, async ({ params }) => {
+    const [host] = views([findHost(members, params.host)]) as [Host];
+    const directories = await parts.directoriesOf(host.hostId as HostId);
+    return { body: { host: { ...host, ...(directories && { directories }) } } };
+  });
   http.serve(clusterRoutes.listHostServers, async ({ params }) => {
     const [servers, projects] = await Promise.all([
       parts.serversOn(findHost(members, params.host).hostId),

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { hostFinding } from '../../proto/finding.ts';
 import type { ClusterId } from '../../proto/ids.ts';
 import { type Chunks, openChunks } from '../chunk/chunks.ts';
+import { classify, directoryClasses, spaceOf } from '../chunk/class/directories.ts';
 import { systemMeters } from '../chunk/pacing/system-meters.ts';
 import { type InviteBook, openInviteBook } from '../cluster/invite-book.ts';
 import type { Keys } from '../cluster/keys/open-keys.ts';
@@ -19,6 +20,7 @@ import type { Keyring } from '../peer/keys/keyring.ts';
 import { type OwnRing, openRing } from '../ring/open-ring.ts';
 import { sub } from '../store/namespace.ts';
 import { type OpenTables, openTables } from '../table/tables.ts';
+import type { HostClasses } from './disk-classes.ts';
 import { openFirstLife } from './first-life.ts';
 import { cardVersion, openHostFormats } from './formats.ts';
 import { apiUrlOf, s3UrlOf } from './host.ts';
@@ -36,6 +38,7 @@ export interface Core extends Node {
   readonly keys: Keys;
   readonly chunks: Chunks;
   readonly chunkDirectories: readonly string[];
+  readonly classes: HostClasses;
   /** Compute opens later, and then says here how much of each file system it has promised to servers. */
   readonly serverDisks: { promisedBytes(device: number): number };
   readonly journal: OpenJournal;
@@ -113,6 +116,7 @@ export const openCore = async (node: Node): Promise<Core> => {
   await mkdir(ownChunks, { recursive: true, mode: 0o700 });
   const chunkDirectories = config.chunkDirectories ?? [ownChunks];
   const serverDisks: Core['serverDisks'] = { promisedBytes: () => 0 };
+  const promisedBytes = (device: number): number => serverDisks.promisedBytes(device);
   const chunks = await openChunks(
     {
       ...{ runtime, rpc, bulk, ring, members, tables, formats },
@@ -121,9 +125,12 @@ export const openCore = async (node: Node): Promise<Core> => {
       directories: chunkDirectories,
       meters: systemMeters(chunkDirectories),
     },
-    { promisedBytes: (device) => serverDisks.promisedBytes(device) },
+    { promisedBytes, classify: (path) => classify(path, config.diskClasses) },
   );
   closing('chunks', () => chunks.stop());
+  const metadata = directoryClasses({ isInUse: () => true, space: (path) => spaceOf(path, promisedBytes) }, [
+    await classify(directory, config.diskClasses),
+  ]);
   chunks.configure(node.settings.current());
   node.settings.onChange(() => chunks.configure(node.settings.current()));
 
@@ -161,6 +168,7 @@ export const openCore = async (node: Node): Promise<Core> => {
     keys,
     chunks,
     chunkDirectories,
+    classes: { metadata, chunks: chunks.classes },
     serverDisks,
     journal,
     sagas,

@@ -1,6 +1,7 @@
 /** Connects the operator API to the modules that it reports on and controls. */
 
 import { serveAlerts } from '../cluster/alerts/serve-alerts.ts';
+import { serveDirectories } from '../cluster/host-directories.ts';
 import { startHostEvents } from '../cluster/host-events.ts';
 import { serveState } from '../cluster/host-state.ts';
 import { startHostUsage } from '../cluster/host-usage.ts';
@@ -11,6 +12,7 @@ import { serveSettings } from '../cluster/serve-settings.ts';
 import { startWaitingDisks } from '../cluster/waiting-disks.ts';
 import { frame } from '../http/frame.ts';
 import type { AlertingCore } from './alerts.ts';
+import { classFindings, hostDirectories } from './disk-classes.ts';
 import type { Services } from './services.ts';
 import { stateOf } from './state.ts';
 
@@ -31,6 +33,7 @@ export const openOperatorApi = (
   serveState(health);
   core.closing('host usage', startHostUsage({ runtime, rpc, http, members }).stop);
   serveSettings({ ...core, http });
+  core.addHealthCheck(() => classFindings(core.classes, Object.keys(core.config.diskClasses ?? {})));
   const askHealth = serveOperator({
     ...{ http, members, health },
     upkeep: {
@@ -45,6 +48,7 @@ export const openOperatorApi = (
       },
     },
     layout: ring,
+    directoriesOf: serveDirectories({ rpc, members }, () => hostDirectories(runtime.timers, core.classes)),
     storageAddressOf: (hostId) =>
       (hostId === peer.self ? peer.addresses() : peer.addressesOf(hostId))?.storage?.split(':')[0],
     serversOn: compute.serversOn,

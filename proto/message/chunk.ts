@@ -12,6 +12,8 @@ export const layoutHeader = 'x-shoal-layout';
 export const partHeader = 'x-shoal-part';
 /** Of a GET: it is for a repair, and yields to clients and guests. A host that does not know it answers at once. */
 export const repairHeader = 'x-shoal-repair';
+/** Of a PUT: `ssd` or `hdd`. A host that does not know it ignores it. */
+export const classHeader = 'x-shoal-class';
 
 const Id = Type.Unsafe<ChunkId>(Type.String({ pattern: '^[0-9a-f]{64}$' }));
 const Ids = Type.Array(Id, { maxItems: 1024 });

@@ -41,6 +41,8 @@ export interface Copies {
   read(name: ChunkId, copy: Copy, buffers?: BufferPool): Promise<Uint8Array | undefined>;
   /** Takes the place of any former copy. Does not check the directory's reserve. */
   write(name: ChunkId, bytes: Uint8Array, home: Home): Promise<void>;
+  /** Gives back the space of a copy that another has replaced. */
+  release(name: ChunkId, copy: Copy): Promise<unknown>;
   /** Removes the entry and gives the space back. */
   drop(name: ChunkId, copy: Copy): Promise<void>;
 }
@@ -108,6 +110,7 @@ export const openCopies = async ({
   return {
     homes,
     homeOf,
+    release,
     find(name) {
       const location = index.get(name);
       const home = location && homeOf.get(location.container);

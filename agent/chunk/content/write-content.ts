@@ -99,7 +99,7 @@ export const contentWriter = ({
       const referring = refer();
       pending.add(referring);
       const putNow = (): Promise<void> =>
-        kept.put(id, bytes, stop.signal, referring, letGo, options.wantsEveryCopy);
+        kept.put(id, bytes, stop.signal, referring, letGo, options.wantsEveryCopy, diskClass ?? 'hdd');
       // Bytes that follow their reference save a request to each owner. On a busy host that is worth more than the wait.
       const isBusy = chunksInFlightMax - places.free > uploadChunksInFlightMax;
       const put = isBusy ? referring.then(putNow) : putNow();

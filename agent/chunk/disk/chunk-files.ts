@@ -211,6 +211,18 @@ export const openChunkFiles = async (
         await copies.drop(id, copy);
         return true;
       }),
+    move: (id, to) =>
+      locks.run(id, async () => {
+        const copy = await findInUse(id);
+        const homes = directoryOrder(copies.homes, chance).filter(
+          ({ directory }) => to(directory.path) && !directory.isStalled,
+        );
+        if (!copy || to(copy.home.directory.path) || homes.length === 0) return;
+        const bytes = await readLocked(id, copy, buffers);
+        if (!bytes) return;
+        await writeLocked(id, bytes, homes).finally(() => buffers.give(bytes));
+        await copies.release(id, copy);
+      }),
     locate(id) {
       const copy = copies.find(id);
       if (!copy) return undefined;

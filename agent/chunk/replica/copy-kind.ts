@@ -1,8 +1,10 @@
 /** Chunks as whole copies, one on each owner of their names. */
+
 import type { Members } from '../../membership/port.ts';
 import type { Bulk } from '../../peer/port.ts';
 import type { Ring } from '../../ring/port.ts';
 import type { Log, Runtime } from '../../runtime/ports.ts';
+import type { PutAs } from '../class/placer.ts';
 import { census } from '../disk/census.ts';
 import type { ChunkFiles } from '../disk/chunk-files.ts';
 import { references } from '../gc/reference.ts';
@@ -24,12 +26,13 @@ export const copyKind = (world: {
   readonly buffers: BufferPool;
   readonly pace: Pace;
   readonly files: ChunkFiles;
+  readonly putAs: PutAs;
 }): Kind => {
-  const { runtime, ring, files } = world;
+  const { runtime, ring, files, putAs } = world;
   const transfer = openTransfer(world);
   return {
     name: 'chunk',
-    ...{ ring, files, transfer },
+    ...{ ring, files, putAs, transfer },
     census: census(world),
     references: references({ self: ring.self, rows: world.rows, timers: runtime.timers }),
     openGet: (heard) => getChunk({ ...world, transfer, ...heard }),

@@ -11,16 +11,19 @@
  * reference (`collect.ts`).
  *
  * A long chunk that this host has already, or that it would not have, is offered first: an owner that has just read its own copy
- * and found it good needs no bytes, only to keep it.
+ * and found it good needs no bytes, only to keep it. One for SSDs is always sent, so that a copy on an HDD moves.
  *
  * Owners that gossip calls unreachable are not waited for: they are tried only when the rest makes no quorum.
  * The owner sets are read again after each answer, so a version that became live meanwhile is served as well.
  */
+
 import { hasCode, ShoalError } from '../../../proto/error.ts';
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
+import type { DiskClass } from '../../../proto/policy.ts';
 import type { Members } from '../../membership/port.ts';
 import type { Ring } from '../../ring/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import type { PutAs } from '../class/placer.ts';
 import { abortReason } from '../content/cut.ts';
 import type { ChunkFiles } from '../disk/chunk-files.ts';
 import {
@@ -49,11 +52,14 @@ export type PutChunk = (
   released: () => void,
   /** After the quorum, also waits up to `lastOwnerMs` for the other owners that are up. */
   wantsEveryCopy?: boolean,
+  /** Without it, owners that have both classes ask the references. */
+  diskClass?: DiskClass,
 ) => Promise<void>;
 
 interface Wanted {
   readonly id: ChunkId;
   readonly bytes: Uint8Array;
+  readonly diskClass: DiskClass | undefined;
   readonly reference: { readonly referred: Promise<void>; readonly stands: boolean };
   /** Others may well have it. */
   readonly isKnown: Promise<boolean>;
@@ -64,6 +70,7 @@ export const putChunk = ({
   ring,
   members,
   files,
+  putAs = (id, bytes, signal) => files.put(id, bytes, signal),
   transfer,
   ask,
   missed,
@@ -73,6 +80,7 @@ export const putChunk = ({
   readonly ring: Ring;
   readonly members: Members;
   readonly files: ChunkFiles;
+  readonly putAs?: PutAs | undefined;
   readonly transfer: Pick<Transfer, 'send'>;
   readonly ask: Ask;
   missed(host: HostId, id: ChunkId): void;
@@ -98,13 +106,13 @@ export const putChunk = ({
   };
 
   const send = async (host: HostId, wanted: Wanted, signal: AbortSignal): Promise<void> => {
-    const { id, bytes, reference } = wanted;
+    const { id, bytes, diskClass, reference } = wanted;
     for (let attempt = 0; ; attempt++)
       try {
         const isThere = attempt === 0 && (await isTaken(host, wanted, signal));
         const isAfter = reference.stands;
-        if (host === ring.self) await files.put(id, bytes, signal);
-        else if (!isThere) await transfer.send(host, id, bytes, signal);
+        if (host === ring.self) await putAs(id, bytes, signal, diskClass);
+        else if (!isThere) await transfer.send(host, id, bytes, signal, diskClass);
         if (isAfter && !isThere) return;
         await reference.referred;
         if (await keep(host, id, signal)) return;
@@ -116,7 +124,7 @@ export const putChunk = ({
       }
   };
 
-  return (id, bytes, signal, referred, released, wantsEveryCopy = false) => {
+  return (id, bytes, signal, referred, released, wantsEveryCopy = false, diskClass = undefined) => {
     const reference = { referred, stands: false };
     referred.then(
       () => {
@@ -126,7 +134,7 @@ export const putChunk = ({
     );
     // Asked before this host puts it itself.
     const isKnown =
-      bytes.length < offerBytesMin
+      bytes.length < offerBytesMin || diskClass === 'ssd'
         ? Promise.resolve(false)
         : ring.owners(ring.partitionOf(id)).includes(ring.self)
           ? files.has(id).catch(() => false)
@@ -168,7 +176,7 @@ export const putChunk = ({
       shares.set(host, share);
       acknowledged.delete(host);
       const stop = new AbortController();
-      const ended = send(host, { id, bytes, reference, isKnown }, stop.signal).then(
+      const ended = send(host, { id, bytes, diskClass, reference, isKnown }, stop.signal).then(
         () => void (shares.get(host) === share && acknowledged.add(host)),
         (thrown: unknown) => {
           failed.set(host, thrown);

@@ -1,11 +1,14 @@
 /** The bytes of chunks and fragments between two hosts over the bulk channel, in both roles; verified by whoever receives them. */
+
 import { ShoalError } from '../../../proto/error.ts';
 import type { ChunkId, HostId } from '../../../proto/ids.ts';
-import { layoutHeader, partHeader, repairHeader } from '../../../proto/message/chunk.ts';
+import { classHeader, layoutHeader, partHeader, repairHeader } from '../../../proto/message/chunk.ts';
+import { type DiskClass, diskClassNamed } from '../../../proto/policy.ts';
 import { copyBytes } from '../../base/bytes.ts';
 import { isWorthAThread, offloadBytesMin } from '../../base/thread/pool.ts';
 import type { Bulk, BulkAnswer, BulkBody, BulkRequest } from '../../peer/port.ts';
 import type { Ring } from '../../ring/port.ts';
+import type { PutAs } from '../class/placer.ts';
 import type { ChunkFiles } from '../disk/chunk-files.ts';
 import { chunkShelf, type Shelf } from '../disk/shelf.ts';
 import {
@@ -57,7 +60,7 @@ export type Purpose = 'read' | 'repair';
 
 export interface Transfer {
   /** On the other host's disk when it resolves. Throws what `Bulk.request` and the other's `ChunkFiles.put` throw. */
-  send(to: HostId, id: ChunkId, bytes: Uint8Array, signal: AbortSignal): Promise<void>;
+  send(to: HostId, id: ChunkId, bytes: Uint8Array, signal: AbortSignal, diskClass?: DiskClass): Promise<void>;
   /**
    * Verified. Throws NOT_FOUND or DAMAGED when that host has no good copy, STALE_LAYOUT when that means nothing for this
    * host may have asked the wrong one, and what `Bulk.request` throws.
@@ -92,9 +95,9 @@ export const transfer = ({
   readonly buffers?: BufferPool;
   readonly shelf?: Shelf;
 }): Transfer => ({
-  async send(to, id, bytes, signal) {
+  async send(to, id, bytes, signal, diskClass) {
     const { body } = await bulk.request(to, 'PUT', `${shelf.name}/${id}`, {
-      headers: { [layoutHeader]: String(ring.newest) },
+      headers: { [layoutHeader]: String(ring.newest), ...(diskClass && { [classHeader]: diskClass }) },
       body: bytes,
       signal,
       timeoutMs: putTimeoutMs,
@@ -191,6 +194,7 @@ export const serveTransfer = ({
   bulk,
   ring,
   files,
+  putAs = (id, bytes) => files.put(id, bytes),
   buffers,
   pace,
   missing,
@@ -199,6 +203,7 @@ export const serveTransfer = ({
   readonly bulk: Bulk;
   readonly ring: Pick<Ring, 'checkVersion'>;
   readonly files: ChunkFiles;
+  readonly putAs?: PutAs;
   readonly buffers: BufferPool;
   readonly pace: Pace;
   missing(id: ChunkId): void;
@@ -243,12 +248,13 @@ export const serveTransfer = ({
     const id = shelf.parse(request.path);
     if (request.method === 'PUT') {
       ring.checkVersion(request.from, parseVersion(request.headers[layoutHeader]));
+      const diskClass = diskClassNamed(request.headers[classHeader]);
       // A body is read only when it has a place: until then it waits in its socket, not in memory.
       await places.run(async () => {
         const buffer = buffers.take(chunkBytesMax);
         try {
           await pace.foreground(
-            receive(shelf, id, request.body, buffer).then((bytes) => files.put(id, bytes)),
+            receive(shelf, id, request.body, buffer).then((bytes) => putAs(id, bytes, undefined, diskClass)),
           );
         } finally {
           buffers.give(buffer);

@@ -6,6 +6,7 @@
  */
 
 import { Type } from 'typebox';
+import { diskClasses } from '../../../proto/policy.ts';
 import { roomSettingFields } from '../../compute/host/room-settings.ts';
 import { diskProcessesMax } from '../../disk/limits.ts';
 import { HypervisorSettings } from '../../hypervisor/settings.ts';
@@ -64,6 +65,12 @@ export const HostSettings = Type.Object({
       minItems: 1,
       maxItems: chunkDirectoriesMax,
       description: 'Directories for chunks, one per disk. Without it, `chunks/` in the data directory.',
+    }),
+  ),
+  diskClasses: Type.Optional(
+    Type.Record(Type.String(), Type.Enum(diskClasses), {
+      description:
+        'The [class](../operate/disk-classes.md), `ssd` or `hdd`, of the directories at or below each absolute path. Without it, what the kernel reports.',
     }),
   ),
   seeds: Type.Optional(

@@ -2,6 +2,7 @@
 
 import { type Static, Type } from 'typebox';
 import { DriverOffer } from '../../message/membership.ts';
+import { diskClasses } from '../../policy.ts';
 import { route } from '../route.ts';
 
 const Vitals = Type.Object({
@@ -20,6 +21,18 @@ const Vitals = Type.Object({
   computeRefusal: Type.Union([Type.String(), Type.Null()]),
   drivers: Type.Optional(Type.Array(DriverOffer)),
 });
+
+export const HostDirectory = Type.Object({
+  path: Type.String(),
+  holds: Type.Enum(['metadata', 'chunks']),
+  class: Type.Enum(diskClasses),
+  /** `default`: neither the setting nor the kernel tells the class. */
+  classFrom: Type.Enum(['setting', 'kernel', 'default']),
+  /** Of its file system. Absent if the disk has failed. */
+  sizeBytes: Type.Optional(Type.Number()),
+  freeBytes: Type.Optional(Type.Number()),
+});
+export type HostDirectory = Static<typeof HostDirectory>;
 
 export const Host = Type.Object({
   hostId: Type.String(),
@@ -46,6 +59,8 @@ export const Host = Type.Object({
   keepsReplica: Type.Optional(Type.Boolean()),
   /** What the cluster loses if it is removed, one sentence each. */
   removalCosts: Type.Optional(Type.Array(Type.String())),
+  /** Only when one host is shown, and it answers. */
+  directories: Type.Optional(Type.Array(HostDirectory)),
 });
 export type Host = Static<typeof Host>;
 
