@@ -3,6 +3,9 @@ import { randomBytes } from 'node:crypto';
 import { ShoalError } from '../../proto/error.ts';
 import { keyBytesMax } from './limits.ts';
 
+/** Behind all others, so no range meets it: the number of the last group that lmdb has. */
+export const appliedKey = new Uint8Array(keyBytesMax + 1).fill(0xff);
+
 /** Throws BAD_REQUEST: before anything is written, for later it would be the others' failure too. */
 export const checkKey = (key: Uint8Array): Uint8Array => {
   if (key.length === 0 || key.length > keyBytesMax)

@@ -18,9 +18,9 @@ import { open } from 'lmdb';
 import { ShoalError } from '../../proto/error.ts';
 import { type Change, Changes } from './changes.ts';
 import { groupCommit } from './group-commit.ts';
-import { checkKey } from './key.ts';
+import { appliedKey, checkKey } from './key.ts';
 import type { KeyRange, KeyValue, KeyValueReader } from './key-value.ts';
-import { fullDiskBytes, keyBytesMax, mapBytes, roomBytesMin } from './limits.ts';
+import { fullDiskBytes, mapBytes, roomBytesMin } from './limits.ts';
 import { openReadCache } from './read-cache.ts';
 import { openLog, type WriteAheadLog } from './write-ahead-log.ts';
 
@@ -28,9 +28,6 @@ export interface LocalStore extends KeyValue {
   /** Groups of transactions on disk since the store was made. It never goes back, unless the disk does. */
   readonly commits: number;
 }
-
-/** Behind all others, so no range meets it: the number of the last group that lmdb has. */
-const appliedKey = new Uint8Array(keyBytesMax + 1).fill(0xff);
 
 /** @internal A store of an earlier build has no such key: its commits were lmdb's. */
 export const appliedIn = (database: ReturnType<typeof openDatabase>): number => {

@@ -8,6 +8,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { crc32 } from 'node:zlib';
+import { KiB } from '../../proto/units.ts';
 import type { Change } from './changes.ts';
 import { hashOf } from './key.ts';
 import type { KeyRange } from './key-value.ts';
@@ -212,4 +213,46 @@ export const readSegment = (file: Buffer): Segment | undefined => {
   const segment = segmentIn(file);
   while (segment.take());
   return segment;
+};
+
+/** Many small groups are read with one call. */
+const readAheadBytes = 64 * KiB;
+
+/**
+ * Follows a file of the log that another process writes. Each call of the result reads only what was added since the last.
+ * `read` fills its buffer from a position in the file, as far as the file goes.
+ */
+export const followSegment = (
+  bytesMax: number,
+  read: (into: Buffer, at: number) => void,
+): (() => Segment | undefined) => {
+  const [bytes, header] = [Buffer.allocUnsafeSlow(bytesMax), Buffer.alloc(headerBytes)];
+  let segment: Segment | undefined;
+  /** The checksum behind the last group that did not match, and how often it was found there. */
+  let refused = { checksum: -1, times: 0 };
+
+  const readGroups = (from: Segment): boolean => {
+    const at = from.length;
+    if (at + groupBytes > bytesMax) return false;
+    read(bytes.subarray(at, at + groupBytes), at);
+    const [checksum, length] = [bytes.readUInt32LE(at), groupBytes + bytes.readUInt32LE(at + 4)];
+    if (at + length > bytesMax) return false;
+    const times = checksum === refused.checksum ? refused.times + 1 : 1;
+    refused = { checksum, times };
+    // Usually these are old bytes, which may claim any length. They could be a group that is half written, so try less and less often.
+    if ((times & (times - 1)) !== 0) return false;
+    read(bytes.subarray(at, at + Math.max(length, readAheadBytes)), at);
+    while (from.take());
+    return from.length > at;
+  };
+
+  return () => {
+    read(header.fill(0), 0);
+    if (!segment || !header.equals(bytes.subarray(0, headerBytes))) {
+      bytes.fill(0, header.copy(bytes), headerBytes + groupBytes);
+      segment = readSegment(bytes);
+    }
+    while (segment && readGroups(segment));
+    return segment;
+  };
 };

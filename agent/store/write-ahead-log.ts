@@ -15,7 +15,7 @@ import type { KeyValueReader } from './key-value.ts';
 import { logBytesMax } from './limits.ts';
 import { newSegment, readSegment, type Segment } from './segment.ts';
 
-const names = ['log.0', 'log.1'] as const;
+export const logNames = ['log.0', 'log.1'] as const;
 const writeAt = promisify(write);
 
 /** What can be read is the log's, and the tree's where the log says nothing. */
@@ -46,7 +46,7 @@ const lastOf = ({ first, groups }: Segment): number => first + groups - 1;
 
 /** Those with groups behind `applied`, the older one first. Throws DAMAGED where a group is missing that others followed. */
 export const readSegments = (directory: string, applied: number): readonly Segment[] => {
-  const segments = names.flatMap((name) => {
+  const segments = logNames.flatMap((name) => {
     try {
       return readSegment(readFileSync(join(directory, name))) ?? [];
     } catch (thrown) {
@@ -87,7 +87,7 @@ export const openLog = (directory: string, tree: KeyValueReader, applied: number
   /** The older one first. */
   let segments = readSegments(directory, applied);
   const { O_CREAT, O_DSYNC, O_RDWR } = constants;
-  const files = names.map((name) => openSync(join(directory, name), O_CREAT | O_DSYNC | O_RDWR, 0o644));
+  const files = logNames.map((name) => openSync(join(directory, name), O_CREAT | O_DSYNC | O_RDWR, 0o644));
   const folder = openSync(directory, 'r');
   fsyncSync(folder);
   closeSync(folder);

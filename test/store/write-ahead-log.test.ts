@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import type { KeyValueReader } from '../../agent/store/key-value.ts';
 import { type LocalStore, openKeyValue } from '../../agent/store/lmdb-key-value.ts';
+import { peekAtStore } from '../../agent/store/peek.ts';
 import { storeFault } from '../../agent/store/store-fault.ts';
 import { KiB } from '../../proto/units.ts';
 
@@ -160,4 +161,49 @@ test('log: what a slow reader was given stays as it was while the log is written
   }
   t.deepEqual(seen, ['a'.repeat(1_000), 'b'.repeat(1_000), 'c'.repeat(1_000)]);
   t.is(Buffer.from(held).toString(), 'a'.repeat(1_000));
+});
+
+test('peek: another reader sees each change at once, in the log and in the tree', async (t) => {
+  const path = await folder(t);
+  const peek = peekAtStore(path);
+  t.teardown(peek.close);
+  t.is(peek.get(bytes('row')), undefined);
+  const store = open(t, path);
+  const keyOf = (index) => bytes(`${(index * 7_919) % 3_001}`.padEnd(5 + ((index % 3_001) % 90), '\0'));
+  const keys = Array.from({ length: 3_001 }, (_, index) => keyOf(index));
+  const textAt = (reader, key) => Buffer.from(reader.get(key) ?? []).toString();
+  const differing = () => keys.filter((key, at) => at % 7 === 0 && textAt(peek, key) !== textAt(store, key));
+  // 500 KiB a round turn the log several times. Round 9 is too large for it, and leaves older values in both files.
+  for (let round = 0; round < 14; round++) {
+    await store.transact((writer) => {
+      for (let step = 0; step < (round === 9 ? 3_001 : 600); step++) {
+        const key = keys[(round * 411 + step) % keys.length];
+        if ((step + round) % 9 === 0) writer.delete(key);
+        else writer.put(key, Buffer.alloc(900, `${round}/${step}`));
+      }
+    });
+    t.deepEqual(differing(), [], `round ${round}`);
+  }
+  await store.transact((writer) => writer.put(bytes('row'), bytes('last')));
+  await store.close();
+  t.deepEqual(peek.get(bytes('row')), bytes('last'));
+
+  const file = readFileSync(join(path, 'data.mdb'));
+  for (let seed = 1; seed <= 3; seed++) {
+    for (let at = 8 * KiB + seed; at < file.length; at += 61) file[at] = at * seed;
+    writeFileSync(join(path, 'data.mdb'), file);
+    t.notThrows(() => keys.slice(0, 50).map(peek.get));
+  }
+});
+
+test('peek: a group that was half written at the first look is found later', async (t) => {
+  const { path, log } = await crashed(t, 3);
+  const whole = readFileSync(log);
+  truncateSync(log, whole.length - 5);
+  const peek = peekAtStore(join(path, 'crashed'));
+  t.teardown(peek.close);
+  t.is(peek.get(bytes('row 1'))?.length, 7);
+  t.is(peek.get(bytes('row 2')), undefined);
+  writeFileSync(log, whole);
+  t.true([1, 2, 3, 4].some(() => peek.get(bytes('row 2'))?.length === 14));
 });
