@@ -8,6 +8,8 @@ import { join } from 'node:path';
 import { zstdCompressSync } from 'node:zlib';
 import test from 'ava';
 import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
+import { openChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
+import { chunkLocator } from '../../agent/disk/link/chunk-locator.ts';
 import { openDirectChunks } from '../../agent/disk/link/direct-chunks.ts';
 import { openLinks } from '../../agent/disk/link/links.ts';
 import { openOwnChunks } from '../../agent/disk/link/own-chunks.ts';
@@ -15,11 +17,21 @@ import { certificateOf } from '../../agent/peer/bulk/certificate.ts';
 import { pinnedSocket } from '../../agent/peer/bulk/pinned-socket.ts';
 import { newHostKey } from '../../agent/peer/host-key.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
+import { openKeyValue } from '../../agent/store/lmdb-key-value.ts';
+import { sub } from '../../agent/store/namespace.ts';
+import { peekAtStore } from '../../agent/store/peek.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { MiB } from '../../proto/units.ts';
 import { steadyClock, steadyTimers } from '../fake/steady-time.ts';
 import { takePorts } from '../ports.ts';
 import { until } from '../until.ts';
+
+/** Its timer never fires, so it keeps what it has located. */
+const ownChunksIn = (directory) =>
+  openOwnChunks(
+    { clock: steadyClock, timers: { after: () => () => {} } },
+    chunkLocator(peekAtStore(join(directory, 'rows')), () => ['/absent', directory]),
+  );
 
 const startHosts = async (t, count) => {
   const time = { skippedMs: 0 };
@@ -133,7 +145,7 @@ test('direct chunks: a dead or hanging owner is passed over, and only good piece
   await using home = await mkdtempDisposable(join(tmpdir(), 'shoal-link-'));
   const { hosts, runtime } = await startHosts(t, 4);
   const [reader, _dead, hanging, good] = hosts;
-  const open = (host, readOwn = openOwnChunks(runtime, () => ['/absent', join(home.path, host.hostId)])) =>
+  const open = (host, readOwn = ownChunksIn(join(home.path, host.hostId))) =>
     openDirectChunks(runtime, { self: host.hostId, links: host.start(), readOwn });
   const put = (host, bytes, id = chunkIdOf(bytes)) => {
     const folder = join(home.path, host.hostId, 'v1', 'chunk', id.slice(0, 2));
@@ -161,18 +173,58 @@ test('direct chunks: a dead or hanging owner is passed over, and only good piece
   t.is(await chunks.readPiece({ id, length, isStripe: true }), undefined);
 });
 
-test('own chunks: a long read gives the same bytes past the page cache and through it, at any offset', async (t) => {
-  await using home = await mkdtempDisposable(join(tmpdir(), 'shoal-own-'));
-  const stored = randomBytes(2 ** 20 + 17);
-  const id = chunkIdOf(stored);
-  mkdirSync(join(home.path, 'v1/chunk', id.slice(0, 2)), { recursive: true });
-  writeFileSync(join(home.path, 'v1/chunk', id.slice(0, 2), id), stored);
-  const read = openOwnChunks({ clock: steadyClock, timers: steadyTimers }, () => ['/absent', home.path]);
-  const length = 300_000;
-  for (const at of [0, 0, 4_100, 4_100, 4_096, stored.length - length]) {
-    const into = Buffer.alloc(length);
-    t.true(await read(id, at, into));
-    t.true(into.equals(stored.subarray(at, at + length)));
+const openOwn = async (t, level) => {
+  const home = await mkdtempDisposable(join(tmpdir(), 'shoal-own-'));
+  const store = openKeyValue({ directory: join(home.path, 'rows') });
+  t.teardown(() => store.close().then(home.remove));
+  const formats = { level: () => level };
+  const files = await openChunkFiles(
+    { ...systemRuntime({ level: 'error' }), store: sub(store, 'chunks'), formats },
+    { directories: [home.path], reserveBytes: 0 },
+  );
+  const put = async (bytes) => {
+    await files.put(chunkIdOf(bytes), bytes);
+    return chunkIdOf(bytes);
+  };
+  return { path: home.path, files, formats, put, read: ownChunksIn(home.path) };
+};
+
+for (const [kind, level] of [
+  ['a single file', 8],
+  ['a container', 9],
+])
+  test(`own chunks: a long read of ${kind} gives the same bytes past the page cache and through it`, async (t) => {
+    const { put, read } = await openOwn(t, level);
+    const stored = randomBytes(2 ** 20 + 17);
+    const [, id] = await Promise.all([randomBytes(20_000), stored, randomBytes(20_000)].map(put));
+    const length = 300_000;
+    for (const at of [0, 0, 4_100, 4_100, 4_096, stored.length - length]) {
+      const into = Buffer.alloc(length);
+      t.true(await read(id, at, into));
+      t.true(into.equals(stored.subarray(at, at + length)));
+    }
+    t.false(await read(id, stored.length - length + 1, Buffer.alloc(length)));
+  });
+
+test('own chunks: a chunk is followed when it moves, and absent once it is deleted', async (t) => {
+  const { path, files, formats, put, read } = await openOwn(t, 8);
+  const stored = randomBytes(2 ** 19).fill(0, 0, 100);
+  const id = await put(stored);
+  const gives = async (length, at = 0) => {
+    const into = Buffer.alloc(length, 1);
+    return (await read(id, at, into)) ? into.equals(stored.subarray(at, at + length)) : 'absent';
+  };
+  t.true(await gives(300_000));
+  formats.level = () => 9;
+  await files.tidy(path, new AbortController().signal, async () => {});
+  t.not(files.locate(id).at, 0);
+  t.true(await gives(300_000, 1));
+  t.true(await gives(100), 'zeros that were stored are no hole');
+  for (const length of [5_000, 300_000]) {
+    await files.remove(id, () => true);
+    await put(stored);
+    t.true(await gives(length, 200));
   }
-  t.false(await read(id, stored.length - length + 1, Buffer.alloc(length)));
+  await files.remove(id, () => true);
+  t.is(await gives(5_000, 200), 'absent');
 });

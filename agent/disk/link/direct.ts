@@ -2,11 +2,13 @@
 import type { HostId } from '../../../proto/ids.ts';
 import type { ContentStore } from '../../chunk/port.ts';
 import type { Runtime } from '../../runtime/ports.ts';
+import type { StorePeek } from '../../store/peek.ts';
 import type { DiskRpc } from '../calls.ts';
 import { wakeEveryMs } from '../limits.ts';
 import type { PackChunks } from '../pack/pack-reader.ts';
 import type { Relayed } from '../process/agent-parts.ts';
 import { diskOfRequest, slotOf } from '../process/slots.ts';
+import { chunkLocator } from './chunk-locator.ts';
 import { openDirectChunks } from './direct-chunks.ts';
 import { openLinks } from './links.ts';
 import { openOwnChunks } from './own-chunks.ts';
@@ -27,6 +29,8 @@ interface DirectWorld {
   readonly slot: number;
   readonly count: number;
   readonly relayed: Relayed;
+  /** The agent's store, which has the index of this host's chunks. */
+  readonly store: StorePeek;
   /** Another host may read chunks from this process soon. */
   wanted(): void;
 }
@@ -42,7 +46,10 @@ export const openDirect = (world: DirectWorld, first: LinkDetails): Direct => {
     processes: world.count,
   });
   let details = first;
-  const readOwn = openOwnChunks(runtime, () => details.directories);
+  const readOwn = openOwnChunks(
+    runtime,
+    chunkLocator(world.store, () => details.directories),
+  );
   const direct = openDirectChunks(runtime, { self, links, readOwn });
 
   let cancelWaking: (() => void) | undefined;

@@ -7,6 +7,7 @@ import { fromBase64Url } from '../../base/bytes.ts';
 import type { RotatingDataKeys } from '../../base/data-keys.ts';
 import type { LogLevel } from '../../runtime/system/log.ts';
 import { systemRuntime } from '../../runtime/system/runtime.ts';
+import { peekAtStore } from '../../store/peek.ts';
 import { openCipher } from '../cipher.ts';
 import { openChunkCache } from '../image/chunk-cache.ts';
 import { logReserveBytes, turnShareMs } from '../limits.ts';
@@ -70,7 +71,11 @@ const equip: ProcessWorld['equip'] = async ({ view, count, relayed }) => {
   const wanted = (): void => {
     idleMs = 0;
   };
-  const direct = openDirect({ runtime, self: view().self, slot, count, relayed, wanted }, details().links);
+  const store = peekAtStore(join(dataDirectory, 'rows'));
+  const direct = openDirect(
+    { runtime, self: view().self, slot, count, relayed, store, wanted },
+    details().links,
+  );
   viewChanged = () => direct.update(details().links, view().placements.length > 0);
   viewChanged();
   return {
