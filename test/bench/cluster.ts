@@ -13,6 +13,8 @@ export interface Cluster extends AsyncDisposable {
   readonly directories: readonly string[];
   /** A command of the CLI on it; what it prints. */
   shoal(...words: string[]): Promise<string>;
+  /** A GET of the operator API, which costs the machine far less than a command. */
+  operator(path: string): Promise<unknown>;
   /** Seconds of one core that the first host's agent has used so far. */
   cpuSeconds(): Promise<number>;
   /** Its established TCP connections. */
@@ -47,11 +49,20 @@ export const startCluster = async (size = 3): Promise<Cluster> => {
   const { auth } = parse(await readFile(join(cloud.directory, 'clouds.yaml'), 'utf8')).clouds.shoal;
   // Asked anew: it may have been started again.
   const firstPid = async (): Promise<number> => Number((await cloud.hosts())[0].pid);
+  let token: string | undefined;
   return {
     authUrl: auth.auth_url,
     password: auth.password,
     directories: (await cloud.hosts()).map(({ dataDir }) => dataDir),
     shoal: cloud.shoalOk,
+    async operator(path) {
+      token ??= (await cloud.token('shoal')).token;
+      const answer = await fetch(new URL(`/cluster/v1${path}`, auth.auth_url), {
+        headers: { 'x-auth-token': token },
+      });
+      if (!answer.ok) throw new Error(`GET ${path}: ${answer.status} ${await answer.text()}`);
+      return answer.json();
+    },
     cpuSeconds: async () => cpuSecondsOf(await firstPid()),
     async connections() {
       const owner = `pid=${await firstPid()},`;

@@ -7,11 +7,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect as connectTls, Server as TlsServer } from 'node:tls';
 import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
-import { renameFile, syncNames, wholeFileWriter } from '../../agent/chunk/disk/whole-file.ts';
+import { openChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
 import { bufferPool } from '../../agent/chunk/pacing/buffer-pool.ts';
 import { certificateOf } from '../../agent/peer/bulk/certificate.ts';
 import { openHostKey } from '../../agent/peer/host-key.ts';
 import { linkSliceBytes } from '../../agent/peer/limits.ts';
+import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
+import { openKeyValue } from '../../agent/store/lmdb-key-value.ts';
 import { MiB } from '../../proto/units.ts';
 import type { BenchOptions } from './main.ts';
 import { printTable, round } from './table.ts';
@@ -44,6 +46,7 @@ const sendingMs = async (
 
 export const benchFloor = async ({ seconds }: BenchOptions): Promise<void> => {
   const directory = await mkdtemp(join(tmpdir(), 'shoal-bench-floor-'));
+  const store = openKeyValue({ directory: join(directory, 'rows') });
   try {
     const hostKey = await openHostKey(directory);
     const identity = {
@@ -51,12 +54,12 @@ export const benchFloor = async ({ seconds }: BenchOptions): Promise<void> => {
       cert: certificateOf(hostKey),
     };
     const bytes = randomFillSync(bufferPool().take(MiB).subarray(0, MiB));
-    const writeWhole = wholeFileWriter();
-    const write = async (index: number): Promise<void> => {
-      await writeWhole(join(directory, 'temp'), bytes);
-      await renameFile(join(directory, 'temp'), join(directory, String(index)));
-      await syncNames(directory);
-    };
+    const files = await openChunkFiles(
+      { ...systemRuntime({ level: 'error' }), store },
+      { directories: [join(directory, 'chunks')], reserveBytes: 0 },
+    );
+    // The caller of a put has checked the name, so any will do.
+    const write = (): Promise<void> => files.put(randomBytes(32).toString('hex'), bytes);
     const secure = (options: TcpNetConnectOpts): Socket =>
       connectTls({ ...options, rejectUnauthorized: false });
     const steps: [name: string, times: number, ms: number][] = [
@@ -64,7 +67,7 @@ export const benchFloor = async ({ seconds }: BenchOptions): Promise<void> => {
       ['MD5', 1, await cpuMsEach(seconds, () => createHash('md5').update(bytes).digest())],
       ['BLAKE3', 3, await cpuMsEach(seconds, () => chunkIdOf(bytes))],
       ['TLS to a replica, both ends', 2, await sendingMs(seconds, new TlsServer(identity), secure)],
-      ['file: write, sync, rename, sync the folder', 3, await cpuMsEach(Math.min(seconds, 2), write)],
+      ['synced append to a container, and its index entry', 3, await cpuMsEach(Math.min(seconds, 2), write)],
     ];
     printTable(
       ['1 MiB', 'CPU ms', 'times', 'CPU ms of an upload'],
@@ -74,6 +77,7 @@ export const benchFloor = async ({ seconds }: BenchOptions): Promise<void> => {
       ],
     );
   } finally {
+    await store.close();
     await rm(directory, { recursive: true, force: true });
   }
 };

@@ -1,106 +1,99 @@
 /**
- * One real agent with 100,000 and with 1,000,000 chunks, each with its reference row: start-up time, memory, scrub, a
- * walk over all names, and how fast a second host that has only the rows copies the chunks. They have 64 bytes, so the rates are the
- * fixed cost of a chunk; with large chunks the throttles of scrub and repair decide. The page cache is warm.
+ * One real agent with 1 and with 10 million chunks of 64 bytes, each with its reference row. They show the cost of a chunk
+ * apart from its bytes; `large-chunks.ts` shows that of the bytes. The page cache is warm as far as memory allows.
  */
-import { globSync, readFileSync, statSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
 import { census } from '../../agent/chunk/disk/census.ts';
 import { openChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
-import { partitionOf } from '../../agent/ring/partition.ts';
+import { compareWith } from '../../agent/chunk/repair/compare.ts';
+import { askOver } from '../../agent/chunk/replica/ask.ts';
+import { serveOwner } from '../../agent/chunk/replica/serve-owner.ts';
+import { defaultSettings } from '../../agent/ring/settings.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
-import { hostArguments, pidOf, runAgentCommand, startAgent, stopAgent } from '../../cli/dev/agent-process.ts';
-import { ensureRehearsal, openRehearsal } from '../../cli/dev/rehearsal.ts';
+import { openKeyValue } from '../../agent/store/lmdb-key-value.ts';
+import { sub } from '../../agent/store/namespace.ts';
+import { pidOf, startAgent, stopAgent } from '../../cli/dev/agent-process.ts';
 import { KiB, MiB, secondMs } from '../../proto/units.ts';
-import { until } from '../until.ts';
-import { type Cluster, startCluster } from './cluster.ts';
-import { chunkFolderOf, chunkIds, fillChunks, fillRows } from './fill-host.ts';
+import { startCluster } from './cluster.ts';
+import { fillFirstHost, scrubbedPerSecond, secondsOf } from './filled-host.ts';
+import { benchLargeChunks } from './large-chunks.ts';
 import type { BenchOptions } from './main.ts';
 import { sized } from './size.ts';
 import { printTable, round } from './table.ts';
+import { quantile } from './times.ts';
 
-const sizes = sized([100_000, 1_000_000], [200]);
-const runtime = systemRuntime({ level: 'error' });
-
-const secondsOf = async (work: () => Promise<unknown>): Promise<number> => {
-  const startMs = performance.now();
-  await work();
-  return (performance.now() - startMs) / secondMs;
-};
+const chunkBytes = 64;
+/** Start-up and the comparison are the median of this many. */
+const repeats = sized(3, 1);
 
 const anonymousMiB = (pid: number | null): number =>
   (Number(/^RssAnon:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) * KiB) / MiB;
 
-/** What each side of a comparison does. */
-const walkSeconds = async (dataDir: string): Promise<number> => {
-  const files = await openChunkFiles(runtime, { directories: [join(dataDir, 'chunks')], reserveBytes: 0 });
-  const ring = { splits: 0, partitionOf: (id: string) => partitionOf(id, 8) };
-  return secondsOf(() => census({ clock: runtime.clock, files, ring }).digests(true));
+/** Both sides of a comparison of all partitions, one after the other over the stopped host's index. No network is between them. */
+const compareSeconds = async (dataDir: string, count: number): Promise<number> => {
+  const store = openKeyValue({ directory: join(dataDir, 'rows') });
+  try {
+    const files = await openChunkFiles(
+      { ...systemRuntime({ level: 'error' }), store: sub(store, 'chunks') },
+      { directories: [join(dataDir, 'chunks')], reserveBytes: 0 },
+    );
+    if (files.held().chunks !== count)
+      throw new Error(`the host holds ${files.held().chunks} of ${count} chunks`);
+    const ring = { splits: 0, partitionCount: 2 ** defaultSettings.partitionBits };
+    const handlers = new Map();
+    const rpc = {
+      handle: (method, handler) => handlers.set(method, handler),
+      request: (to, method, body) => handlers.get(method)(to, body),
+    };
+    const held = census({ files, ring });
+    serveOwner({ rpc, of: 'chunk', ring, files, census: held });
+    const compare = compareWith({ ask: askOver(rpc), digest: held.digest, files, ring });
+    const partitions = Array.from({ length: ring.partitionCount }, (_, partition) => partition);
+    const differs = () => Promise.reject(new Error('a host differs from itself'));
+    return await secondsOf(() => compare('other', partitions, differs, new AbortController().signal));
+  } finally {
+    await store.close();
+  }
 };
 
-const json = async (cluster: Cluster, ...words: string[]) =>
-  JSON.parse(await cluster.shoal(...words, '--output', 'json'));
-
-/** The first scrub starts with the agent. */
-const scrubbedPerSecond = async (cluster: Cluster): Promise<number> => {
-  const [{ state }] = await json(cluster, 'scrub', 'status');
-  return state.bytes > 0 ? (state.bytesPerSecond * state.chunks) / state.bytes : 0;
-};
-
-/** The seconds until the first chunk arrives, and the chunks per second from then on. */
-const timeRepair = async (
-  cluster: Cluster,
-  seconds: number,
-  addRows: (dataDir: string) => Promise<void>,
-): Promise<number[]> => {
-  const directory = dirname(cluster.directories[0]);
-  const rehearsal = ensureRehearsal(directory, { hosts: 2, port: openRehearsal(directory).hosts[0].port });
-  const added = rehearsal.hosts[1];
-  const { token } = await json(cluster, 'invite');
-  await runAgentCommand(['join', token, ...hostArguments(rehearsal, added)]);
-  await addRows(added.dataDir);
-  await startAgent(added);
-  const copied = (): number => globSync(`${chunkFolderOf(added.dataDir)}/*/*`).length;
-  const firstAfter = await secondsOf(() => until('the first chunk is copied', () => copied() > 0));
-  const before = copied();
-  await sleep(seconds * secondMs);
-  return [firstAfter, (copied() - before) / seconds];
-};
-
-const measure = async (chunks: number, seconds: number): Promise<number[]> => {
+const measure = async (count: number, seconds: number): Promise<Record<string, number>> => {
   await using cluster = await startCluster(1);
-  const [host] = openRehearsal(dirname(cluster.directories[0])).hosts;
-  const [{ hostId }] = await json(cluster, 'dev', 'status');
-  await stopAgent(host);
-  const [ids, stamp] = [chunkIds(chunks), { wallMs: Date.now(), count: 0, host: hostId }];
-  const addRows = (dataDir: string): Promise<void> => fillRows(dataDir, ids, stamp);
-  fillChunks(host.dataDir, ids);
-  await addRows(host.dataDir);
-  const rowBytes = statSync(join(host.dataDir, 'rows', 'data.mdb')).blocks * 512;
-  const walk = await walkSeconds(host.dataDir);
-  const start = await secondsOf(() => startAgent(host));
-  await sleep(seconds * secondMs);
-  const scrubbed = await scrubbedPerSecond(cluster);
+  const startMs = performance.now();
+  const host = await fillFirstHost(cluster, count, chunkBytes);
+  const filled = (performance.now() - startMs) / secondMs;
+  const [starts, comparisons]: number[][] = [[], []];
+  for (let repeat = 0; repeat < repeats; repeat++)
+    comparisons.push(await compareSeconds(host.dataDir, count));
+  starts.push(await secondsOf(() => startAgent(host)));
+  const scrubbed = await scrubbedPerSecond(cluster, host, seconds);
   const memory = anonymousMiB(pidOf(host));
-  const copied = await timeRepair(cluster, seconds, addRows);
-  return [
-    chunks,
-    ...[start, memory, anonymousMiB(pidOf(host)), rowBytes / MiB, walk, scrubbed, ...copied].map(round),
-  ];
+  while (starts.length < repeats) {
+    await stopAgent(host);
+    starts.push(await secondsOf(() => startAgent(host)));
+  }
+  return {
+    chunks: count,
+    'fill, s': filled,
+    'store, MiB': (statSync(join(host.dataDir, 'rows', 'data.mdb')).blocks * 512) / MiB,
+    'start, s': quantile(starts, 0.5),
+    'memory, MiB': memory,
+    'comparison, ms': quantile(comparisons, 0.5) * secondMs,
+    'scrubbed/s': scrubbed,
+  };
 };
 
-export const benchFullHost = async ({ seconds }: BenchOptions): Promise<void> => {
-  const head = [
-    'chunks',
-    'start, s',
-    'MiB',
-    'MiB in repair',
-    'rows, MiB',
-    'walk, s',
-    'scrubbed/s',
-    'first repair, s',
-    'repaired/s',
-  ];
-  for (const chunks of sizes) printTable(head, [await measure(chunks, 4 * seconds)]);
+export const benchFullHost = async ({ seconds, chunks, sizeMiB }: BenchOptions): Promise<void> => {
+  const results: Record<string, number>[] = [];
+  for (const count of chunks) results.push(await measure(count, 4 * seconds));
+  const [first, last] = [results[0], results.at(-1)];
+  if (first && last) {
+    const rows = Object.keys(first).map((name) => [
+      name,
+      ...[...results.map((result) => result[name]), last[name] / first[name]].map(round),
+    ]);
+    printTable(['', ...chunks.map(() => ''), 'last / first'], rows);
+    console.log('targets: start, memory and comparison grow at most 1.5 times; scrub holds its rate');
+  }
+  await benchLargeChunks(sizeMiB * MiB);
 };

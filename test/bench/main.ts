@@ -40,6 +40,8 @@ export interface BenchOptions {
   readonly members: number;
   /** The cluster sizes of `hosts`. */
   readonly hosts: readonly number[];
+  /** The numbers of small chunks of `full-host`. */
+  readonly chunks: readonly number[];
   /** `hosts` measures the idle cost only. */
   readonly idle: boolean;
   /** How long each case runs. */
@@ -82,7 +84,8 @@ const benches: Readonly<Record<string, Bench>> = {
     run: benchHosts,
   },
   'full-host': {
-    about: 'start-up, memory, scrub and repair at 100,000 and 1,000,000 chunks',
+    about:
+      'start-up, memory, comparison and scrub at 1 and 10 million chunks; scrub and repair of 4 MiB chunks',
     run: benchFullHost,
   },
   identity: { about: 'tokens checked and issued, alone and through one host of three', run: benchIdentity },
@@ -130,10 +133,11 @@ const usage = (): string =>
     '  --seconds N  how long each case runs, default 5, and 20 for `volume`',
     '  --members N  how large the crowd is, default 1,000',
     '  --hosts N,N  the cluster sizes of `hosts`, from 3 to 250, default 3,16,48',
+    '  --chunks N,N the numbers of small chunks of `full-host`, default 1000000,10000000; 0 for none',
     '  --idle       `hosts` leaves out the restart and the loss of a zone',
     '  --against ceph  `volume`, `object` and `s3` also start Ceph, and print its figures and the ratio',
     `  --case A,B   the cases of \`volume\`, default all: ${volumeCases.join(', ')}`,
-    '  --size MIB   the disk of the case `jobs` and of `backup`, default 6144',
+    '  --size MIB   the disk of the case `jobs` and of `backup`, and the large chunks of `full-host`, default 6144',
     '  --aging N    seconds for which that disk is overwritten at random, default 120',
     '  --tiny       the smallest sizes, to check that the benchmark runs',
     '  --list       print the names of all benchmarks',
@@ -149,6 +153,7 @@ const { positionals, values } = parseArgs({
     aging: { type: 'string', default: sized('120', '0.2') },
     members: { type: 'string', default: sized('1000', '3') },
     hosts: { type: 'string', default: sized('3,16,48', '3') },
+    chunks: { type: 'string', default: sized('1000000,10000000', '200,400') },
     idle: { type: 'boolean', default: false },
     tiny: { type: 'boolean', default: false },
     list: { type: 'boolean', default: false },
@@ -160,7 +165,13 @@ const bench = name === undefined || !Object.hasOwn(benches, name) ? undefined : 
 const seconds = Number(values.seconds ?? sized(name === 'volume' ? 20 : 5, 0.2));
 const members = Number(values.members);
 const hosts = values.hosts.split(',').map(Number);
-const areSizes = hosts.every((size) => Number.isInteger(size) && size >= 3 && size <= 250);
+const chunks = values.chunks
+  .split(',')
+  .map(Number)
+  .filter((count) => count !== 0);
+const areSizes =
+  hosts.every((size) => Number.isInteger(size) && size >= 3 && size <= 250) &&
+  chunks.every((count) => Number.isInteger(count) && count > 0);
 const [cases, sizeMiB, agingSeconds] = [values.case.split(','), Number(values.size), Number(values.aging)];
 const againstCeph = values.against === 'ceph' && ['volume', 'object', 's3'].includes(name ?? '');
 const areKnown = cases.every((each) => volumeCases.includes(each)) && (againstCeph || !values.against);
@@ -174,5 +185,5 @@ else if (!bench || rest.length > 0 || !arePositive || !areSizes || !areKnown) {
 } else {
   if (againstCeph) requireCeph();
   const { idle, tiny } = values;
-  await bench.run({ seconds, members, hosts, idle, tiny, againstCeph, cases, sizeMiB, agingSeconds });
+  await bench.run({ seconds, members, hosts, chunks, idle, tiny, againstCeph, cases, sizeMiB, agingSeconds });
 }
