@@ -184,10 +184,14 @@ export const mapsKeptMax = 1_000;
 export const watchedKeptMax = 10_000;
 /** ... and for how long: nobody tells it when they are not any more. */
 export const watchedKeptMs = hourMs;
-/** Sums that an owner looks through at a time for ranges that have grown: some 5 ms, ... */
+/** Group records that are read in one turn of the event loop: some 5 ms. */
 export const groupsLookedMax = 2_000;
-/** ... and the pause between. */
+/** Between two looks at the index of large and fenced groups. */
 export const splitLookMs = 2 * secondMs;
+/** Between two pages of the scan that fills that index after an upgrade: it takes a fifth of the main thread. */
+export const rangeFillPauseMs = 20;
+/** After that scan failed, and while it waits for the format level at which it is recorded as done. */
+export const rangeFillRetryMs = 30 * secondMs;
 
 /** Partition keys of one table that are kept in memory for sweepers: about 1 MB. They are hosts or projects. */
 export const indexedKeysMax = 10_000;
@@ -226,3 +230,12 @@ export const rangesDigestedMax = 4;
 export const holdsMax = 64;
 /** Rows that an owner drops in one transaction, some 10 ms. */
 export const dropRowsMax = 500;
+
+/** How long a layout is settled before stray rows are dropped. By then all hosts know it, and reads by older versions have ended. */
+export const strayDelayMs = minuteMs;
+/** Stray rows that an owner lacked, or that came late, are looked at again after so many of these delays. */
+export const strayLookDelays = 10;
+/** Stray rows in one transaction, some 5 ms. With two fence rows for each, they fit into one `fetch`. */
+export const strayRowsMax = 256;
+/** Between two such transactions, so that requests keep most of the main thread. */
+export const strayPauseMs = 10;

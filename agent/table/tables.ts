@@ -54,6 +54,7 @@ import { rowRegisters } from './registers/row-registers.ts';
 import { openKeyIndex } from './rows/key-index.ts';
 import { keysLed } from './rows/keys-led.ts';
 import { openRows, stampSource } from './rows/rows.ts';
+import { openRangeIndex } from './split/range-index.ts';
 import type { RangeMap } from './split/range-map.ts';
 import { fixedRouter, openRanges } from './split/ranges.ts';
 import { type SplitSettings, splitWatch } from './split/split-watch.ts';
@@ -61,6 +62,7 @@ import { fenceSchema, splitter } from './split/splitter.ts';
 import { encodeSortKey, familyOf, partitionTable, placeFinder } from './storage/keys.ts';
 import { rowCensus } from './storage/row-census.ts';
 import { readRow } from './storage/row-store.ts';
+import { type StraySettings, strayDropper } from './strays/stray-dropper.ts';
 import { antiEntropy, type HealStatus } from './sync/anti-entropy.ts';
 import { healer } from './sync/healer.ts';
 import { tableSyncer } from './sync/syncer.ts';
@@ -108,6 +110,7 @@ export const openTables = (
   },
   settings: CollectSettings &
     ReindexSettings &
+    StraySettings &
     SplitSettings & { readonly compareEveryMs?: number; readonly scrubEveryMs?: number } = {},
 ): OpenTables => {
   const { rpc, members, runtime, formats = fixedFormats() } = world;
@@ -119,7 +122,10 @@ export const openTables = (
   const index = openKeyIndex({ keyValue, clock, timers, findPlace: placeFinder(world.ring) });
   const { findPlace } = index;
   const reindexer = openReindexer({ ring, keyValue, findPlace, timers, log }, settings);
-  const checkReady = reindexer.check;
+  const checkReady = (partition: number): void => {
+    reindexer.check(partition);
+    strays.check(partition);
+  };
   const stopping = new AbortController();
   // Readings that callers of the turn share begin first, and then what was asked of other hosts is sent, those readings among it.
   const end = turnEnd(world.soon ?? turn.questions);
@@ -164,6 +170,7 @@ export const openTables = (
     ...{ ring, keyValue, findPlace },
     doubted: (partition) => collecting?.doubt(partition),
   });
+  const ranges = openRangeIndex({ keyValue, findPlace, formats }, settings);
   const ownerWorld = {
     ...{
       keyValue,
@@ -177,6 +184,7 @@ export const openTables = (
       cutoffs,
     },
     splits: (table: string) => families.has(familyOf(table)),
+    noteRange: ranges.note,
     collected: (partition: number) => collecting?.drop(partition),
   };
   let collecting: Collector | undefined;
@@ -185,7 +193,7 @@ export const openTables = (
     ...{ rpc, clock, lives, soon: end.last },
     local(operation, layout) {
       ring.checkVersion(self, layout);
-      return perform(operation, self);
+      return perform(operation, self, layout);
     },
   });
   const poll = poller({ self, members, timers, clock });
@@ -217,9 +225,25 @@ export const openTables = (
 
   const isWhole = (): boolean => whole.isWhole;
   const repair = openRowRepair({ ...ownerWorld, self, ring, outbox: out, timers, chance, isWhole }, settings);
+  const strays = strayDropper(
+    {
+      ...ownerWorld,
+      self,
+      ring,
+      members,
+      formats,
+      reindexer,
+      outbox: out,
+      timers,
+      isWhole,
+      isHealing: heal.isHealing,
+    },
+    settings,
+  );
+  const { checkRead } = strays;
 
   const perform: Perform = performer(
-    { self, ring, findPlace, log, checkReady, own: owner(ownerWorld), registers, heal, repair },
+    { self, ring, findPlace, log, checkReady, checkRead, own: owner(ownerWorld), registers, heal, repair },
     stopping.signal,
   );
 
@@ -266,7 +290,19 @@ export const openTables = (
     split.finish(familyOf(table), rangeKey, stopping.signal),
   );
   const watch = splitWatch(
-    { self, ring, members, leaders: first, keyValue, findPlace, families, splitter: split, timers, log },
+    {
+      self,
+      ring,
+      members,
+      leaders: first,
+      keyValue,
+      findPlace,
+      families,
+      ranges,
+      splitter: split,
+      timers,
+      log,
+    },
     settings,
   );
   const openSplitting = (name: string) => {
@@ -321,6 +357,7 @@ export const openTables = (
       collecting?.start();
       repair.start();
       watch.start();
+      strays.start();
       wide.start();
     },
     heal: entropy.hurry,
@@ -329,6 +366,7 @@ export const openTables = (
       await reindexer.stop();
       await collecting?.stop();
       await watch.stop();
+      await strays.stop();
       await wide.stopped();
       await repair.stop();
       await entropy.stop();

@@ -31,6 +31,11 @@ export const growingHeirsMax = 256;
 /** What the owner has to know of the group (agent/table/split/fence.ts); absent: its rows never go to other owners. */
 const expects = { expects: Type.Optional(Type.Enum(['open', 'closed', 'unborn', 'watched', 'unwatched'])) };
 
+/** Rows up to a time, and registers below a ballot. */
+const Collected = Type.Object({ cutoff: WallMs, cleared: Type.Optional(Ballot) });
+/** The asker takes what is missing up to there for deleted. An owner that has collected less answers BUSY. */
+const collected = { collected: Type.Optional(Collected) };
+
 const RegisterRequest = Type.Union([
   Type.Object({ kind: Type.Literal('read') }),
   Type.Object({ kind: Type.Literal('prepare'), ballot: Ballot }),
@@ -164,7 +169,7 @@ export const operations = {
   /** What of a partition was collected: rows up to a time, registers below a ballot. */
   cutoff: {
     ask: Type.Object({ do: Type.Literal('cutoff'), partition: PartitionNumber }),
-    answer: Type.Object({ cutoff: WallMs, cleared: Type.Optional(Ballot) }),
+    answer: Collected,
   },
   /**
    * To an owner, from the one that collects tombstones: this is how far the partition has come; and, where `fence` is there,
@@ -203,6 +208,7 @@ export const operations = {
     ask: Type.Object({
       do: Type.Literal('nodes'),
       partition: PartitionNumber,
+      ...collected,
       level: Type.Integer({ minimum: 0, maximum: 1 }),
       index: Type.Integer({ minimum: 0, maximum: 63 }),
     }),
@@ -213,6 +219,7 @@ export const operations = {
     ask: Type.Object({
       do: Type.Literal('leaf'),
       partition: PartitionNumber,
+      ...collected,
       leaf: Type.Integer({ minimum: 0, maximum: 4_095 }),
       after: OrNull(Digest),
     }),
@@ -223,6 +230,7 @@ export const operations = {
     ask: Type.Object({
       do: Type.Literal('fetch'),
       partition: PartitionNumber,
+      ...collected,
       keys: Type.Array(Digest, { maxItems: 1_024 }),
     }),
     answer: Type.Object({ rows: Type.Array(NamedRow), /** Keys that were looked at. */ taken: Count }),

@@ -1,7 +1,7 @@
 /** Rows of a group that are not there yet, written into the store of one host as if they had been put through the cluster long ago. */
 import type { Ring } from '../../agent/ring/port.ts';
 import type { KeyValue } from '../../agent/store/key-value.ts';
-import { encodeSortKey, placeFinder } from '../../agent/table/storage/keys.ts';
+import { encodeSortKey, placeFinder, rangeIndexKey } from '../../agent/table/storage/keys.ts';
 import { readRow, writeRow } from '../../agent/table/storage/row-store.ts';
 import { codec } from '../../proto/codec.ts';
 import type { HostId } from '../../proto/ids.ts';
@@ -34,6 +34,8 @@ export const fillGroup = async (
       if (readRow(writer, place, sortKey)) continue;
       writeRow(writer, place, sortKey, undefined, { kind: 'lww', stamp, weight: bytes, value });
     }
+    // As a put does for a large group. The host removes the entry of a small one.
+    writer.put(rangeIndexKey(place.partition, place.group), new Uint8Array());
   });
   return null;
 };

@@ -65,6 +65,7 @@ export interface ClusterOptions extends CollectSettings {
   /** A range with more rows splits, where its table says so. */
   readonly splitRows?: number;
   readonly closeRowsMax?: number;
+  readonly strayDelayMs?: number;
   readonly widePartitions?: number;
   readonly formatsOf?: (host: TestHost) => Formats;
   /** Runs at each start of a host: wide tables must be opened here. */

@@ -9,6 +9,7 @@
  */
 import { ShoalError } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
+import type { Operation } from '../../../proto/message/table.ts';
 import { keyedSerial } from '../../base/serial.ts';
 import { type Ballot, isBelow } from '../../register/ballot.ts';
 import type { Partition } from '../../ring/port.ts';
@@ -20,7 +21,7 @@ import { isGrowing } from '../split/heirs.ts';
 import { encodeSortKey, type FindPlace } from '../storage/keys.ts';
 import { isLive } from '../storage/row.ts';
 import { dropRow, readByDigest, readRow, writeRow } from '../storage/row-store.ts';
-import { type Cutoffs, raiseCutoff, readCutoff } from './cutoff.ts';
+import { type Collected, type Cutoffs, raiseCutoff, readCutoff } from './cutoff.ts';
 
 interface AdoptionWorld {
   readonly keyValue: KeyValue;
@@ -38,7 +39,10 @@ export interface Ahead {
   readonly cleared?: Ballot;
 }
 
-type Collected = { readonly cutoff: number; readonly cleared?: Ballot | undefined };
+/** Goes with each question of an adoption: a source that has dropped rows meanwhile refuses, for its gaps are no deletions. */
+export const sourceCheck = ({ upTo, cleared }: Ahead): Pick<Operation<'leaf'>, 'collected'> =>
+  upTo === undefined && !cleared ? {} : { collected: { cutoff: upTo ?? 0, ...(cleared && { cleared }) } };
+
 /** How far `theirs` is ahead of `mine`; undefined: not at all. */
 const aheadOf = (mine: Collected, { cutoff, cleared }: Collected): Ahead | undefined => {
   const upTo = cutoff > mine.cutoff ? cutoff : undefined;

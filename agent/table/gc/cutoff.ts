@@ -1,8 +1,8 @@
 /**
  * What an owner keeps of the collection of tombstones, for each partition (the protocol: `collector.ts`):
  *
- *   cutoff   of what is stamped up to here this owner holds all there is; what it lacks is gone. Only rises.
- *   cleared  the same for registers, by a ballot: those that it lacks are deleted (`row-acceptor.ts`). Only rises.
+ *   cutoff   of what is stamped up to here this owner holds all there is; what it lacks is gone. Rises while it is an owner.
+ *   cleared  the same for registers, by a ballot: those that it lacks are deleted (`row-acceptor.ts`). Likewise.
  *   fence    up to here it takes no news, so that all owners can come to hold the same, until it is known what became of
  *            that round: the cutoff rises to it, or it is dropped.
  *
@@ -57,7 +57,12 @@ export interface Cutoff {
   readonly cutoff: number;
   readonly cleared?: Ballot;
   readonly fence: Fence | null;
+  /** This host has dropped stray rows of the partition. */
+  readonly isDisowned?: true;
 }
+export type Collected = { readonly cutoff: number; readonly cleared?: Ballot | undefined };
+export const hasCollected = (owner: Collected, { cutoff, cleared }: Collected): boolean =>
+  owner.cutoff >= cutoff && !isBelow(owner.cleared ?? null, cleared ?? null);
 const codecOfCutoff = codec<Cutoff>('table cutoff');
 const none: Cutoff = { cutoff: 0, fence: null };
 
@@ -87,6 +92,13 @@ export const raiseCutoff = (
     ...(cleared && { cleared }),
   });
 };
+
+/**
+ * Before a former owner drops rows: it no longer holds all that exists up to any time or ballot. The record is written, not
+ * deleted, or the partition would inherit its parent's. The promise that came with `cleared` stays, in the floor.
+ */
+export const disownCutoff = (writer: KeyValueWriter, partition: Partition): void =>
+  writeCutoff(writer, partition, { ...none, isDisowned: true });
 
 /** What became of the round that this owner's fence was for. True where tombstones may go. */
 export const settleFence = (

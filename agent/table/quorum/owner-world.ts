@@ -3,10 +3,11 @@
 import type { HostId } from '../../../proto/ids.ts';
 import type { Partition } from '../../ring/port.ts';
 import type { Clock, Log } from '../../runtime/ports.ts';
-import type { KeyValue, KeyValueReader } from '../../store/key-value.ts';
+import type { KeyValue, KeyValueReader, KeyValueWriter } from '../../store/key-value.ts';
 import type { Cutoffs } from '../gc/cutoff.ts';
 import type { Ground } from '../registers/row-acceptor.ts';
-import type { FindPlace } from '../storage/keys.ts';
+import type { FindPlace, Place } from '../storage/keys.ts';
+import type { GroupRecord } from '../storage/row-store.ts';
 
 export interface OwnerWorld {
   readonly keyValue: KeyValue;
@@ -19,7 +20,8 @@ export interface OwnerWorld {
   checkWhole(partition: Partition): void;
   /**
    * Throws PARTITION_SPLIT unless the partition is ready (`reindexer.ts`). Work on a whole partition checks before it
-   * starts and in each of its transactions, because a split may come in between.
+   * starts and in each of its transactions, because a split may come in between. Throws BUSY during a transaction that
+   * drops its rows (`stray-dropper.ts`).
    */
   checkReady(partition: Partition): void;
   /** What holds for all registers of the partition; no floor while this host copies what it lost. */
@@ -27,6 +29,8 @@ export interface OwnerWorld {
   readonly cutoffs: Cutoffs;
   /** May groups of the table be split? */
   splits(table: string): boolean;
+  /** Call it in the transaction that writes a last-writer-wins row (`range-index.ts`). */
+  noteRange(writer: KeyValueWriter, place: Place, sums: GroupRecord): void;
   /** Tombstones of the partition may be dropped now. */
   collected(partition: Partition): void;
 }

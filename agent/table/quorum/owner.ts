@@ -12,7 +12,7 @@ import { handleRequest } from '../../register/acceptor.ts';
 import { compareBallots, sameBallot } from '../../register/ballot.ts';
 import { checkOneValue, checkRequest } from '../../register/trust.ts';
 import type { KeyValueReader } from '../../store/key-value.ts';
-import { closedMsOf, type News, readCutoff, settleFence } from '../gc/cutoff.ts';
+import { closedMsOf, hasCollected, type News, readCutoff, settleFence } from '../gc/cutoff.ts';
 import { healRoot } from '../gc/tombstones.ts';
 import { answerBytesMax, copyAheadMsMax, leafRowsMax, stampAheadMsMax } from '../limits.ts';
 import { highestPromise, noteLife, raiseFloor, readFloor, readLives } from '../recovery/life-notes.ts';
@@ -81,6 +81,15 @@ export const owner = (world: OwnerWorld): Owner => {
     );
   };
 
+  /** Checks after reading, because a commit that drops rows may become visible at any moment. */
+  const ifComplete = <T>(
+    { partition, collected }: Pick<Operation<'leaf'>, 'partition' | 'collected'>,
+    answer: T,
+  ): T => {
+    if (!collected || hasCollected(readCutoff(keyValue, partition), collected)) return answer;
+    throw new ShoalError('BUSY', `Cannot show partition ${partition}: this host no longer has all its rows`);
+  };
+
   return {
     get(ask) {
       const place = wholePlace(ask);
@@ -126,7 +135,7 @@ export const owner = (world: OwnerWorld): Owner => {
           if (order >= 0 && (!held || held.stamp.wallMs < row.state.stamp.wallMs))
             checkStamp(writer, row.place, row.state.stamp, repair, from);
           if (order > 0 && isNews(writer, row, held, how))
-            writeRow(writer, row.place, row.key, old, row.state);
+            world.noteRange(writer, row.place, writeRow(writer, row.place, row.key, old, row.state));
           answer = held && order < 0 ? { kind: 'newer', stamp: held.stamp } : { kind: 'held' };
         }
         return answer;
@@ -237,19 +246,22 @@ export const owner = (world: OwnerWorld): Owner => {
     },
 
     // A host that adopts drops what is not here. It may have begun before this one lost its disk.
-    nodes({ partition, level, index }) {
+    nodes(ask) {
+      const { partition, level, index } = ask;
       world.checkWhole(partition);
-      return childrenOf(keyValue, partition, level, index);
+      return ifComplete(ask, childrenOf(keyValue, partition, level, index));
     },
 
-    leaf({ partition, leaf, after }) {
+    leaf(ask) {
+      const { partition, leaf, after } = ask;
       world.checkWhole(partition);
       const { rows, complete } = scanLeaf(keyValue, partition, leaf, after, leafRowsMax);
       const parts = [...rows].flatMap(([key, mark]) => [Buffer.from(key, 'latin1'), mark]);
-      return { rows: Buffer.concat(parts), complete };
+      return ifComplete(ask, { rows: Buffer.concat(parts), complete });
     },
 
-    fetch({ partition, keys }) {
+    fetch(ask) {
+      const { partition, keys } = ask;
       world.checkWhole(partition);
       const rows: NamedRow[] = [];
       let [taken, bytes] = [0, 0];
@@ -263,7 +275,7 @@ export const owner = (world: OwnerWorld): Owner => {
           bytes += rowBytes(each);
         }
       }
-      return { rows, taken };
+      return ifComplete(ask, { rows, taken });
     },
 
     push({ partition, rows }) {

@@ -12,7 +12,7 @@ import type { Healer } from '../sync/healer.ts';
 import type { Owner } from './owner.ts';
 
 /** Runs one operation. Throws what that throws; BUSY once the host is stopping, and where only an owner may ask and `from` is none. */
-export type Perform = (operation: Operation, from: HostId) => unknown | Promise<unknown>;
+export type Perform = (operation: Operation, from: HostId, layout: number) => unknown | Promise<unknown>;
 
 interface PerformerWorld {
   readonly self: HostId;
@@ -20,14 +20,23 @@ interface PerformerWorld {
   readonly findPlace: FindPlace;
   readonly log: Log;
   checkReady(partition: Partition): void;
+  /** Throws BUSY where this host has dropped rows that a reader by this layout may count on. */
+  checkRead(partition: Partition, layout: number): void;
   readonly own: Owner;
   readonly registers: Pick<RowRegisters, 'run'>;
   readonly heal: Pick<Healer, 'heal'>;
   readonly repair: Pick<RowRepair, 'watch'>;
 }
 
+/** Only these may be answered by the owners of one layout version alone. */
+const isRead = (operation: Operation): boolean =>
+  operation.do === 'get' ||
+  operation.do === 'range' ||
+  operation.do === 'tally' ||
+  (operation.do === 'register' && operation.request.kind === 'read');
+
 export const performer = (
-  { self, ring, findPlace, log, checkReady, own, registers, heal, repair }: PerformerWorld,
+  { self, ring, findPlace, log, checkReady, checkRead, own, registers, heal, repair }: PerformerWorld,
   stopping: AbortSignal,
 ): Perform => {
   const change = ({ table, partitionKey, ...wish }: Operation<'change'>, from: HostId) =>
@@ -54,10 +63,11 @@ export const performer = (
         ? operation.partition
         : 0;
 
-  return (operation, from) => {
+  return (operation, from, layout) => {
     // The store may be closed already; a late message is weather, not a bug.
     if (stopping.aborted) throw new ShoalError('BUSY', `Host ${self} is stopping`);
     if (operation.do === 'change') return change(operation, from);
+    if (isRead(operation)) checkRead(partitionOf(operation), layout);
     if ('partition' in operation) checkReady(operation.partition);
     if (operation.do === 'roots') for (const partition of operation.partitions) checkReady(partition);
     if (operation.do === 'reconcile') return reconcile(operation);

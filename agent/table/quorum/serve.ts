@@ -31,7 +31,7 @@ export const serveTables = (
     const answers = body.operations.map((operation) => {
       if (bytes > answerBytesMax) return { again: true as const };
       try {
-        const value = perform(operation as Operation, from);
+        const value = perform(operation as Operation, from, body.layout);
         if (value instanceof Promise) return value.then((done) => ({ value: done }), failure(world.log));
         bytes += bytesOf(value);
         return { value };

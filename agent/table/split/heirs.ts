@@ -9,10 +9,10 @@ import type { NamedGroup } from '../../../proto/message/row.ts';
 import { growingHeirsMax } from '../../../proto/message/table.ts';
 import type { Partition } from '../../ring/port.ts';
 import type { KeyValueReader, KeyValueWriter } from '../../store/key-value.ts';
-import { type FindPlace, groupKey, isHeir, justAfter, type Place, partitionOfKey } from '../storage/keys.ts';
-import { rootPartitionOf } from '../storage/row-partition.ts';
-import { listGroups, readRow, writeRow } from '../storage/row-store.ts';
+import { type FindPlace, isHeir, type Place } from '../storage/keys.ts';
+import { readRow, writeRow } from '../storage/row-store.ts';
 import { fenceKeys, isFenceTable, lookAtFence } from './fence.ts';
+import { listRanges } from './range-index.ts';
 
 /** False of all groups but heirs, at no cost. */
 export const isGrowing = (
@@ -28,20 +28,19 @@ export const heirsToGrow = async (
   rest: () => Promise<void>,
 ): Promise<readonly NamedGroup[]> => {
   const heirs: NamedGroup[] = [];
-  for (let from = groupKey(partition, new Uint8Array()); ; ) {
-    const groups = listGroups(keyValue, from);
-    for (const { key, record } of groups) {
-      if (partitionOfKey(key) !== rootPartitionOf(partition) || heirs.length === growingHeirsMax)
-        return heirs;
+  for (let from: Uint8Array | undefined; ; ) {
+    const { entries, next } = listRanges(keyValue, { from, partition });
+    for (const { record } of entries) {
+      if (heirs.length === growingHeirsMax) return heirs;
+      if (!record) continue;
       const { table, partitionKey } = record;
       if (!isFenceTable(table) || !isHeir(partitionKey)) continue;
       if (findPlace(table, partitionKey).partition !== partition) continue;
       const fence = lookAtFence(keyValue, findPlace, record);
       if (fence.has('born') && !fence.has('grown') && !fence.has('gone')) heirs.push({ table, partitionKey });
     }
-    const last = groups.at(-1);
-    if (!last) return heirs;
-    from = justAfter(last.key);
+    if (!next) return heirs;
+    from = next;
     await rest();
   }
 };

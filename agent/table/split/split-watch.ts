@@ -1,11 +1,11 @@
 /**
- * Each owner looks through the sums of its groups for what there is to do about ranges:
+ * Each owner looks through its index of large and fenced groups (`range-index.ts`) for what there is to do about ranges:
  *
  *   more rows than a range should have     their first live owner splits it, in the middle of its own rows
  *   closed, and not gone                   the same goes on with it: whoever began may be dead
  *   gone                                   its rows are dropped here
  *
- * It keeps no list and takes no hints: what is lost with a host is seen by the next that looks. While nothing is written, and
+ * Every owner has that index, so what one host leaves undone is seen by the next that looks. While nothing is written, and
  * nothing of this was left to do for anybody, most looks are spared.
  */
 import { isTransient } from '../../../proto/error.ts';
@@ -16,12 +16,20 @@ import type { Ring } from '../../ring/port.ts';
 import type { Log, Timers } from '../../runtime/ports.ts';
 import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
 import type { CountedKeyValue } from '../../store/count-writes.ts';
-import { dropRowsMax, groupsLookedMax, rangeRowsMax, splitLookMs, splitLooksSpared } from '../limits.ts';
+import {
+  dropRowsMax,
+  rangeFillPauseMs,
+  rangeFillRetryMs,
+  rangeRowsMax,
+  splitLookMs,
+  splitLooksSpared,
+} from '../limits.ts';
 import { isOneVersion } from '../quorum/one-version.ts';
 import type { Leaders } from '../registers/leaders.ts';
 import { type FindPlace, familyOf, groupKey, justAfter, type Place } from '../storage/keys.ts';
-import { dropRows, type GroupRecord, listGroups, scanGroup } from '../storage/row-store.ts';
+import { dropRows, type GroupRecord, scanGroup } from '../storage/row-store.ts';
 import { fenceOf, isFenceTable } from './fence.ts';
+import { listRanges, type RangeIndex } from './range-index.ts';
 import { stemOf } from './range-map.ts';
 import type { Splitter, SplitterSettings } from './splitter.ts';
 
@@ -39,6 +47,7 @@ interface SplitWatchWorld {
   readonly keyValue: CountedKeyValue;
   readonly findPlace: FindPlace;
   readonly families: ReadonlyMap<string, readonly string[]>;
+  readonly ranges: RangeIndex;
   readonly splitter: Splitter;
   readonly timers: Timers;
   readonly log: Log;
@@ -51,7 +60,7 @@ export const splitWatch = (world: SplitWatchWorld, settings: SplitSettings = {})
   const { keyValue, findPlace, splitter, timers, log } = world;
   const stopping = new AbortController();
   const { signal } = stopping;
-  let loop: Reconciler | undefined;
+  let loops: readonly Reconciler[] = [];
 
   /** What stands in the middle of the rows, as this host has them; undefined where they are all of one stem. */
   const middleOf = async (place: Place, rows: number): Promise<string | undefined> => {
@@ -115,9 +124,9 @@ export const splitWatch = (world: SplitWatchWorld, settings: SplitSettings = {})
       if (isCalm && keyValue.writes === writes && spared++ < splitLooksSpared) return;
       [isCalm, writes, spared] = [world.families.size > 0, keyValue.writes, 0];
     }
-    const groups = world.families.size > 0 ? listGroups(keyValue, from) : [];
-    for (const { record } of groups) {
-      if (!world.families.has(familyOf(record.table))) continue;
+    const { entries, next } = listRanges(keyValue, { from });
+    for (const { record } of entries) {
+      if (!record || !world.families.has(familyOf(record.table))) continue;
       const isDone = await look(record).catch((thrown: unknown) => {
         if (signal.aborted) return false;
         if (isTransient(thrown, { also: ['DISK_FULL'] }))
@@ -127,18 +136,26 @@ export const splitWatch = (world: SplitWatchWorld, settings: SplitSettings = {})
       });
       isCalm &&= isDone;
     }
-    const last = groups.at(-1);
-    from = groups.length < groupsLookedMax || !last ? undefined : justAfter(last.key);
+    from = next;
+    await world.ranges.prune(entries);
   };
+  const fill = async (): Promise<number | undefined> =>
+    (await world.ranges.fill()) ? rangeFillPauseMs : undefined;
 
   return {
     start(): void {
       const periodMs = settings.lookMs ?? splitLookMs;
-      loop = startReconciler({ runtime: world, reconcile }, { name: 'range splits', periodMs });
+      loops = [
+        startReconciler(
+          { runtime: world, reconcile: fill },
+          { name: 'range index', periodMs: rangeFillRetryMs },
+        ),
+        startReconciler({ runtime: world, reconcile }, { name: 'range splits', periodMs }),
+      ];
     },
     async stop(): Promise<void> {
       stopping.abort();
-      await loop?.stop();
+      await Promise.all(loops.map((loop) => loop.stop()));
     },
   };
 };

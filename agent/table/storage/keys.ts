@@ -11,6 +11,8 @@
  *   e partition round key-digest  a deleted register, by the round of its ballot (`empty-registers.ts`)
  *   p partition round key-digest  one of which there is only a promise
  *   c partition                   what was collected, and the fence of who collects (`cutoff.ts`)
+ *   s partition group             a group that is large or takes part in a range split (`range-index.ts`)
+ *   i                             that index is complete, and for which size of group
  *
  * Rows and groups are stored under their root partition (`row-partition.ts`), so a split rewrites neither.
  *
@@ -170,6 +172,8 @@ const kinds = {
   deleted: 0x65,
   promise: 0x70,
   cutoff: 0x63,
+  range: 0x73,
+  rangesIndexed: 0x69,
 } as const;
 
 const keyOf = (kind: number, partition: Partition, first?: Uint8Array, second?: Uint8Array): Uint8Array => {
@@ -198,6 +202,10 @@ export const rowName = (group: Uint8Array, sortKey: Uint8Array): Uint8Array =>
   Buffer.concat([group, sortKey]);
 /** Of all groups, in the order of their partitions. */
 export const groupsPrefix: Uint8Array = Uint8Array.of(kinds.group);
+export const rangeIndexKey = (partition: Partition, group: Uint8Array): Uint8Array =>
+  keyOf(kinds.range, rootPartitionOf(partition), group);
+export const rangeIndexPrefix: Uint8Array = Uint8Array.of(kinds.range);
+export const rangesIndexedKey: Uint8Array = Uint8Array.of(kinds.rangesIndexed);
 export const indexKey = (partition: Partition, keyDigest: Uint8Array): Uint8Array =>
   keyOf(kinds.index, partition, keyDigest);
 export const indexOfPartition = (partition: Partition) => ({

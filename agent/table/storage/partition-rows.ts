@@ -32,6 +32,15 @@ export function* partitionRows(
       yield { position: key, key, value };
     return;
   }
+  yield* partitionRowsByDigest(reader, partition, from);
+}
+
+/** In the order of the Merkle tree. */
+export function* partitionRowsByDigest(
+  reader: KeyValueReader,
+  partition: Partition,
+  from?: Uint8Array,
+): Generator<PartitionRow, void> {
   for (const entry of reader.range({ ...indexOfPartition(partition), ...(from && { from }) })) {
     const position = Uint8Array.from(entry.key);
     const key = rowKey(partition, entry.value.subarray(0, digestBytes), entry.value.subarray(digestBytes));

@@ -128,14 +128,14 @@ const indexUnder = (
   if (holder !== undefined && holder !== partition) moveIndexEntry(writer, name, holder, partition);
 };
 
-/** Puts `state` in the place of `old` (what `readRow` gave in this transaction). */
+/** Puts `state` in the place of `old` (what `readRow` gave in this transaction). Returns the group's new sums. */
 export const writeRow = (
   writer: KeyValueWriter,
   place: Place,
   sortKey: Uint8Array,
   old: StoredRow | undefined,
   state: RowState,
-): void => {
+): GroupRecord => {
   const { partition, group } = place;
   const name = rowName(group, sortKey);
   const keyDigest = digest(name);
@@ -156,6 +156,7 @@ export const writeRow = (
     digest: xor(sums.digest, change),
   };
   writer.put(groupKey(partition, group), groups.encode(next, Buffer.allocUnsafe));
+  return next;
 };
 
 /** Where a row without a value waits until it is collected (`collector.ts`), in the order of its stamp, or of its ballot's round. */

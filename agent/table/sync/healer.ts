@@ -9,7 +9,7 @@ import type { HostId } from '../../../proto/ids.ts';
 import type { NamedRow } from '../../../proto/message/row.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import type { Partition } from '../../ring/port.ts';
-import { type Ahead, openAdoption } from '../gc/adoption.ts';
+import { type Ahead, openAdoption, sourceCheck } from '../gc/adoption.ts';
 import { healRoot } from '../gc/tombstones.ts';
 import {
   batchBytesMax,
@@ -19,6 +19,7 @@ import {
   healRowsMax,
   leafRowsMax,
   rootsMax,
+  settlesInFlightMax,
 } from '../limits.ts';
 import type { Outbox } from '../quorum/outbox.ts';
 import type { OwnerWorld } from '../quorum/owner-world.ts';
@@ -58,6 +59,8 @@ export interface Healer {
   copy(peer: HostId, partition: Partition, signal: AbortSignal): Promise<void>;
   /** Compares, then heals what differs. */
   healAll(peer: HostId, partitions: readonly Partition[], progress?: HealProgress): Promise<Healed>;
+  /** True while `heal` or `copy` runs for the partition. */
+  isHealing(partition: Partition): boolean;
 }
 
 interface HealProgress {
@@ -71,11 +74,16 @@ const unwatched: HealProgress = { found: () => {}, done: () => {} };
 export const healer = (world: HealerWorld): Healer => {
   const { keyValue, outbox } = world;
   const adoption = openAdoption(world);
+  const running = new Set<{ readonly partition: Partition }>();
 
-  const differingLeaves = async (peer: HostId, partition: Partition): Promise<readonly number[]> => {
+  const differingLeaves = async (
+    peer: HostId,
+    partition: Partition,
+    ahead: Ahead,
+  ): Promise<readonly number[]> => {
     const differing = async (level: 0 | 1, index: number): Promise<readonly number[]> => {
       const theirs = await outbox.ask<'nodes'>(peer, world.layout(), {
-        ...{ do: 'nodes', partition, level, index },
+        ...{ do: 'nodes', partition, level, index, ...sourceCheck(ahead) },
       });
       return differences(childrenOf(keyValue, partition, level, index), theirs).map(
         (child) => index * fanOut + child,
@@ -89,12 +97,13 @@ export const healer = (world: HealerWorld): Healer => {
     peer: HostId,
     partition: Partition,
     leaf: number,
+    ahead: Ahead,
   ): Promise<ReadonlyMap<string, Uint8Array>> => {
     const marks = new Map<string, Uint8Array>();
     let after: Uint8Array | null = null;
     for (;;) {
       const page: { rows: Uint8Array; complete: boolean } = await outbox.ask<'leaf'>(peer, world.layout(), {
-        ...{ do: 'leaf', partition, leaf, after },
+        ...{ do: 'leaf', partition, leaf, after, ...sourceCheck(ahead) },
       });
       const { rows } = page;
       for (let at = 0; at + 2 * digestBytes <= rows.length; at += 2 * digestBytes) {
@@ -123,14 +132,15 @@ export const healer = (world: HealerWorld): Healer => {
     peer: HostId,
     partition: Partition,
     keys: readonly string[],
-    { upTo, cleared }: Ahead,
+    ahead: Ahead,
   ): Promise<NamedRow[]> => {
+    const { upTo, cleared } = ahead;
     const how = upTo === undefined ? 'copy' : 'adopted';
     const refusedRows: NamedRow[] = [];
     for (let at = 0; at < keys.length; ) {
       const wanted = keys.slice(at, at + healRowsMax).map((key) => Buffer.from(key, 'latin1'));
       const { rows, taken } = await outbox.ask<'fetch'>(peer, world.layout(), {
-        ...{ do: 'fetch', partition, keys: wanted },
+        ...{ do: 'fetch', partition, keys: wanted, ...sourceCheck(ahead) },
       });
       const { refused } = await mergeRows(world, partition, rows, how, cleared);
       refusedRows.push(...refused.flatMap((index) => rows[index] ?? []));
@@ -166,7 +176,7 @@ export const healer = (world: HealerWorld): Healer => {
     progress: HealProgress,
     ahead: Ahead,
   ) => {
-    const theirs = await theirLeaf(peer, partition, leaf);
+    const theirs = await theirLeaf(peer, partition, leaf, ahead);
     const mine = myLeaf(partition, leaf);
     const same = (key: string): boolean => {
       const [a, b] = [mine.get(key), theirs.get(key)];
@@ -191,7 +201,11 @@ export const healer = (world: HealerWorld): Healer => {
 
   const adopting: typeof adoption.run = async (peer, partition, work) => {
     world.checkReady(partition);
-    const result = await world.watch(partition, () => adoption.run(peer, partition, work));
+    const run = { partition };
+    running.add(run);
+    const result = await world
+      .watch(partition, () => adoption.run(peer, partition, work))
+      .finally(() => running.delete(run));
     // After a split this host's side of the comparison was incomplete.
     world.checkReady(partition);
     return result;
@@ -212,7 +226,7 @@ export const healer = (world: HealerWorld): Healer => {
     let [pulled, pushed, left] = [0, 0, 0];
     for (let pass = 0; pass < healPassesMax; pass++) {
       const stuck: NamedRow[] = [];
-      const leaves = await differingLeaves(peer, partition);
+      const leaves = await differingLeaves(peer, partition, ahead);
       const parts = await mapLimit(
         leaves,
         healLeavesInFlightMax,
@@ -226,7 +240,7 @@ export const healer = (world: HealerWorld): Healer => {
       }
       left = stuck.length;
       if (left === 0) break;
-      for (const row of stuck) await world.settle(row);
+      await mapLimit(stuck, settlesInFlightMax, (row) => world.settle(row), progress.signal);
     }
     return { pulled, pushed, left };
   };
@@ -247,11 +261,12 @@ export const healer = (world: HealerWorld): Healer => {
   return {
     compare,
     heal,
+    isHealing: (partition) => running.values().some((run) => run.partition === partition),
     async copy(peer, partition, signal) {
       await adopting(peer, partition, async (ahead) => {
         let left = 0;
         const copyLeaf = async (leaf: number): Promise<void> => {
-          const theirs = await theirLeaf(peer, partition, leaf);
+          const theirs = await theirLeaf(peer, partition, leaf, ahead);
           const mine = myLeaf(partition, leaf);
           const keysNotIn = (from: ReadonlyMap<string, Uint8Array>, to: ReadonlyMap<string, Uint8Array>) =>
             [...from]
@@ -260,7 +275,12 @@ export const healer = (world: HealerWorld): Healer => {
           await adoption.forget(partition, keysNotIn(mine, theirs), theirs, ahead);
           left += (await pull(peer, partition, keysNotIn(theirs, mine), ahead)).length;
         };
-        await mapLimit(await differingLeaves(peer, partition), healLeavesInFlightMax, copyLeaf, signal);
+        await mapLimit(
+          await differingLeaves(peer, partition, ahead),
+          healLeavesInFlightMax,
+          copyLeaf,
+          signal,
+        );
         return { left };
       });
     },

@@ -16,7 +16,7 @@ import { readRow, writeRow } from '../storage/row-store.ts';
 export const mergeRows = async (
   world: Pick<
     OwnerWorld,
-    'keyValue' | 'findPlace' | 'clock' | 'checkReady' | 'groundOf' | 'cutoffs' | 'splits'
+    'keyValue' | 'findPlace' | 'clock' | 'checkReady' | 'groundOf' | 'cutoffs' | 'splits' | 'noteRange'
   >,
   partition: Partition,
   rows: readonly NamedRow[],
@@ -59,7 +59,8 @@ export const mergeRows = async (
         if (verdict === 'refused')
           throw new ShoalError('BUSY', `Cannot take copies for partition ${partition} while it is collected`);
       }
-      if (merged.kind === 'taken') writeRow(writer, place, sortKey, old, merged.state);
+      if (merged.kind === 'taken')
+        world.noteRange(writer, place, writeRow(writer, place, sortKey, old, merged.state));
       if (merged.kind === 'refused') refused.push(index);
     }
     return { refused };
