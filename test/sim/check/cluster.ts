@@ -23,7 +23,7 @@ import type { Node } from '../node.ts';
 import type { ClusterHost } from '../program/cluster-host.ts';
 import { keptOn } from '../stored-chunks.ts';
 import { idOf, sharesOf } from './kept.ts';
-import { ownedPartitions, ownsRow, storedRows, tableView } from './stored-rows.ts';
+import { ownedPartitions, ownsRow, partitionOfRow, storedRows, tableView } from './stored-rows.ts';
 
 export const rowKind = rowsPrefix(0)[0] ?? 0;
 type Nodes = readonly Node<ClusterHost>[];
@@ -132,6 +132,23 @@ export const uncleared = (nodes: Stores): string[] =>
       const kept = owned.filter((partition) => roundsOf(empty, tableStore, partition) !== undefined);
       return kept.length > 0 ? [`${id} keeps registers (${empty}) in ${kept.join(' ')}`] : [];
     });
+  });
+
+/** Rows of partitions that a host does not own go if every owner holds the same. */
+export const undropped = (nodes: Stores): string[] =>
+  nodes.flatMap(({ id, program }) => {
+    const { tableStore: store, ring } = program?.calls ?? {};
+    if (!store || !ring) return [`${id} is not open`];
+    const rows = [...store.range({ from: Uint8Array.of(rowKind), to: Uint8Array.of(rowKind + 1) })];
+    const kept = rows.filter(({ key, value }) => {
+      const owners = tableView(ring).ring.owners(partitionOfRow(ring, store, key));
+      const isHeldBy = (owner: HostId): boolean => {
+        const theirs = nodes.find((node) => node.id === owner)?.program?.calls?.tableStore.get(key);
+        return theirs !== undefined && Buffer.compare(markOfBytes(theirs), markOfBytes(value)) === 0;
+      };
+      return !owners.includes(id) && readableRow(value) && owners.every(isHeldBy);
+    });
+    return kept.length > 0 ? [`${id} keeps ${kept.length} stray rows`] : [];
   });
 
 /** References of such users that still stand with an owner. */

@@ -23,6 +23,7 @@ import type { CollectSettings } from '../../../agent/table/gc/collector.ts';
 import type { openHolds } from '../../../agent/table/gc/holds.ts';
 import type { ReindexSettings } from '../../../agent/table/growth/reindexer.ts';
 import type { LedKeys, Registers, Rows, Tables } from '../../../agent/table/port.ts';
+import type { StraySettings } from '../../../agent/table/strays/stray-dropper.ts';
 import { type OpenTables, openTables } from '../../../agent/table/tables.ts';
 import { hasCode } from '../../../proto/error.ts';
 import type { HostId } from '../../../proto/ids.ts';
@@ -135,6 +136,10 @@ export interface ClusterHostOptions {
 /** As eager as the chunks' settings are. */
 const [splitLookMs, scrubEveryMs] = [500, 500];
 
+/** Half of the seeds drop stray rows eagerly. In the others a former owner comes back with its old rows. */
+export const straySettings = ({ seed }: { readonly seed: number }): StraySettings =>
+  seed % 2 === 0 ? { strayDelayMs: seed % 4 === 0 ? 50 : secondMs } : {};
+
 const cardOf = (id: HostId, zone: string): MemberCard => ({
   name: id.slice(-4),
   zone,
@@ -194,7 +199,14 @@ export const clusterHost = (host: Host, options: ClusterHostOptions): ClusterHos
         soon: (work) => void runtime.timers.after(0, work),
         ...(parts.openHolds && { openHolds: parts.openHolds(host) }),
       },
-      { ...parts.tableSettings, ...parts.growth, splitRows, lookMs: splitLookMs, scrubEveryMs },
+      {
+        ...parts.tableSettings,
+        ...straySettings(host.world),
+        ...parts.growth,
+        splitRows,
+        lookMs: splitLookMs,
+        scrubEveryMs,
+      },
     );
     const splits = splitRows !== undefined;
     const rows = tables.rows<string>({ name: 'row', weight: (row) => row.length, splits });

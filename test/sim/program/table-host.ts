@@ -5,6 +5,7 @@ import { sub } from '../../../agent/store/namespace.ts';
 import type { Registers, Rows } from '../../../agent/table/port.ts';
 import { type OpenTables, openTables } from '../../../agent/table/tables.ts';
 import { ShoalError } from '../../../proto/error.ts';
+import { newestFormat } from '../../../proto/format.ts';
 import type { HostId } from '../../../proto/ids.ts';
 import { risingFormats } from '../../fake/formats.ts';
 import { type Layouts, layouts, testMembers, testRing } from '../../table/network.ts';
@@ -13,7 +14,7 @@ import { instead } from '../instead.ts';
 import type { Host, Program } from '../node.ts';
 import { simPeer } from '../peer.ts';
 import { type LogWatch, shellRuntime } from '../shell-runtime.ts';
-import type { ClusterParts } from './cluster-host.ts';
+import { type ClusterParts, straySettings } from './cluster-host.ts';
 
 export interface TableCalls {
   readonly rows: Rows<string>;
@@ -52,7 +53,7 @@ export const tableHost = (host: Host, options: TableHostOptions): TableHost => {
   const runtime = shellRuntime(host, watch);
   const known = layouts(options.versions);
   const own = testRing(host.id, known, options.partitionCount, options.life, wide ? 2 : 0);
-  const formats = risingFormats(1, options.wideFormat);
+  const formats = risingFormats(1, options.wideFormat === 2 ? 2 : newestFormat);
   if (wideAtMs !== undefined && wideAtMs > host.world.nowMs())
     runtime.timers.after(wideAtMs - host.world.nowMs(), formats.rise);
   else formats.rise();
@@ -75,7 +76,7 @@ export const tableHost = (host: Host, options: TableHostOptions): TableHost => {
       ...{ members: testMembers(host.id, everyone), keyValue: parts.tableStore(tableStore) },
       soon: (work) => void runtime.timers.after(0, work),
     },
-    parts.tableSettings,
+    { ...parts.tableSettings, ...straySettings(host.world) },
   );
   const rows = tables.rows<string>({ name: 'row', weight: (row) => row.length, wide });
   const companions = tables.rows<string>({ name: 'row/companion' });

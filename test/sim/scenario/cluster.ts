@@ -15,6 +15,7 @@ import {
   unburied,
   uncleared,
   uncollected,
+  undropped,
   unrest,
   unsplit,
   untrueTrees,
@@ -353,6 +354,10 @@ export const runCluster = async (
   if (unforgotten.length > 0) return done(['deleted rows are kept', ...unforgotten]);
   const unclear = await until(world, collectMs, () => uncleared(nodes));
   if (unclear.length > 0) return done(['deleted registers are kept', ...unclear]);
+  const strays = straySettings(world).strayDelayMs
+    ? await until(world, collectMs, () => undropped(nodes))
+    : [];
+  if (strays.length > 0) return done(['stray rows are kept', ...strays]);
   // What an upload that hung for long brought since then may have rotten meanwhile: the next scrub finds that, in an hour.
   const isThere = (disk: Disk, name: ChunkId): boolean =>
     (readIds.has(idOf(name)) ? hasGood : hasAny)(disk, name);
