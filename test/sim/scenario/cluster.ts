@@ -38,6 +38,7 @@ import {
   type ClusterHost,
   type ClusterParts,
   soundParts,
+  straySettings,
 } from '../program/cluster-host.ts';
 import type { Outcome, Scenario } from '../scenario.ts';
 import { hasAny } from '../stored-chunks.ts';
