@@ -1,7 +1,7 @@
 /** shoal host list|show|servers|remove|drain|undrain|maintain|expire. */
 import type { Command } from 'commander';
 import { ShoalError } from '../../proto/error.ts';
-import type { Host } from '../../proto/rest/cluster/host.ts';
+import type { Host, HostDirectory } from '../../proto/rest/cluster/host.ts';
 import { bytes, printList, printOne } from '../output.ts';
 import { drainHost, maintainHost } from './host-moves.ts';
 import { sayRemovalCosts, serverColumns, serverWarning } from './host-warnings.ts';
@@ -31,6 +31,14 @@ const removeHost = async (
 const stateText = ({ state, maintenance }: Host): string =>
   maintenance ? (state === 'alive' ? 'maintenance' : `maintenance, ${state}`) : state;
 
+const classSources = { setting: 'set', kernel: 'detected', default: 'assumed' } as const;
+
+const directoryLine = (directory: HostDirectory): string => {
+  const { path, holds, classFrom, freeBytes, sizeBytes = 0 } = directory;
+  const space = freeBytes === undefined ? 'space unknown' : `${bytes(freeBytes)} of ${bytes(sizeBytes)} free`;
+  return `${path}: ${holds}, ${directory.class} (${classSources[classFrom]}), ${space}`;
+};
+
 export const hostCommands = (program: Command): void => {
   const host = program.command('host').description('manage the hosts of the cluster');
 
@@ -54,7 +62,13 @@ export const hostCommands = (program: Command): void => {
   online(host.command('show <host>').description('show one host, by name or id')).action(
     async (name: string, _, command: Command) => {
       const { operator, format } = settingsOf(command);
-      printOne(format, (await operator.call('GET /hosts/:host', { host: name })).host);
+      const { host: shown } = await operator.call('GET /hosts/:host', { host: name });
+      // One row each.
+      const rows = shown.directories?.map((each, at) => [at + 1, directoryLine(each)]);
+      printOne(
+        format,
+        rows && format !== 'json' ? { ...shown, directories: Object.fromEntries(rows) } : shown,
+      );
     },
   );
 

@@ -18,7 +18,7 @@ import {
   openFiles,
   someChunk as some,
 } from './open-files.ts';
-import { damageAt, namesIn } from './stored.ts';
+import { bytesAt, damageAt, namesIn } from './stored.ts';
 
 const all = async (source: AsyncIterable<ChunkId>): Promise<ChunkId[]> => Array.fromAsync(source);
 /** Runs a test on containers, and on the single files of a cluster that is not upgraded yet. */
@@ -134,6 +134,27 @@ inBothForms('a list is in ring order and goes on after a position', async (t, fo
   t.deepEqual(await all(files.list()), ids);
   t.deepEqual(await all(files.list(ids[17])), ids.slice(18));
   t.deepEqual(await all((await disk.open(form, 'second')).list()), ids, 'for the next process');
+});
+
+inBothForms('a move frees the old place, and one that finds no room loses nothing', async (t, form) => {
+  await using disk = await folder();
+  const second = join(disk.path, 'second');
+  const { id, bytes } = some(MiB);
+  await (await disk.open(form, 'second')).put(id, bytes, undefined, (path) => path !== second);
+  const full = await disk.open({ ...form, reserveBytes: 2 ** 60 }, 'second');
+  await t.throwsAsync(
+    full.move(id, (path) => path === second),
+    { code: 'DISK_FULL' },
+  );
+  t.is(Buffer.compare(await full.read(id), bytes), 0);
+
+  const files = await disk.open(form, 'second');
+  const old = files.locate(id);
+  await files.move(id, (path) => path === second);
+  t.true(old.at === 0 ? globSync(old.path).length === 0 : !bytesAt(old).some(Boolean));
+  const again = await disk.open(form, 'second');
+  t.is(Buffer.compare(await again.read(id), bytes), 0);
+  t.deepEqual([again.held(disk.path).chunks, again.held(second).chunks], [0, 1]);
 });
 
 inBothForms('two directories share the chunks, and either may be given first', async (t, form) => {

@@ -23,6 +23,7 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'proto/xml.ts': 'the S3 targets, and the seeded tests in test/import/formats.test.ts',
   'proto/disk-stream.ts': 'seeded test in test/import/formats.test.ts',
   'proto/rewind.ts': 'the seeded test in test/rewind/policies.test.ts',
+  'agent/chunk/class/detect.ts': "the kernel's own files only",
   'agent/chunk/container/batch.ts': 'seeded property test in test/chunk/containers.test.ts',
   'agent/chunk/container/index-keys.ts': 'own store only',
   'agent/chunk/disk/whole-file.ts': 'gives bytes as they are',
