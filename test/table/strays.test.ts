@@ -203,6 +203,27 @@ test('strays: an owner that adopts from a host that drops its rows meanwhile los
   t.true(holds(one, 'row'));
 });
 
+test('strays: nothing goes during a comparison, which may end by raising the cutoff', async (t) => {
+  const { all, copyTo, ask } = await open(t);
+  const [old, one] = all.hosts;
+  await old.things.put('p', 'row', 1);
+  const retire = await copyTo(second);
+  const [asked, go] = [Promise.withResolvers(), Promise.withResolvers()];
+  all.net.hold = (from, _to, { operations }) => {
+    if (from !== old.id || operations[0].do !== 'nodes') return undefined;
+    asked.resolve();
+    return go.promise;
+  };
+  const compared = ask(old, { do: 'reconcile', partition: placeOf(old).partition, with: [one.id] });
+  await asked.promise;
+  retire();
+  await someLooks();
+  t.true(holds(old, 'row'));
+  go.resolve();
+  await compared;
+  await until(() => !holds(old, 'row'));
+});
+
 for (const moment of ['before', 'after'])
   test(`strays: a layout that gives the partition back just ${moment} a drop is decided finds no gap`, async (t) => {
     const { all, moveTo, copyTo } = await open(t);

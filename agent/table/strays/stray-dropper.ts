@@ -45,6 +45,8 @@ interface StrayWorld extends HeldByWorld {
   isHealing(partition: Partition): boolean;
 }
 
+type Counts = { dropped: number; kept: number };
+
 export interface StrayDropper {
   /** Throws BUSY while a transaction drops rows of the partition: a comparison would still see them. */
   check(partition: Partition): void;
@@ -104,37 +106,40 @@ export const strayDropper = (
     }
   };
 
-  const dropPartition = async (partition: Partition, signal: AbortSignal): Promise<void> => {
+  const dropPartition = async (partition: Partition, counts: Counts, signal: AbortSignal): Promise<void> => {
     const owners = await askOwners(partition, ring.newest);
-    let [dropped, read] = [0, 0];
     let from: Uint8Array | undefined;
     do {
       const page = strayPage(keyValue, partition, from);
       let { rows } = page;
       for (const owner of owners) rows = await heldBy(world, owner, rows);
       signal.throwIfAborted();
-      if (rows.length > 0) dropped += await commit(partition, owners, rows);
-      read += page.rows.length;
+      const dropped = rows.length > 0 ? await commit(partition, owners, rows) : 0;
+      counts.dropped += dropped;
+      counts.kept += page.rows.length - dropped;
       from = page.next;
       await timers.sleep(strayPauseMs, signal);
     } while (from);
-    log.debug('dropped stray rows', { partition, dropped, kept: read - dropped });
   };
 
-  const delayLeftMs = (): number => changedAtMs + delayMs - clock.monotonicMs();
   const reconcile = async (signal: AbortSignal): Promise<number | undefined> => {
     if (world.formats.level() < strayFormat || !world.isWhole()) return delayMs;
+    const counts = { dropped: 0, kept: 0 };
     let hasFailed = false;
+    let waitMs = 0;
     for (const partition of ring.partitions) {
-      if (delayLeftMs() > 0) return delayLeftMs();
+      waitMs = changedAtMs + delayMs - clock.monotonicMs();
+      if (waitMs > 0) break;
       if (!isStray(partition) || !hasRows(partition)) continue;
-      await dropPartition(partition, signal).catch((error: unknown) => {
+      await dropPartition(partition, counts, signal).catch((error: unknown) => {
         signal.throwIfAborted();
         hasFailed = true;
         const level = isTransient(error, { also: ['DISK_FULL', 'STALE_LAYOUT'] }) ? 'debug' : 'warn';
         log[level]('cannot drop stray rows yet', { partition, error });
       });
     }
+    if (counts.dropped > 0) log.info('dropped rows of partitions that this host no longer owns', counts);
+    if (waitMs > 0) return waitMs;
     return hasFailed ? delayMs : undefined;
   };
 
