@@ -98,6 +98,10 @@ export const findingTable = {
     'A chunk directory has failed',
     'Replace the disk and restart the agent. Its data is copied back from the other replicas.',
   ),
+  DISK_STALLED: warning(
+    'The disk of a chunk directory does not answer',
+    "Read the kernel's log on the host, and replace the disk if it does not recover. Other disks and replicas serve its data.",
+  ),
   DISK_FULL: warning('A disk of a host is full', 'Free space on the host, add a disk to it, or drain it.'),
   DISK_CLASS_FULL: warning(
     'The SSDs or the HDDs of a host are nearly full, and their data goes to the other class',

@@ -30,13 +30,14 @@ import { bufferPool } from './pacing/buffer-pool.ts';
 import { type Meters, openPace, type UpkeepSettings } from './pacing/pace.ts';
 import { throttle } from './pacing/throttle.ts';
 import type { ContentStore, Judge, SingleChunks } from './port.ts';
+import { openScrub } from './repair/scrub.ts';
 import { answerOver } from './replica/ask.ts';
 import { copyKind } from './replica/copy-kind.ts';
 import type { ChunkSettings } from './settings.ts';
 import { singleChunks } from './single-chunks.ts';
 import { fragmentShelf } from './stripe/files.ts';
 import { stripeKind } from './stripe/kind.ts';
-import { sumUpkeep, type Upkeep, upkeepOf } from './upkeep.ts';
+import { repairStatus, sumRepairs, type Upkeep } from './upkeep.ts';
 
 interface ChunkStatus {
   /** Repairs that wait here, and notices that wait for other hosts. */
@@ -58,6 +59,8 @@ interface ChunkStatus {
   readonly repairedBytes: number;
   /** Data directories that take no more writes, and why. */
   readonly retired: readonly string[];
+  /** Data directories with a call that does not return. */
+  readonly stalled: readonly string[];
   /** Policies of stripes here for which there are too few hosts, so that some hold several fragments of one. */
   readonly crowded: readonly string[];
 }
@@ -167,6 +170,7 @@ export const openChunks = async (
   const striped = stripeKind({ ...parts, bulk, rows, fragments: classes.fragments.files });
   const stripes = openKeepers({ ...keepers, held: () => space.stripes }, outside.wrap(striped), settings);
   const kinds = [copies, stripes];
+  const scrub = openScrub({ ...parts, shelves: [files, fragments], store: sub(keyValue, 'chunk-scrub') });
   const tidying: Reconciler[] = [];
 
   const content = contentStore({
@@ -224,28 +228,35 @@ export const openChunks = async (
           .filter((code) => !wideEnough(ring).includes(code))
           .map(codeName),
         retired: files.directories.flatMap(({ path, retired: why }) => (why ? [`${path}: ${why}`] : [])),
+        stalled: files.directories.flatMap(({ path, isStalled }) => (isStalled ? path : [])),
       };
     },
     codesInUse: () => striped.codes().map((code) => ({ ...code, name: codeName(code) })),
-    upkeep: () =>
-      sumUpkeep(upkeepOf({ ...copies, held: space.copies }), upkeepOf({ ...stripes, held: space.stripes })),
+    upkeep: () => ({
+      repair: sumRepairs(
+        repairStatus({ ...copies, held: files.held() }),
+        repairStatus({ ...stripes, held: fragments.held() }),
+      ),
+      scrub: scrub.status(),
+    }),
     run(what) {
-      for (const kind of kinds) kind.run(what);
-      if (what === 'repair') classes.run();
+      if (what === 'scrub') return scrub.run();
+      for (const kind of kinds) kind.repairNow();
+      classes.run();
     },
-    configure: pace.configure,
+    configure(upkeep) {
+      pace.configure(upkeep);
+      scrub.configure(upkeep.scrub);
+    },
     start() {
       for (const kind of kinds) kind.start();
       classes.start();
-      tidying.push(
-        ...startTidying(parts.runtime, [files, fragments], (directory, bytes, signal) =>
-          pace.run({ work: 'repair', directory, bytes }, async () => {}, signal),
-        ),
-      );
+      scrub.start(settings.firstTurnMs ?? limits.firstTurnMs);
+      tidying.push(...startTidying(parts.runtime, [files, fragments], pace));
     },
     async stop() {
       stopping.abort();
-      await Promise.all([...kinds, ...tidying, classes].map((loop) => loop.stop()));
+      await Promise.all([...kinds, ...tidying, classes, scrub].map((loop) => loop.stop()));
     },
   };
 };

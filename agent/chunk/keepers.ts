@@ -1,5 +1,5 @@
 /**
- * All that keeps one kind of things, copies or stripes: puts and gets them, mends, compares, collects and scrubs. What a
+ * All that keeps one kind of things, copies or stripes: puts and gets them, mends, compares and collects. What a
  * stripe does otherwise than a copy is in its `Kind`; everything else is written once, here and below.
  */
 
@@ -31,7 +31,6 @@ import { repair as openRepair, type Repair } from './repair/repair.ts';
 import { type RepairCause, type RepairQueue, repairQueue } from './repair/repair-queue.ts';
 import { chunkRescue } from './repair/rescue.ts';
 import { queueRetired } from './repair/retire.ts';
-import { openScrub, type Scrub } from './repair/scrub.ts';
 import { type ChunkSyncer, chunkSyncer } from './repair/sync.ts';
 import { tells as openTells, type Tells } from './repair/tell.ts';
 import { type Ask, type AskedOf, askOver } from './replica/ask.ts';
@@ -83,11 +82,10 @@ export interface Keepers {
   readonly queue: RepairQueue;
   readonly tells: Pick<Tells, 'count'>;
   readonly repair: Repair;
-  readonly scrub: Scrub;
   readonly syncer: ChunkSyncer;
   collectNow(id: ChunkId): Promise<void>;
-  /** Begins now what would come by itself; nothing happens while it runs. */
-  run(what: 'repair' | 'scrub'): void;
+  /** Compares and repairs now, also what rests. */
+  repairNow(): void;
   start(): void;
   stop(): Promise<void>;
 }
@@ -126,18 +124,6 @@ export const openKeepers = (
   const queue = repairQueue({ store: storeOf('repair'), runtime });
   const tells = openTells({ ...parts, store: storeOf('tell'), ask });
   const debts = openDebts({ ...parts, judges: world.judges, store: storeOf('debt') }, settings);
-  const scrub = openScrub({
-    ...parts,
-    store: storeOf('scrub'),
-    throttle: {
-      take: (bytes, signal) =>
-        pace.run(
-          { work: 'scrub', directory: files.directories[0]?.path, bytes },
-          async () => {},
-          signal as AbortSignal,
-        ),
-    },
-  });
   const compare = compareWith({
     ask: compareAsk(rpc, members, name),
     digest: kind.shareDigest ?? kind.census.digest,
@@ -270,7 +256,7 @@ export const openKeepers = (
   };
 
   return {
-    ...{ references, debts, queue, tells, repair, scrub, syncer },
+    ...{ references, debts, queue, tells, repair, syncer },
     put: (...given) => pace.foreground(put(...given)),
     get: {
       ...get,
@@ -278,9 +264,7 @@ export const openKeepers = (
       part: (...given) => pace.foreground(get.part(...given)),
     },
     collectNow: collect.collectNow,
-    run(what) {
-      if (what === 'scrub' && !scrub.status().running) loops.scrub?.poke();
-      if (what === 'scrub') return;
+    repairNow() {
       queue.wake();
       loops.repair?.poke();
       compareAll();
@@ -304,7 +288,6 @@ export const openKeepers = (
         // Their owners are fetching them: look again soon.
         return kept > 0 ? limits.strayEveryMs : undefined;
       });
-      keep('scrub', limits.scrubEveryMs, firstTurnMs, scrub.walk);
       unsubscribe.push(
         ring.onChange(() => loops.strays?.poke()),
         members.onChange(({ hostId, state }) => {

@@ -202,10 +202,21 @@ export const collectRestTimes = 4;
 /** Unreferenced chunks remembered by the collector; a walk that finds more goes on when these are deleted. */
 export const collectCandidatesMax = 100_000;
 
-/** The scrub stores its position after this many chunks: what a restart reads again at most. */
-export const scrubStoreEvery = 64;
-/** Pause between two scrubs of a host that holds little. */
-export const scrubEveryMs = hourMs;
+/** The scrub stores its place this often: what it reads again after a crash. */
+export const scrubStoreEveryMs = 10 * secondMs;
+/** Short chunks that the scrub reads at once. A client's read of that disk may queue behind them. */
+export const scrubGroupChunksMax = 32;
+/** Groups of up to 4 MiB in one directory, so that one is hashed while the next is read: 96 MiB for up to 24 directories. */
+export const scrubGroupsInFlightMax = (directories: number): number =>
+  Math.max(1, Math.min(3, Math.floor(24 / directories)));
+/** Between the starts of two passes. A 20 TB hard disk is then read for a sixth of its time. */
+export const scrubIntervalDaysDefault = 7;
+/** A pass comes sooner than that if scrubbing then still takes only a hundredth of the time ... */
+export const scrubRestTimes = 100;
+/** ... but not sooner than this after the last. */
+export const scrubRestMsMin = hourMs;
+/** A pass that a hanging disk has stopped is tried again this often. */
+export const scrubRetryMs = 10 * secondMs;
 
 /** Uploads whose agent died, and releases that found no quorum, are tried again this often. */
 export const settleDebtsEveryMs = 15 * secondMs;

@@ -2,7 +2,7 @@
 
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hostFinding } from '../../proto/finding.ts';
+import { hostFinding, hostSubject } from '../../proto/finding.ts';
 import type { ClusterId } from '../../proto/ids.ts';
 import { type Chunks, openChunks } from '../chunk/chunks.ts';
 import { classify, directoryClasses, spaceOf } from '../chunk/class/directories.ts';
@@ -131,6 +131,14 @@ export const openCore = async (node: Node): Promise<Core> => {
   const metadata = directoryClasses({ isInUse: () => true, space: (path) => spaceOf(path, promisedBytes) }, [
     await classify(directory, config.diskClasses),
   ]);
+  node.addHealthCheck(() =>
+    chunks.status().stalled.map((path) =>
+      hostFinding('DISK_STALLED', `the disk of ${path} does not answer`, {
+        ...hostSubject(peer.self, config.name),
+        directory: path,
+      }),
+    ),
+  );
   chunks.configure(node.settings.current());
   node.settings.onChange(() => chunks.configure(node.settings.current()));
 

@@ -1,6 +1,9 @@
 /** shoal init, join, agent, halt and doctor: they hand over to the agent program, which owns the data directory. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type Command, InvalidArgumentError } from 'commander';
+import { decodeText } from '../../proto/text-file.ts';
 import { restoreEnv, restoreOptionNames, restoreOptions } from '../backup/restore-options.ts';
 import { installedData } from '../clouds.ts';
 import { requireNativeLibraries } from '../host-system.ts';
@@ -27,13 +30,29 @@ export const agentFlags = [
   `--import=${new URL('../erased.js', import.meta.url)}`,
   `--import=${new URL('../bundled.js', import.meta.url)}`,
 ];
+
+/** A missing or broken file counts as one directory. The agent reports it. */
+const chunkDirectoryCount = (dataDir: string): number => {
+  try {
+    const { chunkDirectories } = JSON.parse(decodeText(readFileSync(join(dataDir, 'config.json'))));
+    return Array.isArray(chunkDirectories) ? Math.max(1, chunkDirectories.length) : 1;
+  } catch {
+    return 1;
+  }
+};
+
+/**
+ * Each chunk directory may hold 12 threads of libuv's pool (`agent/chunk/disk/disk-queue.ts`). Even if all of them hang, the
+ * local store and a guest's flush must find a free one.
+ */
+const poolThreads = (dataDir?: string): number => 20 + 12 * (dataDir ? chunkDirectoryCount(dataDir) : 1);
+
 /**
  * glibc gives each thread that allocates an arena of its own and fills none: 10 MB, for threads that mostly wait. And
- * `erased.js` says why not the compile cache. Chunk files may take 24 threads of libuv's pool
- * (`agent/chunk/disk/pool-share.ts`), and a guest's flush must find a free one.
+ * `erased.js` says why not the compile cache.
  */
-export const agentEnv = (): NodeJS.ProcessEnv => ({
-  ...{ MALLOC_ARENA_MAX: '1', UV_THREADPOOL_SIZE: '32', ...process.env },
+export const agentEnv = (dataDir?: string): NodeJS.ProcessEnv => ({
+  ...{ MALLOC_ARENA_MAX: '1', UV_THREADPOOL_SIZE: String(poolThreads(dataDir)), ...process.env },
   NODE_DISABLE_COMPILE_CACHE: '1',
 });
 
@@ -41,8 +60,9 @@ export const agentEnv = (): NodeJS.ProcessEnv => ({
 export const runAgent = (args: readonly string[], env?: NodeJS.ProcessEnv): never => {
   if (!process.execve) throw new Error(`the agent does not run on ${process.platform}`);
   requireNativeLibraries();
+  const dataDir = args.find((arg) => arg.startsWith('--data='))?.slice('--data='.length);
   return process.execve(process.execPath, [process.execPath, ...agentFlags, agentMain, ...args], {
-    ...agentEnv(),
+    ...agentEnv(dataDir),
     ...env,
   });
 };

@@ -10,6 +10,11 @@ const time = (atMs: number): string => new Date(atMs).toISOString();
 const showRepair = async (command: Command): Promise<void> => {
   const { operator, format } = settingsOf(command);
   const { hosts } = await operator.call('GET /repair');
+  const filesToMove = {
+    title: 'FILES TO MOVE',
+    value: ({ state }: (typeof hosts)[number]) => state?.filesToMove,
+    right: true,
+  };
   printList(format, hosts, [
     { title: 'NAME', value: (row) => row.name },
     { title: 'MISSING', value: (row) => row.state?.missing, right: true },
@@ -31,6 +36,7 @@ const showRepair = async (command: Command): Promise<void> => {
     },
     { title: 'REPAIRED', value: (row) => row.state && bytes(row.state.repairedBytes), right: true },
     { title: 'ROWS TO REPAIR', value: (row) => row.state?.rowsToHeal, right: true },
+    ...(hosts.some(({ state }) => state?.filesToMove) ? [filesToMove] : []),
   ]);
 };
 

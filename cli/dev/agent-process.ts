@@ -72,7 +72,7 @@ const spawnAgent = (host: RehearsalHost): ChildProcess => {
   const log = openSync(logFile(host), 'a', 0o600);
   try {
     const child = spawn(process.execPath, [...agentFlags, agentMain, 'run', '--data', host.dataDir], {
-      env: agentEnv(),
+      env: agentEnv(host.dataDir),
       detached: true,
       stdio: ['ignore', log, log],
     });

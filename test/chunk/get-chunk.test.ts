@@ -24,7 +24,7 @@ const getWith = async (how: 'anywhere' | 'restore', answer: ErrorCode | Uint8Arr
       },
     },
     buffers: { give: () => {} },
-    pace: { run: (_piece, action) => action() },
+    pace: { book: async () => {} },
     missing: () => {},
     bad: () => {},
   } as never);

@@ -24,6 +24,7 @@ test('chunk syncer: what is left counts down, and after a kill only what is miss
   ]);
   const newcomer = cluster.host(3);
   const left: number[] = [];
+  let shown = null;
   let gets = 0;
   let stop = new AbortController();
   cluster.bulkHook = async (_to, { method }) => {
@@ -31,14 +32,19 @@ test('chunk syncer: what is left counts down, and after a kill only what is miss
     gets++;
     const progress = newcomer.syncers[0]?.progress?.();
     if (progress) left.push(progress.bytes);
+    shown = newcomer.chunks.upkeep().repair;
     if (gets === 45) stop.abort();
   };
   t.is(newcomer.syncers[0]?.progress?.(), undefined);
   await t.throwsAsync(newcomer.syncers[0]?.sync(2, stop.signal) ?? Promise.resolve());
   const here = (await newcomer.files()).length;
   t.true(here > 30 && here < chunks, `${here}`);
-  const [first] = left;
-  t.true((first ?? 0) > 0.2 * chunks * bytes && (first ?? 0) < 0.8 * chunks * bytes, `${first} bytes left`);
+  const [first = 0] = left;
+  t.true(first > 0.6 * chunks * bytes && first < 1.5 * chunks * bytes, `${first} bytes left`);
+  t.true(left.at(-1) < first - 20 * bytes, `${left}`);
+  t.like(shown, { missing: 0, bytesLeft: left.at(-1), rebalancingBytes: left.at(-1) });
+  t.true(shown.secondsLeft > 0);
+  t.like(newcomer.chunks.upkeep().repair, { bytesLeft: 0, secondsLeft: 0 });
 
   await newcomer.restart();
   [gets, stop] = [0, new AbortController()];

@@ -1,5 +1,4 @@
 import { randomBytes } from 'node:crypto';
-import { readFile, rm, writeFile } from 'node:fs/promises';
 import test from 'ava';
 import type { ChunkId, HostId } from '../../proto/ids.ts';
 import { MiB } from '../../proto/units.ts';
@@ -23,7 +22,7 @@ test('repair: a host that lost its files without knowing finds all of them after
   await using cluster = await startCluster(3);
   await upload(cluster, 20 * MiB);
   await until('it has all', async () => (await count(cluster, 1)) === 5);
-  for (const id of await cluster.host(1).files()) await rm(cluster.host(1).path(id));
+  for (const id of await cluster.host(1).files()) await cluster.host(1).lose(id);
   await cluster.host(1).restart();
   await until('it has all again', async () => (await count(cluster, 1)) === 5);
   t.deepEqual(await cluster.host(1).files(), await cluster.host(0).files());
@@ -38,7 +37,7 @@ test('repair: what nobody uses is not spread by a comparison', async (t) => {
   await cluster.host(0).chunks.content.release(content, 'u');
   await upload(cluster, MiB, 'other');
   await until('it has both', async () => (await count(cluster, 1)) === 2);
-  for (const id of await cluster.host(1).files()) await rm(cluster.host(1).path(id));
+  for (const id of await cluster.host(1).files()) await cluster.host(1).lose(id);
   await cluster.host(1).restart();
   await until('the used one is back', async () => (await count(cluster, 1)) === 1);
   await until('the other was given up', () => cluster.host(1).chunks.status().queued === 0);
@@ -52,7 +51,7 @@ test('repair: a chunk that cannot be fetched stays queued until a holder comes b
   // Cut off first: the owners would mend each other faster than the test deletes.
   for (const index of [0, 1, 2]) cluster.setDown(index, true);
   for (const index of [1, 2])
-    for (const id of await cluster.host(index).files()) await rm(cluster.host(index).path(id));
+    for (const id of await cluster.host(index).files()) await cluster.host(index).lose(id);
   for (const index of [1, 2]) cluster.setDown(index, false);
   await t.throwsAsync(collect(cluster.host(3).chunks.content.read(content)));
   await until('both owners know what they lack', () =>
@@ -96,10 +95,9 @@ test('repair: the scrub finds damage that nobody read, and it is mended', async 
   const { bytes } = await upload(cluster, MiB);
   await until('it has it', async () => (await count(cluster, 2)) === 1);
   const [id] = await cluster.host(2).files();
-  const path = cluster.host(2).path(id as never);
-  await writeFile(path, 'rubbish');
+  cluster.host(2).damage(id);
   await cluster.host(2).restart();
-  await until('it is mended', async () => bytes.equals(await readFile(path).catch(() => Buffer.of())));
+  await until('it is mended', () => bytes.equals(cluster.host(2).bytesOf(id)));
   t.pass();
 });
 
@@ -154,17 +152,13 @@ test('layout: a stray is kept while the copy of its owner is rotten, and mends i
   await upload(cluster, MiB);
   await until('both have it', async () => (await count(cluster, 0)) + (await count(cluster, 1)) === 2);
   const [id] = (await b.files()) as [ChunkId];
-  const good = await readFile(b.path(id));
-  const rotten = Buffer.from(good);
-  rotten[9] = (rotten[9] ?? 0) ^ 1;
-  await writeFile(b.path(id), rotten);
+  const good = b.bytesOf(id);
+  b.damage(id);
   cluster.setLayout([{ version: 2, hosts: [b.id] }]);
-  await until('the owner is mended', async () =>
-    good.equals(await readFile(b.path(id)).catch(() => Buffer.of())),
-  );
+  await until('the owner is mended', () => good.equals(b.bytesOf(id)));
   await a.restart();
   await until('then the stray goes', async () => (await count(cluster, 0)) === 0);
-  t.true(good.equals(await readFile(b.path(id))));
+  t.true(good.equals(b.bytesOf(id)));
 });
 
 test('layout: a stray that its owner lacks is kept until the owner has fetched it', async (t) => {

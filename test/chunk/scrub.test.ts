@@ -1,100 +1,173 @@
-/** Reading over all chunks: where it was is on disk, how fast it goes is set, and what it finds is told. */
+/** Reading over all chunks: where it was is on disk, each directory goes by itself, and what it finds is told. */
 import { randomBytes } from 'node:crypto';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
 import { openChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
-import { scrubStoreEvery } from '../../agent/chunk/limits.ts';
-import { type Throttle, throttle } from '../../agent/chunk/pacing/throttle.ts';
-import { openScrub } from '../../agent/chunk/repair/scrub.ts';
+import { scrubGroupChunksMax } from '../../agent/chunk/limits.ts';
+import { bufferPool } from '../../agent/chunk/pacing/buffer-pool.ts';
+import { openPace } from '../../agent/chunk/pacing/pace.ts';
+import { throttle } from '../../agent/chunk/pacing/throttle.ts';
+import { nextPassAtMs, openScrub } from '../../agent/chunk/repair/scrub.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
-import type { ChunkId } from '../../proto/ids.ts';
+import { codec } from '../../proto/codec.ts';
+import { ShoalError } from '../../proto/error.ts';
+import { dayMs, hourMs, minuteMs } from '../../proto/units.ts';
+import { until } from '../until.ts';
+import { storedChunks } from './stored.ts';
 
 const runtime = systemRuntime({ level: 'error', destination: { write: () => {} } });
 const chunkBytes = 1_000;
 
-const open = async (chunks: number) => {
-  const path = await mkdtemp(join(tmpdir(), 'shoal-scrub-'));
-  const files = await openChunkFiles(runtime, { directories: [path], reserveBytes: 0 });
-  for (let index = 0; index < chunks; index++) {
-    const bytes = randomBytes(chunkBytes);
-    await files.put(chunkIdOf(bytes), bytes);
+/** One directory for each count of chunks. */
+const open = async (...counts: number[]) => {
+  const root = await mkdtemp(join(tmpdir(), 'shoal-scrub-'));
+  const directories = counts.map((_, index) => join(root, String(index)));
+  const files = await openChunkFiles(
+    { ...runtime, store: memoryKeyValue() },
+    { directories, reserveBytes: 0 },
+  );
+  const put = (bytes, into) => files.put(chunkIdOf(bytes), bytes, undefined, (path) => path === into);
+  const ids = [];
+  for (const [index, path] of directories.entries()) {
+    await Promise.all(Array.from({ length: counts[index] }, () => put(randomBytes(chunkBytes), path)));
+    ids.push(await Array.fromAsync(files.inspect(path), ({ id }) => id));
   }
-  const ids = await Array.fromAsync(files.list());
-  const store = memoryKeyValue();
-  const read: ChunkId[] = [];
-  return {
+  let scrub = null;
+  const host = {
+    ...storedChunks(() => files),
+    /** Of each directory, in the order of its disk. */
     ids,
-    /** Since the last start, in order. */
-    read,
-    spoil: (id: ChunkId) => writeFile(join(path, 'v1', 'chunk', id.slice(0, 2), id), randomBytes(chunkBytes)),
-    /** As a new process: all but the store is forgotten. `after` chunks it is stopped. */
-    start(after = Number.POSITIVE_INFINITY, pace?: Throttle) {
-      const stop = new AbortController();
-      read.length = 0;
-      const scrub = openScrub({
-        clock: runtime.clock,
-        store,
-        files: {
-          ...files,
-          async read(id) {
-            read.push(id);
-            if (read.length === after) stop.abort(new Error('stopped'));
-            return files.read(id);
-          },
+    store: memoryKeyValue(),
+    wallMs: 1e12,
+    /** Since the last start. */
+    read: [],
+    paid: 0,
+    audits: 0,
+    beforeRead: async (_id) => {},
+    /** As a new process: all but the store is forgotten. */
+    async restart() {
+      await scrub?.stop();
+      host.read = [];
+      const pace = openPace(runtime, { stopping: new AbortController().signal });
+      const shelf = {
+        ...files,
+        audit: async () => void host.audits++,
+        async read(id, buffers) {
+          await host.beforeRead(id);
+          host.read.push(id);
+          return files.read(id, buffers);
         },
-        throttle: pace ?? throttle(runtime, { perSecond: 1e9 }),
+      };
+      const run = (piece, ...rest) => {
+        host.paid += piece.bytes;
+        return pace.run(piece, ...rest);
+      };
+      const clock = { ...runtime.clock, wallMs: () => host.wallMs };
+      scrub = openScrub({
+        runtime,
+        clock,
+        store: host.store,
+        shelves: [shelf],
+        buffers: bufferPool(),
+        pace: { run },
       });
-      return { scrub, walked: scrub.walk(stop.signal).catch(() => {}) };
+      scrub.start(0);
+      return scrub;
     },
-    [Symbol.asyncDispose]: () => rm(path, { recursive: true, force: true }),
+    passEnds: () => until('a pass ends', () => scrub.status().lastPass?.endedAtMs === host.wallMs),
+    async [Symbol.asyncDispose]() {
+      await scrub.stop();
+      await rm(root, { recursive: true, force: true });
+    },
   };
+  return host;
 };
 
-test('scrub: after a restart it goes on where it was, and the pass counts what both lives read', async (t) => {
-  await using disk = await open(3 * scrubStoreEvery);
-  const last = disk.ids.at(-1) as ChunkId;
-  await disk.spoil(disk.ids[0] as ChunkId);
-  await disk.spoil(last);
-  await disk.start(2 * scrubStoreEvery + 10).walked;
-  t.deepEqual(disk.read, disk.ids.slice(0, 2 * scrubStoreEvery + 10));
+test('scrub: it skips nothing that a stalled disk refused, and after a restart goes on where it was', async (t) => {
+  await using host = await open(6 * scrubGroupChunksMax);
+  const [ids] = host.ids;
+  host.damage(ids[0]);
+  host.damage(ids.at(-1));
+  host.beforeRead = async (id) => {
+    if (id === ids[2 * scrubGroupChunksMax + 1]) throw new ShoalError('BUSY', 'stalled');
+  };
+  const first = await host.restart();
+  await until('it has stopped', () => first.status().chunks > 0 && !first.status().running);
 
-  const { scrub, walked } = disk.start();
-  t.true(scrub.status().position > 0.4 && scrub.status().position < 0.9, `${scrub.status().position}`);
-  await walked;
+  host.beforeRead = async () => {};
+  host.paid = 0;
+  const scrub = await host.restart();
+  t.is(scrub.status().position.toFixed(1), '0.3');
+  await host.passEnds();
+  t.deepEqual(host.read, ids.slice(2 * scrubGroupChunksMax));
+  t.is(host.paid, host.read.length * chunkBytes);
+  const lastPass = { chunks: ids.length, bytes: (ids.length - 2) * chunkBytes, damaged: 2 };
+  t.like(scrub.status(), { running: false, position: 0, lastPass });
+
+  host.wallMs += 1;
+  const next = await host.restart();
+  await host.passEnds();
   t.deepEqual(
-    disk.read,
-    disk.ids.slice(2 * scrubStoreEvery),
-    'at most so many are read again as a stored position lags',
+    host.read,
+    ids.slice(1, -1),
+    'a small host reads all at each start, but not what was set aside',
   );
-  const { lastPass, running } = scrub.status();
-  t.false(running);
-  t.like(lastPass, { chunks: disk.ids.length, bytes: (disk.ids.length - 2) * chunkBytes, damaged: 2 });
-
-  const next = disk.start();
-  await next.walked;
-  t.is(
-    disk.read.length,
-    disk.ids.length - 2,
-    'the next pass begins at the first; what was damaged is set aside',
-  );
-  t.is(next.scrub.status().lastPass?.damaged, 0);
+  t.is(next.status().lastPass.damaged, 0);
 });
 
-test('scrub: each byte that it reads is paid for before the next', async (t) => {
-  await using disk = await open(10);
-  let paid = 0;
-  const { walked } = disk.start(undefined, {
-    async take(amount) {
-      t.is(disk.read.length * chunkBytes, paid + amount);
-      paid += amount;
-    },
-  });
-  await walked;
-  t.is(paid, 10 * chunkBytes);
+test('scrub: a directory that hangs holds up no pass of another, and the index is checked once a pass', async (t) => {
+  await using host = await open(3, 3);
+  const former = { startedAtMs: 1, chunks: 2, bytes: 3, damaged: 0, endedAtMs: 4 };
+  await host.store.transact((writer) => writer.put(Buffer.from('last'), codec('scrub pass').encode(former)));
+  const hang = Promise.withResolvers();
+  host.beforeRead = (id) => host.ids[1].includes(id) && hang.promise;
+  const scrub = await host.restart();
+  await until('the first pass is over', () => host.audits === 1);
+  scrub.run();
+  await until('the second pass is over', () => host.audits === 2);
+  t.deepEqual(host.read, [...host.ids[0], ...host.ids[0]]);
+  t.like(scrub.status(), { running: true, position: 0.5, lastPass: former });
+  hang.resolve();
+  await host.passEnds();
+  t.like(scrub.status(), { running: false, lastPass: { chunks: 6 } });
+  t.is(host.audits, 2);
+});
+
+test('scrub: a large host rests, also over a restart, until the interval, a shorter one or an operator ends that', async (t) => {
+  await using host = await open(1);
+  host.beforeRead = async () => {
+    host.wallMs += 10 * hourMs;
+  };
+  await host.restart();
+  await host.passEnds();
+  host.wallMs += 2 * dayMs;
+  const scrub = await host.restart();
+  await runtime.timers.sleep(50);
+  t.is(host.read.length, 0);
+
+  scrub.configure({ intervalDays: 2 });
+  await host.passEnds();
+  host.wallMs += 1;
+  scrub.run();
+  await host.passEnds();
+  host.wallMs -= 365 * dayMs;
+  scrub.configure({});
+  await host.passEnds();
+  t.is(host.read.length, 3);
+});
+
+test('scrub: the rest after a pass', (t) => {
+  const restAfter = (ms, intervalMs = 7 * dayMs) =>
+    nextPassAtMs({ startedAtMs: 0, endedAtMs: ms }, intervalMs) - ms;
+  t.deepEqual(
+    [1000, 6 * minuteMs, dayMs, 9 * dayMs].map((ms) => restAfter(ms)),
+    [hourMs, 10 * hourMs, 6 * dayMs, hourMs],
+  );
+  t.is(restAfter(1000, minuteMs), minuteMs);
 });
 
 test('throttle: takers wait in the order in which they came, and an idle hour buys no burst', async (t) => {

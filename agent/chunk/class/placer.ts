@@ -8,7 +8,7 @@
 import type { ChunkId } from '../../../proto/ids.ts';
 import type { DiskClass } from '../../../proto/policy.ts';
 import type { Log } from '../../runtime/ports.ts';
-import type { ChunkFiles } from '../disk/chunk-files.ts';
+import type { ChunkFiles, EnterDirectory } from '../disk/port.ts';
 import type { Pace } from '../pacing/pace.ts';
 import { type DirectoryClasses, otherClass } from './directories.ts';
 
@@ -18,6 +18,7 @@ export type PutAs = (
   bytes: Uint8Array,
   signal?: AbortSignal,
   diskClass?: DiskClass,
+  enter?: EnterDirectory,
 ) => Promise<void>;
 
 export interface Placer {
@@ -60,18 +61,23 @@ export const placer = ({
       });
   };
 
-  const putByClass: PutAs = async (id, bytes, signal, asked) => {
+  const putByClass: PutAs = async (id, bytes, signal, asked, enter) => {
     const diskClass = asked ?? (await ask(id)) ?? 'hdd';
     const own = classes.withRoom(diskClass);
     const paths = own.length > 0 ? own : classes.withRoom(otherClass(diskClass));
-    await files.put(id, bytes, signal, (path) => paths.includes(path));
+    await files.put(id, bytes, signal, (path) => paths.includes(path), enter);
     if (diskClass === 'ssd' && destination(id) === 'ssd') await move(id, 'ssd');
   };
-  const putAs: PutAs = (id, bytes, signal, diskClass) =>
-    classes.isMixed() ? putByClass(id, bytes, signal, diskClass) : files.put(id, bytes, signal);
+  const putAs: PutAs = (id, bytes, signal, diskClass, enter) =>
+    classes.isMixed()
+      ? putByClass(id, bytes, signal, diskClass, enter)
+      : files.put(id, bytes, signal, undefined, enter);
 
   return {
-    files: { ...files, put: (id, bytes, signal) => putAs(id, bytes, signal) },
+    files: {
+      ...files,
+      put: (id, bytes, signal, _prefer, enter) => putAs(id, bytes, signal, undefined, enter),
+    },
     putAs,
     async settle(id, signal) {
       const to = destination(id);

@@ -24,7 +24,7 @@ import { gate } from '../pacing/gate.ts';
 import { directoryOrder } from './choose-directory.ts';
 import { inUse, openDataDirectory } from './data-directory.ts';
 import { type DirectorySettings, openDirectories } from './directories.ts';
-import type { ChunkFiles, Held } from './port.ts';
+import type { ChunkFiles, EnterDirectory, Held } from './port.ts';
 import { chunkShelf } from './shelf.ts';
 
 export type { ChunkFiles } from './port.ts';
@@ -111,12 +111,16 @@ export const openChunkFiles = async (
     bytes: Uint8Array,
     homes: readonly Home[],
     signal?: AbortSignal,
+    enter?: EnterDirectory,
   ): Promise<void> => {
     let failure: unknown;
     for (const home of homes) {
       signal?.throwIfAborted();
+      // A write that waits for its turn counts too, so that the next ones choose other directories.
       home.writes += 1;
+      let leave: (() => void) | undefined;
       try {
+        if (enter) leave = await enter(home.directory.path);
         await home.directory.take(id, bytes.length);
         await copies.write(id, bytes, home);
         recentlyGood.set(id, true);
@@ -126,6 +130,7 @@ export const openChunkFiles = async (
         noticeRetired();
       } finally {
         home.writes -= 1;
+        leave?.();
       }
     }
     throw (
@@ -156,12 +161,12 @@ export const openChunkFiles = async (
   };
 
   return {
-    put: (id, bytes, signal, prefer) =>
+    put: (id, bytes, signal, prefer, enter) =>
       locks.run(
         id,
         async () => {
           if (!(await isGoodLocked(id)))
-            await writeLocked(id, bytes, directoryOrder(copies.homes, chance, prefer), signal);
+            await writeLocked(id, bytes, directoryOrder(copies.homes, chance, prefer), signal, enter);
           for (const listener of putListeners) listener(id);
         },
         signal,

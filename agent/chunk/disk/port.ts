@@ -6,16 +6,20 @@ import type { Pace } from '../container/tidy.ts';
 import type { BufferPool } from '../pacing/buffer-pool.ts';
 import type { DataDirectory } from './data-directory.ts';
 
+export type EnterDirectory = (directory: string) => Promise<() => void>;
+
 export interface ChunkFiles {
   /**
    * `bytes` hash to `id` (the caller checked). On disk when it resolves. Throws DISK_FULL, INTERNAL, and the
    * signal's reason when it aborts before the write has begun. Directories that `prefer` picks are tried first.
+   * Background work gives `enter`, which waits for its turn at the chosen directory and resolves with the way out.
    */
   put(
     id: ChunkId,
     bytes: Uint8Array,
     signal?: AbortSignal,
     prefer?: (directory: string) => boolean,
+    enter?: EnterDirectory,
   ): Promise<void>;
   /**
    * Verified; undefined when it is not here. A damaged copy goes to quarantine and DAMAGED is thrown. With `buffers` the bytes

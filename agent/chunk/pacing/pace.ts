@@ -48,6 +48,8 @@ export interface Piece {
 export interface Pace {
   /** Resolves when the piece may begin, with a function to call when it is done. */
   enter(piece: Piece, signal: AbortSignal): Promise<() => void>;
+  /** The same in two steps, for work that learns its directory late: waits for the maximum, and gives the wait for the disk. */
+  book(work: Work, bytes: number, signal: AbortSignal): Promise<(directory?: string) => Promise<() => void>>;
   run<T>(piece: Piece, action: () => Promise<T>, signal: AbortSignal): Promise<T>;
   /** Counts the time of a client's read or write as load. */
   foreground<T>(call: Promise<T>): Promise<T>;
@@ -102,7 +104,7 @@ export const openPace = (
     lanes.set(key, found);
     return found;
   };
-  const keepToMax = async ({ work, bytes }: Piece, signal: AbortSignal): Promise<void> => {
+  const keepToMax = async (work: Work, bytes: number, signal: AbortSignal): Promise<void> => {
     for (;;) {
       const perSecond = bounds[work].maxBytesPerSecond;
       if (!perSecond) return;
@@ -120,17 +122,21 @@ export const openPace = (
       ? Math.max(-slackMs, (coveredUntilMs.get(work) ?? now()) - now())
       : Number.POSITIVE_INFINITY;
 
-  const enter: Pace['enter'] = async (piece, signal) => {
-    const { work, directory, bytes } = piece;
-    await keepToMax(piece, signal);
-    const leave = await laneOf(directory).enter(bytes, () => aheadMs(work), signal);
-    const perSecond = bounds[work].minBytesPerSecond;
-    if (perSecond)
-      coveredUntilMs.set(work, now() + Math.min(slackMs, aheadMs(work) + (bytes / perSecond) * secondMs));
-    return leave;
+  const book: Pace['book'] = async (work, bytes, signal) => {
+    await keepToMax(work, bytes, signal);
+    return async (directory) => {
+      const leave = await laneOf(directory).enter(bytes, () => aheadMs(work), signal);
+      const perSecond = bounds[work].minBytesPerSecond;
+      if (perSecond)
+        coveredUntilMs.set(work, now() + Math.min(slackMs, aheadMs(work) + (bytes / perSecond) * secondMs));
+      return leave;
+    };
   };
+  const enter: Pace['enter'] = async ({ work, directory, bytes }, signal) =>
+    (await book(work, bytes, signal))(directory);
 
   return {
+    book,
     enter,
     async run(piece, action, signal) {
       const leave = await enter(piece, signal);

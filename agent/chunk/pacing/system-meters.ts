@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { performance } from 'node:perf_hooks';
+import { deviceName } from '../class/detect.ts';
 import type { Meter } from './lane.ts';
 import type { Meters } from './pace.ts';
 
@@ -19,9 +20,8 @@ const wholeDisk = (device: string): string => {
 /** Undefined for a file system without a block device of its own, such as ZFS, Btrfs or NFS. */
 const diskOf = (directory: string, sysfs: string): string | undefined => {
   try {
-    const { dev } = statSync(directory, { bigint: true });
-    const [major, minor] = [(dev >> 8n) & 0xfffn, (dev & 0xffn) | ((dev >> 12n) & 0xfff00n)];
-    return wholeDisk(realpathSync(join(sysfs, 'dev', 'block', `${major}:${minor}`)));
+    const device = deviceName(statSync(directory, { bigint: true }).dev);
+    return wholeDisk(realpathSync(join(sysfs, 'dev', 'block', device)));
   } catch {
     return undefined;
   }

@@ -7,7 +7,15 @@ import type { Partition } from '../../ring/port.ts';
 import { positionOf } from '../container/position.ts';
 import { digestsPerMessageMax } from '../limits.ts';
 
-const placeOf = (id: ChunkId | undefined): number => (id ? positionOf(id) : 0);
+/** So many ids in ring order ascend by chance once in 40,000 pages. */
+const ascendingIdsMin = 8;
+
+/** Of the first and the last, from 0 to 1. Owners list in ring order, and those before format 9 in the order of the ids. */
+const placesOf = (ids: readonly ChunkId[]): number[] => {
+  const isById = ids.length >= ascendingIdsMin && ids.every((id, at) => id >= (ids[at - 1] ?? id));
+  const ends = [...ids.slice(0, 1), ...ids.slice(-1)];
+  return ends.map((id) => (isById ? Number.parseInt(id.slice(0, 12), 16) / 2 ** 48 : positionOf(id)));
+};
 
 export interface Forecast {
   /** An owner is about to list these partitions, in one list for each `digestsPerMessageMax` of them. */
@@ -44,9 +52,10 @@ export const forecast = (gained: readonly Partition[]): Forecast => {
       owner = { open: partitions.filter((partition) => open.has(partition)), lists, list: 0, place: 0 };
     },
     listed(lacking) {
-      moveTo(placeOf(lacking[0]));
-      firstAt ??= progress();
-      moveTo(placeOf(lacking.at(-1)));
+      for (const place of placesOf(lacking)) {
+        moveTo(place);
+        firstAt ??= progress();
+      }
       listed += lacking.length;
     },
     end() {

@@ -1,125 +1,137 @@
 /**
- * Reads every chunk here, slowly, so that damage is found while good copies are left; carries on after a restart.
- *
- *   walk ── a chunk ── read and hash it ── throttle ── every 64: the position ── ... ── the end: what the pass saw
+ * Reads every chunk here, so that damage is found while good copies are left. Each directory has a loop and a schedule of
+ * its own, so a slow or hanging disk delays no other.
  */
 import { codec } from '../../../proto/codec.ts';
-import { hasCode } from '../../../proto/error.ts';
-import type { ChunkId } from '../../../proto/ids.ts';
-import type { Clock } from '../../runtime/ports.ts';
-import type { KeyValue } from '../../store/key-value.ts';
-import { positionOf } from '../container/position.ts';
-import type { ChunkFiles } from '../disk/chunk-files.ts';
-import { scrubStoreEvery } from '../limits.ts';
-import type { Throttle } from '../pacing/throttle.ts';
-
-export interface Pass {
-  /** Wall clock. */
-  readonly startedAtMs: number;
-  readonly chunks: number;
-  readonly bytes: number;
-  readonly damaged: number;
-}
-interface Position extends Pass {
-  readonly after: ChunkId;
-}
+import { dayMs } from '../../../proto/units.ts';
+import type { Runtime } from '../../runtime/ports.ts';
+import { type Reconciler, startReconciler } from '../../runtime/reconciler.ts';
+import { scrubIntervalDaysDefault, scrubRestMsMin, scrubRestTimes, scrubRetryMs } from '../limits.ts';
+import { directoryScrub, type EndedPass, type Pass, readStored, type ScrubParts } from './scrub-pass.ts';
 
 export interface ScrubStatus extends Pass {
   readonly running: boolean;
-  /** How far the pass is, 0 to 1: ids are hashes, so the place of an id is the share of the work. */
+  /** How far the pass is, 0 to 1, by bytes. */
   readonly position: number;
   /** Of this pass since this process took it up. */
   readonly bytesPerSecond: number;
-  readonly lastPass: (Pass & { readonly endedAtMs: number }) | null;
+  /** It ended when the first directory's did: everything has been verified since then, or was just before. */
+  readonly lastPass: EndedPass | null;
 }
 
 export interface Scrub {
-  /** One walk from the stored position to the end. Damage goes the files' own way: quarantine and repair. */
-  walk(signal: AbortSignal): Promise<void>;
+  start(firstAfterMs: number): void;
+  /** Begins a pass in each directory that is not in one. */
+  run(): void;
+  configure(settings: { readonly intervalDays?: number } | undefined): void;
   status(): ScrubStatus;
+  stop(): Promise<void>;
 }
 
-const noPass = { startedAtMs: 0, chunks: 0, bytes: 0, damaged: 0 };
-const positionCodec = codec<Position>('scrub position', [
-  (old: { readonly after: ChunkId }) => ({ ...noPass, ...old }),
-]);
-const lastPassCodec = codec<NonNullable<ScrubStatus['lastPass']>>('scrub pass');
-const keyOf = (name: string): Uint8Array => new TextEncoder().encode(name);
-const [positionKey, lastPassKey] = [keyOf('position'), keyOf('last')];
+/**
+ * When the pass after `last` is due, by the wall clock. A short pass is repeated sooner than the interval asks, because it
+ * costs little. A pass that took longer than the interval is still followed by a rest.
+ */
+export const nextPassAtMs = ({ startedAtMs, endedAtMs }: EndedPass, intervalMs: number): number => {
+  const restMs = Math.min(startedAtMs + intervalMs - endedAtMs, scrubRestTimes * (endedAtMs - startedAtMs));
+  return endedAtMs + Math.max(restMs, Math.min(scrubRestMsMin, intervalMs));
+};
 
-export const openScrub = ({
-  clock,
-  files,
-  store,
-  throttle,
-}: {
-  readonly clock: Clock;
-  readonly files: ChunkFiles;
-  readonly store: KeyValue;
-  readonly throttle: Throttle;
-}): Scrub => {
-  const read = <T>(key: Uint8Array, { decode }: { decode(bytes: Uint8Array): T }): T | undefined => {
-    const bytes = store.get(key);
-    try {
-      return bytes && decode(bytes);
-    } catch {
-      // Where a pass was is not worth an agent that does not start.
-      return undefined;
-    }
-  };
-  const stored = read(positionKey, positionCodec);
-  let after = stored?.after;
-  let pass: Pass = stored ?? noPass;
-  let lastPass = read(lastPassKey, lastPassCodec) ?? null;
-  let running = false;
-  let [walkedMs, walkedBytes] = [0, 0];
+const sumOf = <T>(items: readonly T[], count: (item: T) => number): number =>
+  items.reduce((sum, item) => sum + count(item), 0);
 
-  const see = async (id: ChunkId): Promise<number> => {
-    try {
-      return (await files.read(id))?.length ?? 0;
-    } catch (thrown) {
-      if (hasCode(thrown, 'DAMAGED')) pass = { ...pass, damaged: pass.damaged + 1 };
-      return 0;
-    }
+const sumPasses = (passes: readonly Pass[]): Pass => {
+  const starts = passes.map((pass) => pass.startedAtMs).filter((atMs) => atMs > 0);
+  return {
+    startedAtMs: starts.length > 0 ? Math.min(...starts) : 0,
+    chunks: sumOf(passes, (pass) => pass.chunks),
+    bytes: sumOf(passes, (pass) => pass.bytes),
+    damaged: sumOf(passes, (pass) => pass.damaged),
   };
-  const walk = async (signal: AbortSignal): Promise<void> => {
-    const sinceMs = clock.monotonicMs();
-    [walkedMs, walkedBytes] = [0, 0];
-    if (after === undefined) pass = { ...noPass, startedAtMs: clock.wallMs() };
-    for await (const id of files.list(after)) {
-      const bytes = await see(id);
-      await throttle.take(bytes, signal);
-      pass = { ...pass, chunks: pass.chunks + 1, bytes: pass.bytes + bytes };
-      after = id;
-      [walkedMs, walkedBytes] = [clock.monotonicMs() - sinceMs, walkedBytes + bytes];
-      if (pass.chunks % scrubStoreEvery === 0) {
-        const position = positionCodec.encode({ ...pass, after });
-        await store.transact((writer) => writer.put(positionKey, position));
-      }
-    }
-    const ended = { ...pass, endedAtMs: clock.wallMs() };
-    await store.transact((writer) => {
-      writer.delete(positionKey);
-      writer.put(lastPassKey, lastPassCodec.encode(ended));
-    });
-    [after, lastPass] = [undefined, ended];
+};
+
+export const openScrub = (
+  parts: ScrubParts & { readonly runtime: Pick<Runtime, 'timers' | 'log'> },
+): Scrub => {
+  const { runtime, clock, store, shelves } = parts;
+  const directories = shelves[0]?.directories ?? [];
+  /** Up to format 8 a host had one pass for all its directories. It is shown until each has had its own. */
+  const formerPass = readStored(store, Buffer.from('last'), codec<EndedPass>('scrub pass')) ?? null;
+  const loops: Reconciler[] = [];
+  let intervalMs = scrubIntervalDaysDefault * dayMs;
+
+  /** The index is the host's, so only the first directory that works checks it. */
+  const audit = async (path: string, signal: AbortSignal): Promise<void> => {
+    if (directories.find(({ retired, isStalled }) => retired === undefined && !isStalled)?.path !== path)
+      return;
+    for (const files of shelves) await files.audit(signal);
+  };
+
+  const walkers = directories.map((directory) => {
+    const scrub = directoryScrub(parts, directory.path, (signal) => audit(directory.path, signal));
+    const { lastPass } = scrub.progress;
+    // A directory that is read quickly is read at every start.
+    const isQuick =
+      lastPass && scrubRestTimes * (lastPass.endedAtMs - lastPass.startedAtMs) <= scrubRestMsMin;
+    return { directory, scrub, isAsked: isQuick === true };
+  });
+
+  const turn = async (walker: (typeof walkers)[number], signal: AbortSignal): Promise<number> => {
+    const { directory, scrub } = walker;
+    if (directory.retired !== undefined) return scrubRestMsMin;
+    if (directory.isStalled) return scrubRetryMs;
+    const { place, lastPass } = scrub.progress;
+    const nowMs = clock.wallMs();
+    // A pass that ended in the future means that the clock was wrong.
+    const isResting = !walker.isAsked && !place && lastPass && lastPass.endedAtMs <= nowMs;
+    const waitMs = isResting ? nextPassAtMs(lastPass, intervalMs) - nowMs : 0;
+    if (waitMs > 0) return Math.min(waitMs, scrubRestMsMin);
+    walker.isAsked = false;
+    await scrub.walk(signal);
+    return 0;
+  };
+  const poke = (): void => {
+    for (const loop of loops) loop.poke();
   };
 
   return {
-    async walk(signal) {
-      running = true;
-      try {
-        await walk(signal);
-      } finally {
-        running = false;
-      }
+    start(firstAfterMs) {
+      for (const walker of walkers)
+        loops.push(
+          startReconciler(
+            { runtime, reconcile: (signal) => turn(walker, signal) },
+            { name: `scrub of ${walker.directory.path}`, periodMs: scrubRetryMs, firstAfterMs },
+          ),
+        );
     },
-    status: () => ({
-      ...{ startedAtMs: pass.startedAtMs, chunks: pass.chunks, bytes: pass.bytes, damaged: pass.damaged },
-      running,
-      position: after === undefined ? 0 : positionOf(after),
-      bytesPerSecond: walkedMs > 0 ? (walkedBytes * 1_000) / walkedMs : 0,
-      lastPass,
-    }),
+    run() {
+      for (const walker of walkers) walker.isAsked ||= !walker.scrub.isRunning;
+      poke();
+    },
+    configure({ intervalDays = scrubIntervalDaysDefault } = {}) {
+      intervalMs = intervalDays * dayMs;
+      poke();
+    },
+    status() {
+      const scrubs = walkers.flatMap(({ directory, scrub }) =>
+        directory.retired === undefined ? scrub : [],
+      );
+      const begun = scrubs.flatMap(({ progress }) => (progress.place ? progress : []));
+      const leftBytes = sumOf(begun, ({ heldBytes, pass }) => Math.max(0, heldBytes - pass.bytes));
+      const allBytes = sumOf(scrubs, ({ progress }) => progress.heldBytes);
+      const ended = scrubs.flatMap(({ progress }) => progress.lastPass ?? []);
+      const running = scrubs.filter(({ isRunning }) => isRunning);
+      return {
+        ...sumPasses(scrubs.map(({ progress }) => progress.pass)),
+        running: running.length > 0,
+        position: begun.length > 0 && allBytes > 0 ? 1 - leftBytes / allBytes : 0,
+        bytesPerSecond: sumOf(running.length > 0 ? running : scrubs, (scrub) => scrub.bytesPerSecond),
+        lastPass:
+          ended.length > 0 && ended.length === scrubs.length
+            ? { ...sumPasses(ended), endedAtMs: Math.min(...ended.map((pass) => pass.endedAtMs)) }
+            : formerPass,
+      };
+    },
+    stop: async () => void (await Promise.all(loops.map((loop) => loop.stop()))),
   };
 };

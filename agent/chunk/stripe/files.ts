@@ -68,9 +68,9 @@ export const stripeFiles = (ring: StripeRing, fragments: ChunkFiles, buffers: Bu
   return {
     ...fragments,
     /** `bytes` are the whole chunk: this host's share is computed and stored. */
-    put: (stripe, bytes, signal, prefer) =>
+    put: (stripe, bytes, signal, prefer, enter) =>
       eachFragmentFile(buffers, { stripe, bytes }, due(stripe), (name, file) =>
-        fragments.put(name, file, signal, prefer),
+        fragments.put(name, file, signal, prefer, enter),
       ),
     /** What is here of it, verified, where the share is whole and not in retired directories alone. */
     async read(stripe) {

@@ -56,6 +56,8 @@ export const openLauncher = ({ timers, log }: Runtime, dataDirectory: string, co
       const child = spawn(process.execPath, [...flags, program, dataDirectory, String(slot)], {
         detached: true,
         cwd: '/',
+        // The agent's pool grows with its chunk directories. A disk process bounds its reads of all of them together.
+        env: { ...process.env, UV_THREADPOOL_SIZE: '32' },
         stdio: ['ignore', 'ignore', errors, 'pipe'],
       });
       const gone = (): void => void (children.get(slot) === child && children.delete(slot));

@@ -58,6 +58,8 @@ export const RepairState = Type.Object({
   /** Since the agent's start. */
   repairedBytes: Type.Number(),
   rowsToHeal: Type.Number(),
+  /** Chunks of an earlier release that have yet to move into containers. Older agents send none. */
+  filesToMove: Type.Optional(Type.Number()),
 });
 export type RepairState = Static<typeof RepairState>;
 
