@@ -14,7 +14,7 @@ import { collect, pieces } from '../conform/content.ts';
 import { steadyTimers } from '../fake/steady-time.ts';
 import { until } from '../until.ts';
 import { startCluster } from './cluster.ts';
-import { openFiles } from './open-files.ts';
+import { openFiles, someChunk } from './open-files.ts';
 
 const { sleep } = steadyTimers;
 
@@ -27,7 +27,7 @@ const temporaryFiles = async (graceMs = 0) => {
     files,
     chunk: { id: chunkIdOf(bytes), bytes },
     signal: new AbortController().signal,
-    collector: (references: Pick<References, 'any'>) =>
+    collector: (references: Pick<References, 'any'>, candidatesMax?: number) =>
       collector(
         {
           runtime,
@@ -36,7 +36,7 @@ const temporaryFiles = async (graceMs = 0) => {
           references,
           pace: openPace(runtime, { stopping: new AbortController().signal }),
         },
-        { graceMs, everyMs: 60_000 },
+        { graceMs, everyMs: 60_000, candidatesMax },
       ),
     [Symbol.asyncDispose]: () => rm(path, { recursive: true, force: true }),
   };
@@ -155,4 +155,18 @@ test('collection: owners of references that do not answer free nothing', async (
   await collector.walk(disk.signal);
   await collector.sweep(disk.signal);
   t.true(await disk.files.has(id));
+});
+
+test('collection: a walk that finds more garbage than it can remember goes on from there after the grace', async (t) => {
+  await using disk = await temporaryFiles();
+  await Promise.all(
+    Array.from({ length: 20 }, () => someChunk()).map(({ id, bytes }) => disk.files.put(id, bytes)),
+  );
+  const used = (await Array.fromAsync(disk.files.list())).filter((_, at) => at % 4 === 0);
+  const asked = [];
+  const { walk } = disk.collector({ any: async (id) => asked.push(id) && used.includes(id) }, 5);
+  const waits = [await walk(disk.signal), await walk(disk.signal), await walk(disk.signal)];
+  t.deepEqual(waits, [0, 0, 60_000]);
+  t.deepEqual(await Array.fromAsync(disk.files.list()), used);
+  t.is(asked.filter((id) => used.includes(id)).length, used.length);
 });

@@ -7,6 +7,7 @@ import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
 import { sendInFlightMax, sendPerHostMax } from '../../agent/chunk/limits.ts';
 import { type BufferPool, bufferPool } from '../../agent/chunk/pacing/buffer-pool.ts';
 import { openPace } from '../../agent/chunk/pacing/pace.ts';
+import { putRepaired } from '../../agent/chunk/pacing/paced-files.ts';
 import { serveTransfer, transfer } from '../../agent/chunk/replica/transfer.ts';
 import type { Bulk, BulkRequest } from '../../agent/peer/port.ts';
 import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
@@ -69,13 +70,23 @@ const open = async (ignores = false) => {
       handler = next;
     },
   };
-  const pace = openPace(runtime, { stopping: new AbortController().signal });
+  const real = openPace(runtime, { stopping: signal });
+  const paced = [];
+  const pace = {
+    run: (piece, ...rest) => paced.push(piece) && real.run(piece, ...rest),
+    book: async (work, bytes) => async (directory) => {
+      paced.push({ work, directory, bytes });
+      return () => paced.push('left');
+    },
+    foreground: (call) => paced.push('client') && call,
+  };
   serveTransfer({ bulk, ring, files, pace, buffers: serving, missing: (id) => missed.push(id) });
   const bytes = randomBytes(MiB + 5);
   const id = chunkIdOf(bytes);
   await files.put(id, bytes);
   return {
     ...{ transfer: transfer({ bulk, ring }), files, bulk, asking, serving, missed, bytes, id },
+    ...{ directory, pace, paced },
     spoil: () => storedChunks(() => files).damage(id),
     async [Symbol.asyncDispose]() {
       await rm(directory, { recursive: true, force: true });
@@ -146,5 +157,18 @@ test('transfer: a part comes as it lies there, and nothing comes for one', async
 test('transfer: a host of an earlier version sends the whole, which is no part', async (t) => {
   await using host = await open(true);
   t.false(await host.transfer.getPart(other, host.id, 5, Buffer.alloc(70_000), signal));
+  t.is(host.serving.out.size, 0);
+});
+
+test("transfer: a repair waits for its turn at the disks that it reads and writes, and a client's read is load", async (t) => {
+  await using host = await open();
+  const { id, directory } = host;
+  await host.transfer.get(other, id, signal);
+  const bytes = await host.transfer.get(other, id, signal, undefined, 'repair');
+  await host.files.remove(id, () => true);
+  await putRepaired(host, id, bytes, signal);
+  const piece = { directory, bytes: bytes.length };
+  t.deepEqual(host.paced, ['client', { work: 'send', ...piece }, { work: 'repair', ...piece }, 'left']);
+  t.true(await host.files.check(id));
   t.is(host.serving.out.size, 0);
 });
