@@ -1,11 +1,62 @@
 /** Containers in real directories: their headers, a wrong or lost index, full disks, and the move from single files. */
 
+import {
+  globSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  statfsSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import test from 'ava';
+import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
 import { decodeBatch, encodeBatch, roundToBlocks } from '../../agent/chunk/container/batch.ts';
+import {
+  decodeUsage,
+  encodeLocation,
+  encodeUsage,
+  entryKey,
+  sumKeyOf,
+  usageKey,
+} from '../../agent/chunk/container/index-keys.ts';
 import { alignedBytesMin, batchRecordsMax } from '../../agent/chunk/limits.ts';
+import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
+import { openKeyValue } from '../../agent/store/lmdb-key-value.ts';
+import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
+import { sub } from '../../agent/store/namespace.ts';
+import { ShoalError } from '../../proto/error.ts';
+import { KiB, MiB } from '../../proto/units.ts';
 import { mutateBytes } from '../fuzz/mutate-bytes.ts';
 import { prng } from '../sim/prng.ts';
+import { diskOf, mountTest } from '../small-disk.ts';
+import { until } from '../until.ts';
+import { beforeContainers, chunkFolder, openFiles, someChunk, tidyAll } from './open-files.ts';
+import { damageAt, namesIn, untrueIndex } from './stored.ts';
+
+const { signal } = new AbortController();
+
+/** At the same moment, so that they share batches. */
+const putSome = async (files, count: number, size: number) => {
+  const chunks = Array.from({ length: count }, () => someChunk(size));
+  await Promise.all(chunks.map(({ id, bytes }) => files.put(id, bytes)));
+  return chunks.map(({ id }) => id);
+};
+const removeAll = (files, ids) => Promise.all(ids.map((id) => files.remove(id, () => true)));
+const scrub = async (files): Promise<void> => {
+  for (const { path } of files.directories)
+    for await (const { id } of files.inspect(path)) await files.read(id).catch(() => {});
+  await files.audit(signal);
+};
+/** Exactly these are listed, each of them can be read, and the digests and counts agree. */
+const holds = async (t, files, ids, what?: string): Promise<void> => {
+  t.deepEqual(await namesIn(files), ids.toSorted(), what);
+  t.false((await Promise.all(ids.map((id) => files.read(id)))).includes(undefined), what);
+  t.is(await untrueIndex(files), undefined, what);
+};
 
 test('batch header: it decodes to what was written, only in its place, and never leads outside its batch', (t) => {
   const random = prng(1);
@@ -53,4 +104,211 @@ test('batch header: it decodes to what was written, only in its place, and never
     }
   }
   t.true(resealed > 100);
+});
+
+const wrongIndexes = {
+  'a lost entry': (index, id) => index.delete(entryKey(id)),
+  'an entry with another offset': (index, id, place) =>
+    index.put(entryKey(id), encodeLocation({ ...place, at: place.at + 1 })),
+  'an entry in no container': (index, id, place) =>
+    index.put(entryKey(id), encodeLocation({ ...place, container: '0'.repeat(12) })),
+  'an entry that is no entry': (index, id) => index.put(entryKey(id), Uint8Array.of(1)),
+  'an entry for a chunk that was never here': (index, _id, place) =>
+    index.put(entryKey(someChunk().id), encodeLocation(place)),
+  'an entry for a chunk that was never here, in no container': (index, _id, place) =>
+    index.put(entryKey(someChunk().id), encodeLocation({ ...place, container: '0'.repeat(12) })),
+  'a wrong digest': (index, id) => index.put(sumKeyOf(entryKey(id)), Buffer.alloc(32, 1)),
+  'a lost digest': (index, id) => index.delete(sumKeyOf(entryKey(id))),
+  'a container that counts as empty': (index, _id, { container }) =>
+    index.put(
+      usageKey(container),
+      encodeUsage({ ...decodeUsage(index.get(usageKey(container))), chunks: 0 }),
+    ),
+};
+for (const [what, spoil] of Object.entries(wrongIndexes))
+  test(`scrub: corrects ${what}, and compaction before it loses nothing`, async (t) => {
+    for (const first of [tidyAll, scrub]) {
+      await using disk = await chunkFolder();
+      const before = await disk.open();
+      const ids = [...(await putSome(before, 3, 20 * KiB)), ...(await putSome(before, 3, 100))];
+      await removeAll(before, ids.splice(0, 1));
+      const { path, at, length } = before.locate(ids[0]);
+      await sub(disk.store, 'chunk-index').transact((index) =>
+        spoil(index, ids[0], { container: path.slice(-12), at, length }),
+      );
+      const files = await disk.open();
+      await first(files);
+      // An entry without a record takes two passes: one corrects the count, the next finds the entry.
+      for (let pass = 0; pass < (what.includes('never here') ? 2 : 1); pass++) await scrub(files);
+      await holds(t, files, ids);
+    }
+  });
+
+test('scrub: finds a container that was cut short or deleted, and a single file that is gone', async (t) => {
+  await using disk = await chunkFolder();
+  const [single, ...ids] = await putSome(await disk.open(beforeContainers), 3, 100);
+  const [deleted] = await putSome(await disk.open(), 2, 100);
+  const files = await disk.open();
+  ids.push(...(await putSome(files, 2, 20 * KiB)));
+  const [cut] = await putSome(files, 2, 20 * KiB);
+  truncateSync(files.locate(cut).path, files.locate(cut).at);
+  for (const id of [single, deleted]) rmSync(files.locate(id).path);
+  await scrub(files);
+  await holds(t, files, ids);
+});
+
+test('compaction: keeps a chunk whose header is damaged, also while others are deleted', async (t) => {
+  await using disk = await chunkFolder();
+  const before = await disk.open();
+  const [headerless] = await putSome(before, 1, 100);
+  const others = [];
+  for (let round = 0; round < 5; round++) others.push(...(await putSome(before, batchRecordsMax, 100)));
+  await removeAll(before, others.splice(400));
+  damageAt({ ...before.locate(headerless), at: 0, length: 8 });
+  // A deletion while the survey rests hides the mismatch from it, and makes the count of the rest fit.
+  const { timers } = systemRuntime({ level: 'error' });
+  let meanwhile = async () => {};
+  const files = await disk.open({ timers: { ...timers, sleep: () => meanwhile() } });
+  meanwhile = () => removeAll(files, others.splice(399));
+  await tidyAll(files);
+  t.is(others.length, 399);
+  await holds(t, files, [headerless, ...others]);
+  await tidyAll(files);
+  t.truthy(await (await disk.open({ store: memoryKeyValue() })).read(headerless), 'it has a header again');
+});
+
+test('rebuild: of a damaged copy and its repair, the good one is indexed', async (t) => {
+  await using disk = await chunkFolder();
+  const files = await disk.open();
+  const chunks = [someChunk(10 * KiB), someChunk(40 * KiB)];
+  const ids = [];
+  for (let round = 0; round < 2; round++) {
+    for (const { id, bytes } of chunks) await files.put(id, bytes);
+    ids.push(...(await putSome(files, 1, 100)));
+    if (round === 0) for (const { id } of chunks) damageAt(files.locate(id));
+  }
+  await removeAll(files, await putSome(files, 1, 40 * KiB));
+  ids.push(...(await putSome(files, 1, 100)), ...chunks.map(({ id }) => id));
+  await holds(t, await disk.open({ store: memoryKeyValue() }), ids);
+});
+
+test('rebuild: a container that a user uploads adds no chunks', async (t) => {
+  await using disk = await chunkFolder();
+  const files = await disk.open();
+  const [own] = await putSome(files, 1, 20 * KiB);
+  const { path } = files.locate(own);
+  const bytes = readFileSync(path);
+  await files.remove(own, () => true);
+  await files.put(chunkIdOf(bytes), bytes);
+  const { at } = files.locate(chunkIdOf(bytes));
+  const ids = await putSome(files, 1, 100);
+  // Without its own header the search walks through the upload.
+  damageAt({ path, at: at - 4096, length: 8 });
+  await holds(t, await disk.open({ store: memoryKeyValue() }), ids);
+});
+
+test('full store: after a start chunks can still be listed and deleted, and a refused put leaves nothing', async (t) => {
+  await using disk = await chunkFolder();
+  const takenBytes = () =>
+    globSync(`${disk.path}/v2/*/*`).reduce((sum, path) => sum + statSync(path).blocks * 512, 0);
+  let roomAtBytes = Number.POSITIVE_INFINITY;
+  const refuse = () => Promise.reject(new ShoalError('DISK_FULL', 'Cannot write to the store'));
+  const store = {
+    ...disk.store,
+    transact: (work) => (takenBytes() < roomAtBytes ? disk.store.transact(work) : refuse()),
+  };
+  const before = await disk.open({ store });
+  const ids = await putSome(before, 3, 200 * KiB);
+  roomAtBytes = takenBytes() - 100 * KiB;
+  await t.throwsAsync(putSome(before, 1, 200 * KiB), { code: 'DISK_FULL' });
+  const files = await disk.open({ store });
+  await holds(t, files, ids);
+  await removeAll(files, ids.splice(0, 1));
+  await holds(t, await disk.open({ store }), ids);
+});
+
+for (const size of [6 * KiB, 100 * KiB])
+  mountTest(
+    `full disk: the space of deleted chunks of ${size} bytes comes back without one free byte`,
+    async (t) => {
+      await using disk = await diskOf(8);
+      const freeBytes = () => statfsSync(disk.path).bavail * statfsSync(disk.path).bsize;
+      const store = memoryKeyValue();
+      const ids = await putSome(await openFiles([disk.path], { store }), Math.floor((6 * MiB) / size), size);
+      await disk.fill();
+      const files = await openFiles([disk.path], { store });
+      t.is(freeBytes(), 0);
+      // No batch is left without a live chunk.
+      const kept = ids.filter((_, index) => index % 3 === 0);
+      await removeAll(
+        files,
+        ids.filter((id) => !kept.includes(id)),
+      );
+      await tidyAll(files);
+      // A deleted container's last blocks are free once its readers have closed it.
+      await until('the space is back', () => freeBytes() > 3.5 * MiB);
+      await holds(t, files, kept);
+    },
+  );
+
+mountTest('full disk: space comes back when the index is on the same disk', async (t) => {
+  await using disk = await diskOf(64);
+  const directory = join(disk.path, 'store');
+  const first = openKeyValue({ directory });
+  const ids = await putSome(await openFiles([disk.path], { store: first }), 40, 300 * KiB);
+  await disk.fill();
+  await first.close();
+  await disk.fill();
+  const store = openKeyValue({ directory });
+  const files = await openFiles([disk.path], { store });
+  await holds(t, files, ids);
+  for (const id of ids.splice(0, 30)) await files.remove(id, () => true);
+  await tidyAll(files);
+  ids.push(...(await putSome(await openFiles([disk.path], { store }), 10, 300 * KiB)));
+  await holds(t, await openFiles([disk.path], { store }), ids);
+  await store.close();
+});
+
+test('below format 9: only single files are written, and what an earlier release did to them is indexed', async (t) => {
+  await using disk = await chunkFolder();
+  const pathOf = (id) => join(disk.path, 'v1', 'chunk', id.slice(0, 2), id);
+  const before = await disk.open(beforeContainers);
+  const [deleted, ...ids] = await putSome(before, 5, 20 * KiB);
+  await tidyAll(before);
+  t.deepEqual(globSync(`${disk.path}/v2`), []);
+  for (const id of ids) t.is(chunkIdOf(readFileSync(pathOf(id))), id);
+
+  const added = someChunk();
+  rmSync(pathOf(deleted));
+  mkdirSync(dirname(pathOf(added.id)), { recursive: true });
+  writeFileSync(pathOf(added.id), added.bytes);
+  let level = 8;
+  const files = await disk.open({ formats: { level: () => level } });
+  await holds(t, files, [...ids, added.id]);
+  level = 9;
+  await tidyAll(files);
+  t.deepEqual(globSync(`${disk.path}/v1/chunk/*`), []);
+  await holds(t, files, [...ids, added.id]);
+  await holds(t, await disk.open(), [...ids, added.id]);
+});
+
+test('move: a file that a crash left goes only if the copy in the container is good', async (t) => {
+  await using disk = await chunkFolder();
+  const before = await disk.open();
+  const chunks = [someChunk(), someChunk()];
+  for (const { id, bytes } of chunks) {
+    await before.put(id, bytes);
+    const folder = join(disk.path, 'v1', 'chunk', id.slice(0, 2));
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(join(folder, id), bytes);
+  }
+  damageAt(before.locate(chunks[0].id));
+  const files = await disk.open();
+  await tidyAll(files);
+  t.deepEqual(globSync(`${disk.path}/v1/chunk/*`), []);
+  await holds(
+    t,
+    files,
+    chunks.map(({ id }) => id),
+  );
 });

@@ -1,24 +1,31 @@
 import test from 'ava';
+import { ringPosition } from '../../agent/chunk/container/position.ts';
 import { census } from '../../agent/chunk/disk/census.ts';
 import { serveOwner } from '../../agent/chunk/replica/serve-owner.ts';
-import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
+import { partitionOf } from '../../agent/ring/partition.ts';
 
-const { clock } = systemRuntime({ level: 'error' });
-const id = 'ab'.repeat(32);
+const id = [...'0123456789'].map((digit) => digit.repeat(64)).find((each) => partitionOf(each, 1) === 1);
 
 /** An owner with one chunk, which is in partition 0 and after a split in partition 1. */
 const owner = () => {
   const handlers = new Map();
-  const ring = { splits: 0, partitionOf: () => ring.splits };
+  const ring = {
+    splits: 0,
+    get partitionCount() {
+      return 2 ** ring.splits;
+    },
+  };
+  const isIn = ({ from, to }) => from <= ringPosition(id) && ringPosition(id) < to;
   const files = {
     onWalk() {},
-    async *list() {
-      yield id;
+    sums: async (span) => new Map(isIn(span) ? [['', Buffer.from(id, 'hex')]] : []),
+    async *list(_after, _which, span) {
+      if (isIn(span)) yield id;
       files.onWalk();
     },
   };
   const rpc = { handle: (method, handler) => handlers.set(method, handler) };
-  serveOwner({ rpc, ring, files, of: 'chunk', census: census({ clock, files, ring }) });
+  serveOwner({ rpc, ring, files, of: 'chunk', census: census({ files, ring }) });
   return { ring, files, ask: async (name, body) => handlers.get(`chunk.${name}`)('peer', body) };
 };
 

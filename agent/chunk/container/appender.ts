@@ -4,6 +4,7 @@
  * A container has one write in flight, and is never written again after a failure or a restart. Only its last batch can
  * therefore be torn. Two containers are open, so that the disk has work while the index takes a batch.
  */
+import { hasCode } from '../../../proto/error.ts';
 import type { ChunkId } from '../../../proto/ids.ts';
 import type { DataDirectory } from '../disk/data-directory.ts';
 import {
@@ -58,13 +59,20 @@ export const openAppender = ({
   const write = async (open: OpenContainer, chunks: readonly Waiting[]): Promise<void> => {
     const { container } = open;
     const { at, end, records, pieces } = encodeBatch(container, open.end, chunks);
-    await directory.containers.append(container, at, pieces);
     const isSealed = end >= containerBytesMax || open.records + records.length >= containerRecordsMax;
-    await index.transact((writer) => {
-      for (const record of records)
-        writer.set(record.name, { container, at: record.at, length: record.length });
-      writer.update(container, (usage) => ({ ...usage, end, isSealed }));
-    });
+    try {
+      await directory.containers.append(container, at, pieces);
+      await index.transact((writer) => {
+        for (const record of records)
+          writer.set(record.name, { container, at: record.at, length: record.length });
+        writer.update(container, (usage) => ({ ...usage, end, isSealed }));
+      });
+    } catch (thrown) {
+      // It would keep the last free blocks, and the next start could not index it.
+      if (hasCode(thrown, 'DISK_FULL'))
+        await directory.containers.punch(container, at, end - at).catch(() => {});
+      throw thrown;
+    }
     open.end = end;
     open.records += records.length;
     if (!isSealed) idle.push(open);

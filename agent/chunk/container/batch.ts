@@ -15,7 +15,8 @@ const magic = 0x53_48_42_31; // "SHB1"
 const [fixedBytes, entryBytes, idBytes, noIndex] = [14, 45, 32, 255];
 
 export const roundToBlocks = (bytes: number): number => Math.ceil(bytes / blockBytes) * blockBytes;
-export const headerBytesMax = roundToBlocks(fixedBytes + batchRecordsMax * entryBytes);
+export const headerBytesOf = (records: number): number => fixedBytes + records * entryBytes;
+export const headerBytesMax = roundToBlocks(headerBytesOf(batchRecordsMax));
 export const isAligned = (length: number): boolean => length >= alignedBytesMin;
 export const firstBlockCrc = (bytes: Uint8Array): number => crc32(bytes.subarray(0, blockBytes));
 
@@ -47,7 +48,7 @@ export const encodeBatch = (
   at: number,
   chunks: readonly NamedBytes[],
 ): Batch & { readonly pieces: readonly Uint8Array[] } => {
-  const headerBytes = fixedBytes + chunks.length * entryBytes;
+  const headerBytes = headerBytesOf(chunks.length);
   const shortBytes = chunks.reduce((sum, { bytes }) => sum + (isAligned(bytes.length) ? 0 : bytes.length), 0);
   const head = Buffer.alloc(headerBytes + shortBytes);
   const pieces: Uint8Array[] = [head];
@@ -82,7 +83,7 @@ export const decodeBatch = (container: string, at: number, bytes: Uint8Array): B
   const header = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   if (header.length < fixedBytes || header.readUInt32BE(0) !== magic) return undefined;
   const [count, batchBytes] = [header.readUInt16BE(8), header.readUInt32BE(10)];
-  const headerBytes = fixedBytes + count * entryBytes;
+  const headerBytes = headerBytesOf(count);
   if (headerBytes > Math.min(header.length, batchBytes) || batchBytes % blockBytes !== 0) return undefined;
   if (header.readUInt32BE(4) !== headerCrc(container, at, header.subarray(0, headerBytes))) return undefined;
   const records = Array.from({ length: count }, (_, index): BatchRecord => {

@@ -8,9 +8,9 @@ import { mapLimit } from '../../base/map-limit.ts';
 import type { Log } from '../../runtime/ports.ts';
 import type { Shelf } from '../disk/shelf.ts';
 import { blockBytes, directoryCallsMax, indexPageKeys } from '../limits.ts';
-import { type Batch, type BatchRecord, firstBlockCrc } from './batch.ts';
+import { type Batch, type BatchRecord, firstBlockCrc, isAligned } from './batch.ts';
 import { type ChunkIndex, type Entry, isSameLocation } from './chunk-index.ts';
-import type { Copies, Home } from './copies.ts';
+import type { Copies, Copy, Home } from './copies.ts';
 import { batchesIn } from './scan.ts';
 
 export interface RecoveryParts {
@@ -18,9 +18,10 @@ export interface RecoveryParts {
   readonly copies: Copies;
   readonly shelf: Shelf;
   readonly log: Log;
+  lock<T>(name: ChunkId, work: () => Promise<T>): Promise<T>;
 }
 
-/** Only a container's last batch can be torn. Of the others it is enough to see that a record was not punched out. */
+/** Only a container's last batch can be torn. Of a long record in another it is enough to see that it was not punched out. */
 const isIntact = async (
   { shelf }: RecoveryParts,
   { directory }: Home,
@@ -28,15 +29,49 @@ const isIntact = async (
   record: BatchRecord,
   mayBeTorn: boolean,
 ): Promise<boolean> => {
+  const isReadWhole = mayBeTorn || !isAligned(record.length);
   const bytes = await directory.containers
-    .read(container, record.at, mayBeTorn ? record.length : Math.min(record.length, blockBytes))
+    .read(container, record.at, isReadWhole ? record.length : blockBytes)
     .catch((thrown: unknown) => (hasCode(thrown, 'DAMAGED') ? undefined : Promise.reject(thrown)));
   if (!bytes) return false;
-  return mayBeTorn ? shelf.isWhole(record.name, bytes) : firstBlockCrc(bytes) === record.firstBlockCrc;
+  return isReadWhole ? shelf.isWhole(record.name, bytes) : firstBlockCrc(bytes) === record.firstBlockCrc;
 };
 
-/** Indexes the batches after the container's recorded end, and seals it. */
-const indexContainer = async (parts: RecoveryParts, home: Home, container: string): Promise<void> => {
+/** Gives intact records their entry back if the index has none for them, or one that leads to other bytes. */
+export const reindex = async (
+  parts: RecoveryParts,
+  home: Home,
+  container: string,
+  records: readonly BatchRecord[],
+): Promise<void> => {
+  const { index, copies, shelf } = parts;
+  const isGood = async (name: ChunkId, copy: Copy | undefined): Promise<boolean> => {
+    const bytes = copy && (await copies.read(name, copy).catch(() => undefined));
+    return bytes !== undefined && shelf.isWhole(name, bytes);
+  };
+  await Promise.all(
+    records.map(({ name, at, length }) =>
+      parts.lock(name, async () => {
+        const [here, known] = [{ container, at, length }, copies.find(name)];
+        if (isSameLocation(known, here) || !(await isGood(name, { ...here, home }))) return;
+        if (!(await isGood(name, known))) await index.transact((writer) => writer.set(name, here));
+      }),
+    ),
+  );
+};
+
+/** For a write that only saves a later start some work. Without the index, nothing could be deleted to make room for it. */
+const unlessFull = (thrown: unknown): void => {
+  if (!hasCode(thrown, 'DISK_FULL')) throw thrown;
+};
+
+/** Indexes the batches after the container's recorded end, and seals it. `unknown` are the containers that the index lacked. */
+const indexContainer = async (
+  parts: RecoveryParts,
+  home: Home,
+  container: string,
+  unknown: ReadonlySet<string>,
+): Promise<void> => {
   const { index, copies } = parts;
   const { containers } = home.directory;
   const batches = await Array.fromAsync(batchesIn(containers, container, index.usages.get(container)?.end));
@@ -47,21 +82,35 @@ const indexContainer = async (parts: RecoveryParts, home: Home, container: strin
     const intact = await mapLimit(records, directoryCallsMax, ({ record, batch }) =>
       isIntact(parts, home, container, record, batch === batches.at(-1)),
     );
-    await index.transact((writer) => {
-      let deadBytes = 0;
-      for (const [place, { record }] of records.entries()) {
-        const { name, at, length } = record;
-        const isKnown = copies.homeOf.has(writer.get(name)?.container ?? '');
-        if (intact[place] && !isKnown) writer.set(name, { container, at, length });
-        else deadBytes += length;
-      }
-      writer.update(container, (usage) => ({
-        ...usage,
-        end: some.at(-1)?.end ?? usage.end,
-        isSealed: some.at(-1) === batches.at(-1),
-        deadBytes: usage.deadBytes + deadBytes,
-      }));
-    });
+    const found = records.flatMap(({ record }, place) => (intact[place] ? [record] : []));
+    const isIndexed = (record: BatchRecord): boolean =>
+      isSameLocation(index.get(record.name), { ...record, container });
+    if (found.length > 0)
+      await index.transact((writer) => {
+        for (const { name, at, length } of found)
+          if (!copies.homeOf.has(writer.get(name)?.container ?? ''))
+            writer.set(name, { container, at, length });
+      });
+    // Of two copies the first may be a damaged one, and the second its repair. A disk that comes back is all second copies,
+    // which are not worth reading.
+    for (const record of found) {
+      const known = copies.find(record.name);
+      if (known && !isIndexed(record) && (known.home === home || unknown.has(known.container)))
+        await reindex(parts, home, container, [record]);
+    }
+    const dead = records.filter(({ record }) => !isIndexed(record));
+    await index
+      .transact((writer) =>
+        writer.update(container, (usage) => ({
+          ...usage,
+          end: some.at(-1)?.end ?? usage.end,
+          isSealed: some.at(-1) === batches.at(-1),
+          deadBytes: dead.reduce((sum, { record }) => sum + record.length, usage.deadBytes),
+        })),
+      )
+      .catch((thrown: unknown) =>
+        dead.length === records.length ? unlessFull(thrown) : Promise.reject(thrown),
+      );
   };
   let [from, records] = [0, 0];
   for (const [place, batch] of batches.slice(0, -1).entries()) {
@@ -74,10 +123,7 @@ const indexContainer = async (parts: RecoveryParts, home: Home, container: strin
 };
 
 /** Walks the whole index, so it is for faults only. */
-const dropEntries = async (
-  index: ChunkIndex,
-  isGone: (entry: Entry) => boolean | Promise<boolean>,
-): Promise<void> => {
+export const dropLostEntries = async ({ index, copies }: RecoveryParts): Promise<void> => {
   const page: Entry[] = [];
   const flush = (): Promise<void> =>
     index.transact((writer) => {
@@ -85,7 +131,7 @@ const dropEntries = async (
         if (isSameLocation(writer.get(name), location)) writer.set(name, undefined);
     });
   for await (const entry of index.entries())
-    if ((await isGone(entry)) && page.push(entry) === indexPageKeys) await flush();
+    if (!copies.homeOf.has(entry.location.container) && page.push(entry) === indexPageKeys) await flush();
   await flush();
 };
 
@@ -115,18 +161,20 @@ export const recoverContainers = async (parts: RecoveryParts, found: readonly st
   const missing = [...index.usages].filter(([container]) => !copies.homeOf.has(container));
   if (missing.some(([, { chunks }]) => chunks !== 0)) {
     log.warn('containers are missing, and their chunks will be repaired', { containers: missing.length });
-    await dropEntries(index, ({ location }) => !copies.homeOf.has(location.container));
+    await dropLostEntries(parts);
   }
   if (missing.length > 0)
-    await index.transact((writer) => {
-      for (const [container] of missing) writer.update(container, () => undefined);
-    });
-  const unknown = found.filter((container) => !index.usages.has(container));
-  if (unknown.length > 0) log.info('indexing containers', { containers: unknown.length });
+    await index
+      .transact((writer) => {
+        for (const [container] of missing) writer.update(container, () => undefined);
+      })
+      .catch(unlessFull);
+  const unknown = new Set(found.filter((container) => !index.usages.has(container)));
+  if (unknown.size > 0) log.info('indexing containers', { containers: unknown.size });
   await eachHome(parts, async (home) => {
     for (const container of found)
       if (copies.homeOf.get(container) === home && !index.usages.get(container)?.isSealed)
-        await indexContainer(parts, home, container);
+        await indexContainer(parts, home, container, unknown);
   });
 };
 
@@ -145,6 +193,24 @@ export const indexSingles = async (
         writer.set(name, { container: home.singles, at: 0, length });
     }
   });
+};
+
+const dropLostSingles = async ({ index, lock }: RecoveryParts, home: Home): Promise<void> => {
+  const { directory } = home;
+  const isLost = async (name: ChunkId): Promise<boolean> =>
+    index.get(name)?.container === home.singles &&
+    (await directory.singles.sizeOf(name)) === undefined &&
+    !directory.isStalled;
+  const page: ChunkId[] = [];
+  // Under the lock, or it could take the entry of a file that a put has just written again.
+  const drop = (name: ChunkId): Promise<void> =>
+    lock(name, async () => {
+      if (await isLost(name)) await index.transact((writer) => writer.set(name, undefined));
+    });
+  for await (const { name, location } of index.entries())
+    if (location.container === home.singles && page.push(name) === indexPageKeys)
+      await Promise.all(page.splice(0).map(drop));
+  await Promise.all(page.map(drop));
 };
 
 /** An earlier release may have run in between and added or deleted files, so each start looks until all have moved. */
@@ -166,10 +232,5 @@ export const recoverSingles = (parts: RecoveryParts, rest: () => Promise<void>):
         await rest();
       }
     }
-    if (unseen > 0)
-      await dropEntries(
-        index,
-        async ({ name, location }) =>
-          location.container === home.singles && (await singles.sizeOf(name)) === undefined,
-      );
+    if (unseen > 0) await dropLostSingles(parts, home);
   });

@@ -2,49 +2,31 @@
 import type { ChunkId } from '../../../proto/ids.ts';
 import type { Timers } from '../../runtime/ports.ts';
 import { indexPageKeys } from '../limits.ts';
-import type { Batch } from './batch.ts';
+import { type Batch, headerBytesOf } from './batch.ts';
 import { isSameLocation } from './chunk-index.ts';
-import type { Copy, Home } from './copies.ts';
-import type { RecoveryParts } from './recover.ts';
+import type { Home } from './copies.ts';
+import { type RecoveryParts, reindex } from './recover.ts';
 import { batchesIn } from './scan.ts';
 
 export interface SurveyParts extends RecoveryParts {
   readonly timers: Pick<Timers, 'sleep'>;
-  lock<T>(name: ChunkId, work: () => Promise<T>): Promise<T>;
 }
 
 export interface LiveRecord {
   readonly name: ChunkId;
   readonly at: number;
   readonly length: number;
-  /** Where its header is. 0 if that is not known. */
-  readonly batchAt: number;
+  /** Where its header starts and ends. Known only in a complete survey. */
+  readonly headerAt: number;
+  readonly headerEnd: number;
 }
 
 export interface Survey {
   /** In the order of the disk. */
   readonly live: readonly LiveRecord[];
-  /** Batches without a live record. Empty unless headers and index were seen to agree. */
-  readonly dead: readonly Batch[];
+  /** Headers and index were seen to agree, so nothing else in the container is needed. */
+  readonly isComplete: boolean;
 }
-
-/** Gives intact records their entry back if the index has none for them, or one that leads to other bytes. */
-const reindex = async (parts: SurveyParts, home: Home, container: string, batch: Batch): Promise<void> => {
-  const { index, copies, shelf } = parts;
-  const isGood = async (name: ChunkId, copy: Copy | undefined): Promise<boolean> => {
-    const bytes = copy && (await copies.read(name, copy).catch(() => undefined));
-    return bytes !== undefined && shelf.isWhole(name, bytes);
-  };
-  await Promise.all(
-    batch.records.map(({ name, at, length }) =>
-      parts.lock(name, async () => {
-        const [here, known] = [{ container, at, length }, copies.find(name)];
-        if (isSameLocation(known, here) || !(await isGood(name, { ...here, home }))) return;
-        if (!(await isGood(name, known))) await index.transact((writer) => writer.set(name, here));
-      }),
-    ),
-  );
-};
 
 /** Entries without a header, as after a bad block, can be found only by a walk over the whole index. */
 const reconcile = async (
@@ -56,11 +38,11 @@ const reconcile = async (
   const { index, log } = parts;
   log.warn('the chunk index does not match a container', { directory: home.directory.path, container });
   home.appender.close(container);
-  for (const batch of batches) await reindex(parts, home, container, batch);
+  for (const batch of batches) await reindex(parts, home, container, batch.records);
   const live: LiveRecord[] = [];
   for await (const { name, location } of index.entries())
     if (location.container === container)
-      live.push({ name, at: location.at, length: location.length, batchAt: 0 });
+      live.push({ name, at: location.at, length: location.length, headerAt: 0, headerEnd: 0 });
   if (!home.appender.isOpen(container))
     await index.transact((writer) => {
       const left = live.filter(({ name }) => writer.get(name)?.container === container);
@@ -78,14 +60,13 @@ export const surveyContainer = async (parts: SurveyParts, home: Home, container:
   const batches = found.filter(({ end }) => end <= (scanned?.end ?? 0));
   const before = index.usages.get(container);
   const live: LiveRecord[] = [];
-  const dead: Batch[] = [];
   let looked = 0;
   for (const batch of batches) {
     const own = batch.records.filter(({ name, at, length }) =>
       isSameLocation(index.get(name), { container, at, length }),
     );
-    for (const { name, at, length } of own) live.push({ name, at, length, batchAt: batch.at });
-    if (own.length === 0) dead.push(batch);
+    const header = { headerAt: batch.at, headerEnd: batch.at + headerBytesOf(batch.records.length) };
+    for (const { name, at, length } of own) live.push({ name, at, length, ...header });
     looked += batch.records.length;
     if (looked < indexPageKeys) continue;
     looked = 0;
@@ -94,7 +75,7 @@ export const surveyContainer = async (parts: SurveyParts, home: Home, container:
   live.sort((a, b) => a.at - b.at);
   // The count proves nothing if chunks came or went meanwhile.
   const isSteady = before === index.usages.get(container) && before?.end === scanned?.end;
-  if (!before || !isSteady) return { live, dead: [] };
-  if (live.length === before.chunks) return { live, dead };
-  return { live: await reconcile(parts, home, container, batches), dead: [] };
+  if (!before || !isSteady) return { live, isComplete: false };
+  if (live.length === before.chunks) return { live, isComplete: true };
+  return { live: await reconcile(parts, home, container, batches), isComplete: false };
 };

@@ -4,14 +4,16 @@
  * Both append a verified copy, point the index at it, and only then free the old one. A crash leaves at most a second
  * copy. Both may use the directory's reserve, and free space as they go, so they also work on a full disk.
  */
+import { hasCode } from '../../../proto/error.ts';
 import type { ChunkId } from '../../../proto/ids.ts';
-import { batchBytesMax, batchRecordsMax, deadBytesMin, tightFreeBytes } from '../limits.ts';
+import { batchBytesMax, batchRecordsMax, blockBytes, deadBytesMin, tightFreeBytes } from '../limits.ts';
 import type { BufferPool } from '../pacing/buffer-pool.ts';
+import { roundToBlocks } from './batch.ts';
 import type { Copy, Home } from './copies.ts';
 import { isSingle } from './copies.ts';
 import type { Usage } from './index-keys.ts';
 import { indexSingles } from './recover.ts';
-import { type SurveyParts, surveyContainer } from './survey.ts';
+import { type LiveRecord, type SurveyParts, surveyContainer } from './survey.ts';
 
 export interface TidyParts extends SurveyParts {
   readonly buffers: BufferPool;
@@ -23,12 +25,15 @@ export interface TidyParts extends SurveyParts {
 export type Pace = (bytes: number) => Promise<void>;
 
 /** Groups that fill one batch, so that they share a sync. */
-function* inBatches<T extends { readonly length: number }>(items: readonly T[]): Generator<T[]> {
+function* inBatches<T extends { readonly length: number }>(
+  items: readonly T[],
+  bytesMax = batchBytesMax,
+): Generator<T[]> {
   let [group, bytes]: [T[], number] = [[], 0];
   for (const item of items) {
     group.push(item);
     bytes += item.length;
-    if (group.length < batchRecordsMax && bytes < batchBytesMax) continue;
+    if (group.length < batchRecordsMax && bytes < bytesMax) continue;
     yield group;
     [group, bytes] = [[], 0];
   }
@@ -50,13 +55,42 @@ const rewrite = async (parts: TidyParts, name: ChunkId, copy: Copy): Promise<voi
   if (bytes) await parts.copies.write(name, bytes, copy.home).finally(() => parts.buffers.give(bytes));
 };
 
-const compact = async (parts: TidyParts, home: Home, container: string, pace: Pace): Promise<void> => {
+/** Frees the whole blocks before `end` that hold none of these records, nor their headers. */
+const punchAround = async (
+  { directory }: Home,
+  container: string,
+  live: readonly LiveRecord[],
+  end: number,
+): Promise<void> => {
+  const needed = live.flatMap(({ at, length, headerAt, headerEnd }): [number, number][] => [
+    [headerAt, headerEnd],
+    [at, at + length],
+  ]);
+  let free = 0;
+  for (const [from, to] of [...needed, [end, end] as const]) {
+    const length = from - (from % blockBytes) - free;
+    if (length > 0) await directory.containers.punch(container, free, length);
+    free = Math.max(free, roundToBlocks(to));
+  }
+};
+
+/** It needs room for `groupBytes` at a time. */
+const compact = async (
+  parts: TidyParts,
+  home: Home,
+  container: string,
+  pace: Pace,
+  groupBytes: number,
+): Promise<void> => {
   const { index, copies } = parts;
   const { containers } = home.directory;
-  const { live, dead } = await surveyContainer(parts, home, container);
-  for (const { at, end } of dead) await containers.punch(container, at, end - at);
+  const { live, isComplete } = await surveyContainer(parts, home, container);
+  // Otherwise a chunk without a header may lie anywhere.
+  let mayPunch = isComplete;
+  if (mayPunch && live.length > 0)
+    await punchAround(home, container, live, index.usages.get(container)?.end ?? 0);
   let moved = 0;
-  for (const group of inBatches(live)) {
+  for (const group of inBatches(live, groupBytes)) {
     const bytes = await forAll(group, ({ name }) =>
       parts.lock(name, async () => {
         const copy = copies.find(name);
@@ -65,15 +99,31 @@ const compact = async (parts: TidyParts, home: Home, container: string, pace: Pa
     );
     moved += group.length;
     const next = live[moved];
-    // Only if the index has exactly the rest: a chunk without a header may lie anywhere.
-    if (next?.batchAt && index.usages.get(container)?.chunks === live.length - moved)
-      await containers.punch(container, 0, next.batchAt);
+    mayPunch &&= group.every(({ name }) => index.get(name)?.container !== container);
+    if (next && mayPunch) await punchAround(home, container, [next], next.at);
     await pace(bytes);
   }
   if ((index.usages.get(container)?.chunks ?? 0) !== 0) return;
   await containers.remove(container);
   copies.homeOf.delete(container);
   await index.transact((writer) => writer.update(container, () => undefined));
+};
+
+/** On a full disk, smaller groups fit into the blocks that dead records have given back. */
+const groupSizes = [batchBytesMax, batchBytesMax / 16, batchBytesMax / 256];
+
+const compactWithLeastRoom = async (
+  parts: TidyParts,
+  home: Home,
+  container: string,
+  pace: Pace,
+): Promise<void> => {
+  for (const groupBytes of groupSizes)
+    try {
+      return await compact(parts, home, container, pace, groupBytes);
+    } catch (thrown) {
+      if (!hasCode(thrown, 'DISK_FULL') || groupBytes === groupSizes.at(-1)) throw thrown;
+    }
 };
 
 /** Normally at most half of a container is dead, which bounds the copying. A disk that is nearly full spends more. */
@@ -101,7 +151,7 @@ export const compactHome = async (
   for (const [container] of due.sort(([, a], [, b]) => a.bytes - b.bytes)) {
     signal.throwIfAborted();
     if (!home.appender.close(container)) continue;
-    await compact(parts, home, container, pace).catch((thrown: unknown) => {
+    await compactWithLeastRoom(parts, home, container, pace).catch((thrown: unknown) => {
       signal.throwIfAborted();
       log.warn('cannot compact a container', { directory: home.directory.path, container, thrown });
     });

@@ -13,6 +13,7 @@ import { type Formats, fixedFormats } from '../../membership/formats.ts';
 import type { Runtime } from '../../runtime/ports.ts';
 import type { KeyValue } from '../../store/key-value.ts';
 import { sub } from '../../store/namespace.ts';
+import { auditIndex } from '../container/audit.ts';
 import { isSameLocation, openChunkIndex } from '../container/chunk-index.ts';
 import { type Copy, containerFormat, type Home, isSingle, openCopies } from '../container/copies.ts';
 import { inspectHome } from '../container/inspect.ts';
@@ -50,8 +51,9 @@ export const openChunkFiles = async (
   );
   const index = openChunkIndex(sub(world.store, `${shelf.name}-index`), timers);
   const copies = await openCopies({ directories, index, formats, chance });
-  const recovery = await startRecovery({ index, copies, shelf, log, timers });
   const locks = keyedSerial('chunk', chunkLockWaitersMax);
+  const lock: TidyParts['lock'] = (id, work) => locks.run(id, work);
+  const recovery = await startRecovery({ index, copies, shelf, log, timers, lock });
   const putListeners: ((id: ChunkId) => void)[] = [];
   const damageListeners: ((id: ChunkId) => void)[] = [];
   const recentlyGood = boundedMap<ChunkId, true>(recentlyGoodMax);
@@ -140,7 +142,7 @@ export const openChunkFiles = async (
 
   const parts: TidyParts = {
     ...{ index, copies, shelf, log, timers, buffers },
-    lock: (id, work) => locks.run(id, work),
+    lock,
     readVerified: (id, copy) =>
       readLocked(id, copy, buffers).catch((thrown: unknown) =>
         hasCode(thrown, 'DAMAGED') ? undefined : Promise.reject(thrown),
@@ -249,10 +251,7 @@ export const openChunkFiles = async (
       const home = homeAt(path);
       if (home) yield* inspectHome(parts, home, after);
     },
-    async audit(signal) {
-      const positions = await index.audit(signal);
-      if (positions > 0) log.warn('digests of the chunk index were wrong, and are corrected', { positions });
-    },
+    audit: (signal) => recovery.done().then(() => auditIndex(parts, signal)),
     async tidy(path, signal, pace) {
       const home = homeAt(path);
       if (!home || home.directory.isStalled || formats.level() < containerFormat) return false;

@@ -8,7 +8,7 @@ import { copyBytes } from '../../base/bytes.ts';
 import { roundToBlocks } from '../container/batch.ts';
 import { blockBytes, directBytesMin } from '../limits.ts';
 import { type BufferPool, pageAligned, wholeBlocks } from '../pacing/buffer-pool.ts';
-import type { Disk } from './data-directory.ts';
+import type { Disk } from './disk.ts';
 import { forgetFile, partOfFile } from './open-files.ts';
 import { fileCode, fileSize, recentReads, syncNames, withFile } from './whole-file.ts';
 

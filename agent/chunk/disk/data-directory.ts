@@ -9,10 +9,9 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { ChunkId } from '../../../proto/ids.ts';
 import { freeSpaceAgeMs, quarantineFilesMax } from '../limits.ts';
 import { type ContainerFiles, openContainerFiles } from './container-files.ts';
-import { type DiskQueue, diskQueue } from './disk-queue.ts';
+import { diskAt } from './disk.ts';
 import { deviceOf, isMountPoint } from './mount.ts';
 import { openSingleFiles, type SingleFiles } from './single-files.ts';
-import { fileCode } from './whole-file.ts';
 
 export type DirectoryKind = 'mount' | 'folder';
 
@@ -35,16 +34,6 @@ export interface DataDirectory {
   readonly lastFreeBytes: number;
   /** Books space for a write. Throws DISK_FULL. */
   take(id: ChunkId, bytes: number): Promise<void>;
-}
-
-/** What both kinds of files share. */
-export interface Disk extends Pick<DataDirectory, 'path' | 'retire'> {
-  readonly queue: DiskQueue;
-  /** The error for a failed call. A failing disk retires the directory. */
-  failure(action: string, doing: string, cause: unknown): unknown;
-  writing<T>(what: string, work: () => Promise<T>): Promise<T>;
-  /** A missing file gives undefined, and EIO throws DAMAGED. */
-  reading<T>(what: string, work: () => Promise<T | undefined>): Promise<T | undefined>;
 }
 
 export interface DataDirectorySettings {
@@ -79,37 +68,6 @@ export const closedDirectory = (path: string, why: string): DataDirectory => {
     freeBytes: async () => 0,
     lastFreeBytes: 0,
     take: refuse,
-  };
-};
-
-/** What a disk says that is no more to be relied on; ENOENT: folders that were made are gone. */
-const retiringCodes: ReadonlySet<string> = new Set(['EIO', 'EROFS', 'ENXIO', 'ENOENT']);
-
-const diskAt = (path: string, retire: (why: string) => void): Disk => {
-  const failure: Disk['failure'] = (action, doing, cause) => {
-    const code = fileCode(cause);
-    if (code === undefined || cause instanceof ShoalError) return cause;
-    if (code === 'ENOSPC' || code === 'EDQUOT')
-      return new ShoalError('DISK_FULL', `Cannot ${action}: the disk is full`, { cause });
-    if (retiringCodes.has(code)) retire(`${code} while ${doing}`);
-    return new ShoalError('INTERNAL', `Cannot ${action}: ${code}`, { cause });
-  };
-  return {
-    path,
-    retire,
-    failure,
-    queue: diskQueue(path),
-    writing: (what, work) =>
-      work().catch((cause: unknown) => {
-        throw failure(`store ${what} in ${JSON.stringify(path)}`, 'writing', cause);
-      }),
-    reading: (what, work) =>
-      work().catch((cause: unknown) => {
-        if (cause instanceof ShoalError) throw cause;
-        if (fileCode(cause) === 'ENOENT') return undefined;
-        const code = fileCode(cause) === 'EIO' ? 'DAMAGED' : 'INTERNAL';
-        throw new ShoalError(code, `Cannot read ${what} in ${JSON.stringify(path)}`, { cause });
-      }),
   };
 };
 

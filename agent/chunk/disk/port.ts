@@ -51,7 +51,7 @@ export interface ChunkFiles {
   indexed(): Promise<void>;
   /** The chunks of one directory in the order of its disk. Checks each container against the index on the way. */
   inspect(directory: string, after?: string): AsyncIterable<Inspected>;
-  /** Checks the digests against the index, and corrects them. */
+  /** Checks the digests and counts against the entries, and those against the single files, and corrects them. */
   audit(signal: AbortSignal): Promise<void>;
   /** Compacts a directory's containers and moves some of its single files. Resolves with whether more are left to move. */
   tidy(directory: string, signal: AbortSignal, pace: Pace): Promise<boolean>;

@@ -13,7 +13,7 @@ import type { ChunkId } from '../../../proto/ids.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import { directoryCallsMax } from '../limits.ts';
 import type { BufferPool } from '../pacing/buffer-pool.ts';
-import type { Disk } from './data-directory.ts';
+import type { Disk } from './disk.ts';
 import { forgetFile, partOfFile } from './open-files.ts';
 import { fileCode, fileSize, renameFile, syncNames, wholeFileReader, wholeFileWriter } from './whole-file.ts';
 
@@ -93,11 +93,12 @@ export const openSingleFiles = async (disk: Disk, shelf: string): Promise<Single
     prefixes.add(prefix);
   };
   const [writeWhole, readWhole] = [wholeFileWriter(), wholeFileReader()];
-  let tempCount = 0;
+  let [tempCount, writes] = [0, 0];
 
   const write = async (id: ChunkId, bytes: Uint8Array): Promise<void> => {
     const [temporary, prefix] = [join(temp, `${id}.${tempCount++}`), id.slice(0, 2)];
     let isNamed = false;
+    writes += 1;
     try {
       if (!prefixes.has(prefix)) await makeFolder(prefix);
       await queue.run(async () => {
@@ -110,6 +111,8 @@ export const openSingleFiles = async (disk: Disk, shelf: string): Promise<Single
       // A name that was not synced must not be found "already there" by the next put.
       await queue.run(() => unlink(isNamed ? pathOf(id) : temporary)).catch(() => {});
       throw cause;
+    } finally {
+      writes -= 1;
     }
   };
 
@@ -141,6 +144,8 @@ export const openSingleFiles = async (disk: Disk, shelf: string): Promise<Single
       return names.filter((name) => namePattern.test(name)).sort();
     },
     async removeFolder(prefix) {
+      // A write from before the format rose would miss its folder, and take the disk for gone.
+      if (writes > 0) return false;
       prefixes.delete(prefix);
       try {
         await queue.run(() => rmdir(folderOf(prefix)));
