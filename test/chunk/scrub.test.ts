@@ -1,6 +1,6 @@
 /** Reading over all chunks: where it was is on disk, each directory goes by itself, and what it finds is told. */
 import { randomBytes } from 'node:crypto';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
@@ -41,6 +41,7 @@ const open = async (...counts: number[]) => {
     ...storedChunks(() => files),
     /** Of each directory, in the order of its disk. */
     ids,
+    locate: files.locate,
     store: memoryKeyValue(),
     wallMs: 1e12,
     /** Since the last start. */
@@ -158,6 +159,16 @@ test('scrub: a large host rests, also over a restart, until the interval, a shor
   scrub.configure({});
   await host.passEnds();
   t.is(host.read.length, 3);
+});
+
+test('scrub: a container that cannot be opened does not keep a pass from ending', async (t) => {
+  await using host = await open(3);
+  const { path } = host.locate(host.ids[0][0]);
+  await rm(path);
+  await symlink(path, path);
+  await host.restart();
+  await host.passEnds();
+  t.deepEqual(host.read, host.ids[0]);
 });
 
 test('scrub: the rest after a pass', (t) => {

@@ -1,7 +1,8 @@
 /** The chunks of one directory in the order in which they lie on its disk, for scrub. */
+import { hasCode } from '../../../proto/error.ts';
 import type { ChunkId } from '../../../proto/ids.ts';
 import type { Home } from './copies.ts';
-import { type SurveyParts, surveyContainer } from './survey.ts';
+import { indexedIn, type LiveRecord, type SurveyParts, surveyContainer } from './survey.ts';
 
 export interface Inspected {
   readonly id: ChunkId;
@@ -9,6 +10,21 @@ export interface Inspected {
   /** Ascending. A later walk can start after it. */
   readonly cursor: string;
 }
+
+/** A container that cannot be opened must hide neither its own chunks, whose reads then find the damage, nor those after it. */
+const recordsIn = async (
+  parts: SurveyParts,
+  home: Home,
+  container: string,
+): Promise<readonly LiveRecord[]> => {
+  try {
+    return (await surveyContainer(parts, home, container)).live;
+  } catch (thrown) {
+    if (hasCode(thrown, 'BUSY')) throw thrown;
+    parts.log.warn('cannot check a container', { directory: home.directory.path, container, thrown });
+    return indexedIn(parts, container);
+  }
+};
 
 /** Single files come first, so that one which moves during a walk has been seen or may still be. */
 export async function* inspectHome(parts: SurveyParts, home: Home, after = ''): AsyncGenerator<Inspected> {
@@ -24,7 +40,7 @@ export async function* inspectHome(parts: SurveyParts, home: Home, after = ''): 
   );
   for (const container of own.sort()) {
     if (`c/${container}g` < after) continue;
-    for (const { name, at, length } of (await surveyContainer(parts, home, container)).live) {
+    for (const { name, at, length } of await recordsIn(parts, home, container)) {
       const cursor = `c/${container}/${at.toString(16).padStart(8, '0')}`;
       if (cursor > after) yield { id: name, length, cursor };
     }

@@ -28,6 +28,15 @@ export interface Survey {
   readonly isComplete: boolean;
 }
 
+/** In the order of the disk, without reading it. This walks the whole index. */
+export const indexedIn = async ({ index }: SurveyParts, container: string): Promise<LiveRecord[]> => {
+  const live: LiveRecord[] = [];
+  for await (const { name, location } of index.entries())
+    if (location.container === container)
+      live.push({ name, at: location.at, length: location.length, batchAt: 0 });
+  return live.sort((a, b) => a.at - b.at);
+};
+
 /** Entries without a header, as after a bad block, can be found only by a walk over the whole index. */
 const reconcile = async (
   parts: SurveyParts,
@@ -39,10 +48,7 @@ const reconcile = async (
   log.warn('the chunk index does not match a container', { directory: home.directory.path, container });
   home.appender.close(container);
   for (const batch of batches) await reindex(parts, home, container, batch.records);
-  const live: LiveRecord[] = [];
-  for await (const { name, location } of index.entries())
-    if (location.container === container)
-      live.push({ name, at: location.at, length: location.length, headerAt: 0, headerEnd: 0 });
+  const live = await indexedIn(parts, container);
   if (!home.appender.isOpen(container))
     await index.transact((writer) => {
       const left = live.filter(({ name }) => writer.get(name)?.container === container);
@@ -50,7 +56,7 @@ const reconcile = async (
       // So much dead space has it compacted, which gives every chunk a header again.
       writer.update(container, (usage) => ({ ...usage, chunks: left.length, bytes, deadBytes: bytes + 1 }));
     });
-  return live.sort((a, b) => a.at - b.at);
+  return live;
 };
 
 export const surveyContainer = async (parts: SurveyParts, home: Home, container: string): Promise<Survey> => {

@@ -76,7 +76,7 @@ export const lane = (
   const untilAtMost = async (bytes: number): Promise<void> => {
     const endMs = now() + drainMsMax;
     const isFull = (): boolean => inside.size > 0 && bytesInside > bytes;
-    while (isFull() && now() < endMs) await left.rest(endMs - now());
+    while (isFull() && now() < endMs) await left.rest(Math.max(1, endMs - now()));
     if (!isFull()) return;
     inside.clear();
     bytesInside = 0;

@@ -30,11 +30,14 @@ import type { Danger, RepairQueue } from './repair-queue.ts';
 type RepairOutcome = 'have' | 'unused' | 'foreign' | 'later' | 'lost';
 
 export interface Repair {
-  /** Tries each once, several at a time, and tells `tried` the bytes fetched for each. Never throws for one chunk's sake. */
+  /**
+   * Tries each once, several at a time, and never throws for one chunk's sake. `settled` hears the bytes of each that need
+   * not be tried again.
+   */
   mend(
     ids: readonly ChunkId[],
     signal: AbortSignal,
-    tried?: (bytes: number) => void,
+    settled?: (bytes: number) => void,
   ): Promise<ReadonlyMap<ChunkId, RepairOutcome>>;
   /** Works off what is due in the queue, most endangered first. */
   work(signal: AbortSignal): Promise<void>;
@@ -103,13 +106,13 @@ export const repair = (parts: RepairParts): Repair => {
     }
   };
 
-  const mend: Repair['mend'] = async (ids, signal, tried) => {
+  const mend: Repair['mend'] = async (ids, signal, settled) => {
     const outcomes = new Map<ChunkId, RepairOutcome>();
     const mendOne = async (id: ChunkId): Promise<void> => {
       const outcome = await places.run(() => attempt(id, signal), signal);
       const bytes = typeof outcome === 'number' ? outcome : 0;
       outcomes.set(id, typeof outcome === 'number' ? 'have' : outcome);
-      tried?.(bytes);
+      if (outcome !== 'later') settled?.(bytes);
       if (bytes === 0) return;
       rate.add(bytes);
       repairedBytes += bytes;
