@@ -20,6 +20,7 @@ import { startTidying } from './container/start-tidying.ts';
 import { contentStore } from './content/content.ts';
 import { rekeep } from './content/rekeep.ts';
 import { type ChunkFiles, openChunkFiles } from './disk/chunk-files.ts';
+import { retireTogether } from './disk/directories.ts';
 import { directoryMemory } from './disk/directory-memory.ts';
 import { chunkShelf, type Shelf } from './disk/shelf.ts';
 import { referenceRows } from './gc/reference-rows.ts';
@@ -131,6 +132,7 @@ export const openChunks = async (
     );
   const files = await filesOf(chunkShelf);
   const fragments = await filesOf(fragmentShelf);
+  retireTogether([files, fragments]);
   await directories.remember(files.directories);
   const orphanThrottle = throttle(runtime, {
     perSecond: settings.orphansPerSecond ?? limits.orphansPerSecondDefault,

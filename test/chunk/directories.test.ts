@@ -1,16 +1,17 @@
 /** Several data directories per host, one of which fills, turns read-only, is unmounted or comes back empty. */
 import { randomBytes } from 'node:crypto';
-import { mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
+import { retireTogether } from '../../agent/chunk/disk/directories.ts';
 import { MiB } from '../../proto/units.ts';
 import { collect, pieces } from '../conform/content.ts';
 import { canMount, diskOf, type SmallDisk } from '../small-disk.ts';
 import { until } from '../until.ts';
 import { startCluster } from './cluster.ts';
-import { openFiles } from './open-files.ts';
+import { beforeContainers, chunkFolder, openFiles, someChunk, tidyAll } from './open-files.ts';
 import { namesIn } from './stored.ts';
 
 const mountTest = canMount ? test.serial : test.serial.skip;
@@ -147,4 +148,31 @@ test('directories: one that comes back empty is filled again from other hosts', 
   await until('it has all again', async () => (await all()) === 16);
   for (const id of await cluster.host(0).files()) t.is(chunkIdOf(cluster.host(1).bytesOf(id)), id);
   t.deepEqual(cluster.host(1).chunks.status().retired, []);
+});
+
+test('directories: one that is listed under two names loses no single file in the move', async (t) => {
+  await using folder = await chunkFolder();
+  await symlink(folder.path, join(folder.path, 'link'));
+  const chunks = Array.from({ length: 8 }, () => someChunk());
+  const before = await folder.open(beforeContainers);
+  for (const { id, bytes } of chunks) await before.put(id, bytes);
+  const files = await openFiles([join(folder.path, 'link'), folder.path, `${folder.path}/`], {
+    store: folder.store,
+  });
+  await tidyAll(files);
+  for (const { id, bytes } of chunks)
+    t.true(Buffer.from(bytes).equals((await files.read(id)) ?? Buffer.of()));
+  t.is(files.directories.length, 1);
+});
+
+test('directories: one that fails for a shelf fails for all, also before anybody listens', async (t) => {
+  await using folder = await chunkFolder();
+  const shelves = [await folder.open({}, 'second'), await folder.open({}, 'second')];
+  shelves[1].directories[1].retire('EIO while writing');
+  await shelves[1].space();
+  retireTogether(shelves);
+  t.deepEqual(
+    shelves[0].directories.map(({ retired }) => retired),
+    [undefined, 'EIO while writing'],
+  );
 });

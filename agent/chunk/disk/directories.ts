@@ -12,6 +12,7 @@ import {
   inUse,
   type openDataDirectory,
 } from './data-directory.ts';
+import { identityOf } from './mount.ts';
 import type { Shelf } from './shelf.ts';
 
 export interface DirectorySettings {
@@ -28,8 +29,21 @@ export interface Directories {
   readonly directories: readonly DataDirectory[];
   /** Tells the listeners of each directory that was retired since the last call. */
   noticeRetired(): void;
+  /** Also calls it now if one was retired since it was opened, as while it was indexed. */
   onRetire(listener: () => void): void;
 }
+
+/** Under two names a directory would seem to hold two copies of each single file, and the move deletes a second copy. */
+const distinct = (paths: readonly string[], log: Log): string[] => {
+  const first = new Map<string, string>();
+  for (const path of paths) {
+    const identity = identityOf(path);
+    const sameAs = first.get(identity);
+    if (sameAs === undefined) first.set(identity, path);
+    else log.warn('a chunk directory is listed twice, and is used once', { directory: path, sameAs });
+  }
+  return [...first.values()];
+};
 
 export const openDirectories = async (
   {
@@ -40,7 +54,7 @@ export const openDirectories = async (
   settings: DirectorySettings & { readonly shelf: Shelf },
 ): Promise<Directories> => {
   const directories = await Promise.all(
-    settings.directories.map((path) => {
+    distinct(settings.directories, log).map((path) => {
       const known = settings.known?.get(path);
       return openDirectory(path, {
         reserveBytes: settings.reserveBytes,
@@ -56,9 +70,13 @@ export const openDirectories = async (
   );
   const listeners: (() => void)[] = [];
   const knownRetired = new Set(directories.filter((directory) => !inUse(directory)));
+  const closedCount = knownRetired.size;
   return {
     directories,
-    onRetire: (listener) => void listeners.push(listener),
+    onRetire(listener) {
+      listeners.push(listener);
+      if (knownRetired.size > closedCount) listener();
+    },
     noticeRetired() {
       for (const directory of directories) {
         if (inUse(directory) || knownRetired.has(directory)) continue;
@@ -71,4 +89,14 @@ export const openDirectories = async (
       }
     },
   };
+};
+
+/** The shelves of a directory are on one disk. When it fails for one of them, it has failed for all. */
+export const retireTogether = (shelves: readonly Pick<Directories, 'directories' | 'onRetire'>[]): void => {
+  const all = shelves.flatMap(({ directories }) => directories);
+  const spread = (): void => {
+    for (const { path, retired } of all)
+      for (const other of all) if (retired !== undefined && other.path === path) other.retire(retired);
+  };
+  for (const { onRetire } of shelves) onRetire(spread);
 };
