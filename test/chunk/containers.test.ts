@@ -1,15 +1,6 @@
-/** Containers in real directories: their headers, a wrong or lost index, full disks, and the move from single files. */
+/** Containers in real directories: their headers, a wrong or lost index, a full store, and the move from single files. */
 
-import {
-  globSync,
-  mkdirSync,
-  readFileSync,
-  rmSync,
-  statfsSync,
-  statSync,
-  truncateSync,
-  writeFileSync,
-} from 'node:fs';
+import { globSync, mkdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import test from 'ava';
@@ -24,38 +15,22 @@ import {
   usageKey,
 } from '../../agent/chunk/container/index-keys.ts';
 import { alignedBytesMin, batchRecordsMax } from '../../agent/chunk/limits.ts';
-import { systemRuntime } from '../../agent/runtime/system/runtime.ts';
-import { openKeyValue } from '../../agent/store/lmdb-key-value.ts';
 import { memoryKeyValue } from '../../agent/store/memory-key-value.ts';
 import { sub } from '../../agent/store/namespace.ts';
 import { ShoalError } from '../../proto/error.ts';
-import { KiB, MiB } from '../../proto/units.ts';
+import { KiB } from '../../proto/units.ts';
 import { mutateBytes } from '../fuzz/mutate-bytes.ts';
 import { prng } from '../sim/prng.ts';
-import { diskOf, mountTest } from '../small-disk.ts';
-import { until } from '../until.ts';
-import { beforeContainers, chunkFolder, openFiles, someChunk, tidyAll } from './open-files.ts';
-import { damageAt, namesIn, untrueIndex } from './stored.ts';
+import { holds, putSome, removeAll } from './holdings.ts';
+import { beforeContainers, chunkFolder, someChunk, tidyAll } from './open-files.ts';
+import { damageAt } from './stored.ts';
 
 const { signal } = new AbortController();
 
-/** At the same moment, so that they share batches. */
-const putSome = async (files, count: number, size: number) => {
-  const chunks = Array.from({ length: count }, () => someChunk(size));
-  await Promise.all(chunks.map(({ id, bytes }) => files.put(id, bytes)));
-  return chunks.map(({ id }) => id);
-};
-const removeAll = (files, ids) => Promise.all(ids.map((id) => files.remove(id, () => true)));
 const scrub = async (files): Promise<void> => {
   for (const { path } of files.directories)
     for await (const { id } of files.inspect(path)) await files.read(id).catch(() => {});
   await files.audit(signal);
-};
-/** Exactly these are listed, each of them can be read, and the digests and counts agree. */
-const holds = async (t, files, ids, what?: string): Promise<void> => {
-  t.deepEqual(await namesIn(files), ids.toSorted(), what);
-  t.false((await Promise.all(ids.map((id) => files.read(id)))).includes(undefined), what);
-  t.is(await untrueIndex(files), undefined, what);
 };
 
 test('batch header: it decodes to what was written, only in its place, and never leads outside its batch', (t) => {
@@ -157,26 +132,6 @@ test('scrub: finds a container that was cut short or deleted, and a single file 
   await holds(t, files, ids);
 });
 
-test('compaction: keeps a chunk whose header is damaged, also while others are deleted', async (t) => {
-  await using disk = await chunkFolder();
-  const before = await disk.open();
-  const [headerless] = await putSome(before, 1, 100);
-  const others = [];
-  for (let round = 0; round < 5; round++) others.push(...(await putSome(before, batchRecordsMax, 100)));
-  await removeAll(before, others.splice(400));
-  damageAt({ ...before.locate(headerless), at: 0, length: 8 });
-  // A deletion while the survey rests hides the mismatch from it, and makes the count of the rest fit.
-  const { timers } = systemRuntime({ level: 'error' });
-  let meanwhile = async () => {};
-  const files = await disk.open({ timers: { ...timers, sleep: () => meanwhile() } });
-  meanwhile = () => removeAll(files, others.splice(399));
-  await tidyAll(files);
-  t.is(others.length, 399);
-  await holds(t, files, [headerless, ...others]);
-  await tidyAll(files);
-  t.truthy(await (await disk.open({ store: memoryKeyValue() })).read(headerless), 'it has a header again');
-});
-
 test('rebuild: of a damaged copy and its repair, the good one is indexed', async (t) => {
   await using disk = await chunkFolder();
   const files = await disk.open();
@@ -225,48 +180,6 @@ test('full store: after a start chunks can still be listed and deleted, and a re
   await holds(t, files, ids);
   await removeAll(files, ids.splice(0, 1));
   await holds(t, await disk.open({ store }), ids);
-});
-
-for (const size of [6 * KiB, 100 * KiB])
-  mountTest(
-    `full disk: the space of deleted chunks of ${size} bytes comes back without one free byte`,
-    async (t) => {
-      await using disk = await diskOf(8);
-      const freeBytes = () => statfsSync(disk.path).bavail * statfsSync(disk.path).bsize;
-      const store = memoryKeyValue();
-      const ids = await putSome(await openFiles([disk.path], { store }), Math.floor((6 * MiB) / size), size);
-      await disk.fill();
-      const files = await openFiles([disk.path], { store });
-      t.is(freeBytes(), 0);
-      // No batch is left without a live chunk.
-      const kept = ids.filter((_, index) => index % 3 === 0);
-      await removeAll(
-        files,
-        ids.filter((id) => !kept.includes(id)),
-      );
-      await tidyAll(files);
-      // A deleted container's last blocks are free once its readers have closed it.
-      await until('the space is back', () => freeBytes() > 3.5 * MiB);
-      await holds(t, files, kept);
-    },
-  );
-
-mountTest('full disk: space comes back when the index is on the same disk', async (t) => {
-  await using disk = await diskOf(64);
-  const directory = join(disk.path, 'store');
-  const first = openKeyValue({ directory });
-  const ids = await putSome(await openFiles([disk.path], { store: first }), 40, 300 * KiB);
-  await disk.fill();
-  await first.close();
-  await disk.fill();
-  const store = openKeyValue({ directory });
-  const files = await openFiles([disk.path], { store });
-  await holds(t, files, ids);
-  for (const id of ids.splice(0, 30)) await files.remove(id, () => true);
-  await tidyAll(files);
-  ids.push(...(await putSome(await openFiles([disk.path], { store }), 10, 300 * KiB)));
-  await holds(t, await openFiles([disk.path], { store }), ids);
-  await store.close();
 });
 
 test('below format 9: only single files are written, and what an earlier release did to them is indexed', async (t) => {

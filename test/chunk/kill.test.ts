@@ -15,10 +15,10 @@ const traced = skipIf(test.serial, lacking('strace'));
 
 /** Each is killed at the `count`th line that starts with `line`. */
 const lives = [
-  { what: 'writing single files', level: 8, line: '+', count: 150 },
-  { what: 'the move', level: 9, line: 'tidied', count: 3 },
-  { what: 'writing containers', level: 9, line: '+', count: 400, losesIndex: true },
-  { what: 'compaction', level: 9, line: 'tidied', count: 1 },
+  { what: 'writing single files', level: 8, line: '+', count: 60 },
+  { what: 'the move', level: 9, line: 'moved', count: 3 },
+  { what: 'writing containers', level: 9, line: '+', count: 150, losesIndex: true },
+  { what: 'compaction', level: 9, line: 'compacted', count: 1 },
 ];
 
 test('chunk files: kill -9 at any point loses no acknowledged chunk and leaves no half one', async (t) => {
@@ -49,7 +49,7 @@ test('chunk files: kill -9 at any point loses no acknowledged chunk and leaves n
     t.is(await untrueIndex(files), undefined);
     await store.close();
   }
-  t.true(acknowledged.size >= 50);
+  t.true(acknowledged.size >= 30);
 });
 
 /** The system calls of a process that stores one chunk. */

@@ -1,6 +1,6 @@
 /**
  * A process that stores and deletes chunks, compacts containers and moves single files until it is killed, or has stored as many as it
- * is told. It prints `+ID` when a put was acknowledged, `-ID` before a deletion, and `tidied` in the middle of a compaction or a move.
+ * is told. It prints `+ID` when a put was acknowledged, `-ID` before a deletion, and `moved` or `compacted` in the middle of that work.
  */
 import { writeSync } from 'node:fs';
 import { join } from 'node:path';
@@ -28,7 +28,8 @@ const write = async (): Promise<void> => {
   }
 };
 const tidy = async (): Promise<void> => {
-  for (; left > 0; await sleep(5)) await tidyAll(files, async () => say('tidied'));
+  for (; left > 0; await sleep(5))
+    await tidyAll(files, async () => say(files.held().singleFiles > 0 ? 'moved' : 'compacted'));
 };
 await Promise.all([...Array.from({ length: 8 }, write), tidy()]);
 await store.close();

@@ -1,5 +1,5 @@
 /** Lists, reads, damages and removes stored chunks behind the back of whoever uses them. */
-import { closeSync, globSync, openSync, readSync, statSync, writeSync } from 'node:fs';
+import { closeSync, globSync, openSync, readSync, statSync, truncateSync, writeSync } from 'node:fs';
 import { basename } from 'node:path';
 import { toHex } from '../../agent/base/bytes.ts';
 import { decodeBatch, firstBlockCrc, headerBytesMax } from '../../agent/chunk/container/batch.ts';
@@ -51,6 +51,11 @@ export const recordsIn = (directory: string, shelf = 'chunk'): (Place & { readon
     const firstBlockOf = (place: Place) => bytesAt({ ...place, length: Math.min(place.length, blockBytes) });
     return records.filter((record) => firstBlockCrc(firstBlockOf(record)) === record.firstBlockCrc);
   });
+
+/** Empties the containers of another process's chunk directory. Its index still lists their chunks. */
+export const emptyContainers = (directory: string): void => {
+  for (const path of globSync(`${directory}/v2/*/*`)) truncateSync(path);
+};
 
 /** @param filesOf the chunk files that would hold this name */
 export const storedChunks = (filesOf: (name: string) => ChunkFiles) => ({

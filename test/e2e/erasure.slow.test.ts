@@ -1,8 +1,8 @@
 /** Six real agents and a container of policy `ec-4-2`: one of them dies, fragments are lost and rot. */
 import { randomBytes } from 'node:crypto';
-import { globSync } from 'node:fs';
-import { open, readFile, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import anyTest, { type TestFn } from 'ava';
+import { bytesAt, damageAt, emptyContainers, recordsIn } from '../chunk/stored.ts';
 import { eventually, startCloud, type TestCloud } from './cloud.ts';
 
 const test = anyTest as TestFn;
@@ -35,11 +35,10 @@ const send = async (
 };
 const read = async (host: string): Promise<Buffer> =>
   Buffer.from(await (await send(host, 'GET', 'cold/reef')).arrayBuffer());
-const fragmentsOf = async (host: string): Promise<string[]> => {
-  const { dataDir } = await cloud.host(host);
-  return globSync(`${dataDir}/chunks/v1/fragment/*/*`).sort();
-};
-const hasAll = (host: string) => async (): Promise<boolean> => (await fragmentsOf(host)).length === stripes;
+const chunksOf = async (host: string): Promise<string> => `${(await cloud.host(host)).dataDir}/chunks`;
+const fragmentsOf = async (host: string) => recordsIn(await chunksOf(host), 'fragment');
+const hasAll = (host: string) => async (): Promise<boolean> =>
+  new Set((await fragmentsOf(host)).map(({ name }) => name)).size === stripes;
 
 test.serial(
   'a container of a policy is made once there are hosts for it, and each gets one fragment a stripe',
@@ -61,7 +60,7 @@ test.serial(
 test.serial('with a host killed and the fragments of another gone every byte is read', async (t) => {
   t.timeout(600_000);
   await cloud.shoalOk('dev', 'kill', 'shoal-3');
-  for (const file of await fragmentsOf('shoal-5')) await rm(file);
+  emptyContainers(await chunksOf('shoal-5'));
   for (const host of ['shoal-1', 'shoal-5', 'shoal-6']) t.true((await read(host)).equals(bytes), host);
   await cloud.shoalOk('dev', 'start', 'shoal-3');
   await eventually('a read has them rebuilt', healMs, hasAll('shoal-5'));
@@ -69,18 +68,16 @@ test.serial('with a host killed and the fragments of another gone every byte is 
 
 test.serial('a fragment that rotted is found by the scrub and rebuilt; lost ones come back', async (t) => {
   t.timeout(2 * healMs);
-  const [file = '', ...others] = await fragmentsOf('shoal-4');
-  const good = await readFile(file);
-  const handle = await open(file, 'r+');
-  await handle.write(randomBytes(4_096), 0, 4_096, 70_000);
-  await handle.close();
   await cloud.shoalOk('dev', 'kill', 'shoal-4');
-  for (const other of others) await rm(other);
+  await rm(`${await chunksOf('shoal-4')}/v2`, { recursive: true });
   await cloud.shoalOk('dev', 'start', 'shoal-4');
   await eventually('the lost ones are back', healMs, hasAll('shoal-4'));
+  const [rotten] = await fragmentsOf('shoal-4');
+  const good = bytesAt(rotten);
+  damageAt(rotten);
   await cloud.shoalOk('scrub', 'run');
   await eventually('the rotten one is as it was', healMs, async () =>
-    (await readFile(file).catch(() => Buffer.alloc(0))).equals(good),
+    (await fragmentsOf('shoal-4')).some((record) => bytesAt(record).equals(good)),
   );
   await cloud.shoalOk('dev', 'kill', 'shoal-1');
   t.true((await read('shoal-4')).equals(bytes));

@@ -1,8 +1,8 @@
 /** shoal repair and shoal scrub on real hosts whose disks rot and lose files behind the agents' backs. */
 import { randomBytes } from 'node:crypto';
-import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
+import { bytesAt, damageAt, emptyContainers, recordsIn } from '../chunk/stored.ts';
 import { eventually, patienceMs, startCloud } from './cloud.ts';
 
 const objects = 8;
@@ -45,22 +45,18 @@ test('shoal repair, shoal scrub: damage and loss on a disk are found, mended and
   await put('c');
   for (let index = 0; index < objects; index++) await put(`c/${index}`, randomBytes(100_000));
 
-  const folderOf = async (name: string) => join((await cloud.host(name)).dataDir, 'chunks', 'v1', 'chunk');
-  const filesOf = async (name: string): Promise<string[]> => {
-    const folder = await folderOf(name);
-    const names = await readdir(folder, { recursive: true });
-    return names.filter((file) => /[0-9a-f]{64}$/.test(file)).map((file) => join(folder, file));
-  };
+  const folderOf = async (name: string) => join((await cloud.host(name)).dataDir, 'chunks');
+  const recordsOf = async (name: string) => recordsIn(await folderOf(name));
   for (const name of ['shoal-2', 'shoal-3'])
     await eventually(
       `${name} has all chunks`,
       patienceMs,
-      async () => (await filesOf(name)).length === objects,
+      async () => (await recordsOf(name)).length === objects,
     );
 
-  const [rotten = ''] = await filesOf('shoal-2');
-  const good = await readFile(rotten);
-  await writeFile(rotten, Buffer.from(good).fill(1, 500, 502));
+  const [rotten] = await recordsOf('shoal-2');
+  const good = bytesAt(rotten);
+  damageAt(rotten);
   t.regex(
     (await cloud.shoal('scrub', 'run', '--cloud', 'shoal-1')).err,
     /^Started on 3 hosts\. "shoal scrub status"/,
@@ -69,20 +65,22 @@ test('shoal repair, shoal scrub: damage and loss on a disk are found, mended and
     const { lastPass } = await of<ScrubState>('scrub', 'shoal-2');
     return lastPass?.damaged === 1 && lastPass.chunks === objects;
   });
-  await eventually('it is mended', patienceMs, async () => good.equals(await readFile(rotten)));
+  await eventually('it is mended', patienceMs, async () =>
+    (await recordsOf('shoal-2')).some((record) => bytesAt(record).equals(good)),
+  );
   await eventually('and counted', patienceMs, async () => {
     const { damaged, repairedBytes } = await of<RepairState>('repair', 'shoal-2');
     return damaged === 0 && repairedBytes >= good.length;
   });
   t.regex(await shoal('scrub', 'status'), /^NAME +POSITION +READ +RATE +DAMAGED +LAST PASS/);
 
-  const lost = await filesOf('shoal-3');
-  for (const path of lost) await rm(path);
+  emptyContainers(await folderOf('shoal-3'));
+  await shoal('scrub', 'run');
   t.deepEqual(JSON.parse(await shoal('repair', 'run', '--output', 'json')), { hosts: 3 });
   await eventually(
-    'all files are back',
+    'all chunks are back',
     patienceMs,
-    async () => (await filesOf('shoal-3')).length === objects,
+    async () => (await recordsOf('shoal-3')).length === objects,
   );
   await eventually('nothing is missing', patienceMs, async () => {
     const { missing, damaged } = await of<RepairState>('repair', 'shoal-3');

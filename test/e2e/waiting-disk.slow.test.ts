@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { MiB, minuteMs, secondMs } from '../../proto/units.ts';
+import { recordsIn } from '../chunk/stored.ts';
 import { startDevCloud } from '../network/dev-cloud.ts';
 import { notIsolated } from '../network/fabric/box.ts';
 import { lacking, skipIf } from '../skip.ts';
@@ -24,7 +25,7 @@ const waitFor = async (what, look) => {
   return found;
 };
 const filesIn = (host, folder) => readdirSync(join(host.dataDir, folder), { recursive: true });
-const chunksOn = (host) => filesIn(host, 'chunks/v1/chunk').filter((name) => name.length > 64);
+const chunksOn = (host) => recordsIn(join(host.dataDir, 'chunks')).map(({ name }) => name);
 
 skipIf(test.serial, obstacle)('a disk whose log is on two dead hosts starts at one command', async (t) => {
   t.timeout(10 * minuteMs);

@@ -3,7 +3,7 @@
  * serves bytes that are not the chunk's, forgets every row, makes up layouts. The others go on, and say so.
  */
 import { createHash } from 'node:crypto';
-import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
@@ -22,6 +22,7 @@ import { formatHostVersion, newestFormat } from '../../proto/format.ts';
 import type { HostId } from '../../proto/ids.ts';
 import type { LayoutTale } from '../../proto/message/layout.ts';
 import { type CloudUser, openUser } from '../chaos/client.ts';
+import { emptyContainers } from '../chunk/stored.ts';
 import { recordingRuntime } from '../peer/cluster.ts';
 import { takePorts } from '../ports.ts';
 import { until } from '../until.ts';
@@ -233,9 +234,7 @@ test('hostile host: an owner of everything that lies about chunks, rows and layo
   const said = (host: Host, message: string): boolean => host.lines.some((line) => line.message === message);
 
   // Host a loses its chunks: what it reads now comes from the other two, the liar among them.
-  const chunks = join(a.directory, 'chunks');
-  for (const folder of await readdir(chunks, { recursive: true }))
-    if (/[0-9a-f]{64}$/.test(folder)) await rm(join(chunks, folder));
+  emptyContainers(join(a.directory, 'chunks'));
   for (let round = 0; round < 3; round++)
     for (let index = 0; index < objects; index++) {
       t.true(await readRight(a, index), `o${index} at a`);

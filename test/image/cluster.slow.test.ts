@@ -7,9 +7,9 @@ import test from 'ava';
 import { fillMsMax } from '../../agent/chunk/limits.ts';
 import { connectImages } from '../../cli/library/image.ts';
 import { MiB } from '../../proto/units.ts';
+import { recordsIn } from '../chunk/stored.ts';
 import { type HostRow, startCloud, type TestCloud } from '../e2e/cloud.ts';
 import { until } from '../until.ts';
-import { shell } from './forms.ts';
 import { serveWeb } from './web.ts';
 
 let cloud: TestCloud;
@@ -24,13 +24,12 @@ test.before(async () => {
 test.after.always(() => cloud?.stop());
 
 /** With three hosts, each comes to hold every chunk. */
-const chunkNames = async () => {
-  const { stdout } = await shell(
-    cloud.directory,
-    "find . -path '*/chunks/*' -type f -size +512k -printf '%f\\n'",
+const chunkNames = () =>
+  new Set(
+    hosts
+      .flatMap(({ dataDir }) => recordsIn(join(dataDir, 'chunks')))
+      .flatMap(({ name, length }) => (length > MiB / 2 ? name : [])),
   );
-  return new Set(stdout.match(/[0-9a-f]{60,}/g));
-};
 
 test.serial('the same bytes take no new space, however they arrive', async (t) => {
   const data = randomBytes(9 * MiB);
@@ -40,7 +39,7 @@ test.serial('the same bytes take no new space, however they arrive', async (t) =
     status: 'active',
     os_hash_value: hash('sha512', data),
   });
-  const stored = await chunkNames();
+  const stored = chunkNames();
   t.is(stored.size, 3);
 
   const images = await at(hosts[1]);
@@ -52,17 +51,17 @@ test.serial('the same bytes take no new space, however they arrive', async (t) =
   }
   await images.upload(await fresh(), stalling());
   await images.upload(await fresh(), file, { partBytes: 4 * MiB });
-  t.deepEqual(await chunkNames(), stored);
+  t.deepEqual(chunkNames(), stored);
 
   const { token, storageUrl } = await cloud.token(hosts[0].name);
   const swift = (method, path, body?) =>
     fetch(storageUrl + path, { method, body, headers: { 'x-auth-token': token } });
   await swift('PUT', '/c');
   await swift('PUT', '/c/disk', data.toReversed());
-  const withObject = await chunkNames();
+  const withObject = chunkNames();
   await shoal('create', 'object', '--url', 'shoal://c/disk');
   await swift('DELETE', '/c/disk');
-  t.deepEqual(await chunkNames(), withObject);
+  t.deepEqual(chunkNames(), withObject);
   await cloud.shoalOk('image', 'download', 'object', '--file', file);
   t.true((await readFile(file)).equals(data.toReversed()));
 });

@@ -21,7 +21,9 @@ asRoot('manual: recover from a lost password, disk, data directory, host and maj
   await manual.store('node1');
   await follow('A host is down');
 
-  const chunks = 'find /mnt/disk2 /var/lib/shoal/chunks -path "*/v1/chunk/*" -type f | wc -l';
+  // Each is 300,000 bytes long.
+  const containers = `find /mnt/disk2 /var/lib/shoal/chunks -path '*/v2/chunk/*' -printf '%b\n'`;
+  const chunks = `${containers} | awk '{ blocks += $1 } END { print int(blocks * 512 / 300000) }'`;
   const addDisk = `s|{|{"chunkDirectories": ["/mnt/disk2"],|`;
   const mountDisk = 'mkdir -p /mnt/disk2 && mount --bind "$(mktemp -d -p ~)" /mnt/disk2';
   await on('node2', `${mountDisk}; systemctl stop shoal; mv /var/lib/shoal/chunks/* /mnt/disk2`);

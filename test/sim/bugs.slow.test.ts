@@ -8,6 +8,7 @@ import { unvalidatedAddresses } from './bugs/addresses.ts';
 import { checkThenCount, readThenPlace } from './bugs/admission.ts';
 import { clearingBugs } from './bugs/clearing.ts';
 import { clusterBugs } from './bugs/cluster.ts';
+import { containerBugs } from './bugs/containers.ts';
 import { diskBugs } from './bugs/disks.ts';
 import { failoverBugs } from './bugs/failover.ts';
 import { flowBugs } from './bugs/flow.ts';
@@ -20,6 +21,7 @@ import { ringBugs } from './bugs/ring.ts';
 import { addressesScenario } from './scenario/addresses.ts';
 import { admissionScenario } from './scenario/admission.ts';
 import { clusterScenario } from './scenario/cluster.ts';
+import { containersScenario } from './scenario/containers.ts';
 import { disksScenario } from './scenario/disks.ts';
 import { failoverScenario } from './scenario/failover.ts';
 import { flowScenario } from './scenario/flow.ts';
@@ -231,6 +233,12 @@ const planted: Readonly<Record<string, Planted>> = {
         seed,
         seen: /two running copies|outdated memory/,
       },
+    ]),
+  ),
+  ...Object.fromEntries(
+    Object.entries(containerBugs).map(([bug, { openDirectory, ...where }]) => [
+      bug,
+      { broken: containersScenario(openDirectory), sound: containersScenario(), ...where },
     ]),
   ),
   ...Object.fromEntries(
