@@ -61,6 +61,7 @@ test('references: a chunk wants an SSD if any user does, as disks of earlier rel
   state.isHomeUp = true;
   t.is(await references.classOf(id), 'ssd');
   await references.moveHome(never);
+  t.is(await references.classOf(id), 'ssd', 'also when that user is not the first');
   for (let user = 0; user < 256; user++) await references.add(chunk, `image:${user}`);
   t.is(await references.classOf(id), undefined, 'the user that wants an SSD is beyond the page');
 });
