@@ -1,6 +1,6 @@
 /** Several data directories per host, one of which fills, turns read-only, is unmounted or comes back empty. */
 import { randomBytes } from 'node:crypto';
-import { mkdir, mkdtemp, readdir, rm, symlink } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, rename, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
@@ -176,3 +176,44 @@ test('directories: one that fails for a shelf fails for all, also before anybody
     [undefined, 'EIO while writing'],
   );
 });
+
+test('directories: single files are found after two disks have swapped their mount points', async (t) => {
+  await using folder = await chunkFolder();
+  const [a, b, aside] = ['a', 'b', 'aside'].map((name) => join(folder.path, name));
+  const open = () => openFiles([a, b], { store: folder.store, ...beforeContainers });
+  const before = await open();
+  const chunks = [someChunk(), someChunk(), someChunk()];
+  for (const [at, { id, bytes }] of chunks.entries())
+    await before.put(id, bytes, undefined, (path) => path === (at === 0 ? a : b));
+  await rename(a, aside);
+  await rename(b, a);
+  await rename(aside, b);
+  const files = await open();
+  await files.indexed();
+  t.deepEqual(
+    chunks.map(({ id }) => files.locate(id)?.directory),
+    [b, a, a],
+  );
+});
+
+mountTest(
+  'directories: a bad block costs its chunk, and a disk that drops out keeps its entries',
+  async (t) => {
+    await using disk = await diskOf(2);
+    const files = await openFiles([disk.path]);
+    const [first, second] = [someChunk(), someChunk()];
+    for (const { id, bytes } of [first, second]) await files.put(id, bytes);
+    // The first pages of a process are not mapped, so reading them gives EIO.
+    const container = files.locate(first.id)?.path ?? '';
+    await rm(container);
+    await symlink('/proc/self/mem', container);
+    await t.throwsAsync(files.read(first.id), { code: 'DAMAGED' });
+    t.is(files.locate(first.id), undefined);
+    t.is(files.directories[0].retired, undefined);
+
+    disk.turnReadOnly();
+    await t.throwsAsync(files.read(second.id), { code: 'INTERNAL' });
+    t.is(files.locate(second.id)?.path, container);
+    t.regex(files.directories[0].retired ?? '', /after a failed read/);
+  },
+);

@@ -213,24 +213,36 @@ const dropLostSingles = async ({ index, lock }: RecoveryParts, home: Home): Prom
   await Promise.all(page.map(drop));
 };
 
-/** An earlier release may have run in between and added or deleted files, so each start looks until all have moved. */
-export const recoverSingles = (parts: RecoveryParts, rest: () => Promise<void>): Promise<void> =>
-  eachHome(parts, async (home) => {
-    const { index } = parts;
-    const { singles } = home.directory;
-    let unseen = index.usages.get(home.singles)?.chunks ?? 0;
-    for (const folder of singles.folders) {
-      const names = (await singles.list(folder)) as ChunkId[];
-      for (let at = 0; at < names.length; at += indexPageKeys) {
-        const page = names.slice(at, at + indexPageKeys).map((name) => ({ name, known: index.get(name) }));
-        unseen -= page.filter(({ known }) => known?.container === home.singles).length;
-        await indexSingles(
-          parts,
-          home,
-          page.flatMap(({ name, known }) => (known ? [] : name)),
-        );
-        await rest();
-      }
+/** Adds the entries that files lack. Resolves with the number of entries whose files it did not see. */
+const listSingles = async (parts: RecoveryParts, home: Home, rest: () => Promise<void>): Promise<number> => {
+  const { index } = parts;
+  const { singles } = home.directory;
+  let unseen = index.usages.get(home.singles)?.chunks ?? 0;
+  for (const folder of singles.folders) {
+    const names = (await singles.list(folder)) as ChunkId[];
+    for (let at = 0; at < names.length; at += indexPageKeys) {
+      const page = names.slice(at, at + indexPageKeys).map((name) => ({ name, known: index.get(name) }));
+      unseen -= page.filter(({ known }) => known?.container === home.singles).length;
+      await indexSingles(
+        parts,
+        home,
+        page.flatMap(({ name, known }) => (known ? [] : name)),
+      );
+      await rest();
     }
-    if (unseen > 0) await dropLostSingles(parts, home);
+  }
+  return unseen;
+};
+
+/** An earlier release may have run in between and added or deleted files, so each start looks until all have moved. */
+export const recoverSingles = async (parts: RecoveryParts, rest: () => Promise<void>): Promise<void> => {
+  let hasLost = false;
+  await eachHome(parts, async (home) => {
+    if ((await listSingles(parts, home, rest)) <= 0) return;
+    hasLost = true;
+    await dropLostSingles(parts, home);
   });
+  // They may be in another directory, as when two disks have swapped their mount points.
+  if (hasLost && parts.copies.homes.length > 1)
+    await eachHome(parts, async (home) => void (await listSingles(parts, home, rest)));
+};

@@ -3,13 +3,13 @@ import { ShoalError } from '../../../proto/error.ts';
 import type { ChunkId } from '../../../proto/ids.ts';
 import type { Timers } from '../../runtime/ports.ts';
 import { recoveryWaitMs } from '../limits.ts';
-import type { Copy } from './copies.ts';
+import { type Copy, isSingle } from './copies.ts';
 import { type RecoveryParts, recoverContainers, recoverSingles } from './recover.ts';
 
 export interface Recovery {
   /** Resolves when it is complete. Throws if this attempt fails. */
   done(): Promise<void>;
-  /** As `Copies.find`, and also looks for a single file that has no entry yet. */
+  /** As `Copies.find`, and also looks for a single file whose entry is still missing or wrong. */
   find(name: ChunkId): Promise<Copy | undefined>;
   /** Throws BUSY while a chunk without an entry may still be in a container. */
   checkAbsence(name: ChunkId): void;
@@ -48,7 +48,8 @@ export const startRecovery = async (
     done,
     async find(name) {
       const copy = copies.find(name);
-      if (copy || hasSingles) return copy;
+      if (hasSingles || (copy && !isSingle(copy))) return copy;
+      if (copy && (await copy.home.directory.singles.sizeOf(name)) !== undefined) return copy;
       for (const home of copies.homes) {
         const length = await home.directory.singles.sizeOf(name);
         if (length !== undefined) return { home, container: home.singles, at: 0, length };

@@ -1,5 +1,7 @@
 /** The disk below a chunk directory: its queue of calls, and what their errors mean. */
-import { ShoalError } from '../../../proto/error.ts';
+import { unlink, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { hasCode, ShoalError } from '../../../proto/error.ts';
 import { type DiskQueue, diskQueue } from './disk-queue.ts';
 import { fileCode } from './whole-file.ts';
 
@@ -11,12 +13,17 @@ export interface Disk {
   /** The error for a failed call. A failing disk retires the directory. */
   failure(action: string, doing: string, cause: unknown): unknown;
   writing<T>(what: string, work: () => Promise<T>): Promise<T>;
-  /** A missing file gives undefined, and EIO throws DAMAGED. */
+  /** A missing file gives undefined. An I/O error throws DAMAGED if the disk still works, and otherwise retires the directory. */
   reading<T>(what: string, work: () => Promise<T | undefined>): Promise<T | undefined>;
 }
 
 /** What a disk says that is no more to be relied on; ENOENT: folders that were made are gone. */
 const retiringCodes: ReadonlySet<string> = new Set(['EIO', 'EROFS', 'ENXIO', 'ENOENT']);
+
+/** Linux's EBADMSG and EUCLEAN, by which ext4 and XFS report a damaged inode. Node has no names for them. */
+const corruptErrnos: ReadonlySet<unknown> = new Set([-74, -117]);
+const isUnreadable = (cause: unknown): boolean =>
+  fileCode(cause) === 'EIO' || (cause instanceof Error && 'errno' in cause && corruptErrnos.has(cause.errno));
 
 export const diskAt = (path: string, retire: (why: string) => void): Disk => {
   const failure: Disk['failure'] = (action, doing, cause) => {
@@ -27,20 +34,37 @@ export const diskAt = (path: string, retire: (why: string) => void): Disk => {
     if (retiringCodes.has(code)) retire(`${code} while ${doing}`);
     return new ShoalError('INTERNAL', `Cannot ${action}: ${code}`, { cause });
   };
+  const queue = diskQueue(path);
+  /**
+   * Tells a bad block from a disk that has dropped out, where every read fails. Its chunks must keep their entries, or
+   * compaction would delete them once it is back.
+   */
+  const takesWrites = async (): Promise<boolean> => {
+    const probe = join(path, 'v1', 'probe');
+    try {
+      await queue.run(async () => {
+        await writeFile(probe, 'probe', { mode: 0o600, flush: true });
+        await unlink(probe).catch(() => {});
+      });
+      return true;
+    } catch (cause) {
+      return hasCode(failure('test the disk', 'testing it after a failed read', cause), 'DISK_FULL');
+    }
+  };
   return {
     path,
     retire,
     failure,
-    queue: diskQueue(path),
+    queue,
     writing: (what, work) =>
       work().catch((cause: unknown) => {
         throw failure(`store ${what} in ${JSON.stringify(path)}`, 'writing', cause);
       }),
     reading: (what, work) =>
-      work().catch((cause: unknown) => {
+      work().catch(async (cause: unknown) => {
         if (cause instanceof ShoalError) throw cause;
         if (fileCode(cause) === 'ENOENT') return undefined;
-        const code = fileCode(cause) === 'EIO' ? 'DAMAGED' : 'INTERNAL';
+        const code = isUnreadable(cause) && (await takesWrites()) ? 'DAMAGED' : 'INTERNAL';
         throw new ShoalError(code, `Cannot read ${what} in ${JSON.stringify(path)}`, { cause });
       }),
   };
