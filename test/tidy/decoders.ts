@@ -29,6 +29,7 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/chunk/disk/whole-file.ts': 'gives bytes as they are',
   'agent/chunk/gc/debt.ts': 'own store only',
   'agent/chunk/limits.ts': 'a name that begins so',
+  'agent/chunk/repair/scrub-pass.ts': 'own store only',
   'agent/chunk/repair/scrub.ts': 'own store only',
   'agent/chunk/stripe/coding.ts': 'target "fragments"',
   'agent/cluster/alerts/courier.ts': 'one schema over each message',
