@@ -262,3 +262,19 @@ test('chunk files: a walk over many chunks lets other work run', async (t) => {
   t.deepEqual(seen.sort(), chunks.map(({ id }) => id).sort());
   t.true((await seenAtNextTurn) <= indexPageKeys);
 });
+
+inBothForms(
+  'a file that is deleted under the agent is not kept, and its directory stays in use',
+  async (t, form) => {
+    await using at = await folder();
+    const files = await at.open(form);
+    const { id, bytes } = some();
+    await files.put(id, bytes);
+    t.true(await files.keep(id));
+    await rm(files.locate(id)?.path ?? '');
+    t.false(await files.keep(id));
+    await files.put(id, bytes);
+    t.true(await files.check(id));
+    t.is(files.directories[0].retired, undefined);
+  },
+);

@@ -89,7 +89,8 @@ export const openAppender = ({
     } catch (thrown) {
       // A full disk would otherwise collect one empty container for each attempt.
       if (open.end === 0) await directory.containers.remove(open.container).catch(() => {});
-      for (const { done } of chunks) done.reject(thrown);
+      if (open.end > 0 && hasCode(thrown, 'NOT_FOUND')) waiting.unshift(...chunks);
+      else for (const { done } of chunks) done.reject(thrown);
     }
     writing.delete(open.container);
     void writeNext();

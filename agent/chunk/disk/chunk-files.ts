@@ -95,6 +95,15 @@ export const openChunkFiles = async (
     return copy && inUse(copy.home.directory) ? copy : undefined;
   };
 
+  /** Its file was neither deleted nor cut short. */
+  const isInFile = async (id: ChunkId): Promise<boolean> => {
+    const copy = await findInUse(id);
+    if (!copy) return false;
+    const { singles, containers } = copy.home.directory;
+    const sizing = isSingle(copy) ? singles.sizeOf(id) : containers.sizeOf(copy.container);
+    return ((await sizing.catch(() => undefined)) ?? -1) >= copy.at + copy.length;
+  };
+
   const rechecks = new Map(copies.homes.map((home) => [home, gate(recheckInFlightMax)]));
   /** Is a good copy here? Under the lock. */
   const isGoodLocked = async (id: ChunkId): Promise<boolean> => {
@@ -206,7 +215,7 @@ export const openChunkFiles = async (
     keep: (id) =>
       locks.run(id, async () => {
         // An entry alone is no proof: on a full disk a record is punched out before its entry goes.
-        const isHere = recentlyGood.has(id) ? (await findInUse(id)) !== undefined : await isGoodLocked(id);
+        const isHere = (recentlyGood.has(id) && (await isInFile(id))) || (await isGoodLocked(id));
         if (isHere) for (const listener of putListeners) listener(id);
         return isHere;
       }),

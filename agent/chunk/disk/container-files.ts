@@ -4,6 +4,7 @@ import { mkdir, readdir, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { trim } from 'fs-native-extensions';
+import { ShoalError } from '../../../proto/error.ts';
 import { copyBytes } from '../../base/bytes.ts';
 import { roundToBlocks } from '../container/batch.ts';
 import { blockBytes, directBytesMin } from '../limits.ts';
@@ -20,7 +21,7 @@ const zeros = new Uint8Array(blockBytes);
 export interface ContainerFiles {
   list(): Promise<string[]>;
   pathOf(container: string): string;
-  /** Writes each piece from the next block boundary, durably. Offset 0 creates the file. Throws DISK_FULL. */
+  /** Writes each piece from the next block boundary, durably. Offset 0 creates the file. Throws DISK_FULL, and NOT_FOUND if it was deleted. */
   append(container: string, at: number, pieces: readonly Uint8Array[]): Promise<void>;
   /** Not verified. Undefined if the file is gone or ends before. Throws DAMAGED if the disk cannot read it. */
   read(container: string, at: number, length: number, buffers?: BufferPool): Promise<Uint8Array | undefined>;
@@ -157,7 +158,14 @@ export const openContainerFiles = (disk: Disk, folder: string): ContainerFiles =
         return (await readdir(folder)).filter((name) => namePattern.test(name));
       }),
     append: (container, at, pieces) =>
-      disk.writing('chunks', () => queue.run(() => append(pathOf(container), at, pieces))),
+      disk.writing('chunks', () =>
+        queue
+          .run(() => append(pathOf(container), at, pieces))
+          .catch((cause: unknown) => {
+            if (at === 0 || fileCode(cause) !== 'ENOENT' || !existsSync(folder)) throw cause;
+            throw new ShoalError('NOT_FOUND', `Cannot append to ${pathOf(container)}: it was deleted`);
+          }),
+      ),
     read: (container, at, length, buffers) =>
       reading(container, () =>
         queue.run(async () => {
