@@ -33,7 +33,7 @@ export const indexedIn = async ({ index }: SurveyParts, container: string): Prom
   const live: LiveRecord[] = [];
   for await (const { name, location } of index.entries())
     if (location.container === container)
-      live.push({ name, at: location.at, length: location.length, batchAt: 0 });
+      live.push({ name, at: location.at, length: location.length, headerAt: 0, headerEnd: 0 });
   return live.sort((a, b) => a.at - b.at);
 };
 

@@ -92,7 +92,12 @@ export const openDirectories = async (
 };
 
 /** The shelves of a directory are on one disk. When it fails for one of them, it has failed for all. */
-export const retireTogether = (shelves: readonly Pick<Directories, 'directories' | 'onRetire'>[]): void => {
+export const retireTogether = (
+  shelves: readonly {
+    readonly directories: readonly Pick<DataDirectory, 'path' | 'retired' | 'retire'>[];
+    onRetire(listener: () => void): void;
+  }[],
+): void => {
   const all = shelves.flatMap(({ directories }) => directories);
   const spread = (): void => {
     for (const { path, retired } of all)

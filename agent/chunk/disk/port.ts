@@ -57,7 +57,7 @@ export interface ChunkFiles {
   tidy(directory: string, signal: AbortSignal, pace: Pace): Promise<boolean>;
   readonly directories: readonly Pick<
     DataDirectory,
-    'path' | 'retired' | 'kind' | 'isStalled' | 'freeBytes'
+    'path' | 'retired' | 'retire' | 'kind' | 'isStalled' | 'freeBytes'
   >[];
   /** Called once for each directory that is retired while it is in use. */
   onRetire(listener: () => void): void;
