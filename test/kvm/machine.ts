@@ -2,8 +2,9 @@
  * The nested machine: Debian 13 on its own kernel, in QEMU's emulation of an AMD CPU that can virtualize. It has KVM,
  * cgroup v2, AppArmor, vhost-net, bonds and VLANs whatever this machine has. It has no network, and keeps no change.
  */
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { cache as guestCache } from '../guest/cache.ts';
@@ -15,6 +16,8 @@ export const nestedTree = '/srv/shoal';
 
 /** The machine's own clock runs slower the busier this machine is, so its timeouts are no bound here. */
 const runMsMax = 60 * 60_000;
+/** Of the emulator's CPU time. A guest that spins on a lock almost stops the machine's clock. */
+const silentCpuMsMax = 8 * 60_000;
 
 export interface NestedRun {
   /** Runs in bash as root, in the source tree. */
@@ -26,6 +29,30 @@ export interface NestedRun {
 
 const kernelOptions =
   'console=ttyS0 loglevel=1 panic=-1 mitigations=off nowatchdog tsc=reliable cryptomgr.notests init_on_alloc=0 bonding.max_bonds=0';
+
+/** Has `init` print the machine's state and end it. Kills a machine that does not react. */
+const endIfSilent = (qemu: ChildProcess, onSilent: () => void): void => {
+  const cpuMs = (): number => {
+    if (qemu.exitCode !== null || qemu.signalCode !== null) return 0;
+    // User and system time of all threads, in ticks of 10 ms.
+    const fields = readFileSync(`/proc/${qemu.pid}/stat`, 'utf8').split(') ')[1].split(' ');
+    return 10 * (Number(fields[11]) + Number(fields[12]));
+  };
+  let heardMs = 0;
+  let askedMs: number | undefined;
+  qemu.stdout.on('data', () => (heardMs = cpuMs()));
+  // The machine may end before it has read the line.
+  qemu.stdin.on('error', () => undefined);
+  const timer = setInterval(() => {
+    if (askedMs === undefined && cpuMs() - heardMs > silentCpuMsMax) {
+      askedMs = cpuMs();
+      onSilent();
+      qemu.stdin.write('\n');
+    }
+    if (askedMs !== undefined && cpuMs() - askedMs > 2 * 60_000) qemu.kill('SIGKILL');
+  }, 5_000);
+  qemu.once('close', () => clearInterval(timer));
+};
 
 const boot = async (disks: string, { script, hasSystemd, onLine }: NestedRun) => {
   const words = [
@@ -45,17 +72,21 @@ const boot = async (disks: string, { script, hasSystemd, onLine }: NestedRun) =>
   ];
   const qemu = spawn('setpriv', ['--pdeathsig=KILL', 'qemu-system-x86_64', ...words], {
     cwd: disks,
-    stdio: ['ignore', 'pipe', 'pipe'],
     timeout: runMsMax,
   });
   let isFrozen = false;
   killIfFrozen(qemu, () => (isFrozen = true));
   let output = '';
+  const tell = (line: string): void => {
+    output += `${line}\n`;
+    onLine(line);
+  };
+  endIfSilent(qemu, () =>
+    tell(`The machine has printed nothing in ${silentCpuMsMax / 1_000} s of CPU time.`),
+  );
   for (const stream of [qemu.stdout, qemu.stderr])
     createInterface({ input: stream, crlfDelay: Infinity }).on('line', (line) => {
-      if (line.includes("TCG doesn't support")) return;
-      output += `${line}\n`;
-      onLine(line);
+      if (!line.includes("TCG doesn't support")) tell(line);
     });
   await once(qemu, 'close');
   if (isFrozen) console.error('The emulated machine froze.');

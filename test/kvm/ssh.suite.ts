@@ -2,13 +2,13 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import test from 'ava';
-import { consoleOf, specOf } from '../conform/hypervisor.ts';
+import { specOf } from '../conform/hypervisor.ts';
 import { guestImage } from '../guest/guest.ts';
 import { run } from '../guest/run.ts';
 import { machinesDirectory, openDriver, runInGuest } from '../hypervisors/real-qemu.ts';
 import { sh } from '../network/fabric/box.ts';
 import { openLab, subnet, withoutAudits } from '../network/fabric/lab.ts';
-import { until } from '../until.ts';
+import { untilBooted } from './booted.ts';
 
 test('SSH through a floating IP carries data both ways', async (t) => {
   await sh('ip link add outside up type bridge');
@@ -28,11 +28,7 @@ test('SSH through a floating IP carries data both ways', async (t) => {
   const nics = [{ id: port.id, macAddress: port.macAddress, mtu: network.mtu, link }];
   await driver.define({ ...specOf(id, await guestImage(), 'guest'), nics }, new AbortController().signal);
   await driver.setPower(id, 'running');
-  await until(
-    'the guest is ready',
-    async () => (await consoleOf(driver, id)).includes('guest: ready'),
-    600_000,
-  );
+  await untilBooted(driver, id);
 
   const [key, sent, received] = ['key', 'sent', 'received'].map((name) => `/tmp/${id}.${name}`);
   await run('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-C', '', '-f', key]);

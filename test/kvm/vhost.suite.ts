@@ -10,6 +10,7 @@ import { machinesDirectory, openDriver, runInGuest } from '../hypervisors/real-q
 import { sh } from '../network/fabric/box.ts';
 import { openLab, subnet, withoutAudits } from '../network/fabric/lab.ts';
 import { until } from '../until.ts';
+import { untilBooted } from './booted.ts';
 
 const waitMs = 600_000;
 const { signal } = new AbortController();
@@ -67,11 +68,7 @@ test('a confined guest uses vhost-net on each queue, and keeps its NICs on a hos
     signal,
   );
   await driver.setPower(id, 'running');
-  await until(
-    'the prompt',
-    async () => Buffer.from(await driver.readConsole(id, 1_000)).includes(' # '),
-    waitMs,
-  );
+  await untilBooted(driver, id, ' # ');
   t.true(await answers());
   t.regex(await runInGuest(driver, id, 'echo /sys/class/net/eth0/queues/*'), /rx-0 .*rx-1 .*tx-0 .*tx-1$/);
   t.is(vhostFiles(), 2);
