@@ -217,3 +217,13 @@ mountTest(
     t.regex(files.directories[0].retired ?? '', /after a failed read/);
   },
 );
+
+mountTest('directories: a deletion on a read-only disk retires it, as a write does', async (t) => {
+  await using disk = await diskOf(2);
+  const files = await openFiles([disk.path]);
+  const { id, bytes } = someChunk(64 * 1024);
+  await files.put(id, bytes);
+  disk.turnReadOnly();
+  t.true(await files.remove(id, () => true));
+  t.is(files.directories[0].retired, 'EROFS while deleting');
+});

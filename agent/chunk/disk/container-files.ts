@@ -187,7 +187,8 @@ export const openContainerFiles = (disk: Disk, folder: string): ContainerFiles =
         .catch((thrown: unknown) => {
           const code = fileCode(thrown);
           if (code === 'ENOTSUP' || code === 'ENOSYS') canPunch = false;
-          else if (code !== 'ENOENT') throw thrown;
+          else if (code !== 'ENOENT')
+            throw disk.failure(`free space in ${pathOf(container)}`, 'deleting', thrown);
         });
     },
     get canPunch() {
@@ -197,7 +198,8 @@ export const openContainerFiles = (disk: Disk, folder: string): ContainerFiles =
       await queue
         .run(() => unlink(pathOf(container)))
         .catch((cause: unknown) => {
-          if (fileCode(cause) !== 'ENOENT') throw cause;
+          if (fileCode(cause) !== 'ENOENT')
+            throw disk.failure(`delete ${pathOf(container)}`, 'deleting', cause);
         });
       forgetFile(pathOf(container));
     },
