@@ -23,7 +23,7 @@ import { mutateBytes } from '../fuzz/mutate-bytes.ts';
 import { prng } from '../sim/prng.ts';
 import { holds, putSome, removeAll } from './holdings.ts';
 import { beforeContainers, chunkFolder, someChunk, tidyAll } from './open-files.ts';
-import { damageAt } from './stored.ts';
+import { damageAt, recordsIn } from './stored.ts';
 
 const { signal } = new AbortController();
 
@@ -130,6 +130,24 @@ test('scrub: finds a container that was cut short or deleted, and a single file 
   for (const id of [single, deleted]) rmSync(files.locate(id).path);
   await scrub(files);
   await holds(t, files, ids);
+});
+
+test('torn batch: of the records that the index never got, only whole ones are taken', async (t) => {
+  await using disk = await chunkFolder();
+  let hasDied = false;
+  const transact = (work) =>
+    hasDied ? Promise.reject(new Error('the power is off')) : disk.store.transact(work);
+  const files = await disk.open({ store: { ...disk.store, transact } });
+  const ids = await putSome(files, 1, 100);
+  hasDied = true;
+  await t.throwsAsync(putSome(files, 3, 40 * KiB));
+  const [, whole, torn, cut] = recordsIn(disk.path);
+  damageAt(torn, torn.length - 1);
+  truncateSync(cut.path, cut.at + 8 * KiB);
+  const again = await disk.open();
+  ids.push(whole.name, ...(await putSome(again, 1, 100)));
+  await holds(t, again, ids);
+  await holds(t, await disk.open({ store: memoryKeyValue() }), ids, 'and in a rebuild');
 });
 
 test('rebuild: of a damaged copy and its repair, the good one is indexed', async (t) => {
