@@ -114,6 +114,7 @@ export const elsewhere: Readonly<Record<string, string>> = {
   'agent/ring/wish-book.ts': 'target "rpc layout.wish"',
   'agent/store/write-ahead-log.ts': 'target "segment of the log"',
   'agent/table/gc/cutoff.ts': 'own store only',
+  'agent/table/split/range-index.ts': 'own store only',
   'agent/table/recovery/life-notes.ts': 'own store only',
   'agent/table/quorum/outbox.ts': 'target "answer batch"',
   'agent/table/rows/pages.ts': 'target "answer range"',
