@@ -191,15 +191,15 @@ const cluster: Readonly<
   'a deleted row that leaves no tombstone': 1,
   'a tombstone dropped before all owners have it': 15,
   'a tombstone dropped though the row was written since': 1,
-  'a chunk sent before its reference stands': 1,
+  'a chunk sent before its reference stands': 2,
   'an upload of a killed agent that is taken for an object': 6,
   'a reference given back while its upload is under way': 4,
   'references of a host that never comes back that nobody looks for': 30,
-  'a chunk deleted by a decision of before it was put again': 5,
+  'a chunk deleted by a decision of before it was put again': 20,
   'an owner that is never told what it missed': 3,
   'a row served without a look at its checksum': 24,
   'a damaged row taken for none': 24,
-  'a chunk served without a look at its content': 3,
+  'a chunk served without a look at its content': 2,
 };
 
 const entries = <Name extends string>(seeds: Readonly<Record<Name, number>>): readonly [Name, number][] =>
