@@ -206,6 +206,8 @@ export const collectCandidatesMax = 100_000;
 export const scrubStoreEveryMs = 10 * secondMs;
 /** Short chunks that the scrub reads at once. A client's read of that disk may queue behind them. */
 export const scrubGroupChunksMax = 32;
+/** So many packed chunks count as one of those, because they share a read. */
+export const scrubPackedPerChunk = 16;
 /** Groups of up to 4 MiB in one directory, so that one is hashed while the next is read: 96 MiB for up to 24 directories. */
 export const scrubGroupsInFlightMax = (directories: number): number =>
   Math.max(1, Math.min(3, Math.floor(24 / directories)));

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
 import { openChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
-import { scrubGroupChunksMax } from '../../agent/chunk/limits.ts';
+import { alignedBytesMin, scrubGroupChunksMax } from '../../agent/chunk/limits.ts';
 import { bufferPool } from '../../agent/chunk/pacing/buffer-pool.ts';
 import { openPace } from '../../agent/chunk/pacing/pace.ts';
 import { throttle } from '../../agent/chunk/pacing/throttle.ts';
@@ -20,7 +20,8 @@ import { until } from '../until.ts';
 import { storedChunks } from './stored.ts';
 
 const runtime = systemRuntime({ level: 'error', destination: { write: () => {} } });
-const chunkBytes = 1_000;
+/** Long enough to be read by itself. */
+const chunkBytes = alignedBytesMin;
 
 /** One directory for each count of chunks. */
 const open = async (...counts: number[]) => {
@@ -42,6 +43,7 @@ const open = async (...counts: number[]) => {
     /** Of each directory, in the order of its disk. */
     ids,
     locate: files.locate,
+    put: (bytes) => put(bytes, directories[0]).then(() => chunkIdOf(bytes)),
     store: memoryKeyValue(),
     wallMs: 1e12,
     /** Since the last start. */
@@ -169,6 +171,16 @@ test('scrub: a container that cannot be opened does not keep a pass from ending'
   await host.restart();
   await host.passEnds();
   t.deepEqual(host.read, host.ids[0]);
+});
+
+test('scrub: short chunks share a read, and only a damaged one is read again by itself', async (t) => {
+  await using host = await open(0);
+  const ids = await Promise.all(Array.from({ length: 600 }, () => host.put(randomBytes(100))));
+  host.damage(ids[300]);
+  const scrub = await host.restart();
+  await host.passEnds();
+  t.like(scrub.status().lastPass, { chunks: 600, bytes: 599 * 100, damaged: 1 });
+  t.deepEqual(host.read, [ids[300]]);
 });
 
 test('scrub: the rest after a pass', (t) => {

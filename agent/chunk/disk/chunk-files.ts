@@ -16,7 +16,7 @@ import { sub } from '../../store/namespace.ts';
 import { auditIndex } from '../container/audit.ts';
 import { isSameLocation, openChunkIndex } from '../container/chunk-index.ts';
 import { type Copy, containerFormat, type Home, isSingle, openCopies } from '../container/copies.ts';
-import { inspectHome } from '../container/inspect.ts';
+import { inspectHome, verifyPacked } from '../container/inspect.ts';
 import { startRecovery } from '../container/recovery.ts';
 import { compactHome, moveSingles, type TidyParts } from '../container/tidy.ts';
 import { chunkLockWaitersMax, recentlyGoodMax, recheckInFlightMax } from '../limits.ts';
@@ -255,6 +255,7 @@ export const openChunkFiles = async (
     },
     sums: (span) => recovery.done().then(() => index.sums(span)),
     indexed: recovery.done,
+    verifyPacked: (ids) => verifyPacked(parts, ids),
     async *inspect(path, after) {
       await recovery.done();
       const home = homeAt(path);

@@ -51,6 +51,8 @@ export interface ChunkFiles {
   indexed(): Promise<void>;
   /** The chunks of one directory in the order of its disk. Checks each container against the index on the way. */
   inspect(directory: string, after?: string): AsyncIterable<Inspected>;
+  /** Those of these neighbours on a disk that one read shows to be good. It says nothing of the others. */
+  verifyPacked(ids: readonly ChunkId[]): Promise<ReadonlySet<ChunkId>>;
   /** Checks the digests and counts against the entries, and those against the single files, and corrects them. */
   audit(signal: AbortSignal): Promise<void>;
   /** Compacts a directory's containers and moves some of its single files. Resolves with whether more are left to move. */

@@ -9,7 +9,13 @@ import type { KeyValue } from '../../store/key-value.ts';
 import { chunkIdOf } from '../chunk-name.ts';
 import type { Inspected } from '../container/inspect.ts';
 import type { ChunkFiles } from '../disk/port.ts';
-import { chunkBytesMax, scrubGroupChunksMax, scrubGroupsInFlightMax, scrubStoreEveryMs } from '../limits.ts';
+import {
+  chunkBytesMax,
+  scrubGroupChunksMax,
+  scrubGroupsInFlightMax,
+  scrubPackedPerChunk,
+  scrubStoreEveryMs,
+} from '../limits.ts';
 import type { BufferPool } from '../pacing/buffer-pool.ts';
 import type { Pace } from '../pacing/pace.ts';
 
@@ -70,26 +76,31 @@ export const readStored = <T>(
 interface Group {
   readonly chunks: Inspected[];
   bytes: number;
+  reads: number;
 }
 
 /** Neighbours on the disk, so that short chunks share the cost of a turn. */
 async function* inGroups(chunks: AsyncIterable<Inspected>): AsyncGenerator<Group, void> {
-  let group: Group = { chunks: [], bytes: 0 };
+  let group: Group = { chunks: [], bytes: 0, reads: 0 };
   for await (const chunk of chunks) {
-    const isFull = group.chunks.length >= scrubGroupChunksMax || group.bytes + chunk.length > chunkBytesMax;
+    const isFull = group.reads >= scrubGroupChunksMax || group.bytes + chunk.length > chunkBytesMax;
     if (isFull && group.chunks.length > 0) {
       yield group;
-      group = { chunks: [], bytes: 0 };
+      group = { chunks: [], bytes: 0, reads: 0 };
     }
     group.chunks.push(chunk);
     group.bytes += chunk.length;
+    group.reads += chunk.isPacked ? 1 / scrubPackedPerChunk : 1;
   }
   if (group.chunks.length > 0) yield group;
 }
 
 const verify = async (files: ChunkFiles, buffers: BufferPool, { chunks }: Group) => {
   const seen = { chunks: chunks.length, bytes: 0, damaged: 0, after: chunks.at(-1)?.cursor ?? '' };
-  const results = await Promise.allSettled(chunks.map(({ id }) => files.read(id, buffers)));
+  const good = await files.verifyPacked(chunks.flatMap(({ id, isPacked }) => (isPacked ? id : [])));
+  for (const { id, length } of chunks) if (good.has(id)) seen.bytes += length;
+  const others = chunks.filter(({ id }) => !good.has(id));
+  const results = await Promise.allSettled(others.map(({ id }) => files.read(id, buffers)));
   let stall: unknown;
   for (const result of results)
     if (result.status === 'fulfilled') {
