@@ -41,10 +41,13 @@ export const stripeFiles = (ring: StripeRing, fragments: ChunkFiles, buffers: Bu
   const due = (stripe: ChunkId): number[] => ring.dueOf(stripe, ring.self);
   /** Those that may be here: of a stray all. */
   const wanted = (stripe: ChunkId): ChunkId[] => due(stripe).map((index) => fragmentName(stripe, index));
-  const present = async (stripe: ChunkId): Promise<ChunkId[]> => {
+  const namesOf = (stripe: ChunkId): ChunkId[] => {
     const code = codeOf(stripe)?.code;
     const count = code ? fragmentCount(code) : 0;
-    const names = Array.from({ length: count }, (_, index) => fragmentName(stripe, index));
+    return Array.from({ length: count }, (_, index) => fragmentName(stripe, index));
+  };
+  const present = async (stripe: ChunkId): Promise<ChunkId[]> => {
+    const names = namesOf(stripe);
     const found = await Promise.all(names.map((name) => fragments.has(name)));
     return names.filter((_, index) => found[index]);
   };
@@ -86,7 +89,8 @@ export const stripeFiles = (ring: StripeRing, fragments: ChunkFiles, buffers: Bu
     keep: (stripe) => all(stripe, fragments.keep),
     async remove(stripe, allowed) {
       let removed = false;
-      for (const name of await present(stripe)) removed = (await fragments.remove(name, allowed)) || removed;
+      // Not only those present: on a full disk a fragment's file goes first, and its entry may have stayed.
+      for (const name of namesOf(stripe)) removed = (await fragments.remove(name, allowed)) || removed;
       return removed;
     },
     async *list(after, which, span) {
