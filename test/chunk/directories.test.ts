@@ -1,6 +1,6 @@
 /** Several data directories per host, one of which fills, turns read-only, is unmounted or comes back empty. */
 import { randomBytes } from 'node:crypto';
-import { mkdir, mkdtemp, readdir, rename, rm, symlink } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, rename, rm, statfs, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
@@ -15,6 +15,12 @@ import { beforeContainers, chunkFolder, openFiles, someChunk, tidyAll } from './
 import { namesIn } from './stored.ts';
 
 const mountTest = canMount ? test.serial : test.serial.skip;
+
+/** Chunks spread in proportion to free space, so it has as much as the first disk. It takes only the memory that is written. */
+const equalDisk = async () => {
+  const { bavail, bsize } = await statfs(tmpdir());
+  return diskOf(Math.ceil((bavail * bsize) / MiB));
+};
 
 /** A cluster whose host 1 has a second disk. */
 const startWith = (disk: SmallDisk) =>
@@ -56,7 +62,7 @@ mountTest('directories: what one has no room for goes to the other, until both a
 mountTest(
   'directories: one that turns read-only is retired and its chunks are put into the other',
   async (t) => {
-    await using disk = await diskOf(32);
+    await using disk = await equalDisk();
     await using cluster = await startWith(disk);
     await upload(cluster, 'before', 24);
     await until(
@@ -78,7 +84,7 @@ mountTest(
 mountTest(
   'directories: one that is unmounted while in use is written to no more, and mended from other hosts',
   async (t) => {
-    await using disk = await diskOf(32);
+    await using disk = await equalDisk();
     await using cluster = await startWith(disk);
     const contents = await upload(cluster, 'before', 24);
     await until(
@@ -97,7 +103,7 @@ mountTest(
 );
 
 mountTest('directories: an agent that starts while a disk is not mounted does without it', async (t) => {
-  await using disk = await diskOf(32);
+  await using disk = await equalDisk();
   await using cluster = await startWith(disk);
   await upload(cluster, 'before', 16);
   await until(

@@ -7,6 +7,7 @@ import { readConfig } from '../../agent/compose/host-config.ts';
 import { startAgent } from '../../agent/compose.ts';
 import { errorTable } from '../../proto/error.ts';
 import { openUser } from '../chaos/client.ts';
+import { recordsIn } from '../chunk/stored.ts';
 import { run, shoalBin } from '../e2e/cloud.ts';
 import { recordingRuntime } from '../peer/cluster.ts';
 import { takePorts } from '../ports.ts';
@@ -48,13 +49,11 @@ test('shoal init: chunks are kept in the directories that it is given, and in no
       201,
     );
 
-  const filesIn = async (folder: string): Promise<number> =>
-    (await readdir(folder, { recursive: true })).filter((name) => /[0-9a-f]{64}$/.test(name)).length;
-  const held = await Promise.all(disks.map(filesIn));
+  const held = disks.map((disk) => recordsIn(disk).length);
   t.is(
     held.reduce((sum, count) => sum + count, 0),
     objects,
   );
   t.true(Math.min(...held) > 0, `${held}`);
-  t.is(await filesIn(data), 0);
+  t.deepEqual(await readdir(join(data, 'chunks')), []);
 });
