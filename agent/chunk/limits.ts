@@ -118,7 +118,7 @@ export const partReadsInFlightMax = 12;
 /** A directory is stalled when one of its calls has outlasted this many checks: about as long as a put may take. */
 export const stallChecks = 5;
 export const stallCheckMs = 4 * secondMs;
-/** A container is sealed at this size. 200 TB are then 200,000 files, and a start lists them in under a second. */
+/** A container is sealed at this size. 200 TB are then 200,000 files, which each start lists. */
 export const containerBytesMax = GiB;
 /** ... or with this many records, whose headers scrub and compaction hold in memory. */
 export const containerRecordsMax = 16 * KiB;

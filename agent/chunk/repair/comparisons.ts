@@ -11,8 +11,8 @@ import { compareRetryMs } from '../limits.ts';
 import { sharedPartitions } from './compare.ts';
 
 /**
- * The pause after a round is at least this many times its length. Each comparison walks all chunk names on both hosts,
- * so with millions of chunks and many other owners a fixed period would never let a host rest.
+ * The pause after a round is at least this many times its length. A host before 0.9.0 walks all its chunk files for each
+ * comparison, so with many other owners a fixed period would never let it rest.
  */
 export const restTimes = 10;
 
