@@ -62,6 +62,8 @@ export const trackProblems = (): ProblemTracker => {
   /** Reported problems that health no longer shows, and since when. */
   let goneSince = new Map<string, number>();
   let lookedMs = 0;
+  /** The last look at which the quorum was lost, or its return was not reported yet. */
+  let quorumLostMs = Number.NEGATIVE_INFINITY;
 
   const begin = (key: string, found: Finding, entries: readonly Entry[], nowMs: number): Entry => {
     const last = entries.find((entry) => entry.key === key);
@@ -93,6 +95,11 @@ export const trackProblems = (): ProblemTracker => {
         findings.flatMap(({ code, subject }) => (absenceCodes.includes(code) ? subject.id : [])),
       );
       const hasQuorum = !findings.some(({ code }) => code === 'QUORUM_LOST');
+      if (
+        !hasQuorum ||
+        entries.some(({ change }) => change.code === 'QUORUM_LOST' && change.state === 'firing')
+      )
+        quorumLostMs = atMs;
       const isKnown = (change: Change): boolean =>
         isAboutPresence(change) || (hasQuorum && !absent.has(change.subject.hostId ?? change.subject.id));
       goneSince = new Map(
@@ -116,7 +123,9 @@ export const trackProblems = (): ProblemTracker => {
         if (goneMs !== undefined) isDue(goneMs, delays.delayMs);
         if (goneMs !== undefined || firingKeys.has(key)) continue;
         const hasRoom = firing.length + writes.length < problemsMax || finding.code === 'QUORUM_LOST';
-        if (hasRoom && isDue(firstMs, onsetMsOf(finding.code, delays)))
+        // Without a quorum every host fails to read its networks, which is no news of its own.
+        const sinceMs = finding.code === 'NETWORK_PROBLEM' ? Math.max(firstMs, quorumLostMs) : firstMs;
+        if (hasRoom && isDue(sinceMs, onsetMsOf(finding.code, delays)))
           writes.push(begin(key, finding, entries, nowMs));
       }
       for (const entry of firing) {

@@ -84,6 +84,20 @@ test('problems: what a host reported about a server does not end while the host 
   ]);
 });
 
+test('problems: networks that cannot be read without a quorum are reported only if that outlasts its return', (t) => {
+  const until = (end) =>
+    watch(400, (second) => [
+      second < 200 && finding('QUORUM_LOST', ''),
+      second < end && on('a', 'NETWORK_PROBLEM'),
+    ]);
+  const outage = [
+    [20, 'firing QUORUM_LOST'],
+    [220, 'resolved QUORUM_LOST'],
+  ];
+  t.deepEqual(until(230), outage);
+  t.deepEqual(until(500), [...outage, [240, 'firing NETWORK_PROBLEM']]);
+});
+
 test('problems: a rolling upgrade and maintenance are silent, but a host that stays stopped is not', (t) => {
   const rolling = (second) => [
     on('last', 'HOST_NOT_UPGRADED'),
