@@ -157,6 +157,8 @@ test('statistics are summed over the copies, and outlast each of them', async (t
   t.deepEqual(await shown(copy('a', '1', 9)), [1, 110, 8], 'b is silent, and a has lost a count');
   t.deepEqual(await shown(copy('a', '1', 11), copy('b', '1', 101)), [2, 112, 8]);
   t.deepEqual(await shown(copy('b', '2', 1_000)), [1, 1_112, 12], 'b has rebooted');
+  await net.service.topology.saveCounts(id, copy('b', '1', 101));
+  t.deepEqual(await shown(copy('b', '2', 1_000)), [1, 1_112, 12], 'its first copy is heard late');
   await net.service.topology.saveCounts(id, copy('b', '2', 2_000));
   t.deepEqual(await shown(), [0, 2_112, 12], 'b has given up its copy');
   await ok(`DELETE /loadbalancers/${id}?cascade=true`);

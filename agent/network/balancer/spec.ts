@@ -109,7 +109,7 @@ export interface ListenerStatistics {
 
 /** What one copy has counted, by listener. */
 export interface CopyCounts {
-  /** Tells the copy from its host's earlier ones. */
+  /** When the copy began, on its host's clock. Tells it from that host's earlier ones. */
   readonly copyId: string;
   readonly listeners: Readonly<Record<string, ListenerStatistics>>;
 }

@@ -29,6 +29,8 @@ const merge = (
   const [ended, byHost] = [[stored.ended], { ...stored.byHost }];
   for (const { hostId, copyId, listeners: now } of counts) {
     const { copyId: formerId, listeners: before = {} } = byHost[hostId] ?? {};
+    // A late answer of a copy that was replaced. Taking it would count both copies again.
+    if (Number(copyId) < Number(formerId)) continue;
     if (formerId !== copyId) ended.push(before);
     // Answers may overtake each other, and a haproxy that is killed loses its latest counts.
     const highest = sumStatistics([formerId === copyId ? before : {}, withoutActive(now)], Math.max);
