@@ -47,6 +47,8 @@ export const dialTimeoutMs = 3 * secondMs;
 export const handshakeTimeoutMs = 20 * secondMs;
 /** A failed dial answers for all requests of this long, so a dead host costs one dial, not one per request. */
 export const dialMemoryMs = 200;
+/** A connection is cut when this many attempts in a row to open a stream on it have timed out. */
+export const streamTimeoutsMax = 3;
 export const reconnectBaseMs = 200;
 /** A host that came back is found by us this late at worst; it dials us at once anyway. */
 export const reconnectCapMs = 15 * secondMs;
