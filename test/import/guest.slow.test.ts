@@ -121,7 +121,8 @@ withGuests(
       }),
     );
     const { token } = await cloud.token('shoal');
-    const { apiUrl } = (await cloud.hosts()).at(-1);
+    const hosts = await cloud.hosts();
+    const { apiUrl } = hosts.at(-1);
     const storedBeyond = (least) =>
       until('more data', async () => {
         const answer = await fetch(`${apiUrl}/volume/v3/volumes/detail?all_tenants=1&name=big-disk1`, {
@@ -141,7 +142,8 @@ withGuests(
     await once(child, 'exit');
     const resumed = must('server import big.xml');
     await Promise.race([resumed, storedBeyond(position)]);
-    await cloud.shoalOk('dev', 'kill', (await cloud.hosts())[0].name);
+    // At once: `dev kill` can take so long that the data is sent and this host is building the server.
+    process.kill(hosts[0].pid, 'SIGKILL');
     const { err } = await resumed;
     t.regex(err, /Resuming the import of "big"/);
     t.true(Number(/Sent ([\d.]+) MiB/.exec(err)[1]) < 100, err);
