@@ -42,10 +42,16 @@ export const fillFirstHost = async (
   cluster: Cluster,
   count: number,
   chunkBytes: number,
+  perContainer?: number,
 ): Promise<RehearsalHost> => {
   const [host] = openRehearsal(dirname(cluster.directories[0])).hosts;
   const [{ hostId }] = await json(cluster, 'dev', 'status');
   await stopAgent(host);
-  await fillHost(host.dataDir, { count, chunkBytes, stamp: { wallMs: Date.now(), count: 0, host: hostId } });
+  await fillHost(host.dataDir, {
+    count,
+    chunkBytes,
+    perContainer,
+    stamp: { wallMs: Date.now(), count: 0, host: hostId },
+  });
   return host;
 };

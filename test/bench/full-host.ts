@@ -1,8 +1,9 @@
 /**
  * One real agent with 1 and with 10 million chunks of 64 bytes, each with its reference row. They show the cost of a chunk
- * apart from its bytes; `large-chunks.ts` shows that of the bytes. The page cache is warm as far as memory allows.
+ * apart from its bytes; `large-chunks.ts` shows that of the bytes. The first host is also filled with as many containers as
+ * one of 200 TB has. The page cache is warm as far as memory allows.
  */
-import { readFileSync, statSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { census } from '../../agent/chunk/disk/census.ts';
 import { openChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
@@ -16,6 +17,7 @@ import { sub } from '../../agent/store/namespace.ts';
 import { pidOf, startAgent, stopAgent } from '../../cli/dev/agent-process.ts';
 import { KiB, MiB, secondMs } from '../../proto/units.ts';
 import { startCluster } from './cluster.ts';
+import { containerFolderOf } from './fill/containers.ts';
 import { fillFirstHost, scrubbedPerSecond, secondsOf } from './filled-host.ts';
 import { benchLargeChunks } from './large-chunks.ts';
 import type { BenchOptions } from './main.ts';
@@ -24,6 +26,7 @@ import { printTable, round } from './table.ts';
 import { quantile } from './times.ts';
 
 const chunkBytes = 64;
+const manyContainers = 200_000;
 /** Start-up and the comparison are the median of this many. */
 const repeats = sized(3, 1);
 
@@ -57,10 +60,14 @@ const compareSeconds = async (dataDir: string, count: number): Promise<number> =
   }
 };
 
-const measure = async (count: number, seconds: number): Promise<Record<string, number>> => {
+const measure = async (
+  count: number,
+  seconds: number,
+  perContainer?: number,
+): Promise<Record<string, number>> => {
   await using cluster = await startCluster(1);
   const startMs = performance.now();
-  const host = await fillFirstHost(cluster, count, chunkBytes);
+  const host = await fillFirstHost(cluster, count, chunkBytes, perContainer);
   const filled = (performance.now() - startMs) / secondMs;
   const [starts, comparisons]: number[][] = [[], []];
   for (let repeat = 0; repeat < repeats; repeat++)
@@ -74,6 +81,7 @@ const measure = async (count: number, seconds: number): Promise<Record<string, n
   }
   return {
     chunks: count,
+    containers: readdirSync(containerFolderOf(host.dataDir)).length,
     'fill, s': filled,
     'store, MiB': (statSync(join(host.dataDir, 'rows', 'data.mdb')).blocks * 512) / MiB,
     'start, s': quantile(starts, 0.5),
@@ -88,11 +96,12 @@ export const benchFullHost = async ({ seconds, chunks, sizeMiB }: BenchOptions):
   for (const count of chunks) results.push(await measure(count, 4 * seconds));
   const [first, last] = [results[0], results.at(-1)];
   if (first && last) {
+    const spread = await measure(first.chunks, 4 * seconds, Math.ceil(first.chunks / manyContainers));
     const rows = Object.keys(first).map((name) => [
       name,
-      ...[...results.map((result) => result[name]), last[name] / first[name]].map(round),
+      ...[...results.map((result) => result[name]), last[name] / first[name], spread[name]].map(round),
     ]);
-    printTable(['', ...chunks.map(() => ''), 'last / first'], rows);
+    printTable(['', ...chunks.map(() => ''), 'last / first', 'many containers'], rows);
     console.log('targets: start, memory and comparison grow at most 1.5 times; scrub holds its rate');
   }
   await benchLargeChunks(sizeMiB * MiB);

@@ -15,11 +15,16 @@ import { contentsOf, groupedBy, idsOf, type MadeChunks } from './made-chunks.ts'
 export const containerFolderOf = (dataDir: string): string => join(dataDir, 'chunks', 'v2', 'chunk');
 const nameOf = (container: number): string => container.toString(16).padStart(12, '0');
 
-export const fillContainers = async (dataDir: string, store: KeyValue, chunks: MadeChunks): Promise<void> => {
+export const fillContainers = async (
+  dataDir: string,
+  store: KeyValue,
+  chunks: MadeChunks,
+  recordsMax = limits.containerRecordsMax,
+): Promise<void> => {
   const { count, chunkBytes: length } = chunks;
   const [idOf, contentOf] = [idsOf(chunks), contentsOf(chunks)];
   const perBatch = Math.min(limits.batchRecordsMax, Math.ceil(limits.batchBytesMax / length));
-  const perContainer = Math.min(limits.containerRecordsMax, Math.ceil(limits.containerBytesMax / length));
+  const perContainer = Math.min(recordsMax, Math.ceil(limits.containerBytesMax / length));
   const offsets = new Uint32Array(count);
   const index = openChunkIndex(sub(sub(store, 'chunks'), 'chunk-index'), steadyTimers);
 

@@ -27,14 +27,20 @@ export const fillHost = async (
     count,
     chunkBytes,
     stamp,
-  }: { readonly count: number; readonly chunkBytes: number; readonly stamp: Stamp },
+    perContainer,
+  }: {
+    readonly count: number;
+    readonly chunkBytes: number;
+    readonly stamp: Stamp;
+    readonly perContainer?: number;
+  },
 ): Promise<void> => {
   const chunks = unnamedChunks(count, chunkBytes);
   await onThreads({ job: 'names', chunks });
   const store = openBulkStore(dataDir);
   await Promise.all([
     onThreads({ job: 'rows', chunks, dataDir, stamp }),
-    fillContainers(dataDir, store, chunks),
+    fillContainers(dataDir, store, chunks, perContainer),
   ]);
   await store.close();
   // Or the agent's first syncs would wait for all of this.
