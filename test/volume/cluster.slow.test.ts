@@ -22,7 +22,8 @@ const volume = async (...args: string[]) =>
 const statusOf = async (name: string) => (await volume('show', name, '--cloud', 'shoal-2')).status;
 
 const serve = async (name: string, data = cloud.directory) => {
-  const socket = join(cloud.directory, `${name}.sock`);
+  // The disk process of a killed agent keeps its socket until that agent starts again.
+  const socket = join(data, `${name}.sock`);
   const command = spawn(process.execPath, [
     shoalBin,
     'volume',
