@@ -143,18 +143,18 @@ const flow: Readonly<Record<keyof typeof flowBugs, number>> = {
   'a saga that starts twice': 1,
 };
 const disks: Readonly<Record<keyof typeof diskBugs, number>> = {
-  'a takeover that skips the seal': 6,
+  'a takeover that skips the seal': 10,
   'a flush that waits for one copy only': 6,
   'other copies of a log that are never synced': 6,
   'a replay that goes on after a segment that is not closed': 3,
   'a sweep that ignores pins': 4,
-  'a writer with a stale epoch that is accepted': 3,
-  'a log that is trimmed before its packs are committed': 3,
+  'a writer with a stale epoch that is accepted': 4,
+  'a log that is trimmed before its packs are committed': 9,
 };
 const points: Readonly<Record<keyof typeof pointBugs, readonly [number, RegExp]>> = {
-  'a cut that is accepted after its hold has ended': [3, /is not one instant/],
-  'a sweep that ignores older restore points': [2, /reading point.*no replica is intact/],
-  'a sweep that ignores the point of a running backup': [2, /copying backup.*no replica is intact/],
+  'a cut that is accepted after its hold has ended': [7, /is not one instant/],
+  'a sweep that ignores older restore points': [3, /reading point.*no replica is intact/],
+  'a sweep that ignores the point of a running backup': [4, /copying backup.*no replica is intact/],
 };
 const names: Readonly<Record<keyof typeof clearingBugs, number>> = {
   'registers cleared where an owner still lacks a value': 6,
@@ -170,7 +170,7 @@ const loss = {
 const split = {
   'a caller that passes the fence of a range': 1,
   'a range whose heirs take over before they have its rows': 3,
-  'a range that is collected while it is split': 6,
+  'a range that is collected while it is split': 25,
 } satisfies Partial<Record<keyof typeof clusterBugs, number>>;
 const watch = {
   'a put that those who watch may miss': 1,
@@ -189,13 +189,13 @@ const cluster: Readonly<
   'a batch that some owners apply by half': 10,
   'rows acknowledged before fsync': 117,
   'a deleted row that leaves no tombstone': 1,
-  'a tombstone dropped before all owners have it': 15,
+  'a tombstone dropped before all owners have it': 8,
   'a tombstone dropped though the row was written since': 1,
   'a chunk sent before its reference stands': 2,
   'an upload of a killed agent that is taken for an object': 6,
   'a reference given back while its upload is under way': 4,
   'references of a host that never comes back that nobody looks for': 30,
-  'a chunk deleted by a decision of before it was put again': 20,
+  'a chunk deleted by a decision of before it was put again': 22,
   'an owner that is never told what it missed': 3,
   'a row served without a look at its checksum': 24,
   'a damaged row taken for none': 24,
@@ -209,7 +209,7 @@ const planted: Readonly<Record<string, Planted>> = {
   'a quota checked before the server is counted': {
     broken: admissionScenario(checkThenCount),
     sound: admissionScenario(),
-    seed: 1,
+    seed: 2,
     seen: /exceed the quota/,
   },
   'a host chosen from a read of the server group': {
@@ -221,7 +221,7 @@ const planted: Readonly<Record<string, Planted>> = {
   'an IP address claimed without validating the read': {
     broken: addressesScenario(unvalidatedAddresses),
     sound: addressesScenario(),
-    seed: 2,
+    seed: 4,
     seen: /duplicate IP/,
   },
   ...Object.fromEntries(

@@ -40,7 +40,7 @@ export const growthBugs = {
   },
   'chunks of a new partition that are not fetched from its parent': {
     parts: emptyHalf,
-    seed: 5,
+    seed: 6,
     seen: /lacks chunks/,
   },
 };

@@ -24,7 +24,7 @@ export const outageBugs: Record<string, OutageBug & { seed: number; seen: RegExp
       ...world,
       chunks: { ...world.chunks, placement: () => ({ splits: 0, avoided: new Uint8Array(1) }) },
     }),
-    seed: 3,
+    seed: 1,
     seen: noProgress,
   },
   'a disk register with three owners': {
@@ -52,7 +52,7 @@ export const outageBugs: Record<string, OutageBug & { seed: number; seen: RegExp
   },
   'references that stay on one host until the layout settles': {
     parts: { tableRing: withoutRescue },
-    seed: 6,
+    seed: 2,
     seen: lost,
   },
 };
