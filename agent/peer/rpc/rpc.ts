@@ -2,7 +2,7 @@
  * Requests between hosts over libp2p: one long-lived stream for each direction of a pair, opened when needed. Beside it a
  * busy pair has a direct link (`direct-links.ts`), which ends with the stream.
  */
-import type { Connection, Stream } from '@libp2p/interface';
+import type { Connection } from '@libp2p/interface';
 import { ShoalError } from '../../../proto/error.ts';
 import type { ClusterId, HostId } from '../../../proto/ids.ts';
 import { directProtocol } from '../../../proto/message/direct-frame.ts';
@@ -18,9 +18,9 @@ import {
   requestsInFlightMax,
   rpcTimeoutMs,
   rpcTimeoutMsMax,
-  streamTimeoutsMax,
 } from '../limits.ts';
 import type { Rpc, RpcHandler } from '../port.ts';
+import { stallGrace } from '../stall-grace.ts';
 import { hostIdOfPeer, type IsAllowed } from '../transport/guard.ts';
 import type { ShoalLibp2p } from '../transport/libp2p.ts';
 import { type Carrier, socketCarrier, streamCarrier } from './carrier.ts';
@@ -28,6 +28,7 @@ import { directLinks } from './direct-links.ts';
 import { closeIdleConnections, releaseMethod } from './idle-connections.ts';
 import { type RpcClient, rpcClient } from './rpc-client.ts';
 import { refuseStream, serveRpc } from './rpc-server.ts';
+import { streamOpener } from './stream-timeouts.ts';
 
 export interface RpcNode extends Rpc {
   stop(): Promise<void>;
@@ -105,26 +106,13 @@ export const startRpc = async (
     { maxInboundStreams: 4, maxOutboundStreams: 4 },
   );
 
-  const streamTimeouts = new WeakMap<Connection, number>();
-  /** No ping watches a connection without a stream, and a host that has left its address sends no reset. */
-  const openStream = async (connection: Connection, signal: AbortSignal): Promise<Stream> => {
-    try {
-      const stream = await connection.newStream(protocol, { signal });
-      streamTimeouts.delete(connection);
-      return stream;
-    } catch (thrown) {
-      const timeouts = (streamTimeouts.get(connection) ?? 0) + (signal.aborted ? 1 : 0);
-      streamTimeouts.set(connection, timeouts);
-      if (timeouts >= streamTimeoutsMax) connection.abort(new Error('it opens no stream'));
-      throw thrown;
-    }
-  };
-
+  const openStream = streamOpener(protocol);
   const open = async (to: HostId): Promise<RpcClient> => {
-    using limit = deadline(`reach host ${to}`, dialTimeoutMs);
+    const grace = stallGrace(runtime);
+    using limit = deadline(`reach host ${to}`, dialTimeoutMs, undefined, grace.after);
     try {
       const connection = await world.connect(to, limit.signal);
-      const stream = await openStream(connection, limit.signal);
+      const stream = await openStream(connection, limit.signal, grace);
       const client: RpcClient = rpcClient(
         { runtime, carrier: streamCarrier(stream), to },
         {
