@@ -64,6 +64,7 @@ const freeShare = (directories: readonly string[]): number => {
 
 /** They must be there: a folder made in the place of a disk that is not mounted would be filled in its stead. */
 const chunkDirectoriesOf = (given: readonly string[]): string[] => {
+  if (given.includes('')) throw new ShoalError('BAD_REQUEST', 'Cannot use --chunks: it names no directory');
   const paths = [...new Set(given.map((path) => resolve(path)))];
   if (paths.length > chunkDirectoriesMax)
     throw new ShoalError(

@@ -3,6 +3,8 @@ import { mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
+import { Value } from 'typebox/value';
+import { HostSettings } from '../../agent/cluster/settings/host-schema.ts';
 import { readConfig } from '../../agent/compose/host-config.ts';
 import { startAgent } from '../../agent/compose.ts';
 import { errorTable } from '../../proto/error.ts';
@@ -30,10 +32,13 @@ test('shoal init: chunks are kept in the directories that it is given, and in no
   t.is(refused.status, errorTable.BAD_REQUEST.exit);
   t.regex(refused.err, /Cannot use --chunks \S+a: it is not a directory\. Create or mount it/);
 
+  t.regex((await shoal('init', '--data', data, '--chunks', '')).err, /--chunks: it names no directory/);
+
   for (const disk of disks) await mkdir(disk);
   const made = await init();
   t.is(made.status, 0, made.err);
   t.deepEqual(readConfig(data).chunkDirectories, [...disks]);
+  t.false(Value.Check(HostSettings.properties.chunkDirectories, [disks[0], '']));
 
   const { runtime } = recordingRuntime();
   const agent = await startAgent({ runtime }, data);

@@ -61,7 +61,7 @@ export const HostSettings = Type.Object({
     description: 'Timeouts: `lan` for real hosts, `rehearsal` for a dev cluster on one machine.',
   }),
   chunkDirectories: Type.Optional(
-    Type.Array(Type.String(), {
+    Type.Array(Type.String({ minLength: 1 }), {
       minItems: 1,
       maxItems: chunkDirectoriesMax,
       description: 'Directories for chunks, one per disk. Without it, `chunks/` in the data directory.',
