@@ -18,6 +18,8 @@ export const nestedTree = '/srv/shoal';
 const runMsMax = 60 * 60_000;
 /** Of the emulator's CPU time. A guest that spins on a lock almost stops the machine's clock. */
 const silentCpuMsMax = 8 * 60_000;
+/** `init` prints it every 10 s on that clock, so a slow step that prints nothing does not count as a hang. */
+const heartbeat = '\x06';
 
 export interface NestedRun {
   /** Runs in bash as root, in the source tree. */
@@ -82,11 +84,11 @@ const boot = async (disks: string, { script, hasSystemd, onLine }: NestedRun) =>
     onLine(line);
   };
   endIfSilent(qemu, () =>
-    tell(`The machine has printed nothing in ${silentCpuMsMax / 1_000} s of CPU time.`),
+    tell(`The machine's clock has almost stood still for ${silentCpuMsMax / 1_000} s of CPU time.`),
   );
   for (const stream of [qemu.stdout, qemu.stderr])
     createInterface({ input: stream, crlfDelay: Infinity }).on('line', (line) => {
-      if (!line.includes("TCG doesn't support")) tell(line);
+      if (!line.includes("TCG doesn't support")) tell(line.replaceAll(heartbeat, ''));
     });
   await once(qemu, 'close');
   if (isFrozen) console.error('The emulated machine froze.');
