@@ -5,7 +5,7 @@ import { proveThroughApi } from './through-api.ts';
 proveThroughApi('uml', async (t, ssh, { id }) => {
   t.regex(await ssh('cat /proc/cpuinfo'), /User Mode Linux/);
   const memoryKiB = Number(await ssh("awk '/MemTotal/ { print $2 }' /proc/meminfo"));
-  t.true(memoryKiB > 100_000 && memoryKiB <= 128 * 1024, `it has ${memoryKiB} KiB`);
+  t.true(memoryKiB > 117_000 && memoryKiB <= 128 * 1024, `it has ${memoryKiB} KiB`);
   const kernel = allPids().find(
     (pid) =>
       argumentsOf(pid)[0]?.startsWith('linux.uml') &&

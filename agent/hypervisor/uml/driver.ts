@@ -94,6 +94,8 @@ const backendFor = (needsPreload: boolean): Backend => ({
     };
     const command = supervised(jailed, [
       ...['env', 'TMPDIR=/tmp', 'HOME=/tmp', ...preload.map((name) => `LD_PRELOAD=/${name}`)],
+      // UML keeps records of the pages in the random gap before its heap, which would cost the guest up to 19 MiB.
+      ...['setarch', '--addr-no-randomize'],
       ...['prlimit', '--core=0', 'linux.uml', ...kernelArguments(definition, wiring, rootDevice)],
     ]);
     // A quarter of a core is for the threads that do I/O.
