@@ -11,8 +11,11 @@ testFaults({
       const [source, { length }] = [await guest.reaches('ACTIVE'), guest.boots()];
       const target = guest.hosts.find((host) => host !== source);
       await guest.act({ 'os-migrateLive': { host: target.name, block_migration: 'auto' } });
+      // It also runs until it has heard from another host. On a slow CPU it would else be as good as down.
+      const runBriefly = () =>
+        Promise.all([sleep(runningMs), guest.town.user.call(target, 'GET', guest.path)]);
       // Only until the copying has begun, or a guest's memory would take many minutes.
-      for (let roundsLeft = 2; roundsLeft > 0; await sleep(runningMs)) {
+      for (let roundsLeft = 2; roundsLeft > 0; await runBriefly()) {
         target.pause();
         await sleep(stoppedMs);
         const [migration] = (await guest.call('GET', `${guest.path}/migrations`)).migrations;
