@@ -94,7 +94,7 @@ const backendFor = (needsPreload: boolean): Backend => ({
     };
     const command = supervised(jailed, [
       ...['env', 'TMPDIR=/tmp', 'HOME=/tmp', ...preload.map((name) => `LD_PRELOAD=/${name}`)],
-      // UML keeps records of the pages in the random gap before its heap, which would cost the guest up to 19 MiB.
+      // With address randomization, UML spends up to 19 MiB of the guest's memory on tracking the gap before its heap.
       ...['setarch', '--addr-no-randomize'],
       ...['prlimit', '--core=0', 'linux.uml', ...kernelArguments(definition, wiring, rootDevice)],
     ]);

@@ -11,7 +11,7 @@ testFaults({
       const [source, { length }] = [await guest.reaches('ACTIVE'), guest.boots()];
       const target = guest.hosts.find((host) => host !== source);
       await guest.act({ 'os-migrateLive': { host: target.name, block_migration: 'auto' } });
-      // It also runs until it has heard from another host. On a slow CPU it would else be as good as down.
+      // On a slow CPU, `runningMs` is too short to keep a connection. So the target also runs until it answers a request.
       const runBriefly = () =>
         Promise.all([sleep(runningMs), guest.town.user.call(target, 'GET', guest.path)]);
       // Only until the copying has begun, or a guest's memory would take many minutes.
