@@ -72,6 +72,19 @@ withQemu('cpu: a guest sees the features that all hosts have, and no others', as
   );
 });
 
+withQemu('cpu: Linux boots at level 3, and uses AVX', async (t) => {
+  const [driver] = await openHosts(t, 1);
+  const id = randomUUID();
+  const cpu = cpuOn(driver, 'x86-64-v3');
+  await driver.define({ ...specOf(id, await guestImage(), 'guest'), nics: [], cpu }, signal);
+  await driver.setPower(id, 'running');
+  const flags = (await runInGuest(driver, id, 'grep ^flags /proc/cpuinfo')).split(/\s/);
+  t.deepEqual(
+    ['avx2', 'aes'].map((flag) => flags.includes(flag)),
+    [true, false],
+  );
+});
+
 withQemu('cpu: a machine moves to a host with more features, and keeps its own', async (t) => {
   const [first, second, older] = await openHosts(t, 3);
   takeAway(older, 'aes', 'popcnt');

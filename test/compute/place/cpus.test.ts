@@ -29,6 +29,17 @@ test('cpu: the common model is what the hosts of one vendor and accelerator shar
   t.deepEqual(choose('host', [old]).features, newest.features);
 });
 
+test('cpu: level 3 comes with xsaveopt under emulation, and not with KVM', (t) => {
+  const hasIt = (text, accel) =>
+    chooseCpu(cpuRequestOf(text), offerOf('x86-64-v3,+xsaveopt', { accel }), []).features.includes(
+      'xsaveopt',
+    );
+  t.deepEqual(
+    [hasIt('x86-64-v3', 'tcg'), hasIt('x86-64-v3', 'kvm'), hasIt('x86-64-v2', 'tcg')],
+    [true, false, false],
+  );
+});
+
 test('cpu: a guest goes on wherever it finds all that it has, and otherwise is told what is missing', (t) => {
   const cpu = { ...chooseCpu(cpuRequestOf('common'), newer, []), machineType: 'pc-7.2' };
   t.is(lackToContinue(newest, cpu), undefined);
