@@ -169,6 +169,8 @@ withMachines(
       (await run('pgrep', ['-f', `qemu-system.*${id}`])).out.trim();
     const before = await machine();
     t.regex(before, /^\d+$/);
+    // On a slow machine the restart can outlast the host's lease, and another host would rightly take the server over.
+    await cloud.openstack(name, 'server', 'set', '--property', 'shoal:failover=false', 'dory');
     await cloud.shoalOk('dev', 'kill', name);
     t.is(await machine(), before);
     await cloud.shoalOk('dev', 'start', name);
