@@ -5,7 +5,7 @@ import { startAgents } from '../../disk/agents.ts';
 import { cpuSecondsOf, residentBytesOf } from '../cluster.ts';
 
 const sumOf = async (pids: readonly number[], of: (pid: number) => Promise<number>): Promise<number> =>
-  (await Promise.all(pids.map(of))).reduce((sum, each) => sum + each, 0);
+  (await Promise.all(pids.map((pid) => of(pid)))).reduce((sum, each) => sum + each, 0);
 
 export const startDiskHosts = async () => {
   const cluster = await startAgents(3);
