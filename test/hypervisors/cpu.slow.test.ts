@@ -72,15 +72,17 @@ withQemu('cpu: a guest sees the features that all hosts have, and no others', as
   );
 });
 
-withQemu('cpu: Linux boots at level 3, and uses AVX', async (t) => {
+withQemu('cpu: Linux boots at level 3, and has its features', async (t) => {
   const [driver] = await openHosts(t, 1);
   const id = randomUUID();
   const cpu = cpuOn(driver, 'x86-64-v3');
   await driver.define({ ...specOf(id, await guestImage(), 'guest'), nics: [], cpu }, signal);
   await driver.setPower(id, 'running');
   const flags = (await runInGuest(driver, id, 'grep ^flags /proc/cpuinfo')).split(/\s/);
+  // With KVM inside an emulated CPU, Linux finds the size of the xsave area wrong and turns AVX off.
+  const ofLevel = cpu.accel === 'tcg' ? 'avx2' : 'bmi2';
   t.deepEqual(
-    ['avx2', 'aes'].map((flag) => flags.includes(flag)),
+    [ofLevel, 'aes'].map((flag) => flags.includes(flag)),
     [true, false],
   );
 });
