@@ -78,11 +78,11 @@ export const chooseCpu = (
   const isShared = (name: string): boolean =>
     !hostOnly.test(name) && peers.every(({ features }) => features.includes(name));
   // QEMU's emulation lets a guest turn on `xsave` only if the CPU has an extension of it too. Linux hangs at boot otherwise.
-  const named = accel === 'tcg' && needed.includes('xsave') ? [...needed, 'xsaveopt'] : needed;
+  const wanted = accel === 'tcg' && needed.includes('xsave') ? [...needed, 'xsaveopt'] : needed;
   const features = own.features.filter(
     (name) =>
       !without.includes(name) &&
-      (model === hostModel || named.includes(name) || (isCommon && isShared(name))),
+      (model === hostModel || wanted.includes(name) || (isCommon && isShared(name))),
   );
   const widths = peers.flatMap(({ addressBits }) => addressBits ?? []);
   const addressBits = Math.min(...widths, model === hostModel ? Infinity : addressBitsMax);
