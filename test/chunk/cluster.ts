@@ -45,6 +45,8 @@ export interface TestHost extends StoredChunks {
   fragments(): Promise<string[]>;
   /** What kill -9 leaves: files and store; the new process opens them. */
   restart(): Promise<void>;
+  /** Restarts without its chunks and fragments. They go while it is stopped, so only the new process can get them back. */
+  restartEmpty(): Promise<void>;
 }
 
 export interface TestCluster extends AsyncDisposable {
@@ -285,6 +287,12 @@ export const startCluster = async (
         await host.chunks.stop();
         host.syncers = [];
         host.chunks = await open(id, directory, store, host.syncers);
+      },
+      async restartEmpty() {
+        wires.delete(id);
+        await host.chunks.stop();
+        for (const name of [...(await host.files()), ...(await host.fragments())]) await host.lose(name);
+        await host.restart();
       },
     };
     hosts.push(host);

@@ -22,8 +22,7 @@ test('repair: a host that lost its files without knowing finds all of them after
   await using cluster = await startCluster(3);
   await upload(cluster, 20 * MiB);
   await until('it has all', async () => (await count(cluster, 1)) === 5);
-  for (const id of await cluster.host(1).files()) await cluster.host(1).lose(id);
-  await cluster.host(1).restart();
+  await cluster.host(1).restartEmpty();
   await until('it has all again', async () => (await count(cluster, 1)) === 5);
   t.deepEqual(await cluster.host(1).files(), await cluster.host(0).files());
   await until('nothing is queued', () => cluster.host(1).chunks.status().queued === 0);
@@ -37,8 +36,7 @@ test('repair: what nobody uses is not spread by a comparison', async (t) => {
   await cluster.host(0).chunks.content.release(content, 'u');
   await upload(cluster, MiB, 'other');
   await until('it has both', async () => (await count(cluster, 1)) === 2);
-  for (const id of await cluster.host(1).files()) await cluster.host(1).lose(id);
-  await cluster.host(1).restart();
+  await cluster.host(1).restartEmpty();
   await until('the used one is back', async () => (await count(cluster, 1)) === 1);
   await until('the other was given up', () => cluster.host(1).chunks.status().queued === 0);
   t.is(await count(cluster, 1), 1);

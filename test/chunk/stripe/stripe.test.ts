@@ -128,8 +128,7 @@ test('stripes: a host that lost its disk gets all its fragments back', async (t)
   const { bytes, content } = await upload(cluster, 20 * MiB);
   await until('all have their fragments', each(cluster, 5));
   const before = await cluster.host(1).fragments();
-  for (const name of before) await cluster.host(1).lose(name);
-  await cluster.host(1).restart();
+  await cluster.host(1).restartEmpty();
   await until('it has all again', each(cluster, 5));
   t.deepEqual(await cluster.host(1).fragments(), before);
   for (const index of [0, 5]) cluster.setDown(index, true);
