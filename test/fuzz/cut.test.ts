@@ -47,7 +47,8 @@ const closed = (stream: Stream): Promise<void> =>
     stream.addEventListener('remoteCloseWrite', () => resolve());
   });
 const rpcProtocol = (host: TestHost): string => `/shoal/${host.peer.cluster.clusterId}/rpc/1`;
-const rosterOf = (host: TestHost): string => JSON.stringify(host.peer.roster.position());
+/** The members only: the version also grows when a new host becomes a voter, a few seconds after it joined. */
+const rosterOf = (host: TestHost): string => JSON.stringify(host.peer.roster.list());
 
 test('cut: a frame that ends at any of its bytes is no frame', async (t) => {
   t.timeout(600_000);

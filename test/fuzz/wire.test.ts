@@ -61,7 +61,8 @@ const closed = (stream: Stream): Promise<void> =>
     stream.addEventListener('remoteCloseWrite', () => resolve());
   });
 const has = (host: TestHost, message: string): boolean => host.lines.some((line) => line.message === message);
-const rosterOf = (host: TestHost): string => JSON.stringify(host.peer.roster.position());
+/** The members only: the version also grows when a new host becomes a voter, a few seconds after it joined. */
+const rosterOf = (host: TestHost): string => JSON.stringify(host.peer.roster.list());
 
 test('replay: the bytes of a whole connection, sent again, open nothing', async (t) => {
   const [a, b] = await startPair(t);
