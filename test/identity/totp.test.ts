@@ -15,8 +15,8 @@ import { addMember, itemsOf, openHost, tokenAuth } from './world.ts';
 
 const [secret, otherSecret] = ['GEZDGNBV'.repeat(4), 'MFRGGZDF'.repeat(4)];
 
-const openAnn = async (t, settings = {}) => {
-  const opened = await openHost(t, settings);
+const openAnn = async (t) => {
+  const opened = await openHost(t);
   const { host, as } = opened;
   const { userId, projectId } = await addMember(opened, 'ann');
   host.runtime.stopsAtMs = Date.now();
@@ -126,8 +126,11 @@ test('totp: the shoal command takes OS_PASSCODE, asks in a terminal, and otherwi
 });
 
 test('totp: a command logs in once with v3multifactor, and says why it cannot outlive its token', async (t) => {
-  const { turnOn, codeOf, host, world, projectId, userId } = await openAnn(t, { tokenSeconds: 1 });
+  const { turnOn, codeOf, host: first, world, projectId, userId } = await openAnn(t);
   await turnOn();
+  // Only the command gets short tokens: one would not last through the set-up.
+  const host = await world.host({ tokenSeconds: 1 });
+  host.runtime.stopsAtMs = first.runtime.stopsAtMs;
   const data = await mkdtemp(join(tmpdir(), 'shoal-totp-'));
   t.teardown(() => rm(data, { recursive: true }));
   const auth = {
