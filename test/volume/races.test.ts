@@ -1,6 +1,7 @@
 import { setImmediate as nextTick } from 'node:timers/promises';
 import test from 'ava';
 import { volumes } from '../../agent/volume/model/collections.ts';
+import { minuteMs } from '../../proto/units.ts';
 import { until } from '../until.ts';
 import { caller, hurriedRuntime, openCluster } from './serve.ts';
 
@@ -89,6 +90,32 @@ test('races: a frozen host that wakes up after its restore was taken over harms 
   t.deepEqual(await read(id), { 2: 2 });
 });
 
+test('races: a disk that a host creates after it lost its job is freed later, even if that host dies', async (t) => {
+  const { addHost, reach, store, disks, assertTidy } = await openCluster(t);
+  const pause = pauseAt('create');
+  let isDead = false;
+  const late = await addHost({
+    async before(operation) {
+      if (isDead) throw new Error('killed');
+      await pause.before(operation);
+    },
+  });
+  const creating = late.call('POST', '/volumes', { volume: { size: 1 } });
+  await pause.reached;
+  const [{ id }] = await volumes.all(store.reader());
+  const rescuer = await addHost({ runtime: hurriedRuntime(100) });
+  rescuer.service.start();
+  await reach('volume', id, 'available');
+  await assertTidy();
+  await rescuer.stop();
+  isDead = true;
+  pause.resume();
+  await creating;
+  await until('the late disk exists', () => disks.stored().length === 2);
+  (await addHost({ runtime: hurriedRuntime(100, 11 * minuteMs) })).service.start();
+  await assertTidy();
+});
+
 test('races: a volume that is deleted by force while it is being created leaves no disk', async (t) => {
   const { addHost, act, store, assertTidy } = await openCluster(t);
   const pause = pauseAt('create');
@@ -117,7 +144,6 @@ const writesPerDeath = 7;
 for (const [name, requestOf] of Object.entries(operations))
   test(`host death: another host finishes or undoes "${name}", wherever it was cut off`, async (t) => {
     const { addHost, create, write, read, ok, disks, diskOf, assertTidy } = await openCluster(t);
-    const rescuer = await addHost({ before() {}, runtime: hurriedRuntime(200) });
     for (let writesMax = 1, writes = 2; writes > writesMax - writesPerDeath; writesMax += writesPerDeath) {
       const { id } = await create('volume', { size: 1 });
       await write(id, { 1: 1 });
@@ -132,6 +158,8 @@ for (const [name, requestOf] of Object.entries(operations))
       });
       await dying.call(...requestOf({ id, snapshotId }));
       await dying.stop();
+      // Not earlier: what a host creates after it lost its job is freed ten minutes later.
+      const rescuer = await addHost({ before() {}, runtime: hurriedRuntime(200) });
       rescuer.service.start();
       await assertTidy();
       for (const kind of ['backups', 'snapshots', 'volumes'])
@@ -143,6 +171,7 @@ for (const [name, requestOf] of Object.entries(operations))
           await ok('DELETE', `/${kind}/${found.id}`);
         }
       await until('all data is gone', () => disks.stored().length === 0);
+      await rescuer.stop();
     }
   });
 
