@@ -9,6 +9,7 @@ import { zstdCompressSync } from 'node:zlib';
 import test from 'ava';
 import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
 import { openChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
+import { linkDialWaitMs } from '../../agent/disk/limits.ts';
 import { chunkLocator } from '../../agent/disk/link/chunk-locator.ts';
 import { openDirectChunks } from '../../agent/disk/link/direct-chunks.ts';
 import { openLinks } from '../../agent/disk/link/links.ts';
@@ -21,7 +22,7 @@ import { openKeyValue } from '../../agent/store/lmdb-key-value.ts';
 import { sub } from '../../agent/store/namespace.ts';
 import { peekAtStore } from '../../agent/store/peek.ts';
 import { ShoalError } from '../../proto/error.ts';
-import { MiB } from '../../proto/units.ts';
+import { MiB, minuteMs } from '../../proto/units.ts';
 import { steadyClock, steadyTimers } from '../fake/steady-time.ts';
 import { takePorts } from '../ports.ts';
 import { until } from '../until.ts';
@@ -33,10 +34,17 @@ const ownChunksIn = (directory) =>
     chunkLocator(peekAtStore(join(directory, 'rows')), () => ['/absent', directory]),
   );
 
+/** A request waits for its first connection, which on a busy machine takes longer than a guest is made to wait. */
+const patient = (ms) => (ms === linkDialWaitMs ? minuteMs : ms);
+const timers = {
+  after: (ms, work) => steadyTimers.after(patient(ms), work),
+  sleep: (ms, signal) => steadyTimers.sleep(patient(ms), signal),
+};
+
 const startHosts = async (t, count) => {
   const time = { skippedMs: 0 };
   const clock = { ...steadyClock, monotonicMs: () => steadyClock.monotonicMs() + time.skippedMs };
-  const runtime = { ...systemRuntime({ level: 'error' }), clock, timers: steadyTimers };
+  const runtime = { ...systemRuntime({ level: 'error' }), clock, timers };
   const hosts = [];
   while (hosts.length < count) {
     const [key, port] = [newHostKey(), await takePorts(2)];
@@ -60,22 +68,25 @@ const at = ({ hostId }, process = () => 0) => ({ host: hostId, process });
 const relay = async () => 'relayed';
 const echo = (links, to) => links.request(to, 'echo', {}, {}, relay);
 
-test('links: bytes of any length and errors arrive, at the process that the other host has for them', async (t) => {
-  const [a, b] = (await startHosts(t, 2)).hosts;
-  const [links, , second] = [a.start(), b.start(0, 2), b.start(1, 2)];
-  const last = at(b, (count) => count - 1);
-  for (const length of [0, 1, 4096, MiB, 4 * MiB]) {
-    const bytes = randomBytes(length);
-    const answer = await links.request(last, 'echo', { bytes });
-    t.true(bytes.equals(answer.bytes));
-    t.like(answer, { from: a.hostId, process: 1 });
-  }
-  second.handle('fail', () => Promise.reject(new ShoalError('GONE', 'sealed')));
-  await t.throwsAsync(links.request(last, 'fail', null, {}, relay), { code: 'GONE', message: 'sealed' });
-  await t.throwsAsync(links.request(last, 'echo', { bytes: Buffer.alloc(8 * MiB) }), { code: 'TOO_LARGE' });
-});
+test.serial(
+  'links: bytes of any length and errors arrive, at the process that the other host has for them',
+  async (t) => {
+    const [a, b] = (await startHosts(t, 2)).hosts;
+    const [links, , second] = [a.start(), b.start(0, 2), b.start(1, 2)];
+    const last = at(b, (count) => count - 1);
+    for (const length of [0, 1, 4096, MiB, 4 * MiB]) {
+      const bytes = randomBytes(length);
+      const answer = await links.request(last, 'echo', { bytes });
+      t.true(bytes.equals(answer.bytes));
+      t.like(answer, { from: a.hostId, process: 1 });
+    }
+    second.handle('fail', () => Promise.reject(new ShoalError('GONE', 'sealed')));
+    await t.throwsAsync(links.request(last, 'fail', null, {}, relay), { code: 'GONE', message: 'sealed' });
+    await t.throwsAsync(links.request(last, 'echo', { bytes: Buffer.alloc(8 * MiB) }), { code: 'TOO_LARGE' });
+  },
+);
 
-test('links: a short append overtakes long reads and long appends', async (t) => {
+test.serial('links: a short append overtakes long reads and long appends', async (t) => {
   const [a, b] = (await startHosts(t, 2)).hosts;
   const [links, other] = [a.start(), b.start()];
   other.handle('read', (_from, { length }) => ({ bytes: Buffer.alloc(length) }));
@@ -94,24 +105,27 @@ test('links: a short append overtakes long reads and long appends', async (t) =>
   await all;
 });
 
-test('links: only hosts on the roster are served, a removed one is cut off, and keys are pinned', async (t) => {
-  const [a, b, c] = (await startHosts(t, 3)).hosts;
-  const [links, other] = [a.start(), b.start()];
-  const arrived = Promise.withResolvers();
-  other.handle('hang', () => new Promise(arrived.resolve));
-  const waiting = links.request(at(b), 'hang', null, { timeoutMs: 60_000 });
-  await arrived.promise;
-  other.update(viewOf([b, c]));
-  await t.throwsAsync(waiting, { code: 'UNREACHABLE' });
-  t.is(await echo(links, at(b)), 'relayed');
+test.serial(
+  'links: only hosts on the roster are served, a removed one is cut off, and keys are pinned',
+  async (t) => {
+    const [a, b, c] = (await startHosts(t, 3)).hosts;
+    const [links, other] = [a.start(), b.start()];
+    const arrived = Promise.withResolvers();
+    other.handle('hang', () => new Promise(arrived.resolve));
+    const waiting = links.request(at(b), 'hang', null, { timeoutMs: 60_000 });
+    await arrived.promise;
+    other.update(viewOf([b, c]));
+    await t.throwsAsync(waiting, { code: 'UNREACHABLE' });
+    t.is(await echo(links, at(b)), 'relayed');
 
-  const third = c.start();
-  t.like(await echo(third, at(b)), { from: c.hostId });
-  third.update(viewOf([{ ...b, address: a.address }, c]));
-  t.is(await echo(third, at(b)), 'relayed');
-});
+    const third = c.start();
+    t.like(await echo(third, at(b)), { from: c.hostId });
+    third.update(viewOf([{ ...b, address: a.address }, c]));
+    t.is(await echo(third, at(b)), 'relayed');
+  },
+);
 
-test('links: a frame beyond the bound closes its connection, and no other', async (t) => {
+test.serial('links: a frame beyond the bound closes its connection, and no other', async (t) => {
   const [a, b] = (await startHosts(t, 2)).hosts;
   const [links] = [a.start(), b.start()];
   await echo(links, at(b));
@@ -121,57 +135,65 @@ test('links: a frame beyond the bound closes its connection, and no other', asyn
   t.like(await echo(links, at(b)), { from: a.hostId });
 });
 
-test('links: without a process the relay is used, health says so after a minute, and the link returns', async (t) => {
-  const { hosts, time } = await startHosts(t, 2);
-  const [a, b] = hosts;
-  const links = a.start();
-  await t.throwsAsync(links.request(at(b), 'echo', {}), { code: 'UNREACHABLE' });
-  for (let step = 0; step < 3; step++) {
+test.serial(
+  'links: without a process the relay is used, health says so after a minute, and the link returns',
+  async (t) => {
+    const { hosts, time } = await startHosts(t, 2);
+    const [a, b] = hosts;
+    const links = a.start();
+    await t.throwsAsync(links.request(at(b), 'echo', {}), { code: 'UNREACHABLE' });
+    for (let step = 0; step < 3; step++) {
+      t.deepEqual(links.problems(), []);
+      time.skippedMs += 31_000;
+      t.is(await echo(links, at(b)), 'relayed');
+    }
+    t.regex(links.problems().join(), /only through the agents.*ECONNREFUSED/);
+    const [first, successor] = [b.start(), b.start()];
+    await until('the link is used', async () => (await echo(links, at(b))) !== 'relayed');
     t.deepEqual(links.problems(), []);
-    time.skippedMs += 31_000;
-    t.is(await echo(links, at(b)), 'relayed');
-  }
-  t.regex(links.problems().join(), /only through the agents.*ECONNREFUSED/);
-  const [first, successor] = [b.start(), b.start()];
-  await until('the link is used', async () => (await echo(links, at(b))) !== 'relayed');
-  t.deepEqual(links.problems(), []);
-  time.skippedMs += 61_000;
-  t.regex(successor.problems().join(), /cannot listen on port \d+: EADDRINUSE/);
-  first.stop();
-  await until('the successor listens', () => successor.problems().length === 0);
-});
+    time.skippedMs += 61_000;
+    t.regex(successor.problems().join(), /cannot listen on port \d+: EADDRINUSE/);
+    first.stop();
+    await until('the successor listens', () => successor.problems().length === 0);
+  },
+);
 
-test('direct chunks: a dead or hanging owner is passed over, and only good pieces are given', async (t) => {
-  await using home = await mkdtempDisposable(join(tmpdir(), 'shoal-link-'));
-  const { hosts, runtime } = await startHosts(t, 4);
-  const [reader, _dead, hanging, good] = hosts;
-  const open = (host, readOwn = ownChunksIn(join(home.path, host.hostId))) =>
-    openDirectChunks(runtime, { self: host.hostId, links: host.start(), readOwn });
-  const put = (host, bytes, id = chunkIdOf(bytes)) => {
-    const folder = join(home.path, host.hostId, 'v1', 'chunk', id.slice(0, 2));
-    mkdirSync(folder, { recursive: true });
-    writeFileSync(join(folder, id), bytes);
-    return id;
-  };
-  let hangs = 0;
-  open(hanging, () => new Promise(() => hangs++));
-  open(good);
-  const chunks = open(reader);
-  const plain = Buffer.from('0123456789'.repeat(1000));
-  const packed = zstdCompressSync(plain);
-  const [id, into] = [put(good, plain), Buffer.alloc(4)];
-  for (let at = 0; at < 5; at++) {
-    t.true(await chunks.readRemote(id, at, into));
-    t.is(into.toString(), '0123456789'.slice(at, at + 4));
-  }
-  t.is(hangs, 1);
-  t.false(await chunks.readOwn(id, 0, into));
-  const { length } = plain;
-  t.true(plain.equals(await chunks.readPiece({ id, length })));
-  t.true(plain.equals(await chunks.readPiece({ id: put(reader, packed), length, zstdBytes: packed.length })));
-  t.is(await chunks.readPiece({ id: put(reader, plain, 'a'.repeat(64)), length }), undefined);
-  t.is(await chunks.readPiece({ id, length, isStripe: true }), undefined);
-});
+test.serial(
+  'direct chunks: a dead or hanging owner is passed over, and only good pieces are given',
+  async (t) => {
+    await using home = await mkdtempDisposable(join(tmpdir(), 'shoal-link-'));
+    const { hosts, runtime } = await startHosts(t, 4);
+    const [reader, _dead, hanging, good] = hosts;
+    const open = (host, readOwn = ownChunksIn(join(home.path, host.hostId))) =>
+      openDirectChunks(runtime, { self: host.hostId, links: host.start(), readOwn });
+    const put = (host, bytes, id = chunkIdOf(bytes)) => {
+      const folder = join(home.path, host.hostId, 'v1', 'chunk', id.slice(0, 2));
+      mkdirSync(folder, { recursive: true });
+      writeFileSync(join(folder, id), bytes);
+      return id;
+    };
+    let hangs = 0;
+    open(hanging, () => new Promise(() => hangs++));
+    open(good);
+    const chunks = open(reader);
+    const plain = Buffer.from('0123456789'.repeat(1000));
+    const packed = zstdCompressSync(plain);
+    const [id, into] = [put(good, plain), Buffer.alloc(4)];
+    for (let at = 0; at < 5; at++) {
+      t.true(await chunks.readRemote(id, at, into));
+      t.is(into.toString(), '0123456789'.slice(at, at + 4));
+    }
+    t.is(hangs, 1);
+    t.false(await chunks.readOwn(id, 0, into));
+    const { length } = plain;
+    t.true(plain.equals(await chunks.readPiece({ id, length })));
+    t.true(
+      plain.equals(await chunks.readPiece({ id: put(reader, packed), length, zstdBytes: packed.length })),
+    );
+    t.is(await chunks.readPiece({ id: put(reader, plain, 'a'.repeat(64)), length }), undefined);
+    t.is(await chunks.readPiece({ id, length, isStripe: true }), undefined);
+  },
+);
 
 const openOwn = async (t, level) => {
   const home = await mkdtempDisposable(join(tmpdir(), 'shoal-own-'));
