@@ -4,6 +4,7 @@
  * (`NAME.UUID.tmp`) belongs to nobody: the folder's owner removes `*.tmp` when it starts.
  */
 import { randomUUID } from 'node:crypto';
+import { closeSync, fsyncSync, openSync } from 'node:fs';
 import { open, readFile, rename, unlink } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { ShoalError } from '../../proto/error.ts';
@@ -16,6 +17,18 @@ export const syncFolder = async (path: string): Promise<void> => {
     await folder.sync();
   } finally {
     await folder.close();
+  }
+};
+
+/** Syncs files and folders in the given order. It blocks, so it is for start-up only. */
+export const syncAtStart = (...paths: readonly string[]): void => {
+  for (const path of paths) {
+    const fd = openSync(path, 'r');
+    try {
+      fsyncSync(fd);
+    } finally {
+      closeSync(fd);
+    }
   }
 };
 

@@ -14,8 +14,10 @@
  * promise that nobody holds, which ends the process just when the disk is full.
  */
 import { mkdirSync, statfsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { open } from 'lmdb';
 import { ShoalError } from '../../proto/error.ts';
+import { syncAtStart } from '../base/atomic-file.ts';
 import { type Change, Changes } from './changes.ts';
 import { groupCommit } from './group-commit.ts';
 import { appliedKey, checkKey } from './key.ts';
@@ -73,6 +75,8 @@ export const openKeyValue = (options: { readonly directory: string }): LocalStor
   const applied = appliedIn(database);
   const log = ((): WriteAheadLog => {
     try {
+      // LMDB does not sync a new file before its first commit, which comes long after the log's first acknowledgement.
+      syncAtStart(join(directory, 'data.mdb'), dirname(directory));
       return openLog(directory, tree, applied);
     } catch (thrown) {
       void database.close();

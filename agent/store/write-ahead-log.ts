@@ -5,10 +5,11 @@
  * Two files take turns: one is written while the tree gets what the other has. They are written over, as new room would cost the
  * file system a flush of its own. What lay there before, some of it a caller's bytes, cannot pass for a group: its salt was another one.
  */
-import { closeSync, constants, fsyncSync, openSync, readFileSync, write } from 'node:fs';
+import { closeSync, constants, openSync, readFileSync, write } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { ShoalError } from '../../proto/error.ts';
+import { syncAtStart } from '../base/atomic-file.ts';
 import { type Change, merge } from './changes.ts';
 import { hashOf } from './key.ts';
 import type { KeyValueReader } from './key-value.ts';
@@ -88,9 +89,7 @@ export const openLog = (directory: string, tree: KeyValueReader, applied: number
   let segments = readSegments(directory, applied);
   const { O_CREAT, O_DSYNC, O_RDWR } = constants;
   const files = logNames.map((name) => openSync(join(directory, name), O_CREAT | O_DSYNC | O_RDWR, 0o644));
-  const folder = openSync(directory, 'r');
-  fsyncSync(folder);
-  closeSync(folder);
+  syncAtStart(directory);
   /** Each file's. Made anew at each turn, it would have the garbage collector look at the whole agent. */
   const memories: Buffer[] = [];
   let writing: { readonly file: number; readonly segment: Segment } | undefined;
