@@ -1,45 +1,105 @@
-/**
- * `npm test [-- FILE...]`: sets the machine up, then runs ava with each test file in its own network namespace.
- * `*.slow.test.ts` files run only with `--full` or when named. `--full` alone also runs the suite of each hypervisor
- * driver. Other arguments go to ava.
- */
-import './set-up.ts';
-import { spawnSync } from 'node:child_process';
-import { globSync, statfsSync } from 'node:fs';
-import { join, resolve } from 'node:path';
-import { markMemoryOption } from './marked-memory.ts';
+/** `npm test` and `npm run test:full`. docs/develop/gate.md describes them. */
+import { globSync, statSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { relative } from 'node:path';
+import { InvalidArgumentError, Option, program } from 'commander';
+import { type FileResult, hasFailed, runBatch } from './batch.ts';
+import { costOf, isSlow, recordCost } from './costs.ts';
+import { printFile, printSummary, printTest } from './report.ts';
+import { openResults, treeName } from './results.ts';
+import { planBatches, runInSlots, slotsPerCore } from './schedule.ts';
+import { setUp } from './set-up.ts';
 
-const args = process.argv.splice(2);
-const isQuick = !args.some((arg) => arg === '--full' || arg.includes('test/'));
-const quickFiles = globSync('test/**/*.test.ts').filter((file) => !file.endsWith('.slow.test.ts'));
-process.argv.push(...(isQuick ? quickFiles : []), ...args.filter((arg) => arg !== '--full'));
+const parseCount = (text: string): number => {
+  if (!/^[1-9]\d{0,3}$/.test(text)) throw new InvalidArgumentError('Give a whole number from 1 to 9999.');
+  return Number(text);
+};
+const parseDurationMs = (text: string): number => {
+  const [, count, unit] = text.match(/^(\d+)([sm])$/) ?? [];
+  if (!unit) throw new InvalidArgumentError('Give seconds or minutes, such as 30s or 10m.');
+  return parseCount(count) * (unit === 's' ? 1_000 : 60_000);
+};
 
-if (args.join() === '--full') {
-  // ava gives up after a time without any result. The last file may be one long test, such as a search for a seed.
-  process.argv.push('--timeout=40m');
-  const [node, env] = [process.execPath, { ...process.env }];
-  process.once('exit', () => {
-    console.log('The suites of the hypervisor drivers:');
-    const words = ['test/hypervisors/run.ts', '--skip-unavailable'];
-    const { status } = spawnSync(node, words, { stdio: ['ignore', 'inherit', 'inherit'], env });
-    if (status !== 0) process.exitCode ||= 1;
+const options = program
+  .name('npm test --')
+  .argument('[paths...]', 'test files or folders, slow files included (default: all quick files)')
+  .option('--quick', 'leave out slow files')
+  .addOption(new Option('--full', 'include slow files, and resume the run of this commit').conflicts('match'))
+  .addOption(new Option('--record', "store each file's cost in test/runner/costs.json").conflicts('match'))
+  .option('-m, --match <pattern>', 'run the tests with such a title', (each, all = []) => [...all, each])
+  .option('--seed <text>', "the seed of the quick files' randomness", '1')
+  .option(
+    '-c, --concurrency <slots>',
+    'quick files at once',
+    parseCount,
+    slotsPerCore * availableParallelism(),
+  )
+  .option('-s, --serial', 'run one test at a time')
+  .option(
+    '-T, --timeout <time>',
+    'fail a file after so long without a result (default: 10m, slow files 40m)',
+    parseDurationMs,
+  )
+  .option('--fail-fast', 'stop at the first failure')
+  .option('-v, --verbose', 'print every test (the default for a single file)')
+  .parse()
+  .opts();
+
+const filesAt = (path: string): string[] => {
+  const found = globSync(path).flatMap((each) =>
+    statSync(each).isDirectory() ? globSync(`${each}/**/*.test.ts`) : each,
+  );
+  const files = found.map((file) => relative('.', file)).filter((file) => /\.(test|suite)\.ts$/.test(file));
+  return files.length > 0 ? files.sort() : program.error(`error: there is no test file at ${path}`);
+};
+const paths = program.args;
+const isQuick = options.quick || (paths.length === 0 && !options.full);
+const files = [...new Set((paths.length > 0 ? paths : ['test']).flatMap(filesAt))].filter(
+  (file) => !(isQuick && isSlow(file)),
+);
+
+const storePath =
+  options.full && `.cache/test-results/${treeName()}-${encodeURIComponent(options.seed)}.jsonl`;
+const stored = storePath ? openResults(storePath) : undefined;
+const results: FileResult[] = files.flatMap(
+  (file) => stored?.passes.find((pass) => pass.file === file) ?? [],
+);
+if (stored) console.log(`${results.length} of ${files.length} files have passed already (${storePath}).`);
+const due = files.filter((file) => !results.some((result) => result.file === file));
+await setUp(due);
+
+const stopping = new AbortController();
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => stopping.abort());
+const isVerbose = options.verbose || files.length === 1;
+const startMs = performance.now();
+
+await runInSlots(planBatches(due, costOf), options.serial ? 1 : options.concurrency, async (batch) => {
+  const isSlowBatch = batch.files.some(isSlow);
+  const run = runBatch(batch.files, {
+    // Slow files name things that the whole machine shares, such as network namespaces, at random.
+    seed: isSlowBatch ? undefined : options.seed,
+    match: options.match,
+    serial: options.serial,
+    failFast: options.failFast,
+    silenceMsMax: options.timeout ?? (isSlowBatch ? 40 : 10) * 60_000,
+    signal: AbortSignal.any([stopping.signal]),
+    onTest(file, test) {
+      // The summary has the details of a failure.
+      if (test.outcome !== 'passed') printTest(file, { title: test.title, outcome: test.outcome });
+      else if (isVerbose) printTest(file, test);
+    },
   });
-}
+  for await (const result of run) {
+    results.push(result);
+    stored?.add(result);
+    printFile(result);
+    if (options.record && !hasFailed(result)) recordCost(result);
+    if (options.failFast && hasFailed(result)) stopping.abort();
+  }
+});
 
-/** See agent/http/check-answer.ts. */
-const checkAnswersOption = `--import=data:text/javascript,${encodeURIComponent('globalThis[Symbol.for("shoal.checkAnswers")]=true')}`;
-
-// Debian 13 keeps /tmp in memory, which is too small for the tests' clusters.
-const tmpfsMagic = 0x01021994;
-if (statfsSync('/tmp').type === tmpfsMagic) process.env.TMPDIR ??= '/var/tmp';
-
-process.env.SHOAL_TEST_NODE = process.execPath;
-process.env.NODE_COMPILE_CACHE = resolve('node_modules/.cache/node');
-process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} ${markMemoryOption} ${checkAnswersOption}`;
-
-// ava forks `process.execPath` once per test file and has no option to fork another program.
-const isolatedNode = join(import.meta.dirname, 'isolated-node');
-if (spawnSync(isolatedNode, ['--version']).status === 0) process.execPath = isolatedNode;
-else console.error("Cannot create a network namespace here. The tests use this machine's network.");
-
-await import(resolve('node_modules/.bin/ava'));
+const judged = stored ? results.map(stored.judge) : results;
+const notRun = files.length - results.length;
+printSummary(judged, notRun, (performance.now() - startMs) / 1_000);
+if (notRun > 0 || judged.some(hasFailed)) process.exitCode = 1;
+else if (judged.every(({ tests }) => tests.length === 0)) program.error('error: no test was selected');

@@ -1,0 +1,29 @@
+/** What each test file costs. `npm test -- --record` writes costs.json, which orders and selects the files of later runs. */
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import type { FileResult } from './batch.ts';
+
+export type Cost = Pick<FileResult, 'cpuSeconds' | 'wallSeconds'>;
+
+const path = new URL('costs.json', import.meta.url);
+const recorded: Record<string, [cpuSeconds: number, wallSeconds: number]> = JSON.parse(
+  readFileSync(path, 'utf8'),
+);
+
+export const isSlow = (file: string): boolean => !/(?<!\.slow)\.test\.ts$/.test(file);
+
+/** A slow file that was never measured counts as heavy. */
+export const costOf = (file: string): Cost => {
+  const [cpuSeconds, wallSeconds] = recorded[file] ?? (isSlow(file) ? [120, 120] : [1, 1]);
+  return { cpuSeconds, wallSeconds };
+};
+
+export const cpuBudgetSeconds = (file: string): number => (isSlow(file) ? 600 : 10);
+
+export const recordCost = ({ file, cpuSeconds, wallSeconds }: FileResult): void => {
+  recorded[file] = [cpuSeconds, wallSeconds].map((seconds) => Math.ceil(seconds * 10) / 10);
+  const files = Object.keys(recorded).filter(existsSync).sort();
+  writeFileSync(
+    path,
+    `{\n${files.map((each) => `  "${each}": [${recorded[each].join(', ')}]`).join(',\n')}\n}\n`,
+  );
+};
