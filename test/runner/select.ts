@@ -1,0 +1,20 @@
+/** `select.ts SECONDS [FILE...]` prints the slow files for CI to run in that time, apart from the named ones. */
+import { globSync } from 'node:fs';
+import { costOf } from './costs.ts';
+import { git } from './results.ts';
+import { selectFiles } from './selection.ts';
+
+const daySeconds = 86_400;
+const [seconds, ...ranAlready] = process.argv.slice(2);
+const committedAt = Number(git('log', '-1', '--format=%ct'));
+const commits = process.env.CI_BASE
+  ? `${process.env.CI_BASE}..HEAD`
+  : `--max-age=${committedAt - daySeconds}`;
+const paths = [...new Set(git('log', '--format=', '--name-only', commits).split('\n'))];
+
+const slowFiles = globSync('test/**/*.slow.test.ts', { exclude: ranAlready }).sort();
+const day = Math.floor(committedAt / daySeconds);
+const { selected, leftOut } = selectFiles(slowFiles, costOf, { paths, day }, Number(seconds));
+if (leftOut.length > 0)
+  console.error(`No time for these ${leftOut.length} files, which test:full runs: ${leftOut.join(' ')}`);
+console.log(selected.join('\n'));

@@ -1,0 +1,30 @@
+import { globSync } from 'node:fs';
+import test from 'ava';
+import { isTestOf, selectFiles, testsElsewhere } from './selection.ts';
+
+const slowFiles = globSync('test/**/*.slow.test.ts').sort();
+const select = (paths, day, seconds) =>
+  selectFiles(slowFiles, () => ({ wallSeconds: 100 }), { paths, day }, seconds);
+
+test('every module has a slow test, and every entry of the table names one', (t) => {
+  const untested = globSync('{agent,cli,proto}/{*,*/*}.ts').filter(
+    (path) => !slowFiles.some((file) => isTestOf(file, path)),
+  );
+  t.deepEqual(untested, []);
+  const stale = Object.values(testsElsewhere)
+    .flat()
+    .filter((start) => !slowFiles.some((file) => file.startsWith(`test/${start}`)));
+  t.deepEqual(stale, []);
+});
+
+test('the rotation reaches every slow file', (t) => {
+  const reached = new Set(slowFiles.flatMap((_, day) => select([], day, 600).selected));
+  t.deepEqual([...reached], slowFiles);
+});
+
+test('each changed module gets a test before any gets two, and what does not fit is named', (t) => {
+  const { selected, leftOut } = select(['agent/backup/port.ts', 'agent/image/port.ts', 'README.md'], 0, 400);
+  const folders = (files) => files.map((file) => file.split('/')[1]);
+  t.deepEqual(folders(selected.slice(2)), ['backup', 'image']);
+  t.is(leftOut.length, globSync('test/{backup,image}/**/*.slow.test.ts').length - 2);
+});
