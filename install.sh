@@ -96,18 +96,24 @@ install_files() {
   trap 'exit 1' HUP INT TERM
   if [ -d "$here/agent" ]; then build_checkout; else cp -R "$here" "$work/new"; fi
   "$work/new/dist/cli/packaging/shoal" --help >/dev/null
+  # Otherwise a power cut could leave empty files in place of the old installation.
+  find "$work/new" ! -type l -exec sync {} +
   mv "$prefix" "$work/old"
   mv "$work/new" "$prefix"
+  sync "$prefix/.."
   rm -rf "$work"
   trap - EXIT HUP INT TERM
 }
 
 install_units() {
   for file in "$prefix"/dist/cli/packaging/systemd/*; do
-    sed "s|/var/lib/shoal|$data|; s|/usr/bin/shoal|$bin/shoal|" "$file" >"$units/${file##*/}"
+    sed "s|/var/lib/shoal|$data|; s|/usr/bin/shoal|$bin/shoal|" "$file" >"$units/.shoal.new"
+    sync "$units/.shoal.new"
+    mv "$units/.shoal.new" "$units/${file##*/}"
   done
   systemctl daemon-reload
   systemctl --quiet enable shoal.service shoal-join.service
+  find $units -type d -exec sync {} +
   if systemctl --quiet is-active shoal.service; then systemctl restart shoal.service; fi
 }
 
@@ -133,6 +139,7 @@ else
   if [ "$here" != "$prefix" ] || [ -d "$here/agent" ]; then install_files; fi
   mkdir -p "$bin"
   ln -sf "$prefix/dist/cli/packaging/shoal" "$bin/shoal"
+  sync "$bin"
   "$prefix/$node" "$prefix/dist/cli/packaging/install-packages.js"
   if has_systemd; then install_units; fi
 fi

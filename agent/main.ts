@@ -8,7 +8,7 @@
  *   doctor [options]        check this machine
  *   check-config FILE...    check configuration files
  */
-import { access, constants, mkdir } from 'node:fs/promises';
+import { access, constants } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { asShoalError, errorTable, ShoalError } from '../proto/error.ts';
@@ -18,6 +18,7 @@ import {
   restoreReportFile,
   restoreVariable,
 } from '../proto/restore.ts';
+import { makeFolder } from './base/durable-path.ts';
 import { isLoopback } from './cluster/settings/address.ts';
 import { haltHost } from './compose/halt.ts';
 import { type ClusterHost, initHost } from './compose/host.ts';
@@ -75,7 +76,7 @@ const options = (): HostOptions => ({
 });
 
 const createDirectory = (): Promise<unknown> =>
-  mkdir(directory(), { recursive: true, mode: 0o700 })
+  makeFolder(directory())
     .then(() => access(directory(), constants.W_OK))
     .catch((cause: NodeJS.ErrnoException) => {
       const message = `Cannot write to ${directory()} (${cause.code}). Run this as root, or give another --data directory.`;

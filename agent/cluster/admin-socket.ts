@@ -2,9 +2,10 @@
  * The operator API on a Unix socket in the data directory. File permissions take the place of a token, so it works
  * when nobody can log in. Whoever can open it can read the host's key as well, so it grants nothing new.
  */
-import { chmodSync, closeSync, mkdirSync, openSync, rmSync } from 'node:fs';
+import { chmodSync, closeSync, openSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { adminSocketFolder, adminSocketPath } from '../../proto/admin-socket.ts';
+import { makeFolderSync } from '../base/durable-path.ts';
 import type { ApiServer, Principal } from '../http/port.ts';
 import { openHttp } from '../http/server.ts';
 import type { Runtime } from '../runtime/ports.ts';
@@ -32,7 +33,7 @@ export const openAdminSocket = (
 ): AdminSocket => {
   // A private folder guards the socket from the moment that it exists, whatever the umask.
   const folder = join(directory, adminSocketFolder);
-  mkdirSync(folder, { recursive: true });
+  makeFolderSync(folder);
   chmodSync(folder, 0o700);
   const descriptor = openSync(folder, 'r');
   const path = adminSocketPath(descriptor);

@@ -1,9 +1,9 @@
 /** The storage core that all services stand on: membership, ring, tables, chunks, journal and sagas. */
 
-import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hostFinding, hostSubject } from '../../proto/finding.ts';
 import type { ClusterId } from '../../proto/ids.ts';
+import { makeFolder } from '../base/durable-path.ts';
 import { type Chunks, openChunks } from '../chunk/chunks.ts';
 import { classify, directoryClasses, spaceOf } from '../chunk/class/directories.ts';
 import { systemMeters } from '../chunk/pacing/system-meters.ts';
@@ -113,7 +113,7 @@ export const openCore = async (node: Node): Promise<Core> => {
   const invites = openInviteBook({ tables, clock: runtime.clock });
   const { keyring, keys } = openHostKeys(node, { rpc, members, formats, tables }, invites);
   const ownChunks = join(directory, 'chunks');
-  await mkdir(ownChunks, { recursive: true, mode: 0o700 });
+  await makeFolder(ownChunks);
   const chunkDirectories = config.chunkDirectories ?? [ownChunks];
   const serverDisks: Core['serverDisks'] = { promisedBytes: () => 0 };
   const promisedBytes = (device: number): number => serverDisks.promisedBytes(device);

@@ -1,6 +1,8 @@
 /** The first step of the start-up: lock the data directory, open the local store and connect to the other hosts. */
 import type { ClusterId } from '../../proto/ids.ts';
 import type { ClusterFacts } from '../../proto/message/peer.ts';
+import { minuteMs } from '../../proto/units.ts';
+import { removeDrafts } from '../base/atomic-file.ts';
 import type { OwnSettings } from '../cluster/settings/open-settings.ts';
 import { readClusterFile } from '../peer/cluster-file.ts';
 import { openPeer, type Peer } from '../peer/open-peer.ts';
@@ -38,6 +40,7 @@ export const openNode = async (context: AgentContext): Promise<Node | OutdatedSt
   const cluster = await readClusterFile(directory);
   if (!cluster) throw new Error(`${directory} has a config but no cluster`);
 
+  await removeDrafts(directory, runtime.clock.wallMs() - minuteMs);
   const place = { directory, clusterId: cluster.clusterId as ClusterId };
   await checkRows({ runtime }, place, lock.uncleanEnds);
   const keyValue = await openRows({ runtime }, place);

@@ -4,12 +4,11 @@
  * want it (docs/operate/recovery.md).
  */
 import { statSync } from 'node:fs';
-import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { ClusterId } from '../../proto/ids.ts';
 import { MiB } from '../../proto/units.ts';
-import { syncFolder } from '../base/atomic-file.ts';
+import { movePath } from '../base/durable-path.ts';
 import { readRoster } from '../peer/roster/roster-file.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { type LocalStore, openKeyValue } from '../store/lmdb-key-value.ts';
@@ -36,8 +35,7 @@ export const setRowsAside = async (
     );
   const aside = `${rows}.${Math.floor(clock.wallMs())}.old`;
   await openFirstLife(directory).ended();
-  await rename(rows, aside);
-  await syncFolder(directory);
+  await movePath(rows, aside);
   log.error(
     `the rows of this host are set aside and copied again from the other hosts: ${why}. Delete the old ones when ` +
       '"shoal health" is green',

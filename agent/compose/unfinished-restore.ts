@@ -1,10 +1,11 @@
 /** Marks a data directory while a restore fills it, so that no agent serves half a cloud. */
 import { existsSync } from 'node:fs';
-import { readdir, readFile, rm } from 'node:fs/promises';
+import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../proto/error.ts';
 import { restoreReportFile, unfinishedRestoreFile, withheldSettingsFile } from '../../proto/restore.ts';
 import { writeFileAtomic } from '../base/atomic-file.ts';
+import { removePath } from '../base/durable-path.ts';
 
 /** What a restore creates. Nothing else is ever deleted: the operator may have put files there since. */
 const ownNames = [
@@ -46,12 +47,11 @@ export const refuseUnfinishedRestore = (directory: string): void => {
 export const beginRestore = async (directory: string): Promise<void> =>
   writeFileAtomic(fileOf(directory), JSON.stringify({ before: await readdir(directory) }));
 
-export const finishRestore = (directory: string): Promise<void> => rm(fileOf(directory));
+export const finishRestore = (directory: string): Promise<void> => removePath(fileOf(directory));
 
 /** Deletes what the restore has made, and then the mark. */
 export const undoRestore = async (directory: string): Promise<void> => {
   const { before } = JSON.parse(await readFile(fileOf(directory), 'utf8')) as { before: string[] };
-  for (const name of ownNames)
-    if (!before.includes(name)) await rm(join(directory, name), { recursive: true, force: true });
+  for (const name of ownNames) if (!before.includes(name)) await removePath(join(directory, name));
   await finishRestore(directory);
 };

@@ -1,8 +1,8 @@
 /** Compute v2.1: joins records, use cases, this host's keeper and the routes. */
 
-import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { type CheckResult, hostFinding } from '../../proto/finding.ts';
+import { makeFolderSync } from '../base/durable-path.ts';
 import type { ContentStore } from '../chunk/port.ts';
 import type { Disks } from '../disk/port.ts';
 import type { Sagas } from '../flow/port.ts';
@@ -137,7 +137,7 @@ export interface Compute extends Pick<DiskSpace, 'promisedBytes'>, Pick<Host, 'h
 export const openCompute = async (parts: ComputeParts, settings: ComputeSettings): Promise<Compute> => {
   const { runtime, rpc, members, network } = parts;
   const { directory } = settings;
-  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  makeFolderSync(directory);
   const base = {
     ...parts,
     ...openState(parts),

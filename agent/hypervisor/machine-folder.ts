@@ -5,11 +5,11 @@
  */
 
 import { once } from 'node:events';
-import { chmod, constants, mkdir, open, rm } from 'node:fs/promises';
+import { chmod, constants, open, rm } from 'node:fs/promises';
 import { connect, type Socket } from 'node:net';
 import { dirname, join, resolve } from 'node:path';
 import { ShoalError } from '../../proto/error.ts';
-import { syncFolder } from '../base/atomic-file.ts';
+import { makeFolder } from '../base/durable-path.ts';
 
 export const machineFiles = {
   definition: 'machine.json',
@@ -63,9 +63,8 @@ export const machineFolder = (directory: string, id: string): string => {
 /** A folder without a definition is left over from an interrupted attempt, and is emptied. */
 export const createFolder = async ({ folder }: { readonly folder: string }): Promise<void> => {
   await rm(folder, { recursive: true, force: true });
-  await mkdir(folder, { recursive: true, mode: 0o700 });
+  await makeFolder(folder);
   await chmod(dirname(folder), 0o700);
-  await syncFolder(dirname(folder));
 };
 
 /** Linux's O_PATH, which Node does not export. */

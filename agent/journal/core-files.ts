@@ -1,7 +1,7 @@
 /** What hypercore's storage does not offer for its own directory: syncing it, and accepting a copy of it. */
 import { open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { syncFolder } from '../base/atomic-file.ts';
+import { syncPath } from '../base/durable-path.ts';
 
 /** hypercore records this file's inode and time in it, and refuses a directory where they differ. */
 export const isRefusedAsCopy = (thrown: unknown): boolean =>
@@ -29,7 +29,9 @@ export const coreSyncer = (coresPath: string): (() => Promise<void>) => {
       await file?.datasync();
     }
     if (names.join() === known) return;
-    for (const path of [folder, coresPath, join(coresPath, '..')]) await syncFolder(path);
+    // Without its bytes, `CORESTORE` would make the journal look like a copy.
+    for (const path of [join(coresPath, 'CORESTORE'), folder, coresPath, join(coresPath, '..')])
+      await syncPath(path);
     known = names.join();
   };
 };

@@ -7,7 +7,7 @@
  * what it had acknowledged), a new one begins under a new epoch. So it does in a copy of the directory, which may be
  * older than the copies that other hosts hold. All its logs stay, and those hosts fill in what they lack.
  */
-import { mkdir, rename, stat } from 'node:fs/promises';
+import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import Hypercore, { type CoreStorage } from 'hypercore';
 import { ShoalError } from '../../proto/error.ts';
@@ -15,6 +15,7 @@ import type { ClusterId } from '../../proto/ids.ts';
 import { LogCopies, type LogName, LogNames, logsMax } from '../../proto/message/journal.ts';
 import { readFileIfExists, writeFileAtomic } from '../base/atomic-file.ts';
 import { isDiskFull } from '../base/disk-full.ts';
+import { makeFolder, movePath } from '../base/durable-path.ts';
 import { serial } from '../base/serial.ts';
 import { checker } from '../peer/check.ts';
 import type { HostKey } from '../peer/host-key.ts';
@@ -178,7 +179,7 @@ export const openLogSet = async (
       return start(renewed);
     });
 
-  await mkdir(directory, { recursive: true });
+  await makeFolder(directory);
   const hasCores = await stat(coresPath).then(
     () => true,
     () => false,
@@ -197,7 +198,7 @@ export const openLogSet = async (
     const aside = `${coresPath}.${clock.wallMs()}.broken`;
     log.error('journal cannot be read: it is set aside, a new one begins', { path: aside, error: thrown });
     logs.clear();
-    await rename(coresPath, aside);
+    await movePath(coresPath, aside);
     own = await start(known.filter((name) => name.host !== self));
   }
 

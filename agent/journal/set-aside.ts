@@ -5,9 +5,10 @@
  *
  * Only for a host that is alone. Other hosts give the original logs back, and each event would then be there twice.
  */
-import { readdir, rename } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import Hypercore from 'hypercore';
+import { movePath } from '../base/durable-path.ts';
 import type { HostKey } from '../peer/host-key.ts';
 import type { Log } from '../runtime/ports.ts';
 import { decodeBlock } from './block.ts';
@@ -50,7 +51,7 @@ export const restoreSetAside = async (parts: Parts, directory: string): Promise<
     const path = join(directory, name);
     try {
       await restoreFolder(parts, path);
-      await rename(path, path.replace(/broken$/, 'restored'));
+      await movePath(path, path.replace(/broken$/, 'restored'));
       parts.log.info('a journal that was set aside is back', { path });
     } catch (error) {
       parts.log.warn('cannot bring back a journal that was set aside', { path, error: String(error) });

@@ -7,7 +7,6 @@
  *   welcome         what the composition gave to the new host        readWelcome
  *   cluster.json    id, name, founder, keys, topic (mode 0600)       written last: without it nothing was joined
  */
-import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { codec } from '../../proto/codec.ts';
 import { hasCode, ShoalError } from '../../proto/error.ts';
@@ -17,6 +16,7 @@ import { ClusterFacts } from '../../proto/message/peer.ts';
 import { HostName } from '../../proto/message/roster.ts';
 import { readFileIfExists, writeFileAtomic } from '../base/atomic-file.ts';
 import { toBase64Url } from '../base/bytes.ts';
+import { makeFolder } from '../base/durable-path.ts';
 import { keyedSerial } from '../base/serial.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { checker } from './check.ts';
@@ -79,7 +79,7 @@ export const readWelcome = async (directory: string): Promise<unknown> => {
 
 /** The directory, which strangers on the same machine may not enter; refused when it belongs to a cluster. */
 export const prepareDirectory = async (directory: string): Promise<void> => {
-  await mkdir(directory, { recursive: true, mode: 0o700 });
+  await makeFolder(directory);
   const present = await readClusterFile(directory);
   if (present)
     throw new ShoalError(

@@ -13,11 +13,11 @@
  * (seen with strace). `eventTurnBatching` is off as well: with it on a failed commit leaves a rejected
  * promise that nobody holds, which ends the process just when the disk is full.
  */
-import { mkdirSync, statfsSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { statfsSync } from 'node:fs';
+import { join } from 'node:path';
 import { open } from 'lmdb';
 import { ShoalError } from '../../proto/error.ts';
-import { syncAtStart } from '../base/atomic-file.ts';
+import { makeFolderSync, syncPathsSync } from '../base/durable-path.ts';
 import { type Change, Changes } from './changes.ts';
 import { groupCommit } from './group-commit.ts';
 import { appliedKey, checkKey } from './key.ts';
@@ -76,7 +76,7 @@ export const openKeyValue = (options: { readonly directory: string }): LocalStor
   const log = ((): WriteAheadLog => {
     try {
       // LMDB does not sync a new file before its first commit, which comes long after the log's first acknowledgement.
-      syncAtStart(join(directory, 'data.mdb'), dirname(directory));
+      syncPathsSync(join(directory, 'data.mdb'));
       return openLog(directory, tree, applied);
     } catch (thrown) {
       void database.close();
@@ -176,7 +176,7 @@ export const openReadOnly = (path: string) =>
 
 const openDatabase = (directory: string) => {
   try {
-    mkdirSync(directory, { recursive: true });
+    makeFolderSync(directory);
     return open<Uint8Array, Uint8Array>({
       ...format,
       path: directory,

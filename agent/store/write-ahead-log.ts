@@ -9,7 +9,7 @@ import { closeSync, constants, openSync, readFileSync, write } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { ShoalError } from '../../proto/error.ts';
-import { syncAtStart } from '../base/atomic-file.ts';
+import { syncPathsSync } from '../base/durable-path.ts';
 import { type Change, merge } from './changes.ts';
 import { hashOf } from './key.ts';
 import type { KeyValueReader } from './key-value.ts';
@@ -89,7 +89,7 @@ export const openLog = (directory: string, tree: KeyValueReader, applied: number
   let segments = readSegments(directory, applied);
   const { O_CREAT, O_DSYNC, O_RDWR } = constants;
   const files = logNames.map((name) => openSync(join(directory, name), O_CREAT | O_DSYNC | O_RDWR, 0o644));
-  syncAtStart(directory);
+  syncPathsSync(directory);
   /** Each file's. Made anew at each turn, it would have the garbage collector look at the whole agent. */
   const memories: Buffer[] = [];
   let writing: { readonly file: number; readonly segment: Segment } | undefined;

@@ -1,17 +1,9 @@
 /** The options that say where a target is and how to open it, for `backup target add` and for restoring with `--from`. */
 import { randomBytes } from 'node:crypto';
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  linkSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
-import { dirname, resolve } from 'node:path';
+import { existsSync, readFileSync } from 'node:fs';
+import { resolve } from 'node:path';
 import type { Command } from 'commander';
+import { writeFileAtomicSync } from '../../agent/base/atomic-file.ts';
 import {
   parseCredentials,
   parseRecoveryKey,
@@ -83,22 +75,9 @@ export const readRecoveryKey = (file: string | undefined): string => {
 /** False if the file exists. Otherwise it is whole and on disk when this returns. */
 export const createRecoveryKey = (file: string): boolean => {
   if (existsSync(file)) return false;
-  const temporary = `${file}.${randomBytes(4).toString('hex')}.tmp`;
   try {
     const text = recoveryKeyFile(randomBytes(32).toString('hex'));
-    writeFileSync(temporary, text, { flag: 'wx', mode: 0o600, flush: true });
-    try {
-      // Unlike a rename, a link never replaces a file.
-      linkSync(temporary, file);
-    } catch {
-      // A USB stick's file system has no links.
-      writeFileSync(file, text, { flag: 'wx', mode: 0o600, flush: true });
-    } finally {
-      rmSync(temporary);
-    }
-    const folder = openSync(dirname(file), 'r');
-    fsyncSync(folder);
-    closeSync(folder);
+    writeFileAtomicSync(file, text, { mode: 0o600, isNew: true });
     return true;
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException;

@@ -1,10 +1,11 @@
 /** The other hosts of a cloud as its hosts last named them, kept in the user's cache for when the usual one is down. */
 import { createHash } from 'node:crypto';
-import { mkdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { writeFileAtomicSync } from '../../agent/base/atomic-file.ts';
+import { makeFolderSync } from '../../agent/base/durable-path.ts';
 import type { Cloud } from '../clouds.ts';
-import { replaceFile } from '../replace-file.ts';
 
 const fileOf = ({ authUrl, tls }: Cloud): string =>
   join(
@@ -27,8 +28,8 @@ export const writeKnownHosts = (cloud: Cloud, urls: readonly string[]): void => 
   const file = fileOf(cloud);
   if (readKnownHosts(cloud).join() === urls.join()) return;
   try {
-    mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-    replaceFile(file, urls.join('\n'));
+    makeFolderSync(dirname(file));
+    writeFileAtomicSync(file, urls.join('\n'));
   } catch {
     // A command must also work where the home directory is read-only.
   }

@@ -1,9 +1,10 @@
 /** shoal admin reset-password|clouds-yaml|rotate-keys. They work only on a host, through its admin socket. */
-import { copyFileSync } from 'node:fs';
-import { constants, copyFile, type FileHandle, open, readFile, rm } from 'node:fs/promises';
+import { readFileSync } from 'node:fs';
+import { readFile, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { parseDocument } from 'yaml';
+import { writeFileAtomic, writeFileAtomicSync } from '../../agent/base/atomic-file.ts';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { Operator } from '../admin-socket.ts';
 import { writeCloudsFile } from '../dev/clouds-file.ts';
@@ -17,7 +18,7 @@ import { rotateKeysCommand } from './rotate-keys.ts';
 const updateDevCluster = (directory: string, file: string): void => {
   const cluster = devClusterIn(directory);
   if (!cluster?.hosts[0]) return;
-  copyFileSync(file, join(cluster.hosts[0].dataDir, 'clouds.yaml'));
+  writeFileAtomicSync(join(cluster.hosts[0].dataDir, 'clouds.yaml'), readFileSync(file), { mode: 0o600 });
   writeCloudsFile(cluster);
 };
 
@@ -35,20 +36,23 @@ const resetPassword = async (
   if (!options.passwordStdin) process.stdout.write(`${password}\n`);
 };
 
-const createPrivateFile = (file: string): Promise<FileHandle> =>
-  open(file, 'wx', 0o600).catch((cause: NodeJS.ErrnoException) => {
+const createPrivateFile = (file: string): void => {
+  try {
+    writeFileAtomicSync(file, '', { mode: 0o600, isNew: true });
+  } catch (cause) {
+    const { code, message } = cause as NodeJS.ErrnoException;
     const why =
-      cause.code === 'EEXIST' ? 'it exists already. Delete it or choose another name' : cause.message;
+      code === 'EEXIST' ? 'it exists already. Delete it or choose another name' : message.split(',')[0];
     throw new ShoalError('BAD_REQUEST', `Cannot write ${file}: ${why}`, { cause });
-  });
+  }
+};
 
 /** Other users may not enter the data directory, so the CA certificate is copied to `NAME-ca.pem` beside `file`. */
 const withOwnCaFile = async (operator: Operator, cloudsYaml: string, file: string): Promise<string> => {
   const document = parseDocument(cloudsYaml, { compat: 'yaml-1.1' });
   const key = ['clouds', 'shoal', 'cacert'];
   const copy = resolve(`${file.replace(/\.ya?ml$/, '')}-ca.pem`);
-  await rm(copy, { force: true });
-  await copyFile(String(document.getIn(key)), copy, constants.COPYFILE_EXCL);
+  await writeFileAtomic(copy, await readFile(String(document.getIn(key))));
   // The agent updates the copy when the keys are rotated, unless it is of a release that cannot rotate them.
   await operator
     .call('POST /admin/ca-copies', { body: { path: copy, text: await readFile(copy, 'utf8') } })
@@ -68,9 +72,9 @@ const writeCloudsYaml = async ({ data, file }: { data: string; file?: string }):
   };
   if (file === undefined) return void process.stdout.write(await create());
   // The file comes first, so that a wrong path leaves no credential behind.
-  await using handle = await createPrivateFile(file);
+  createPrivateFile(file);
   try {
-    await handle.writeFile(await withOwnCaFile(operator, await create(), file));
+    await writeFileAtomic(file, await withOwnCaFile(operator, await create(), file), { mode: 0o600 });
   } catch (error) {
     await rm(file);
     throw error;

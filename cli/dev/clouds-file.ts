@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse, stringify } from 'yaml';
-import { replaceFile } from '../replace-file.ts';
+import { writeFileAtomicSync } from '../../agent/base/atomic-file.ts';
 import type { Rehearsal, RehearsalHost } from './rehearsal.ts';
 
 export const caFileOf = (host: RehearsalHost): string => join(host.dataDir, 'ca.pem');
@@ -32,7 +32,7 @@ export const writeCloudsFile = (rehearsal: Rehearsal): string => {
     ['shoal-tls', entry(httpsUrlOf(first.apiUrl))],
   ]);
   const file = join(rehearsal.directory, 'clouds.yaml');
-  replaceFile(file, stringify({ clouds }, { aliasDuplicateObjects: false, compat: 'yaml-1.1' }), {
+  writeFileAtomicSync(file, stringify({ clouds }, { aliasDuplicateObjects: false, compat: 'yaml-1.1' }), {
     mode: 0o600,
   });
   return file;

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import ipaddr from 'ipaddr.js';
-import { replaceFile } from '../replace-file.ts';
+import { writeFileAtomicSync } from '../../agent/base/atomic-file.ts';
 import type { Rehearsal } from './rehearsal.ts';
 
 const forwardingFile = '/proc/sys/net/ipv4/ip_forward';
@@ -38,7 +38,7 @@ const load = (rehearsal: Rehearsal): PublicBridge | undefined =>
   existsSync(fileOf(rehearsal)) ? JSON.parse(readFileSync(fileOf(rehearsal), 'utf8')) : undefined;
 
 export const writeJson = (file: string, value: unknown): void => {
-  replaceFile(file, JSON.stringify(value, null, 2), { mode: 0o600 });
+  writeFileAtomicSync(file, JSON.stringify(value, null, 2), { mode: 0o600 });
 };
 
 const exists = (name: string): boolean => system('ip', '-json', 'link').includes(`"ifname":"${name}"`);

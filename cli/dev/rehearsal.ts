@@ -2,11 +2,12 @@
  * A rehearsal: a whole cluster as processes on this machine, each host with its own identity, data directory and
  * ports. The folder holds `rehearsal.json`, `clouds.yaml` and a folder a host; nothing outside it is touched.
  */
-import { existsSync, mkdirSync, readFileSync, rmSync, statfsSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, statfsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { writeFileAtomicSync } from '../../agent/base/atomic-file.ts';
+import { makeFolderSync } from '../../agent/base/durable-path.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { unfinishedRestoreFile } from '../../proto/restore.ts';
-import { replaceFile } from '../replace-file.ts';
 
 export interface RehearsalHost {
   readonly name: string;
@@ -77,14 +78,14 @@ export const ensureRehearsal = (
       `Cannot use ports from ${port} on: --port takes 1024 to ${65_535 - hosts * portsPerHost}`,
     );
   const directory = resolve(folder);
-  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  makeFolderSync(directory);
   const known = existsSync(fileOf(directory)) ? read(directory) : undefined;
   if (known && hosts <= known.hosts) return describe(directory, known);
   const disk = statfsSync(directory);
   const stored: Stored = known
     ? { ...known, hosts }
     : { version: 1, port, hosts, capacityBytes: Math.floor((disk.bavail * disk.bsize * diskShare) / hosts) };
-  replaceFile(fileOf(directory), JSON.stringify(stored));
+  writeFileAtomicSync(fileOf(directory), JSON.stringify(stored));
   return describe(directory, stored);
 };
 

@@ -1,6 +1,7 @@
 /** shoal dev up --from: the first host is restored before any agent is started or stopped. */
-import { existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { makeFolderSync } from '../../agent/base/durable-path.ts';
 import { ShoalError } from '../../proto/error.ts';
 import { type RestoreReport, restoreReportFile } from '../../proto/restore.ts';
 import { devClusterIn } from '../operator.ts';
@@ -42,7 +43,7 @@ export const restoreRehearsal = async (
   }
   const rehearsal = ensureRehearsal(folder, wanted);
   const first = hostNamed(rehearsal, 'shoal-1');
-  mkdirSync(first.dataDir, { recursive: true, mode: 0o700 });
+  makeFolderSync(first.dataDir);
   say(`Restoring the cloud on ${first.name} ...`);
   try {
     const printed = await runAgentCommand(['init', ...hostArguments(rehearsal, first)], env);

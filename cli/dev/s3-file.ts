@@ -2,8 +2,9 @@
  * DIR/s3.env: what S3 clients read from their environment, with a key of the admin's at the first host. Other keys are
  * made by `shoal s3-key create`.
  */
-import { existsSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { writeFileAtomic } from '../../agent/base/atomic-file.ts';
 import { connect } from '../client.ts';
 import type { Rehearsal } from './rehearsal.ts';
 
@@ -24,6 +25,5 @@ export const writeS3File = async (rehearsal: Rehearsal): Promise<void> => {
     // Any name will do; clients want to sign for one.
     'AWS_DEFAULT_REGION=us-east-1',
   ];
-  writeFileSync(`${file}.new`, `${lines.join('\n')}\n`, { mode: 0o600 });
-  renameSync(`${file}.new`, file);
+  await writeFileAtomic(file, `${lines.join('\n')}\n`, { mode: 0o600 });
 };

@@ -1,6 +1,6 @@
 /** shoal dev up: real agents, real invites and joins, on one machine. Doing it twice does no harm. */
-import { mkdir } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
+import { makeFolder } from '../../agent/base/durable-path.ts';
 import { connect } from '../client.ts';
 import { hostArguments, runAgentCommand, startAgent } from './agent-process.ts';
 import { writeCloudsFile } from './clouds-file.ts';
@@ -49,7 +49,7 @@ export const bringUp = async (
   ensureSystemPrograms(say);
   const [first, ...others] = rehearsal.hosts;
   if (!first) return;
-  for (const host of rehearsal.hosts) await mkdir(host.dataDir, { recursive: true, mode: 0o700 });
+  for (const host of rehearsal.hosts) await makeFolder(host.dataDir);
   if (!belongs(first)) {
     say(`Creating a cluster with ${first.name} ...`);
     await runAgentCommand(['init', '--cluster', 'shoal', ...hostArguments(rehearsal, first)]);

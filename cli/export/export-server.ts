@@ -1,5 +1,6 @@
 /** `shoal server export`. The file gets its name only when it is complete. */
-import { lstat, open, rename, rm } from 'node:fs/promises';
+import { type FileHandle, lstat } from 'node:fs/promises';
+import { fillFileAtomic } from '../../agent/base/atomic-file.ts';
 import { neutron } from '../../proto/client/network.ts';
 import { type DataFrame, decodeFrames, type Frame } from '../../proto/disk-stream.ts';
 import { ShoalError } from '../../proto/error.ts';
@@ -43,8 +44,7 @@ const nicsOf = async (api: Client, serverId: string): Promise<OvfContent['nics']
   );
 };
 
-const receive = async (api: Client, { id, name }: Server, draft: string): Promise<number> => {
-  await using handle = await open(draft, 'wx', 0o600);
+const receive = async (api: Client, { id, name }: Server, handle: FileHandle): Promise<number> => {
   const nics = await nicsOf(api, id);
   const leave = new AbortController();
   using progress = progressSteps();
@@ -66,16 +66,10 @@ const receive = async (api: Client, { id, name }: Server, draft: string): Promis
       }
       progress.show(label, sizeBytes, sizeBytes);
     }
-    const fileBytes = await writeOva(
-      handle,
-      { name, nics, machine: { ...first.machine, disks } },
-      (index) => {
-        const sizeBytes = disks[index]?.sizeBytes ?? 0;
-        return vmdkStream(sizeBytes, grainsOf(`Disk ${index + 1} of ${disks.length}`, sizeBytes));
-      },
-    );
-    await handle.sync();
-    return fileBytes;
+    return await writeOva(handle, { name, nics, machine: { ...first.machine, disks } }, (index) => {
+      const sizeBytes = disks[index]?.sizeBytes ?? 0;
+      return vmdkStream(sizeBytes, grainsOf(`Disk ${index + 1} of ${disks.length}`, sizeBytes));
+    });
   } finally {
     leave.abort();
   }
@@ -94,13 +88,9 @@ export const exportServer = async (
     );
   const draft = `${file}.partial`;
   try {
-    // What a killed export has left.
-    await rm(draft, { force: true });
-    const size = await receive(api, server, draft);
-    await rename(draft, file);
+    const size = await fillFileAtomic(file, (handle) => receive(api, server, handle), { mode: 0o600, draft });
     return { id: server.id, name: server.name, file, size };
   } catch (cause) {
-    await rm(draft, { force: true }).catch(() => {});
     const { syscall, code, message } = cause as NodeJS.ErrnoException;
     if (!syscall) throw cause;
     throw new ShoalError(

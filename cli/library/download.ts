@@ -1,7 +1,8 @@
 /** Downloads that resume with a range request, and end with a check of the whole image's hash. */
 import { createHash, type Hash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
-import { rename, rm, stat, writeFile } from 'node:fs/promises';
+import { rm, stat, writeFile } from 'node:fs/promises';
+import { movePath } from '../../agent/base/durable-path.ts';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { Image, TransferOptions } from './api.d.ts';
 import { checkHash, retries, type Session } from './session.ts';
@@ -65,6 +66,6 @@ export const downloadFile = async (
     if (start > 0) return downloadFile(session, id, path, options);
     throw thrown;
   }
-  await rename(partial, path);
+  await movePath(partial, path);
   return image;
 };

@@ -1,10 +1,10 @@
 /** The project's containers and objects, through the Swift API. */
 
 import { randomUUID } from 'node:crypto';
-import { createReadStream, createWriteStream } from 'node:fs';
-import { rename, rm, stat } from 'node:fs/promises';
+import { createReadStream } from 'node:fs';
+import { type FileHandle, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { pipeline } from 'node:stream/promises';
+import { fillFileAtomic } from '../../agent/base/atomic-file.ts';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { StoredObject } from '../../proto/rest/object.ts';
 import type { Client } from '../client.ts';
@@ -68,11 +68,10 @@ export const putFile = async (
 
 /** The file appears whole or not at all. A link at its place is replaced, not followed. */
 export const saveBody = async ({ body }: Response, file: string, count: Counter): Promise<void> => {
-  const partial = join(dirname(file), `.partial-${randomUUID()}`);
-  try {
-    await pipeline(counted(body ?? [], count), createWriteStream(partial, { flags: 'wx' }));
-    await rename(partial, file);
-  } finally {
-    await rm(partial, { force: true });
-  }
+  // The file's own name may be too long for a suffix.
+  const draft = join(dirname(file), `.partial-${randomUUID()}`);
+  const fill = async (handle: FileHandle): Promise<void> => {
+    for await (const piece of counted(body ?? [], count)) await handle.writeFile(piece);
+  };
+  await fillFileAtomic(file, fill, { mode: 0o666, draft });
 };

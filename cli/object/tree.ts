@@ -2,8 +2,9 @@
 
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
-import { lstat, mkdir, readdir } from 'node:fs/promises';
+import { lstat, readdir } from 'node:fs/promises';
 import { join, relative } from 'node:path';
+import { makeFolder } from '../../agent/base/durable-path.ts';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import type { StoredObject } from '../../proto/rest/object.ts';
 import type { Client } from '../client.ts';
@@ -111,7 +112,7 @@ const placeOf = async (folder: string, name: string): Promise<string> => {
   let path = folder;
   for (const part of parts.slice(0, -1)) {
     path = join(path, part);
-    await mkdir(path).catch((thrown: NodeJS.ErrnoException) => {
+    await makeFolder(path, { mode: 0o777, recursive: false }).catch((thrown: NodeJS.ErrnoException) => {
       if (thrown.code !== 'EEXIST') throw thrown;
     });
     if (!(await lstat(path)).isDirectory())
@@ -133,7 +134,7 @@ export const getTree = async (
   folder: string,
 ): Promise<Summary> => {
   const objects = await listTree(api, container, prefix);
-  await mkdir(folder, { recursive: true });
+  await makeFolder(folder, { mode: 0o777 });
   return forEach(container, objects, async (object, count) => {
     // Clients mark a folder with an empty object, with or without a final slash.
     const isMarker =

@@ -2,9 +2,10 @@
 
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { makeFolderSync, movePath, syncPathsSync } from '../../agent/base/durable-path.ts';
 import type { Report } from '../../proto/client/launch.ts';
 import { hasCode, ShoalError } from '../../proto/error.ts';
 import { cleanPublicKey } from '../../proto/public-key.ts';
@@ -42,17 +43,18 @@ export const generateKey = (file: string, comment: string): void => {
   if (error)
     throw new ShoalError('NOT_FOUND', 'Cannot create an SSH key without ssh-keygen. Install openssh-client');
   if (status !== 0) throw new ShoalError('BAD_REQUEST', `Cannot create an SSH key: ${String(stderr).trim()}`);
+  syncPathsSync(file, `${file}.pub`, dirname(file));
 };
 
 /** Both halves appear with one rename, so commands that run at the same time end up with the same key. */
-const createKey = (): void => {
-  mkdirSync(configFolder(), { recursive: true, mode: 0o700 });
+const createKey = async (): Promise<void> => {
+  makeFolderSync(configFolder());
   const draft = mkdtempSync(join(configFolder(), 'key-'));
   try {
     generateKey(join(draft, keyName), 'shoal');
-    renameSync(draft, dirname(privateKeyFile()));
+    await movePath(draft, dirname(privateKeyFile()));
   } catch (thrown) {
-    rmSync(draft, { recursive: true });
+    rmSync(draft, { recursive: true, force: true });
     if (!existsSync(privateKeyFile())) throw thrown;
   }
 };
@@ -66,7 +68,7 @@ export const readPublicKey = (file: string): string => {
 /** Imports the public key, by default shoal's own, unless the user has it already. Returns the key pair's name. */
 export const ensureKeyPair = async (api: Client, report: Report, publicKeyFile?: string): Promise<string> => {
   if (publicKeyFile === undefined && !existsSync(privateKeyFile())) {
-    createKey();
+    await createKey();
     report({ kind: 'private key', name: privateKeyFile() });
   }
   const publicKey = readPublicKey(publicKeyFile ?? `${privateKeyFile()}.pub`).trim();

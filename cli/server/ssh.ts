@@ -2,11 +2,11 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
+import { makeFolderSync } from '../../agent/base/durable-path.ts';
 import { addressesOf } from '../../proto/client/launch.ts';
 import { ShoalError } from '../../proto/error.ts';
 import type { Server } from '../../proto/rest/compute/server-answer.ts';
@@ -167,7 +167,7 @@ export const runSsh = async (
 ): Promise<number> => {
   const server = found.status === 'UNKNOWN' ? found : await waitForStart(api, found.id);
   const target = await findTarget(api, server, options);
-  mkdirSync(configFolder(), { recursive: true, mode: 0o700 });
+  makeFolderSync(configFolder());
   const args = argumentsOf(server.id, target, options.identity ?? ownKeyFor(server.key_name));
   const user = await waitForLogin(api, server, args, options);
   return exitStatusOf(spawn('ssh', ['-l', user, ...args, ...command], { stdio: 'inherit' }));

@@ -34,6 +34,8 @@ const neighbours: Readonly<Record<string, readonly string[]>> = {
 const protoOnly = ['agent/panel', 'cli'];
 /** Readers of disk formats, which an import needs and which cannot be in `proto/` because they use Node. */
 const sharedWithImport = ['agent/disk/image/qcow2.ts', 'agent/image/inspect.ts'];
+/** The one way to write a file durably, which uses Node too. */
+const sharedWithCli = ['agent/base/atomic-file.ts', 'agent/base/durable-path.ts'];
 const roofFiles = /^agent\/(compose|main|compose\/.+|host\/.+)\.ts$/;
 
 export interface Import {
@@ -66,6 +68,7 @@ export const complaint = ({ from, to }: Import): string | undefined => {
   if (roofFiles.test(from) || to === 'package.json') return undefined;
   const [room, target] = [roomOf(from), roomOf(to)];
   if (room === target || (from.startsWith('cli/import/') && sharedWithImport.includes(to))) return undefined;
+  if (room === 'cli' && sharedWithCli.includes(to)) return undefined;
   if (protoOnly.includes(room))
     return target === 'proto' ? undefined : `${from} sees ${to}: ${room} sees proto/ only`;
   const [here, there] = [floorOf(room), floorOf(target)];

@@ -3,12 +3,13 @@
  * gone is an error and does not fill the disk beneath it.
  */
 import type { Dirent } from 'node:fs';
-import { access, mkdir, open, readdir, stat, unlink } from 'node:fs/promises';
+import { access, open, readdir, stat, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
-import { syncFolder, writeFileAtomic } from '../../base/atomic-file.ts';
+import { writeFileAtomic } from '../../base/atomic-file.ts';
 import { deadline } from '../../base/deadline.ts';
 import { isDiskFull } from '../../base/disk-full.ts';
+import { makeFolder, syncPath } from '../../base/durable-path.ts';
 import { mapLimit } from '../../base/map-limit.ts';
 import { orAbort } from '../../base/or-abort.ts';
 import { gate } from '../../chunk/pacing/gate.ts';
@@ -63,15 +64,16 @@ export const openDirectoryTarget = (root: string, idleMs: number): TargetStore =
     return result;
   };
 
-  const makeFolder = async (path: string): Promise<void> => {
-    await unless('EEXIST', mkdir(path)).catch((thrown) => {
+  const addFolder = async (path: string): Promise<void> => {
+    await unless('EEXIST', makeFolder(path, { mode: 0o777, recursive: false })).catch((thrown) => {
       if (errnoOf(thrown) !== 'ENOENT') throw thrown;
       throw new ShoalError(
         'NOT_FOUND',
         `The directory ${dirname(path)} does not exist. Mount or create it on every host`,
       );
     });
-    await syncFolder(dirname(path));
+    // Another host may have made it, and not synced it yet.
+    await syncPath(dirname(path));
   };
 
   const put = async (name: string, bytes: Uint8Array): Promise<void> => {
@@ -79,7 +81,7 @@ export const openDirectoryTarget = (root: string, idleMs: number): TargetStore =
     const folders = name.split('/').slice(0, -1);
     if (!(await unless('ENOENT', stat(join(root, ...folders)))))
       for (let depth = 0; depth <= folders.length; depth++)
-        if (depth > 0 || name === markerName) await makeFolder(join(root, ...folders.slice(0, depth)));
+        if (depth > 0 || name === markerName) await addFolder(join(root, ...folders.slice(0, depth)));
     await writeFileAtomic(join(root, name), bytes);
   };
 
@@ -124,7 +126,10 @@ export const openDirectoryTarget = (root: string, idleMs: number): TargetStore =
       (await entriesOf(folder, signal)).filter((entry) => entry.isDirectory()).map(({ name }) => name),
     delete: ({ name }, signal) =>
       call('delete from', signal, () =>
-        unless('ENOENT', unlink(join(root, name))).then(
+        unless(
+          'ENOENT',
+          unlink(join(root, name)).then(() => syncPath(dirname(join(root, name)))),
+        ).then(
           () => true,
           (thrown) => (isDenied(thrown) ? false : Promise.reject(thrown)),
         ),

@@ -3,10 +3,12 @@
  * `container-files.ts`, and in `single-files.ts` if an earlier release wrote them.
  */
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, stat, statfs, unlink, writeFile } from 'node:fs/promises';
+import { readdir, stat, statfs, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
 import type { ChunkId } from '../../../proto/ids.ts';
+import { writeFileAtomic } from '../../base/atomic-file.ts';
+import { makeFolder } from '../../base/durable-path.ts';
 import { freeSpaceAgeMs, quarantineFilesMax } from '../limits.ts';
 import { type ContainerFiles, openContainerFiles } from './container-files.ts';
 import { diskAt } from './disk.ts';
@@ -72,7 +74,7 @@ export const closedDirectory = (path: string, why: string): DataDirectory => {
 };
 
 const quarantineIn = async (folder: string, id: ChunkId, bytes: Uint8Array): Promise<void> => {
-  await writeFile(join(folder, `${id}.${Date.now()}`), bytes, { mode: 0o600 });
+  await writeFileAtomic(join(folder, `${id}.${Date.now()}`), bytes, { mode: 0o600 });
   const paths = (await readdir(folder)).map((name) => join(folder, name));
   if (paths.length <= quarantineFilesMax) return;
   const aged: { readonly path: string; readonly atMs: number }[] = [];
@@ -89,7 +91,7 @@ export const openDataDirectory = async (
   if (isGone) throw new ShoalError('INTERNAL', 'its disk is not mounted');
   const { shelf = 'chunk' } = settings;
   const quarantine = join(root, 'v1', 'quarantine');
-  await mkdir(quarantine, { recursive: true, mode: 0o700 });
+  await makeFolder(quarantine);
   const device = await deviceOf(root);
   let retired: string | undefined;
   const disk = diskAt(root, (why) => {

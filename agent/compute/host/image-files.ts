@@ -6,10 +6,11 @@
  * part again from a disk that may have lost it).
  */
 import { createHash } from 'node:crypto';
-import { mkdir, open, readdir, rename, rm, stat, statfs, utimes } from 'node:fs/promises';
+import { type FileHandle, readdir, rm, stat, statfs, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
-import { syncFolder } from '../../base/atomic-file.ts';
+import { fillFileAtomic } from '../../base/atomic-file.ts';
+import { makeFolder } from '../../base/durable-path.ts';
 import { serial } from '../../base/serial.ts';
 import type { Content, ContentStore } from '../../chunk/port.ts';
 import type { Principal } from '../../http/port.ts';
@@ -83,16 +84,14 @@ export const openImageFiles = (
     data: NonNullable<BootImage['data']>,
     read: () => AsyncIterable<Uint8Array>,
   ): Promise<void> => {
-    await mkdir(directory, { recursive: true, mode: 0o700 });
+    await makeFolder(directory);
     const { bavail, bsize } = await statfs(directory);
     if (bavail * bsize < data.bytes + imageReserveBytes)
       throw new ShoalError(
         'DISK_FULL',
         `Cannot fetch image ${image.id}: ${data.bytes} bytes do not fit on this host's disk`,
       );
-    const temporary = `${path}.${crypto.randomUUID()}.tmp`;
-    const file = await open(temporary, 'wx', 0o600);
-    try {
+    const fill = async (file: FileHandle): Promise<void> => {
       const hash = createHash('sha512');
       for await (const piece of read()) {
         hash.update(piece);
@@ -101,19 +100,16 @@ export const openImageFiles = (
       const found = hash.digest('hex');
       if (found !== data.sha512)
         throw new ShoalError('DAMAGED', `Cannot use image ${image.id}: its bytes do not have its checksum`);
-      await file.sync();
-      await rename(temporary, path);
-      await syncFolder(directory);
+    };
+    try {
+      await fillFileAtomic(path, fill, { mode: 0o600 });
     } catch (thrown) {
-      await rm(temporary, { force: true });
       const { code } = thrown as NodeJS.ErrnoException;
       if (code === 'ENOSPC')
         throw new ShoalError('DISK_FULL', `Cannot fetch image ${image.id}: the disk is full`, {
           cause: thrown,
         });
       throw thrown;
-    } finally {
-      await file.close();
     }
   };
 

@@ -7,7 +7,6 @@ import {
   fdatasync,
   fstatSync,
   ftruncateSync,
-  mkdirSync,
   openSync,
   readdirSync,
   readSync,
@@ -18,8 +17,8 @@ import { unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { ShoalError } from '../../../proto/error.ts';
-import { syncFolder } from '../../base/atomic-file.ts';
 import { isDiskFull } from '../../base/disk-full.ts';
+import { makeFolderSync, syncPath } from '../../base/durable-path.ts';
 import type { Clock } from '../../runtime/ports.ts';
 import { logReserveBytes } from '../limits.ts';
 
@@ -91,7 +90,7 @@ export const openLogFiles = (
   reserveBytes = logReserveBytes,
   isOwn = (_name: string): boolean => true,
 ): LogFiles => {
-  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  makeFolderSync(directory);
   let space = { atMs: Number.NEGATIVE_INFINITY, hasRoom: true };
   return {
     found: new Map(
@@ -103,7 +102,7 @@ export const openLogFiles = (
       const path = join(directory, name);
       try {
         const file = openFile(path, 'wx+');
-        await syncFolder(directory);
+        await syncPath(directory);
         return file;
       } catch (error) {
         throw isDiskFull(error) ? noRoom(path, error) : error;

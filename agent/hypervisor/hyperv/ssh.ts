@@ -1,10 +1,11 @@
 /** OpenSSH's client, for one host whose key is pinned. It reads no configuration, agent or known_hosts of the user. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
-import { mkdir, writeFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
 import { hourMs, KiB, MiB, secondMs } from '../../../proto/units.ts';
+import { writeFileAtomic } from '../../base/atomic-file.ts';
 import { deadline } from '../../base/deadline.ts';
+import { makeFolder } from '../../base/durable-path.ts';
 import type { HyperVSettings } from '../remote/settings.ts';
 import { timeoutMsOf } from '../remote/timeouts.ts';
 
@@ -57,8 +58,8 @@ const optionsOf = (settings: HyperVSettings): string[] => {
 
 export const openSsh = async (settings: HyperVSettings & { readonly directory: string }): Promise<Ssh> => {
   const { address, directory } = settings;
-  await mkdir(directory, { recursive: true, mode: 0o700 });
-  await writeFile(join(directory, 'known_hosts'), `${alias} ${settings.hostKey}\n`);
+  await makeFolder(directory);
+  await writeFileAtomic(join(directory, 'known_hosts'), `${alias} ${settings.hostKey}\n`);
   const target = [...optionsOf(settings), '--', `${settings.username}@${alias}`];
 
   // It must not outlive the agent, and go on writing where the next agent cleans up.

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { ShoalError } from '../../../proto/error.ts';
 import { MiB } from '../../../proto/units.ts';
+import { removePath } from '../../base/durable-path.ts';
 import { keyedSerial } from '../../base/serial.ts';
 import { startReconciler } from '../../runtime/reconciler.ts';
 import { type Launcher, openLauncher } from '../confine/launcher.ts';
@@ -151,7 +152,7 @@ export const openLocalDriver = (parts: DriverParts, directory: string, backend: 
           machine,
           (await loadDefinition(machine.folder).catch(() => undefined))?.nics ?? [],
         );
-        await rm(machine.folder, { recursive: true, force: true });
+        await removePath(machine.folder);
       }),
     async *exportDisk(id, diskId, signal) {
       const path = join(machineOf(id).folder, localFiles.copy);

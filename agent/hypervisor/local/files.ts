@@ -1,7 +1,8 @@
 /** The definition and the config drive in a machine's folder. */
-import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { readFileIfExists, writeFileAtomic } from '../../base/atomic-file.ts';
+import { makeFolder } from '../../base/durable-path.ts';
 import { machineFiles } from '../machine-folder.ts';
 import type { MachineDefinition, MachineSpec } from '../port.ts';
 import { localFiles, type Machine } from './backend.ts';
@@ -21,9 +22,9 @@ export const writeConfigFolder = async (
 ): Promise<void> => {
   const root = join(folder, localFiles.configFolder);
   await rm(root, { recursive: true, force: true });
-  await mkdir(root, { mode: 0o700 });
+  await makeFolder(root);
   for (const [path, content] of Object.entries(configFiles)) {
-    await mkdir(dirname(join(root, path)), { recursive: true });
-    await writeFile(join(root, path), content);
+    await makeFolder(dirname(join(root, path)), { mode: 0o777 });
+    await writeFileAtomic(join(root, path), content);
   }
 };

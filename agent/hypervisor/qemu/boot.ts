@@ -1,6 +1,7 @@
 /** What a machine starts from, besides its disks: the firmware, CDs, or a kernel with its ramdisk. */
-import { chmod, link, rename, rm } from 'node:fs/promises';
+import { chmod, link, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { movePath } from '../../base/durable-path.ts';
 import { machineFiles } from '../machine-folder.ts';
 import type { BootFile, Hardware } from '../port.ts';
 import { firmwareArguments } from './firmware.ts';
@@ -47,7 +48,7 @@ export const setBootFile = async ({ folder }: Machine, kind: BootFile, source: s
   await rm(`${path}.tmp`, { force: true });
   await chmod(source, 0o444);
   await link(source, `${path}.tmp`);
-  await rename(`${path}.tmp`, path);
+  await movePath(`${path}.tmp`, path);
   // Renaming does nothing if both names are the same file already.
   await rm(`${path}.tmp`, { force: true });
 };

@@ -1,10 +1,10 @@
 /** Creates, changes and removes a machine's folder. */
 import { existsSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { writeFileAtomic } from '../../base/atomic-file.ts';
 import { isDiskFull } from '../../base/disk-full.ts';
+import { removePath } from '../../base/durable-path.ts';
 import { allDisksOf, checkDevices, devicesOf, isLocal } from '../devices.ts';
 import { nameDisks, namesAtStart } from '../disk-names.ts';
 import { createFolder, machineFiles } from '../machine-folder.ts';
@@ -177,5 +177,5 @@ export const destroy = async (machine: Machine): Promise<void> => {
   await machine.qemu.close();
   const definition = await loadDefinition(machine.folder).catch(() => undefined);
   if (definition) for (const nic of definition.nics) await releaseDevice(machine, definition, nic);
-  await rm(machine.folder, { recursive: true, force: true });
+  await removePath(machine.folder);
 };

@@ -1,9 +1,10 @@
 /** A machine's UEFI firmware, and the stores in which it and the TPM remember things between starts. */
 import { existsSync } from 'node:fs';
-import { constants, copyFile, rm, stat } from 'node:fs/promises';
+import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
 import { readFileIfExists, writeFileAtomic } from '../../base/atomic-file.ts';
+import { removePath, syncPath } from '../../base/durable-path.ts';
 import type { FirmwareStore } from '../firmware-port.ts';
 import { machineFiles } from '../machine-folder.ts';
 import type { Hardware } from '../port.ts';
@@ -59,7 +60,7 @@ export const prepareFirmware = async (machine: Machine, hardware: Hardware = {})
     );
   const [path, { template }] = [join(machine.folder, machineFiles[store]), ovmf[store]];
   if ((await stat(path).catch(() => undefined))?.size !== (await stat(template)).size)
-    await copyFile(template, path, constants.COPYFILE_FICLONE);
+    await writeFileAtomic(path, await readFile(template), { mode: 0o600 });
   await grant(machine, [machineFiles[store]]);
 };
 
@@ -70,7 +71,11 @@ export const readFirmware = async (folder: string, store: FirmwareStore): Promis
   const [own, template] = await Promise.all(
     [path, ovmf[store].template].map((file) => stat(file).catch(() => undefined)),
   );
-  return own && own.size === template?.size ? readFileIfExists(path) : undefined;
+  if (!own || own.size !== template?.size) return undefined;
+  const bytes = await readFileIfExists(path);
+  // The file counts as newer than the cluster's copy, so a power cut must not take it back behind that.
+  if (bytes) await syncPath(path);
+  return bytes;
 };
 
 export const writeFirmware = (
@@ -80,5 +85,5 @@ export const writeFirmware = (
 ): Promise<void> => {
   if (store === 'tpmState') return writeTpmState(machine, bytes);
   const path = join(machine.folder, machineFiles[store]);
-  return bytes ? writeFileAtomic(path, bytes, { mode: 0o600 }) : rm(path, { force: true });
+  return bytes ? writeFileAtomic(path, bytes, { mode: 0o600 }) : removePath(path);
 };

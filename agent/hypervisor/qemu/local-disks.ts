@@ -5,6 +5,7 @@ import { access, chmod, constants, copyFile, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
 import { MiB } from '../../../proto/units.ts';
+import { syncPath } from '../../base/durable-path.ts';
 import { lastOutput } from '../console-log.ts';
 import { allDisksOf, formatCommand, isLocal } from '../devices.ts';
 import { formatTimeoutMs } from '../limits.ts';
@@ -68,8 +69,8 @@ export const createDisk = async (machine: Machine, definition: QemuDefinition, d
     const backing = source.kind === 'image' ? ['-u', '-b', source.baseFile, '-F', source.baseFormat] : [];
     await createQcow2(machine, path, source.sizeBytes, backing);
   }
-  await using file = await open(path, 'r');
-  await file.sync();
+  await syncPath(path);
+  await syncPath(machine.folder);
 };
 
 /** Runs qemu-img in place of the machine's process, with the same confinement. */

@@ -1,7 +1,8 @@
 /** One machine of the QEMU driver, and the host resources behind its devices: disk files and taps. */
-import { mkdir, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
+import { makeFolder } from '../../base/durable-path.ts';
 import type { Launcher } from '../confine/launcher.ts';
 import { machineUid } from '../confine/machine-user.ts';
 import type { CpuOffer } from '../cpu.ts';
@@ -40,7 +41,7 @@ export const grant = async (
   { folder, launcher }: Machine,
   names: readonly string[],
 ): Promise<number | undefined> => {
-  await mkdir(join(folder, machineFiles.run), { recursive: true, mode: 0o700 });
+  await makeFolder(join(folder, machineFiles.run));
   await launcher.grant(folder, names);
   return machineUid(folder);
 };

@@ -4,6 +4,7 @@ import type { ChildProcess } from 'node:child_process';
 import { appendFile, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
+import { removePath } from '../../base/durable-path.ts';
 import { removeCgroups } from '../confine/cgroup.ts';
 import { lastOutput } from '../console-log.ts';
 import { devicesOf } from '../devices.ts';
@@ -123,8 +124,7 @@ export const start = async (
   const { clock, timers } = machine.runtime;
   await endProcess(machine);
   if (!extra.includes('-incoming'))
-    for (const name of [machineFiles.memory, machineFiles.frozenMark])
-      await rm(join(folder, name), { force: true });
+    for (const name of [machineFiles.memory, machineFiles.frozenMark]) await removePath(join(folder, name));
   using cleanUp = new DisposableStack();
   const starting = cleanUp.adopt(new AbortController(), (controller) => controller.abort());
   const child = await launch(machine, definition, extra, starting.signal);

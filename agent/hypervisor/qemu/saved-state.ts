@@ -1,10 +1,11 @@
 /** Writes a machine's memory or one of its local disks to a file in its folder. */
 import { createReadStream } from 'node:fs';
-import { open, rename, rm, stat } from 'node:fs/promises';
+import { type FileHandle, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
 import { MiB } from '../../../proto/units.ts';
-import { syncFolder } from '../../base/atomic-file.ts';
+import { fillFileAtomic } from '../../base/atomic-file.ts';
+import { removePath } from '../../base/durable-path.ts';
 import { lackToContinue } from '../cpu.ts';
 import { machineFiles } from '../machine-folder.ts';
 import type { AtInstant } from '../port.ts';
@@ -29,16 +30,11 @@ export const suspend = async (machine: Machine, signal: AbortSignal): Promise<vo
     await saveDefinition(machine.folder, (await describe(machine)).definition);
     using stop = new DisposableStack();
     const sending = stop.adopt(new AbortController(), (controller) => controller.abort());
-    try {
-      await using file = await open(`${path}.tmp`, 'w', 0o600);
+    const fill = async (file: FileHandle): Promise<void> => {
       for await (const piece of await sendMemory(machine, AbortSignal.any([signal, sending.signal])))
         await file.writeFile(piece);
-      await file.sync();
-      await rename(`${path}.tmp`, path);
-      await syncFolder(machine.folder);
-    } finally {
-      await rm(`${path}.tmp`, { force: true });
-    }
+    };
+    await fillFileAtomic(path, fill, { mode: 0o600, draft: `${path}.tmp` });
   }
   await endProcess(machine);
 };
@@ -57,8 +53,7 @@ export const restore = async (machine: Machine, signal: AbortSignal): Promise<vo
   await awaitMemory(machine);
   await receiveMemory(machine, createReadStream(path, { highWaterMark: MiB }), signal);
   // Once the guest runs, its disks no longer match this memory.
-  await rm(path);
-  await syncFolder(machine.folder);
+  await removePath(path);
 };
 
 /** Resolves with the path of the copy. The caller removes it. */

@@ -6,11 +6,12 @@
  *
  * QEMU carries the TPM's whole state in the memory of a machine that is migrated or suspended.
  */
-import { chown, constants, lstat, mkdir, open, rename, rm } from 'node:fs/promises';
+import { chown, constants, lstat, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
 import { KiB } from '../../../proto/units.ts';
-import { syncFolder, writeFileAtomic } from '../../base/atomic-file.ts';
+import { writeFileAtomic } from '../../base/atomic-file.ts';
+import { makeFolder, movePath, removePath, syncPath } from '../../base/durable-path.ts';
 import { machineFiles } from '../machine-folder.ts';
 import type { Hardware } from '../port.ts';
 import { findProgram } from '../program.ts';
@@ -58,27 +59,29 @@ export const readTpmState = async (folder: string): Promise<Uint8Array | undefin
   const stats = await file?.stat();
   if (!file || !stats?.isFile() || stats.size < headerBytes || stats.size > stateBytesMax) return undefined;
   const { buffer, bytesRead } = await file.read(Buffer.alloc(stats.size), 0, stats.size, 0);
+  // swtpm does not sync. A power cut must not bring back a state that is older than the cluster's copy.
+  await file.sync();
+  await syncPath(join(folder, machineFiles.tpm));
   return bytesRead === stats.size && buffer.readUInt32BE(headerBytes - 4) === bytesRead ? buffer : undefined;
 };
 
 /** Resolves with the machine's user. */
 const createStateFolder = async (machine: Machine): Promise<number | undefined> => {
   const [uid, path] = [await grant(machine, []), join(machine.folder, machineFiles.tpm)];
-  await mkdir(path, { recursive: true, mode: 0o700 });
+  await makeFolder(path);
   if (uid !== undefined) await chown(path, uid, uid);
   return uid;
 };
 
 export const writeTpmState = async (machine: Machine, bytes: Uint8Array | undefined): Promise<void> => {
   const { folder } = machine;
-  if (!bytes) return rm(join(folder, machineFiles.tpm), { recursive: true, force: true });
+  if (!bytes) return removePath(join(folder, machineFiles.tpm));
   await createStateFolder(machine);
   // Made where the machine's user cannot put a link in its place.
   const staged = `${machineFiles.tpm}.new`;
   await writeFileAtomic(join(folder, staged), bytes, { mode: 0o600 });
   await grant(machine, [staged]);
-  await rename(join(folder, staged), join(folder, stateFile));
-  await syncFolder(join(folder, machineFiles.tpm));
+  await movePath(join(folder, staged), join(folder, stateFile));
 };
 
 export const prepareTpm = async (machine: Machine, { tpm }: Hardware = {}): Promise<void> => {

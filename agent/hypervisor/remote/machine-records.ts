@@ -3,10 +3,11 @@
  * the host is asked to create anything and removed after everything else, so nothing on the host is ever unaccounted for.
  */
 import { randomUUID } from 'node:crypto';
-import { mkdir, readdir, rm } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
-import { readFileIfExists, syncFolder, writeFileAtomic } from '../../base/atomic-file.ts';
+import { readFileIfExists, writeFileAtomic } from '../../base/atomic-file.ts';
+import { makeFolder, removePath } from '../../base/durable-path.ts';
 import { isMachineId, machineFiles } from '../machine-folder.ts';
 import type { MachineDefinition } from '../port.ts';
 import type { Identity } from './remote-host.ts';
@@ -57,7 +58,7 @@ export const openMachineRecords = async (directory: string): Promise<MachineReco
     if (isMachineId(id)) return join(directory, id);
     throw new ShoalError('BAD_REQUEST', `Cannot use ${JSON.stringify(id)} as a machine id: expected a UUID`);
   };
-  await mkdir(directory, { recursive: true, mode: 0o700 });
+  await makeFolder(directory);
   const records = new Map<string, MachineRecord | undefined>();
   for (const id of (await readdir(directory)).filter(isMachineId)) records.set(id, await load(folderOf(id)));
 
@@ -77,8 +78,7 @@ export const openMachineRecords = async (directory: string): Promise<MachineReco
     getComplete: (id) => [get(id)].find(isComplete),
     allComplete: () => [...records.values()].filter(isComplete),
     async add(id) {
-      await mkdir(folderOf(id), { recursive: true, mode: 0o700 });
-      await syncFolder(directory);
+      await makeFolder(folderOf(id));
       const token = randomUUID();
       const name = `shoal-${id}-${token.slice(-12)}`;
       const record: MachineRecord = { format: 1, id, token, name, isStarted: false };
@@ -87,7 +87,7 @@ export const openMachineRecords = async (directory: string): Promise<MachineReco
     },
     save,
     async remove(id) {
-      await rm(folderOf(id), { recursive: true, force: true });
+      await removePath(folderOf(id));
       records.delete(id);
     },
   };

@@ -1,9 +1,10 @@
 /** User-mode Linux: the host's `linux.uml` is the guest's kernel, and runs as an unprivileged process. */
 import { existsSync } from 'node:fs';
-import { mkdir, readFile, rm } from 'node:fs/promises';
+import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
 import { KiB, MiB } from '../../../proto/units.ts';
+import { makeFolder } from '../../base/durable-path.ts';
 import { runAs } from '../../base/unprivileged.ts';
 import { machineUid } from '../confine/machine-user.ts';
 import { programTimeoutMs } from '../limits.ts';
@@ -24,7 +25,7 @@ const configDriveSize = ({ configFiles = {} }: MachineSpec): string => {
 const socket = `${umlDirectory}/${umlId}/mconsole`;
 
 const uidOf = async ({ id, folder, launcher }: Machine, files: readonly string[] = []): Promise<number> => {
-  await mkdir(join(folder, machineFiles.run), { recursive: true, mode: 0o700 });
+  await makeFolder(join(folder, machineFiles.run));
   await launcher.grant(folder, files);
   const uid = await machineUid(folder);
   if (uid) return uid;
@@ -64,7 +65,7 @@ const backendFor = (needsPreload: boolean): Backend => ({
   ...rawSnapshots,
   async create(machine, spec, signal) {
     for (const disk of spec.disks) await createRawDisk(machine, disk, signal);
-    await mkdir(join(machine.folder, umlFiles.jail));
+    await makeFolder(join(machine.folder, umlFiles.jail), { mode: 0o777 });
     // Debian's UML kernel has ext4 built in, but ISO 9660 and FAT only as modules.
     await writeConfigFolder(machine, spec);
     const format = ['mke2fs', '-qF', '-t', 'ext2', '-L', 'config-2', '-d', localFiles.configFolder];

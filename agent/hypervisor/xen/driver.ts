@@ -1,7 +1,9 @@
 /** Xen guests in PVH mode, from an agent in dom0, with `xl`. */
 import { existsSync } from 'node:fs';
-import { mkdir, rm, symlink, writeFile } from 'node:fs/promises';
+import { rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { writeFileAtomic } from '../../base/atomic-file.ts';
+import { makeFolder } from '../../base/durable-path.ts';
 import { programTimeoutMs } from '../limits.ts';
 import { type Backend, type Machine, runFor, shell, vethFor } from '../local/backend.ts';
 import { openLocalDriver } from '../local/driver.ts';
@@ -40,11 +42,11 @@ const backend: Backend = {
   async create(machine, { disks, configDrive }, signal) {
     for (const disk of disks) await createRawDisk(machine, disk, signal);
     if (configDrive instanceof Uint8Array)
-      await writeFile(join(machine.folder, machineFiles.configDrive), configDrive, { mode: 0o600 });
+      await writeFileAtomic(join(machine.folder, machineFiles.configDrive), configDrive, { mode: 0o600 });
   },
   portDevice: async (_machine, nic) => vethFor(nic),
   async prepare({ id, folder }, definition, wiring) {
-    await mkdir(dirname(shortFolder(id)), { recursive: true, mode: 0o700 });
+    await makeFolder(dirname(shortFolder(id)));
     await symlink(folder, shortFolder(id));
     await writeFile(join(folder, xenFiles.vifScript), vifScript, { mode: 0o700 });
     await writeFile(join(folder, xenFiles.blockScript), blockScript, { mode: 0o700 });

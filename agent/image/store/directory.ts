@@ -1,11 +1,12 @@
 /** One file for each key, in a directory that all hosts share. The operator creates it, so a missing mount is an error. */
 import { createReadStream } from 'node:fs';
-import { rename, rm, stat, writeFile } from 'node:fs/promises';
+import { type FileHandle, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ShoalError } from '../../../proto/error.ts';
 import { MiB } from '../../../proto/units.ts';
-import { syncFolder } from '../../base/atomic-file.ts';
+import { fillFileAtomic } from '../../base/atomic-file.ts';
 import { isDiskFull } from '../../base/disk-full.ts';
+import { removePath } from '../../base/durable-path.ts';
 import type { ImageStore } from './port.ts';
 
 export const openDirectoryStore = (directory: string): ImageStore => {
@@ -30,9 +31,11 @@ export const openDirectoryStore = (directory: string): ImageStore => {
     size,
     async put(key, source, signal) {
       try {
-        await writeFile(partialOf(key), source, { flag: 'wx', mode: 0o600, flush: true, signal });
-        await rename(partialOf(key), join(directory, key));
-        await syncFolder(directory);
+        const fill = async (file: FileHandle): Promise<void> => {
+          for await (const piece of source) await file.writeFile(piece, { signal });
+          signal.throwIfAborted();
+        };
+        await fillFileAtomic(join(directory, key), fill, { mode: 0o600, draft: partialOf(key) });
       } catch (thrown) {
         signal.throwIfAborted();
         translate(thrown);
@@ -49,8 +52,7 @@ export const openDirectoryStore = (directory: string): ImageStore => {
       };
     },
     async delete(key) {
-      for (const path of [partialOf(key), join(directory, key)])
-        await rm(path, { force: true }).catch(translate);
+      for (const path of [partialOf(key), join(directory, key)]) await removePath(path).catch(translate);
     },
   };
 };
