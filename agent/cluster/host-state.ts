@@ -66,9 +66,9 @@ export interface StateOf {
   state(): HostState;
 }
 
-const method = 'cluster.state';
+export const stateMethod = 'cluster.state';
 
-export const serveState = ({ rpc, state }: StateOf): void => rpc.handle(method, () => state());
+export const serveState = ({ rpc, state }: StateOf): void => rpc.handle(stateMethod, () => state());
 
 const counts = [
   'rowsToHeal',
@@ -113,17 +113,15 @@ const isState = (value: unknown): value is HostState =>
   (value.waits === undefined || isWaits(value.waits)) &&
   (value.moving === null || hasNumbers(value.moving, ['rowsLeft', 'bytesLeft']));
 
+export const askState = async (rpc: Rpc, host: HostId): Promise<HostState | undefined> => {
+  const answer = await rpc.request(host, stateMethod, {}, { timeoutMs: healthAskMs }).catch(() => undefined);
+  return isState(answer) ? answer : undefined;
+};
+
 export const askStates = async ({ rpc }: StateOf, members: Members): Promise<HostStates> => {
   const asked = members.list().filter((member) => members.isReachable(member.hostId));
   return new Map(
-    await Promise.all(
-      asked.map(async ({ hostId }) => {
-        const answer = await rpc
-          .request(hostId, method, {}, { timeoutMs: healthAskMs })
-          .catch(() => undefined);
-        return [hostId, isState(answer) ? answer : undefined] as const;
-      }),
-    ),
+    await Promise.all(asked.map(async ({ hostId }) => [hostId, await askState(rpc, hostId)] as const)),
   );
 };
 

@@ -1,6 +1,7 @@
 /** Ties the cluster's format level to `cluster.json`, the member card and the rpc. */
 import { firstFormat, formatHostVersion, newestFormat } from '../../proto/format.ts';
 import type { ClusterFacts } from '../../proto/message/peer.ts';
+import { stateMethod } from '../cluster/host-state.ts';
 import { fenceOldHosts } from '../membership/format-fence.ts';
 import { type Formats, openFormats } from '../membership/formats.ts';
 import type { OwnMembers } from '../membership/members.ts';
@@ -25,5 +26,6 @@ export const openHostFormats = async (
   // Joining hosts are checked against these facts and receive a copy of them.
   const save = (format: number): Promise<void> => saveClusterFile(directory, peer.cluster, { format });
   const formats = await openFormats({ runtime, members, save });
-  return { formats, rpc: fenceOldHosts(peer.rpc, members, formats) };
+  // A host without rows asks for the state before it can announce that it was upgraded (`other-copy.ts`).
+  return { formats, rpc: fenceOldHosts(peer.rpc, members, formats, [stateMethod]) };
 };

@@ -7,12 +7,17 @@ import type { OwnSettings } from '../cluster/settings/open-settings.ts';
 import { readClusterFile } from '../peer/cluster-file.ts';
 import { openPeer, type Peer } from '../peer/open-peer.ts';
 import { forgetRosterVotes } from '../peer/roster/roster-file.ts';
+import { layoutStore } from '../ring/layout-store.ts';
 import type { KeyValue } from '../store/key-value.ts';
+import { memoryKeyValue } from '../store/memory-key-value.ts';
+import { sub } from '../store/namespace.ts';
 import type { AgentContext } from './context.ts';
 import { lockData } from './data-lock.ts';
+import { openFirstLife } from './first-life.ts';
 import { portsOf } from './host-config.ts';
+import { awaitOtherCopy } from './other-copy.ts';
 import { profiles } from './profiles.ts';
-import { checkRows, openRows, setRowsAside } from './rows-aside.ts';
+import { openRows, setRowsAside } from './rows-aside.ts';
 import { openHostSettings } from './settings.ts';
 import { openWatermarks } from './watermark.ts';
 
@@ -25,13 +30,13 @@ export interface Node extends AgentContext {
   readonly outdated: Promise<void>;
 }
 
-/** The store is older than what this host has acknowledged, for example because a backup was restored. */
-interface OutdatedStore {
+/** The store is damaged, or older than what this host has acknowledged, for example because a backup was restored. */
+interface UnusableStore {
   /** Call it once everything is closed, then start again. */
   setAside(): Promise<void>;
 }
 
-export const openNode = async (context: AgentContext): Promise<Node | OutdatedStore> => {
+export const openNode = async (context: AgentContext): Promise<Node | UnusableStore> => {
   const { runtime, directory, config, closing } = context;
   const profile = profiles[config.profile];
   const ports = portsOf(config);
@@ -41,9 +46,9 @@ export const openNode = async (context: AgentContext): Promise<Node | OutdatedSt
   if (!cluster) throw new Error(`${directory} has a config but no cluster`);
 
   await removeDrafts(directory, runtime.clock.wallMs() - minuteMs);
-  const place = { directory, clusterId: cluster.clusterId as ClusterId };
-  await checkRows({ runtime }, place, lock.uncleanEnds);
-  const keyValue = await openRows({ runtime }, place);
+  const rows = await openRows({ runtime }, directory, lock.uncleanEnds);
+  // Without a store this host is still a witness, which the others may need for their own start.
+  const keyValue = 'fault' in rows ? { ...memoryKeyValue(), commits: 0 } : rows;
   closing('rows', () => keyValue.close());
 
   let isSure = false;
@@ -69,14 +74,24 @@ export const openNode = async (context: AgentContext): Promise<Node | OutdatedSt
   const { rpc, roster, key } = peer;
   const watermarks = await openWatermarks({ runtime, rpc, key, roster, store: keyValue }, { directory });
   closing('watermarks', () => watermarks.stop());
-  if (await watermarks.isOutdated(context.stopping))
+  if ('fault' in rows) {
+    await awaitOtherCopy(context, peer, rows.fault);
+    return { setAside: () => setRowsAside({ runtime }, directory, rows.fault) };
+  }
+  const hasLayout = layoutStore(sub(keyValue, 'ring'), peer.self).load().history.live.length > 0;
+  if (!hasLayout && !openFirstLife(directory).isFirst)
+    await awaitOtherCopy(context, peer, 'they are missing or empty');
+  if (await watermarks.isOutdated(context.stopping)) {
+    const why = 'they are out of date, as after restoring a backup';
+    await awaitOtherCopy(context, peer, why);
     return {
       async setAside() {
         // The rows go last: if the agent is killed in between, it finds them outdated again.
-        await forgetRosterVotes(directory, place.clusterId);
-        await setRowsAside({ runtime }, place, 'they are out of date, as after restoring a backup');
+        await forgetRosterVotes(directory, cluster.clusterId as ClusterId);
+        await setRowsAside({ runtime }, directory, why);
       },
     };
+  }
   isSure = true;
   const outdated = Promise.withResolvers<void>();
   watermarks.start(outdated.resolve);

@@ -3,36 +3,28 @@
  * that lost its disk, which copies its share from the others before it answers for it. Nothing is deleted: an operator may
  * want it (docs/operate/recovery.md).
  */
-import { statSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
-import { hasCode, ShoalError } from '../../proto/error.ts';
-import type { ClusterId } from '../../proto/ids.ts';
-import { MiB } from '../../proto/units.ts';
+import { hasCode } from '../../proto/error.ts';
+import { KiB, MiB } from '../../proto/units.ts';
+import { writeFileAtomic } from '../base/atomic-file.ts';
 import { movePath } from '../base/durable-path.ts';
-import { readRoster } from '../peer/roster/roster-file.ts';
 import type { Runtime } from '../runtime/ports.ts';
 import { type LocalStore, openKeyValue } from '../store/lmdb-key-value.ts';
 import { storeFault } from '../store/store-fault.ts';
 import { openFirstLife } from './first-life.ts';
 
-interface Place {
-  readonly directory: string;
-  readonly clusterId: ClusterId;
+interface World {
+  readonly runtime: Pick<Runtime, 'clock' | 'log'>;
 }
 
-/** While nobody has it open. Throws DAMAGED where no other host has a copy. */
+/** While nobody has it open, and only after `awaitOtherCopy`. */
 export const setRowsAside = async (
-  { runtime: { clock, log } }: { readonly runtime: Pick<Runtime, 'clock' | 'log'> },
-  { directory, clusterId }: Place,
+  { runtime: { clock, log } }: World,
+  directory: string,
   why: string,
 ): Promise<void> => {
   const rows = join(directory, 'rows');
-  const { members } = (await readRoster(directory, clusterId)).state;
-  if (members.size === 1)
-    throw new ShoalError(
-      'DAMAGED',
-      `Cannot use ${rows}: ${why}, and there is no other host to copy them from: restore a backup`,
-    );
   const aside = `${rows}.${Math.floor(clock.wallMs())}.old`;
   await openFirstLife(directory).ended();
   await movePath(rows, aside);
@@ -45,34 +37,49 @@ export const setRowsAside = async (
 
 /** Up to this size a look at all of it is a matter of a second. */
 const smallBytes = 256 * MiB;
+/** A new LMDB file has two pages. */
+const newBytesMax = 2 * 64 * KiB;
 
 /**
  * Before the store is opened. A life that ended without a word may have ended by a damaged page: small stores are read after
  * each such end, others after every second one in a row, for a power cut must not cost minutes.
  */
-export const checkRows = async (
-  world: { readonly runtime: Pick<Runtime, 'clock' | 'log'> },
-  place: Place,
+const checkRows = async (
+  { runtime }: World,
+  rows: string,
   uncleanEnds: number,
-): Promise<void> => {
-  const rows = join(place.directory, 'rows');
-  const file = statSync(join(rows, 'data.mdb'), { throwIfNoEntry: false });
-  if (!file || uncleanEnds === 0 || (file.size > smallBytes && uncleanEnds % 2 === 1)) return;
+): Promise<string | undefined> => {
+  const [path, mark] = [join(rows, 'data.mdb'), join(rows, 'damaged')];
+  const file = statSync(path, { throwIfNoEntry: false });
+  if (!file) return undefined;
+  if (file.size <= newBytesMax && readFileSync(path).every((byte) => byte === 0)) {
+    // LMDB starts an empty file anew. The log is then refused unless it goes back to the store's first write.
+    runtime.log.warn('data.mdb is empty: rebuilding it from the write-ahead log', { path });
+    truncateSync(path);
+    return undefined;
+  }
+  const isDue = uncleanEnds > 0 && (file.size <= smallBytes || uncleanEnds % 2 === 0);
+  if (!isDue && !existsSync(mark)) return undefined;
   const fault = await storeFault(rows);
-  if (fault) await setRowsAside(world, place, `they are damaged (${fault})`);
+  // A start that is refused ends cleanly, so without the mark the next one would use the store unchecked.
+  if (fault) await writeFileAtomic(mark, '');
+  else rmSync(mark, { force: true });
+  return fault;
 };
 
-/** After `checkRows`, which does not look at all of them: whose log is damaged, or of another time than its pages, is set aside as well. */
+/** Resolves with the store, or with why it cannot be used. A damaged store stays where it is. */
 export const openRows = async (
-  world: { readonly runtime: Pick<Runtime, 'clock' | 'log'> },
-  place: Place,
-): Promise<LocalStore> => {
-  const directory = join(place.directory, 'rows');
+  world: World,
+  directory: string,
+  uncleanEnds: number,
+): Promise<LocalStore | { readonly fault: string }> => {
+  const rows = join(directory, 'rows');
+  const fault = await checkRows(world, rows, uncleanEnds);
+  if (fault) return { fault: `they are damaged (${fault})` };
   try {
-    return openKeyValue({ directory });
+    return openKeyValue({ directory: rows });
   } catch (thrown) {
     if (!hasCode(thrown, 'DAMAGED')) throw thrown;
-    await setRowsAside(world, place, `their log is damaged (${thrown.message})`);
-    return openKeyValue({ directory });
+    return { fault: `their log is damaged (${thrown.message})` };
   }
 };

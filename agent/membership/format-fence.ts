@@ -14,6 +14,7 @@ export const fenceOldHosts = (
   rpc: Rpc,
   members: Pick<Members, 'list' | 'get' | 'onChange'>,
   formats: Pick<Formats, 'level'>,
+  alwaysAnswered: readonly string[] = [],
 ): Rpc => {
   const levelRead = new Map<HostId, number>();
   const note = ({ hostId, card }: Member): void => {
@@ -39,7 +40,7 @@ export const fenceOldHosts = (
     },
     handle: (method, handler) =>
       rpc.handle(method, (from, body, signal) => {
-        if (isOld(from)) throw refusal(from);
+        if (isOld(from) && !alwaysAnswered.includes(method)) throw refusal(from);
         return handler(from, body, signal);
       }),
   };

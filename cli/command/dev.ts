@@ -136,7 +136,7 @@ export const devCommands = (program: Command): void => {
   onData(dev.command('kill <name>').description('kill one agent with SIGKILL'))
     .option(
       '--power',
-      "also kill the host's servers, disk processes and helper processes, as a power cut would",
+      "also kill the host's servers, disk processes and helper processes; unlike a power cut, this keeps unsynced writes",
     )
     .action(async (name: string, options: { data: string; power?: true }) =>
       (options.power ? cutPower : killAgent)(hostNamed(openRehearsal(options.data), name)),

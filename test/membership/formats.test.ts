@@ -63,10 +63,12 @@ test('formats: a level that cannot be stored is neither used nor advertised', as
 test('formats: an old host in a raised cluster is neither called nor answered until it is upgraded', async (t) => {
   const net = network();
   const members = membersOf({ a: raised, b: old });
-  const [a, b] = [fenceOldHosts(net.rpc('a'), members, fixedFormats(2)), net.rpc('b')];
+  const [a, b] = [fenceOldHosts(net.rpc('a'), members, fixedFormats(2), ['state']), net.rpc('b')];
   for (const rpc of [a, b]) rpc.handle('echo', (_from, body) => body);
   await t.throwsAsync(a.request('b', 'echo', 1), { message: /b cannot read format 2/ });
   await t.throwsAsync(b.request('a', 'echo', 1), { message: /b cannot read format 2/ });
+  a.handle('state', () => 'intact');
+  t.is(await b.request('a', 'state', {}), 'intact');
   t.regex(formatFindings(members.list())[0].text, /^Host b is shut out/);
   members.set('b', 'alive', upgraded);
   t.deepEqual([await a.request('b', 'echo', 1), await b.request('a', 'echo', 2)], [1, 2]);
