@@ -1,0 +1,28 @@
+/** Compaction frees blocks as it goes, but only those that it knows to be unused. */
+import test from 'ava';
+import { batchRecordsMax, blockBytes, indexPageKeys } from '../../agent/chunk/limits.ts';
+import { KiB } from '../../proto/units.ts';
+import { holds, putSome, removeAll } from './holdings.ts';
+import { chunkFolder, tidyAll } from './open-files.ts';
+import { damageAt } from './stored.ts';
+
+test('compaction: a chunk with a damaged header is kept when a deletion disturbs the survey', async (t) => {
+  await using disk = await chunkFolder();
+  const before = await disk.open();
+  const [headless] = await putSome(before, 1, 20 * KiB);
+  // So many records that the survey pauses once. A full batch would open a second container.
+  const ids = [];
+  while (ids.length < indexPageKeys) ids.push(...(await putSome(before, batchRecordsMax / 2, 100)));
+  const [kept, late, ...dead] = ids;
+  await removeAll(before, dead);
+  const { path, at } = before.locate(headless);
+  damageAt({ path, at: at - blockBytes, length: 8 });
+
+  let duringPause = async () => {};
+  const files = await disk.open({ timers: { sleep: () => duringPause(), after: () => () => {} } });
+  await files.indexed();
+  duringPause = () => removeAll(files, [late]);
+  await tidyAll(files);
+  t.not(files.locate(kept).path, path);
+  await holds(t, files, [headless, kept]);
+});
