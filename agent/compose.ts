@@ -44,7 +44,9 @@ export const startAgent = async (
   refuseUnfinishedRestore(directory);
   await using parts = new AsyncDisposableStack();
   const stopping = new AbortController();
-  const node = await openNode(openContext({ runtime, directory, stopping: stopping.signal }, parts));
+  const node = await openNode(openContext({ runtime, directory, stopping: stopping.signal }, parts), {
+    isHalting,
+  });
   if ('setAside' in node) {
     await parts.disposeAsync();
     await node.setAside();

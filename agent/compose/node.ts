@@ -36,7 +36,10 @@ interface UnusableStore {
   setAside(): Promise<void>;
 }
 
-export const openNode = async (context: AgentContext): Promise<Node | UnusableStore> => {
+export const openNode = async (
+  context: AgentContext,
+  { isHalting = false } = {},
+): Promise<Node | UnusableStore> => {
   const { runtime, directory, config, closing } = context;
   const profile = profiles[config.profile];
   const ports = portsOf(config);
@@ -74,16 +77,18 @@ export const openNode = async (context: AgentContext): Promise<Node | UnusableSt
   const { rpc, roster, key } = peer;
   const watermarks = await openWatermarks({ runtime, rpc, key, roster, store: keyValue }, { directory });
   closing('watermarks', () => watermarks.stop());
+  // A halt asks once: the guests must shut down even if no other host is left.
+  const waiting = isHalting ? { ...context, stopping: AbortSignal.abort() } : context;
   if ('fault' in rows) {
-    await awaitOtherCopy(context, peer, rows.fault);
+    await awaitOtherCopy(waiting, peer, rows.fault);
     return { setAside: () => setRowsAside({ runtime }, directory, rows.fault) };
   }
   const hasLayout = layoutStore(sub(keyValue, 'ring'), peer.self).load().history.live.length > 0;
   if (!hasLayout && !openFirstLife(directory).isFirst)
-    await awaitOtherCopy(context, peer, 'they are missing or empty');
+    await awaitOtherCopy(waiting, peer, 'they are missing or empty');
   if (await watermarks.isOutdated(context.stopping)) {
     const why = 'they are out of date, as after restoring a backup';
-    await awaitOtherCopy(context, peer, why);
+    await awaitOtherCopy(waiting, peer, why);
     return {
       async setAside() {
         // The rows go last: if the agent is killed in between, it finds them outdated again.

@@ -38,8 +38,8 @@ test('other copy: a host that is down, still copying or without a layout does no
   t.is(errors.length, 1);
 });
 
-/** Starts on the directory of a stopped peer. Rejects with the first error that it logs. */
-const start = async ({ directory, runtime, peer }) => {
+/** Starts on the directory of a stopped peer. Unless it halts, it rejects with the first error that it logs. */
+const start = async ({ directory, runtime, peer }, isHalting = false) => {
   await peer.stop();
   await using parts = new AsyncDisposableStack();
   const config = planConfig({
@@ -50,10 +50,13 @@ const start = async ({ directory, runtime, peer }) => {
     profile: 'rehearsal',
   });
   const error = (line) => {
-    throw new Error(line);
+    if (!isHalting) throw new Error(line);
   };
   const closing = (_part, close) => parts.defer(close);
-  await openNode({ runtime: { ...runtime, log: { ...runtime.log, error } }, directory, config, closing });
+  await openNode(
+    { runtime: { ...runtime, log: { ...runtime.log, error } }, directory, config, closing },
+    { isHalting },
+  );
 };
 
 const faults = {
@@ -80,7 +83,7 @@ for (const [why, cause] of Object.entries(faults))
     );
   });
 
-test('other copy: outdated rows stay while no other host has intact ones', async (t) => {
+test('other copy: outdated rows stay while no other host has intact ones, and a halt does not wait for that', async (t) => {
   const [witness, host] = (await startCluster(t, 2)).hosts;
   const signature = Buffer.from(host.peer.key.sign(Buffer.from('shoal watermark\n1 1'))).toString(
     'base64url',
@@ -93,4 +96,7 @@ test('other copy: outdated rows stay while no other host has intact ones', async
   writeFileSync(join(host.directory, 'watermarks.json'), '{}');
   witness.peer.rpc.handle('watermark', () => ({ bornAtMs: 1, commits: 1, signature }));
   await t.throwsAsync(start(host), { message: /out of date.*waits for a host with intact rows/ });
+  await witness.peer.stop();
+  await faults['missing or empty'](host.directory);
+  await t.throwsAsync(start(host, true), { name: 'AbortError' });
 });
