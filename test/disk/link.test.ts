@@ -9,7 +9,8 @@ import { zstdCompressSync } from 'node:zlib';
 import test from 'ava';
 import { chunkIdOf } from '../../agent/chunk/chunk-name.ts';
 import { openChunkFiles } from '../../agent/chunk/disk/chunk-files.ts';
-import { linkDialWaitMs } from '../../agent/disk/limits.ts';
+import { hedgeMsDefault } from '../../agent/chunk/limits.ts';
+import { linkComplaintMs, linkRetryMs } from '../../agent/disk/limits.ts';
 import { chunkLocator } from '../../agent/disk/link/chunk-locator.ts';
 import { openDirectChunks } from '../../agent/disk/link/direct-chunks.ts';
 import { openLinks } from '../../agent/disk/link/links.ts';
@@ -22,29 +23,35 @@ import { openKeyValue } from '../../agent/store/lmdb-key-value.ts';
 import { sub } from '../../agent/store/namespace.ts';
 import { peekAtStore } from '../../agent/store/peek.ts';
 import { ShoalError } from '../../proto/error.ts';
-import { MiB, minuteMs } from '../../proto/units.ts';
-import { steadyClock, steadyTimers } from '../fake/steady-time.ts';
+import { MiB } from '../../proto/units.ts';
 import { takePorts } from '../ports.ts';
+import { shellRuntime } from '../sim/shell-runtime.ts';
+import { world as openWorld } from '../sim/world.ts';
 import { until } from '../until.ts';
 
 /** Its timer never fires, so it keeps what it has located. */
 const ownChunksIn = (directory) =>
   openOwnChunks(
-    { clock: steadyClock, timers: { after: () => () => {} } },
+    manualTime().runtime,
     chunkLocator(peekAtStore(join(directory, 'rows')), () => ['/absent', directory]),
   );
 
-/** A request waits for its first connection, which on a busy machine takes longer than a guest is made to wait. */
-const patient = (ms) => (ms === linkDialWaitMs ? minuteMs : ms);
-const timers = {
-  after: (ms, work) => steadyTimers.after(patient(ms), work),
-  sleep: (ms, signal) => steadyTimers.sleep(patient(ms), signal),
+/** The sockets are real, but time passes only when the test says so. No timer can overtake a handshake. */
+const manualTime = () => {
+  const world = openWorld(1);
+  const after = (ms, work) => {
+    let isWanted = true;
+    world.after(ms, () => isWanted && work());
+    return () => (isWanted = false);
+  };
+  return {
+    runtime: shellRuntime({ ...world, world, wallMs: world.nowMs, after }),
+    pass: (ms) => world.run(world.nowMs() + ms),
+  };
 };
 
 const startHosts = async (t, count) => {
-  const time = { skippedMs: 0 };
-  const clock = { ...steadyClock, monotonicMs: () => steadyClock.monotonicMs() + time.skippedMs };
-  const runtime = { ...systemRuntime({ level: 'error' }), clock, timers };
+  const { runtime, pass } = manualTime();
   const hosts = [];
   while (hosts.length < count) {
     const [key, port] = [newHostKey(), await takePorts(2)];
@@ -61,7 +68,7 @@ const startHosts = async (t, count) => {
     };
     hosts.push({ hostId: key.hostId, address: `127.0.0.1:${port}`, identity, start });
   }
-  return { hosts, runtime, time };
+  return { hosts, runtime, pass };
 };
 const viewOf = (hosts) => ({ hosts, ownersOf: () => hosts.map(({ hostId }) => hostId) });
 const at = ({ hostId }, process = () => 0) => ({ host: hostId, process });
@@ -112,7 +119,7 @@ test.serial(
     const [links, other] = [a.start(), b.start()];
     const arrived = Promise.withResolvers();
     other.handle('hang', () => new Promise(arrived.resolve));
-    const waiting = links.request(at(b), 'hang', null, { timeoutMs: 60_000 });
+    const waiting = links.request(at(b), 'hang', null);
     await arrived.promise;
     other.update(viewOf([b, c]));
     await t.throwsAsync(waiting, { code: 'UNREACHABLE' });
@@ -138,23 +145,28 @@ test.serial('links: a frame beyond the bound closes its connection, and no other
 test.serial(
   'links: without a process the relay is used, health says so after a minute, and the link returns',
   async (t) => {
-    const { hosts, time } = await startHosts(t, 2);
+    const { hosts, pass } = await startHosts(t, 2);
     const [a, b] = hosts;
     const links = a.start();
     await t.throwsAsync(links.request(at(b), 'echo', {}), { code: 'UNREACHABLE' });
-    for (let step = 0; step < 3; step++) {
+    for (let step = 0; step < 4; step++) {
       t.deepEqual(links.problems(), []);
-      time.skippedMs += 31_000;
+      await pass(linkComplaintMs / 3);
       t.is(await echo(links, at(b)), 'relayed');
     }
     t.regex(links.problems().join(), /only through the agents.*ECONNREFUSED/);
     const [first, successor] = [b.start(), b.start()];
-    await until('the link is used', async () => (await echo(links, at(b))) !== 'relayed');
+    await until('the link is used', async () => {
+      await pass(linkRetryMs);
+      return (await echo(links, at(b))) !== 'relayed';
+    });
     t.deepEqual(links.problems(), []);
-    time.skippedMs += 61_000;
+    await pass(linkComplaintMs);
     t.regex(successor.problems().join(), /cannot listen on port \d+: EADDRINUSE/);
     first.stop();
-    await until('the successor listens', () => successor.problems().length === 0);
+    await until('the successor listens', () =>
+      pass(linkRetryMs).then(() => successor.problems().length === 0),
+    );
   },
 );
 
@@ -162,7 +174,7 @@ test.serial(
   'direct chunks: a dead or hanging owner is passed over, and only good pieces are given',
   async (t) => {
     await using home = await mkdtempDisposable(join(tmpdir(), 'shoal-link-'));
-    const { hosts, runtime } = await startHosts(t, 4);
+    const { hosts, runtime, pass } = await startHosts(t, 4);
     const [reader, _dead, hanging, good] = hosts;
     const open = (host, readOwn = ownChunksIn(join(home.path, host.hostId))) =>
       openDirectChunks(runtime, { self: host.hostId, links: host.start(), readOwn });
@@ -173,7 +185,10 @@ test.serial(
       return id;
     };
     let hangs = 0;
-    open(hanging, () => new Promise(() => hangs++));
+    open(hanging, () => {
+      hangs++;
+      return pass(hedgeMsDefault).then(() => new Promise(() => {}));
+    });
     open(good);
     const chunks = open(reader);
     const plain = Buffer.from('0123456789'.repeat(1000));
